@@ -5,20 +5,18 @@ namespace {
 
 void prefetch(const void* begin, std::size_t bytes) {
   constexpr std::size_t cache_line = 64;
+#pragma GCC unroll 32
   for (std::size_t offset = 0; offset < bytes; offset += cache_line)
     __builtin_prefetch(static_cast<const char*>(begin) + offset);
 }
 
 }  // namespace
 
-// Among a thousand busy nodes, each waits for memory more than it computes. So the parts that a steady turn uses are
-// loaded while the other node has its turn.
+// Among a thousand busy nodes, each has left the processor's cache since its last turn. So it is loaded while the other
+// node has its turn.
 void Node::Impl::before_input() {
   if (turns_ == nullptr || in_turn_ || !turns_->would_run_newest(this)) return;
-  prefetch(this, sizeof(Runtime) - sizeof(NodeOptions));
-  const auto load = [](const auto&... part) { (prefetch(&part, sizeof part), ...); };
-  load(pump_posted_, jobs_.outbox, jobs_.applier, jobs_.messenger, jobs_.space, jobs_.timer_trigger, jobs_.machine_feed,
-       jobs_.output, jobs_.inbox);
+  prefetch(this, sizeof *this);
   turns_->run_newest(this);
 }
 

@@ -168,8 +168,9 @@ class Raft {
   void sleep_while_lagging();
   void wake();
   // While this is set, followers learn that a command is committed with the next append or heartbeat, as without
-  // RaftOptions::eager_commit. They still hear at once of entries of other kinds, and of those that their reads wait for. It ends
-  // with the leadership, and does nothing on other nodes.
+  // RaftOptions::eager_commit. They still hear at once of entries of other kinds, and of those that their reads wait for. Without leases,
+  // appends that all peers acknowledge also replace up to three heartbeats in a row. It ends with the leadership and with sleep,
+  // and does nothing on other nodes.
   void defer_commit_notices(bool defers);
   // The commits of the entries that the log has now are announced at once, because a follower waits for one of them.
   void hasten_commit_notices();
@@ -267,7 +268,7 @@ class Raft {
   void send_now(NodeId to, VoteReply) = delete;    // a promise: must use send_when_durable
   void send_now(NodeId to, AppendReply) = delete;  // likewise
   void send_when_durable(NodeId to, MessageBody&& body);
-  void reject(const Message& message, RejectReason reason);
+  [[gnu::cold]] void reject(const Message& message, RejectReason reason);
   template <class E>
   void emit(E event) {
     constexpr EventMask always = bit_of<ProtocolViolation>();
@@ -352,6 +353,7 @@ class Raft {
   void send_append(Progress& peer, Entries entries);
   void send_heartbeats(Leader& leader);
   void handle_heartbeat_timer(Leader& leader);
+  [[nodiscard]] bool skip_heartbeat(Leader& leader);
   void pause_replication(Progress& peer);
   void report_state_change(const Progress& peer, ReplicationState before);
   Progress* find_replying_peer(const Message& message);

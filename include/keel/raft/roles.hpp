@@ -107,8 +107,11 @@ struct Leader {
   std::size_t uncommitted_bytes = 0;
   // How often a peer lost entries that it had acknowledged, or was forgotten; only the invariant checks read it.
   std::uint64_t losses = 0;
-  bool defers_notices = false;  // see Raft::defer_commit_notices
-  Index prompt_until = {};      // the commits up to this entry are announced at once all the same
+  bool defers_notices = false;      // see Raft::defer_commit_notices
+  Index prompt_until = {};          // the commits up to this entry are announced at once all the same
+  Instant appended_at = {};         // when the last entry was appended
+  unsigned skipped_heartbeats = 0;  // in a row, while notices are deferred
+  Index settled_at = {};            // the entry of a configuration that needs no further step of this leader
   bool operator==(const Leader&) const = default;
 
   [[nodiscard]] Progress* find(NodeId id);

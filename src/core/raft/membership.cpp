@@ -189,6 +189,7 @@ void Raft::add_peer(Leader& leader, NodeId id) const {
 
 // Completes a change, whoever began it (H24), and ends the leadership of a node that may not lead any longer.
 void Raft::continue_change(Leader& leader) {
+  if (leader.settled_at == configurations_.current_index()) return;
   if (commit_ < std::max(configurations_.current_index(), leader.term_start) || leader.transfer) return;
   // Once the change is complete, a witness stays as long as nobody can take over: somebody must commit, and be able to
   // change the members.
@@ -211,11 +212,14 @@ void Raft::continue_change(Leader& leader) {
 // A join is in the log, so it needs neither the leader that began it nor the node that asked for it.
 void Raft::promote_joined(Leader& leader) {
   std::vector<MemberChange> changes;
+  bool is_settled = cluster().can_still_lead(options_.id);
   for (const Member& member : configurations_.current()->members) {
     if (member.wanted_role == MemberRole::none) continue;
+    is_settled = false;
     const Progress* peer = leader.find(member.id);
     if (peer != nullptr && has_caught_up(*peer)) changes.push_back({.id = member.id, .role = member.wanted_role});
   }
+  if (is_settled) leader.settled_at = configurations_.current_index();
   if (!changes.empty() && change_members(changes)) leader.changes_unasked = true;
 }
 

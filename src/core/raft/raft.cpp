@@ -328,7 +328,7 @@ void Raft::advance(Instant now) {
     if (lost_quorum(*leader, now_)) return leave_leadership(StepDownReason::lost_quorum);
     if (leader->transfer && now_ >= leader->transfer->deadline) end_transfer(*leader, TransferEnd::timed_out);
     if (now_ >= leader->heartbeat_due && must_give_way(*leader)) return give_way();
-    if (now_ >= leader->heartbeat_due) handle_heartbeat_timer(*leader);
+    if (now_ >= leader->heartbeat_due && !skip_heartbeat(*leader)) handle_heartbeat_timer(*leader);
     if (leader->gathered && now_ >= leader->gathered->until) leader->gathered.reset();
   } else if (now_ >= election_due_) {
     campaign(false);

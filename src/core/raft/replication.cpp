@@ -59,6 +59,7 @@ void Raft::append(EntryKind kind, Payload payload) {
   Entry entry{log_.last().index.next(), hard_state_.term, kind, std::move(payload)};
   auto& leader = std::get<Leader>(role_);
   leader.uncommitted_bytes += Log::cost(entry);
+  leader.appended_at = now_;
   if (kind != EntryKind::command && kind < EntryKind::application) leader.prompt_until = entry.index;
   emit(EntriesAppended{{entry.index, entry.index}, hard_state_.term});
   writes_.append(entry);
@@ -229,6 +230,7 @@ void Raft::send_heartbeats(Leader& leader) {
 // slow, and the same entries with every heartbeat to a peer that never answers. So the question has no entries.
 void Raft::handle_heartbeat_timer(Leader& leader) {
   leader.heartbeat_due = now_ + options_.heartbeat_interval;
+  leader.skipped_heartbeats = 0;
   leader.losses +=
       std::erase_if(leader.peers, [&](const Progress& peer) { return peer.leaves && now_ >= *peer.leaves; });
   leader.is_cut_off = lost_quorum(leader, now_ + options_.election_timeout / 2);
@@ -241,6 +243,30 @@ void Raft::handle_heartbeat_timer(Leader& leader) {
   }
   if (leader.transfer) leader.transfer->ask_again = true;
   hand_to_preferred(leader);
+}
+
+// Appends show that the leader is alive, and their replies show the same of its peers. Every fourth heartbeat is still
+// sent, because its replies report the peers' clocks and fitness. The next heartbeat comes one interval after the last
+// append, so no peer waits longer for a message than it would otherwise.
+bool Raft::skip_heartbeat(Leader& leader) {
+  constexpr unsigned most_in_a_row = 3;
+  if (!leader.defers_notices || leader.skipped_heartbeats == most_in_a_row) return false;
+  const Instant next = leader.appended_at + options_.heartbeat_interval;
+  if (next <= now_ || leader.is_cut_off || leader.transfer || options_.lease > Duration()) return false;
+  // Even if no reply comes until then, this leader must not seem to be cut off.
+  const Instant heard_after = next + (options_.heartbeat_interval - options_.election_timeout) / 2;
+  const bool all_keep_up = std::ranges::all_of(leader.peers, [&](const Progress& peer) {
+    return peer.state == ReplicationState::pipeline && peer.is_fit && !peer.leaves && peer.next > log_.last().index &&
+           peer.acked_since_heartbeat && peer.last_heard > heard_after;
+  });
+  if (!all_keep_up) return false;
+  ++leader.skipped_heartbeats;
+  leader.heartbeat_due = next;
+  for (Progress& peer : leader.peers) {
+    peer.measure_lag(log_.last().index, now_);
+    peer.acked_since_heartbeat = false;
+  }
+  return true;
 }
 
 void Raft::handle_heartbeat_reply(const Message& message, const HeartbeatReply& reply) {

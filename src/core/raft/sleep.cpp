@@ -33,6 +33,7 @@ void Raft::sleep_while_lagging() {
 void Raft::fall_asleep() {
   is_asleep_ = true;
   trim_cache(0);
+  if (auto* leader = std::get_if<Leader>(&role_)) leader->defers_notices = false;
   // A queued heartbeat would arrive after the notice of the sleep, and wake the followers again.
   std::erase_if(out_.send, [](const Message& message) { return std::holds_alternative<Heartbeat>(message.body); });
   out_.send.shrink_to_fit();

@@ -11,6 +11,9 @@ void RaftOutput::carry_out() {
   if (!raft.has_output()) return;
   raft.take_output(output_);
   handle(output_, nullptr);
+  // The next turn may come when the messages have left the processor's cache.
+  output_.send.clear();
+  output_.send_after_write.clear();
 }
 
 // The output that follows from this message must be kept apart from all other output.

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <limits>
 
+#include "node/state/old_log_store.hpp"
+
 namespace keel {
 
 void SnapshotPruner::make_room_if_needed(bool may_save) {
@@ -15,6 +17,14 @@ void SnapshotPruner::make_room_if_needed(bool may_save) {
 
 std::optional<Instant> SnapshotPruner::next_deadline() const {
   return may_make_room() ? room.next_deadline(node.now()) : std::nullopt;
+}
+
+// A host's policy needs only the free bytes, which cost much less to find than the rest.
+LogStats SnapshotPruner::log_for_policy() {
+  if (!space.is_shared()) return stats_of(log);
+  LogStats stats;
+  stats.free_bytes = space.free_bytes();
+  return stats;
 }
 
 bool SnapshotPruner::may_make_room() const {

@@ -38,6 +38,8 @@ class SnapshotPruner : private SnapshotPrunerNeeds {
   void prepare_save();
   void set_space_aside();
   void saved() { room.saved(space_settles_at()); }
+  // SnapshotSituation::log.
+  [[nodiscard]] LogStats log_for_policy();
 
  private:
   [[nodiscard]] bool may_make_room() const;

@@ -136,7 +136,7 @@ bool Snapshotter::ask_policy() {
   const SnapshotSituation now{.log_bytes = state.log_bytes(),
                               .snapshot_bytes = is_first ? 0 : snapshot_set.stored().back().bytes,
                               .age = std::max<Duration>(state.log_time() - last_taken, Duration()),
-                              .log = stats_of(log)};
+                              .log = pruner.log_for_policy()};
   if (!options.snapshot_policy) return is_worth_a_snapshot(now, snapshot_set.stored().size(), options);
   try {
     return options.snapshot_policy(now);

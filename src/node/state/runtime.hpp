@@ -61,9 +61,9 @@ class Runtime : public std::enable_shared_from_this<Runtime> {
     steady_.end();
     events_.record(std::move(what));
   }
-  void reject(NodeId from, std::string_view type, RejectReason reason);
+  [[gnu::cold]] void reject(NodeId from, std::string_view type, RejectReason reason);
   template <class T>
-  void refuse(Completion<T> done, Error why) {
+  [[gnu::cold]] void refuse(Completion<T> done, Error why) {
     completions_.add<T>(std::move(done), std::unexpected(std::move(why)));
     wake();
   }
@@ -138,7 +138,7 @@ class Runtime : public std::enable_shared_from_this<Runtime> {
   [[nodiscard]] bool runs() const { return state_ == NodeState::running; }
   [[nodiscard]] const std::optional<Error>& failure() const { return failure_; }
   // Stops all work permanently. Commands that may be in a log end with the code `waiting`.
-  void fail_node(const Error& why, ErrorCode waiting);
+  [[gnu::cold]] void fail_node(const Error& why, ErrorCode waiting);
   // Fails the node because the log cannot be used any more. A leader first names a successor.
   void fail_storage(const Error& why);
   // Every error of a write, even a full disk, has the same result: the node fails.
@@ -155,7 +155,7 @@ class Runtime : public std::enable_shared_from_this<Runtime> {
   virtual void end_work(const Error& why, ErrorCode waiting) = 0;
   virtual void hand_over_at_once() = 0;
 
-  // Every turn uses the first members, and few use the last one: see Node::Impl::before_input.
+  // Every turn uses the first members, and few use the last one.
   NodeState state_ = NodeState::running;
   bool is_time_known_ = false;  // Raft has been given the time of this turn
   SteadyState steady_;

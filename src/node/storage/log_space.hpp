@@ -28,6 +28,7 @@ class LogSpace : private LogSpaceNeeds {
   // The free bytes without the space that is kept for a snapshot.
   [[nodiscard]] std::uint64_t free_bytes_for_commands() { return room.allowed(free_bytes()); }
   [[nodiscard]] bool has_reserve() { return free_bytes() >= options.min_free_bytes; }
+  [[nodiscard]] bool is_shared() const { return shared_ != nullptr; }
   void end_turn();
 
   // Why a leader must not append this command.

@@ -2,9 +2,8 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <map>
 
-#include "server/multi/hosted_group.hpp"
+#include "node/shared_node.hpp"
 #include "server/multi/loop_links.hpp"
 
 namespace keel::multi {
@@ -16,33 +15,32 @@ namespace keel::multi {
 // heartbeat. After three ticks without new entries it sends them in any case.
 //
 // A follower with a consumer needs them at once. It tells its leader so with the note that wakes a group, at each tick
-// with new entries. Release 0.3 takes no harm from that note.
+// with new entries. Release 0.3 takes no harm from that note. A leader begins to defer only when the first such note
+// would have arrived.
 class CommitNotices {
  public:
   // A loop is crowded if the logs of so many groups have grown in one tick.
   static constexpr std::size_t usual_crowd = 32;
 
+  // What is remembered of one group, also while it sleeps. The numbers are ticks.
+  struct History {
+    Index last;  // of the group's log
+    std::uint64_t defer_from = 0;
+    std::uint64_t defer_until = 0;
+  };
+
   CommitNotices(LoopLinks& links, std::size_t crowd) : links_(links), crowd_(crowd) {}
 
   // At each tick, call `look` for every group that is awake, and then `end_tick`.
-  void look(HostedGroup& group);
+  void look(const Raft& raft, SharedNode& node, History& history);
   void end_tick();
   [[nodiscard]] bool is_crowded() const { return is_crowded_; }
 
-  void on_wake_note(GroupId group);
-  void remove(GroupId group) { seen_.erase(group); }
+  void on_wake_note(History& history) const;
 
  private:
-  struct Seen {
-    Index last;                      // of the group's log
-    std::uint64_t tick = 0;          // of the last `look`
-    std::uint64_t defer_until = 0;   // a tick
-    std::uint64_t prompt_until = 0;  // a tick
-  };
-
   LoopLinks& links_;
   const std::size_t crowd_;
-  std::map<GroupId, Seen> seen_;  // the groups that were awake at the last tick
   std::uint64_t tick_ = 0;
   std::size_t grown_ = 0;  // in this tick
   bool is_crowded_ = false;

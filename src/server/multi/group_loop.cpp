@@ -37,7 +37,6 @@ void GroupLoop::remove(GroupId id) {
   const auto removed = groups_.extract(id);
   if (!removed) return;
   by_id_.erase(id.value());
-  notices_.remove(id);
   quiescence_.remove(id);
   removed.mapped()->stop({ErrorCode::not_found, fmt::format("group {} was removed from this host", id.value())});
   balancer_.set_leading(id, false);
@@ -85,10 +84,14 @@ void GroupLoop::tick(Tick tick) {
     warn(fmt::format("{} more problems of groups are not shown", lines - max_lines_per_tick));
   links_.set_peers(std::move(tick.peers));
   peer_space_.begin_tick();
+  std::size_t cache_bytes = 0;
   for (const GroupId id : quiescence_.awake()) {
     HostedGroup& group = *by_id_.at(id.value());
     group.raise_format(format_.level());
-    notices_.look(group);
+    if (const Raft* const raft = group.raft()) {
+      notices_.look(*raft, *group.shared_node(), group.notice_history());
+      cache_bytes += raft->log().cache_bytes();
+    }
     backlog_.look(group);
     if (!group.leads()) continue;
     peer_space_.count_backlog(*group.raft());
@@ -101,7 +104,7 @@ void GroupLoop::tick(Tick tick) {
   notices_.end_tick();
   quiescence_.tick(notices_.is_crowded());
   if (tick.balances || tick.is_draining) balancer_.tick(tick.leads_on_other_loops, tick.is_draining);
-  trim_caches();
+  if (cache_bytes > cache_budget()) trim_caches();
 }
 
 // The limits are those of a node: see LogSpace.
@@ -113,9 +116,11 @@ Quiescence::Space GroupLoop::space() const {
   return free_bytes < to_lead ? Quiescence::Space::to_follow : Quiescence::Space::to_lead;
 }
 
+std::size_t GroupLoop::cache_budget() const { return Budget(options_.memory_bytes).caches / options_.threads; }
+
 // Sleeping groups have no cache. A group whose cache is below an equal share of the budget keeps all of it.
 void GroupLoop::trim_caches() {
-  const std::size_t budget = Budget(options_.memory_bytes).caches / options_.threads;
+  const std::size_t budget = cache_budget();
   std::vector<Node*> nodes;
   std::size_t bytes = 0;
   for (const GroupId id : quiescence_.awake()) {
@@ -189,8 +194,9 @@ bool GroupLoop::keeps_transfer_slot(GroupId id, Transfer& transfer) const {
 }
 
 void GroupLoop::on_notes(NodeId host, const Beat& beat) {
-  for (const GroupId id : beat.wake)
-    notices_.on_wake_note(id);
+  for (const GroupId id : beat.wake) {
+    if (HostedGroup* const group = find_in(groups_, id)) notices_.on_wake_note(group->notice_history());
+  }
   quiescence_.on_notes(host, beat);
 }
 

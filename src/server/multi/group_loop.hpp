@@ -117,6 +117,7 @@ class GroupLoop final : private HostedGroup::Listener {
   [[nodiscard]] bool has_room_for(const SnapshotOffer& offer, GroupId id);
   [[nodiscard]] bool keeps_transfer_slot(GroupId id, Transfer& transfer) const;
   [[nodiscard]] Completion<SplitOutcome> hold(GroupId parent, Completion<SplitOutcome> done);
+  [[nodiscard]] std::size_t cache_budget() const;
   void trim_caches();
   [[nodiscard]] Quiescence::Space space() const;
   void warn(const std::string& line) const { log_.write(LogSubject::replication, LogLevel::warn, line); }

@@ -115,6 +115,7 @@ Result<void> HostedGroup::start_node() {
   raft_ = &node_->raft();
   shared_node_.emplace(*node_, shared_.turns);
   budgeted.serve(*raft_);
+  notice_history_.last = raft_->log().last().index;
   return {};
 }
 
@@ -206,7 +207,7 @@ ReplicaState HostedGroup::published() const {
 // leaders over the hosts.
 void HostedGroup::expedite_first_election() {
   const Raft* const raft = this->raft();
-  if (raft == nullptr || !label_.is_founder() || raft->leader() != nobody) return;
+  if (raft == nullptr || raft->leader() != nobody || !label_.is_founder()) return;
   const Hosts& founders = label_.origin.founders;
   const bool is_first = raft->term() == std::max(Term(1), label_.birth.position.term) &&
                         raft->log().last().index == std::max(Index(1), label_.birth.position.index);
@@ -218,9 +219,10 @@ void HostedGroup::expedite_first_election() {
 // A new group is left to record the level that it was founded with. The node refuses to raise the level until every
 // member has reported which formats it reads. The pause after each attempt lets such a group sleep.
 void HostedGroup::raise_format(std::uint32_t level) {
-  if (!leads()) return;
+  if (committed_format_ >= level || !leads()) return;
   const Configurations& known = raft()->configurations();
   const std::uint32_t current = known.current()->format_level;
+  if (raft()->commit() >= known.current_index()) committed_format_ = current;
   if (current < format_with_directories || current >= level) return;
   const Instant now = shared_.executor.now();
   if (now < next_raise_ || known.current()->joint || raft()->commit() < known.current_index()) return;

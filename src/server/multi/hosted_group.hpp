@@ -12,6 +12,7 @@
 #include "server/group/leader_work.hpp"
 #include "server/multi/bridged_stores.hpp"
 #include "server/multi/budgeted_log.hpp"
+#include "server/multi/commit_notices.hpp"
 #include "server/multi/split_machine.hpp"
 
 namespace keel::multi {
@@ -95,6 +96,7 @@ class HostedGroup final : private Observer {
   [[nodiscard]] Node* node() const { return state_ == State::running ? node_.get() : nullptr; }
   // Likewise.
   [[nodiscard]] SharedNode* shared_node() { return state_ == State::running ? &*shared_node_ : nullptr; }
+  [[nodiscard]] CommitNotices::History& notice_history() { return notice_history_; }
   // Null if the replica is not running, or its node has failed.
   [[nodiscard]] const Raft* raft() const { return node() == nullptr || has_failed_ ? nullptr : raft_; }
   [[nodiscard]] bool leads() const { return raft() != nullptr && raft()->role() == RoleName::leader; }
@@ -136,7 +138,9 @@ class HostedGroup final : private Observer {
   bool has_failed_ = false;
   const Raft* raft_ = nullptr;  // owned by `node_`
   std::optional<SharedNode> shared_node_;
-  bool is_published_ = true;  // what `publish` has returned, unless the state has changed since
+  CommitNotices::History notice_history_;
+  std::uint32_t committed_format_ = 0;  // a level that the group is known to have reached
+  bool is_published_ = true;            // what `publish` has returned, unless the state has changed since
   Instant next_raise_{};
   Index proposed_split_;  // Origin::created of the split whose entry is submitted and not yet applied
   Index saved_split_;     // the last split that has caused a snapshot

@@ -61,5 +61,55 @@ TEST_F(DeferredNotices, DoNotDelayTheReadOfAFollowerThatLags) {
   EXPECT_EQ(only<Heartbeat>(node.receive(3, term, holds(last().value()))).commit, last());
 }
 
+TEST_F(DeferredNotices, EndWithSleep) {
+  node.receive(3, node.raft->term().value(), holds(last().value()));
+  node.raft->sleep();
+  ASSERT_TRUE(node.raft->is_asleep());
+  node.raft->wake();
+  node.turn();
+  ASSERT_TRUE(node.propose("a"));
+  EXPECT_EQ(only<Heartbeat>(acknowledge()).commit, last());
+}
+
+class SkippedHeartbeats : public DeferredNotices {
+ protected:
+  // Appends four commands in each of `intervals`. Returns how many rounds of heartbeats were sent meanwhile.
+  std::size_t write_for(int intervals, bool third_node_answers = true) {
+    std::size_t heartbeats = 0;
+    for (int step = 0; step < 4 * intervals; ++step) {
+      heartbeats += all<Heartbeat>(node.advance(interval / 4)).size();
+      EXPECT_TRUE(node.propose("a"));
+      acknowledge();
+      if (third_node_answers) node.receive(3, node.raft->term().value(), holds(last().value()));
+    }
+    return heartbeats / 2;
+  }
+
+  const Duration interval = node.options.heartbeat_interval;
+};
+
+TEST_F(SkippedHeartbeats, AreThreeOfFour) {
+  EXPECT_EQ(write_for(1), 0u);
+  EXPECT_EQ(write_for(13), 4u);
+}
+
+TEST_F(SkippedHeartbeats, LeaveNoLongerSilence) {
+  for (int intervals = 1; intervals <= 4; ++intervals) {
+    write_for(intervals);
+    EXPECT_EQ(all<Heartbeat>(node.advance(interval)).size(), 2u) << intervals;
+  }
+}
+
+TEST_F(SkippedHeartbeats, AreNoneWhileAPeerIsSilent) {
+  write_for(2);
+  write_for(2, false);
+  EXPECT_EQ(write_for(4, false), 4u);
+}
+
+TEST_F(SkippedHeartbeats, AreNoneWithoutDeferredNotices) {
+  node.raft->defer_commit_notices(false);
+  EXPECT_EQ(write_for(4), 4u);
+}
+
 }  // namespace
 }  // namespace keel::test

@@ -6,10 +6,10 @@ namespace {
 
 class CrowdedLoop : public HostsTest {
  protected:
-  void begin(std::size_t crowd = 1) {
+  void begin(std::size_t crowd = 1, std::uint64_t groups = 1) {
     set_crowd(crowd);
     found(3);
-    create_many(1);
+    create_many(groups);
     leader = leader_of(1);
     follower = (leader % 3) + 1;
   }
@@ -42,7 +42,7 @@ class CrowdedLoop : public HostsTest {
 
 TEST_P(CrowdedLoop, SendsNoCommitNoticesUntilTheWritesEnd) {
   begin();
-  keep_writing(500ms);
+  keep_writing(800ms);
   EXPECT_LE(promptly_applied(), 2);
   EXPECT_TRUE(run_until([this] { return follower_has_applied_all(); }, 300ms));
   EXPECT_TRUE(poll_until([this] { return is_quiet(); }, 1s));
@@ -50,14 +50,14 @@ TEST_P(CrowdedLoop, SendsNoCommitNoticesUntilTheWritesEnd) {
 
 TEST_P(CrowdedLoop, IsNotOneWithFewBusyGroups) {
   begin(2);
-  keep_writing(500ms);
+  keep_writing(800ms);
   EXPECT_EQ(promptly_applied(), 10);
 }
 
 TEST_P(CrowdedLoop, AnswersCallsOnAFollowerAtOnce) {
   begin();
   for (const bool writes : {true, false}) {
-    keep_writing(500ms);
+    keep_writing(800ms);
     const sim::SimTime began = now();
     EXPECT_EQ(writes ? add(follower, 1, "b") : get(follower, 1, "b"), "1");
     EXPECT_LT(now() - began, 5ms);
@@ -70,6 +70,54 @@ TEST_P(CrowdedLoop, KeepsTheConsumerOfAFollowerUpToDate) {
   keep_writing(5s);
   EXPECT_EQ(promptly_applied(), 10);
   EXPECT_TRUE(poll_until([this] { return is_quiet(); }, 2s));
+  kill_all();
+}
+
+TEST_P(CrowdedLoop, KeepsAConsumerUpToDateFromTheFirstCommandOfEachBurst) {
+  begin();
+  replica(follower, 1)->executor().post([this] { consume(); });
+  for (int burst = 0; burst < 5; ++burst) {
+    run_for(2513ms);
+    for (int tens = 0; tens < 4; ++tens)
+      EXPECT_EQ(promptly_applied(), 10) << burst;
+  }
+  kill_all();
+}
+
+TEST_P(CrowdedLoop, DefersNothingAfterItsGroupHasSlept) {
+  begin();
+  for (int burst = 0; burst < 6; ++burst) {
+    keep_writing(800ms + (burst * 20ms));
+    run_for(5s);
+    EXPECT_EQ(promptly_applied(), 10) << burst;
+  }
+}
+
+// Five groups wake in each tick. Now and then one of them appends an entry of its own.
+TEST_P(CrowdedLoop, IsNotOneWhoseOtherGroupsAreOnlyRead) {
+  begin(4, 24);
+  keep_writing(800ms);
+  int prompt = 0;
+  for (std::uint64_t count = 0; count < 69; ++count) {
+    const std::uint64_t group = 2 + (count % 23);
+    begin_get(leader_of(group), group, "a", 1s, [](const Result<std::string>&) {});
+    keep_writing(1ms);
+    prompt += follower_has_applied_all() ? 1 : 0;
+  }
+  EXPECT_EQ(prompt, 69);
+}
+
+// A note at each waking would reach a leader that sleeps again, whose heartbeat would wake the follower once more.
+TEST_P(CrowdedLoop, AFollowerWithAConsumerSendsNoNoteForARead) {
+  begin();
+  replica(follower, 1)->executor().post([this] { consume(); });
+  keep_writing(100ms);
+  run_for(5s);
+  const std::uint64_t defer_from = replica(leader, 1)->notice_history().defer_from;
+  EXPECT_NE(get(leader, 1, "a"), "");
+  run_for(2s);
+  EXPECT_EQ(replica(leader, 1)->notice_history().defer_from, defer_from);
+  EXPECT_TRUE(is_quiet());
   kill_all();
 }
 
