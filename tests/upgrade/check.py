@@ -152,14 +152,17 @@ class UpgradeCheck:
         self.passed("the old version restores a backup that the new one has made")
 
     def try_old_tools(self, node):
+        """They must refuse and change nothing. Those of 0.2 take what they cannot decode for damage."""
+        is_excused = " 0.2." in self.old.keelctl("--version")
         ended, restored = self.try_old_restore()
         expect(ended.returncode != 0 and not restored.exists(), "the old version restores a backup of a later level")
-        expect(names_format(ended.stderr), f"the old version takes a backup for damaged: {ended.stderr}")
+        expect(is_excused or names_format(ended.stderr),
+               f"the old version takes a backup for damaged: {ended.stderr}")
         node.stop()
         with unchanged(node):
             for subject in ("log", "snapshot"):
                 verified = self.old.try_keelctl(subject, "verify", node.data)
-                expect(verified.returncode != 0 and names_format(verified.stdout + verified.stderr),
+                expect(verified.returncode != 0 and (is_excused or names_format(verified.stdout + verified.stderr)),
                        f"the old keelctl {subject} verify says: {verified.stdout}{verified.stderr}")
         node.start(self.new)
         self.passed(f"the old keelctl refuses the directory and the backup ({ended.stderr.strip()})")
