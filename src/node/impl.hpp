@@ -26,7 +26,9 @@ struct Node::Impl final : Runtime, private TurnQueue::Member {
 
  private:
   void take_turn(bool follows_input) override;
+  void request_short_turn() override;
   void pump();
+  [[nodiscard]] bool run_short_turn();
   void run_turn();
   void do_work();
   void run_jobs();
@@ -38,6 +40,7 @@ struct Node::Impl final : Runtime, private TurnQueue::Member {
 
   bool pump_posted_ = false;
   bool in_turn_ = false;
+  bool has_only_confirmations_ = false;  // nothing else has asked for a turn since the last one
   TurnQueue* turns_ = nullptr;
   TimerId timer_;
   Instant timer_at_{};

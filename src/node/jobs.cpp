@@ -85,6 +85,15 @@ bool Jobs::are_steady() {
   return std::apply([](const auto&... job) { return (is_steady(job) && ...); }, in_order(*this));
 }
 
+bool Jobs::wait_for_raft() {
+  return reader.waiting() == 0 && !timer_trigger.next_deadline() && snapshotter.waits_for_entries() && stay_steady();
+}
+
+void Jobs::end_short_turn() {
+  catch_up.update(node.raft());
+  space.end_turn();
+}
+
 bool Jobs::have_more() const {
   return applier.has_more() || node.raft().has_output() || reader.has_new() || messenger.has_queued();
 }

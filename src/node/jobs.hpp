@@ -48,6 +48,10 @@ struct Jobs {
   [[nodiscard]] bool are_steady();
   // The part of that answer which routine work can change. Call it in each steady turn, after applying.
   [[nodiscard]] bool stay_steady() { return !applier.is_applying() && space.has_reserve(); }
+  // Whether the jobs of a steady turn would do nothing unless Raft has output, or one of their deadlines has passed.
+  [[nodiscard]] bool wait_for_raft();
+  // Call this in place of `run` and `end_turn` if Raft had no output then.
+  void end_short_turn();
   // The earliest deadline of the jobs that a steady node skips.
   [[nodiscard]] std::optional<Instant> deadline_of_skipped() const;
   // Runs the jobs that need an idle state machine. Call this before a batch begins: under load, the machine is idle

@@ -21,6 +21,11 @@ void Node::Impl::before_input() {
 }
 
 void Node::Impl::request_turn() {
+  has_only_confirmations_ = false;
+  request_short_turn();
+}
+
+void Node::Impl::request_short_turn() {
   if (pump_posted_ || in_turn_ || state() == NodeState::stopped) return;
   pump_posted_ = true;
   if (turns_ != nullptr) return turns_->add(*this);
@@ -42,18 +47,37 @@ void Node::Impl::take_turn(bool follows_input) {
 // commit notices of the first: one write per peer instead of two.
 void Node::Impl::pump() {
   if (state() == NodeState::stopped) return;
-  run_turn();
+  const bool is_short = run_short_turn();
+  has_only_confirmations_ = true;
+  if (!is_short) run_turn();
   if (runs() && raft().has_output()) {
     forget_time();
     run_turn();
   }
   guard_routine([this] { jobs_.outbox.flush(); });
   forget_time();
+  if (is_short && steady().holds()) return;
   if (!completions().empty() || !events().empty() || (runs() && jobs_.have_more())) request_turn();
   if (!steady().holds() && steady().may_begin() && runs() && jobs_.are_steady())
     steady().begin(jobs_.deadline_of_skipped());
   arm_timer();
   if (woken_ && !raft().is_asleep()) std::exchange(woken_, nullptr)();
+}
+
+// Half of the turns of a busy node only release an acknowledgement, or note one that commits nothing. The timer is due no
+// later than any deadline. Returns false if the turn has other work.
+bool Node::Impl::run_short_turn() {
+  if (!has_only_confirmations_ || !steady().holds() || timer_ == TimerId()) return false;
+  bool is_over = false;
+  in_turn_ = true;
+  guard_routine([&] {
+    jobs_.outbox.release();
+    is_over = has_only_confirmations_ && steady().holds() && runs() && raft().now() < timer_at_ &&
+              jobs_.wait_for_raft() && raft().skip_empty_output();
+  });
+  in_turn_ = false;
+  if (is_over) jobs_.end_short_turn();
+  return is_over;
 }
 
 // Sleeping cancels the timer. The next turn arms a new one only if a job has a deadline.

@@ -71,6 +71,8 @@ struct Progress {
   std::optional<Instant> leaves = {};  // no longer a member; forgotten at this time
   Standstill standstill = {};
   RoundTrip round_trip = {};
+  bool is_commit_due =
+      false;  // a heartbeat was skipped, so the next append has the commit index even if notices are deferred
   bool operator==(const Progress&) const = default;
 
   // Whether another append may be sent now.

@@ -167,10 +167,10 @@ class Raft {
   // The same for a follower that cannot catch up for now. It need not know that its entries are committed.
   void sleep_while_lagging();
   void wake();
-  // While this is set, followers learn that a command is committed with the next append or heartbeat, as without
-  // RaftOptions::eager_commit. They still hear at once of entries of other kinds, and of those that their reads wait for. Without leases,
-  // appends that all peers acknowledge also replace up to three heartbeats in a row. It ends with the leadership and with sleep,
-  // and does nothing on other nodes.
+  // While this is set, followers learn of several commits at once, with an append or a heartbeat, and at most two
+  // heartbeat intervals late. They still hear at once of entries of other kinds, and of those that their reads wait for.
+  // Without leases, appends that all peers acknowledge also replace up to three heartbeats in a row. The deferral ends with the
+  // leadership and with sleep. Other nodes ignore the call.
   void defer_commit_notices(bool defers);
   // The commits of the entries that the log has now are announced at once, because a follower waits for one of them.
   void hasten_commit_notices();
@@ -183,6 +183,9 @@ class Raft {
   void take_output(Output& output);
   // Whether there was any input since the last `take_output`. `applied` only counts if it has consequences.
   [[nodiscard]] bool has_output() const { return has_input_; }
+  // A cheap substitute for `take_output` after inputs that usually have no consequence, such as `written` on a follower.
+  // If it returns true, the output would have been empty, and counts as taken. Otherwise it has changed nothing.
+  [[nodiscard]] bool skip_empty_output();
   [[nodiscard]] std::optional<Instant> next_deadline() const;
   // The oldest of the last few sentences for an operator that have not been taken yet.
   [[nodiscard]] std::optional<std::string> take_warning();
@@ -351,6 +354,7 @@ class Raft {
   void request_fetch(Leader& leader, Progress& peer);
   void request_snapshot(Progress& peer);
   void send_append(Progress& peer, Entries entries);
+  [[nodiscard]] Index commit_to_send(Progress& peer);
   void send_heartbeats(Leader& leader);
   void handle_heartbeat_timer(Leader& leader);
   [[nodiscard]] bool skip_heartbeat(Leader& leader);
@@ -360,6 +364,7 @@ class Raft {
   [[nodiscard]] LogPosition match_position(const Progress& peer) const;
   void maybe_commit(Leader& leader);
   void release_uncommitted_bytes(Leader& leader, Index ready);
+  [[nodiscard]] bool owes_commit_notice(const Leader& leader, const Progress& peer) const;
   void send_commit_notices(Leader& leader);
 
   // follower.cpp: the follower's side, and commits in every role.

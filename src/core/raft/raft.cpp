@@ -427,6 +427,24 @@ void Raft::finish_turn() {
   log_.evict(ready, options_.log_cache_bytes);
 }
 
+// Each step of `finish_turn` must have a condition here.
+bool Raft::skip_empty_output() {
+  if (is_asleep_ || doubt_ || commit_ > apply_until_ || writes_.has_pending() || !out_.empty()) return false;
+  if (const auto* leader = std::get_if<Leader>(&role_)) {
+    if (leader->settled_at != configurations_.current_index() || !leader->reads.empty() || leader->transfer)
+      return false;
+    const auto has_all = [&](const Progress& peer) {
+      return peer.state == ReplicationState::pipeline && peer.next > log_.last().index &&
+             !owes_commit_notice(*leader, peer);
+    };
+    if (!std::ranges::all_of(leader->peers, has_all)) return false;
+  } else if (const auto* follower = std::get_if<Follower>(&role_); follower == nullptr || !follower->reads.empty()) {
+    return false;
+  }
+  has_input_ = false;
+  return true;
+}
+
 void Raft::take_output(Output& output) {
   finish_turn();
   hand_over(out_, output);

@@ -95,11 +95,21 @@ void Raft::request_snapshot(Progress& peer) {
   out_.send_snapshot.push_back(peer.id);
 }
 
+// A follower applies eight commands together for little more than the cost of one. Any lower commit index is true too.
+Index Raft::commit_to_send(Progress& peer) {
+  constexpr std::uint64_t batch = 8;
+  const Leader& leader = std::get<Leader>(role_);
+  if (!leader.defers_notices || std::exchange(peer.is_commit_due, false)) return commit_;
+  const bool keeps_up = peer.state == ReplicationState::pipeline && peer.is_fit;
+  const bool may_wait = peer.commit_sent >= leader.prompt_until && commit_ < peer.commit_sent + batch;
+  return keeps_up && may_wait ? peer.commit_sent : commit_;
+}
+
 void Raft::send_append(Progress& peer, Entries entries) {
   const Index previous = peer.next.previous();
-  AppendRequest request{{log_.term_at(previous).value(), previous}, commit_, std::move(entries)};
+  AppendRequest request{{log_.term_at(previous).value(), previous}, commit_to_send(peer), std::move(entries)};
   peer.on_sent(request.entries);
-  peer.commit_sent = std::max(peer.commit_sent, std::min(commit_, previous + request.entries.size()));
+  peer.commit_sent = std::max(peer.commit_sent, std::min(request.commit, previous + request.entries.size()));
   send_now(peer.id, std::move(request));
 }
 
@@ -265,6 +275,7 @@ bool Raft::skip_heartbeat(Leader& leader) {
   for (Progress& peer : leader.peers) {
     peer.measure_lag(log_.last().index, now_);
     peer.acked_since_heartbeat = false;
+    peer.is_commit_due = true;
   }
   return true;
 }
@@ -320,14 +331,17 @@ void Raft::hasten_commit_notices() {
 }
 
 // Without eager notices followers learn the commit index from the next append or heartbeat.
+bool Raft::owes_commit_notice(const Leader& leader, const Progress& peer) const {
+  if (!options_.eager_commit || peer.state != ReplicationState::pipeline) return false;
+  if (leader.defers_notices && peer.commit_sent >= leader.prompt_until) return false;
+  return std::min(commit_, peer.match) > peer.commit_sent;
+}
+
 void Raft::send_commit_notices(Leader& leader) {
-  if (!options_.eager_commit) return;
   for (Progress& peer : leader.peers) {
-    const Index commit = std::min(commit_, peer.match);
-    if (peer.state != ReplicationState::pipeline || commit <= peer.commit_sent) continue;
-    if (leader.defers_notices && peer.commit_sent >= leader.prompt_until) continue;
-    peer.commit_sent = commit;
-    send_now(peer.id, Heartbeat{.commit = commit, .match = match_position(peer)});
+    if (!owes_commit_notice(leader, peer)) continue;
+    peer.commit_sent = std::min(commit_, peer.match);
+    send_now(peer.id, Heartbeat{.commit = peer.commit_sent, .match = match_position(peer)});
   }
 }
 

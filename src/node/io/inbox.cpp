@@ -66,7 +66,10 @@ void Inbox::receive(PeerMessage&& message, ReplyPath&& path) {
 
   if (!node.steady().has_admitted(from, message.sender) && !admit(message, through)) return;
   if (asks) node.guard([&] { checker.repeat_report(from); });
-  if (introduction == nullptr) node.feed_routine([&] { dispatch(message, through); });
+  if (introduction != nullptr) return;
+  const auto input = [&] { dispatch(message, through); };
+  const bool confirms = protocol != nullptr && std::holds_alternative<AppendReply>(protocol->body);
+  confirms ? node.feed_confirmation(input) : node.feed_routine(input);
 }
 
 bool Inbox::admit(const PeerMessage& message, const Route* route) {

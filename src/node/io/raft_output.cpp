@@ -173,7 +173,7 @@ void RaftOutput::start_write(Write& write) {
 void RaftOutput::write_finished(WriteId id, const Result<void>& result) {
   if (!result) return node.store_failed(result.error());
   node.before_input();
-  node.feed_routine([&] {
+  node.feed_confirmation([&] {
     outbox.set_durable(id);
     raft.written(id);
     if (!node.steady().holds()) restorer.written(id);

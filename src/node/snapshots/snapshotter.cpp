@@ -56,7 +56,7 @@ bool Snapshotter::is_steady() const {
 }
 
 void Snapshotter::run_steady() {
-  if (!has_just_asked_policy() && store != nullptr && node.runs()) save_if_due();
+  if (!waits_for_entries() && node.runs()) save_if_due();
 }
 
 void Snapshotter::save_if_due() {

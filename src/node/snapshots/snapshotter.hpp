@@ -47,6 +47,8 @@ class Snapshotter : private SnapshotterNeeds {
   void run();
   [[nodiscard]] bool is_steady() const;
   void run_steady();
+  // Whether `run_steady` would do nothing now.
+  [[nodiscard]] bool waits_for_entries() const { return store == nullptr || has_just_asked_policy(); }
   [[nodiscard]] std::optional<Instant> next_deadline() const;
   // Whether the last `run` found the machine applying a batch, which has ended since.
   [[nodiscard]] bool has_missed_turn() const { return found_busy_ && !applier.is_applying(); }

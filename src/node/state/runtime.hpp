@@ -124,6 +124,14 @@ class Runtime : public std::enable_shared_from_this<Runtime> {
     };
   }
 
+  // `feed_routine` for a confirmation, of a write or of an append. It brings no job work and no earlier deadline, unless
+  // Raft has output. So a steady node may end its turn early.
+  template <class Input>
+  void feed_confirmation(Input input) {
+    request_short_turn();
+    guard_routine(std::move(input));
+  }
+
   // Call this before input that comes for many nodes in a row: see TurnQueue::run_newest.
   virtual void before_input() {}
 
@@ -151,6 +159,7 @@ class Runtime : public std::enable_shared_from_this<Runtime> {
 
  private:
   void update_time();
+  virtual void request_short_turn() { request_turn(); }
   [[nodiscard]] virtual bool is_turn_due() const { return true; }
   virtual void end_work(const Error& why, ErrorCode waiting) = 0;
   virtual void hand_over_at_once() = 0;

@@ -11,7 +11,7 @@ namespace keel::multi {
 // Decides which leaders of a loop defer their commit notices (Raft::defer_commit_notices).
 //
 // A group with one command in flight sends each follower an append, and then a notice. With many such groups the notices
-// are a third of all messages. So on a crowded loop, a group whose log keeps growing leaves them to its next append or
+// are a third of all messages. So on a crowded loop, a group whose log keeps growing leaves them to a later append or
 // heartbeat. After three ticks without new entries it sends them in any case.
 //
 // A follower with a consumer needs them at once. It tells its leader so with the note that wakes a group, at each tick

@@ -24,11 +24,15 @@ class DeferredNotices : public testing::Test {
   Lone node{{}, HardState{Term(1), nobody}};
 };
 
-TEST_F(DeferredNotices, LeaveTheCommitToTheNextAppend) {
-  ASSERT_TRUE(node.propose("a"));
-  EXPECT_TRUE(all<Heartbeat>(acknowledge()).empty());
+TEST_F(DeferredNotices, LeaveEightCommitsToOneAppend) {
+  const Index told = last();
+  for (int count = 0; count < 8; ++count) {
+    ASSERT_TRUE(node.propose("a"));
+    EXPECT_EQ(only<AppendRequest>(node.turn()).commit, told);
+    EXPECT_TRUE(all<Heartbeat>(acknowledge()).empty());
+  }
   ASSERT_TRUE(node.propose("b"));
-  EXPECT_EQ(only<AppendRequest>(node.turn()).commit, last().previous());
+  EXPECT_EQ(only<AppendRequest>(node.turn()).commit, told + 8);
 }
 
 TEST_F(DeferredNotices, AreSentWhenTheDeferralEnds) {
@@ -98,6 +102,11 @@ TEST_F(SkippedHeartbeats, LeaveNoLongerSilence) {
     write_for(intervals);
     EXPECT_EQ(all<Heartbeat>(node.advance(interval)).size(), 2u) << intervals;
   }
+}
+
+TEST_F(SkippedHeartbeats, LeaveTheirCommitIndexToTheNextAppend) {
+  ASSERT_EQ(write_for(1), 0u);
+  EXPECT_EQ(std::get<Leader>(node.raft->role_state()).peers.front().commit_sent, last().previous());
 }
 
 TEST_F(SkippedHeartbeats, AreNoneWhileAPeerIsSilent) {
