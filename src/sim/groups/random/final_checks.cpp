@@ -116,9 +116,11 @@ void check_disk_use(HostSite& site) {
     site.await("disk use", [&] { return why_too_large(site, id); }, 2min);
 }
 
-// The balancer may still move leaders, whenever a host's probation ends.
-void check_hosts_rest(HostSite& site) {
-  const std::uint64_t allowed = 2 * (site.catalogue(site.running_hosts().at(0)).groups.size() + 1);
+// The balancer may still move leaders, whenever a host's probation ends. If they fill that host's disk, each moves away
+// again, and may then be moved once more to even out the other hosts.
+void check_hosts_rest(HostSite& site, bool may_fill_disk) {
+  const std::uint64_t allowed =
+      (may_fill_disk ? 3 : 2) * (site.catalogue(site.running_hosts().at(0)).groups.size() + 1);
   const std::uint64_t before = sum_of_terms(site);
   std::uint64_t last = before;
   SimTime changed_at = site.now();

@@ -59,6 +59,6 @@ void work_beside_small_disk(HostsScene& scene);
 // The checks at the end, when the hosts have settled and nobody calls.
 void check_group_states(HostsScene& scene);
 void check_disk_use(HostSite& site);
-void check_hosts_rest(HostSite& site);
+void check_hosts_rest(HostSite& site, bool may_fill_disk = false);
 
 }  // namespace keel::sim

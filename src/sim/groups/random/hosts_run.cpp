@@ -148,16 +148,17 @@ class HostsRun {
     check_group_states(scene_);
     check_disk_use(site_);
     // The groups must fall asleep even on slow disks, or with one full disk.
+    const bool fills_disk = plan_.has(fill_host_disk) && !plan_.has(slow_host_disk);
     if (plan_.has(slow_host_disk)) {
       announce(0, "seeds", "that end on slow disks");
       for (const std::uint64_t id : site_.all_hosts())
         site_.disk(id).slow_down(30ms);
-    } else if (plan_.has(fill_host_disk)) {
+    } else if (fills_disk) {
       const std::uint64_t id = site_.any_host();
       announce(id, "seeds", "that end with a full disk");
       fill_host_disk(scene_, id);
     }
-    check_hosts_rest(site_);
+    check_hosts_rest(site_, fills_disk);
   }
 
   const HostsPlan plan_;
