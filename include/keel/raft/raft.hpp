@@ -266,6 +266,7 @@ class Raft {
   bool should_adopt_term(const Message& message) const;
   void adopt_term(const Message& message);
   [[nodiscard]] std::unexpected<Error> not_leader_error() const;
+  Message& post(WriteId after, NodeId to);
   Message& post(WriteId after, NodeId to, MessageBody&& body);
   void send_now(NodeId to, MessageBody&& body);
   void send_now(NodeId to, VoteReply) = delete;    // a promise: must use send_when_durable
@@ -353,7 +354,7 @@ class Raft {
   void replicate_to(Leader& leader, Progress& peer);
   void request_fetch(Leader& leader, Progress& peer);
   void request_snapshot(Progress& peer);
-  void send_append(Progress& peer, Entries entries);
+  void send_append(Progress& peer, Entries&& entries);
   [[nodiscard]] Index commit_to_send(Progress& peer);
   void send_heartbeats(Leader& leader);
   void handle_heartbeat_timer(Leader& leader);

@@ -27,6 +27,8 @@ class WriteQueue {
   [[nodiscard]] WriteId hard_state_gate() const { return hard_state_write_ > written_ ? hard_state_write_ : WriteId(); }
 
   [[nodiscard]] std::optional<Write> issue(Instant now);
+  // The same without moving the write.
+  void issue_into(std::optional<Write>& write, Instant now);
   // Takes back the memory of a completed write for the next one.
   void reuse(std::vector<Entry>&& memory);
   void release_memory() {

@@ -105,12 +105,13 @@ Index Raft::commit_to_send(Progress& peer) {
   return keeps_up && may_wait ? peer.commit_sent : commit_;
 }
 
-void Raft::send_append(Progress& peer, Entries entries) {
+void Raft::send_append(Progress& peer, Entries&& entries) {
   const Index previous = peer.next.previous();
-  AppendRequest request{{log_.term_at(previous).value(), previous}, commit_to_send(peer), std::move(entries)};
+  const LogPosition before{log_.term_at(previous).value(), previous};
+  MessageBody& body = post(writes_.hard_state_gate(), peer.id).body;
+  const auto& request = body.emplace<AppendRequest>(before, commit_to_send(peer), std::move(entries));
   peer.on_sent(request.entries);
   peer.commit_sent = std::max(peer.commit_sent, std::min(request.commit, previous + request.entries.size()));
-  send_now(peer.id, std::move(request));
 }
 
 // Reads older entries from the store: only durable ones, and no more than fit in one message.

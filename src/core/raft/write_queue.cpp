@@ -57,7 +57,12 @@ WriteId WriteQueue::gate() {
 
 std::optional<Write> WriteQueue::issue(Instant now) {
   std::optional<Write> write;
-  if (!has_pending()) return write;
+  issue_into(write, now);
+  return write;
+}
+
+void WriteQueue::issue_into(std::optional<Write>& write, Instant now) {
+  if (!has_pending()) return write.reset();
   write.emplace(next_, std::move(pending_));
   pending_.clear();
   last_batch_ = write->batch.entries.size();
@@ -65,7 +70,6 @@ std::optional<Write> WriteQueue::issue(Instant now) {
   issued_last_ = pending_last_;
   issued_.push_back({next_, issued_last_, rewritten_from(write->batch), now});
   ++next_;
-  return write;
 }
 
 void WriteQueue::reuse(std::vector<Entry>&& memory) {
