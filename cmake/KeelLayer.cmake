@@ -107,6 +107,10 @@ endfunction()
 # Private settings of single layers.
 function(keel_own_details)
   target_include_directories(keel_wire PUBLIC $<BUILD_INTERFACE:${KEEL_XXHASH_INCLUDE}>)  # for src/core/wire/checksum.hpp
+  if(CMAKE_SYSTEM_PROCESSOR MATCHES "^(x86_64|amd64|AMD64)$")
+    set_source_files_properties("${PROJECT_SOURCE_DIR}/src/core/wire/checksum_avx2.cpp" PROPERTIES
+                                COMPILE_OPTIONS -mavx2 SKIP_UNITY_BUILD_INCLUSION ON SKIP_PRECOMPILE_HEADERS ON)
+  endif()
   keel_unit_of_hosts(keel_storage stores/storage/shared)
   if(KEEL_WITH_ASIO)
     set_source_files_properties("${PROJECT_SOURCE_DIR}/src/server/admin/json_value.cpp" PROPERTIES

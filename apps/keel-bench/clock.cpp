@@ -49,7 +49,10 @@ void bench::slow_down_clocks(int factor) {
   static std::array<Slowness, 2> steps;  // other threads may still read the earlier one
   const Slowness* const before = slowness;
   const std::int64_t now = real_now();
-  slowness = &(steps.at(before == nullptr ? 0 : 1) = {now, before == nullptr ? 0 : before->lag_at(now), factor});
+  // The clocks begin a day ahead. If they fell behind the kernel's, each wait with a deadline would end at once, and spin.
+  constexpr std::int64_t first_lag = -86'400 * nanoseconds_per_second;
+  const std::int64_t lag = before == nullptr ? first_lag : before->lag_at(now);
+  slowness = &(steps.at(before == nullptr ? 0 : 1) = {now, lag, factor});
 }
 
 // Replaces the C library's function in this program, also for the C++ library's clocks.

@@ -16,23 +16,33 @@ struct Node::Impl final : Runtime, private TurnQueue::Member {
 
   [[nodiscard]] Jobs& jobs() { return jobs_; }
   void request_turn() override;
-  // From now on `turns` runs this node's turns, in place of a task for each.
-  void share_turns(TurnQueue& turns) { turns_ = &turns; }
-  void before_input() override;
+  void before_input() override {
+    if (turns() != nullptr) before_input_among(*turns());
+  }
+  // `turns` must be this node's. A caller who has it saves a wait for the node's memory.
+  void before_input_among(TurnQueue& turns);
+  void before_command();
   void begin();
   void stop();
   [[nodiscard]] bool sleep(Task woken, std::optional<Index> missing);
   [[nodiscard]] NodeStatus status();
 
  private:
+  enum class TurnKind : std::uint8_t {
+    empty,        // Raft had no output, and no job ran
+    only_output,  // no job ran
+    full,
+  };
+
   void take_turn(bool follows_input) override;
   void request_short_turn() override;
   void pump();
-  [[nodiscard]] bool run_short_turn();
-  void run_turn();
-  void do_work();
+  TurnKind run_turn();
+  TurnKind do_work();
+  [[nodiscard]] bool may_end_early();
+  void apply_and_run_jobs();
   void run_jobs();
-  void arm_timer();
+  void arm_timer(std::optional<Instant> of_jobs);
   void cancel_timer() { executor().cancel(std::exchange(timer_, TimerId())); }
   [[nodiscard]] bool is_turn_due() const override { return pump_posted_ || in_turn_; }
   void end_work(const Error& why, ErrorCode waiting) override;
@@ -40,8 +50,8 @@ struct Node::Impl final : Runtime, private TurnQueue::Member {
 
   bool pump_posted_ = false;
   bool in_turn_ = false;
-  bool has_only_confirmations_ = false;  // nothing else has asked for a turn since the last one
-  TurnQueue* turns_ = nullptr;
+  bool has_only_replication_ = false;         // nothing else has asked for a turn since the last one began
+  Instant jobs_rest_until_ = Instant::min();  // see Jobs::rest_until; no later than the timer
   TimerId timer_;
   Instant timer_at_{};
   Task woken_;  // set while the node sleeps

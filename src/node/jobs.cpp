@@ -85,13 +85,21 @@ bool Jobs::are_steady() {
   return std::apply([](const auto&... job) { return (is_steady(job) && ...); }, in_order(*this));
 }
 
-bool Jobs::wait_for_raft() {
-  return reader.waiting() == 0 && !timer_trigger.next_deadline() && snapshotter.waits_for_entries() && stay_steady();
+Instant Jobs::rest_until() const {
+  return reader.waiting() > 0 || timer_trigger.next_deadline() ? Instant::min() : snapshotter.rests_until();
 }
 
-void Jobs::end_short_turn() {
+bool Jobs::stay_at_rest() {
+  if (applier.has_more() || node.raft().has_output() || !node.events().empty() || !node.completions().empty())
+    return false;
+  return node.raft().now() < submitter.next_deadline().value_or(Instant::max()) && stay_steady();
+}
+
+void Jobs::end_short_turn(bool had_output) {
+  if (had_output) output.run();
   catch_up.update(node.raft());
   space.end_turn();
+  clock.end_turn();
 }
 
 bool Jobs::have_more() const {

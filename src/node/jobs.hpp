@@ -48,10 +48,13 @@ struct Jobs {
   [[nodiscard]] bool are_steady();
   // The part of that answer which routine work can change. Call it in each steady turn, after applying.
   [[nodiscard]] bool stay_steady() { return !applier.is_applying() && space.has_reserve(); }
-  // Whether the jobs of a steady turn would do nothing unless Raft has output, or one of their deadlines has passed.
-  [[nodiscard]] bool wait_for_raft();
-  // Call this in place of `run` and `end_turn` if Raft had no output then.
-  void end_short_turn();
+  // Call this after a steady turn. Until this time or a job's deadline, Runtime::feed_replication gives the jobs no work
+  // as long as `stay_at_rest` holds.
+  [[nodiscard]] Instant rest_until() const;
+  // Call this after Raft's output was carried out.
+  [[nodiscard]] bool stay_at_rest();
+  // Call this in place of `run` and `end_turn` if the jobs stay at rest.
+  void end_short_turn(bool had_output);
   // The earliest deadline of the jobs that a steady node skips.
   [[nodiscard]] std::optional<Instant> deadline_of_skipped() const;
   // Runs the jobs that need an idle state machine. Call this before a batch begins: under load, the machine is idle

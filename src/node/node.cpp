@@ -53,6 +53,7 @@ Node::~Node() { impl_->stop(); }
 
 void Node::submit(ByteView command, SubmitOptions options, Completion<Applied> done) {
   if (!accepts_call(*impl_, done)) return;
+  impl_->before_command();
   options.deadline = earliest_end(options, impl_->executor());
   impl_->jobs().submitter.submit(command, std::move(options), std::move(done));
   // The state machine or the gate has stopped the node while it looked at the command, so no turn answers the caller.
@@ -156,7 +157,11 @@ void Node::receive(PeerMessage message, ReplyPath reply_path) {
   const auto self = impl_;  // a callback may destroy the node
   self->jobs().inbox.receive(std::move(message), std::move(reply_path));
 }
-void Node::on_message(PeerMessage message) { receive(std::move(message), {}); }
+void Node::on_message(PeerMessage message) {
+  check_thread(impl_->executor());
+  const auto self = impl_;
+  self->jobs().inbox.receive(std::move(message), {});
+}
 void Node::on_unreachable(NodeId peer) {
   check_thread(impl_->executor());
   impl_->feed([&] { impl_->raft().unreachable(peer); });

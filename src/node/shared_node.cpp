@@ -4,9 +4,9 @@
 
 namespace keel {
 
-SharedNode::SharedNode(Node& node, TurnQueue& turns) : impl_(*node.impl_) { impl_.share_turns(turns); }
+SharedNode::SharedNode(Node& node, TurnQueue& turns) : impl_(*node.impl_), turns_(turns) { impl_.share_turns(turns); }
 
-void SharedNode::before_input() { impl_.before_input(); }
+void SharedNode::before_input() { impl_.before_input_among(turns_); }
 
 void SharedNode::receive(PeerMessage&& message) { impl_.jobs().inbox.receive(std::move(message), {}); }
 

@@ -23,6 +23,7 @@ class SharedNode {
 
  private:
   Node::Impl& impl_;
+  TurnQueue& turns_;
 };
 
 }  // namespace keel

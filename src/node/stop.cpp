@@ -48,7 +48,7 @@ void Node::Impl::stop() {
   events().deliver_all();
   completions().run_all();
   set_state(NodeState::stopped);
-  if (turns_ != nullptr && pump_posted_) turns_->remove(*this);
+  if (turns() != nullptr && pump_posted_) turns()->remove(*this);
 }
 
 }  // namespace keel

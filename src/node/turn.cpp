@@ -1,34 +1,33 @@
 #include "node/impl.hpp"
+#include "node/prefetch.hpp"
 
 namespace keel {
-namespace {
 
-void prefetch(const void* begin, std::size_t bytes) {
-  constexpr std::size_t cache_line = 64;
-#pragma GCC unroll 32
-  for (std::size_t offset = 0; offset < bytes; offset += cache_line)
-    __builtin_prefetch(static_cast<const char*>(begin) + offset);
+// The node is loaded into the processor's cache while the other node has its turn.
+void Node::Impl::before_input_among(TurnQueue& turns) {
+  if (!turns.would_run_newest(this)) return;
+  prefetch_for_replication(*this, jobs_);
+  if (in_turn_) return;
+  turns.run_newest(this);
+  prefetch_lists(raft());
 }
 
-}  // namespace
-
-// Among a thousand busy nodes, each has left the processor's cache since its last turn. So it is loaded while the other
-// node has its turn.
-void Node::Impl::before_input() {
-  if (turns_ == nullptr || in_turn_ || !turns_->would_run_newest(this)) return;
-  prefetch(this, sizeof *this);
-  turns_->run_newest(this);
+void Node::Impl::before_command() {
+  if (turns() == nullptr || is_turn_due()) return;
+  prefetch_for_replication(*this, jobs_);
+  prefetch_for_command(jobs_);
+  prefetch_lists(raft());
 }
 
 void Node::Impl::request_turn() {
-  has_only_confirmations_ = false;
+  has_only_replication_ = false;
   request_short_turn();
 }
 
 void Node::Impl::request_short_turn() {
   if (pump_posted_ || in_turn_ || state() == NodeState::stopped) return;
   pump_posted_ = true;
-  if (turns_ != nullptr) return turns_->add(*this);
+  if (turns() != nullptr) return turns()->add(*this);
   executor().post([this, weak = alive()] {
     const auto self = weak.lock();
     if (self == nullptr) return;
@@ -39,7 +38,7 @@ void Node::Impl::request_short_turn() {
 // A TurnQueue does not keep the node alive meanwhile, because a host destroys no node from inside a callback.
 void Node::Impl::take_turn(bool follows_input) {
   pump_posted_ = false;
-  if (!follows_input) forget_time();  // time may have passed since the turn's first input
+  if (!follows_input) forget_own_time();  // time may have passed since the turn's first input
   pump();
 }
 
@@ -47,37 +46,24 @@ void Node::Impl::take_turn(bool follows_input) {
 // commit notices of the first: one write per peer instead of two.
 void Node::Impl::pump() {
   if (state() == NodeState::stopped) return;
-  const bool is_short = run_short_turn();
-  has_only_confirmations_ = true;
-  if (!is_short) run_turn();
-  if (runs() && raft().has_output()) {
+  TurnKind kind = run_turn();
+  if (kind == TurnKind::full && runs() && raft().has_output()) {
     forget_time();
-    run_turn();
+    kind = run_turn();
   }
   guard_routine([this] { jobs_.outbox.flush(); });
-  forget_time();
-  if (is_short && steady().holds()) return;
+  if (kind != TurnKind::full && steady().holds()) {
+    forget_own_time();
+    if (kind == TurnKind::only_output) arm_timer(jobs_.submitter.next_deadline());
+    return;
+  }
+  forget_time();  // the state machine or a caller may have taken long
   if (!completions().empty() || !events().empty() || (runs() && jobs_.have_more())) request_turn();
   if (!steady().holds() && steady().may_begin() && runs() && jobs_.are_steady())
     steady().begin(jobs_.deadline_of_skipped());
-  arm_timer();
+  if (runs()) arm_timer(jobs_.next_deadline());
+  if (steady().holds() && timer_ != TimerId()) jobs_rest_until_ = std::min(timer_at_, jobs_.rest_until());
   if (woken_ && !raft().is_asleep()) std::exchange(woken_, nullptr)();
-}
-
-// Half of the turns of a busy node only release an acknowledgement, or note one that commits nothing. The timer is due no
-// later than any deadline. Returns false if the turn has other work.
-bool Node::Impl::run_short_turn() {
-  if (!has_only_confirmations_ || !steady().holds() || timer_ == TimerId()) return false;
-  bool is_over = false;
-  in_turn_ = true;
-  guard_routine([&] {
-    jobs_.outbox.release();
-    is_over = has_only_confirmations_ && steady().holds() && runs() && raft().now() < timer_at_ &&
-              jobs_.wait_for_raft() && raft().skip_empty_output();
-  });
-  in_turn_ = false;
-  if (is_over) jobs_.end_short_turn();
-  return is_over;
 }
 
 // Sleeping cancels the timer. The next turn arms a new one only if a job has a deadline.
@@ -99,30 +85,58 @@ bool Node::Impl::sleep(Task woken, std::optional<Index> missing) {
   return true;
 }
 
-void Node::Impl::run_turn() {
+Node::Impl::TurnKind Node::Impl::run_turn() {
+  TurnKind kind = TurnKind::full;
   in_turn_ = true;
-  guard_routine([this] { do_work(); });
+  guard_routine([&] { kind = do_work(); });
   set_time_of_jobs(std::nullopt);
   in_turn_ = false;
+  if (kind != TurnKind::full) return kind;
+  jobs_rest_until_ = Instant::min();
   jobs_.end_turn();
   events().deliver();
   completions().run();
   if (!steady().holds()) guard_routine([this] { jobs_.restorer.restore_if_due(); });
+  return kind;
 }
 
-void Node::Impl::do_work() {
+// Of the eight turns that a command takes on three steady nodes, only those that apply it need the jobs.
+Node::Impl::TurnKind Node::Impl::do_work() {
+  const bool had_only_replication = std::exchange(has_only_replication_, true);
   if (steady().holds() && raft().now() >= steady().deadline().value_or(Instant::max())) steady().end();
   jobs_.outbox.release();
-  jobs_.messenger.send_queued();
-  if (!runs()) return;
-  if (raft().is_asleep() && !jobs_.are_idle()) raft().wake();
-  jobs_.reader.ask_raft();
-  do {
+  if (had_only_replication && may_end_early()) {
+    const bool has_output = !raft().skip_empty_output();
+    if (has_output) jobs_.output.carry_out();
+    if (may_end_early() && jobs_.stay_at_rest()) {
+      set_time_of_jobs(raft().now());
+      jobs_.end_short_turn(has_output);
+      return has_output ? TurnKind::only_output : TurnKind::empty;
+    }
+  } else {
+    jobs_.messenger.send_queued();
+    if (!runs()) return TurnKind::full;
+    if (raft().is_asleep() && !jobs_.are_idle()) raft().wake();
+    jobs_.reader.ask_raft();
     jobs_.output.carry_out();
+  }
+  apply_and_run_jobs();
+  return TurnKind::full;
+}
+
+bool Node::Impl::may_end_early() {
+  return has_only_replication_ && steady().holds() && runs() && raft().now() < jobs_rest_until_;
+}
+
+void Node::Impl::apply_and_run_jobs() {
+  if (turns() != nullptr && jobs_.applier.has_more()) prefetch_for_applying(jobs_);
+  while (true) {
     if (runs() && !steady().holds()) jobs_.run_between_batches();
     if (runs() && !steady().holds()) jobs_.machine_history.tell_machine();
     if (runs()) jobs_.machine_feed.apply();
-  } while (runs() && raft().has_output());
+    if (!runs() || !raft().has_output()) break;
+    jobs_.output.carry_out();
+  }
   run_jobs();
   if (runs() && raft().is_asleep() && jobs_.progress.is_hung()) raft().wake();  // the peers must learn of the hang
 }
@@ -137,14 +151,16 @@ void Node::Impl::run_jobs() {
 
 // Arms a single timer for the earliest deadline. A timer that is already armed for an earlier time is kept: its turn
 // finds nothing to do, and arms the next timer.
-void Node::Impl::arm_timer() {
+void Node::Impl::arm_timer(std::optional<Instant> of_jobs) {
   if (!runs()) return;
-  const std::optional<Instant> next = earliest(raft().next_deadline(), jobs_.next_deadline());
+  const std::optional<Instant> next = earliest(raft().next_deadline(), of_jobs);
   if (!next || (timer_ != TimerId() && timer_at_ <= *next)) return;
   cancel_timer();
   timer_at_ = *next;
+  jobs_rest_until_ = std::min(jobs_rest_until_, *next);
   timer_ = executor().at(*next, routine_while_running([this] {
     timer_ = TimerId();
+    has_only_replication_ = false;
     forget_time();
     pump();
   }));

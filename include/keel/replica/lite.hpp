@@ -91,17 +91,21 @@ class Replica {
   // it never will be.
   [[nodiscard]] std::future<Result<Applied>> submit(std::string_view command, CallOptions options = {}) {
     auto [done, future] = make_future<Applied>();
-    begin_submit(*core_, std::string(command), options, std::move(done));
+    begin_submit(*core_, command, options, std::move(done));
     return std::move(future);
   }
   template <class Token>
   auto submit(std::string_view command, CallOptions options, Token&& token) {
-    return start_replica_call<Applied>(
-        loop_of(*core_), core_,
-        [command = std::string(command), options](Core& core, Completion<Applied> done) mutable {
-          begin_submit(core, std::move(command), options, std::move(done));
-        },
-        std::forward<Token>(token));
+    if constexpr (detail::PlainCallback<Token, Applied>) {
+      submit_and_post(command, options, detail::callback_of<Applied>(std::forward<Token>(token)));
+    } else {
+      return start_replica_call<Applied>(
+          loop_of(*core_), core_,
+          [command = std::string(command), options](Core& core, Completion<Applied> done) {
+            begin_submit(core, command, options, std::move(done));
+          },
+          std::forward<Token>(token));
+    }
   }
 
   // Submits many commands with one call, which is faster, and returns the result of each when all have one. They are separate
@@ -290,7 +294,8 @@ class Replica {
   explicit Replica(std::shared_ptr<Core> core);
   static Result<Replica> open_on(const ReplicaLoop* loop, ReplicaOptions options, StateMachine& machine);
 
-  static void begin_submit(Core& core, std::string command, CallOptions options, Completion<Applied> done);
+  void submit_and_post(std::string_view command, CallOptions options, Completion<Applied> callback);
+  static void begin_submit(Core& core, std::string_view command, CallOptions options, Completion<Applied> done);
   static void begin_submit(OpenSession& session, std::string command, CallOptions options, Completion<Applied> done);
   static void begin_submit_all(Core& core, std::vector<std::string> commands, CallOptions options,
                                Completion<Results> done);

@@ -74,6 +74,12 @@ class OpenBlock {
  public:
   ~OpenBlock() { replace(nullptr); }
 
+  Payload allocate_unframed(std::size_t size) {
+    Payload payload = allocate(Payload::head_room, size);
+    std::fill_n(payload.begin() - Payload::head_room, Payload::head_room, std::byte{});
+    return payload;
+  }
+
   // A payload with `before` bytes of space for its header.
   Payload allocate(std::size_t before, std::size_t size) {
     constexpr std::size_t alignment = 8;
@@ -96,12 +102,12 @@ class OpenBlock {
 };
 
 thread_local OpenBlock open_block;
+thread_local OpenBlock short_lived_block;
 
 }  // namespace
 
 Payload copy_command(ByteView command) {
-  Payload payload = open_block.allocate(Payload::head_room, command.size());
-  std::fill_n(payload.begin() - Payload::head_room, Payload::head_room, std::byte{});
+  Payload payload = open_block.allocate_unframed(command.size());
   copy_bytes(payload.begin(), command);
   return payload;
 }
@@ -112,6 +118,8 @@ Payload copy_frame(ByteView frame, std::size_t head) {
   payload.set_head(head);
   return payload;
 }
+
+Payload make_short_lived(std::size_t size) { return short_lived_block.allocate_unframed(size); }
 
 std::size_t arena_bytes() { return BlockPool::get().bytes(); }
 

@@ -18,6 +18,9 @@ inline constexpr std::size_t max_arena_frame = arena_block_bytes / 8;
 [[nodiscard]] Payload copy_command(ByteView command);
 // Copies a whole frame whose header has `head` bytes, and returns its payload.
 [[nodiscard]] Payload copy_frame(ByteView frame, std::size_t head);
+// Like Payload::with_size, for bytes that are released after one write. They get blocks of their own, which no entry
+// keeps alive.
+[[nodiscard]] Payload make_short_lived(std::size_t size);
 
 // What the arena has taken from the system.
 [[nodiscard]] std::size_t arena_bytes();

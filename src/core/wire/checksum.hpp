@@ -3,6 +3,7 @@
 #define XXH_INLINE_ALL  // most inputs are so small that a function call would cost more
 #include <xxhash.h>
 
+#include "core/wire/checksum_avx2.hpp"
 #include "keel/base/payload.hpp"
 
 namespace keel::wire {
@@ -11,6 +12,11 @@ inline constexpr std::size_t checksum_size = sizeof(std::uint64_t);
 
 // XXH3-64. The seed binds the checksum to a value that is not part of the bytes.
 [[nodiscard]] inline std::uint64_t checksum_of(ByteView bytes, std::uint64_t seed = 0) {
+#ifdef __x86_64__
+  constexpr std::size_t longest_without_vectors = 240;
+  if (bytes.size() > longest_without_vectors && __builtin_cpu_supports("avx2"))
+    return checksum_with_avx2(bytes.data(), bytes.size(), seed);
+#endif
   return XXH3_64bits_withSeed(bytes.data(), bytes.size(), seed);
 }
 

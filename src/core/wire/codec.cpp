@@ -6,6 +6,7 @@
 #include "core/wire/checksum.hpp"
 #include "core/wire/fields.hpp"
 #include "core/wire/headroom.hpp"
+#include "core/wire/in_place.hpp"
 #include "core/wire/message_fields.hpp"
 #include "keel/base/assert.hpp"
 #include "keel/wire/frame.hpp"
@@ -54,8 +55,8 @@ struct Head {
   NodeId from;
   NodeId to;
   Term term;  // 0 in the node layer's own messages
-  Sender sender;
 };
+constexpr std::size_t common_head_bytes = 92;  // the Head and the sender
 
 // Passes the fields of a message's head to a Reader or Writer. Entries and bytes are left out, because they form the
 // tail.
@@ -77,8 +78,7 @@ void fields(Io& io, auto& part) {
   FixedFields<Io> each{io};
   name_fields(each, part);
 }
-void head_fields(auto& io, Of<Head> auto& head) {
-  auto& sender = head.sender;
+void head_fields(auto& io, Of<Head> auto& head, Of<Sender> auto& sender) {
   io(head.version, head.type, sender.newest_format, head.group, head.from, head.to, head.term);
   io(sender.cluster, sender.incarnation);
   fields(io, sender.run);
@@ -140,6 +140,23 @@ bool too_large(const HasBytes auto& body) { return bytes_of(body).size() > max_p
 bool too_large(const auto&) { return false; }
 std::size_t tail_size(const HasBytes auto& body) { return bytes_of(body).size() + checksum_size; }
 
+// Returns the end of the head. With everything inlined, a field is one load and one store.
+template <class Body>
+[[gnu::flatten]] std::byte* write_head(std::byte* at, const Head& head, const Sender& sender, const Body& body) {
+  Writer writer(at);
+  head_fields(writer, head, sender);
+  fields(writer, body);
+  if constexpr (has_tail<Body>) writer(static_cast<std::uint32_t>(tail_count(body)));
+  return writer.at();
+}
+
+// The size is a constant, so the compiler drops the check of each field.
+[[gnu::flatten]] void read_common_head(const std::byte* at, Head& head, Sender& sender) {
+  Reader reader({at, common_head_bytes});
+  head_fields(reader, head, sender);
+  KEEL_ASSERT(reader.ok() && reader.left() == 0, "the common part of a head has a fixed size");
+}
+
 }  // namespace
 
 class Encoder {
@@ -147,16 +164,13 @@ class Encoder {
   explicit Encoder(Encoded& out) : out_(out) {}
 
   template <class Body>
-  Result<void> message(Head head, const Body& body) {
+  Result<void> message(Head head, const Sender& sender, const Body& body) {
     head.type = static_cast<std::uint8_t>(type_of(body));
     std::byte* const prefix = out_.reserve(max_head);
     std::byte* const start = prefix + length_prefix_bytes;
-    Writer writer(start);
-    head_fields(writer, head);
-    fields(writer, body);
-    if constexpr (has_tail<Body>) writer(static_cast<std::uint32_t>(tail_count(body)));
+    std::byte* const end = write_head(start, head, sender, body);
 
-    const ByteView checked(start, writer.at());
+    const ByteView checked(start, end);
     std::size_t size = checked.size() + checksum_size;
     if constexpr (has_tail<Body>) size += tail_size(body);
     if (size > max_message_bytes || too_large(body)) {
@@ -167,7 +181,7 @@ class Encoder {
     }
     store(prefix, static_cast<std::uint32_t>(size));
     const std::uint64_t checksum = checksum_of(checked, size);
-    store(writer.at(), checksum);
+    store(end, checksum);
     out_.commit(length_prefix_bytes + checked.size() + checksum_size);
     if constexpr (has_tail<Body>) tail(body, checksum);
     return {};
@@ -195,20 +209,21 @@ class Encoder {
   Encoded& out_;
 };
 
+Result<void> encode(const Message& message, const Sender& sender, Encoded& out) {
+  const Head head{.group = message.group, .from = message.from, .to = message.to, .term = message.term};
+  return std::visit([&](const auto& body) { return Encoder(out).message(head, sender, body); }, message.body);
+}
+
 Result<void> encode(const PeerMessage& message, Encoded& out) {
-  Head head{.group = message.group, .from = message.from, .to = message.to, .term = {}, .sender = message.sender};
-  if (const auto* raft = std::get_if<Message>(&message.body)) {
-    KEEL_ASSERT(raft->group == message.group && raft->from == message.from && raft->to == message.to,
-                "a Raft message has the same group, sender and receiver as its PeerMessage");
-    head.term = raft->term;
-    return std::visit([&](const auto& body) { return Encoder(out).message(head, body); }, raft->body);
-  }
+  const Head head{.group = message.group, .from = message.from, .to = message.to, .term = {}};
   return std::visit(
       [&](const auto& body) -> Result<void> {
         if constexpr (std::same_as<std::decay_t<decltype(body)>, Message>) {
-          return {};
+          KEEL_ASSERT(body.group == message.group && body.from == message.from && body.to == message.to,
+                      "a Raft message has the same group, sender and receiver as its PeerMessage");
+          return encode(body, message.sender, out);
         } else {
-          return Encoder(out).message(head, body);
+          return Encoder(out).message(head, message.sender, body);
         }
       },
       message.body);
@@ -222,12 +237,19 @@ class Decoder {
   Decoder(Block& block, std::size_t offset, std::size_t size, ClusterId cluster)
       : block_(block), offset_(offset), bytes_(block.data() + offset, size), cluster_(cluster), reader_(bytes_) {}
 
-  // `out` must be new. After an error it has parts of the message.
   Result<void> message(PeerMessage& out);
 
  private:
   template <class Body>
   Result<void> with(PeerMessage& out);
+  // The copy of the reader stays in registers.
+  template <class Body>
+  [[gnu::flatten]] void read_fields(Body& body) {
+    Reader reader = reader_;
+    fields(reader, body);
+    if constexpr (has_tail<Body>) reader(tail_count_);
+    reader_ = reader;
+  }
   bool head_intact();
   Result<void> tail(AppendRequest& body);
   Result<void> tail(HasBytes auto& body);
@@ -235,7 +257,8 @@ class Decoder {
   template <class Body>
   Body& begin_body(PeerMessage& out) const {
     if constexpr (std::constructible_from<MessageBody, Body>) {
-      Message& raft = std::get<Message>(out.body);  // as constructed
+      if (!std::holds_alternative<Message>(out.body)) out.body.emplace<Message>();
+      Message& raft = std::get<Message>(out.body);
       raft.group = head_.group;
       raft.from = head_.from;
       raft.to = head_.to;
@@ -261,17 +284,18 @@ class Decoder {
 
 Result<void> Decoder::message(PeerMessage& out) {
   if (bytes_.size() > max_message_bytes) return corrupt("exceeds the maximum size");
-  head_fields(reader_, head_);
-  if (!reader_.ok()) return corrupt("truncated");
+  if (bytes_.size() < common_head_bytes)
+    return fail(ErrorCode::corrupt, fmt::format("message of {} bytes: truncated", bytes_.size()));
+  read_common_head(bytes_.data(), head_, out.sender);
+  reader_.skip(common_head_bytes);
   if (head_.version != message_version) {
     return fail(ErrorCode::wrong_version,
                 fmt::format("message version {}, this build supports version {}", head_.version, message_version));
   }
-  if (cluster_ == cluster_of_sender) cluster_ = head_.sender.cluster;
+  if (cluster_ == cluster_of_sender) cluster_ = out.sender.cluster;
   out.group = head_.group;
   out.from = head_.from;
   out.to = head_.to;
-  out.sender = head_.sender;
   switch (static_cast<Type>(head_.type)) {
     case Type::vote_request: return with<VoteRequest>(out);
     case Type::vote_reply: return with<VoteReply>(out);
@@ -300,8 +324,7 @@ Result<void> Decoder::message(PeerMessage& out) {
 template <class Body>
 Result<void> Decoder::with(PeerMessage& out) {
   Body& body = begin_body<Body>(out);
-  fields(reader_, body);
-  if constexpr (has_tail<Body>) reader_(tail_count_);
+  read_fields(body);
   if (!head_intact()) return corrupt("truncated, field out of range, or checksum mismatch");
   constexpr bool has_term = std::constructible_from<MessageBody, Body>;
   if (!has_term && head_.term != Term{}) return corrupt("term in a message without one");
@@ -367,11 +390,14 @@ Result<std::size_t> decode_length(ByteView bytes) {
 }
 
 Result<PeerMessage> decode(Block& block, std::size_t offset, std::size_t size, ClusterId cluster) {
-  KEEL_ASSERT(offset <= block.size() && size <= block.size() - offset, "the bytes to decode lie inside the block");
-  Result<PeerMessage> message(std::in_place);
-  if (auto decoded = Decoder(block, offset, size, cluster).message(*message); !decoded)
-    message = std::unexpected(std::move(decoded).error());
+  PeerMessage message;
+  KEEL_TRY(decode_into(message, block, offset, size, cluster));
   return message;
+}
+
+Result<void> decode_into(PeerMessage& out, Block& block, std::size_t offset, std::size_t size, ClusterId cluster) {
+  KEEL_ASSERT(offset <= block.size() && size <= block.size() - offset, "the bytes to decode lie inside the block");
+  return Decoder(block, offset, size, cluster).message(out);
 }
 
 }  // namespace keel::wire

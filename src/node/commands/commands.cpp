@@ -21,7 +21,7 @@ Error timed_out(LogPosition command) {
 
 }  // namespace
 
-void Commands::add(Waiting command) {
+void Commands::add(Waiting&& command) {
   // This node lost its leadership and the end of its log, and now leads again with a shorter log.
   while (!waiting_.empty() && waiting_.back().position.index >= command.position.index) {
     Waiting displaced = std::move(waiting_.back());
@@ -30,6 +30,7 @@ void Commands::add(Waiting command) {
     if (displaced.done) displaced_.emplace(index, std::move(displaced));
   }
   if (command.deadline) deadlines_.add(*command.deadline, command.position);
+  has_had_context_ = has_had_context_ || command.context != nullptr;
   waiting_.push_back(std::move(command));
   ++live_;
 }
@@ -58,7 +59,7 @@ Commands::Waiting* Commands::find(LogPosition position) {
 }
 
 Context Commands::context_at(LogPosition position) {
-  if (live_ == 0) return nullptr;
+  if (live_ == 0 || !has_had_context_) return nullptr;
   const Waiting* command = find(position);
   return command == nullptr ? nullptr : command->context;
 }

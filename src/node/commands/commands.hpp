@@ -27,7 +27,7 @@ class Commands {
     std::optional<Instant> deadline;
   };
 
-  void add(Waiting command);
+  void add(Waiting&& command);
   [[nodiscard]] std::size_t size() const { return live_; }
 
   // The context of the command at `position` if it is waiting; otherwise null.
@@ -56,6 +56,7 @@ class Commands {
   Deadlines<LogPosition> deadlines_;
   std::size_t live_ = 0;  // commands that are not answered yet
   Term applied_term_;
+  bool has_had_context_ = false;
 };
 
 }  // namespace keel

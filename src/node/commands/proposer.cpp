@@ -17,7 +17,7 @@ Result<LogPosition> Proposer::propose(EntryKind kind, Payload payload, Envelope 
   if (!clock.known()) {
     return fail(ErrorCode::no_leader, "this node is starting and has not yet read the end of its log");
   }
-  if (founding.is_in_progress()) return fail(ErrorCode::no_leader, "the cluster is being founded; try again");
+  if (is_being_founded()) return fail(ErrorCode::no_leader, "the cluster is being founded; try again");
   if (auto refused = gate.check_command(kind)) return std::unexpected(std::move(*refused));
   if (is_for_machine(kind) && is_far_ahead_of_machine())
     return fail(ErrorCode::overloaded, "the leader's state machine is far behind its log; try again later");
@@ -58,7 +58,7 @@ bool Proposer::is_far_ahead_of_machine() {
 }
 
 bool Proposer::must_await_founding() const {
-  return raft.role() == RoleName::leader && founding.is_in_progress() && founding_queue_.accepts();
+  return raft.role() == RoleName::leader && is_being_founded() && founding_queue_.accepts();
 }
 
 void Proposer::await_founding(std::size_t bytes, Task resume) {

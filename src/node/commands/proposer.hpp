@@ -110,6 +110,7 @@ class Proposer : private ProposerNeeds {
   void release_all() { founding_queue_.release(); }
 
  private:
+  [[nodiscard]] bool is_being_founded() const { return !node.steady().holds() && founding.is_in_progress(); }
   [[nodiscard]] bool is_far_ahead_of_machine();
 
   FoundingQueue founding_queue_;

@@ -23,12 +23,12 @@ Error reserved_kind(EntryKind kind) {
 
 }  // namespace
 
-void Submitter::submit(ByteView bytes, SubmitOptions submitted, Completion<Applied> done) {
+void Submitter::submit(ByteView bytes, SubmitOptions&& submitted, Completion<Applied>&& done) {
   if (submitted.kind == EntryKind::hold) return node.refuse(std::move(done), reserved_kind(submitted.kind));
   submit_own(bytes, std::move(submitted), std::move(done));
 }
 
-void Submitter::submit_own(ByteView bytes, SubmitOptions submitted, Completion<Applied> done) {
+void Submitter::submit_own(ByteView bytes, SubmitOptions&& submitted, Completion<Applied>&& done) {
   auto refused = check(bytes, submitted);
   if (!refused && submitted.deadline && *submitted.deadline <= node.now()) {
     refused = Error{ErrorCode::invalid, "the deadline had already expired; the command was not appended"};
@@ -52,7 +52,7 @@ void Submitter::submit_own(ByteView bytes, SubmitOptions submitted, Completion<A
   if (must_fetch && node.runs())
     return node.guard([&] { submit_with_data(bytes, std::move(submitted), std::move(done)); });
   std::optional<Result<LogPosition>> proposed;
-  node.feed_routine([&] {
+  node.feed_replication([&] {
     if (auto no_space = space.check_command(submitted.kind, bytes)) {
       proposed = std::unexpected(std::move(*no_space));
     } else if (node.runs()) {
@@ -90,7 +90,8 @@ std::optional<Error> Submitter::check(ByteView bytes, const SubmitOptions& submi
     return Error{ErrorCode::too_large, fmt::format("the command has {} bytes; max_entry_bytes is {}", bytes.size(),
                                                    options.raft.max_entry_bytes)};
   }
-  if (const char* why_not = health.why_not_applying()) {
+  const bool is_healthy = node.steady().holds() && !raft.is_stalled();  // the other problems end the steady state
+  if (const char* why_not = is_healthy ? nullptr : health.why_not_applying()) {
     Error why = node.not_leader_error();
     why.message = fmt::format("{}; {}", why_not, why.message);
     return why;

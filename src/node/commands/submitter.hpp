@@ -35,9 +35,9 @@ class Submitter : private SubmitterNeeds {
  public:
   explicit Submitter(const SubmitterNeeds& needs) : SubmitterNeeds(needs) {}
 
-  void submit(ByteView bytes, SubmitOptions submitted, Completion<Applied> done);
+  void submit(ByteView bytes, SubmitOptions&& submitted, Completion<Applied>&& done);
   // Like `submit`, but also accepts entries of the kind `hold`, which callers may not submit.
-  void submit_own(ByteView bytes, SubmitOptions submitted, Completion<Applied> done);
+  void submit_own(ByteView bytes, SubmitOptions&& submitted, Completion<Applied>&& done);
   [[nodiscard]] std::optional<Error> check(ByteView bytes, const SubmitOptions& submitted) const;
   void handle_reply(NodeId from, Incarnation directory, const ForwardReply& reply);
   void run();

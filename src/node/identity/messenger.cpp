@@ -8,17 +8,21 @@ namespace keel {
 
 void Messenger::send(NodeId to, Body&& body, const Route* route) { outbox.send(address(to, std::move(body)), route); }
 
-void Messenger::send(Message&& message, const Route* route) {
-  const Sender* const known = node.steady().sender_to(message.to);
-  if (known == nullptr) {
-    const NodeId to = message.to;
-    return send(to, std::move(message), route);
-  }
-  outbox.send({message.group, message.from, message.to, std::move(message), *known}, route);
-}
-
 void Messenger::send_after(WriteId after, NodeId to, Body&& body, const Route* route) {
   outbox.send_after(after, address(to, std::move(body)), route);
+}
+
+void Messenger::send(Message&& message, const Route* route) {
+  const NodeId to = message.to;
+  const Sender* const known = route == nullptr ? node.steady().sender_to(to) : nullptr;
+  known == nullptr ? send(to, std::move(message), route) : outbox.send(std::move(message), *known);
+}
+
+void Messenger::send_after(WriteId after, Message&& message, const Route* route) {
+  const NodeId to = message.to;
+  const Sender* const known = route == nullptr ? node.steady().sender_to(to) : nullptr;
+  if (known == nullptr) return send_after(after, to, std::move(message), route);
+  outbox.send_after(after, std::move(message), *known);
 }
 
 void Messenger::send_next_turn(NodeId to, Body&& body) { queued_.push_back(address(to, std::move(body))); }

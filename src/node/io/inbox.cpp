@@ -38,17 +38,37 @@ bool is_routine(const PeerMessage& message, const Raft& raft) {
          !std::holds_alternative<TimeoutNow>(protocol->body);
 }
 
+bool is_replication(const PeerMessage& message) {
+  const auto* protocol = std::get_if<Message>(&message.body);
+  return protocol != nullptr &&
+         (std::holds_alternative<AppendRequest>(protocol->body) || std::holds_alternative<AppendReply>(protocol->body));
+}
+
 }  // namespace
 
 void Inbox::receive(PeerMessage&& message, ReplyPath&& path) {
   if (!node.runs()) return;
+  if (path || !is_steady_replication(message)) return receive_checked(std::move(message), std::move(path));
+  node.feed_replication([&] { receive_protocol(message, nullptr); });
+}
+
+// Whether this is an append or its reply, which passes all checks of `receive_checked` and keeps the node steady.
+bool Inbox::is_steady_replication(const PeerMessage& message) const {
+  return is_replication(message) && is_for_this_node(message) &&
+         node.steady().has_admitted(message.from, message.sender) && is_routine(message, raft);
+}
+
+bool Inbox::is_for_this_node(const PeerMessage& message) const {
+  return message.group == raft.options().group && message.to == raft.options().id;
+}
+
+void Inbox::receive_checked(PeerMessage&& message, ReplyPath&& path) {
   if (path || !is_routine(message, raft)) node.steady().end();
   const std::optional<Route> route =
       path ? std::optional<Route>({message.from, std::make_shared<ReplyPath>(std::move(path))}) : std::nullopt;
   const Route* through = route ? &*route : nullptr;
   const NodeId from = message.from;
-  const bool ours = message.group == raft.options().group && message.to == raft.options().id;
-  if (!ours) return node.reject(from, wire_name(message), RejectReason::not_for_us);
+  if (!is_for_this_node(message)) return node.reject(from, wire_name(message), RejectReason::not_for_us);
   // The sender has restarted. A follower is told by the leader's heartbeats, unless it was the leader that has.
   const auto* introduction = std::get_if<Introduction>(&message.body);
   const bool asks = introduction != nullptr && introduction->wants_answer;
@@ -67,9 +87,7 @@ void Inbox::receive(PeerMessage&& message, ReplyPath&& path) {
   if (!node.steady().has_admitted(from, message.sender) && !admit(message, through)) return;
   if (asks) node.guard([&] { checker.repeat_report(from); });
   if (introduction != nullptr) return;
-  const auto input = [&] { dispatch(message, through); };
-  const bool confirms = protocol != nullptr && std::holds_alternative<AppendReply>(protocol->body);
-  confirms ? node.feed_confirmation(input) : node.feed_routine(input);
+  node.feed_routine([&] { dispatch(message, through); });
 }
 
 bool Inbox::admit(const PeerMessage& message, const Route* route) {
@@ -87,13 +105,8 @@ bool Inbox::admit(const PeerMessage& message, const Route* route) {
 void Inbox::dispatch(PeerMessage& message, const Route* route) {
   const NodeId from = message.from;
   const Incarnation directory = message.sender.incarnation;
-  if (auto* protocol = std::get_if<Message>(&message.body)) {
-    if (protocol->from != from) return node.reject(from, name_of(protocol->body), RejectReason::malformed);
-    if (const auto commit = commit_of_leader(message); commit && protocol->term >= raft.term()) {
-      catch_up.leader_committed(*commit, std::holds_alternative<AppendRequest>(protocol->body), raft.now());
-      checker.heard_leader();
-    }
-    receive_raft_message(std::move(*protocol), route);
+  if (std::holds_alternative<Message>(message.body)) {
+    receive_protocol(message, route);
   } else if (auto* request = std::get_if<ForwardRequest>(&message.body)) {
     forward_server.handle_request(from, std::move(*request), route);
   } else if (const auto* reply = std::get_if<ForwardReply>(&message.body)) {
@@ -115,6 +128,16 @@ void Inbox::dispatch(PeerMessage& message, const Route* route) {
   } else if (const auto* report = std::get_if<MachineReport>(&message.body)) {
     checker.handle_report(from, message.sender, *report);
   }
+}
+
+void Inbox::receive_protocol(PeerMessage& message, const Route* route) {
+  Message& protocol = std::get<Message>(message.body);
+  if (protocol.from != message.from) return node.reject(message.from, name_of(protocol.body), RejectReason::malformed);
+  if (const auto commit = commit_of_leader(message); commit && protocol.term >= raft.term()) {
+    catch_up.leader_committed(*commit, std::holds_alternative<AppendRequest>(protocol.body), raft.now());
+    checker.heard_leader();
+  }
+  receive_raft_message(std::move(protocol), route);
 }
 
 void Inbox::receive_raft_message(Message&& message, const Route* route) {

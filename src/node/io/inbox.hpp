@@ -53,6 +53,10 @@ class Inbox : private InboxNeeds {
   void receive_raft_message(Message&& message, const Route* route);
 
  private:
+  [[nodiscard]] bool is_steady_replication(const PeerMessage& message) const;
+  [[nodiscard]] bool is_for_this_node(const PeerMessage& message) const;
+  void receive_checked(PeerMessage&& message, ReplyPath&& path);
+  void receive_protocol(PeerMessage& message, const Route* route);
   [[nodiscard]] bool admit(const PeerMessage& message, const Route* route);
   void dispatch(PeerMessage& message, const Route* route);
   void record_peer_report(const Message& message);

@@ -24,6 +24,7 @@ void MachineFeed::start(Index known) {
 
 void MachineFeed::apply() {
   if (node.steady().holds() && !applier.has_more()) return;
+  has_declined_appended_ = false;
   applier.run(raft, node.alive());
   if (node.runs()) state.report_to_raft();
   if (node.runs()) record_stack();
@@ -59,9 +60,11 @@ void MachineFeed::tell_machine(std::string_view function, Index first, Call call
 
 // Contexts stay with the callers until the commands are applied.
 void MachineFeed::announce(const std::vector<Entry>& entries) {
+  if (has_declined_appended_ && node.steady().holds()) return;
   if (state.is_broken() || entries.empty() || raft.configurations().current()->machine_version > versions.own()) return;
   tell_machine("appended", entries.front().index, [&] {
-    if (!machine.wants_appended()) return;
+    has_declined_appended_ = !machine.wants_appended();
+    if (has_declined_appended_) return;
     std::vector<Command> commands;
     for (const Entry& entry : entries) {
       if (!is_for_machine(entry.kind) || versions.skips(entry.index)) continue;
@@ -89,6 +92,12 @@ bool MachineFeed::is_ready(const Entry& entry) {
   return false;
 }
 
+// A steady node has no gate.
+bool MachineFeed::are_plain_commands(std::span<const Entry> entries) const {
+  return node.steady().holds() && versions.lets_all_pass() &&
+         std::ranges::all_of(entries, [](const Entry& entry) { return entry.kind == EntryKind::command; });
+}
+
 // Whether applying must stop at this entry because the state machine lacks sessions. The commands before the entry are
 // still applied.
 bool MachineFeed::stops_for_sessions(const Entry& entry) {
@@ -111,13 +120,14 @@ Context MachineFeed::context_of(const Entry& entry, const Envelope& envelope) {
 // Updates the node's own state from an entry. Applied and recalled entries both pass through here, so they have the
 // same effect.
 void MachineFeed::learn(const Entry& entry, const Envelope* envelope) {
-  if (entry.kind != EntryKind::command && entry.kind < EntryKind::application) node.steady().end();
   state.applied(entry, envelope);
   if (const SnapshotInfo* snapshot = snapshot_set.find({entry.term, entry.index})) state.reached(snapshot->base);
   if (entry.index == founding_index) founding.learn(wire::envelope_of(entry.payload).origin_tag);
+  retention.applied(entry);
+  if (entry.kind == EntryKind::command || entry.kind >= EntryKind::application) return;
+  node.steady().end();
   if (entry.kind == EntryKind::timer) has_fired_timer_ = true;
   if (entry.kind == EntryKind::session) has_opened_session_ = true;
-  retention.applied(entry);
   if (entry.kind == EntryKind::hold) holds.applied(entry);
 }
 

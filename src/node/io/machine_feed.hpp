@@ -63,6 +63,7 @@ class MachineFeed final : private MachineFeedNeeds, private ApplySink {
 
   // ApplySink.
   bool is_ready(const Entry& entry) override;
+  [[nodiscard]] bool are_plain_commands(std::span<const Entry> entries) const override;
   [[nodiscard]] bool skips(Index index) const override;
   [[nodiscard]] Context context_of(const Entry& entry, const Envelope& envelope) override;
   void applied(const Entry& entry, const Envelope* envelope, Reply* reply) override;
@@ -73,6 +74,8 @@ class MachineFeed final : private MachineFeedNeeds, private ApplySink {
   void log_unreadable(Index first, Error error) override;
   void wake() override;
 
+  // `wants_appended` was false, and the node has been steady without applying since.
+  bool has_declined_appended_ = false;
   bool has_checked_sessions_ = false;
   bool has_fired_timer_ = false;
   bool has_opened_session_ = false;

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "core/raft/only_entries.hpp"
 #include "keel/wire/envelope.hpp"
 #include "keel/wire/frame.hpp"
 
@@ -50,10 +51,9 @@ void RaftOutput::handle(Output& out, const Route* route) {
     messenger.send(std::move(message), route);
   }
   for (HeldMessage& held : out.send_after_write) {
-    const NodeId to = held.message.to;
-    if (has_uncommitted_join(to)) continue;
+    if (has_uncommitted_join(held.message.to)) continue;
     add_own_report(held.message);
-    messenger.send_after(held.after, to, std::move(held.message), route);
+    messenger.send_after(held.after, std::move(held.message), route);
   }
   if (out.write) outbox.flush_transport();  // send before writing: a peer takes longer to answer than the disk
   if (!node.runs()) return;                 // the transport may have stopped the node, which closes its log
@@ -160,6 +160,12 @@ void RaftOutput::frame_entries(std::vector<Entry>& entries) {
 }
 
 void RaftOutput::start_write(Write& write) {
+  if (shared_log_ != nullptr && node.steady().holds() && has_only_entries(write.batch)) {
+    shared_log_->append(write.batch.entries, [this, id = write.id](Result<void>&& result) {
+      if (node.runs()) write_finished(id, result);
+    });
+    return write.batch.entries.clear();
+  }
   if (write.batch.reset_to) restorer.log_reset_begins(write.id);
   // This is Runtime::completion, made small enough to need no allocation. No write has the id 0.
   log.write(std::move(write.batch),
@@ -173,7 +179,7 @@ void RaftOutput::start_write(Write& write) {
 void RaftOutput::write_finished(WriteId id, const Result<void>& result) {
   if (!result) return node.store_failed(result.error());
   node.before_input();
-  node.feed_confirmation([&] {
+  node.feed_replication([&] {
     outbox.set_durable(id);
     raft.written(id);
     if (!node.steady().holds()) restorer.written(id);

@@ -22,6 +22,7 @@
 #include "node/state/log_clock.hpp"
 #include "node/state/outbox.hpp"
 #include "node/state/runtime.hpp"
+#include "node/state/shared_parts.hpp"
 #include "node/state/weak_self.hpp"
 #include "node/storage/data_gate.hpp"
 #include "node/storage/log_repair.hpp"
@@ -125,6 +126,7 @@ class RaftOutput : private RaftOutputNeeds {
   void write_finished(WriteId id, const Result<void>& result);
   void start_fetch(const Fetch& wanted);
 
+  SharedLogStore* const shared_log_ = dynamic_cast<SharedLogStore*>(&log);
   WeakSelf<RaftOutput> self_;
   Output output_;  // reused
   CommitTimes commit_times_;

@@ -56,7 +56,12 @@ bool Snapshotter::is_steady() const {
 }
 
 void Snapshotter::run_steady() {
-  if (!waits_for_entries() && node.runs()) save_if_due();
+  if (raft.now() >= rests_until() && node.runs()) save_if_due();
+}
+
+Instant Snapshotter::rests_until() const {
+  if (store == nullptr) return Instant::max();
+  return applier.position() == policy_asked_at_ ? ask_policy_again_ : Instant::min();
 }
 
 void Snapshotter::save_if_due() {
@@ -119,15 +124,11 @@ bool Snapshotter::needs_snapshot() {
   if (wanted_ > snapshot_set.newest() && applier.position() >= wanted_) return true;
   if (snapshot_set.stored().empty() && raft.log().base().index > Index()) return true;  // a peer may need one
   if (snapshot_set.is_unreadable(snapshot_set.newest())) return true;
-  if (has_just_asked_policy()) return false;
+  // Without new entries only the free space can change the answer, and a few looks per second notice that.
+  if (raft.now() < rests_until()) return false;
   policy_asked_at_ = applier.position();
   ask_policy_again_ = raft.now() + raft.options().heartbeat_interval / 2;
   return ask_policy();
-}
-
-// Without new entries only the free space can change the answer, and a few looks per second notice that.
-bool Snapshotter::has_just_asked_policy() const {
-  return applier.position() == policy_asked_at_ && raft.now() < ask_policy_again_;
 }
 
 bool Snapshotter::ask_policy() {

@@ -47,8 +47,8 @@ class Snapshotter : private SnapshotterNeeds {
   void run();
   [[nodiscard]] bool is_steady() const;
   void run_steady();
-  // Whether `run_steady` would do nothing now.
-  [[nodiscard]] bool waits_for_entries() const { return store == nullptr || has_just_asked_policy(); }
+  // Before this time `run_steady` does nothing, unless entries are applied.
+  [[nodiscard]] Instant rests_until() const;
   [[nodiscard]] std::optional<Instant> next_deadline() const;
   // Whether the last `run` found the machine applying a batch, which has ended since.
   [[nodiscard]] bool has_missed_turn() const { return found_busy_ && !applier.is_applying(); }
@@ -85,7 +85,6 @@ class Snapshotter : private SnapshotterNeeds {
   void save_if_due();
   bool needs_snapshot();
   bool ask_policy();
-  [[nodiscard]] bool has_just_asked_policy() const;
   void save_snapshot();
   static Completion<Bytes> take_waiting(const std::weak_ptr<Reading>& weak);
   void snapshot_saved(const SnapshotInfo& saved);

@@ -153,20 +153,21 @@ void Applier::recall(std::span<const Entry> entries) {
 void Applier::apply_batch(std::vector<Entry> entries, const std::weak_ptr<const void>& alive) {
   KEEL_ASSERT(!entries.empty() && entries.front().index == position_.next(), "entries are applied in order");
   if (position_ < machine_start_) return recall(entries);
-  cut_batch(entries);
+  const bool are_plain = sink_->are_plain_commands(entries);
+  if (!are_plain) cut_batch(entries);
   lacks_data_ = entries.empty();
   if (lacks_data_) return;
   batch_ = std::move(entries);
   commands_.clear();
   for (const Entry& entry : batch_) {
     left_this_turn_.bytes -= std::min(left_this_turn_.bytes, entry.payload.size());
-    const bool is_skipped = reaches_machine(entry.kind) && sink_->skips(entry.index);
+    const bool is_skipped = !are_plain && reaches_machine(entry.kind) && sink_->skips(entry.index);
     if (is_skipped) sink_->skipped(entry);
     if (is_skipped && entry.kind != EntryKind::timer) continue;  // the TimerMachine must drop that timer
     if (reaches_machine(entry.kind)) {
       const Envelope envelope = wire::envelope_of(entry.payload);
-      commands_.push_back({entry.index, entry.term, entry.kind, entry.payload.bytes(), envelope,
-                           sink_->context_of(entry, envelope), version_, format_level_});
+      commands_.emplace_back(entry.index, entry.term, entry.kind, entry.payload.bytes(), envelope,
+                             sink_->context_of(entry, envelope), version_, format_level_);
     } else if (entry.kind == EntryKind::configuration) {
       const auto configuration = decode_configuration(entry.payload.bytes());
       KEEL_ASSERT(configuration, "Raft has decoded every configuration in its log");

@@ -18,6 +18,8 @@ class ApplySink {
   virtual Context context_of(const Entry& entry, const Envelope& envelope) = 0;
   // Whether the entry can be applied now. If not, `Applier::data_arrived` follows.
   [[nodiscard]] virtual bool is_ready(const Entry& entry) = 0;
+  // Whether all these entries are commands that are ready and not skipped. Then neither is asked of each.
+  [[nodiscard]] virtual bool are_plain_commands(std::span<const Entry> /*entries*/) const { return false; }
   // Called once per entry, in order. `envelope` and `reply` are null for entries that the state machine does not see.
   virtual void applied(const Entry& entry, const Envelope* envelope, Reply* reply) = 0;
   // Called instead of all other callbacks for an entry that the state machine had applied before this start, but that

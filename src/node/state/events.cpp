@@ -60,8 +60,7 @@ void Events::record(NodeEvent what) {
   if (!subscribers_.empty()) pending_.push_back(std::move(event));
 }
 
-void Events::deliver() {
-  if (pending_.empty() && next_ == delivering_.size()) return;
+void Events::deliver_pending() {
   if (next_ == delivering_.size()) {
     delivering_.clear();
     next_ = 0;

@@ -20,7 +20,9 @@ class Events {
 
   void record(NodeEvent what);
   // Delivers the events recorded so far. Events that observers cause meanwhile are delivered in the next turn.
-  void deliver();
+  void deliver() {
+    if (!pending_.empty() || next_ < delivering_.size()) deliver_pending();
+  }
   // Delivers everything, including what a `deliver` further up the stack has not reached yet.
   void deliver_all();
   void release_memory() {
@@ -42,6 +44,7 @@ class Events {
     EventMask mask;
     std::uint64_t since;  // the last event before the observer was added; it gets only later events
   };
+  void deliver_pending();
   void notify(const Event& event);
 
   const Executor& executor_;

@@ -50,6 +50,27 @@ void LogClock::observe(const Entry& entry) {
 void LogClock::set_member_clock(NodeId member, WallTime clock) {
   constexpr WallTime last_possible(std::chrono::milliseconds(std::int64_t{1} << 52));  // so that no sum overflows
   if (clock > WallTime{} && clock < last_possible) clock_at_start_[member] = clock - uptime();
+  find_extremes();
+}
+
+void LogClock::forget_member(NodeId member) {
+  clock_at_start_.erase(member);
+  find_extremes();
+}
+
+void LogClock::find_extremes() {
+  earliest_at_start_ = WallTime::max();
+  latest_at_start_ = WallTime::min();
+  for (const auto& [member, started] : clock_at_start_) {
+    earliest_at_start_ = std::min(earliest_at_start_, started);
+    latest_at_start_ = std::max(latest_at_start_, started);
+  }
+}
+
+bool LogClock::is_near_all_clocks(WallTime own) const {
+  if (clock_at_start_.empty()) return true;
+  const WallTime own_at_start = own - uptime();
+  return earliest_at_start_ >= own_at_start - tolerance && latest_at_start_ <= own_at_start + tolerance;
 }
 
 WallTime::duration LogClock::uptime() const {
@@ -73,7 +94,8 @@ WallTime LogClock::median_clock(const Cluster& cluster, WallTime own) const {
 WallTime LogClock::stamp(const Cluster& cluster) {
   if (now_) return *now_;
   const WallTime own = executor_.wall_now();
-  const WallTime median = median_clock(cluster, own);
+  // The usual case needs no median: it could not move the stamp.
+  const WallTime median = !may_go_back_ && is_near_all_clocks(own) ? own : median_clock(cluster, own);
   const WallTime clock = std::clamp(own, median - tolerance, median + tolerance);
   const bool goes_back = may_go_back_ && last_ > median + tolerance;
   now_ = last_ = goes_back ? clock : std::max(last_, clock);

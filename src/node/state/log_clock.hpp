@@ -42,7 +42,7 @@ class LogClock {
   void observe(WallTime time) { last_ = std::max(last_, time); }
   // Takes a member's clock, as it has just reported it.
   void set_member_clock(NodeId member, WallTime clock);
-  void forget_member(NodeId member) { clock_at_start_.erase(member); }
+  void forget_member(NodeId member);
   // The time for new entries. It does not change within a turn.
   [[nodiscard]] WallTime stamp(const Cluster& cluster);
   void end_turn() { now_.reset(); }
@@ -53,6 +53,8 @@ class LogClock {
  private:
   void find_last_time(LogStore& log, IndexRange entries, int tries, const std::weak_ptr<const void>& alive);
   [[nodiscard]] WallTime::duration uptime() const;
+  void find_extremes();
+  [[nodiscard]] bool is_near_all_clocks(WallTime own) const;
   [[nodiscard]] WallTime median_clock(const Cluster& cluster, WallTime own) const;
 
   const Executor& executor_;
@@ -64,6 +66,8 @@ class LogClock {
   bool known_ = false;
   // What each member's clock showed when this node's monotonic clock was at 0.
   std::map<NodeId, WallTime> clock_at_start_;
+  WallTime earliest_at_start_{};  // of `clock_at_start_`, unless that is empty
+  WallTime latest_at_start_{};
   std::set<NodeId> differing_;  // as last reported by `take_changes`; `nobody` stands for the log's time
 };
 

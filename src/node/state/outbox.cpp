@@ -22,8 +22,35 @@ void Outbox::send(PeerMessage&& message, const Route* route) {
 
 void Outbox::send_after(WriteId after, PeerMessage&& message, const Route* route) {
   auto path = reply_path(message, route);
+  if (const auto ack = std::exchange(ack_, std::nullopt))
+    hold({ack->after, with_sender(ack->message(), ack->sender), {}});
+  hold({after, std::move(message), std::move(path)});
+}
+
+void Outbox::send(Message&& message, const Sender& sender) {
+  if (shared_ == nullptr || closed_ || paused_) return deliver(with_sender(std::move(message), sender), nullptr);
+  unflushed_ = true;
+  guarded([&] { shared_->send(std::move(message), sender); });
+}
+
+void Outbox::send_after(WriteId after, Message&& message, const Sender& sender) {
+  const auto* const reply = std::get_if<AppendReply>(&message.body);
+  if (reply == nullptr || ack_ || !held_.empty())
+    return send_after(after, with_sender(std::move(message), sender), nullptr);
+  ack_.emplace(after, message.group, message.from, message.to, message.term, *reply, sender);
+}
+
+void Outbox::release_ack() {
+  Message message = ack_->message();
+  const Sender sender = ack_->sender;
+  ack_.reset();
+  send(std::move(message), sender);
+}
+
+void Outbox::hold(Outgoing&& outgoing) {
+  const WriteId after = outgoing.after;
   if (held_.size() == max_held) held_.pop_front();
-  held_.push_back({after, std::move(message), std::move(path)});
+  held_.push_back(std::move(outgoing));
   for (std::size_t at = held_.size() - 1; at > 0 && held_[at - 1].after > after; --at)
     std::swap(held_[at - 1], held_[at]);
 }
@@ -36,18 +63,14 @@ void Outbox::release_first() {
   deliver(std::move(outgoing.message), outgoing.path);
 }
 
-void Outbox::flush() {
-  release();
-  if (!replies_.empty()) {
-    for (Outgoing& reply : std::exchange(replies_, {}))
-      deliver(std::move(reply.message), reply.path);
-  }
-  flush_transport();
+void Outbox::send_replies() {
+  for (Outgoing& reply : std::exchange(replies_, {}))
+    deliver(std::move(reply.message), reply.path);
 }
 
-void Outbox::flush_transport() {
-  if (closed_ || !std::exchange(unflushed_, false)) return;
-  guarded([&] { transport_.flush(); });
+void Outbox::flush_sent() {
+  unflushed_ = false;
+  if (!closed_) guarded([&] { transport_.flush(); });
 }
 
 // An exception of the transport or of a reply path costs one message. InvariantBroken comes from Keel itself, and fails
@@ -92,7 +115,7 @@ void Outbox::resume() {
 void Outbox::close() {
   closed_ = true;
   kept_.clear();
-  held_.clear();
+  drop_waiting();
   replies_.clear();
 }
 

@@ -3,11 +3,13 @@
 #include <cstdint>
 #include <list>
 #include <memory>
+#include <optional>
 #include <span>
 #include <vector>
 
 #include "keel/node/node.hpp"
 #include "keel/raft/ring.hpp"
+#include "node/state/shared_parts.hpp"
 
 namespace keel {
 
@@ -27,22 +29,36 @@ class Outbox {
   void send(PeerMessage&& message, const Route* route);
   // Sends the message once the write `after` is durable.
   void send_after(WriteId after, PeerMessage&& message, const Route* route);
+  // The same two for a message of Raft that goes through the transport.
+  void send(Message&& message, const Sender& sender);
+  void send_after(WriteId after, Message&& message, const Sender& sender);
   // All writes up to this one are durable: messages that waited for them may leave.
   void set_durable(WriteId id);
   // Sends the messages that may leave now.
   void release() {
+    if (ack_ && ack_->after <= durable_) release_ack();
     while (!held_.empty() && held_.front().after <= durable_)
       release_first();
   }
   // Sends the messages that may leave now, including those for reply paths, and then flushes the transport.
-  void flush();
-  void flush_transport();  // flushes the transport without releasing any message
+  void flush() {
+    release();
+    if (!replies_.empty()) send_replies();
+    flush_transport();
+  }
+  // Flushes the transport without releasing any message.
+  void flush_transport() {
+    if (unflushed_) flush_sent();
+  }
   // Keeps all messages here until `resume`.
   void pause() { paused_ = true; }
   void resume();
   [[nodiscard]] bool is_paused() const { return paused_; }
   // Drops all messages that wait for a write.
-  void drop_waiting() { held_.clear(); }
+  void drop_waiting() {
+    ack_.reset();
+    held_.clear();
+  }
   // Drops all waiting messages. Nothing is sent any more.
   void close();
   void release_memory() {
@@ -62,13 +78,32 @@ class Outbox {
     PeerMessage message;
     std::shared_ptr<ReplyPath> path;  // null: send through the transport
   };
+  // An AppendReply and its envelope, as plain values.
+  struct Ack {
+    WriteId after;
+    GroupId group;
+    NodeId from;
+    NodeId to;
+    Term term;
+    AppendReply reply;
+    Sender sender;
+
+    [[nodiscard]] Message message() const { return {group, from, to, term, reply}; }
+  };
+
+  void hold(Outgoing&& outgoing);
+  void release_ack();
   static std::shared_ptr<ReplyPath> reply_path(const PeerMessage& message, const Route* route);
   void release_first();
+  void send_replies();
+  void flush_sent();
   void deliver(PeerMessage&& message, const std::shared_ptr<ReplyPath>& path);
   template <class Call>
   void guarded(Call call);
 
   Transport& transport_;
+  SharedTransport* const shared_ = dynamic_cast<SharedTransport*>(&transport_);
+  std::optional<Ack> ack_;         // a busy follower's only held message; empty unless `held_` is
   Ring<Outgoing, 1> held_;         // ascending by `after`
   std::vector<Outgoing> replies_;  // for reply paths; sent at the end of the turn
   WriteId durable_;

@@ -15,14 +15,6 @@ Runtime::Runtime(NodeOptions options, Executor& executor, Raft raft)
       last_index_at_start_(raft_.log().last().index),
       options_(std::move(options)) {}
 
-// Raft's time does not change within a turn. It is updated before the turn's first input; otherwise a message that
-// arrives after a long silence would seem to have arrived before it.
-void Runtime::update_time() {
-  if (is_time_known_) return;
-  is_time_known_ = true;
-  raft_.advance(executor_.now());
-}
-
 void Runtime::reject(NodeId from, std::string_view type, RejectReason reason) {
   events_.record(RaftEvent(MessageRejected{from, type, reason}));
   wake();

@@ -12,6 +12,7 @@
 #include "node/state/events.hpp"
 #include "node/state/once.hpp"
 #include "node/state/steady_state.hpp"
+#include "node/state/turn_queue.hpp"
 
 namespace keel {
 
@@ -96,8 +97,12 @@ class Runtime : public std::enable_shared_from_this<Runtime> {
     request_turn();
     guard(std::move(input));
   }
-  // The inputs of a turn share one reading of the clock. After this call, the next input reads it again.
-  void forget_time() { is_time_known_ = false; }
+  // The inputs of a turn share one reading of the clock, also with other nodes of its TurnQueue. After this call, the next
+  // input reads it again.
+  void forget_time() {
+    is_time_known_ = false;
+    if (turns_ != nullptr) turns_->forget_time();
+  }
   // A function that calls `call` only while the node runs, and keeps the node alive meanwhile.
   template <class Call>
   [[nodiscard]] auto while_running(Call call) {
@@ -124,10 +129,10 @@ class Runtime : public std::enable_shared_from_this<Runtime> {
     };
   }
 
-  // `feed_routine` for a confirmation, of a write or of an append. It brings no job work and no earlier deadline, unless
-  // Raft has output. So a steady node may end its turn early.
+  // `feed_routine` for a step of a command on its way to the commit: its proposal, an append, the reply, or a finished
+  // write. These give no job any work until there is something to apply, so a steady node may end its turn early.
   template <class Input>
-  void feed_confirmation(Input input) {
+  void feed_replication(Input input) {
     request_short_turn();
     guard_routine(std::move(input));
   }
@@ -152,13 +157,24 @@ class Runtime : public std::enable_shared_from_this<Runtime> {
   // Every error of a write, even a full disk, has the same result: the node fails.
   void store_failed(const Error& error);
 
+  // From now on `turns` runs this node's turns, in place of a task for each.
+  void share_turns(TurnQueue& turns) { turns_ = &turns; }
+
  protected:
+  // Null unless the turns are shared.
+  [[nodiscard]] TurnQueue* turns() const { return turns_; }
+  // The next input takes the time that other nodes have read meanwhile, if any have.
+  void forget_own_time() { is_time_known_ = false; }
   void set_state(NodeState state) { state_ = state; }
   // `now` returns this time until the next call. Empty: it reads the clock.
   void set_time_of_jobs(std::optional<Instant> time) { time_of_jobs_ = time; }
 
  private:
-  void update_time();
+  // Raft's time does not change within a turn. It is updated before the turn's first input; otherwise a message that
+  // arrives after a long silence would seem to have arrived before it.
+  void update_time() {
+    if (!std::exchange(is_time_known_, true)) raft_.advance(turns_ == nullptr ? executor_.now() : turns_->now());
+  }
   virtual void request_short_turn() { request_turn(); }
   [[nodiscard]] virtual bool is_turn_due() const { return true; }
   virtual void end_work(const Error& why, ErrorCode waiting) = 0;
@@ -167,6 +183,7 @@ class Runtime : public std::enable_shared_from_this<Runtime> {
   // Every turn uses the first members, and few use the last one.
   NodeState state_ = NodeState::running;
   bool is_time_known_ = false;  // Raft has been given the time of this turn
+  TurnQueue* turns_ = nullptr;
   SteadyState steady_;
   std::optional<Instant> time_of_jobs_;
   Executor& executor_;
@@ -188,7 +205,7 @@ void Runtime::guard_routine(Input input) {
   try {
     update_time();
     input();
-    if (!knew_time && !is_turn_due()) forget_time();  // the next input may come much later
+    if (!knew_time && !is_turn_due()) forget_own_time();  // the next input may come much later
   } catch (const std::exception& e) {
     fail_node({ErrorCode::failed, std::string("internal invariant violated: ") + e.what()}, ErrorCode::failed);
   } catch (...) {

@@ -28,6 +28,7 @@ void TurnQueue::post() {
 void TurnQueue::run_all() {
   is_posted_ = false;
   newest_ = nullptr;
+  forget_time();
   running_.insert(running_.end(), due_.begin(), due_.end());
   due_.clear();
   try {
@@ -35,9 +36,11 @@ void TurnQueue::run_all() {
       if (member != nullptr) take_turn(*std::exchange(member, nullptr), false);
     }
   } catch (...) {
+    forget_time();
     post();  // for the members after the one that has thrown
     throw;
   }
+  forget_time();
   running_.clear();
 }
 

@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "keel/port/executor.hpp"
@@ -41,6 +42,16 @@ class TurnQueue {
     return newest_ != nullptr && newest_ != next && !is_in_turn_;
   }
 
+  // The time for the members' inputs. They share one reading of the clock until `forget_time`, and at most until the
+  // turns that are due have ended.
+  [[nodiscard]] Instant now() {
+    if (!is_posted_ && !is_in_turn_) return executor_.now();
+    if (!now_) now_ = executor_.now();
+    return *now_;
+  }
+  // Call this after work that may have taken long.
+  void forget_time() { now_.reset(); }
+
  private:
   void post();
   void run_all();
@@ -52,6 +63,7 @@ class TurnQueue {
   std::vector<Member*> running_;  // likewise
   // The last of `due_`, unless that member has added itself for more work. It then waits for the others.
   Member* newest_ = nullptr;
+  std::optional<Instant> now_;
   bool is_posted_ = false;
   bool is_in_turn_ = false;
   const std::shared_ptr<TurnQueue*> self_ = std::make_shared<TurnQueue*>(this);  // posted tasks may outlive the queue

@@ -45,17 +45,22 @@ void Retention::begin_at(Index index, WallTime time) {
 void Retention::applied(const Entry& entry) {
   if (entry.index <= last_.index) return;
   if (entry.index != last_.index.next()) begin_at(entry.index.previous(), marks_.back().time);  // after a snapshot
-  if (entry.kind == EntryKind::genesis || entry.kind == EntryKind::configuration) {
-    // Raft has decoded the configuration before, and still has it unless a snapshot has replaced the log meanwhile.
-    const bool is_known = entry.index > std::max(raft.log().base().index, raft.status().applied) &&
-                          raft.log().has({entry.term, entry.index});
-    is_known ? configurations_.append_from(raft.configurations(), entry.index) : void(configurations_.append(entry));
-    forget_compacted();
-  }
+  if (entry.kind == EntryKind::genesis || entry.kind == EntryKind::configuration) keep_configuration(entry);
   last_.index = entry.index;
   last_.bytes += wire::frame_size(entry);
   const std::uint64_t step = std::max(options.max_held_log_bytes / marks_per_bound, least_bytes_per_mark);
-  if (last_.bytes - marks_.back().bytes < step) return;
+  if (last_.bytes - marks_.back().bytes >= step) add_mark(entry);
+}
+
+void Retention::keep_configuration(const Entry& entry) {
+  // Raft has decoded the configuration before, and still has it unless a snapshot has replaced the log meanwhile.
+  const bool is_known = entry.index > std::max(raft.log().base().index, raft.status().applied) &&
+                        raft.log().has({entry.term, entry.index});
+  is_known ? configurations_.append_from(raft.configurations(), entry.index) : void(configurations_.append(entry));
+  forget_compacted();
+}
+
+void Retention::add_mark(const Entry& entry) {
   marks_.push_back(
       {last_.index, last_.bytes, std::max(marks_.back().time, wire::envelope_of(entry.payload).wall_time)});
   forget_compacted();

@@ -53,6 +53,8 @@ class Retention : private RetentionNeeds {
     WallTime time;
   };
 
+  [[gnu::cold]] void keep_configuration(const Entry& entry);
+  [[gnu::cold]] void add_mark(const Entry& entry);
   void begin_at(Index index, WallTime time);
   void forget_compacted();
   [[nodiscard]] Need need_of_machine() const;

@@ -95,6 +95,11 @@ bool Versions::may_apply(const Entry& entry) {
   return false;
 }
 
+bool Versions::lets_all_pass() const {
+  const Configuration& current = *raft.configurations().current();
+  return current.machine_version <= own_ && current.skipped.empty() && options.skip_entry == Index();
+}
+
 bool Versions::skips(Index index) const {
   return index == options.skip_entry || is_skipped_in(*raft.configurations().current(), index);
 }

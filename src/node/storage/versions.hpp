@@ -46,6 +46,8 @@ class Versions : private VersionsNeeds {
 
   // Whether the entry may be applied now. If not, applying waits before it.
   bool may_apply(const Entry& entry);
+  // Whether every entry may be applied, and none is skipped.
+  [[nodiscard]] bool lets_all_pass() const;
   [[nodiscard]] bool skips(Index index) const;
   // The command before which applying waits until the cluster skips it; 0: none.
   [[nodiscard]] Index held_at() const { return held_at_; }

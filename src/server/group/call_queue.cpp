@@ -61,10 +61,8 @@ class CallQueue::Call : public Retry {
     if (!is_hopeless_) why.message = "timed out; last error: " + why.message;
     return why;
   }
-  void answer_command(Completion<Applied>& done, Result<Applied>&& result) {
-    queue_.batcher_->answered();
-    answer(done, std::move(result));
-  }
+  // Call this before a command gets its result.
+  void count_answer() { queue_.batcher_->answered(); }
   // Completes the call exactly once.
   template <class T>
   static void answer(Completion<T>& done, std::type_identity_t<Result<T>>&& result) {
@@ -84,26 +82,55 @@ class CallQueue::Call : public Retry {
   bool is_hopeless_ = false;
 };
 
+// The command's bytes follow the object in the same allocation, because memory that one thread allocates and another frees
+// is the most expensive part of a call.
 class CallQueue::CommandCall final : public Call {
  public:
-  CommandCall(CallQueue& queue, std::string command, Instant deadline, Completion<Applied> done)
-      : Call(queue, command.size(), deadline), command_(std::move(command)), done_(std::move(done)) {}
-  ~CommandCall() override { drop(done_); }
+  static std::unique_ptr<Retry> make(CallQueue& queue, std::string_view command, Instant deadline,
+                                     Completion<Applied>&& done, Answers* answers = nullptr) {
+    return std::unique_ptr<Retry>(new (command) CommandCall(queue, command, deadline, std::move(done), answers));
+  }
+  ~CommandCall() override {
+    if (done_) finish(fail(ErrorCode::stopping, "this replica is closed"));  // the call never reached the node
+  }
+  static void operator delete(void* memory) { ::operator delete(memory); }
 
   void again(std::unique_ptr<Retry> self) override {
-    const ByteView bytes = as_bytes(command_);
-    node().submit(bytes, {.deadline = deadline()}, [this, self = std::move(self)](Result<Applied>&& result) mutable {
+    node().submit(command_, {.deadline = deadline()}, [this, self = std::move(self)](Result<Applied>&& result) mutable {
       if (!result && (is_retryable(result.error().code) || has_expired(result.error().code))) {
         return refused(std::move(self), result.error());
       }
-      answer_command(done_, std::move(result));
+      count_answer();
+      finish(std::move(result));
     });
   }
-  void give_up(std::unique_ptr<Retry>) override { answer_command(done_, std::unexpected(last_refusal())); }
+  void give_up(std::unique_ptr<Retry>) override {
+    count_answer();
+    finish(std::unexpected(last_refusal()));
+  }
 
  private:
-  std::string command_;
+  static void* operator new(std::size_t size, std::string_view command) {
+    return ::operator new(size + command.size());
+  }
+
+  CommandCall(CallQueue& queue, std::string_view command, Instant deadline, Completion<Applied>&& done,
+              Answers* answers) noexcept
+      : Call(queue, command.size(), deadline),
+        command_(reinterpret_cast<std::byte*>(this + 1), command.size()),
+        done_(std::move(done)),
+        answers_(answers) {
+    std::copy_n(as_bytes(command).data(), command.size(), command_.data());
+  }
+
+  void finish(Result<Applied>&& result) {
+    if (answers_ == nullptr) return answer(done_, std::move(result));
+    if (done_) answers_->add(std::exchange(done_, nullptr), std::move(result));
+  }
+
+  const std::span<std::byte> command_;
   Completion<Applied> done_;
+  Answers* const answers_;
 };
 
 // A session that is open. Used on the replica's thread, except at its end.
@@ -172,7 +199,8 @@ class CallQueue::SessionCall final : public Call {
     if (!result && is_uncertain_ && outcome_of(result.error().code) != Outcome::unknown) {
       result = fail(ErrorCode::leadership_lost, "an earlier attempt may have been applied; " + result.error().message);
     }
-    answer_command(done_, std::move(result));
+    count_answer();
+    answer(done_, std::move(result));
   }
 
   const std::shared_ptr<Session> session_;
@@ -285,17 +313,19 @@ class CallQueue::MembersCall final : public Call {
   Completion<Index> done_;
 };
 
+Result<void> CallQueue::enter(std::size_t bytes, std::size_t calls) {
+  if (closed_) return fail(ErrorCode::stopping, "this replica is closed");
+  Result<void> admitted = admission_.enter(bytes, calls);
+  if (!admitted) leave(bytes, calls);
+  return admitted;
+}
+
 // A refusal is delivered on the replica's thread like every other result, except when the replica is closed: it may
 // have no thread any more.
 template <class T>
 bool CallQueue::admit(std::size_t bytes, Completion<T>& done, std::size_t calls) {
-  if (closed_) {
-    executor_.post([done = std::move(done)]() mutable { done(fail(ErrorCode::stopping, "this replica is closed")); });
-    return false;
-  }
-  Result<void> admitted = admission_.enter(bytes, calls);
+  Result<void> admitted = enter(bytes, calls);
   if (admitted) return true;
-  leave(bytes, calls);
   executor_.post(
       [done = std::move(done), why = std::move(admitted).error()]() mutable { done(std::unexpected(std::move(why))); });
   return false;
@@ -314,10 +344,13 @@ void CallQueue::wait_for_room(Completion<void> done) {
 
 Instant CallQueue::deadline_after(Duration timeout) const { return executor_.now() + bounded_timeout(timeout); }
 
-void CallQueue::submit(std::string command, Duration timeout, Completion<Applied> done) {
-  if (!admit(command.size(), done)) return;
-  batcher_->add_commands(
-      starter(std::make_unique<CommandCall>(*this, std::move(command), deadline_after(timeout), std::move(done))));
+void CallQueue::submit(std::string_view command, Duration timeout, Completion<Applied> done, Answers* answers) {
+  if (answers == nullptr) {
+    if (!admit(command.size(), done)) return;
+  } else if (Result<void> admitted = enter(command.size()); !admitted) {
+    return answers->add(std::move(done), std::unexpected(std::move(admitted).error()));
+  }
+  batcher_->add_commands(starter(CommandCall::make(*this, command, deadline_after(timeout), std::move(done), answers)));
 }
 
 void CallQueue::submit_all(std::vector<std::string> commands, Duration timeout, Completion<Results> done) {
@@ -336,8 +369,8 @@ void CallQueue::submit_all(std::vector<std::string> commands, Duration timeout, 
   const Instant deadline = deadline_after(timeout);
   std::vector<std::unique_ptr<Retry>> calls(count);
   for (std::size_t i = 0; i < count; ++i) {
-    calls[i] = std::make_unique<CommandCall>(*this, std::move(commands[i]), deadline,
-                                             [all, i](Result<Applied> result) { all->results[i] = std::move(result); });
+    calls[i] = CommandCall::make(*this, std::exchange(commands[i], {}), deadline,
+                                 [all, i](Result<Applied> result) { all->results[i] = std::move(result); });
   }
   batcher_->add_commands(
       [this, all = std::move(all), calls = std::move(calls)]() mutable {

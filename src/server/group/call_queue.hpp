@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "keel/replica/options.hpp"
@@ -20,6 +21,14 @@ class CallQueue {
   // A session is closed when its last reference is released, which must be before the queue is destroyed.
   class Session;
 
+  // Runs callbacks later, outside the node's turn.
+  class Answers {
+   public:
+    virtual ~Answers() = default;
+    // From any thread.
+    virtual void add(Completion<Applied>&& done, Result<Applied>&& result) = 0;
+  };
+
   explicit CallQueue(Executor& executor, Admission* whole = nullptr) : executor_(executor), admission_(whole) {}
 
   // On the executor, before the first call.
@@ -34,7 +43,8 @@ class CallQueue {
   [[nodiscard]] bool has_sessions() const { return has_sessions_; }
 
   // The following calls are safe from any thread. They are documented at keel::Replica.
-  void submit(std::string command, Duration timeout, Completion<Applied> done);
+  // With `answers`, which must outlive the queue's calls, `done` is passed there instead of being called.
+  void submit(std::string_view command, Duration timeout, Completion<Applied> done, Answers* answers = nullptr);
   void submit(std::shared_ptr<Session> session, std::string command, Duration timeout, Completion<Applied> done);
   using Results = std::vector<Result<Applied>>;
   void submit_all(std::vector<std::string> commands, Duration timeout, Completion<Results> done);
@@ -64,6 +74,7 @@ class CallQueue {
   class QueryCall;
   class MembersCall;
 
+  [[nodiscard]] Result<void> enter(std::size_t bytes, std::size_t calls = 1);
   template <class T>
   bool admit(std::size_t bytes, Completion<T>& done, std::size_t calls = 1);
   void leave(std::size_t bytes, std::size_t calls = 1);

@@ -20,6 +20,13 @@ const Progress* progress_of(NodeId host, const Raft& leader) {
   return peer == peers.end() ? nullptr : &*peer;
 }
 
+std::uint64_t size_of_frames(std::span<const Entry> entries) {
+  std::uint64_t bytes = 0;
+  for (const Entry& entry : entries)
+    bytes += entry.payload.frame().size();
+  return bytes;
+}
+
 }  // namespace
 
 Capacity PeerSpace::capacity_of(const Cluster& group) const {
@@ -100,14 +107,24 @@ void BudgetedLog::serve(const Raft& raft) {
 }
 
 void BudgetedLog::write(WriteBatch batch, Completion<void> done) {
-  std::uint64_t bytes = 0;
-  for (const Entry& entry : batch.entries)
-    bytes += entry.payload.frame().size();
+  const std::uint64_t bytes = size_of_frames(batch.entries);
   if (batch.reset_to) written_until_ = batch.reset_to->position.index;
   if (batch.truncate_from) written_until_ = std::min(written_until_, batch.truncate_from->previous());
   written_until_ += batch.entries.size();
   log_.write(std::move(batch), std::move(done));
   release(bytes);
+  end_turn();
+}
+
+void BudgetedLog::append(std::span<const Entry> entries, Completion<void>&& done) {
+  if (direct_ == nullptr) {
+    WriteBatch batch;
+    batch.entries.assign(entries.begin(), entries.end());
+    return write(std::move(batch), std::move(done));
+  }
+  written_until_ += entries.size();
+  direct_->append(entries, std::move(done));
+  release(size_of_frames(entries));
   end_turn();
 }
 
@@ -127,7 +144,9 @@ const Leader* BudgetedLog::leader() const {
   return raft_ == nullptr ? nullptr : std::get_if<Leader>(&raft_->role_state());
 }
 
-std::uint64_t BudgetedLog::free_bytes() const { return std::min(gauge_.free_bytes(), free_bytes_of_majority()); }
+std::uint64_t BudgetedLog::free_bytes() const {
+  return peers_.has_full_peer() ? std::min(gauge_.free_bytes(), free_bytes_of_majority()) : gauge_.free_bytes();
+}
 
 // If no majority has space, a follower is shown enough bytes for any entry but too few to lead. Otherwise the leader
 // would transfer its leadership in vain.

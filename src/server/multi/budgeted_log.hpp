@@ -5,6 +5,7 @@
 
 #include "keel/port/log_store.hpp"
 #include "keel/raft/raft.hpp"
+#include "node/state/shared_parts.hpp"
 #include "node/storage/shared_space.hpp"
 #include "server/multi/bridged_stores.hpp"
 #include "server/multi/loop_links.hpp"
@@ -21,6 +22,7 @@ class PeerSpace {
   PeerSpace(const LoopLinks& links, std::size_t threads, std::uint64_t reserve)
       : links_(links), threads_(threads), reserve_(reserve) {}
 
+  [[nodiscard]] bool has_full_peer() const { return links_.has_full_peer(); }
   [[nodiscard]] Capacity capacity_of(const Cluster& group) const;
   // How many hosts may be sending entries to a peer at this moment.
   [[nodiscard]] std::uint64_t senders() const { return std::max<std::uint64_t>(links_.peers().size(), 2); }
@@ -61,7 +63,7 @@ class PeerSpace {
 // A group's log as its node sees it. Its space is what the other groups leave, on this host and on a majority of the
 // group. A command that no majority can store would stay in the leader's log, and hold up the deletion or the move
 // after it.
-class BudgetedLog final : public LogStore, public SharedSpace {
+class BudgetedLog final : public LogStore, public SharedLogStore, public SharedSpace {
  public:
   // A leader accepts a command of any size while its uncommitted bytes are below this limit, so a large command need
   // not wait until the group is idle.
@@ -80,6 +82,7 @@ class BudgetedLog final : public LogStore, public SharedSpace {
 
   Result<Recovered> open() override { return log_.open(); }
   void write(WriteBatch batch, Completion<void> done) override;
+  void append(std::span<const Entry> entries, Completion<void>&& done) override;
   void read(IndexRange range, std::size_t max_bytes, Completion<std::vector<Entry>> done) override {
     log_.read(range, max_bytes, std::move(done));
   }
@@ -96,10 +99,11 @@ class BudgetedLog final : public LogStore, public SharedSpace {
 
  private:
   [[nodiscard]] const Leader* leader() const;
-  [[nodiscard]] std::uint64_t free_bytes_of_majority() const;
+  [[nodiscard, gnu::cold]] std::uint64_t free_bytes_of_majority() const;
   void release(std::uint64_t bytes);
 
   LogStore& log_;
+  shared::GroupLog* const direct_ = dynamic_cast<shared::GroupLog*>(&log_);  // null if the log is on another thread
   LogGauge& gauge_;
   PeerSpace& peers_;
   const std::uint64_t segment_bytes_;

@@ -21,14 +21,14 @@ void CommitNotices::look(const Raft& raft, SharedNode& node, History& history) {
     history.defer_until = tick_ + deferred_ticks;
   }
   if (raft.role() == RoleName::leader)
-    return node.defer_commit_notices(is_crowded_ && tick_ >= history.defer_from && tick_ < history.defer_until);
+    return node.defer_commit_notices(is_crowded() && tick_ >= history.defer_from && tick_ < history.defer_until);
   const bool waits = has_grown && raft.leader() != nobody && node.take_consumer_activity();
   if (waits && links_.is_up(raft.leader())) links_.tell_to_wake(raft.leader(), raft.options().group);
 }
 
 void CommitNotices::end_tick() {
-  is_crowded_ = std::exchange(grown_, 0) >= crowd_;
   ++tick_;
+  if (std::exchange(grown_, 0) >= crowd_) crowded_until_ = tick_ + deferred_ticks;
 }
 
 void CommitNotices::on_wake_note(History& history) const { history.defer_from = tick_ + prompt_ticks; }

@@ -19,7 +19,8 @@ namespace keel::multi {
 // would have arrived.
 class CommitNotices {
  public:
-  // A loop is crowded if the logs of so many groups have grown in one tick.
+  // A loop is crowded if the logs of so many groups have grown in one tick. It stays so through a pause of two ticks, or a
+  // load that comes in bursts would pay for the notices at the start of each.
   static constexpr std::size_t usual_crowd = 32;
 
   // What is remembered of one group, also while it sleeps. The numbers are ticks.
@@ -34,7 +35,7 @@ class CommitNotices {
   // At each tick, call `look` for every group that is awake, and then `end_tick`.
   void look(const Raft& raft, SharedNode& node, History& history);
   void end_tick();
-  [[nodiscard]] bool is_crowded() const { return is_crowded_; }
+  [[nodiscard]] bool is_crowded() const { return tick_ < crowded_until_; }
 
   void on_wake_note(History& history) const;
 
@@ -43,7 +44,7 @@ class CommitNotices {
   const std::size_t crowd_;
   std::uint64_t tick_ = 0;
   std::size_t grown_ = 0;  // in this tick
-  bool is_crowded_ = false;
+  std::uint64_t crowded_until_ = 0;
 };
 
 }  // namespace keel::multi

@@ -2,7 +2,8 @@
 
 #include <deque>
 #include <set>
-#include <unordered_map>
+
+#include <boost/unordered/unordered_flat_map.hpp>
 
 #include "keel/raft/random.hpp"
 #include "server/multi/balancer.hpp"
@@ -144,7 +145,7 @@ class GroupLoop final : private HostedGroup::Listener {
   TurnQueue turns_;
   const HostedGroup::Shared shared_;
   HostedGroups groups_;
-  std::unordered_map<std::uint64_t, HostedGroup*> by_id_;  // the same groups: each message needs one
+  boost::unordered_flat_map<std::uint64_t, HostedGroup*> by_id_;  // the same groups: each message needs one
   CommitNotices notices_;
   Quiescence quiescence_{groups_, links_, shared::SpaceBudget::min_free_bytes(options_.segment_bytes)};
   Balancer balancer_{groups_, links_};

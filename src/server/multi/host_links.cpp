@@ -6,6 +6,7 @@
 #include <algorithm>
 
 #include "keel/raft/log.hpp"
+#include "node/state/shared_parts.hpp"
 #include "runtime/transport/tcp/tcp_peer.hpp"
 
 namespace keel::multi {
@@ -145,9 +146,19 @@ void HostLinks::lapse() {
 void HostLinks::send(PeerMessage&& message) {
   if (connections_ == nullptr || is_cut_off_) return;
   ++sent_messages_;
-  const bool waits =
-      is_bulk(message) && (queues_.contains(message.to) || connections_->bulk_backlog(message.to) >= window_bytes);
+  const bool waits = is_bulk(message) && is_window_full(message.to);
   waits ? enqueue(std::move(message)) : connections_->enqueue(message);
+}
+
+void HostLinks::send(Message&& message, const Sender& sender) {
+  if (connections_ == nullptr || is_cut_off_) return;
+  ++sent_messages_;
+  const bool waits = is_bulk(message) && is_window_full(message.to);
+  waits ? enqueue(with_sender(std::move(message), sender)) : connections_->enqueue(message, sender);
+}
+
+bool HostLinks::is_window_full(NodeId host) const {
+  return queues_.contains(host) || connections_->bulk_backlog(host) >= window_bytes;
 }
 
 // The group that loses its messages may be the sender, which is in the middle of its turn. So it is told later.
@@ -185,7 +196,7 @@ void HostLinks::flush() {
   });
 }
 
-void HostLinks::on_message(PeerMessage message) {
+void HostLinks::receive(PeerMessage&& message) {
   if (connections_ == nullptr || is_cut_off_) return;
   if (message.group != group_of_beats) return listener_.on_group_message(std::move(message));
   const auto* carrier = std::get_if<DataRequest>(&message.body);

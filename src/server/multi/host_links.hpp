@@ -85,7 +85,7 @@ struct PeerHost {
 
 // Carries the messages of all groups of a host over the connections of its catalogue, and the beats between the hosts.
 // The beats stand in for the heartbeats of all sleeping groups. Lives on the host's executor.
-class HostLinks final : public TransportReceiver {
+class HostLinks final : public GroupsReceiver {
  public:
   // A connection gets no more than this at a time. The rest waits here, where a quiet group can pass a busy one.
   static constexpr std::size_t window_bytes = 256u << 10;
@@ -134,18 +134,20 @@ class HostLinks final : public TransportReceiver {
   [[nodiscard]] bool is_on_probation(const PeerHost& peer) const { return !peer.probation.is_over(executor_.now()); }
 
   void send(PeerMessage&& message);
+  void send(Message&& message, const Sender& sender);
   // Sends the queued messages, after the turns of all groups that are ready now.
   void flush();
   // The number of messages sent to other hosts since the start, including beats.
   [[nodiscard]] std::uint64_t sent_messages() const { return sent_messages_; }
   [[nodiscard]] std::uint64_t dropped_queues() const { return dropped_queues_; }
 
-  void on_message(PeerMessage message) override;
+  void receive(PeerMessage&& message) override;
   void on_unreachable(NodeId peer) override;
   void on_stopped(NodeId peer) override;
 
  private:
   void take_beat(NodeId host, Beat beat);
+  [[nodiscard]] bool is_window_full(NodeId host) const;
   void enqueue(PeerMessage message);
   void fill_windows();
 

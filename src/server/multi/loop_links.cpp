@@ -46,6 +46,10 @@ void LoopLinks::send(PeerMessage message) {
   to_host_.send([&links = links_, message = std::move(message)]() mutable { links.send(std::move(message)); });
 }
 
+void LoopLinks::send(Message&& message, const Sender& sender) {
+  to_host_.is_direct() ? links_.send(std::move(message), sender) : send(with_sender(std::move(message), sender));
+}
+
 void LoopLinks::flush() {
   to_host_.send([&links = links_] { links.flush(); });
 }

@@ -3,6 +3,7 @@
 #include <map>
 
 #include "keel/port/transport.hpp"
+#include "node/state/shared_parts.hpp"
 #include "server/multi/channel.hpp"
 #include "server/multi/host_links.hpp"
 
@@ -22,7 +23,7 @@ struct PeerState {
 using PeerStates = std::map<NodeId, PeerState>;
 
 // The transport of the groups of one loop, and their proxy for HostLinks. Lives on that loop.
-class LoopLinks final : public Transport {
+class LoopLinks final : public Transport, public SharedTransport {
  public:
   LoopLinks(NodeId self, Channel& to_host, HostLinks& links) : self_(self), to_host_(to_host), links_(links) {}
 
@@ -49,6 +50,7 @@ class LoopLinks final : public Transport {
   void detach(GroupId group) override { receivers_.erase(group); }
   void members(GroupId /*group*/, std::span<const Member> /*members*/) override {}
   void send(PeerMessage message) override;
+  void send(Message&& message, const Sender& sender) override;
   void flush() override;
 
  private:

@@ -43,7 +43,10 @@ std::shared_ptr<HostedGroup> Loops::add(Label label, std::shared_ptr<GroupStores
 void Loops::deliver(PeerMessage&& message) {
   Lane& lane = lane_of(message.group);
   if (lane.bridge.to_loop.is_direct()) return lane.loop.on_group_message(std::move(message));
-  if (lane.waiting_bytes > max_waiting_bytes_) return;
+  if (lane.waiting_bytes <= max_waiting_bytes_) deliver_across(lane, std::move(message));
+}
+
+void Loops::deliver_across(Lane& lane, PeerMessage&& message) {
   if (lane.open_ticks > 0) lane.waiting_bytes += weight_of(message);
   tell(lane, [message = std::move(message)](GroupLoop& loop) mutable { loop.on_group_message(std::move(message)); });
 }

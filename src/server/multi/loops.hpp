@@ -74,6 +74,7 @@ class Loops {
   [[nodiscard]] std::size_t place_of(GroupId group) const;
   [[nodiscard]] Lane& lane_of(GroupId group) { return lanes_[place_of(group)]; }
   [[nodiscard]] bool is_stalled(const Lane& lane) const { return lane.open_ticks > patience_; }
+  [[gnu::noinline]] void deliver_across(Lane& lane, PeerMessage&& message);
   void end_surveys();
 
   HostLinks& links_;

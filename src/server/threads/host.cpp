@@ -162,7 +162,7 @@ std::future<Result<Applied>> Group::submit(std::string_view command, CallOptions
 
 void Group::submit(std::string_view command, CallOptions options, Completion<Applied> done) const {
   with_calls(*group_, std::move(done), [&](CallQueue& calls, Completion<Applied> answer) {
-    calls.submit(std::string(command), options.timeout, std::move(answer));
+    calls.submit(command, options.timeout, std::move(answer));
   });
 }
 

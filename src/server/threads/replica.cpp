@@ -16,6 +16,7 @@
 #include "keel/base/assert.hpp"
 #include "server/process/host_core.hpp"
 #include "server/threads/default_log.hpp"
+#include "server/threads/posted_answers.hpp"
 #include "server/threads/server_threads.hpp"
 
 namespace keel {
@@ -72,6 +73,7 @@ class Replica::Core final : public ServerThreads {
 
   // These functions are safe from any thread.
   [[nodiscard]] CallQueue& calls() { return host_.group().calls(); }
+  [[nodiscard]] PostedAnswers& answers() { return *answers_; }
   [[nodiscard]] const ReplicaLoop& callback_loop() const { return callback_loop_; }
   void post(Task task) { calls().post(std::move(task)); }
   [[nodiscard]] std::shared_ptr<LeaderThread> while_leading(LeaderFunction task) {
@@ -95,6 +97,7 @@ class Replica::Core final : public ServerThreads {
   [[nodiscard]] bool is_shared_by_tasks() const override { return false; }
 
   const ReplicaLoop callback_loop_{loop()};
+  const std::shared_ptr<PostedAnswers> answers_ = std::make_shared<PostedAnswers>(loop());
   TcpTransport* transport_ = nullptr;  // owned by `host_`
   HostCore host_;
 };
@@ -170,8 +173,13 @@ Replica::~Replica() {
   if (core_) core_->end();
 }
 
-void Replica::begin_submit(Core& core, std::string command, CallOptions options, Completion<Applied> done) {
-  core.calls().submit(std::move(command), options.timeout, std::move(done));
+void Replica::begin_submit(Core& core, std::string_view command, CallOptions options, Completion<Applied> done) {
+  core.calls().submit(command, options.timeout, std::move(done));
+}
+
+void Replica::submit_and_post(std::string_view command, CallOptions options, Completion<Applied> callback) {
+  const std::shared_ptr<Core> core = core_;  // the callback may destroy the Replica before this call returns
+  core->calls().submit(command, options.timeout, std::move(callback), &core->answers());
 }
 
 void Replica::begin_submit_all(Core& core, std::vector<std::string> commands, CallOptions options,

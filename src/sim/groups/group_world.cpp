@@ -187,7 +187,7 @@ void GroupWorld::Group::submit(std::string_view command, CallOptions options, Co
   if (world_->is_ending()) return;
   world_->on_replica(id_, host_, world_->deferred(std::move(done)),
                      [&](multi::HostedGroup&, CallQueue& calls, Completion<Applied> answer) {
-                       calls.submit(std::string(command), options.timeout, std::move(answer));
+                       calls.submit(command, options.timeout, std::move(answer));
                      });
 }
 

@@ -295,7 +295,7 @@ void Server::submit(std::string command, bool in_session, Duration timeout, Comp
                               done(all ? std::move(all->front()) : std::unexpected(std::move(all).error()));
                             });
   }
-  if (!in_session) return calls.submit(std::move(command), timeout, std::move(done));
+  if (!in_session) return calls.submit(command, timeout, std::move(done));
   if (process.session) return calls.submit(process.session, std::move(command), timeout, std::move(done));
   calls.open_session(timeout, [&process, &calls, command = std::move(command), timeout,
                                done = std::move(done)](Result<std::shared_ptr<CallQueue::Session>> opened) mutable {

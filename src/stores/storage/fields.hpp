@@ -1,6 +1,7 @@
 #pragma once
 
 #include <algorithm>
+#include <utility>
 
 #include "core/raft/bytes.hpp"
 #include "core/wire/bytes.hpp"
@@ -11,6 +12,16 @@ namespace keel {
 class FieldWriter : public ByteWriter {
  public:
   using ByteWriter::ByteWriter;
+
+  // Growing the buffer costs more than storing a field, so these two grow it once for many.
+  [[nodiscard]] std::byte* extend(std::size_t size) {
+    out_.resize(out_.size() + size);
+    return out_.data() + out_.size() - size;
+  }
+  void put_all(std::unsigned_integral auto... values) {
+    std::byte* at = extend((sizeof values + ...));
+    (store(std::exchange(at, at + sizeof values), values), ...);
+  }
 
   void pad_to(std::size_t multiple, std::size_t from = 0) {
     while ((out_.size() - from) % multiple != 0) {

@@ -72,6 +72,21 @@ TEST(SteadyTurns, DoNotAdmitAnotherClusterUnderTheIdOfAKnownPeer) {
   EXPECT_EQ(follower.log().last(), last);
 }
 
+TEST(SteadyTurns, KeepADeadlineThatComesBeforeAllOthers) {
+  TestCluster cluster(3);
+  cluster.elect(1);
+  cluster.executor.advance(300ms);
+  for (int command = 0; command < 5; ++command) {
+    cluster.submit(1, "a");
+    cluster.run();
+  }
+  cluster.network.lose = [](const PeerMessage&) { return true; };
+  const Command1 hurried = cluster.submit(1, "b", {.timeout = 10us});
+  cluster.run();
+  cluster.executor.advance(10us);
+  EXPECT_EQ(hurried->code(), ErrorCode::timed_out);
+}
+
 TEST(SteadyState, BeginsOnlyAfterATurnWithoutAnythingUnusual) {
   SteadyState steady;
   EXPECT_FALSE(steady.may_begin());

@@ -2,10 +2,11 @@
 
 #include <algorithm>
 #include <cstring>
+#include <utility>
 
 #include "core/base/try.hpp"
+#include "core/wire/in_place.hpp"
 #include "keel/base/assert.hpp"
-#include "keel/wire/codec.hpp"
 
 namespace keel {
 
@@ -35,21 +36,25 @@ void MessageReader::commit(std::size_t bytes) {
   if (filled_ == block_->size()) usual_size_ = std::clamp(2 * block_->size(), usual_size_, greatest_block);
 }
 
-Result<std::optional<PeerMessage>> MessageReader::next() {
+Result<PeerMessage*> MessageReader::next() {
   while (wanted_ == wire::length_prefix_bytes) {
-    if (filled_ - taken_ < wire::length_prefix_bytes) return std::nullopt;
+    if (filled_ - taken_ < wire::length_prefix_bytes) return no_message();
     KEEL_ASSIGN(const auto size, wire::decode_length({block_->data() + taken_, filled_ - taken_}));
     wanted_ += size;
     if (size == 0) taken_ += wire::length_prefix_bytes;  // a keepalive
   }
-  if (filled_ - taken_ < wanted_) return std::nullopt;
+  if (filled_ - taken_ < wanted_) return no_message();
 
-  auto message =
-      wire::decode(*block_, taken_ + wire::length_prefix_bytes, wanted_ - wire::length_prefix_bytes, cluster_);
-  taken_ += wanted_;
-  wanted_ = wire::length_prefix_bytes;
-  if (!message) return std::unexpected(std::move(message).error());
-  return std::move(*message);
+  const std::size_t at = taken_ + wire::length_prefix_bytes;
+  taken_ += std::exchange(wanted_, wire::length_prefix_bytes);
+  KEEL_TRY(wire::decode_into(message_, *block_, at, taken_ - at, cluster_));
+  return &message_;
+}
+
+// The last message must not keep its entries, which may share the block.
+PeerMessage* MessageReader::no_message() {
+  message_.body.emplace<Introduction>();
+  return nullptr;
 }
 
 void MessageReader::make_room() {

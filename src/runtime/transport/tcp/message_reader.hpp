@@ -1,7 +1,6 @@
 #pragma once
 
 #include <cstddef>
-#include <optional>
 #include <span>
 
 #include "keel/base/error.hpp"
@@ -20,16 +19,18 @@ class MessageReader {
   MessageReader(const MessageReader&) = delete;
   MessageReader& operator=(const MessageReader&) = delete;
 
-  // Where to put the next bytes of the stream; never empty. Call it once `next` has returned nullopt.
+  // Where to put the next bytes of the stream; never empty. Call it once `next` has returned null.
   [[nodiscard]] std::span<std::byte> writable();
   // Reports how many bytes were put into the space from `writable`.
   void commit(std::size_t bytes);
 
-  // The next complete message, or nullopt. An error ends the stream, because the start of the next message is unknown.
-  // Errors: those of wire::decode_length and wire::decode.
-  [[nodiscard]] Result<std::optional<PeerMessage>> next();
+  // The next complete message, or null. The caller may move it away, and must not use it after the next call. An error
+  // ends the stream, because the start of the next message is unknown. Errors: those of wire::decode_length and
+  // wire::decode.
+  [[nodiscard]] Result<PeerMessage*> next();
 
  private:
+  [[nodiscard]] PeerMessage* no_message();
   void make_room();
   void move_to(Block* block);
 
@@ -40,6 +41,7 @@ class MessageReader {
   std::size_t filled_ = 0;
   // Size of the message at taken_, with its length prefix; that of the prefix alone until the prefix has arrived.
   std::size_t wanted_;
+  PeerMessage message_;
 };
 
 }  // namespace keel

@@ -132,16 +132,26 @@ void TcpHub::update_peers() {
 }
 
 void TcpHub::enqueue(const PeerMessage& message) {
-  if (stopped_) return;
-  if (own_directory_ != message.sender.incarnation && identifies(message)) own_directory_ = message.sender.incarnation;
-  auto peer = peers_.find(message.to);
+  if (TcpPeer* const peer = peer_for(message.group, message.to, message.sender)) peer->send(message);
+}
+
+void TcpHub::enqueue(const Message& message, const Sender& sender) {
+  if (TcpPeer* const peer = peer_for(message.group, message.to, sender)) peer->send(message, sender);
+}
+
+// Null if the message must be dropped.
+TcpPeer* TcpHub::peer_for(GroupId group, NodeId to, const Sender& sender) {
+  if (stopped_) return nullptr;
+  if (own_directory_ != sender.incarnation && identifies(group, sender)) own_directory_ = sender.incarnation;
+  auto peer = peers_.find(to);
   if (peer == peers_.end()) {
-    add_guest(message.to);
-    peer = peers_.find(message.to);
+    add_guest(to);
+    peer = peers_.find(to);
   }
-  if (peer != peers_.end()) return peer->second->send(message);
+  if (peer != peers_.end()) return peer->second.get();
   ++others_.dropped_messages;
-  report_unreachable(message.to);
+  report_unreachable(to);
+  return nullptr;
 }
 
 std::size_t TcpHub::bulk_backlog(NodeId peer) const {
@@ -184,7 +194,7 @@ void TcpHub::tell_receivers(void (TransportReceiver::*hint)(NodeId), NodeId peer
 void TcpHub::deliver(PeerMessage&& message) {
   const auto receiver = receivers_.find(message.group);
   if (receiver == receivers_.end()) {
-    if (other_groups_ != nullptr) return other_groups_->on_message(std::move(message));
+    if (other_groups_ != nullptr) return other_groups_->receive(std::move(message));
     ++totals_.unclaimed;
     return;
   }

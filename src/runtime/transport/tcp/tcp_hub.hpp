@@ -20,6 +20,13 @@ namespace keel {
 class TcpInbound;
 class TcpPeer;
 
+// Receives the messages of many groups, which are not moved on their way: see TcpHub::attach_others.
+class GroupsReceiver : public TransportReceiver {
+ public:
+  virtual void receive(PeerMessage&& message) = 0;
+  void on_message(PeerMessage message) final { receive(std::move(message)); }
+};
+
 // The implementation of TcpTransport, on any network: its receivers, its peers, the connections it has accepted, and
 // what they share. Hold it in a shared_ptr.
 class TcpHub final : public Transport, public std::enable_shared_from_this<TcpHub> {
@@ -47,10 +54,10 @@ class TcpHub final : public Transport, public std::enable_shared_from_this<TcpHu
   // Gives `receiver` all hints, and the messages of the groups that are not attached. Each of those has its own genesis
   // and directories, so only messages of the transport's own cluster identify a peer, and `receiver` gets none from a
   // machine that is known not to be the member. Call it before `listen`.
-  void attach_others(TransportReceiver& receiver) { other_groups_ = &receiver; }
+  void attach_others(GroupsReceiver& receiver) { other_groups_ = &receiver; }
   [[nodiscard]] bool has_other_groups() const { return other_groups_ != nullptr; }
-  [[nodiscard]] bool identifies(const PeerMessage& message) const {
-    return is_attached(message.group) || message.sender.cluster == options_.self.cluster;
+  [[nodiscard]] bool identifies(GroupId group, const Sender& sender) const {
+    return is_attached(group) || sender.cluster == options_.self.cluster;
   }
   [[nodiscard]] bool is_attached(GroupId group) const { return other_groups_ == nullptr || receivers_.contains(group); }
   // For a sender with queues of its own. `bulk_backlog` returns the bytes that wait for the next write on the bulk
@@ -60,6 +67,7 @@ class TcpHub final : public Transport, public std::enable_shared_from_this<TcpHu
   void detach(GroupId group) override;
   void send(PeerMessage message) override { enqueue(message); }
   void enqueue(const PeerMessage& message);
+  void enqueue(const Message& message, const Sender& sender);
   void flush() override;
   void members(GroupId group, std::span<const Member> members) override;
   void set_addresses(std::map<NodeId, std::string> addresses);
@@ -129,6 +137,7 @@ class TcpHub final : public Transport, public std::enable_shared_from_this<TcpHu
   void mark_strays(const TcpPeer& peer);
   void choose_machine(NodeId node);
   void set_own_address(const std::string& address);
+  [[nodiscard]] TcpPeer* peer_for(GroupId group, NodeId to, const Sender& sender);
   void add_guest(NodeId node);
   void update_peers();
   void tell_receivers(void (TransportReceiver::*hint)(NodeId), NodeId peer);
@@ -142,7 +151,7 @@ class TcpHub final : public Transport, public std::enable_shared_from_this<TcpHu
   std::function<void(NodeId)> tell_shut_out_;
   PeerGuard* guard_ = nullptr;
   std::map<GroupId, TransportReceiver*> receivers_;
-  TransportReceiver* other_groups_ = nullptr;
+  GroupsReceiver* other_groups_ = nullptr;
   std::function<void()> bulk_written_;
   std::map<GroupId, std::map<NodeId, Member>> members_;  // without this node
   std::map<NodeId, std::string> guests_;                 // connected nodes that no group names, but that are answered

@@ -106,7 +106,7 @@ void TcpInbound::on_bytes(std::size_t count) {
   for (;;) {
     auto next = reader_.next();
     if (!next) return malformed(next.error());
-    if (!*next) break;
+    if (*next == nullptr) break;
     PeerMessage& message = **next;
     if (message.from != peer_ || message.to != hub_.options().self.node) {
       return malformed({ErrorCode::wrong_node, fmt::format("unexpected message from node {} to node {}",
@@ -124,7 +124,7 @@ void TcpInbound::identify(const PeerMessage& message) {
   const bool has_led = has_led_ || hub_.is_from_own_leader(message);
   const bool is_same =
       message.sender.incarnation == directory_ && message.sender.added == added_ && has_led == has_led_;
-  if (is_same || !hub_.identifies(message)) return;
+  if (is_same || !hub_.identifies(message.group, message.sender)) return;
   directory_ = message.sender.incarnation;
   added_ = message.sender.added;
   has_led_ = has_led;

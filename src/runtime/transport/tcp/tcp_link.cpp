@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "core/wire/in_place.hpp"
 #include "runtime/transport/tcp/tcp_connection.hpp"
 #include "runtime/transport/tcp/tcp_hub.hpp"
 #include "runtime/transport/tcp/tcp_outbound.hpp"
@@ -180,14 +181,15 @@ void TcpLink::renew() {
   dial();
 }
 
-void TcpLink::send(const PeerMessage& message) {
+template <class... Parts>
+void TcpLink::enqueue(const Parts&... message) {
   const auto& options = hub_.options();
   if (connection_ == nullptr || queued_messages_ >= options.max_queued_messages ||
       queue_.size() >= options.max_queued_bytes) {
     ++peer_.counters().dropped_messages;
     return drop_queue();
   }
-  if (const auto encoded = wire::encode(message, queue_); !encoded) {
+  if (const auto encoded = wire::encode(message..., queue_); !encoded) {
     ++peer_.counters().dropped_messages;
     hub_.log(LogLevel::warn, fmt::format("too large {}", peer_.id().value()),
              fmt::format("dropped a message: {}", encoded.error().message));
@@ -195,6 +197,10 @@ void TcpLink::send(const PeerMessage& message) {
   }
   ++queued_messages_;
 }
+
+void TcpLink::send(const PeerMessage& message) { enqueue(message); }
+
+void TcpLink::send(const Message& message, const Sender& sender) { enqueue(message, sender); }
 
 void TcpLink::flush() {
   if (!up_ || writing_ || queue_.empty()) return;

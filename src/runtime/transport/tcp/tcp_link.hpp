@@ -40,6 +40,7 @@ class TcpLink {
   void recheck();
   [[nodiscard]] bool is_encrypted() const { return up_ && uses_tls_; }
   void send(const PeerMessage& message);
+  void send(const Message& message, const Sender& sender);
   void flush();
   [[nodiscard]] bool is_up() const { return up_; }
   // The bytes that wait for the next write.
@@ -65,6 +66,8 @@ class TcpLink {
   void trial_failed(RefusedCertificate which, const std::string& why);
 
  private:
+  template <class... Parts>
+  void enqueue(const Parts&... message);
   [[nodiscard]] bool is_outdated() const;
   void begin_trial(CertificateChoice choice);
   void end_trial();

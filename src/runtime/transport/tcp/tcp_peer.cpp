@@ -53,6 +53,10 @@ std::vector<std::string> TcpPeer::addresses() const {
 
 void TcpPeer::send(const PeerMessage& message) { (is_bulk(message) ? bulk_ : urgent_).send(message); }
 
+void TcpPeer::send(const Message& message, const Sender& sender) {
+  (is_bulk(message) ? bulk_ : urgent_).send(message, sender);
+}
+
 void TcpPeer::flush() {
   urgent_.flush();
   bulk_.flush();

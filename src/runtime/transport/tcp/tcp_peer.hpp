@@ -15,10 +15,11 @@ namespace keel {
 // By kind, not by size, so that messages of one kind stay in order: a follower refuses appends that are out of order,
 // and the commands of one caller must arrive in order too. "Campaign now" follows the entries that were sent before it:
 // a target without them would lose the election to a node that has them.
+[[nodiscard]] inline bool is_bulk(const Message& message) {
+  return std::holds_alternative<AppendRequest>(message.body) || std::holds_alternative<TimeoutNow>(message.body);
+}
 [[nodiscard]] inline bool is_bulk(const PeerMessage& message) {
-  if (const auto* raft = std::get_if<Message>(&message.body)) {
-    return std::holds_alternative<AppendRequest>(raft->body) || std::holds_alternative<TimeoutNow>(raft->body);
-  }
+  if (const auto* raft = std::get_if<Message>(&message.body)) return is_bulk(*raft);
   return std::holds_alternative<ForwardRequest>(message.body) || std::holds_alternative<SnapshotPart>(message.body) ||
          std::holds_alternative<DataPart>(message.body);
 }
@@ -46,6 +47,7 @@ class TcpPeer {
   [[nodiscard]] std::vector<std::string> addresses() const;
   // Queues the message, or drops it and reports the peer as unreachable.
   void send(const PeerMessage& message);
+  void send(const Message& message, const Sender& sender);
   void flush();
   void redial();
   [[nodiscard]] std::size_t bulk_backlog() const { return bulk_.backlog(); }

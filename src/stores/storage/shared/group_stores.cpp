@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "core/base/try.hpp"
+#include "core/raft/only_entries.hpp"
 #include "core/wire/checksum.hpp"
 #include "keel/base/assert.hpp"
 #include "stores/storage/log_base.hpp"
@@ -24,16 +25,32 @@ constexpr std::size_t cached_at_once = 64;  // carriers in one task
 }  // namespace
 
 void GroupLog::write(WriteBatch batch, Completion<void> done) {
-  Change& change = log_.last_write();
-  change.group = id_;
-  change.terms.clear();
-  change.configurations.clear();
-  change.runs.clear();
-  change.hard_state = batch.hard_state;
-  change.reset_to = std::move(batch.reset_to);
-  change.truncate_from = batch.truncate_from;
-  change.compact_to = std::move(batch.compact_to);
-  change.notes = std::move(batch.notes);
+  if (has_only_entries(batch)) return append(batch.entries, std::move(done));
+  write_change(std::move(batch), std::move(done));
+}
+
+void GroupLog::append(std::span<const Entry> entries, Completion<void>&& done) {
+  std::size_t bytes = 0;
+  bool is_usual = true;
+  Index last = group_.last();
+  for (const Entry& entry : entries) {
+    bytes += entry.payload.frame().size();
+    is_usual = is_usual && entry.index == ++last && entry.term == entries.front().term && !is_configuration(entry.kind);
+  }
+  if (is_usual && bytes <= log_.carrier_bytes())
+    return log_.append(id_, group_, entries, bytes, std::move(done), is_open_);
+  WriteBatch batch;
+  batch.entries.assign(entries.begin(), entries.end());
+  write_change(std::move(batch), std::move(done));
+}
+
+void GroupLog::write_change(WriteBatch batch, Completion<void> done) {
+  Change change{.group = id_,
+                .hard_state = batch.hard_state,
+                .reset_to = std::move(batch.reset_to),
+                .truncate_from = batch.truncate_from,
+                .compact_to = std::move(batch.compact_to),
+                .notes = std::move(batch.notes)};
   Index last = change.reset_to ? change.reset_to->position.index : group_.entries().last;
   if (change.truncate_from) last = std::min(last, change.truncate_from->previous());
   if (change.reset_to || change.truncate_from) ++rewrites_;
@@ -45,7 +62,7 @@ void GroupLog::write(WriteBatch batch, Completion<void> done) {
   }
   change.appended_until = batch.entries.empty() ? std::nullopt : std::optional(last);
   log_.carry(batch.entries, change);
-  log_.change(group_, change, std::move(done), is_open_);
+  log_.change(change, std::move(done), is_open_);
 }
 
 struct GroupLog::Reading {

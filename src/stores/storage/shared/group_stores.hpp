@@ -19,6 +19,8 @@ class GroupLog final : public LogStore {
 
   Result<Recovered> open() override { return group_.recovered(); }
   void write(WriteBatch batch, Completion<void> done) override;
+  // As `write` of a batch that has only these entries, of which there must be at least one.
+  void append(std::span<const Entry> entries, Completion<void>&& done);
   void read(IndexRange range, std::size_t max_bytes, Completion<std::vector<Entry>> done) override;
   [[nodiscard]] bool can_replace() const override { return true; }
   void replace(Entry entry, Completion<void> done) override;
@@ -33,6 +35,7 @@ class GroupLog final : public LogStore {
  private:
   struct Reading;
 
+  void write_change(WriteBatch batch, Completion<void> done);
   void read_more(std::unique_ptr<Reading> reading);
   void took(std::unique_ptr<Reading> reading, const Result<std::vector<Entry>>& carriers);
   void rescue(std::unique_ptr<Reading> reading, const PlacedRun& run);

@@ -27,7 +27,7 @@ SpaceBudget::Copies LogCleaner::plan() {
   };
   for (const auto& [id, group] : log_.groups()) {
     if (group.summarized_at() <= until_) summarized_.push_back(id);
-    for (const auto& [last, run] : group.runs())
+    for (const PlacedRun& run : group.runs())
       add(run.place, {id, Index(), run.entries.first.value()});
     for (const auto& [key, piece] : group.pieces())
       add(piece.place, {id, piece.snapshot, piece.offset});
@@ -75,10 +75,10 @@ void LogCleaner::copy_damaged() {
 
 void LogCleaner::report_loss(const Load& load) {
   if (load.snapshot != Index()) return log_.note_loss({load.group, load.snapshot, load.position});
-  const StoredGroup::Runs& runs = log_.groups().at(load.group).runs();
-  const auto lost = std::find_if(runs.lower_bound(Index(load.position)), runs.end(),
-                                 [](const auto& each) { return each.second.place.carrier == Index(); });
-  if (lost != runs.end()) log_.note_loss({load.group, Index(), lost->second.entries.first.value()});
+  for (const PlacedRun& run : log_.groups().at(load.group).runs()) {
+    if (run.entries.last >= Index(load.position) && run.place.carrier == Index())
+      return log_.note_loss({load.group, Index(), run.entries.first.value()});
+  }
 }
 
 void LogCleaner::copy(Index carrier, const Load& load, ByteView bytes) {

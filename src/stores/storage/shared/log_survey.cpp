@@ -217,9 +217,8 @@ Result<void> LogSurvey::assess(SurveyedGroup& group) {
     if (entries.empty() || entries.front().term < std::exchange(term, entries.back().term)) break;
     group.readable_until = entries.back().index;
   }
-  group.has_damage =
-      group.has_damage || group.readable_until < stored.entries().last ||
-      !std::ranges::all_of(stored.runs(), [this](const auto& run) { return is_intact(run.second.place); });
+  group.has_damage = group.has_damage || group.readable_until < stored.entries().last ||
+                     !std::ranges::all_of(stored.runs(), [this](const PlacedRun& run) { return is_intact(run.place); });
   return {};
 }
 

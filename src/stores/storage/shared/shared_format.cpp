@@ -1,7 +1,6 @@
 #include "stores/storage/shared/shared_format.hpp"
 
 #include <algorithm>
-#include <array>
 #include <bitset>
 #include <utility>
 
@@ -12,6 +11,7 @@
 #include "core/wire/fields.hpp"
 #include "keel/port/disk.hpp"
 #include "keel/wire/frame.hpp"
+#include "stores/storage/fields.hpp"
 #include "stores/storage/wal/wal_correct.hpp"
 
 namespace keel::shared {
@@ -32,29 +32,6 @@ struct ChangeReader : ByteReader {
   std::optional<Error> too_new;  // set by a configuration that only a later release can read
 };
 
-// Appends to a vector in a few pieces, because growing it for each of a change's many small fields costs more than they do.
-class ChangeWriter {
- public:
-  explicit ChangeWriter(std::vector<std::byte>& out) : out_(out) {}
-
-  template <std::unsigned_integral T>
-  void put(T value) {
-    if (used_ + sizeof value > pending_.size()) flush();
-    store(pending_.data() + used_, value);
-    used_ += sizeof value;
-  }
-  void bytes(ByteView value) {
-    flush();
-    out_.insert(out_.end(), value.begin(), value.end());
-  }
-  void flush() { out_.insert(out_.end(), pending_.begin(), pending_.begin() + std::exchange(used_, 0)); }
-
- private:
-  std::vector<std::byte>& out_;
-  std::array<std::byte, 96> pending_{};
-  std::size_t used_ = 0;
-};
-
 struct ChangeFormat {
   using Length = std::uint32_t;
 
@@ -73,7 +50,7 @@ struct ChangeFormat {
   static bool is_valid(const PlacedRun& run) { return run.entries.first != Index() && !run.entries.empty(); }
 
   template <class T>
-  static void put(ChangeWriter& out, const std::shared_ptr<const T>& value) {
+  static void put(ByteWriter& out, const std::shared_ptr<const T>& value) {
     wire::put_field<ChangeFormat>(out, (value == nullptr ? Payload() : keel::encode(*value)).bytes());
   }
   template <class T>
@@ -88,14 +65,14 @@ struct ChangeFormat {
 };
 
 // Each overload of put_member returns the member's bit of the mask.
-bool put_member(ChangeWriter& /*out*/, bool flag) { return flag; }
+bool put_member(ByteWriter& /*out*/, bool flag) { return flag; }
 template <class T>
-bool put_member(ChangeWriter& out, const std::optional<T>& value) {
+bool put_member(ByteWriter& out, const std::optional<T>& value) {
   if (value) wire::put_field<ChangeFormat>(out, *value);
   return value.has_value();
 }
 template <class T>
-bool put_member(ChangeWriter& out, const std::vector<T>& list) {
+bool put_member(ByteWriter& out, const std::vector<T>& list) {
   if (!list.empty()) wire::put_field<ChangeFormat>(out, list);
   return !list.empty();
 }
@@ -122,14 +99,22 @@ Change take_change(ChangeReader& in) {
 
 void encode(const Change& change, std::vector<std::byte>& out) {
   const std::size_t mask_at = out.size() + sizeof(std::uint64_t);
-  ChangeWriter writer(out);
+  ByteWriter writer(out);
   writer.put(change.group.value());
   writer.put(std::uint16_t{});
   std::bitset<16> mask;
   std::size_t bit = 0;
   std::apply([&](const auto&... each) { ((mask[bit++] = put_member(writer, each)), ...); }, members_of(change));
-  writer.flush();
   store(out.data() + mask_at, static_cast<std::uint16_t>(mask.to_ulong()));
+}
+
+void encode(const Append& append, std::vector<std::byte>& out) {
+  constexpr std::uint16_t mask = (1u << 7) | (1u << 8) | (1u << 10);  // appended_until, terms and runs
+  constexpr ChangeFormat::Length one = 1;
+  const std::uint64_t first = append.run.entries.first.value();
+  const std::uint64_t last = append.run.entries.last.value();
+  FieldWriter(out).put_all(append.group.value(), mask, last, one, first, append.term.value(), one, first, last,
+                           append.run.place.carrier.value(), append.run.place.bytes);
 }
 
 Payload encode(const Head& head, ByteView changes) {

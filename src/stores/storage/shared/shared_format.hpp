@@ -65,6 +65,13 @@ struct Change {
   std::vector<SnapshotInfo> saved_snapshots = {};
 };
 
+// The usual Change, which has only `appended_until`, one term and one run. The run follows the group's last entry.
+struct Append {
+  GroupId group;
+  Term term;
+  PlacedRun run;
+};
+
 struct Head {
   Index first;  // the first entry of the batch
   Index at;     // the first copy of this head
@@ -75,6 +82,8 @@ struct Head {
 };
 
 void encode(const Change& change, std::vector<std::byte>& out);
+// Writes the same bytes as for the Change that `append` stands for.
+void encode(const Append& append, std::vector<std::byte>& out);
 // `changes` takes the place of Head::changes.
 [[nodiscard]] Payload encode(const Head& head, ByteView changes);
 // Errors: `corrupt`, `wrong_version`.

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "core/wire/arena.hpp"
 #include "keel/base/assert.hpp"
 #include "keel/wire/frame.hpp"
 #include "stores/storage/shared/log_cleaner.hpp"
@@ -135,6 +136,7 @@ SharedLog::Batch& SharedLog::open_batch() {
   Batch& batch = waiting_.emplace_back(Batch{.head = {.first = next_, .at = {}}});
   batch.carriers.reserve(last_waiters_ + 2);
   batch.waiters.reserve(last_waiters_);
+  batch.changes.reserve(last_changes_);
   return batch;
 }
 
@@ -146,12 +148,21 @@ void SharedLog::seal() {
 Place SharedLog::carry(Payload bytes) {
   Batch& batch = open_batch();
   const Place place{next_, static_cast<std::uint32_t>(bytes.size())};
-  const std::size_t size =
-      batch.carriers.emplace_back(framed(next_, carrier_kind, std::move(bytes))).payload.frame().size();
+  Entry& carrier = batch.carriers.emplace_back(next_, only_term, carrier_kind, std::move(bytes));
+  wire::frame(carrier, owner_.cluster, owner_.group);
+  const std::size_t size = carrier.payload.frame().size();
   ++next_;
   batch.bytes += size;
   waiting_bytes_ += size;
   return place;
+}
+
+PlacedRun SharedLog::carry_run(std::span<const Entry> entries, std::size_t bytes) {
+  Payload frames = wire::make_short_lived(bytes);
+  std::byte* end = frames.mutable_bytes().data();
+  for (const Entry& entry : entries)
+    end = std::copy_n(entry.payload.frame().data(), entry.payload.frame().size(), end);
+  return {{entries.front().index, entries.back().index}, carry(std::move(frames))};
 }
 
 void SharedLog::carry(std::span<const Entry> entries, Change& change) {
@@ -161,11 +172,7 @@ void SharedLog::carry(std::span<const Entry> entries, Change& change) {
     for (; count < entries.size() && (count == 0 || size + entries[count].payload.frame().size() <= carrier_bytes());
          ++count)
       size += entries[count].payload.frame().size();
-    Payload frames = Payload::with_size(size);
-    std::byte* end = frames.mutable_bytes().data();
-    for (const Entry& entry : entries.first(count))
-      end = std::copy_n(entry.payload.frame().data(), entry.payload.frame().size(), end);
-    change.runs.push_back({{entries.front().index, entries[count - 1].index}, carry(std::move(frames))});
+    change.runs.push_back(carry_run(entries.first(count), size));
     entries = entries.subspan(count);
   }
 }
@@ -191,11 +198,7 @@ void SharedLog::rewrite_run(GroupId group, Index first, Index carrier, ByteView 
 
 void SharedLog::change(const Change& change, Completion<void> done, std::shared_ptr<const bool> is_wanted) {
   KEEL_ASSERT(change.is_summary || groups_.contains(change.group), "a group begins with its label");
-  this->change(groups_[change.group], change, std::move(done), std::move(is_wanted));
-}
-
-void SharedLog::change(StoredGroup& group, const Change& change, Completion<void> done,
-                       std::shared_ptr<const bool> is_wanted) {
+  StoredGroup& group = groups_[change.group];
   Batch& batch = open_batch();
   const std::size_t before = batch.changes.size();
   encode(change, batch.changes);
@@ -207,7 +210,25 @@ void SharedLog::change(StoredGroup& group, const Change& change, Completion<void
   budget_.follow_large_carriers(change, group);
   if (!change.runs.empty() || !change.pieces.empty()) lower_gauge();
   batch.has_promise = batch.has_promise || change.hard_state || change.notes || change.label;
-  if (done) batch.waiters.push_back({std::move(done), std::move(is_wanted)});
+  end_change(batch, std::move(done), std::move(is_wanted));
+}
+
+void SharedLog::append(GroupId id, StoredGroup& group, std::span<const Entry> entries, std::size_t bytes,
+                       Completion<void>&& done, std::shared_ptr<const bool> is_wanted) {
+  const Append append{id, entries.front().term, carry_run(entries, bytes)};
+  Batch& batch = waiting_.back();
+  encode(append, batch.changes);
+  const std::uint64_t before = group.log_bytes();
+  group.apply(append);
+  live_bytes_ += group.log_bytes() - before;
+  budget_.set_live_bytes(live_bytes_);
+  if (SpaceBudget::is_large(bytes, segment_bytes_)) budget_.find_large_carriers(id, group);
+  lower_gauge();
+  end_change(batch, std::move(done), std::move(is_wanted));
+}
+
+void SharedLog::end_change(Batch& batch, Completion<void>&& done, std::shared_ptr<const bool> is_wanted) {
+  if (done) batch.waiters.emplace_back(std::move(done), std::move(is_wanted));
   // Small batches of the cleaner leave less of each segment empty.
   const std::uint64_t enough = std::min(largest_batch, segment_bytes_ / (cleaner_ == nullptr ? 8 : 32));
   if (batch.bytes + 2 * batch.changes.size() >= enough) seal();
@@ -236,6 +257,7 @@ void SharedLog::write_next() {
   is_writing_ = true;
   writing_ = std::move(batch.waiters);
   last_waiters_ = writing_.size();
+  last_changes_ = batch.changes.size();
 
   const Index at = batch.head.at;
   writing_until_ = at;
@@ -255,13 +277,19 @@ void SharedLog::write_next() {
   left_in_log_.reset();
 }
 
+void SharedLog::complete(std::vector<Waiter> waiters, const Result<void>& result) const {
+  for (const Waiter& waiter : waiters)
+    __builtin_prefetch(waiter.is_wanted.get());
+  for (Waiter& waiter : waiters) {
+    if (is_open_ && (waiter.is_wanted == nullptr || *waiter.is_wanted)) waiter.done(result);
+  }
+}
+
 void SharedLog::written(const Result<void>& result) {
   is_writing_ = false;
   if (!result) return fail_all(result.error());
   durable_until_ = writing_until_;
-  for (Waiter& waiter : std::exchange(writing_, {})) {
-    if (is_open_ && (waiter.is_wanted == nullptr || *waiter.is_wanted)) waiter.done({});
-  }
+  complete(std::exchange(writing_, {}), result);
   if (!is_open_) return;
   write_soon();
   update_space();
@@ -274,9 +302,7 @@ void SharedLog::fail_all(const Error& why) {
   std::vector<Waiter> waiters = std::exchange(writing_, {});
   for (Batch& batch : waiting_)
     std::ranges::move(std::exchange(batch.waiters, {}), std::back_inserter(waiters));
-  for (Waiter& waiter : waiters) {
-    if (is_open_ && (waiter.is_wanted == nullptr || *waiter.is_wanted)) waiter.done(std::unexpected(why));
-  }
+  complete(std::move(waiters), std::unexpected(why));
   if (is_first && is_open_ && failed_) failed_(why);
 }
 

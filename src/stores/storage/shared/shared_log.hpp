@@ -79,11 +79,11 @@ class SharedLog : public std::enable_shared_from_this<SharedLog> {
   void rewrite_run(GroupId group, Index first, Index carrier, ByteView bytes);
   // `done` runs when the change is durable, unless `is_wanted` is false by then. Both may be empty. An error is final.
   void change(const Change& change, Completion<void> done, std::shared_ptr<const bool> is_wanted = {});
-  // The same without looking up the group, which must be `stored(change.group)`.
-  void change(StoredGroup& group, const Change& change, Completion<void> done, std::shared_ptr<const bool> is_wanted);
+  // A faster `carry` and `change` for entries of one term that follow the last entry of `group`, which is `stored(id)`.
+  // None may be a configuration. `bytes` is the size of their frames, and at most `carrier_bytes`.
+  void append(GroupId id, StoredGroup& group, std::span<const Entry> entries, std::size_t bytes,
+              Completion<void>&& done, std::shared_ptr<const bool> is_wanted);
   [[nodiscard]] StoredGroup& stored(GroupId group) { return groups_.at(group); }
-  // For GroupLog::write alone, which overwrites its last change, so that the lists keep their memory.
-  [[nodiscard]] Change& last_write() { return last_write_; }
   // `done` runs when all changes so far are durable.
   void when_durable(Completion<void> done);
   // Reads carriers, and the heads between them, like LogStore::read. The error `compacted` means that the cleaner has
@@ -138,6 +138,9 @@ class SharedLog : public std::enable_shared_from_this<SharedLog> {
   void restore_if_damaged(Index carrier, Result<std::vector<Entry>> found, Completion<std::vector<Entry>> done);
   Batch& open_batch();
   void seal();
+  [[nodiscard]] PlacedRun carry_run(std::span<const Entry> entries, std::size_t bytes);
+  void end_change(Batch& batch, Completion<void>&& done, std::shared_ptr<const bool> is_wanted);
+  void complete(std::vector<Waiter> waiters, const Result<void>& result) const;
   [[nodiscard]] Entry framed(Index index, EntryKind kind, Payload bytes) const;
   void write_soon();
   void write_next();
@@ -171,7 +174,7 @@ class SharedLog : public std::enable_shared_from_this<SharedLog> {
   std::uint64_t waiting_bytes_ = 0;
   std::vector<Waiter> writing_;
   std::size_t last_waiters_ = 0;  // the size of the last batch that was written; the next one will be similar
-  Change last_write_;
+  std::size_t last_changes_ = 0;  // likewise, in bytes
   SmallCarrierCache small_{log_, executor_};
   std::shared_ptr<LogCleaner> cleaner_;
   std::vector<Loss> losses_;

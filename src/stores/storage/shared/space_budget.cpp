@@ -33,7 +33,7 @@ void SpaceBudget::follow_large_carriers(const Change& change, const StoredGroup&
 
 void SpaceBudget::find_large_carriers(GroupId id, const StoredGroup& group) {
   const bool had_any = large_.erase(id) > 0;
-  for (const auto& [last, run] : group.runs()) {
+  for (const PlacedRun& run : group.runs()) {
     if (!is_large(run.place.bytes, segment_)) continue;
     LargeCarriers& own = large_[id];
     own = {std::max<std::uint64_t>(own.largest, run.place.bytes), own.bytes + run.place.bytes};

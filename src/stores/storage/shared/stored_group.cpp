@@ -36,6 +36,13 @@ void StoredGroup::apply(const Change& change, Index batch, std::size_t size) {
   change_snapshots(change);
 }
 
+void StoredGroup::apply(const Append& append) {
+  last_ = append.run.entries.last;
+  add_term(terms_, append.run.entries.first, append.term);
+  runs_.append(append.run);
+  log_bytes_ += cost_of(append.run.place);
+}
+
 void StoredGroup::change_log(const Change& change) {
   if (change.reset_to) {
     base_ = *change.reset_to;
@@ -78,15 +85,12 @@ void StoredGroup::compact_to(const LogBase& base) {
 }
 
 void StoredGroup::place(const PlacedRun& run) {
-  runs_.emplace_hint(runs_.end(), run.entries.last, run);
+  runs_.insert(run);
   log_bytes_ += cost_of(run.place);
 }
 
 void StoredGroup::unplace(IndexRange range) {
-  if (range.empty() || runs_.empty() || runs_.rbegin()->first < range.first) return;
-  for (auto each = runs_.lower_bound(range.first); each != runs_.end() && each->second.entries.first <= range.last;) {
-    const PlacedRun run = each->second;
-    each = runs_.erase(each);
+  for (const PlacedRun& run : runs_.extract(range)) {
     log_bytes_ -= cost_of(run.place);
     if (run.entries.first < range.first) place({{run.entries.first, range.first.previous()}, run.place});
     if (run.entries.last > range.last) place({{range.last.next(), run.entries.last}, run.place});
@@ -160,11 +164,6 @@ Term StoredGroup::term_at(Index entry) const {
 const SnapshotInfo* StoredGroup::snapshot_at(Index index) const {
   const auto found = std::ranges::find(snapshots_, index, index_of_snapshot);
   return found == snapshots_.end() ? nullptr : &*found;
-}
-
-const PlacedRun* StoredGroup::run_with(Index entry) const {
-  const auto found = runs_.lower_bound(entry);
-  return found == runs_.end() || found->second.entries.first > entry ? nullptr : &found->second;
 }
 
 const PlacedPiece* StoredGroup::piece_with(Index snapshot, std::uint64_t offset) const {

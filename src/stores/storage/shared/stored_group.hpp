@@ -4,21 +4,22 @@
 #include <utility>
 #include <vector>
 
-#include "stores/storage/shared/shared_format.hpp"
+#include "stores/storage/shared/run_index.hpp"
 
 namespace keel::shared {
 
-// What the shared log has of one group. Writing and replaying both go through `apply`, so they cannot disagree.
+// What the shared log has of one group. Writing and replaying both go through `apply`, so that they agree.
 //
 // A replay may begin in the middle of a group's life. The state is then meaningless until the replay reaches a summary,
 // and the places of what was copied forward. So `apply` takes any change in any state.
 class StoredGroup {
  public:
-  using Runs = std::map<Index, PlacedRun>;                                // by their last entry
   using Pieces = std::map<std::pair<Index, std::uint64_t>, PlacedPiece>;  // by snapshot and offset
 
   // `batch` is the first entry of the batch that has the change. `size` is the size of the encoded change.
   void apply(const Change& change, Index batch, std::size_t size);
+  // The same as `apply` of the Change that `append` stands for, in a group that has been replayed to its end.
+  void apply(const Append& append);
   void cast_doubt() { has_doubt_ = true; }
   // Forgets the pieces of snapshots that were never completed.
   void drop_unfinished();
@@ -32,6 +33,7 @@ class StoredGroup {
   [[nodiscard]] ByteView label() const { return label_; }
   [[nodiscard]] const HardState& hard_state() const { return hard_state_; }
   [[nodiscard]] IndexRange entries() const { return {base_.position.index.next(), last_}; }
+  [[nodiscard]] Index last() const { return last_; }
   [[nodiscard]] LogPosition last_position() const {
     return {terms_.empty() ? base_.position.term : terms_.back().term, last_};
   }
@@ -46,9 +48,9 @@ class StoredGroup {
                : ByteView(configurations_.front().frame);
   }
   // Null if no place is known.
-  [[nodiscard]] const PlacedRun* run_with(Index entry) const;
+  [[nodiscard]] const PlacedRun* run_with(Index entry) const { return runs_.find(entry); }
   [[nodiscard]] const PlacedPiece* piece_with(Index snapshot, std::uint64_t offset) const;
-  [[nodiscard]] const Runs& runs() const { return runs_; }
+  [[nodiscard]] auto runs() const { return runs_.all(); }
   [[nodiscard]] const Pieces& pieces() const { return pieces_; }
 
   // Generous estimates of disk space: `log_bytes` for the entries, and `live_bytes` for a copy of the whole group.
@@ -64,20 +66,21 @@ class StoredGroup {
   void unplace(IndexRange range);
   void drop_pieces(Index snapshot);
 
+  // An append uses only this first block of members.
+  Index last_;
+  std::vector<TermRun> terms_;
+  RunIndex runs_;
+  std::uint64_t log_bytes_ = 0;
+
   std::vector<std::byte> label_;
   HardState hard_state_;
   LogBase base_;
-  Index last_;
-  std::vector<TermRun> terms_;
   std::vector<ConfigurationFrame> configurations_;
   std::vector<std::byte> notes_;
   std::vector<SnapshotInfo> snapshots_;  // oldest first
   bool has_doubt_ = false;               // see Head::casts_doubt; the group's next notes clear the doubt
   Index summarized_at_;
-
-  Runs runs_;
   Pieces pieces_;
-  std::uint64_t log_bytes_ = 0;
   std::uint64_t snapshot_bytes_ = 0;
   std::uint64_t summary_bytes_ = 0;
 };

@@ -17,6 +17,7 @@ constexpr std::byte parity_mask{0x5a};
 // XORs two words at a time in every build, because each byte of the log passes through here.
 void xor_sector(std::byte* into, const std::byte* from) {
   using Words [[gnu::vector_size(16)]] = std::uint64_t;
+#pragma GCC unroll 32
   for (std::size_t at = 0; at < sector_bytes; at += sizeof(Words)) {
     Words sum{};
     Words added{};
@@ -67,6 +68,13 @@ SegmentParity::SegmentParity() { whole_.parity.fill(parity_mask); }
 
 void SegmentParity::add(ByteView bytes) {
   while (!bytes.empty()) {
+    if (end() % parity_bytes == 0 && bytes.size() >= parity_bytes) {  // a whole block need not be kept
+      for (std::size_t at = 0; at < parity_bytes; at += sector_bytes)
+        add_sector(whole_, bytes.subspan(at, sector_bytes), end() + at);
+      whole_.end += parity_bytes;
+      bytes = bytes.subspan(parity_bytes);
+      continue;
+    }
     const std::uint64_t sector = end() / sector_bytes * sector_bytes;
     const std::size_t step = std::min<std::size_t>(bytes.size(), sector + sector_bytes - end());
     std::memcpy(&block_.at(end() % parity_bytes), bytes.data(), step);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <charconv>
 #include <limits>
+#include <utility>
 
 #include <fmt/format.h>
 
@@ -65,8 +66,7 @@ HardState take_hard_state(FieldReader& in) {
 
 void put(FieldWriter& out, const std::vector<TermRun>& runs) {
   for (const TermRun& run : runs) {
-    out.put(run.first);
-    out.put(run.term);
+    out.put_all(run.first.value(), run.term.value());
   }
 }
 
@@ -219,24 +219,18 @@ void measure(RecordHead& head) {
 void encode(RecordHead& head, std::vector<std::byte>& bytes) {
   const std::size_t from = bytes.size();
   FieldWriter out(bytes);
-  out.put(head.salt);
-  out.put(head.chain);
-  out.put(head.head_size);
-  out.put(head.frames_size);
-  out.put(head.first);
-  out.put(static_cast<std::uint32_t>(head.frames.size()));
-  out.put(head.synced);
-  out.put(flags_of(head, head.hard_state.has_value()));
-  out.put(static_cast<std::uint32_t>(head.terms.size()));
-  out.put(head.zero_sectors);
+  out.put_all(head.salt, head.chain, head.head_size, head.frames_size, head.first.value(),
+              static_cast<std::uint32_t>(head.frames.size()), head.synced, flags_of(head, head.hard_state.has_value()),
+              static_cast<std::uint32_t>(head.terms.size()), head.zero_sectors);
   out.put(record_check(ByteView(bytes).subspan(from), head.salt));
   if (head.hard_state) put(out, *head.hard_state);
   if (head.base) put(out, *head.base);
   if (head.truncate_from) out.put(*head.truncate_from);
   put(out, head.terms);
-  for (const RecordHead::Frame& frame : head.frames) {
-    out.put(frame.size | (frame.configuration ? frame_is_configuration : 0));
-  }
+  std::byte* at = out.extend(head.frames.size() * sizeof(std::uint32_t));
+  for (const RecordHead::Frame& frame : head.frames)
+    store(std::exchange(at, at + sizeof(std::uint32_t)),
+          frame.size | (frame.configuration ? frame_is_configuration : 0));
   out.pad_to(8, from);
   head.checksum = wire::checksum_of(ByteView(bytes).subspan(from), head.salt);
   out.put(head.checksum);

@@ -6,6 +6,9 @@ namespace {
 class OutboxTest : public JobTest {
  protected:
   static PeerMessage to(std::uint64_t peer) { return {GroupId(), NodeId(1), NodeId(peer), Introduction{}}; }
+  static Message ack_to(std::uint64_t peer) {
+    return {GroupId(), NodeId(1), NodeId(peer), Term(4), AppendReply{.accepted = true, .index = Index(9), .hint = {}}};
+  }
   Numbers left() {
     outbox.flush();
     Numbers ids;
@@ -23,6 +26,32 @@ TEST_F(OutboxTest, AMessageWaitsOnlyForItsOwnWrite) {
   outbox.set_durable(WriteId(2));
   outbox.set_durable(WriteId(1));
   EXPECT_EQ(left(), Numbers{2});
+}
+
+TEST_F(OutboxTest, AnAcknowledgementWaitsForItsWrite) {
+  const Sender sender{ClusterId(1), Incarnation(2), {3, 4}, {}, {}};
+  outbox.send_after(WriteId(2), ack_to(2), sender);
+  outbox.set_durable(WriteId(1));
+  EXPECT_TRUE(left().empty());
+  outbox.set_durable(WriteId(2));
+  ASSERT_EQ(left(), Numbers{2});
+  EXPECT_EQ(transport.sent.front(), with_sender(ack_to(2), sender));
+  EXPECT_EQ(left(), Numbers{2});
+}
+
+TEST_F(OutboxTest, AcknowledgementsKeepTheirOrderAmongOtherMessages) {
+  outbox.send_after(WriteId(2), ack_to(3), Sender());
+  outbox.send_after(WriteId(1), to(2), nullptr);
+  outbox.send_after(WriteId(2), ack_to(4), Sender());
+  outbox.set_durable(WriteId(2));
+  EXPECT_EQ(left(), (Numbers{2, 3, 4}));
+}
+
+TEST_F(OutboxTest, DropsAnAcknowledgementOfLostEntries) {
+  outbox.send_after(WriteId(1), ack_to(2), Sender());
+  outbox.drop_waiting();
+  outbox.set_durable(WriteId(1));
+  EXPECT_TRUE(left().empty());
 }
 
 TEST_F(OutboxTest, DropsTheOldestOfTooManyMessagesThatWaitForAWrite) {

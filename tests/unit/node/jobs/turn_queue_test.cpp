@@ -40,6 +40,38 @@ TEST_F(TurnQueueTest, OneTaskTakesAllTurnsInOrder) {
   EXPECT_FALSE(executor.run_one());
 }
 
+TEST(TurnQueueTime, IsSharedOnlyWhileTurnsAreDue) {
+  struct Ticking final : Executor {
+    void post(Task task) override { posted = std::move(task); }
+    TimerId at(Instant /*when*/, Task /*task*/) override { return {}; }
+    void cancel(TimerId /*timer*/) override {}
+    [[nodiscard]] Instant now() const override { return time += std::chrono::seconds(1); }
+    [[nodiscard]] WallTime wall_now() const override { return {}; }
+    Task posted;
+    mutable Instant time{};
+  } executor;
+  TurnQueue queue(executor);
+  struct Reading final : TurnQueue::Member {
+    explicit Reading(TurnQueue& own) : turns(own) {}
+    void take_turn(bool /*follows_input*/) override { at = turns.now(); }
+    TurnQueue& turns;
+    Instant at{};
+  } member(queue);
+
+  const Instant idle = queue.now();
+  queue.add(member);
+  const Instant first = queue.now();
+  EXPECT_GT(first, idle);
+  EXPECT_EQ(queue.now(), first);
+  queue.forget_time();
+  const Instant second = queue.now();
+  EXPECT_GT(second, first);
+  std::exchange(executor.posted, nullptr)();
+  EXPECT_GT(member.at, second);
+  queue.add(member);
+  EXPECT_GT(queue.now(), member.at);
+}
+
 TEST_F(TurnQueueTest, TheNewestTurnRunsEarlyUnlessMoreInputFollows) {
   queue.add(a);
   queue.add(b);

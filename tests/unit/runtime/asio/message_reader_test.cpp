@@ -138,7 +138,7 @@ TEST(MessageReader, NamesAMessageItCannotDecode) {
   MessageReader reader(conformance::transport_cluster);
   std::ranges::copy(stream, reader.writable().begin());
   reader.commit(stream.size());
-  EXPECT_EQ(*reader.next(), conformance::numbered(one, two, 1));
+  EXPECT_EQ(*reader.next().value(), conformance::numbered(one, two, 1));
   const auto bad = reader.next();
   ASSERT_FALSE(bad);
   EXPECT_EQ(bad.error().code, ErrorCode::corrupt);

@@ -1,0 +1,32 @@
+// What the transport and the log store of a host's groups offer beyond their public interfaces. Each command of a busy
+// group has its own messages and its own write, and building and moving a PeerMessage or a WriteBatch for them would
+// cost more than Raft does.
+#pragma once
+
+#include <span>
+#include <utility>
+
+#include "keel/port/completion.hpp"
+#include "keel/wire/peer_message.hpp"
+
+namespace keel {
+
+[[nodiscard]] inline PeerMessage with_sender(Message&& message, const Sender& sender) {
+  return {message.group, message.from, message.to, std::move(message), sender};
+}
+
+class SharedTransport {
+ public:
+  virtual ~SharedTransport() = default;
+  // As Transport::send of `with_sender`.
+  virtual void send(Message&& message, const Sender& sender) = 0;
+};
+
+class SharedLogStore {
+ public:
+  virtual ~SharedLogStore() = default;
+  // As LogStore::write of a batch that has only these entries. `done` runs at most once, and never after `close`.
+  virtual void append(std::span<const Entry> entries, Completion<void>&& done) = 0;
+};
+
+}  // namespace keel
