@@ -8,6 +8,7 @@
 # examples/<name>/            -> example_<name>   built from an install tree
 # tests/c/, tests/python/     -> c_abi, python, languages  libkeel-c's ABI; the Python package; the examples of both
 # tests/install/              -> other_project    Keel as a part of another project
+# tests/no_rtti/              -> no_rtti          a program that is compiled with -fno-rtti
 # tests/releases/<version>/   -> release_<version>_<name>  programs of earlier releases, built from an install tree
 # tests/lint/ and tests/upgrade/ are run by ./dev lint and ./dev upgrade-check.
 option(KEEL_FUZZ "Link fuzz targets with libFuzzer, which needs Clang, instead of the corpus replayer" OFF)
@@ -392,6 +393,11 @@ endif()
 if(NOT KEEL_SANITIZE)
   add_test(NAME without_boost COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/install/without-boost" "${CMAKE_CXX_COMPILER}"
                                       "${PROJECT_SOURCE_DIR}/include" "${PROJECT_BINARY_DIR}/generated/include")
+  add_executable(no_rtti no_rtti/main.cpp)
+  target_include_directories(no_rtti PRIVATE support)
+  target_compile_options(no_rtti PRIVATE -fno-rtti)
+  target_link_libraries(no_rtti PRIVATE keel_node keel_storage)
+  add_test(NAME no_rtti COMMAND no_rtti)
   add_test(NAME draw_order COMMAND /usr/bin/python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/sim/draw_order.py" "${PROJECT_SOURCE_DIR}")
   add_test(NAME c_abi COMMAND /usr/bin/python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/c/abi.py" "$<TARGET_FILE:keel_c>")
   add_test(NAME python COMMAND /usr/bin/python3 -B -X dev -m unittest discover -s "${CMAKE_CURRENT_SOURCE_DIR}/python"

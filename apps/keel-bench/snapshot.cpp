@@ -238,7 +238,7 @@ Result<void> measure_state(const SnapshotPlan& plan, const std::filesystem::path
   const auto add = [&](const std::string& what, const std::vector<double>& values, const std::string& wanted) {
     report.ratios.push_back({what, median(values).value_or(0), wanted});
   };
-  add("p99 while a snapshot is taken, sent and installed / usual", figures.slower, "aim: at most 3");
+  add("p99 while a snapshot is taken, sent and installed / usual", figures.slower, "aim: at most 2");
   add("throughput meanwhile / usual", figures.throughput, "");
   add("leader's additional memory meanwhile, MiB", figures.extra_mib, "aim: at most 64");
   add("seconds to take, send and install " + size, figures.seconds, "");

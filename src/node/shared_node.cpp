@@ -4,7 +4,12 @@
 
 namespace keel {
 
-SharedNode::SharedNode(Node& node, TurnQueue& turns) : impl_(*node.impl_), turns_(turns) { impl_.share_turns(turns); }
+SharedNode::SharedNode(Node& node, TurnQueue& turns, SharedTransport& transport, SharedLogStore& log)
+    : impl_(*node.impl_), turns_(turns) {
+  impl_.share_turns(turns);
+  impl_.jobs().outbox.use(transport);
+  impl_.jobs().output.use(log);
+}
 
 void SharedNode::before_input() { impl_.before_input_among(turns_); }
 

@@ -1,6 +1,7 @@
 #pragma once
 
 #include "keel/node/node.hpp"
+#include "node/state/shared_parts.hpp"
 #include "node/state/turn_queue.hpp"
 
 namespace keel {
@@ -9,8 +10,8 @@ namespace keel {
 // outlive it, and is used on that executor.
 class SharedNode {
  public:
-  // From now on `turns` runs the node's turns.
-  SharedNode(Node& node, TurnQueue& turns);
+  // From now on `turns` runs the node's turns. `transport` and `log` must be those of the node's Pilot.
+  SharedNode(Node& node, TurnQueue& turns, SharedTransport& transport, SharedLogStore& log);
 
   // Takes the turn of the node that has had the last input, unless it is this one: see TurnQueue::run_newest.
   void before_input();

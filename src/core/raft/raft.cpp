@@ -322,7 +322,7 @@ void Raft::finish_turn() {
   log_.evict(ready, options_.log_cache_bytes);
 }
 
-// Each step of `finish_turn` must have a condition here.
+// Each step of `finish_turn` must have a condition here. Bytes are released and evicted only after a commit or an append.
 bool Raft::skip_empty_output() {
   if (is_asleep_ || doubt_ || commit_ > apply_until_ || writes_.has_pending() || !out_.empty()) return false;
   if (const auto* leader = std::get_if<Leader>(&role_)) {

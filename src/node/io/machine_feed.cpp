@@ -24,7 +24,6 @@ void MachineFeed::start(Index known) {
 
 void MachineFeed::apply() {
   if (node.steady().holds() && !applier.has_more()) return;
-  has_declined_appended_ = false;
   applier.run(raft, node.alive());
   if (node.runs()) state.report_to_raft();
   if (node.runs()) record_stack();
@@ -60,11 +59,9 @@ void MachineFeed::tell_machine(std::string_view function, Index first, Call call
 
 // Contexts stay with the callers until the commands are applied.
 void MachineFeed::announce(const std::vector<Entry>& entries) {
-  if (has_declined_appended_ && node.steady().holds()) return;
   if (state.is_broken() || entries.empty() || raft.configurations().current()->machine_version > versions.own()) return;
   tell_machine("appended", entries.front().index, [&] {
-    has_declined_appended_ = !machine.wants_appended();
-    if (has_declined_appended_) return;
+    if (!machine.wants_appended()) return;
     std::vector<Command> commands;
     for (const Entry& entry : entries) {
       if (!is_for_machine(entry.kind) || versions.skips(entry.index)) continue;

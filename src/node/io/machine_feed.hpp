@@ -74,8 +74,6 @@ class MachineFeed final : private MachineFeedNeeds, private ApplySink {
   void log_unreadable(Index first, Error error) override;
   void wake() override;
 
-  // `wants_appended` was false, and the node has been steady without applying since.
-  bool has_declined_appended_ = false;
   bool has_checked_sessions_ = false;
   bool has_fired_timer_ = false;
   bool has_opened_session_ = false;

@@ -104,6 +104,8 @@ class RaftOutput : private RaftOutputNeeds {
  public:
   explicit RaftOutput(const RaftOutputNeeds& needs) : RaftOutputNeeds(needs) {}
 
+  // `shared` is the same object as the log store.
+  void use(SharedLogStore& shared) { shared_log_ = &shared; }
   // Takes the output that Raft has, if any.
   void carry_out();
   // Gives Raft a message whose replies go through this route, and carries out the output at once.
@@ -126,7 +128,7 @@ class RaftOutput : private RaftOutputNeeds {
   void write_finished(WriteId id, const Result<void>& result);
   void start_fetch(const Fetch& wanted);
 
-  SharedLogStore* const shared_log_ = dynamic_cast<SharedLogStore*>(&log);
+  SharedLogStore* shared_log_ = nullptr;
   WeakSelf<RaftOutput> self_;
   Output output_;  // reused
   CommitTimes commit_times_;

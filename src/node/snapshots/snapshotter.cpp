@@ -124,7 +124,7 @@ bool Snapshotter::needs_snapshot() {
   if (wanted_ > snapshot_set.newest() && applier.position() >= wanted_) return true;
   if (snapshot_set.stored().empty() && raft.log().base().index > Index()) return true;  // a peer may need one
   if (snapshot_set.is_unreadable(snapshot_set.newest())) return true;
-  // Without new entries only the free space can change the answer, and a few looks per second notice that.
+  // Without new entries the answer seldom changes, so a few looks per second are enough.
   if (raft.now() < rests_until()) return false;
   policy_asked_at_ = applier.position();
   ask_policy_again_ = raft.now() + raft.options().heartbeat_interval / 2;

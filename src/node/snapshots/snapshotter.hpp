@@ -100,7 +100,7 @@ class Snapshotter : private SnapshotterNeeds {
   std::optional<Index> skipped_in_log_;  // the latest skipped command, until a snapshot has replaced it
   Instant next_try_{};                   // the earliest retry after a failure
   Instant leader_first_until_{};         // until then the store is reserved for a snapshot from the leader
-  Index policy_asked_at_;                // the applier's position when the policy last said no
+  Index policy_asked_at_;                // the applier's position when the policy was last asked
   Instant ask_policy_again_{};           // at the same position
   bool found_busy_ = false;
   Instant next_space_report_{};

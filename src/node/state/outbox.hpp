@@ -25,6 +25,9 @@ class Outbox {
  public:
   explicit Outbox(Transport& transport) : transport_(transport) {}
 
+  // `shared` is the same object as the transport.
+  void use(SharedTransport& shared) { shared_ = &shared; }
+
   // `route` may be null.
   void send(PeerMessage&& message, const Route* route);
   // Sends the message once the write `after` is durable.
@@ -102,7 +105,7 @@ class Outbox {
   void guarded(Call call);
 
   Transport& transport_;
-  SharedTransport* const shared_ = dynamic_cast<SharedTransport*>(&transport_);
+  SharedTransport* shared_ = nullptr;
   std::optional<Ack> ack_;         // a busy follower's only held message; empty unless `held_` is
   Ring<Outgoing, 1> held_;         // ascending by `after`
   std::vector<Outgoing> replies_;  // for reply paths; sent at the end of the turn

@@ -24,7 +24,8 @@ void TurnQueue::post() {
   });
 }
 
-// Members that are added meanwhile wait for the next task, so that sockets get their turn.
+// Members that are added meanwhile wait for the next task, so that sockets get their turn. No turn may run the
+// executor's tasks itself, which holds because a host owns its loops.
 void TurnQueue::run_all() {
   is_posted_ = false;
   newest_ = nullptr;

@@ -57,7 +57,8 @@ class LogSpace : private LogSpaceNeeds {
   [[nodiscard]] std::uint64_t free_bytes_to_lead() const;
   void set_full(bool now_full);
 
-  SharedSpace* const shared_ = dynamic_cast<SharedSpace*>(&log);
+  // Other stores are not cast, because a program's own store may have been compiled with -fno-rtti.
+  SharedSpace* const shared_ = options.shares_space ? dynamic_cast<SharedSpace*>(&log) : nullptr;
   std::optional<std::uint64_t> free_bytes_left_;  // in this turn
   // The free bytes that the last dropped append request needs; no request is answered before they are free.
   std::uint64_t free_bytes_wanted_ = 0;

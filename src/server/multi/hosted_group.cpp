@@ -113,7 +113,7 @@ Result<void> HostedGroup::start_node() {
   if (!node) return std::unexpected(std::move(node).error());
   node_ = std::move(*node);
   raft_ = &node_->raft();
-  shared_node_.emplace(*node_, shared_.turns);
+  shared_node_.emplace(*node_, shared_.turns, shared_.transport, budgeted);
   budgeted.serve(*raft_);
   notice_history_.last = raft_->log().last().index;
   return {};

@@ -49,7 +49,7 @@ class HostedGroup final : private Observer {
     Executor& executor;
     const HostOptions& options;
     ClusterId cluster;
-    Transport& transport;
+    LoopLinks& transport;
     Listener& listener;
     Admission& admission;
     Bridge& bridge;

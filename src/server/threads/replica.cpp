@@ -16,7 +16,6 @@
 #include "keel/base/assert.hpp"
 #include "server/process/host_core.hpp"
 #include "server/threads/default_log.hpp"
-#include "server/threads/posted_answers.hpp"
 #include "server/threads/server_threads.hpp"
 
 namespace keel {
@@ -53,6 +52,21 @@ Result<void> read_skip_variable(ReplicaOptions& options) {
   return {};
 }
 
+// Each callback gets a handler of its own. One handler for a batch would be cheaper, but would let them overtake the
+// callbacks of other calls, and run after the loop was stopped.
+class PostedAnswers final : public CallQueue::Answers {
+ public:
+  explicit PostedAnswers(boost::asio::io_context& loop) : loop_(loop) {}
+
+  void add(Completion<Applied>&& done, Result<Applied>&& result) override {
+    boost::asio::post(loop_,
+                      [done = std::move(done), result = std::move(result)]() mutable { done(std::move(result)); });
+  }
+
+ private:
+  boost::asio::io_context& loop_;
+};
+
 }  // namespace
 
 // The server of one group, on real threads.
@@ -73,7 +87,7 @@ class Replica::Core final : public ServerThreads {
 
   // These functions are safe from any thread.
   [[nodiscard]] CallQueue& calls() { return host_.group().calls(); }
-  [[nodiscard]] PostedAnswers& answers() { return *answers_; }
+  [[nodiscard]] PostedAnswers& answers() { return answers_; }
   [[nodiscard]] const ReplicaLoop& callback_loop() const { return callback_loop_; }
   void post(Task task) { calls().post(std::move(task)); }
   [[nodiscard]] std::shared_ptr<LeaderThread> while_leading(LeaderFunction task) {
@@ -97,7 +111,7 @@ class Replica::Core final : public ServerThreads {
   [[nodiscard]] bool is_shared_by_tasks() const override { return false; }
 
   const ReplicaLoop callback_loop_{loop()};
-  const std::shared_ptr<PostedAnswers> answers_ = std::make_shared<PostedAnswers>(loop());
+  PostedAnswers answers_{loop()};
   TcpTransport* transport_ = nullptr;  // owned by `host_`
   HostCore host_;
 };

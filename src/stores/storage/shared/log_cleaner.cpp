@@ -75,10 +75,11 @@ void LogCleaner::copy_damaged() {
 
 void LogCleaner::report_loss(const Load& load) {
   if (load.snapshot != Index()) return log_.note_loss({load.group, load.snapshot, load.position});
-  for (const PlacedRun& run : log_.groups().at(load.group).runs()) {
-    if (run.entries.last >= Index(load.position) && run.place.carrier == Index())
-      return log_.note_loss({load.group, Index(), run.entries.first.value()});
-  }
+  const StoredGroup& group = log_.groups().at(load.group);
+  const PlacedRun* run = group.run_with(std::max(Index(load.position), group.entries().first));
+  while (run != nullptr && run->place.carrier != Index())
+    run = group.run_with(run->entries.last.next());
+  if (run != nullptr) log_.note_loss({load.group, Index(), run->entries.first.value()});
 }
 
 void LogCleaner::copy(Index carrier, const Load& load, ByteView bytes) {

@@ -91,7 +91,8 @@ struct LogInSharedSpace final : LogStore, SharedSpace {
 
 TEST_F(LogSpaceTest, AFollowerOnAHostLeavesTheSpaceInWhichLeadersAcceptDeletions) {
   LogInSharedSpace shared;
-  LogSpace of_group({jobs().node, shared, jobs().pilot.machine, jobs().room});
+  options.shares_space = true;
+  LogSpace of_group({jobs().node, shared, jobs().pilot.machine, jobs().room, raft(), options});
   for (int count = 0; count < 100; ++count) {
     Message message{GroupId(), NodeId(2), NodeId(1), Term(2), AppendRequest{{Term(2), Index(6)}, Index(), {entry(7)}}};
     (void)of_group.admits(message);

@@ -48,6 +48,17 @@ TEST_P(CrowdedLoop, SendsNoCommitNoticesUntilTheWritesEnd) {
   EXPECT_TRUE(poll_until([this] { return is_quiet(); }, 1s));
 }
 
+TEST_P(CrowdedLoop, StaysOneThroughAShortPause) {
+  begin();
+  keep_writing(800ms);
+  int prompt = 0;
+  for (int burst = 0; burst < 4; ++burst) {
+    run_for(130ms);
+    prompt += promptly_applied();
+  }
+  EXPECT_LE(prompt, 8);
+}
+
 TEST_P(CrowdedLoop, IsNotOneWithFewBusyGroups) {
   begin(2);
   keep_writing(800ms);

@@ -1,4 +1,4 @@
-// The callbacks of a Replica's commands, which one handler runs together.
+// The callbacks of a Replica's commands. Plain ones take a shorter way than Asio's other tokens, and must behave alike.
 #include <optional>
 #include <stdexcept>
 #include <string>
@@ -110,6 +110,23 @@ TEST_F(CommandCallbacks, GoOnWhileOneRunsTheLoop) {
   submit("b");
   run_until(2);
   EXPECT_THAT(answers, ElementsAre("a", "b"));
+}
+
+TEST_F(CommandCallbacks, KeepTheirOrderAmongThoseOfOtherCalls) {
+  submit("a");
+  replica.value().submit_all({"b"}, unhurried, [this](const Result<Replica::Results>&) { answers.emplace_back("b"); });
+  submit("c");
+  run_until(3);
+  EXPECT_THAT(answers, ElementsAre("a", "b", "c"));
+}
+
+TEST_F(CommandCallbacks, WaitOnceOneHasStoppedTheLoop) {
+  submit("a", [this] { loop.stop(); });
+  submit("b");
+  loop.run();
+  EXPECT_THAT(answers, ElementsAre("a"));
+  loop.restart();
+  run_until(2);
 }
 
 TEST_F(CommandCallbacks, GetARefusalOnlyAfterTheCallHasReturned) {
