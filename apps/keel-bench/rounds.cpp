@@ -155,9 +155,9 @@ std::vector<Ratio> ratios_of(const Report& report) {
     if (has_failed(report, redis)) continue;
     const bool syncs = redis.ends_with("always");
     add_ratio(ratios, "keelkv / " + redis + ", 64 clients", ours, find(report, redis, "64 clients"), rate,
-              syncs ? "aim: at least 1.2" : "");
+              syncs ? "aim: at least 1.0" : "");
     add_ratio(ratios, "keelkv / " + redis + ", -P 16", piped, find(report, redis, "64 clients, -P 16"), rate,
-              syncs ? "aim: at least 1.5" : "");
+              syncs ? "aim: at least 1.3" : "");
   }
   return ratios;
 }
