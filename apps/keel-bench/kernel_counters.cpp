@@ -21,7 +21,7 @@ using keel::Result;
 
 Result<std::uint64_t> number_of(const std::string& tracepoint) {
   for (const char* root : {"/sys/kernel/tracing", "/sys/kernel/debug/tracing"}) {
-    std::ifstream in(std::string(root) + "/events/" + tracepoint + "/id");
+    std::ifstream in(std::string(root) + "/events/" + tracepoint + "/id; run as root, with tracefs mounted there");
     if (std::uint64_t id = 0; in >> id) return id;
   }
   return keel::fail(ErrorCode::io, "cannot read /sys/kernel/tracing/events/" + tracepoint + "/id");
