@@ -117,7 +117,7 @@ class CallQueue::CommandCall final : public Call {
   CommandCall(CallQueue& queue, std::string_view command, Instant deadline, Completion<Applied>&& done,
               Answers* answers) noexcept
       : Call(queue, command.size(), deadline),
-        command_(reinterpret_cast<std::byte*>(this + 1), command.size()),
+        command_(reinterpret_cast<std::byte*>(this) + sizeof(CommandCall), command.size()),
         done_(std::move(done)),
         answers_(answers) {
     std::copy_n(as_bytes(command).data(), command.size(), command_.data());

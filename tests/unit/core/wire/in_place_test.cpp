@@ -13,7 +13,7 @@ namespace keel::wire::test {
 namespace {
 
 TEST(InPlace, ADecodedMessageKeepsNothingOfTheOneBefore) {
-  std::mt19937_64 source(1);
+  std::mt19937_64 source(1);  // NOLINT(bugprone-random-generator-seed): the test must repeat
   PeerMessage reused;
   for (int step = 0; step < 1000; ++step) {
     const PeerMessage message = random_message(source);
@@ -27,7 +27,7 @@ TEST(InPlace, ADecodedMessageKeepsNothingOfTheOneBefore) {
 
 // Files and peers must not depend on which processor has computed a checksum.
 TEST(Checksum, IsTheSameWithAndWithoutAvx2) {
-  std::mt19937_64 source(1);
+  std::mt19937_64 source(1);  // NOLINT(bugprone-random-generator-seed): the test must repeat
   Bytes bytes(2200);
   std::ranges::generate(bytes, [&] { return static_cast<std::byte>(source()); });
   for (std::size_t size = 0; size < 2100; ++size) {
