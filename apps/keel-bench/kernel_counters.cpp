@@ -21,10 +21,11 @@ using keel::Result;
 
 Result<std::uint64_t> number_of(const std::string& tracepoint) {
   for (const char* root : {"/sys/kernel/tracing", "/sys/kernel/debug/tracing"}) {
-    std::ifstream in(std::string(root) + "/events/" + tracepoint + "/id; run as root, with tracefs mounted there");
+    std::ifstream in(std::string(root) + "/events/" + tracepoint + "/id");
     if (std::uint64_t id = 0; in >> id) return id;
   }
-  return keel::fail(ErrorCode::io, "cannot read /sys/kernel/tracing/events/" + tracepoint + "/id");
+  return keel::fail(ErrorCode::io, "cannot read /sys/kernel/tracing/events/" + tracepoint +
+                                       "/id; run as root, with tracefs mounted there");
 }
 
 std::uint64_t sum_of(const std::vector<int>& counters) {
