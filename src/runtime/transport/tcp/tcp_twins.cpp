@@ -156,11 +156,8 @@ bool TcpHub::is_other_machine(const TcpPeer& peer, const std::string& dialled, c
     return each->peer() == peer.id() && each->reached_at() == claimed && each->added() > member->added;
   };
   if (std::ranges::any_of(inbound_, is_successor)) return false;
-  // The member may never connect either: its own link may have reached a machine that this node has replaced.
   return std::ranges::any_of(inbound_, [&](const auto& each) {
-    if (each->peer() != peer.id()) return false;
-    if (each->reached_at() == claimed) return was_replaced(*each, member) && each->added() < member->added;
-    return each->directory() == member->directory && each->reached_at() == peer.address();
+    return each->peer() == peer.id() && each->directory() == member->directory && each->reached_at() == peer.address();
   });
 }
 

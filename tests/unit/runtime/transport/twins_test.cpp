@@ -106,20 +106,6 @@ TEST_F(Twins, ALinkLeavesAReplacedMachineThatSendsNothing) {
   EXPECT_EQ(replaced_.received(), 1);
 }
 
-// The member may be silent because its own link has reached a machine that this one has replaced.
-TEST_F(Twins, ALinkLeavesAReplacedMachineAlthoughTheMemberSendsNothing) {
-  wait();
-  replaced_.send(Incarnation(21), Index());
-  wait();
-  const TwinMachine member(fabric_, time_, 2, "10.0.0.2");
-  wait();
-  wait();
-  first_.send(Incarnation(11), Index());
-  wait();
-  EXPECT_EQ(member.received(), 1);
-  EXPECT_EQ(replaced_.received(), 0);
-}
-
 TEST_F(Twins, MessagesGoToTheConfiguredAddressAndNotToAClone) {
   const TwinMachine member(fabric_, time_, 2, "10.0.0.2");
   TwinMachine clone(fabric_, time_, 2, "10.0.0.4");
