@@ -100,6 +100,9 @@ class TcpHub final : public Transport, public std::enable_shared_from_this<TcpHu
   // this member.
   [[nodiscard]] bool is_other_machine(const TcpPeer& peer, const std::string& dialled,
                                       const std::string& claimed) const;
+  // Whether nothing shows that the machine at `dialled`, which is not the configured address, is the member.
+  [[nodiscard]] bool may_be_other_machine(const TcpPeer& peer, const std::string& dialled,
+                                          const std::string& claimed) const;
   // The counters of a peer. All nodes that no configuration names share one set.
   [[nodiscard]] TcpPeerStats& counters(NodeId peer);
   // Receivers are notified later, not from inside this call.
@@ -134,6 +137,8 @@ class TcpHub final : public Transport, public std::enable_shared_from_this<TcpHu
   [[nodiscard]] bool is_single(const TcpInbound& connection, const std::string& rival_address) const;
   [[nodiscard]] const TcpInbound* best_connection_from(NodeId node) const;
   [[nodiscard]] const TcpInbound* leader_among(NodeId node) const;
+  [[nodiscard]] bool is_stand_in(const TcpPeer& peer, const std::string& dialled, const std::string& claimed) const;
+  [[nodiscard]] bool has_member_connected(const TcpPeer& peer, const std::string& address) const;
   void mark_strays(const TcpPeer& peer);
   void choose_machine(NodeId node);
   void set_own_address(const std::string& address);

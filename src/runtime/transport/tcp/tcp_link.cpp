@@ -75,6 +75,8 @@ constexpr Duration upgrade_interval = std::chrono::seconds(2);
 constexpr Duration trial_interval = std::chrono::seconds(2);
 // The pause after all certificates were refused, because each of them costs both nodes a handshake.
 constexpr Duration fallback_backoff = std::chrono::seconds(10);
+// In silence timeouts. An attempt at an address that does not answer interrupts the link for half of one.
+constexpr int timeouts_at_other_address = 4;
 
 // The backoff doubles after each attempt, up to this limit. A member that comes back with an empty directory must be
 // reached before it founds a cluster (Start::automatic), whatever timeout this cluster has.
@@ -215,8 +217,20 @@ void TcpLink::up() {
   next_fallback_ = {};
   up_since_ = hub_.executor().now();
   if (uses_tls_ && generation_ == hub_.guard()->generation()) hub_.guard()->connected(peer_.id(), choice_);
+  if (dialled_ != peer_.address()) return_to_configured_address_later();
   peer_.up();
   flush();
+}
+
+// The link may have reached a machine that was replaced. It would leave as soon as the member sent a message, but the
+// member's own link may likewise have reached a machine that this node has replaced.
+void TcpLink::return_to_configured_address_later() {
+  Executor& executor = hub_.executor();
+  dial_timer_ = executor.at(executor.now() + timeouts_at_other_address * hub_.options().silence_timeout, [this] {
+    if (!hub_.may_be_other_machine(peer_, dialled_, claimed_)) return return_to_configured_address_later();
+    failures_ = 0;
+    renew();
+  });
 }
 
 bool TcpLink::begin_writing() { return !std::exchange(writing_, true); }

@@ -72,6 +72,7 @@ class TcpLink {
   void begin_trial(CertificateChoice choice);
   void end_trial();
   void renew();
+  void return_to_configured_address_later();
   [[nodiscard]] bool choose_older(RefusedCertificate which);
   // Connects to `dialled_`. Returns null while the host name is being looked up.
   [[nodiscard]] Result<std::unique_ptr<net::Stream>> connect();

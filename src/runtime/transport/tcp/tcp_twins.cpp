@@ -149,16 +149,30 @@ void TcpHub::mark_strays(const TcpPeer& peer) {
 bool TcpHub::is_other_machine(const TcpPeer& peer, const std::string& dialled, const std::string& claimed) const {
   if (const TcpInbound* leader = leader_among(peer.id()))
     return !claimed.empty() && claimed != leader->reached_at() && dialled != leader->reached_at();
+  return is_stand_in(peer, dialled, claimed) && has_member_connected(peer, peer.address());
+}
+
+bool TcpHub::may_be_other_machine(const TcpPeer& peer, const std::string& dialled, const std::string& claimed) const {
+  return leader_among(peer.id()) == nullptr && is_stand_in(peer, dialled, claimed) &&
+         !has_member_connected(peer, claimed);
+}
+
+// Whether a machine answers for the member at another address than the configured one, and is not its successor.
+bool TcpHub::is_stand_in(const TcpPeer& peer, const std::string& dialled, const std::string& claimed) const {
   const Member* member = find_member(peer.id());
   if (member == nullptr || member->directory == Incarnation()) return false;
   if (dialled == peer.address() || claimed == peer.address() || claimed.empty()) return false;
-  const auto is_successor = [&](const auto& each) {  // this node may have missed the replacement
+  return std::ranges::none_of(inbound_, [&](const auto& each) {  // this node may have missed the replacement
     return each->peer() == peer.id() && each->reached_at() == claimed && each->added() > member->added;
-  };
-  if (std::ranges::any_of(inbound_, is_successor)) return false;
-  return std::ranges::any_of(inbound_, [&](const auto& each) {
-    return each->peer() == peer.id() && each->directory() == member->directory && each->reached_at() == peer.address();
   });
+}
+
+// Whether the member's own directory has sent a message, from a machine that advertises this address.
+bool TcpHub::has_member_connected(const TcpPeer& peer, const std::string& address) const {
+  const Member* member = find_member(peer.id());
+  return member != nullptr && std::ranges::any_of(inbound_, [&](const auto& each) {
+           return each->peer() == peer.id() && each->directory() == member->directory && each->reached_at() == address;
+         });
 }
 
 void TcpHub::identified(const TcpInbound& connection) { choose_machine(connection.peer()); }

@@ -106,6 +106,27 @@ TEST_F(Twins, ALinkLeavesAReplacedMachineThatSendsNothing) {
   EXPECT_EQ(replaced_.received(), 1);
 }
 
+// The member may be silent because its own link has reached a machine that this one has replaced.
+TEST_F(Twins, ALinkLeavesAReplacedMachineAlthoughTheMemberSendsNothing) {
+  wait();
+  first_.send(Incarnation(11), Index());
+  time_.advance(std::chrono::minutes(1));
+  ASSERT_EQ(replaced_.received(), 1);
+  const TwinMachine member(fabric_, time_, 2, "10.0.0.2");
+  time_.advance(std::chrono::minutes(1));
+  first_.send(Incarnation(11), Index());
+  wait();
+  EXPECT_EQ(member.received(), 1);
+  EXPECT_EQ(replaced_.received(), 1);
+}
+
+TEST_F(Twins, ALinkStaysWithAMemberThatHasMovedToAnotherAddress) {
+  wait();
+  replaced_.send(Incarnation(22), Index(5));
+  time_.advance(std::chrono::minutes(1));
+  EXPECT_EQ(first_.hub().stats().peers.at(0).connects, 1u);
+}
+
 TEST_F(Twins, MessagesGoToTheConfiguredAddressAndNotToAClone) {
   const TwinMachine member(fabric_, time_, 2, "10.0.0.2");
   TwinMachine clone(fabric_, time_, 2, "10.0.0.4");
