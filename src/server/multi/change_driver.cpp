@@ -260,14 +260,17 @@ void ChangeDriver::check_members(const Goal& goal, Term term) {
   });
 }
 
-// The loop takes this step before any step towards a later goal, because its tasks stay in order.
+// A group takes one step at a time. A step towards an earlier goal may wait in the leader's node, for example during a
+// transfer of leadership. The members do not show that step yet, and it would change them after this goal was reported.
 void ChangeDriver::change_members(const Goal& goal, Term term, const Listing& listing) {
+  if (!changing_members_.insert(goal.group).second) return end(goal, false);
   needs_.loops.ask<Agreement>(
       goal.group,
       [term, listing, unready = unready_in(listing)](HostedGroup& group, Completion<Agreement> done) {
         leads_in(group, term) ? approach(listing, unready, *group.node(), std::move(done)) : done(not_now());
       },
       [this, goal](const Result<Agreement>& reached) {
+        changing_members_.erase(goal.group);
         if (!reached || reached == Agreement::changed) return end(goal, reached.has_value());
         const Request::Kind kind = reached == Agreement::complete ? goal.kind : Request::Kind::end_move;
         if (kind != goal.kind && needs_.format.level() < format_with_histories) return end(goal, false);

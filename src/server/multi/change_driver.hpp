@@ -1,6 +1,7 @@
 #pragma once
 
 #include <map>
+#include <set>
 
 #include "server/multi/replica_reconciler.hpp"
 
@@ -62,7 +63,8 @@ class ChangeDriver {
 
   const Needs needs_;
   std::map<Goal, Instant> busy_until_;
-  std::map<GroupId, Pause> pauses_;  // by child
+  std::map<GroupId, Pause> pauses_;     // by child
+  std::set<GroupId> changing_members_;  // the groups whose leader here has not finished its step yet
   std::size_t steps_ = 0;
   GroupId last_driven_;
 };

@@ -100,6 +100,22 @@ TEST_P(GroupLife, AMoveToAHostThatIsDownIsCancelledByTheOppositeOne) {
   EXPECT_EQ(replica(3, 1)->node()->status().members->members.size(), 3u);
 }
 
+// During a transfer of leadership, the step that adds the target waits in the leader's node.
+TEST_P(GroupLife, AStepThatWaitsDoesNotOutlastTheCancellationOfItsMove) {
+  found(5);
+  ASSERT_TRUE(create({1, {3, 4, 5}}));
+  ASSERT_EQ(add(3, 1, "a"), "1");
+  const std::uint64_t leader = leader_of(1);
+  const std::uint64_t dead = leader == 5 ? 4 : 5;
+  kill(dead);
+  run_for(5s);
+  replica(leader, 1)->node()->transfer_leadership(NodeId(dead), {});
+  EXPECT_EQ(code_of(move(1, {dead, 2}, 400ms)), ErrorCode::timed_out);
+  EXPECT_TRUE(move(1, {2, dead}));
+  run_for(10s);
+  EXPECT_EQ(replica(leader, 1)->node()->status().members->members.size(), 3u);
+}
+
 TEST_P(GroupLife, AnEarlierReplicaNeverAnswersForTheOneThatComesBack) {
   found(5);
   ASSERT_TRUE(create({1, {1, 2, 3}}));
