@@ -14,12 +14,17 @@ from ._machine import Command, Machine
 from ._replica import Replica, Session, restore
 from ._status import Member, MemberChange, Status, User
 from ._submitter import Applied
+from ._typed import TypedMachine
+from ._typed_annotations import Since
+from ._typed_messages import UnhandledError
+from ._typed_methods import Method, command, query
 
 __version__ = "0.4.0"
 __all__ = ["Applied", "Client", "Command", "CompactedError", "ConflictError", "Consumer", "CorruptError", "DeniedError",
            "DiscardedError", "Error", "ExistsError", "FailedError", "History", "InvalidError", "IoError", "LeaderTask",
-           "Leadership", "LeadershipLostError", "LockedError", "Machine", "Member", "MemberChange", "NoDataError",
-           "NoLeaderError", "NoQuorumError", "NotFoundError", "NotLeaderError", "Outcome", "OverloadedError", "Replica",
-           "Session", "SessionExpiredError", "Snapshot", "Status", "StoppingError", "StorageFailedError",
-           "TimedOutError", "TooLargeError", "UnsupportedError", "User", "WrongClusterError", "WrongIncarnationError",
-           "WrongNodeError", "WrongTermError", "WrongVersionError", "restore"]
+           "Leadership", "LeadershipLostError", "LockedError", "Machine", "Member", "MemberChange", "Method",
+           "NoDataError", "NoLeaderError", "NoQuorumError", "NotFoundError", "NotLeaderError", "Outcome",
+           "OverloadedError", "Replica", "Session", "SessionExpiredError", "Since", "Snapshot", "Status",
+           "StoppingError", "StorageFailedError", "TimedOutError", "TooLargeError", "TypedMachine", "UnhandledError",
+           "UnsupportedError", "User", "WrongClusterError", "WrongIncarnationError", "WrongNodeError", "WrongTermError",
+           "WrongVersionError", "command", "query", "restore"]

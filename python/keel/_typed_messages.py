@@ -1,0 +1,202 @@
+"""The bytes of calls and replies.
+
+A call is [version, name, {parameter: value}], and a reply is [status, content]. Sessions keep replies in the replicated
+state, so the reply to a command holds no text that could differ between releases or processes.
+"""
+import dataclasses
+import inspect
+import types
+from typing import Any, Callable, Iterator, Mapping
+
+from ._errors import FailedError, InvalidError, Outcome, UnsupportedError, WrongVersionError
+from ._typed_annotations import Catalog, Check, copies_of, or_none
+from ._typed_decoding import Reader
+from ._typed_encoding import ANY_VERSION, Field, Record, Unfit, Writer, encode
+
+RESULT, REFUSED, UNHANDLED, UNKNOWN, MALFORMED, TOO_NEW = range(6)
+_CALL = b"\x83"  # an array of three
+_RESULT = b"\x82\0"  # an array of two, and RESULT
+_NAME_LIMIT = 100  # of a name in a reply, which may have come from anywhere
+
+
+class UnhandledError(FailedError):
+    """A command or query has raised an exception that it does not declare, whose class is named `raised`.
+
+    The machine goes on. What the command changed before the exception stays changed, on all replicas alike.
+    """
+
+    def __init__(self, message: str, outcome: Outcome = Outcome.UNKNOWN, raised: str = "") -> None:
+        super().__init__(message, outcome)
+        self.raised = raised
+
+
+@dataclasses.dataclass(frozen=True)
+class Declaration:
+    """What a decorator says about a function."""
+    function: Callable[..., Any]
+    is_command: bool
+    raises: tuple[type[Exception], ...]
+    since: int
+
+
+def begin_call(reader: Reader) -> str:
+    """Reads up to the arguments, sets the reader's version, and returns the method's name."""
+    if reader.array() != 3:
+        raise Unfit("expected an array of three")
+    reader.version = reader.number()
+    return reader.text()
+
+
+def version_of(call: bytes) -> int:
+    if call[:1] != _CALL or len(call) < 2 or call[1] < 2:
+        return 1
+    reader = Reader(call, {})
+    try:
+        begin_call(reader)
+    except Unfit:
+        return 1
+    return min(max(reader.version, 1), ANY_VERSION)
+
+
+def failure(status: int, *words: str) -> bytes:
+    return encode([status, [words[0][:_NAME_LIMIT], *words[1:]]], {})
+
+
+def _family(kind: type[Exception]) -> Iterator[type[Exception]]:
+    yield kind
+    for subclass in kind.__subclasses__():
+        yield from _family(subclass)
+
+
+class Signature:
+    """Encodes and decodes the calls of one method, and their replies."""
+
+    def __init__(self, name: str, declaration: Declaration, catalog: Catalog) -> None:
+        self.name = name
+        self.declaration = declaration
+        self._records: Mapping[str, Record] = catalog.records
+        self._fields: dict[str, Field] = {}
+        self._checks: dict[str, Check] = {}
+        self._encoded_name = encode(name, {})
+        whole = inspect.signature(declaration.function)
+        parameters = list(whole.parameters.values())[1:]
+        self._signature = whole.replace(parameters=parameters)
+        self._is_simple = all(each.kind is each.POSITIONAL_OR_KEYWORD for each in parameters)
+        names = getattr(inspect.unwrap(declaration.function), "__globals__", {})
+        for parameter in parameters:
+            try:
+                self._add(parameter, catalog, names)
+            except Unfit as unfit:
+                raise unfit.within(f".{parameter.name}")
+        if whole.return_annotation is not whole.empty:
+            catalog.check_for(catalog.resolve(whole.return_annotation, names), names)
+
+    def _add(self, parameter: inspect.Parameter, catalog: Catalog, names: dict[str, Any]) -> None:
+        annotation = Any if parameter.annotation is parameter.empty else catalog.resolve(parameter.annotation, names)
+        default = None if parameter.default is parameter.empty else copies_of(parameter.default)
+        checked: Any = annotation
+        if parameter.kind is parameter.VAR_POSITIONAL:
+            checked, default = types.GenericAlias(tuple, (annotation, ...)), tuple
+        elif parameter.kind is parameter.VAR_KEYWORD:
+            checked, default = types.GenericAlias(dict, (str, annotation)), dict
+        check = catalog.check_for(checked, names)
+        self._checks[parameter.name] = or_none(check) if parameter.default is None else check
+        self._fields[parameter.name] = catalog.field(annotation, default)
+
+    def encode_call(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> bytes:
+        """Raises TypeError. The defaults travel too, so that a later release may change them."""
+        writer = Writer(self._records)
+        try:
+            if self._is_simple and not kwargs and len(args) == len(self._fields):
+                values = dict(zip(self._fields, args))
+            else:
+                bound = self._signature.bind(*args, **kwargs)
+                bound.apply_defaults()
+                values = bound.arguments
+            writer.fields(self._fields, values)  # first, because it bounds the depth
+            self._check(values)
+        except (Unfit, TypeError) as problem:
+            raise TypeError(f"invalid call of {self.name}: {problem}") from None
+        version = max(writer.version, self.declaration.since)
+        return b"".join((_CALL, b"\1" if version == 1 else encode(version, {}), self._encoded_name, writer.data))
+
+    def decode_arguments(self, reader: Reader) -> tuple[tuple[Any, ...], dict[str, Any]]:
+        """After Unfit, `reader.field` is the parameter."""
+        values = reader.fields(self._fields)
+        reader.field = ""
+        reader.end()
+        self._check(values, reader)
+        if self._is_simple:
+            return (), values
+        bound = self._signature.bind_partial()
+        bound.arguments.update(values)
+        return bound.args, bound.kwargs
+
+    def _check(self, values: Mapping[str, Any], reader: Reader | None = None) -> None:
+        for name, value in values.items():
+            try:
+                self._checks[name](value)
+            except Unfit as unfit:
+                if reader is not None:
+                    reader.field = name
+                raise unfit.within(f".{name}")
+
+    def encode_result(self, result: Any) -> bytes:
+        writer = Writer(self._records, _RESULT)
+        try:
+            writer.value(result)
+        except Unfit as unfit:
+            raise TypeError(f"invalid result of {self.name}: {unfit}") from None
+        return bytes(writer.data)
+
+    def encode_refusal(self, refusal: Exception) -> bytes:
+        """With the names of its bases, for a caller that lacks the class itself."""
+        names = [kind.__name__ for kind in type(refusal).__mro__ if issubclass(kind, self.declaration.raises)]
+        attributes = {name: self._or_type(value) for name, value in vars(refusal).items()}
+        return encode([REFUSED, [names, [self._or_type(value) for value in refusal.args], attributes]], self._records)
+
+    def _or_type(self, value: Any) -> Any:
+        try:
+            encode([[[value]]], self._records)  # as deep as in the reply
+        except Unfit:
+            return f"<{type(value).__name__}>"
+        return value
+
+    def decode_reply(self, reply: bytes) -> Any:
+        """Returns the result, or raises what the reply says."""
+        reader = Reader(reply, self._records, skips_unknown=True)
+        try:
+            if reader.array() != 2:
+                raise Unfit("expected an array of two")
+            status, content = reader.number(), reader.value()
+            reader.end()
+            if status == RESULT:
+                return content
+            error = self._refusal(*content) if status == REFUSED else self._error(status, *content)
+        except (Unfit, TypeError, ValueError) as problem:
+            raise FailedError(f"cannot decode the reply of {self.name} ({problem}): does the cluster run this machine?",
+                              Outcome.UNKNOWN) from None
+        raise error
+
+    def _refusal(self, names: list[str], args: list[Any], attributes: dict[str, Any]) -> Exception:
+        known = [kind for declared in self.declaration.raises for kind in _family(declared)]
+        for kind in (kind for name in names for kind in known if kind.__name__ == name):
+            refusal = kind.__new__(kind, *args)  # __init__ often takes other arguments than it passes on
+            refusal.args = tuple(args)
+            vars(refusal).update(attributes)
+            return refusal
+        return self._error(UNHANDLED, "".join(names[:1]))
+
+    def _error(self, status: int, word: str, detail: str = "") -> Exception:
+        if status == UNHANDLED:
+            return UnhandledError(f"{self.name} raised {word}: {detail or 'the log of a replica has the traceback'}",
+                                  Outcome.UNKNOWN if self.declaration.is_command else Outcome.NOT_APPENDED, word)
+        if status == UNKNOWN:
+            kind = "command" if self.declaration.is_command else "query"
+            return UnsupportedError(f"the cluster's machine has no {kind} {word!r}")
+        if status == MALFORMED:
+            return InvalidError(f"the cluster's machine refuses {f'the argument {word!r}' if word else 'the form'} of "
+                                f"{self.name}: {detail or 'it is missing, unknown or of another type there'}")
+        if status == TOO_NEW:
+            return WrongVersionError(f"this call of {self.name} needs a later machine version: upgrade all replicas")
+        raise ValueError(f"unknown status {status}")

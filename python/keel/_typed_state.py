@@ -1,0 +1,97 @@
+"""Snapshots of a machine's attributes: [1, {attribute: value}, [attributes that were deleted]]."""
+import collections
+import copy
+import inspect
+from typing import Any, Collection, Mapping
+
+from ._typed_annotations import Catalog, globals_of, since_of
+from ._typed_decoding import Reader
+from ._typed_encoding import MUTABLE, Field, QuietDefaults, StateWriter, Unfit, encode, is_record
+
+_START = b"\x83\1"  # an array of three, and the format
+_PLAIN = Field()
+
+
+def is_class_variable(annotation: Any) -> bool:
+    """It may be text, which only its class could evaluate."""
+    return "ClassVar" in str(annotation).partition("[")[0]
+
+
+def copy_class_attributes(machine: object, bases: Collection[type], not_saved: Collection[str]) -> None:
+    """Gives the machine its own copy of each `jobs = {}` in a class body, which a snapshot would otherwise miss."""
+    found: dict[str, Any] = {}
+    for base in reversed(list(bases)):
+        annotations = inspect.get_annotations(base)
+        found.update((name, None if is_class_variable(annotations.get(name)) else value)
+                     for name, value in vars(base).items())
+    vars(machine).update(copy.deepcopy({
+        name: value for name, value in found.items() if (type(value) in MUTABLE or is_record(type(value)))
+        and not (name.isupper() or name.startswith("__") or name in not_saved)}))
+
+
+def learn_attributes(bases: Collection[type], not_saved: Collection[str], catalog: Catalog) -> dict[str, int]:
+    """Adds the classes that the annotations of attributes name, and returns the version that added each attribute."""
+    versions = {}
+    for base in reversed(list(bases)):
+        for name, written in inspect.get_annotations(base).items():
+            if name not in not_saved and not is_class_variable(written):
+                try:
+                    annotation = catalog.resolve(written, globals_of(base))
+                    catalog.check_for(annotation, globals_of(base))
+                except Unfit as unfit:
+                    raise unfit.within(name)
+                versions[name] = since_of(annotation)
+    return versions
+
+
+class State:
+    """Saves and loads the attributes of one machine. Its methods raise Unfit."""
+
+    def __init__(self, machine: object, catalog: Catalog, versions: Mapping[str, int],
+                 not_saved: Collection[str]) -> None:
+        """For a machine that has just been initialized."""
+        self._attributes = vars(machine)
+        self._records = catalog.records
+        self._not_saved = not_saved
+        self._fields: dict[str, Field] = {}
+        self._first_names: list[str] = []
+        quiet: dict[int, QuietDefaults] = {}
+        for name, value in self._saved().items():
+            if type(value) is collections.defaultdict:
+                self._attributes[name] = quiet.setdefault(id(value), QuietDefaults(value.default_factory, value))
+        self._first = self.save()
+        self._first_names = list(self._decode(self._first)[0])
+        for name, since in versions.items():
+            if since > 1:
+                if not hasattr(machine, name):
+                    raise Unfit("what is marked with Since needs a first value").within(name)
+                self._fields[name] = Field(since, left_out=encode(getattr(machine, name), self._records))
+
+    def save(self, budget: float = float("inf")) -> bytes:
+        values = self._saved()
+        writer = StateWriter(self._records, _START, budget)
+        writer.fields({name: self._fields.get(name, _PLAIN) for name in values}, values)
+        return b"".join((writer.data, encode([name for name in self._first_names if name not in values], {})))
+
+    def load(self, snapshot: bytes) -> None:
+        """An attribute that the snapshot lacks gets its first value. Nothing changes if the snapshot is not valid."""
+        values, deleted = self._decode(snapshot)
+        values = {**self._decode(self._first)[0], **values}
+        for name in self._saved():
+            del self._attributes[name]
+        self._attributes.update((name, value) for name, value in values.items()
+                                if name not in deleted and name not in self._not_saved)
+
+    def _saved(self) -> dict[str, Any]:
+        return {name: self._attributes[name] for name in sorted(self._attributes) if name not in self._not_saved}
+
+    def _decode(self, snapshot: bytes) -> tuple[dict[str, Any], list[str]]:
+        if not snapshot.startswith(_START):
+            raise Unfit("this is not the snapshot of a TypedMachine")
+        reader = Reader(snapshot, self._records, is_state=True)
+        reader.array()
+        reader.number()
+        values = {reader.text(): reader.value() for _ in range(reader.map())}
+        deleted = [reader.text() for _ in range(reader.array())]
+        reader.end()
+        return values, deleted

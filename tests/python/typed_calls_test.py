@@ -1,0 +1,202 @@
+"""Typed commands through a replica, a session and a client."""
+from __future__ import annotations
+
+import asyncio
+import collections
+import dataclasses
+import pickle
+
+import keel
+from sole import LONG, Sole, Text, until
+
+
+class Overdrawn(Exception):
+    def __init__(self, account: str, missing: int) -> None:
+        super().__init__(f"{account} lacks {missing}")
+        self.missing = missing
+
+
+class Frozen(Overdrawn):
+    pass
+
+
+@dataclasses.dataclass
+class Entry:
+    amount: int
+    index: int
+    note: str = ""
+
+
+class Bank(keel.TypedMachine):
+    def __init__(self) -> None:
+        self.entries: dict[str, list[Entry]] = {}
+        self.visits = collections.defaultdict(int)
+
+    @keel.command
+    def deposit(self, account: str, amount: int = 1, *, note: str = "") -> int:
+        self.entries.setdefault(account, []).append(Entry(amount, self.command.index, note))
+        return self.balance(account)
+
+    @keel.command(raises=Overdrawn)
+    def withdraw(self, account: str, amount: int) -> int:
+        if account == "frozen":
+            raise Frozen(account, 0)
+        if self.balance(account) < amount:
+            raise Overdrawn(account, amount - self.balance(account))
+        return self.deposit(account, -amount)
+
+    @keel.command(raises=keel.Error)
+    def deposit_later(self, id: str, seconds: float, amount: int) -> None:
+        self.deposit.schedule(id, self.command.time + seconds, id, amount, note="timer")
+
+    @keel.command
+    def cancel(self, id: str) -> bool:
+        return self.command.cancel(id)
+
+    @keel.command
+    def share(self, account: str, among: int) -> float:
+        self.visits[account] += 1
+        return self.balance(account) / among
+
+    @keel.command
+    def read_file(self, path: str) -> None:
+        open(path).close()
+
+    @keel.query
+    def balance(self, account: str) -> int:
+        return sum(entry.amount for entry in self.entries.get(account, []))
+
+    @keel.query(raises=KeyError)
+    def statement(self, account: str) -> list[Entry]:
+        return self.entries[account]
+
+    @keel.query
+    def visits_of(self, account: str) -> int:
+        return self.visits[account]
+
+    @keel.query
+    def cheat(self) -> int:
+        return self.deposit("ann")
+
+
+class Calls(Sole):
+    def setUp(self):
+        super().setUp()
+        self.machine = Bank()
+        self.port = self.reserve_address()
+        self.replica = self.open(self.machine, sessions=True, client_listen=self.port)
+        self.bank = Bank.on(self.replica, timeout=LONG)
+
+    def client(self, **options):
+        client = keel.Client([self.port], cluster="test", **options)
+        self.addCleanup(client.close)
+        return client
+
+    def test_every_target_takes_ordinary_arguments(self):
+        targets = [self.replica, self.replica.open_session(timeout=LONG), self.client(), self.client(exactly_once=True)]
+        for number, target in enumerate(targets):
+            with self.subTest(number):
+                bank, name = Bank.on(target, timeout=LONG), str(number)
+                self.assertEqual([bank.deposit(name), bank.deposit(name, 2), bank.deposit(amount=3, account=name)],
+                                 [1, 3, 6])
+                self.assertEqual(asyncio.run(bank.deposit.call_async(name, 4, note="n")), 10)
+                self.assertEqual(asyncio.run(bank.balance.call_async(name)), 10)
+                self.assertEqual(bank.statement(name)[-1].note, "n")
+                self.assertEqual(Bank.on(target, level="local", timeout=LONG).balance(name), 10)
+                self.assertRaises(ValueError, Bank.on(target, level="fast").balance, name)
+                self.assertRaises(ValueError, Bank.on(target, timeout=-1).deposit, name)
+
+    def test_a_refusal_reaches_the_caller_as_its_exception(self):
+        for bank in (self.bank, Bank.on(self.client(), timeout=LONG)):
+            with self.assertRaisesRegex(Overdrawn, "^ann lacks 5$") as caught:
+                bank.withdraw("ann", 5)
+            self.assertEqual(caught.exception.missing, 5)
+            self.assertRaises(Frozen, asyncio.run, bank.withdraw.call_async("frozen", 5))
+            self.assertRaisesRegex(KeyError, "bob", bank.statement, "bob")
+        self.assertEqual(self.bank.deposit("ann"), 1)
+
+    def test_an_undeclared_exception_stops_nothing_and_undoes_nothing(self):
+        with self.assertLogs("keel", "ERROR") as logs:
+            for _ in range(7):
+                with self.assertRaises(keel.UnhandledError) as caught:
+                    self.bank.share("ann", 0)
+        error = pickle.loads(pickle.dumps(caught.exception))
+        self.assertEqual((error.raised, error.outcome), ("ZeroDivisionError", keel.Outcome.UNKNOWN))
+        self.assertEqual(["Traceback" in line for line in logs.output], [True] * 3)
+        self.assertEqual(self.bank.visits_of("ann"), 7)
+
+    def test_a_fault_of_one_computer_stops_its_machine(self):
+        with self.assertLogs("keel", "ERROR"), self.assertRaises(keel.FailedError) as caught:
+            self.bank.read_file(str(self.folder / "missing"))
+        self.assertNotIsInstance(caught.exception, keel.UnhandledError)
+        self.assertRaises(keel.Error, self.bank.deposit, "ann")
+
+    def test_wrong_arguments_are_refused_before_they_are_sent(self):
+        for text, args, kwargs in [("amount: expected int, not str", ("ann", "5"), {}), ("account", (), {}),
+                                   ("colour", ("ann",), {"colour": 1}), ("too many", ("ann", 1, ""), {}),
+                                   ("account: cannot encode a value of type object", (object(),), {})]:
+            with self.subTest(text), self.assertRaisesRegex(TypeError, text):
+                self.bank.deposit(*args, **kwargs)
+
+    def test_a_caller_with_another_class_gets_errors(self):
+        class Other(keel.TypedMachine):
+            @keel.command
+            def deposit(self, account: int) -> int: ...
+
+            @keel.command
+            def balance(self, account: str) -> int: ...
+
+            @keel.query
+            def withdraw(self, account: str, amount: int) -> int: ...
+
+        other = Other.on(self.client(), timeout=LONG)
+        with self.assertLogs("keel", "WARNING"):
+            self.assertRaisesRegex(keel.InvalidError, "'account'", other.deposit, 5)
+            self.assertRaises(keel.UnsupportedError, other.balance, "ann")
+            self.assertRaises(keel.UnsupportedError, other.withdraw, "ann", 0)
+            self.assertRaises(keel.InvalidError, Bank.deposit.decode, self.replica.submit("hello", timeout=LONG).reply)
+        self.assertRaisesRegex(TypeError, "runs a Bank", Other.on, self.replica)
+        self.assertRaises(TypeError, Bank.on, self.machine)
+        self.assertEqual(Bank.deposit.decode(self.replica.submit(Bank.deposit.encode("ann"), timeout=LONG).reply), 1)
+
+    def test_only_the_log_changes_the_state(self):
+        self.assertRaisesRegex(keel.InvalidError, r"Bank.on\(replica\).deposit", self.machine.deposit, "ann")
+        self.assertRaises(keel.InvalidError, Bank.deposit, self.machine, "ann")
+        self.assertRaises(AttributeError, getattr, self.bank, "entries")
+        self.assertRaises(AttributeError, setattr, self.bank, "entries", {})
+        self.bank.deposit("ann")
+        before = self.replica.read(self.machine.save, timeout=LONG)
+        with self.assertLogs("keel", "ERROR"):
+            self.assertRaisesRegex(keel.UnhandledError, "would not go through the cluster", self.bank.cheat)
+        self.bank.statement("ann")[0].amount = 1000
+        self.assertEqual(self.bank.visits_of("nobody"), 0)
+        self.assertEqual(self.replica.read(lambda: self.machine.visits_of("nobody"), timeout=LONG), 0)
+        self.assertEqual(self.replica.read(self.machine.save, timeout=LONG), before)
+
+    def test_a_timer_calls_a_command(self):
+        self.bank.deposit_later("never", 1e6, 1)
+        self.bank.deposit_later("soon", 0, 7)
+        until(lambda: self.bank.balance("soon") == 7)
+        self.assertEqual([self.bank.cancel("never"), self.bank.cancel("soon")], [True, False])
+        self.assertRaisesRegex(keel.InvalidError, "reserved", self.bank.deposit_later, "keel/x", 0, 1)
+        self.assertRaises(keel.TooLargeError, self.bank.deposit_later, "x" * 100_000, 0, 1)
+        self.assertRaises(keel.InvalidError, self.bank.deposit.schedule, "id", 0, "ann")
+
+
+class Life(Sole):
+    def test_a_backup_brings_back_the_state(self):
+        replica = self.open(Bank())
+        Bank.on(replica, timeout=LONG).deposit("ann", 5, note="first")
+        statement = Bank.on(replica, timeout=LONG).statement("ann")
+        replica.backup(self.folder / "backup", timeout=LONG)
+        replica.close()
+        place = dict(cluster="other", id=1, members={1: self.reserve_address()}, directory=self.folder / "other")
+        keel.restore(self.folder / "backup", **place)
+        restored = self.open(Bank(), start="existing", **place)
+        self.assertEqual(Bank.on(restored, timeout=LONG).statement("ann"), statement)
+
+    def test_a_cluster_with_a_plain_machine_is_noticed(self):
+        port = self.reserve_address()
+        self.open(Text(), client_listen=port)
+        with keel.Client([port], cluster="test") as client:
+            self.assertRaisesRegex(keel.FailedError, "cannot decode", Bank.on(client, timeout=LONG).deposit, "ann")
