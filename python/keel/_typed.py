@@ -11,7 +11,7 @@ from ._typed_methods import Place, declaration_of
 from ._typed_remote import Proxy, Remote, Target
 from ._typed_runner import Runner
 from ._typed_schema import Schema
-from ._typed_state import State, copy_class_attributes
+from ._typed_state import NOT_SAVED_HINT, State, copy_class_attributes
 
 _Self = TypeVar("_Self", bound="TypedMachine")
 _OWN_ATTRIBUTES = ("_keel_runner", "_keel_schema", "_keel_scope", "machine_version", "max_version_needed",
@@ -155,5 +155,4 @@ def _finish(machine: TypedMachine) -> None:
     try:
         runner.state = State(machine, schema.catalog, schema.attribute_versions, _not_saved(kind))
     except Unfit as unfit:
-        raise TypeError(f"cannot save {kind.__name__}.{unfit}. If it is not part of the replicated state, name the "
-                        "attribute in not_saved") from None
+        raise TypeError(f"cannot save {kind.__name__}.{unfit}. {NOT_SAVED_HINT}") from None

@@ -39,6 +39,12 @@ class Reader:
         return self._expect(UNSIGNED, "a number")
 
     def text(self) -> str:
+        data, start = self._data, self._position + 1
+        if start <= len(data) and 0 <= (size := data[start - 1] - TEXT) < 24:  # most are short names
+            text = data[start:start + size]
+            if len(text) == size and text.isascii():
+                self._position = start + size
+                return text.decode()
         return self._text(self._expect(TEXT, "text"))
 
     def end(self) -> None:

@@ -8,6 +8,7 @@ import dataclasses
 import datetime
 import decimal
 import enum
+import functools
 import pathlib
 import struct
 import threading
@@ -125,6 +126,11 @@ def encode(value: Any, records: Mapping[str, Record]) -> bytes:
     return bytes(writer.data)
 
 
+@functools.lru_cache(maxsize=4096)
+def _encoded_name(name: str) -> bytes:
+    return encode(name, {})
+
+
 class Writer:
     """Appends values to `data`. `version` is the highest that a field among them needs."""
 
@@ -160,15 +166,18 @@ class Writer:
             self._depth_left += 1
 
     def fields(self, fields: Mapping[str, Field], values: Mapping[str, Any]) -> None:
-        """A map from names to values, in the order of `values`."""
-        names = [name for name, value in values.items()
-                 if fields[name].left_out is None or not self._is_default(value, fields[name])]
-        self._head(MAP, len(names))
-        for name in names:
-            self.version = max(self.version, fields[name].since)
-            self.value(name)
+        """A map from names to values, in the order of `values`. Both mappings have the same keys."""
+        for name, field in fields.items():
+            if field.left_out is not None:
+                if self._is_default(values[name], field):
+                    values = {other: value for other, value in values.items() if other != name}
+                else:
+                    self.version = max(self.version, field.since)
+        self._head(MAP, len(values))
+        for name, value in values.items():
+            self.data += _encoded_name(name)
             try:
-                self.value(values[name])
+                self.value(value)
             except Unfit as unfit:
                 raise unfit.within(f".{name}")
 

@@ -8,7 +8,7 @@ import inspect
 import types
 from typing import Any, Callable, Iterator, Mapping
 
-from ._errors import FailedError, InvalidError, Outcome, UnsupportedError, WrongVersionError
+from ._errors import Error, FailedError, InvalidError, Outcome, UnsupportedError, WrongVersionError
 from ._typed_annotations import Catalog, Check, copies_of, or_none
 from ._typed_decoding import Reader
 from ._typed_encoding import ANY_VERSION, Field, Record, Unfit, Writer, encode
@@ -81,7 +81,9 @@ class Signature:
         whole = inspect.signature(declaration.function)
         parameters = list(whole.parameters.values())[1:]
         self._signature = whole.replace(parameters=parameters)
-        self._is_simple = all(each.kind is each.POSITIONAL_OR_KEYWORD for each in parameters)
+        self._takes_names = all(each.kind in (each.POSITIONAL_OR_KEYWORD, each.KEYWORD_ONLY) for each in parameters)
+        self._positions = sum(each.kind is each.POSITIONAL_OR_KEYWORD for each in parameters)
+        self._defaults = [(each.name, each.default) for each in parameters]
         names = getattr(inspect.unwrap(declaration.function), "__globals__", {})
         for parameter in parameters:
             try:
@@ -107,12 +109,7 @@ class Signature:
         """Raises TypeError. The defaults travel too, so that a later release may change them."""
         writer = Writer(self._records)
         try:
-            if self._is_simple and not kwargs and len(args) == len(self._fields):
-                values = dict(zip(self._fields, args))
-            else:
-                bound = self._signature.bind(*args, **kwargs)
-                bound.apply_defaults()
-                values = bound.arguments
+            values = self._bind(args, kwargs)
             writer.fields(self._fields, values)  # first, because it bounds the depth
             self._check(values)
         except (Unfit, TypeError) as problem:
@@ -120,13 +117,30 @@ class Signature:
         version = max(writer.version, self.declaration.since)
         return b"".join((_CALL, b"\1" if version == 1 else encode(version, {}), self._encoded_name, writer.data))
 
+    def _bind(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> dict[str, Any]:
+        """All parameters in their order. `inspect` is slow, so it gets only unusual signatures and wrong calls."""
+        if self._takes_names and len(args) <= self._positions:
+            values = dict(zip(self._fields, args))
+            used = 0
+            for name, default in self._defaults[len(args):]:
+                used += name in kwargs
+                values[name] = kwargs.get(name, default)
+                if values[name] is inspect.Parameter.empty:
+                    break
+            else:
+                if used == len(kwargs):
+                    return values
+        bound = self._signature.bind(*args, **kwargs)
+        bound.apply_defaults()
+        return bound.arguments
+
     def decode_arguments(self, reader: Reader) -> tuple[tuple[Any, ...], dict[str, Any]]:
         """After Unfit, `reader.field` is the parameter."""
         values = reader.fields(self._fields)
         reader.field = ""
         reader.end()
         self._check(values, reader)
-        if self._is_simple:
+        if self._takes_names:
             return (), values
         bound = self._signature.bind_partial()
         bound.arguments.update(values)
@@ -184,6 +198,8 @@ class Signature:
             refusal = kind.__new__(kind, *args)  # __init__ often takes other arguments than it passes on
             refusal.args = tuple(args)
             vars(refusal).update(attributes)
+            if isinstance(refusal, Error):
+                refusal.outcome = Outcome.UNKNOWN  # the command has run
             return refusal
         return self._error(UNHANDLED, "".join(names[:1]))
 

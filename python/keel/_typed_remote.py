@@ -25,10 +25,10 @@ class Remote:
         self._as_query: Callable[[bytes], Any] = bytes
         reader = target.replica if isinstance(target, Session) else target
         if isinstance(reader, Replica):
-            machine = reader.machine
+            machine: Any = reader.machine
             if not isinstance(machine, kind):
                 raise TypeError(f"this replica runs a {type(machine).__name__}, not a {kind.__name__}")
-            self._as_query = lambda call: functools.partial(reader.machine.answer, call)
+            self._as_query = lambda call: functools.partial(machine.answer, call)
         options: dict[str, Any] = {"timeout": timeout, "level": level, "max_age": max_age}
         self._read: Callable[[Any], Any] = functools.partial(reader.read, **options)
         self._read_async: Callable[[Any], Awaitable[Any]] = functools.partial(reader.read_async, **options)

@@ -143,8 +143,6 @@ class Runner:
         command = self.command
         if not declaration.is_command:
             raise TypeError(f"a timer needs a command, and {declaration.function.__name__} is a query")
-        if isinstance(id, (str, bytes, bytearray, memoryview)) and id[:5] in ("keel/", b"keel/"):
-            raise InvalidError("timer ids that begin with 'keel/' are reserved")
         if version_of(call) > (command.version or ANY_VERSION):
             raise WrongVersionError(f"this timer needs machine version {version_of(call)}, and the cluster has "
                                     f"{command.version}: look at self.command.version first")

@@ -10,11 +10,13 @@ from ._typed_encoding import MUTABLE, Field, QuietDefaults, StateWriter, Unfit, 
 
 _START = b"\x83\1"  # an array of three, and the format
 _PLAIN = Field()
+NOT_SAVED_HINT = "If it is not part of the replicated state, name the attribute in not_saved"
 
 
-def is_class_variable(annotation: Any) -> bool:
-    """It may be text, which only its class could evaluate."""
-    return "ClassVar" in str(annotation).partition("[")[0]
+def _is_constant(name: str, annotation: Any) -> bool:
+    """Whether an attribute in a class body belongs to the class. The annotation may be text."""
+    return (name.isupper() or name.startswith("__")
+            or str(annotation).partition("[")[0].rpartition(".")[2] in ("ClassVar", "InitVar"))
 
 
 def copy_class_attributes(machine: object, bases: Collection[type], not_saved: Collection[str]) -> None:
@@ -22,11 +24,11 @@ def copy_class_attributes(machine: object, bases: Collection[type], not_saved: C
     found: dict[str, Any] = {}
     for base in reversed(list(bases)):
         annotations = inspect.get_annotations(base)
-        found.update((name, None if is_class_variable(annotations.get(name)) else value)
+        found.update((name, None if _is_constant(name, annotations.get(name)) else value)
                      for name, value in vars(base).items())
     vars(machine).update(copy.deepcopy({
-        name: value for name, value in found.items() if (type(value) in MUTABLE or is_record(type(value)))
-        and not (name.isupper() or name.startswith("__") or name in not_saved)}))
+        name: value for name, value in found.items()
+        if name not in not_saved and (type(value) in MUTABLE or is_record(type(value)))}))
 
 
 def learn_attributes(bases: Collection[type], not_saved: Collection[str], catalog: Catalog) -> dict[str, int]:
@@ -34,12 +36,12 @@ def learn_attributes(bases: Collection[type], not_saved: Collection[str], catalo
     versions = {}
     for base in reversed(list(bases)):
         for name, written in inspect.get_annotations(base).items():
-            if name not in not_saved and not is_class_variable(written):
+            if name not in not_saved and not _is_constant(name, written):
                 try:
                     annotation = catalog.resolve(written, globals_of(base))
                     catalog.check_for(annotation, globals_of(base))
                 except Unfit as unfit:
-                    raise unfit.within(name)
+                    raise Unfit(f"{unfit}. {NOT_SAVED_HINT}").within(name) from None
                 versions[name] = since_of(annotation)
     return versions
 

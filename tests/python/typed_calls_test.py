@@ -134,6 +134,7 @@ class Calls(Sole):
     def test_wrong_arguments_are_refused_before_they_are_sent(self):
         for text, args, kwargs in [("amount: expected int, not str", ("ann", "5"), {}), ("account", (), {}),
                                    ("colour", ("ann",), {"colour": 1}), ("too many", ("ann", 1, ""), {}),
+                                   ("multiple values", ("ann",), {"account": "bob"}),
                                    ("account: cannot encode a value of type object", (object(),), {})]:
             with self.subTest(text), self.assertRaisesRegex(TypeError, text):
                 self.bank.deposit(*args, **kwargs)
@@ -178,8 +179,9 @@ class Calls(Sole):
         self.bank.deposit_later("soon", 0, 7)
         until(lambda: self.bank.balance("soon") == 7)
         self.assertEqual([self.bank.cancel("never"), self.bank.cancel("soon")], [True, False])
-        self.assertRaisesRegex(keel.InvalidError, "reserved", self.bank.deposit_later, "keel/x", 0, 1)
-        self.assertRaises(keel.TooLargeError, self.bank.deposit_later, "x" * 100_000, 0, 1)
+        with self.assertRaises(keel.TooLargeError) as caught:
+            self.bank.deposit_later("x" * 100_000, 0, 1)
+        self.assertIs(caught.exception.outcome, keel.Outcome.UNKNOWN)
         self.assertRaises(keel.InvalidError, self.bank.deposit.schedule, "id", 0, "ann")
 
 

@@ -239,6 +239,7 @@ class Snapshots(Quiet):
             not_saved = ["lock"]
             jobs: dict[str, int] = {}
             shared: ClassVar[list[int]] = []
+            LIMIT: typing.Final = 5
             total = 0
 
             def __init__(self):
