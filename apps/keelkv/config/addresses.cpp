@@ -8,6 +8,7 @@
 #include "core/base/text.hpp"
 #include "core/base/units.hpp"
 #include "core/base/words.hpp"
+#include "runtime/net/same_address.hpp"
 
 namespace keelkv {
 
@@ -55,6 +56,22 @@ Result<std::vector<Member>> parse_members(std::string_view list) {
   const auto twin = std::ranges::adjacent_find(members, {}, &Member::id);
   if (twin != members.end()) return fail(ErrorCode::invalid, fmt::format("duplicate member id {}", twin->id.value()));
   return members;
+}
+
+Result<void> check_distinct_addresses(std::span<const Member> members) {
+  for (std::size_t count = 1; count < members.size(); ++count) {
+    const Member& later = members[count];
+    const auto address = HostPort::parse(later.address);
+    for (const Member& earlier : members.first(count)) {
+      const auto other = HostPort::parse(earlier.address);
+      if (!address || !other || !keel::net::is_same_address(*address, *other)) continue;
+      return fail(ErrorCode::invalid,
+                  fmt::format("members {} and {} have the same address, {}{}: give each member its own host or port",
+                              earlier.id.value(), later.id.value(), earlier.address,
+                              earlier.address == later.address ? "" : " and " + later.address));
+    }
+  }
+  return {};
 }
 
 }  // namespace keelkv

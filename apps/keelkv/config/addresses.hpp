@@ -24,5 +24,7 @@ using HostPort = keel::net::Address;
 // "1=127.0.0.1:7101,2=127.0.0.1:7102". The result is sorted by id.
 [[nodiscard]] Result<std::vector<Member>> parse_members(std::string_view list);
 [[nodiscard]] std::string list_of(std::span<const Member> members);
+// Refuses two members whose addresses are the same, however they are spelled. Looks up no names.
+[[nodiscard]] Result<void> check_distinct_addresses(std::span<const Member> members);
 
 }  // namespace keelkv

@@ -1,5 +1,6 @@
 // keelkv's command line, generated from the settings table, and the configuration file that it names.
 #include <algorithm>
+#include <filesystem>
 #include <map>
 
 #include <CLI/CLI.hpp>
@@ -143,6 +144,20 @@ Result<void> check(const CommandLine& line, const KvSettings& settings, const Or
   return {};
 }
 
+// A node that has data only gets a warning: its cluster may have moved one of the two members long ago.
+Result<void> check_members(const CommandLine& line, KvSettings& settings, const Origins& origins) {
+  const auto distinct = check_distinct_addresses(settings.cluster);
+  if (distinct) return {};
+  std::string why = fmt::format("{}cluster: {}", origins.at("cluster"), distinct.error().message);
+  std::error_code unreadable;
+  const std::filesystem::directory_iterator files(settings.data, unreadable);
+  // The root of a new file system is not quite empty.
+  const auto is_data = [](const auto& file) { return file.path().filename() != "lost+found"; };
+  if (line.print_config || std::ranges::none_of(files, is_data)) return fail(ErrorCode::invalid, std::move(why));
+  settings.warnings.push_back(std::move(why));
+  return {};
+}
+
 EarlyExit printed(const KvSettings& settings) {
   for (const Setting& setting : settings_table()) {
     const std::string value = setting.get(settings);
@@ -167,6 +182,8 @@ std::expected<KvSettings, EarlyExit> parse_flags(int argc, const char* const* ar
   if (const auto done = apply_flags(*line, settings, origins); !done)
     return std::unexpected(refusal(done.error().message));
   if (const auto good = check(*line, settings, origins); !good) return std::unexpected(refusal(good.error().message));
+  if (const auto good = check_members(*line, settings, origins); !good)
+    return std::unexpected(refusal(good.error().message));
   if (line->print_config) return std::unexpected(printed(settings));
   return settings;
 }

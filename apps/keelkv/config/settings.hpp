@@ -84,7 +84,7 @@ struct KvSettings {
   std::string trace;  // file name; empty: no trace
 
   std::string config_file;            // what --config named, or empty
-  std::vector<std::string> warnings;  // warnings about `config_file`, for the log
+  std::vector<std::string> warnings;  // about `config_file` and the flags, for the log
 
   [[nodiscard]] bool has_tls() const { return !tls_dir.empty() && tls_mode != TlsMode::off; }
 };

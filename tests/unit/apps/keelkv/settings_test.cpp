@@ -59,6 +59,46 @@ TEST(Settings, AreReadFromFlags) {
   EXPECT_EQ(settings->log_level.text(), "info,election=debug,client=off");
 }
 
+TEST(Settings, TwoMembersWithOneAddressAreNoticedHoweverItIsSpelled) {
+  const auto printed = [](const std::string& one, const std::string& other) {
+    const std::string cluster = "3=" + other + ", 2=elsewhere:7101, 1=" + one;
+    return parse({"--id", "2", "--cluster", cluster.c_str(), "--listen", "0.0.0.0:0", "--data", "d", "--print-config"})
+        .error();
+  };
+  using Pairs = std::vector<std::pair<std::string, std::string>>;
+  for (const auto& [one, other] : Pairs{{"db:7101", "db:7101"},
+                                        {"db.example:7101", "DB.Example.:07101"},
+                                        {"localhost:7101", "127.0.0.1:7101"},
+                                        {"[::1]:7101", "LocalHost:7101"},
+                                        {"127.0.0.1:7101", "127.1:7101"},
+                                        {"0.0.0.0:7101", "127.0.0.1:7101"},
+                                        {"10.0.0.1:7101", "10.000.000.001:7101"},
+                                        {"10.0.0.1:7101", "[::FFFF:a00:1]:7101"},
+                                        {"[2001:db8::1]:7101", "[2001:0DB8:0:0:0:0:0:1]:7101"}}) {
+    const EarlyExit exit = printed(one, other);
+    EXPECT_EQ(exit.status, 2) << other;
+    EXPECT_THAT(exit.text, StartsWith("keelkv: --cluster: members 1 and 3 have the same address, " + one));
+  }
+  for (const auto& [one, other] : Pairs{{"db:7101", "db:7102"},
+                                        {"db-1:7101", "db_1:7101"},
+                                        {"127.0.0.1:7101", "127.0.0.2:7101"},
+                                        {"127.0.0.1:7101", "[::1]:7101"},
+                                        {"localhost:7101", "127.0.0.2:7101"},
+                                        {"[fe80::1%eth0]:7101", "[fe80::1%eth1]:7101"}})
+    EXPECT_EQ(printed(one, other).status, 0) << one << " and " << other;
+}
+
+TEST(Settings, TwoMembersWithOneAddressStopOnlyANodeWithoutData) {
+  const keel::test::TemporaryDirectory folder;
+  const std::string data = folder.path();
+  Flags flags = {"--id", "1", "--cluster", "1=a:7101,2=a:7101", "--listen", "0.0.0.0:0", "--data", data.c_str()};
+  EXPECT_THAT(refusal(flags), HasSubstr("members 1 and 2 have the same address, a:7101: give each"));
+  std::ofstream(folder.path() / "log") << "entries";
+  EXPECT_THAT(parse(flags).value().warnings, testing::ElementsAre(HasSubstr("have the same address")));
+  flags.push_back("--print-config");
+  EXPECT_THAT(refusal(flags), HasSubstr("have the same address"));
+}
+
 TEST(Settings, ARefusalIsOneLineThatNamesFlagValueAndWhatIsAllowed) {
   EXPECT_THAT(refusal({}), HasSubstr("is required"));
   EXPECT_THAT(
