@@ -54,7 +54,9 @@ std::vector<const CLI::Option*> options_of(const CLI::App& command, bool positio
 enum class ValueKind { other, choice, file, directory };
 ValueKind kind_of(std::string_view value) {
   if (value.contains('|')) return ValueKind::choice;
-  return value.ends_with("FILE") ? ValueKind::file : value.ends_with("DIR") ? ValueKind::directory : ValueKind::other;
+  // A BACKUP is a file of the server, which is often the machine that the shell runs on.
+  if (value.ends_with("FILE") || value == "BACKUP") return ValueKind::file;
+  return value.ends_with("DIR") ? ValueKind::directory : ValueKind::other;
 }
 
 // "YES|NO" -> "yes no"

@@ -97,7 +97,7 @@ void add_snapshot_commands(CLI::App& app, Chosen& chosen) {
     const auto directory = std::make_shared<std::string>();
     CLI::App* const command = snapshot->add_subcommand(name, help);
     command
-        ->add_option("DIR", *directory,
+        ->add_option(verify ? "DIR_OR_FILE" : "DIR", *directory,
                      fmt::format("Data directory of a stopped node, or a copy of one{}; it is not changed",
                                  verify ? ", or a backup file" : ""))
         ->required()

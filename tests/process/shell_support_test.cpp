@@ -65,6 +65,33 @@ TEST_F(ShellSupport, BashCompletesCommandsFlagsAndValues) {
   EXPECT_THAT(offered(KEEL_APP_KEELKV, {"--id", "1", "--data", ""}), UnorderedElementsAre("data 1"));
 }
 
+TEST_F(ShellSupport, BashOffersFilesWhereverACommandTakesOne) {
+  std::filesystem::create_directory(folder_.path() / "old");
+  std::ofstream(folder_.path() / "old.backup") << "bytes";
+  using Commands = std::vector<std::vector<std::string>>;
+  const auto after = [&](std::vector<std::string> words) {
+    words.emplace_back("ol");
+    return offered(KEEL_APP_KEELCTL, std::move(words));
+  };
+  for (const auto& words :
+       Commands{{"snapshot", "verify"}, {"backup"}, {"restore"}, {"cert", "revoke"}, {"groups", "import", "7"}})
+    EXPECT_THAT(after(words), UnorderedElementsAre("old", "old.backup")) << testing::PrintToString(words);
+  for (const auto& words : Commands{{"snapshot", "list"},
+                                    {"log", "dump"},
+                                    {"log", "verify"},
+                                    {"log", "groups"},
+                                    {"log", "salvage", "old"},
+                                    {"recover", "old"},
+                                    {"upgrade"},
+                                    {"cert", "init"},
+                                    {"cert", "node"},
+                                    {"cert", "user"},
+                                    {"cert", "check"},
+                                    {"cert", "add-authority"},
+                                    {"cert", "drop-authority"}})
+    EXPECT_THAT(after(words), UnorderedElementsAre("old")) << testing::PrintToString(words);
+}
+
 // A terminal with a real zsh, where somebody presses the tab key.
 TEST_F(ShellSupport, ZshCompletesCommandsAndFlags) {
   const auto pressed_tab = [&](const std::string& program, const std::string& line, const std::string& expected) {
@@ -82,6 +109,12 @@ TEST_F(ShellSupport, ZshCompletesCommandsAndFlags) {
   EXPECT_THAT(pressed_tab(KEEL_APP_KEELCTL, "keelctl reco", "keelctl recover"), HasSubstr("keelctl recover"));
   EXPECT_THAT(pressed_tab(KEEL_APP_KEELCTL, "keelctl log du", "log dump"), HasSubstr("log dump"));
   EXPECT_THAT(pressed_tab(KEEL_APP_KEELCTL, "keelctl log dump --fu", "dump --full"), HasSubstr("dump --full"));
+  const std::string backup = folder_.path() / "old.backup";
+  std::ofstream(backup) << "bytes";
+  for (const std::string command : {"keelctl snapshot verify ", "keelctl groups import 7 "}) {
+    EXPECT_THAT(pressed_tab(KEEL_APP_KEELCTL, command + backup.substr(0, backup.size() - 4), "ckup"),
+                HasSubstr("ckup"));
+  }
   EXPECT_THAT(pressed_tab(KEEL_APP_KEELKV, "keelkv --first", "--first-cluster"), HasSubstr("--first-cluster"));
 }
 
