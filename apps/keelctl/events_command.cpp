@@ -26,6 +26,8 @@ struct ShownEvent {
   std::uint64_t number;
   std::string text;
   bool is_error;
+  std::string name = {};  // these two are empty if the node is of an older release
+  std::string sentence = {};
 };
 
 // Reads one node's events, each once.
@@ -59,8 +61,8 @@ class EventReader {
       if (missed > 0 && &item == &items.front())
         events.push_back({number_in(event, "time_ms"), id, 0, fmt::format("{} older events are gone", missed), false});
       events.push_back({number_in(event, "time_ms"), id, number_in(event, "number"),
-                        std::string(word_in(event, "text")),
-                        error != nullptr && error->is_bool() && error->get_bool()});
+                        std::string(word_in(event, "text")), error != nullptr && error->is_bool() && error->get_bool(),
+                        std::string(word_in(event, "name")), std::string(word_in(event, "sentence"))});
     }
     run_ = answer.number("run");
     last_ = answer.number("last");
@@ -76,15 +78,16 @@ class EventReader {
 
 void print(const ShownEvent& event, bool json) {
   if (json) {
-    say_line(keel::JsonObject()
-                 .add("time_ms", event.time_ms)
-                 .add("node", event.node)
-                 .add("error", event.is_error)
-                 .add("text", event.text)
-                 .text());
+    keel::JsonObject line;
+    line.add("time_ms", event.time_ms).add("node", event.node).add("error", event.is_error).add("text", event.text);
+    if (!event.sentence.empty()) line.add("name", event.name).add("sentence", event.sentence);
+    say_line(line.text());
   } else {
+    // The names form a column, to search by.
+    const std::string what =
+        event.sentence.empty() ? event.text : fmt::format("{:<20}  {}", event.name, event.sentence);
     say_line(fmt::format("{}  node {}  {}{}", time_text(keel::WallTime(std::chrono::milliseconds(event.time_ms))),
-                         event.node, event.is_error ? "ERROR " : "", event.text));
+                         event.node, event.is_error ? "ERROR " : "", what));
   }
 }
 

@@ -115,7 +115,11 @@ TEST_F(AdminCluster, KeelctlShowsTheClusterAndMovesItsLeadership) {
 
   const Ended events = keelctl({"events"});
   EXPECT_EQ(events.status, 0) << events.err;
-  EXPECT_THAT(events.out, ContainsRegex("Z  node " + std::to_string(leader_ + 1) + "  TransferStarted "));
+  EXPECT_THAT(events.out, ContainsRegex("Z  node " + std::to_string(leader_ + 1) +
+                                        "  TransferStarted +this node hands its leadership over to node " + target));
+  EXPECT_THAT(keelctl({"events", "--json"}).out,
+              HasSubstr(R"("text":"TransferStarted to node )" + target +
+                        R"(","name":"TransferStarted","sentence":"this node hands )"));
 }
 
 TEST_F(AdminCluster, KeelctlChangesSettingsAndPriorities) {

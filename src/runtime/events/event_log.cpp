@@ -16,6 +16,7 @@
 #include "core/base/words.hpp"
 #include "core/raft/event_rows.hpp"
 #include "keel/port/observer.hpp"
+#include "runtime/events/event_text.hpp"
 #include "runtime/events/node_rows.hpp"
 
 namespace keel {
@@ -95,10 +96,12 @@ EventKind kind_of(const NodeEvent& what) {
 }
 
 // The line in a log, without time, subject and level.
-std::string sentence_of(const NodeEvent& what) {
+std::string log_line_of(const NodeEvent& what) {
   return visit_event(what, []<class E>(const E& event) {
     const EventRow<E> row = event_rows::row<E>;
-    return row.sentence == nullptr ? event_rows::name_and_fields(event) : row.sentence(event);
+    std::string line = row.log_line == nullptr ? row.sentence(event) : row.log_line(event);
+    if (row.is_named_in_log) line += " (" + event_rows::name_and_fields(event) + ")";
+    return line;
   });
 }
 
@@ -120,6 +123,12 @@ std::string describe_what(const NodeEvent& what) {
   return visit_event(what, [](const auto& event) { return event_rows::name_and_fields(event); });
 }
 
+std::string_view event_name(const NodeEvent& what) { return kind_of(what).name; }
+
+std::string event_sentence(const NodeEvent& what) {
+  return visit_event(what, []<class E>(const E& event) { return event_rows::row<E>.sentence(event); });
+}
+
 bool is_error(const NodeEvent& what) {
   return visit_event(what, []<class E>(const E& event) { return event_rows::row<E>.is_error(event); });
 }
@@ -136,7 +145,7 @@ EventMask EventLog::wants() const {
 
 void EventLog::on_event(const Event& event) {
   const EventKind kind = kind_of(event.what);
-  if (levels_.include(kind.subject, kind.level)) write({kind.subject, kind.level, sentence_of(event.what), &event});
+  if (levels_.include(kind.subject, kind.level)) write({kind.subject, kind.level, log_line_of(event.what), &event});
 }
 
 void EventLog::write(const LogLine& line) const {

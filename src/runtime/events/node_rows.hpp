@@ -17,7 +17,12 @@ template <>
 inline constexpr EventRow<NodeStarted> row<NodeStarted>{
     .kind = {"NodeStarted", LogSubject::log, LogLevel::info},
     .fields = [](const auto& e) { return "term " + text(e.term) + " last " + text(e.last); },
-    .sentence = [](const auto& e) { return "started in term " + text(e.term) + " with entries up to " + text(e.last); },
+    .sentence =
+        [](const auto& e) {
+          return "this node has started in term " + text(e.term) +
+                 (e.last == Index() ? " with an empty log" : " with entries up to " + text(e.last));
+        },
+    .log_line = [](const auto& e) { return "started in term " + text(e.term) + " with entries up to " + text(e.last); },
 };
 
 template <>
@@ -53,7 +58,8 @@ template <>
 inline constexpr EventRow<RepairEnded> row<RepairEnded>{
     .kind = {"RepairEnded", LogSubject::log, LogLevel::warn},
     .fields = [](const auto& e) { return "last " + text(e.last); },
-    .sentence = [](const auto& e) { return "repaired: the log is complete again up to entry " + text(e.last); },
+    .sentence = [](const auto& e) { return "the log is repaired, and complete again up to entry " + text(e.last); },
+    .log_line = [](const auto& e) { return "repaired: the log is complete again up to entry " + text(e.last); },
 };
 
 template <>
@@ -82,6 +88,11 @@ inline constexpr EventRow<StorageFull> row<StorageFull>{
     .kind = {"StorageFull", LogSubject::log, LogLevel::info},
     .fields = [](const auto& e) { return fmt::format("{} free_bytes {}", e.full ? "yes" : "no", e.free_bytes); },
     .sentence =
+        [](const auto& e) {
+          return fmt::format("this node {}: {} bytes are left for its log",
+                             e.full ? "refuses new entries" : "accepts entries again", e.free_bytes);
+        },
+    .log_line =
         [](const auto& e) {
           return fmt::format("{} entries from the leader: {} bytes left for the log",
                              e.full ? "refusing" : "accepting again", e.free_bytes);
@@ -153,6 +164,10 @@ inline constexpr EventRow<SnapshotSaved> row<SnapshotSaved>{
     .fields = [](const auto& e) { return fmt::format("{} {} bytes", e.index.value(), e.bytes); },
     .sentence =
         [](const auto& e) {
+          return fmt::format("this node has saved a snapshot of {} bytes, up to entry {}", e.bytes, e.index.value());
+        },
+    .log_line =
+        [](const auto& e) {
           return fmt::format("saved a snapshot up to entry {}: {} bytes", e.index.value(), e.bytes);
         },
 };
@@ -163,6 +178,11 @@ inline constexpr EventRow<SnapshotRestored> row<SnapshotRestored>{
     .fields = [](const auto& e) { return fmt::format("{} {} bytes", e.index.value(), e.bytes); },
     .sentence =
         [](const auto& e) {
+          return fmt::format("this node has restored its state from a snapshot of {} bytes, up to entry {}", e.bytes,
+                             e.index.value());
+        },
+    .log_line =
+        [](const auto& e) {
           return fmt::format("restored the data from a snapshot up to entry {}: {} bytes", e.index.value(), e.bytes);
         },
 };
@@ -171,7 +191,8 @@ template <>
 inline constexpr EventRow<SnapshotFailed> row<SnapshotFailed>{
     .kind = {"SnapshotFailed", LogSubject::snapshot, LogLevel::warn},
     .fields = [](const auto& e) { return code_and_message(e.error); },
-    .sentence = [](const auto& e) { return "no snapshot: " + e.error.message + "; trying again later"; },
+    .sentence = [](const auto& e) { return "a snapshot has failed, and will be tried again: " + e.error.message; },
+    .log_line = [](const auto& e) { return "no snapshot: " + e.error.message + "; trying again later"; },
     .is_error = always,
 };
 
@@ -186,7 +207,8 @@ inline constexpr EventRow<LeftCluster> row<LeftCluster>{
 template <>
 inline constexpr EventRow<NodeStopped> row<NodeStopped>{
     .kind = {"NodeStopped", LogSubject::log, LogLevel::info},
-    .sentence = [](const auto&) -> std::string { return "stopped"; },
+    .sentence = [](const auto&) -> std::string { return "this node has stopped"; },
+    .log_line = [](const auto&) -> std::string { return "stopped"; },
 };
 
 template <>

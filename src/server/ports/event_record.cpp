@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "keel/base/json.hpp"
+#include "runtime/events/event_text.hpp"
 
 namespace keel {
 namespace {
@@ -26,10 +27,10 @@ void EventRecord::on_event(const Event& event) {
     if (campaign != nullptr && !campaign->pre_vote) ++elections_;
     if (change != nullptr && change->leader != nobody) ++leader_changes_;
   }
-  std::string text = describe_what(event.what);
-  text.resize(std::min(text.size(), longest_text));
   if (lines_.size() == most_events) lines_.pop_front();
-  lines_.push_back({executor_.wall_now(), is_error(event.what), std::move(text)});
+  lines_.push_back({executor_.wall_now(), is_error(event.what), event_name(event.what),
+                    describe_what(event.what).substr(0, longest_text),
+                    event_sentence(event.what).substr(0, longest_text)});
   ++last_;
 }
 
@@ -44,7 +45,9 @@ std::string EventRecord::json(std::uint64_t run, std::uint64_t after) const {
                          .add("number", number)
                          .add("time_ms", milliseconds(line.at))
                          .add("error", line.is_error)
-                         .add("text", line.text));
+                         .add("text", line.text)
+                         .add("name", line.name)
+                         .add("sentence", line.sentence));
   }
   return JsonObject()
       .add("id", node_.value())

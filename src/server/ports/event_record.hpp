@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <deque>
 #include <string>
+#include <string_view>
 
 #include "keel/port/executor.hpp"
 #include "keel/port/observer.hpp"
@@ -32,7 +33,9 @@ class EventRecord final : public Observer {
   struct Line {
     WallTime at;
     bool is_error;
+    std::string_view name;
     std::string text;
+    std::string sentence;
   };
 
   const NodeId node_;
