@@ -1,4 +1,4 @@
-// Tests the page of the admin port in a browser, with two nodes that need a token, and one with TLS and users.
+// Tests the page of the admin port in a browser, with three nodes that need a token, and one with TLS and users.
 // Usage: node admin_page.mjs <keelkv> <chromedriver> <chromium> <output folder>
 import assert from 'node:assert/strict';
 import {execFileSync, spawn} from 'node:child_process';
@@ -36,7 +36,7 @@ async function start(id, cluster, data, flags = []) {
 mkdirSync(folder, {recursive: true});
 const data = mkdtempSync(`${folder}/data-`);
 writeFileSync(`${data}/token`, token);
-const [thirdPort, ...ports] = await freePorts(3);
+const [lonePort, ...ports] = await freePorts(4);
 const cluster = ports.map((port, i) => `${i + 1}=127.0.0.1:${port}`).join(',');
 const nodes = [];
 let browser;
@@ -48,6 +48,14 @@ const untilText = (selector, pattern) =>
 const signIn = (user, secret) => browser.value(`(document.querySelector('#user').value = arguments[0],
   document.querySelector('#token').value = arguments[1], document.querySelector('#sign-in button').click())`, user, secret);
 
+const stateStyle = () => browser.value('document.querySelector("#state").className');
+const labels = (selector) => browser.value('[...document.querySelectorAll(arguments[0])].map((each) => each.textContent)', `${selector} text`);
+
+async function watch(node) {
+  await browser.open(`http://${node.admin}/`);
+  if (await browser.value('sessionStorage.getItem("authorization") === null')) await signIn('', token);
+}
+
 const certs = `${data}/certs`;
 const keelctl = (words, input = '') => execFileSync(`${dirname(program)}/keelctl`, words, {input});
 
@@ -55,7 +63,7 @@ const keelctl = (words, input = '') => execFileSync(`${dirname(program)}/keelctl
 function administer(words, input) {
   for (const deadline = Date.now() + 60_000; ;) {
     try {
-      return keelctl([...words, '--admin', nodes[2].admin, '--tls-dir', certs], input);
+      return keelctl([...words, '--admin', nodes[3].admin, '--tls-dir', certs], input);
     } catch (error) {
       if (Date.now() > deadline) throw error;
     }
@@ -65,9 +73,9 @@ function administer(words, input) {
 // Returns the flag with which the browser trusts that node's key, and no other.
 function makeCertificates() {
   keelctl(['cert', 'init', certs]);
-  keelctl(['cert', 'node', certs, '--id', '3']);
+  keelctl(['cert', 'node', certs, '--id', '4']);
   keelctl(['cert', 'user', certs, 'root', '--role', 'admin']);
-  const key = new X509Certificate(readFileSync(`${certs}/node-3.crt`)).publicKey.export({type: 'spki', format: 'der'});
+  const key = new X509Certificate(readFileSync(`${certs}/node-4.crt`)).publicKey.export({type: 'spki', format: 'der'});
   return `--ignore-certificate-errors-spki-list=${createHash('sha256').update(key).digest('base64')}`;
 }
 
@@ -80,13 +88,20 @@ const tests = {
     await browser.until('!document.querySelector("main").hidden');
   },
 
-  async 'shows both members, the leader and the events'() {
-    await untilText('#state', /^ready$/);
+  async 'shows all members, the leader, and that a failure is tolerated'() {
+    await browser.until('document.querySelector("#state.good")?.textContent === "ready"');
+    await untilText('#redundancy', /^1 failure is tolerated\./);
     assert.equal(await text('#cluster'), 'keelkv');
     await untilText('#members', /leader/);
-    assert.equal(await browser.value('document.querySelectorAll("#members tr").length'), 2);
+    assert.equal(await browser.value('document.querySelectorAll("#members tr").length'), 3);
     await untilText('#members', /this node.*connected|connected.*this node/);
-    await untilText('#events', /LeaderChanged node \d/);
+  },
+
+  async 'writes events as sentences'() {
+    await untilText('#events', /Node \d leads in term \d+\./);
+    const lines = await browser.value('[...document.querySelectorAll("#events li")].map((line) => line.lastChild.textContent)');
+    for (const line of lines) assert.match(line, /^[A-Z][a-z]* .*\.$/);
+    assert.match(await browser.value('document.querySelector("#events li:last-child").title'), /^[A-Z][a-z]+[A-Z]/);
   },
 
   async 'draws throughput and latency while clients write'() {
@@ -101,6 +116,31 @@ const tests = {
     writeFileSync(`${folder}/admin.png`, await browser.screenshot());
   },
 
+  async 'gives each chart two axes with units'() {
+    for (const [chart, unit] of [['#throughput', /^[\d.]+k?\/s$/], ['#commit', /^[\d.]+ [µm]?s$/], ['#sync', /^[\d.]+ [µm]?s$/]]) {
+      assert.deepEqual(await labels(`${chart} .x`), ['−120 s', '−90 s', '−60 s', '−30 s', 'now']);
+      const ticks = await labels(`${chart} .y`);
+      assert.ok(ticks.length >= 2, `${chart} has the ticks ${ticks}`);
+      for (const tick of ticks) assert.match(tick, unit);
+    }
+  },
+
+  async 'draws a sample where the axes say, and no line across a gap'() {
+    const draw = (name, samples) => browser.value(`(() => {
+      const chart = charts[arguments[0]];
+      chart.samples = [];
+      for (const [value, at] of arguments[1]) chart.add(value, at);
+      const shown = [[...chart.figure.querySelectorAll('.y text')].map((tick) => tick.textContent).join(), chart.figure.querySelector('path').getAttribute('d')];
+      chart.samples = [];
+      return shown;
+    })()`, name, samples);
+    assert.deepEqual(await draw('throughput', [[9e9, 0], [5000, 64_000], [20_000, 70_000], [10_000, 130_000]]),
+      ['0k/s,5k/s,10k/s,15k/s,20k/s', 'M45 75h0L50 0M100 50h0']);
+    assert.deepEqual(await draw('throughput', [[0, 0]]), ['0/s,1/s,2/s,3/s,4/s', 'M100 100h0']);
+    assert.equal((await draw('sync', [[0.08, 0]]))[0], '0 µs,20 µs,40 µs,60 µs,80 µs');
+    assert.equal((await draw('sync', [[1310.72, 0]]))[0], '0 s,0.5 s,1 s,1.5 s');
+  },
+
   async 'shows no groups for a replica, and those of a host as text'() {
     assert.equal(await browser.value('document.querySelector("#groups").hidden'), true);
     const totals = {in_cluster: 12000, changing: 0, here: 9, led_here: 3, awake: 1, unavailable: 1, degraded: 0, log_bytes: 5, log_free_bytes: 9};
@@ -109,25 +149,40 @@ const tests = {
     assert.equal(await text('#worst tbody'), '90071992547409931, 2–<b>no</b>');
   },
 
+  async 'says on the leader and on the follower that no further failure is tolerated'() {
+    nodes[2].node.kill('SIGKILL');
+    for (const node of [nodes[1], nodes[0]]) {
+      await watch(node);
+      await untilText('#redundancy', /^No further failure is tolerated: node 3 is not connected\./);
+      await untilText('#state', /^ready, but no further failure is tolerated$/);
+      assert.equal(await stateStyle(), 'warn');
+      while ((await fetch(`http://${node.admin}/ready`)).status !== 200);  // an election may come between
+    }
+    writeFileSync(`${folder}/admin-degraded.png`, await browser.screenshot());
+  },
+
   async 'says that there is no leader, and that the node is gone'() {
     nodes[1].node.kill('SIGKILL');
     await untilText('#state', /^no leader known$/);
     await untilText('#members', /not connected/);
     nodes[0].node.kill('SIGKILL');
     await untilText('#state', /^this node does not answer$/);
+    assert.equal(await browser.value('document.querySelector("#redundancy").hidden'), true);
   },
 
   async 'signs a user in over https, and says why it does not'() {
-    nodes.push(await start(3, `3=127.0.0.1:${thirdPort}`, data, ['--tls-dir', certs]));
+    nodes.push(await start(4, `4=127.0.0.1:${lonePort}`, data, ['--tls-dir', certs]));
     administer(['user', 'set', 'zoë', '--role', 'read', '--ask-password'], 'pä:ss €');
-    await browser.open(`https://${nodes[2].admin}/`);
+    await browser.open(`https://${nodes[3].admin}/`);
     await untilText('#state', /certificate or password/);
     await signIn('zoë', 'wrong');
     await untilText('#state', /wrong|invalid/);
     assert.equal(await browser.value('document.querySelector("main").hidden'), true);
     await signIn('zoë', 'pä:ss €');
     await untilText('#state', /^ready$/);
-    await untilText('#node', /^node 3/);
+    await untilText('#node', /^node 4/);
+    await untilText('#redundancy', /^No failure is tolerated: the cluster has only one voter/);
+    assert.equal(await stateStyle(), 'warn');
 
     administer(['user', 'set', 'zoë', '--role', 'none']);
     await untilText('#state', /user zoë has the role none/);
@@ -138,7 +193,7 @@ const tests = {
 };
 
 try {
-  for (const id of [1, 2]) nodes.push(await start(id, cluster, data));
+  for (const id of [1, 2, 3]) nodes.push(await start(id, cluster, data));
   browser = await Browser.start(driverPath, browserPath, [makeCertificates()]);
   for (const [name, test] of Object.entries(tests)) {
     await test();

@@ -13,6 +13,7 @@
 #include "server/group/invitation.hpp"
 #include "server/ports/page.hpp"
 #include "server/ports/port_access.hpp"
+#include "server/ports/redundancy_report.hpp"
 #include "server/ports/repeated_change.hpp"
 
 namespace keel {
@@ -167,6 +168,7 @@ void Admin::handle(const AdminRequest& request, Answer answer) {
       {.path = "/health", .role = UserRole::none, .query = &Admin::health},
       {.path = "/ready", .role = UserRole::none, .query = &Admin::ready},
       {.path = "/status", .role = UserRole::read, .query = &Admin::status},
+      {.path = "/redundancy", .role = UserRole::read, .query = &Admin::redundancy},
       {.path = "/metrics", .role = UserRole::read, .query = &Admin::metrics, .shows_groups = true},
       {.path = "/groups", .role = UserRole::read, .query = &Admin::groups, .shows_groups = true},
       {.path = "/events", .role = UserRole::read, .query = &Admin::events},
@@ -261,6 +263,13 @@ AdminAnswer Admin::status(const AdminRequest&) {
   NodeReport report = report_of(view());
   if (parts_.groups != nullptr) report.groups = parts_.groups->count();
   return {.body = to_json(report) + "\n"};
+}
+
+AdminAnswer Admin::redundancy(const AdminRequest&) {
+  Redundancy groups{.failures_tolerated = max_members, .can_stop = {}};
+  if (parts_.groups != nullptr) parts_.groups->limit(groups);
+  const auto of_groups = parts_.groups == nullptr ? std::nullopt : std::optional(groups.failures_tolerated);
+  return {.body = to_json(redundancy_report(node_.status(), parts_.peers.stats(), of_groups)) + "\n"};
 }
 
 AdminAnswer Admin::metrics(const AdminRequest&) {

@@ -59,6 +59,7 @@ class Admin {
   AdminAnswer health(const AdminRequest& request);
   AdminAnswer ready(const AdminRequest& request);
   AdminAnswer status(const AdminRequest& request);
+  AdminAnswer redundancy(const AdminRequest& request);
   AdminAnswer metrics(const AdminRequest& request);
   AdminAnswer events(const AdminRequest& request);
   AdminAnswer join(const AdminRequest& request);

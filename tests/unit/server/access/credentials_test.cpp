@@ -129,7 +129,7 @@ TEST_F(Credentials, EveryPathNeedsItsRole) {
   found(1);
   const Who none = user("nell", UserRole::none);
   const Who writer = user("will", UserRole::write);
-  for (const char* path : {"/status", "/metrics", "/events", "/nowhere", "//health"})
+  for (const char* path : {"/status", "/redundancy", "/metrics", "/events", "/nowhere", "//health"})
     EXPECT_THAT(ask(servers_[0], none, path), testing::StartsWith("403 ")) << path;
   for (const char* path : {"/join", "/access"})
     EXPECT_THAT(ask(servers_[0], writer, path), testing::StartsWith("403 ")) << path;

@@ -94,6 +94,9 @@ TEST_F(AdminPort, TellsHealthStatusMetricsAndEvents) {
                                          HasSubstr(R"("ready":true,"role":"leader")"),
                                          HasSubstr(R"("members":[{"id":1,"role":"voter","address":"127.0.0.1:)")));
   EXPECT_THAT(ask("/events").body, ContainsRegex(R"("missed":0,.*"text":"LeaderChanged )"));
+  EXPECT_THAT(ask("/events").body, HasSubstr(R"("name":"LeaderChanged","sentence":"node 1 leads in term )"));
+  EXPECT_THAT(ask("/redundancy").body,
+              StartsWith(R"({"failures_tolerated":0,"estimated":false,"degraded":false,"absent":[],"summary":)"));
   const std::string metrics = ask("/metrics").body;
   EXPECT_THAT(metrics,
               AllOf(HasSubstr("\nkeel_role{role=\"leader\"} 1\n"), ContainsRegex("\nkeel_elections_total [1-9]"),
