@@ -1,4 +1,4 @@
-"""Real keelkv nodes behind a real HAProxy, and their metrics read by promtool.
+"""Real keelkv nodes behind a real HAProxy, and their metrics read by promtool, for the alerts and the dashboard.
 
 Usage: check.py KEELKV HAPROXY PROMTOOL RULES
 """
@@ -14,6 +14,8 @@ import tempfile
 import time
 from pathlib import Path
 from typing import Callable, Iterator
+
+from dashboard import HOST_ROW, Scrapes, check_dashboard
 
 TOKEN = "a-token-of-24-characters"
 NODES = (1, 2, 3)
@@ -78,14 +80,35 @@ def check_metrics(promtool: str, scrapes: list[bytes], rules: Path) -> None:
     assert set(re.findall(r"keel_\w+", rules.read_text())) <= offered, "a rule uses a metric that no node has"
 
 
+def scrape_when_tolerated(admin: dict[int, int], failures: int) -> Scrapes:
+    """Scrapes the nodes at a time when all are ready, and the only leader tolerates this many failures."""
+    scrapes: dict[int, bytes] = {}
+
+    def is_settled() -> bool:
+        scrapes.update({node: ask(port, "/metrics") for node, port in admin.items()})
+        text = b"".join(scrapes.values()).decode()
+        tolerated = re.findall(r"(?m)^keel_failures_tolerated (\d+)", text)
+        return tolerated == [str(failures)] and text.count("\nkeel_ready 1\n") == len(admin)
+
+    wait_until(f"the leader tolerates {failures}", is_settled)
+    return {node: scrapes.get(node) for node in NODES}
+
+
+def writes(port: int) -> bool:
+    with socket.create_connection(("127.0.0.1", port)) as client, client.makefile("rb") as replies:
+        client.sendall(b"SET key value\r\n")
+        return replies.readline() == b"+OK\r\n"
+
+
 def check(stack: contextlib.ExitStack, keelkv: str, haproxy: str, promtool: str, rules: str) -> None:
     folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
     (folder / "token").touch(0o600)
     (folder / "token").write_text(TOKEN)
     admin = {node: reserve_port(stack) for node in NODES}
+    clients = {node: reserve_port(stack) for node in NODES}
     members = ",".join(f"{node}=127.0.0.1:{reserve_port(stack)}" for node in NODES)
     nodes = {node: stack.enter_context(running(
-        keelkv, "--id", node, "--cluster", members, "--listen", f"127.0.0.1:{reserve_port(stack)}", "--start", "new",
+        keelkv, "--id", node, "--cluster", members, "--listen", f"127.0.0.1:{clients[node]}", "--start", "new",
         "--data", folder / str(node), "--segment-size", "4mb", "--admin", f"127.0.0.1:{admin[node]}",
         "--admin-token-file", folder / "token")) for node in NODES}
     stats, front = reserve_port(stack), reserve_port(stack)
@@ -95,17 +118,20 @@ def check(stack: contextlib.ExitStack, keelkv: str, haproxy: str, promtool: str,
     ready = dict.fromkeys(["default", "no_host", "head", "alive"], "200")
     wait_until("all checks pass", lambda: all(check_results(stats, node) == ready for node in NODES))
     wait_until("requests pass through", lambda: b'"ready":true' in ask(front, "/status"))
-    scrapes: list[bytes] = []
+    before = scrape_when_tolerated(admin, 1)
+    check_metrics(promtool, [scrape for scrape in before.values() if scrape], Path(rules))
+    wait_until("a write succeeds", lambda: writes(clients[1]))
+    check_dashboard(promtool, before, scrape_when_tolerated(admin, 1), HOST_ROW,
+                    {"Failures tolerated": 1, "Nodes ready": 3, "Nodes down": 0, "States": 0})
 
-    def scrape_a_leader() -> bool:
-        scrapes[:] = [ask(port, "/metrics") for port in admin.values()]
-        return any(b"\nkeel_failures_tolerated " in scrape for scrape in scrapes)
-
-    wait_until("a leader is scraped", scrape_a_leader)
-    check_metrics(promtool, scrapes, Path(rules))
+    nodes[3].kill()
+    nodes[3].wait()
+    wait_until("a write succeeds without node 3", lambda: writes(clients[1]))
+    check_dashboard(promtool, before, scrape_when_tolerated({1: admin[1], 2: admin[2]}, 0), HOST_ROW,
+                    {"Failures tolerated": 0, "Nodes ready": 2, "Nodes down": 1})
+    wait_until("the other two stay in service", lambda: all(check_results(stats, node) == ready for node in (1, 2)))
 
     nodes[2].kill()
-    nodes[3].kill()
     alone = {**dict.fromkeys(ready, "503"), "alive": "200"}
     wait_until("the last node is not ready", lambda: check_results(stats, 1) == alone)
 
