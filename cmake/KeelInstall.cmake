@@ -59,7 +59,8 @@ if(TARGET keel_c)
 endif()
 
 if(KEEL_BUILD_APPS)
-  install(FILES packaging/prometheus/keel.rules.yml DESTINATION "${CMAKE_INSTALL_DATADIR}/keel" COMPONENT apps)
+  install(FILES packaging/prometheus/keel.rules.yml packaging/grafana/keel.dashboard.json
+          DESTINATION "${CMAKE_INSTALL_DATADIR}/keel" COMPONENT apps)
 endif()
 
 # Debian packages, built by ./dev package.
@@ -73,7 +74,8 @@ set(CPACK_DEBIAN_PACKAGE_MAINTAINER "The Keel project")
 set(CPACK_DEBIAN_DEV_PACKAGE_NAME libkeel-dev)
 set(CPACK_DEBIAN_DEV_PACKAGE_SECTION libdevel)
 set(CPACK_DEBIAN_DEV_PACKAGE_DEPENDS "libkeel-c${keel_c_abi} (= ${PROJECT_VERSION}), libboost1.81-dev, libfmt-dev, libssl-dev")
-set(CPACK_DEBIAN_DEV_PACKAGE_SUGGESTS "libgtest-dev, libsqlite3-dev, librocksdb-dev, liblmdb-dev")  # for optional parts
+set(CPACK_DEBIAN_DEV_PACKAGE_SUGGESTS  # for optional parts
+    "libcereal-dev, libgtest-dev, libsqlite3-dev, librocksdb-dev, liblmdb-dev")
 set(CPACK_COMPONENT_DEV_DESCRIPTION "Raft consensus engine for C++ programs: headers and libraries")
 set(CPACK_DEBIAN_C_PACKAGE_NAME libkeel-c${keel_c_abi})
 set(CPACK_DEBIAN_C_PACKAGE_SECTION libs)

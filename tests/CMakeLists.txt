@@ -7,6 +7,7 @@
 # tests/fuzz/<name>.cpp       -> fuzz_<name>      replays the committed corpus; with KEEL_FUZZ also finds new inputs
 # examples/<name>/            -> example_<name>   built from an install tree
 # tests/c/, tests/python/     -> c_abi, python, languages  libkeel-c's ABI; the Python package; the examples of both
+# tests/package/wheel_test.py -> python_wheel     the wheel, made from this build tree
 # tests/install/              -> other_project    Keel as a part of another project
 # tests/no_rtti/              -> no_rtti          a program that is compiled with -fno-rtti
 # tests/releases/<version>/   -> release_<version>_<name>  programs of earlier releases, built from an install tree
@@ -148,6 +149,14 @@ foreach(folder IN LISTS unit_folders)
   if(name STREQUAL "lite")  # a program of its own, so that no neighbour includes Asio
     set(links keel_replica)
   endif()
+  if(name STREQUAL "fork")  # a program of its own, so that no neighbour has threads when it forks
+    set(links keel_replica)
+    if(KEEL_WITH_SQLITE)
+      list(APPEND links keel_sqlite)
+    else()
+      list(FILTER sources EXCLUDE REGEX "/store_test")
+    endif()
+  endif()
   if(name STREQUAL "c")  # the shared library; certificates come from the other
     set(links keel_c keel_client)
   endif()
@@ -167,8 +176,8 @@ foreach(folder IN LISTS unit_folders)
     if(name STREQUAL "jobs")  # of the node, one at a time
       list(APPEND links keel_node keel_storage)
     endif()
-    if(name MATCHES "^(storage|replica)$")
-      list(APPEND links keel_sim)  # for its simulated disk
+    if(name MATCHES "^(storage|replica|recipes)$")
+      list(APPEND links keel_sim)  # for its simulated disk or machines
     endif()
     if(name MATCHES "^(sqlite|rocksdb)$" AND TARGET keel_replica)
       list(APPEND links keel_replica)  # for backups
@@ -274,7 +283,9 @@ if(TARGET keelkv AND NOT KEEL_SANITIZE)
   add_test(NAME monitoring_cluster
            COMMAND python3 -B "${monitoring}/check.py" "$<TARGET_FILE:keelkv>" "${KEEL_HAPROXY}" "${KEEL_PROMTOOL}"
                    "${PROJECT_SOURCE_DIR}/packaging/prometheus/keel.rules.yml")
-  set_tests_properties(monitoring_rules monitoring_odd_metrics monitoring_cluster PROPERTIES TIMEOUT 120)
+  add_test(NAME monitoring_hosts
+           COMMAND python3 -B "${monitoring}/hosts.py" "$<TARGET_FILE:upgrade_host>" "${KEEL_PROMTOOL}")
+  set_tests_properties(monitoring_rules monitoring_odd_metrics monitoring_cluster monitoring_hosts PROPERTIES TIMEOUT 120)
 endif()
 
 # libFuzzer follows what these do with an input. The two lowest layers and the simulator are followed only in long runs,
@@ -384,8 +395,11 @@ if(examples AND NOT KEEL_SANITIZE)
   set_tests_properties(other_project PROPERTIES FIXTURES_REQUIRED install_tree TIMEOUT 300)
 endif()
 
-if(TARGET keel_replica)  # for ./dev upgrade-check
-  add_executable(upgrade_host EXCLUDE_FROM_ALL upgrade/host.cpp)
+if(TARGET keel_replica)  # for ./dev upgrade-check and monitoring_hosts
+  add_executable(upgrade_host upgrade/host.cpp)
+  if(KEEL_SANITIZE)
+    set_target_properties(upgrade_host PROPERTIES EXCLUDE_FROM_ALL ON)
+  endif()
   target_include_directories(upgrade_host PRIVATE support)
   target_link_libraries(upgrade_host PRIVATE keel_replica)
 endif()
@@ -404,6 +418,10 @@ if(NOT KEEL_SANITIZE)
                                -p "*_test.py")
   set_tests_properties(c_abi python PROPERTIES TIMEOUT 300 COST 8
                        ENVIRONMENT "KEEL_LIBRARY=$<TARGET_FILE:keel_c>;PYTHONPATH=${PROJECT_SOURCE_DIR}/python")
+  if(TARGET keelctl AND NOT BUILD_SHARED_LIBS)
+    add_test(NAME python_wheel COMMAND /usr/bin/python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/package/wheel_test.py")
+    set_tests_properties(python_wheel PROPERTIES TIMEOUT 300 COST 8 ENVIRONMENT "KEEL_BUILD_DIR=${PROJECT_BINARY_DIR}")
+  endif()
 elseif(KEEL_SANITIZE MATCHES "address")  # here the library is instrumented too
   add_test(NAME c_example COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/c/sanitized" "${PROJECT_SOURCE_DIR}" "${CMAKE_CXX_COMPILER}"
                                   "$<TARGET_FILE_DIR:keel_c>")

@@ -78,6 +78,8 @@ class KeelConan(ConanFile):
         self._layer("asio", "node", "storage", "transport", "boost::headers")
         self._layer("client", "asio", "openssl::ssl", "openssl::crypto")
         self._layer("replica", "client", target="keel")
+        self._layer("recipes", "replica")
+        self._layer("typed", "replica")
         if self.options.with_sim:
             self._layer("trace", "port")
             self._layer("sim", "replica", "trace")

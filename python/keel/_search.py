@@ -1,5 +1,7 @@
 """Finds libkeel-c."""
+import contextlib
 import ctypes
+import importlib
 import os
 import subprocess
 import sys
@@ -8,6 +10,7 @@ from pathlib import Path
 from typing import Iterator
 
 SONAME = "libkeel-c.so.1"
+BUNDLE = Path(__file__).resolve().parent / "_native"  # only a wheel has it
 
 
 def _below(prefix: Path) -> Iterator[Path]:
@@ -16,7 +19,8 @@ def _below(prefix: Path) -> Iterator[Path]:
 
 
 def _candidates() -> Iterator[Path | str]:
-    package = Path(__file__).resolve().parent
+    yield BUNDLE / SONAME
+    package = BUNDLE.parent
     if package.parent.name in ("site-packages", "dist-packages") and len(package.parents) > 3:
         yield from _below(package.parents[3])  # PREFIX/lib/python3/dist-packages/keel
     yield SONAME  # where the system looks, and LD_LIBRARY_PATH
@@ -33,8 +37,16 @@ def _candidates() -> Iterator[Path | str]:
             yield package.parents[1] / "build" / preset / SONAME
 
 
+def _load_shared_dependencies() -> None:
+    """A process has one OpenSSL and one SQLite. An interpreter that brings its own may fail with the system's."""
+    for module in ("_ssl", "_sqlite3"):
+        with contextlib.suppress(ImportError):
+            importlib.import_module(module)
+
+
 def load() -> ctypes.CDLL:
     """Raises OSError if there is no library that loads."""
+    _load_shared_dependencies()
     named = os.environ.get("KEEL_LIBRARY")
     problems = []
     for candidate in [named] if named else _candidates():
@@ -43,4 +55,8 @@ def load() -> ctypes.CDLL:
                 return ctypes.CDLL(str(candidate))
             except OSError as error:
                 problems.append(str(error))
-    raise OSError(f"cannot load {SONAME} ({'; '.join(problems)}). Install Keel, or set KEEL_LIBRARY to that file")
+    advice = "Install Keel, or set KEEL_LIBRARY to that file"
+    if BUNDLE.exists() and not named:
+        advice = ("The wheel needs OpenSSL 3 and SQLite (Debian: libssl3 libsqlite3-0), and a system as new as the one "
+                  "that built it. Otherwise, let pip build Keel from its sources")
+    raise OSError(f"cannot load {SONAME} ({'; '.join(problems)}). {advice}")
