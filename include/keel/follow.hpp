@@ -39,6 +39,8 @@ struct FollowOptions {
   // The history that the first index belongs to: `Consumer::history`, as you have stored it with the position. Without it, the
   // consumer cannot notice a restore or recovery that happened while it was away.
   HistoryId history = {};
+  // The consumer gets the commands of the recipes (keel/recipes.hpp) in place of those of your state machine.
+  bool of_recipes = false;
 };
 
 // A command that the state machine has executed, or a timer that has fired. Cheap to copy, and valid on any thread for as long
@@ -60,7 +62,7 @@ struct FollowedCommand {
 // Commands in log order.
 using FollowedBatch = std::vector<FollowedCommand>;
 
-// A part of a snapshot, as the state machine has written it (`SimpleMachine::save`), without Keel's sessions and timers.
+// A part of a snapshot, as the state machine has written it (`SimpleMachine::save`), without Keel's sessions, timers and recipes.
 struct SnapshotPiece {
   Index index;               // the snapshot has the effects of all commands up to this one
   std::uint64_t offset = 0;  // of `bytes`. 0 begins a snapshot: drop the pieces that you got before

@@ -10,6 +10,7 @@
 #include "keel/raft/log.hpp"
 #include "node/identity/history_rank.hpp"
 #include "node/state/hold_table.hpp"
+#include "runtime/machine/recipe_marks.hpp"
 
 namespace keel::client {
 
@@ -300,14 +301,17 @@ void ConsumerCore::adopt_history() {
 void ConsumerCore::take_batch(LogPart part) {
   const bool has_moved = position_.exchange(part.next) != part.next;
   if (part.commands.empty() && now() < (has_moved ? deadline_ - options_.timeout / 2 : wait_ends_)) return step();
+  const bool has_commands = !part.commands.empty();
   std::size_t bytes = 0;
   for (const FollowedCommand& command : part.commands)
     bytes += command.bytes.size() + Log::entry_overhead;
-  if (!part.commands.empty()) {
+  if (has_commands) {
     past_.got(part.commands.back());
     needed_ = part.commands.back().index.next();
     read_at_ = bytes < options_.max_bytes / 2 ? now() + options_.linger : now();
   }
+  std::erase_if(part.commands, [this](const auto& each) { return belongs_to_recipes(each) != options_.of_recipes; });
+  if (has_commands && part.commands.empty() && now() < wait_ends_) return step();
   answer_call<FollowedBatch>(finish(), std::move(part.commands));
 }
 

@@ -6,6 +6,7 @@
 
 #include "core/base/byte_text.hpp"
 #include "keel/wire/envelope.hpp"
+#include "runtime/machine/recipe_marks.hpp"
 #include "runtime/machine/session_snapshot.hpp"
 #include "runtime/machine/timer_format.hpp"
 
@@ -33,8 +34,8 @@ LogPart part_of(AppliedEntries applied) {
 
 }  // namespace
 
-// One call of `read_snapshot`. A stored snapshot has the timers, a host's bytes, the sessions, and then the state
-// machine's own bytes.
+// One call of `read_snapshot`. A stored snapshot has the timers, a host's bytes, the sessions, the recipes, and then the
+// state machine's own bytes.
 class NodeSource::SnapshotRead : public std::enable_shared_from_this<SnapshotRead> {
  public:
   SnapshotRead(const NodeSource& source, std::size_t max_bytes, Completion<SnapshotBytes> done)
@@ -75,8 +76,10 @@ class NodeSource::SnapshotRead : public std::enable_shared_from_this<SnapshotRea
   void skip_host_bytes() { advance(host_bytes_, &SnapshotRead::skip_sessions); }
 
   void skip_sessions() {
-    has_sessions_ ? skip(sessions_head_size, size_of_sessions, &SnapshotRead::read_own_bytes) : read_own_bytes();
+    has_sessions_ ? skip(sessions_head_size, size_of_sessions, &SnapshotRead::skip_recipes) : skip_recipes();
   }
+
+  void skip_recipes() { skip(recipes_head_size, size_of_recipes, &SnapshotRead::read_own_bytes); }
 
   // Reads the head at `begin_`, and goes on after the part that it describes.
   void skip(std::size_t head_size, SizeOf size_of, Step then) {

@@ -112,7 +112,8 @@ struct Jobs {
                            std::move(found->snapshots),
                            [this](Index index, const Error& why) { return snapshotter.removal_failed(index, why); }};
   LogSpace space{{node, pilot.log, pilot.machine, room}};
-  Versions versions{{node, pilot.machine, applier, reports, catch_up, founding, state}, found->machine_version};
+  Versions versions{{node, pilot.machine, applier, reports, catch_up, founding, state, timed.stack()},
+                    found->machine_version};
   DataExchange exchange{{node, pilot.gate, messenger}};
   DataGate gate{{node, pilot.log, pilot.gate, messenger, applier},
                 [this](Message request) { inbox.receive_raft_message(std::move(request), nullptr); }};

@@ -5,7 +5,9 @@
 
 #include <fmt/format.h>
 
+#include "core/base/byte_text.hpp"
 #include "node/state/call_machine.hpp"
+#include "runtime/machine/recipe_marks.hpp"
 
 namespace keel {
 namespace {
@@ -49,6 +51,8 @@ std::uint32_t Versions::version_to_record() const {
 // A leader's own configuration counts at once: a command after it is committed only together with it.
 std::optional<Error> Versions::check_command(EntryKind kind, ByteView command) const {
   if (kind == EntryKind::session || kind == EntryKind::hold || kind == EntryKind::split) return std::nullopt;
+  if (!stack.has_recipes && has_recipe_mark(as_text(command)))
+    return Error{ErrorCode::invalid, missing_recipes_error().message};
   const auto needed = call_machine<std::uint32_t>([&] { return machine.version_needed_for(command); });
   if (!needed) return Error{ErrorCode::invalid, "the command was not appended: " + needed.error().message};
   if (*needed <= 1) return std::nullopt;

@@ -9,6 +9,7 @@
 #include "node/state/machine_reports.hpp"
 #include "node/state/runtime.hpp"
 #include "node/storage/machine_state.hpp"
+#include "runtime/machine/stack.hpp"
 
 namespace keel {
 
@@ -23,6 +24,7 @@ struct VersionsNeeds {
   const CatchUp& catch_up;
   const Founding& founding;
   const MachineState& state;
+  const MachineStack& stack;
   const Raft& raft = node.raft();
   const NodeOptions& options = node.options();
 };

@@ -29,6 +29,10 @@ void StackSurvey::report_sessions() {
   if (StackSurvey* const survey = current_survey()) survey->found_sessions_ = true;
 }
 
+void StackSurvey::report_recipes() {
+  if (StackSurvey* const survey = current_survey()) survey->found_recipes_ = true;
+}
+
 void StackSurvey::report_database(DurableMachine& database) {
   if (StackSurvey* const survey = current_survey()) survey->database_ = &database;
 }

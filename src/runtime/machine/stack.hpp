@@ -19,6 +19,7 @@ struct MachineStack {
   bool has_sessions = false;
   bool lacks_sessions =
       false;  // neither is set if a wrapper may hide them, or the program may have sessions of its own
+  bool has_recipes = false;
   bool offers_timers = false;
   bool may_be_on_disk = false;
   bool has_database =
@@ -38,18 +39,21 @@ class StackSurvey {
   StackSurvey& operator=(const StackSurvey&) = delete;
 
   static void report_sessions();
+  static void report_recipes();
   static void report_database(DurableMachine& database);
   static void report_thread(OutdatedFlag flag);
   // The database that has reported to the current survey; null if none has so far.
   [[nodiscard]] static DurableMachine* database();
 
   [[nodiscard]] bool found_sessions() const { return found_sessions_; }
+  [[nodiscard]] bool found_recipes() const { return found_recipes_; }
   // One for each ThreadedMachine that has reported.
   [[nodiscard]] const std::vector<OutdatedFlag>& threads() const { return threads_; }
 
  private:
   StackSurvey* const outer_;
   bool found_sessions_ = false;
+  bool found_recipes_ = false;
   std::vector<OutdatedFlag> threads_;
   DurableMachine* database_ = nullptr;
 };

@@ -9,6 +9,7 @@
 
 #include "core/base/byte_text.hpp"
 #include "runtime/machine/catching.hpp"
+#include "runtime/machine/recipe_marks.hpp"
 #include "runtime/machine/session_table.hpp"
 #include "runtime/machine/stack.hpp"
 #include "runtime/machine/timer_format.hpp"
@@ -26,6 +27,7 @@ Index TimerMachine::applied() {
   const bool is_in_memory = inner().state_is_in_memory();
   const bool passes_hooks = durable != nullptr || is_in_memory;
   stack_.has_sessions = survey.found_sessions() || has_sessions(inner());
+  stack_.has_recipes = survey.found_recipes();
   stack_.has_database = StackSurvey::database() != nullptr;
   stack_.lacks_sessions = !stack_.has_sessions && (passes_hooks || stack_.has_database);
   stack_.offers_timers = passes_hooks && !inner().wants_appended();
@@ -53,6 +55,7 @@ void TimerMachine::apply(std::span<Command> commands, Index up_to, Completion<Re
   for (Command& command : commands) {
     command.timers = stack_.offers_timers ? table_.get() : nullptr;
     has_timer = has_timer || command.is_timer();
+    if (!stack_.has_recipes && belongs_to_recipes(command)) return done(std::unexpected(missing_recipes_error()));
   }
   if (!has_timer) {
     table_->begin_batch();
@@ -162,6 +165,8 @@ void TimerMachine::restore(std::unique_ptr<SnapshotSource> source, Index index, 
               [this, index, done = std::move(done)](Result<std::unique_ptr<SnapshotSource>> rest) mutable {
                 if (is_stopped_) return;
                 if (!rest) return done(std::unexpected(std::move(rest).error()));
+                if (!stack_.has_recipes && table_->has(recipe_mark))
+                  return done(std::unexpected(missing_recipes_error()));
                 inner().restore(std::move(*rest), index, std::move(done));
               });
 }

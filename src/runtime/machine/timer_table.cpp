@@ -224,6 +224,11 @@ bool TimerTable::was_claimed_from() const {
   return was_claimed_from_;
 }
 
+bool TimerTable::has(std::string_view id) const {
+  const std::scoped_lock lock(mutex_);
+  return find(id) != nullptr;
+}
+
 TimerRef TimerTable::find(std::string_view id) const {
   const auto found = by_id_.find(id);
   return found == by_id_.end() ? nullptr : found->second;

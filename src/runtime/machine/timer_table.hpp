@@ -50,6 +50,7 @@ class TimerTable {
   // For commands; see Command::schedule.
   Result<void> schedule(Index command, std::string_view id, WallTime when, std::string_view data);
   bool cancel(Index command, std::string_view id);
+  [[nodiscard]] bool has(std::string_view id) const;
   // Undoes the timer changes of this batch from `command` on, after a database has rolled those commands back.
   void undo_from(Index command);
   // Call `begin_batch` before each batch. A durable machine then promises with `will_be_stored` to call `take_changes`;
@@ -75,6 +76,7 @@ class TimerTable {
   [[nodiscard]] bool recall(Command& command);
   // After the batch. False if the machine has not claimed all offered entries.
   [[nodiscard]] bool end_offers();
+
   // Whether a timer has ever reached `claim`. A machine that overrides `apply` may bypass the base class that calls
   // `claim`.
   [[nodiscard]] bool was_claimed_from() const;

@@ -44,8 +44,10 @@ const std::map<std::string, LayerNames> built_on = {
     {"multi", {"process"}},
     {"offline/groups", {"offline", "multi"}},
     {"replica", {"offline/groups", "client/thread"}},
+    {"typed", {"replica"}},
+    {"recipes", {"replica"}},
     {"c/headers", {}},
-    {"c", {"c/headers", "replica"}},
+    {"c", {"c/headers", "recipes", "sqlite"}},
     {"sim", {"node", "storage", "transport", "machine", "events"}},
     {"sim/operator", {"sim", "process", "offline"}},
     {"sim/groups", {"sim/operator", "multi"}},
@@ -95,7 +97,7 @@ std::string layer_of(const File& file) {
   if (file.starts_with("src/node/asio/")) return "asio";
   if (file == "include/keel/sim/group_world.hpp") return "sim/groups";
   if (file == "include/keel/follow.hpp") return "client";
-  if (file == "include/keel/keel.h" || file == "include/keel/keel17.hpp") return "c/headers";
+  if (file.starts_with("include/keel/keel") || file == "include/keel/recipes.h") return "c/headers";
   static const std::regex in_layer(
       R"(^(?:include/keel|src/(?:core|runtime|stores|server)|src)/(net/system|offline/groups|sim/operator|sim/groups|[^/]+)/.+|^include/keel/(\w+)\.hpp|^apps/(keelkv/[^/]+|common)/.+|^apps/(keelkv)/.+hpp|^(apps)/.+)");
   std::smatch match;
@@ -134,7 +136,7 @@ bool may_include_asio(const File& file) {
   static const std::regex with_loop(
       R"((include/keel|src/runtime|src/node)/asio/.+|include/keel/(client|replica)\.hpp|src/client/client\.cpp|)"
       R"(src/server/threads/(replica|server_threads|system_platform)\.[ch]pp|apps/keel-bench/.+|apps/keelctl/stopped_node\.hpp|)"
-      R"(apps/keelkv/server/kv_process\.hpp)");
+      R"(include/keel/typed/asio\.hpp|apps/keelkv/server/kv_process\.hpp)");
   return std::regex_match(file, with_loop);
 }
 

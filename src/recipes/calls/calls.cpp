@@ -1,0 +1,152 @@
+#include "recipes/calls/calls.hpp"
+
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "core/base/try.hpp"
+
+namespace keel::recipes {
+namespace {
+
+class SingleRequest final : public Call {
+ public:
+  SingleRequest(Calls& calls, Request request, Duration timeout, Completion<Answer> done)
+      : Call(calls), request_(std::move(request)), timeout_(timeout), done_(std::move(done)) {}
+
+  void begin() override {
+    exchange_.send(std::move(request_), sender().after(timeout_),
+                   [this](Result<Answer> answer) { finish(std::move(answer)); });
+  }
+  // A command may finish, because it may be the one that releases a lock.
+  void stop() override {
+    if (!is_command_) finish(stopped());
+  }
+  void abort() override {
+    if (!done_) return;
+    if (!exchange_.awaits_effect()) return done_(stopped());
+    done_(
+        fail(ErrorCode::failed, "the recipes were closed before the call had a result; the change may still be made"));
+  }
+
+ private:
+  void finish(Result<Answer> answer) {
+    Completion<Answer> done = std::move(done_);
+    end();
+    if (done) done(std::move(answer));
+  }
+
+  Request request_;
+  const bool is_command_ = !is_query(request_.operation);
+  const Duration timeout_;
+  Completion<Answer> done_;
+  Exchange exchange_{sender()};
+};
+
+class AwaitedAnswer final : public Call {
+ public:
+  AwaitedAnswer(Calls& calls, Request query, Wait::IsAwaited is_awaited, WaitOptions options, Completion<Answer> done)
+      : Call(calls),
+        query_(std::move(query)),
+        is_awaited_(std::move(is_awaited)),
+        options_(std::move(options)),
+        done_(std::move(done)) {}
+
+  void begin() override {
+    wait_.until(std::move(query_), std::move(is_awaited_), sender().after(options_.wait), options_.timeout,
+                [this](Result<Answer> answer) { finish(std::move(answer)); });
+  }
+  void stop() override { finish(stopped()); }
+  void abort() override { done_(stopped()); }
+
+ private:
+  void finish(Result<Answer> answer) {
+    Completion<Answer> done = std::move(done_);
+    end();
+    done(std::move(answer));
+  }
+
+  Request query_;
+  Wait::IsAwaited is_awaited_;
+  const WaitOptions options_;
+  Completion<Answer> done_;
+  Wait wait_{sender(), calls().watcher()};
+};
+
+}  // namespace
+
+Sender& Call::sender() const { return calls_.sender(); }
+
+void Call::end() { calls_.end(id_); }
+
+Calls::Calls(Executor& executor, Channel& channel, std::uint64_t id)
+    : mailbox_(std::make_shared<Mailbox>(executor, *this)), sender_(executor, channel, *mailbox_, id) {}
+
+Calls::~Calls() { abort(); }
+
+Result<void> Calls::admit(const Request& request) const {
+  KEEL_TRY(check(request));
+  if (is_closing_) return stopped();
+  if (pending_.size() < RecipeBounds::pending_calls && pending_bytes_ < max_pending_bytes) return {};
+  return fail(ErrorCode::overloaded,
+              fmt::format("{} calls and leases of the recipes are pending, with {} bytes: wait for some to end",
+                          pending_.size(), pending_bytes_));
+}
+
+std::uint64_t Calls::add(std::unique_ptr<Call> call, std::size_t bytes, const std::stop_token& stop) {
+  const std::uint64_t id = call->id_ = ++last_id_;
+  Pending& pending = pending_[id] = {std::move(call), bytes};
+  pending_bytes_ += bytes;
+  if (stop.stop_possible()) {
+    pending.on_stop = std::make_unique<OnStop>(stop, [mailbox = mailbox_, id] {
+      mailbox->post([id](Calls* calls) {
+        if (calls != nullptr) calls->stop(id);
+      });
+    });
+  }
+  pending.call->begin();
+  return id;
+}
+
+void Calls::stop(std::uint64_t id) {
+  if (const auto found = pending_.find(id); found != pending_.end()) found->second.call->stop();
+}
+
+void Calls::end(std::uint64_t id) {
+  pending_bytes_ -= pending_.extract(id).mapped().bytes;
+  if (pending_.empty() && closed_) closing_.after({}, [this] { abort(); });
+}
+
+void Calls::send(Request request, Duration timeout, Completion<Answer> done) {
+  const std::size_t bytes = request.value.size() + (request.if_value ? request.if_value->size() : 0);
+  add(std::make_unique<SingleRequest>(*this, std::move(request), timeout, std::move(done)), bytes);
+}
+
+void Calls::await(Request query, Wait::IsAwaited is_awaited, const WaitOptions& options, Completion<Answer> done) {
+  add(std::make_unique<AwaitedAnswer>(*this, std::move(query), std::move(is_awaited), options, std::move(done)), 0,
+      options.stop);
+}
+
+void Calls::close(Task then) {
+  is_closing_ = true;
+  const std::uint64_t last = last_id_;
+  for (auto each = pending_.begin(); each != pending_.end() && each->first <= last;) {
+    const std::uint64_t id = each->first;
+    each->second.call->stop();
+    each = pending_.upper_bound(id);
+  }
+  closed_ = std::move(then);
+  closing_.after(pending_.empty() ? Duration() : time_to_close, [this] { abort(); });
+}
+
+void Calls::abort() {
+  is_closing_ = true;
+  mailbox_->close();
+  closing_.cancel();
+  for (const auto& [id, pending] : std::exchange(pending_, {}))
+    pending.call->abort();
+  watcher_.close();
+  if (closed_) std::exchange(closed_, nullptr)();
+}
+
+}  // namespace keel::recipes

@@ -1,0 +1,72 @@
+#pragma once
+
+#include <memory>
+#include <optional>
+
+#include "recipes/calls/channel.hpp"
+#include "recipes/calls/mailbox.hpp"
+#include "recipes/format.hpp"
+#include "runtime/port/scoped_timer.hpp"
+
+namespace keel::recipes {
+
+// What all calls of one Recipes object share. Like them, it lives on the executor.
+class Sender {
+ public:
+  Sender(Executor& executor, Channel& channel, Mailbox& mailbox, std::uint64_t id)
+      : executor_(executor), channel_(channel), mailbox_(mailbox), last_id_{.sender = id} {}
+
+  [[nodiscard]] Executor& executor() const { return executor_; }
+  [[nodiscard]] Channel& channel() const { return channel_; }
+  [[nodiscard]] Mailbox& mailbox() const { return mailbox_; }
+  [[nodiscard]] Instant now() const { return executor_.now(); }
+  // `now() + duration`; Instant::max() for a duration of a year or more.
+  [[nodiscard]] Instant after(Duration duration) const;
+
+  [[nodiscard]] CommandId next_id() { return ++last_id_.number, last_id_; }
+  // A number that no other claim of a lock has, unless by a chance of one in 2^64.
+  [[nodiscard]] std::uint64_t next_claim() { return last_id_.sender + next_id().number * 0x9e37'79b9'7f4a'7c15; }
+
+  // An index that the cluster has applied, if one was seen within the last second.
+  [[nodiscard]] std::optional<Index> recent_index() const;
+  void saw(Index index) { seen_ = index, seen_at_ = now(); }
+
+ private:
+  Executor& executor_;
+  Channel& channel_;
+  Mailbox& mailbox_;
+  CommandId last_id_;
+  Index seen_;
+  std::optional<Instant> seen_at_;
+};
+
+// Sends one request at a time, and repeats it until there is an answer. A command takes effect at most once: it has an id,
+// and names an index from before its first attempt, so the state knows whether it could have forgotten that id.
+class Exchange {
+ public:
+  explicit Exchange(Sender& sender) : sender_(sender), pause_(sender.executor()) {}
+
+  // An answer has the status `done`, `declined` or `waiting`; any other becomes an error. `done` may destroy this object.
+  void send(Request request, Instant deadline, Completion<Answer> done);
+  // Whether a command may be in the log, and has no answer yet.
+  [[nodiscard]] bool awaits_effect() const { return done_ != nullptr && (is_submitted_ || may_have_effect_); }
+
+ private:
+  void attempt();
+  void received(Result<std::string> reply, bool is_for_index);
+  void refused(Error why);
+  void finish(Result<Answer> result);
+
+  Sender& sender_;
+  const std::shared_ptr<void> alive_ = std::make_shared<bool>();
+  ScopedTimer pause_;
+  Request request_;
+  Instant deadline_;
+  Completion<Answer> done_;
+  Duration patience_{};           // of the next attempt
+  bool has_index_ = false;        // Request::sent_after is set
+  bool is_submitted_ = false;     // an attempt of a command is in flight
+  bool may_have_effect_ = false;  // an earlier attempt has ended with an unknown outcome
+};
+
+}  // namespace keel::recipes

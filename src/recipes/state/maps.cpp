@@ -1,0 +1,174 @@
+#include "recipes/state/maps.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace keel::recipes {
+namespace {
+
+// Fills one page of an answer.
+class PageFiller {
+ public:
+  explicit PageFiller(Answer& page) : page_(page) {}
+
+  // False if the page is full.
+  bool add(Item item) {
+    constexpr std::size_t page_bytes = 1u << 20;
+    page_.has_more = page_.items.size() == RecipeBounds::page_items || bytes_ >= page_bytes;
+    if (page_.has_more) return false;
+    bytes_ += item.key.size() + (item.value ? item.value->size() : 0);
+    page_.items.push_back(std::move(item));
+    return true;
+  }
+
+ private:
+  Answer& page_;
+  std::size_t bytes_ = 0;
+};
+
+bool conditions_hold(const Request& request, const auto* stored) {
+  if (request.if_value && (stored == nullptr || stored->value != *request.if_value)) return false;
+  return !request.if_version || *request.if_version == (stored == nullptr ? 0 : stored->version);
+}
+
+}  // namespace
+
+Outcome Maps::put(const Request& request, Step& step) {
+  const Stored* const old = find(request.name, request.key);
+  if (!conditions_hold(request, old)) return {Status::declined};
+  const std::uint64_t cost = cost_of(request.name, request.key, request.value);
+  const std::uint64_t freed = old == nullptr ? 0 : cost_of(request.name, request.key, old->value);
+  if (cost > freed && !step.has_room_for(cost - freed)) return {Status::full};
+  const std::uint64_t version = step.next_number();
+  remove(request.name, request.key);
+  const WallTime expires = request.time == Milliseconds::zero() ? never : step.now() + request.time;
+  insert(request.name, request.key, {request.value, version, expires});
+  record({request.name, {request.key, request.value, version}});
+  return {Status::done, version};
+}
+
+Outcome Maps::erase(const Request& request, Step& step) {
+  const Stored* const old = find(request.name, request.key);
+  if (old == nullptr || !conditions_hold(request, old)) return {Status::declined};
+  remove(request.name, request.key);
+  record({request.name, {request.key, std::nullopt, step.next_number()}});
+  return {};
+}
+
+void Maps::expire(Step& step) {
+  for (int count = 0; count < deadlines_per_step && !deadlines_.empty() && next_deadline() <= step.now(); ++count) {
+    const auto [time, map, key] = *deadlines_.begin();
+    remove(map, key);
+    record({map, {key, std::nullopt, step.next_number()}});
+  }
+}
+
+Answer Maps::get(const Request& request) const {
+  const Stored* const stored = find(request.name, request.key);
+  if (stored == nullptr) return {};
+  return {.items = {{request.key, stored->value, stored->version}}};
+}
+
+Answer Maps::list(const Request& request) const {
+  Answer page = empty_page(request.name);
+  const auto map = maps_.find(request.name);
+  if (map == maps_.end()) return page;
+  PageFiller filler(page);
+  auto each = map->second.lower_bound(std::max(request.key, request.value));
+  while (each != map->second.end() && each->first.starts_with(request.key) &&
+         filler.add({each->first, each->second.value, each->second.version}))
+    ++each;
+  return page;
+}
+
+// A revision that no kept change has may also be from a history that a restore has replaced.
+Answer Maps::changes(const Request& request) const {
+  auto each = changes_.begin();
+  if (request.token != last_dropped_) {
+    each = std::ranges::lower_bound(changes_, request.token, {}, [](const Change& one) { return one.item.version; });
+    if (each == changes_.end() || each->item.version != request.token) return {{Status::compacted}};
+    ++each;
+  }
+  Answer page = empty_page(request.name);
+  PageFiller filler(page);
+  for (; each != changes_.end() && !page.has_more; ++each) {
+    if (each->map == request.name && each->item.key.starts_with(request.key)) filler.add(each->item);
+  }
+  if (page.has_more) page.outcome.number = page.items.back().version;
+  return page;
+}
+
+Answer Maps::empty_page(const std::string& map) const {
+  const auto found = maps_.find(map);
+  return {.outcome = {Status::done, changes_.empty() ? last_dropped_ : changes_.back().item.version,
+                      found == maps_.end() ? 0 : found->second.size()},
+          .due = next_deadline()};
+}
+
+const Maps::Stored* Maps::find(const std::string& map, const std::string& key) const {
+  const auto items = maps_.find(map);
+  if (items == maps_.end()) return nullptr;
+  const auto found = items->second.find(key);
+  return found == items->second.end() ? nullptr : &found->second;
+}
+
+void Maps::insert(const std::string& map, const std::string& key, Stored stored) {
+  bytes_ += cost_of(map, key, stored.value);
+  if (stored.expires != never) deadlines_.emplace(stored.expires, map, key);
+  maps_[map].emplace(key, std::move(stored));
+}
+
+void Maps::remove(const std::string& map, const std::string& key) {
+  const Stored* const stored = find(map, key);
+  if (stored == nullptr) return;
+  bytes_ -= cost_of(map, key, stored->value);
+  if (stored->expires != never) deadlines_.erase({stored->expires, map, key});
+  auto& items = maps_.at(map);
+  items.erase(key);
+  if (items.empty()) maps_.erase(map);
+}
+
+void Maps::record(Change change) {
+  change_bytes_ += change.cost();
+  changes_.push_back(std::move(change));
+  while (changes_.size() > RecipeBounds::changes || change_bytes_ > RecipeBounds::change_bytes) {
+    change_bytes_ -= changes_.front().cost();
+    last_dropped_ = changes_.front().item.version;
+    changes_.pop_front();
+  }
+}
+
+void Maps::save(ByteWriter& out) const {
+  write(out, std::uint64_t{maps_.size()});
+  for (const auto& [map, items] : maps_) {
+    write(out, map, std::uint64_t{items.size()});
+    for (const auto& [key, stored] : items)
+      write(out, key, stored);
+  }
+  write(out, last_dropped_, std::uint64_t{changes_.size()});
+  for (const Change& change : changes_)
+    write(out, change);
+}
+
+void Maps::load(ByteReader& in) {
+  read_each(in, [&] {
+    std::string map;
+    read(in, map);
+    read_each(in, [&] {
+      std::string key;
+      Stored stored;
+      read(in, key, stored);
+      in.require(find(map, key) == nullptr);
+      if (in.ok()) insert(map, key, std::move(stored));
+    });
+  });
+  read(in, last_dropped_);
+  read_each(in, [&] {
+    Change change;
+    read(in, change);
+    in.require(change.item.version > (changes_.empty() ? last_dropped_ : changes_.back().item.version));
+    if (in.ok()) record(std::move(change));
+  });
+}
+
+}  // namespace keel::recipes

@@ -1,0 +1,162 @@
+#include "recipes/state/state.hpp"
+
+#include <algorithm>
+
+#include "core/wire/checksum.hpp"
+
+namespace keel::recipes {
+
+std::optional<Outcome> Outcomes::find(const Request& request) const {
+  if (const auto found = by_id_.find(request.id); found != by_id_.end()) return found->second;
+  if (request.sent_after < last_dropped_) return Outcome{Status::forgotten};
+  return std::nullopt;
+}
+
+void Outcomes::add(CommandId id, Index index, Outcome outcome) {
+  by_id_.emplace(id, outcome);
+  order_.emplace_back(index, id);
+  if (order_.size() <= max_kept) return;
+  last_dropped_ = order_.front().first;
+  by_id_.erase(order_.front().second);
+  order_.pop_front();
+}
+
+void Outcomes::save(ByteWriter& out) const {
+  write(out, last_dropped_, std::uint64_t{order_.size()});
+  for (const auto& [index, id] : order_)
+    write(out, index, id, by_id_.at(id));
+}
+
+void Outcomes::load(ByteReader& in) {
+  read(in, last_dropped_);
+  read_each(in, [&] {
+    Index index;
+    CommandId id;
+    Outcome outcome;
+    read(in, index, id, outcome);
+    in.require(!by_id_.contains(id));
+    if (in.ok()) add(id, index, outcome);
+  });
+}
+
+// A refusal is remembered too. Otherwise a copy that was delayed could succeed after its sender has been told otherwise.
+Answer State::execute(const Request& command, Index index, WallTime now) {
+  last_command_ = index;
+  expire(index, now);
+  std::optional<Outcome> outcome = outcomes_.find(command);
+  if (!outcome) {
+    Step step = step_at(index, now);
+    outcome = carry_out(command, step);
+    outcomes_.add(command.id, index, *outcome);
+  }
+  Answer answer{.outcome = *outcome, .index = index};
+  if (command.operation == Operation::take_job && outcome->status == Status::done)
+    queues_.add_payload(command.name, answer);
+  return answer;
+}
+
+void State::expire(Index index, WallTime now) {
+  Step step = step_at(index, now);
+  maps_.expire(step);
+  locks_.expire(step);
+  queues_.expire(step);
+}
+
+Step State::step_at(Index index, WallTime now) {
+  return {index, now, last_number_, maps_.bytes() + queues_.bytes() + counter_bytes_};
+}
+
+Outcome State::carry_out(const Request& command, Step& step) {
+  using enum Operation;
+  switch (command.operation) {
+    case put_item: return maps_.put(command, step);
+    case erase_item: return maps_.erase(command, step);
+    case acquire: return locks_.acquire(command, step);
+    case renew: return locks_.renew(command, step);
+    case release: return locks_.release(command, step);
+    case put_job: return queues_.put(command, step);
+    case take_job: return queues_.take(command, step);
+    case acknowledge:
+    case retry_job:
+    case extend_job: return queues_.settle(command, step);
+    case add_count: return add_to_counter(command, step);
+    default: return {Status::malformed};
+  }
+}
+
+Outcome State::add_to_counter(const Request& command, Step& step) {
+  const auto old = counters_.find(command.name);
+  const bool exists = old != counters_.end();
+  std::int64_t sum = 0;
+  if (__builtin_add_overflow(static_cast<std::int64_t>(exists ? old->second : 0),
+                             static_cast<std::int64_t>(command.subject), &sum))
+    return {Status::overflow};
+  const std::uint64_t cost = cost_of(command.name, {}, {});
+  if (!exists && !step.has_room_for(cost)) return {Status::full};
+  if (!exists) counter_bytes_ += cost;
+  counters_[command.name] = static_cast<std::uint64_t>(sum);
+  if (sum == 0) {
+    counters_.erase(command.name);
+    counter_bytes_ -= cost;
+  }
+  return {Status::done, static_cast<std::uint64_t>(sum)};
+}
+
+Answer State::answer(const Request& query) const {
+  using enum Operation;
+  switch (query.operation) {
+    case get_index: return {};
+    case get_item: return maps_.get(query);
+    case list_items: return maps_.list(query);
+    case get_changes: return maps_.changes(query);
+    case get_holder: return locks_.holder(query);
+    case get_size: return queues_.size(query);
+    case get_count: return {{Status::done, counters_.contains(query.name) ? counters_.at(query.name) : 0}};
+    default: return {{Status::malformed}};
+  }
+}
+
+WallTime State::next_deadline() const {
+  return std::min({maps_.next_deadline(), locks_.next_deadline(), queues_.next_deadline()});
+}
+
+std::uint64_t State::digest() const {
+  if (!was_used()) return 0;
+  std::vector<std::byte> totals;
+  ByteWriter out(totals);
+  write(out, last_command_, last_number_, maps_.bytes(), locks_.bytes(), queues_.bytes(), counter_bytes_,
+        next_deadline());
+  return wire::checksum_of(totals);
+}
+
+void State::save(std::vector<std::byte>& bytes) const {
+  ByteWriter out(bytes);
+  write(out, last_command_, last_number_);
+  maps_.save(out);
+  locks_.save(out);
+  queues_.save(out);
+  write(out, std::uint64_t{counters_.size()});
+  for (const auto& [name, value] : counters_)
+    write(out, name, value);
+  outcomes_.save(out);
+}
+
+std::optional<State> State::load(ByteView bytes) {
+  State state;
+  ByteReader in(bytes);
+  read(in, state.last_command_, state.last_number_);
+  state.maps_.load(in);
+  state.locks_.load(in);
+  state.queues_.load(in);
+  read_each(in, [&] {
+    std::string name;
+    std::uint64_t value = 0;
+    read(in, name, value);
+    state.counter_bytes_ += cost_of(name, {}, {});
+    in.require(state.counters_.emplace(std::move(name), value).second);
+  });
+  state.outcomes_.load(in);
+  return in.ok() && in.left() == 0 ? std::optional(std::move(state)) : std::nullopt;
+}
+
+}  // namespace keel::recipes

@@ -1,0 +1,67 @@
+#pragma once
+
+#include <deque>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "recipes/state/locks.hpp"
+#include "recipes/state/maps.hpp"
+#include "recipes/state/queues.hpp"
+
+namespace keel::recipes {
+
+// The outcomes of the latest commands, so that a command that is sent again is not applied again. Unlike sessions, this
+// needs nothing from a cluster's beginning, and nothing that a sender must open or keep alive.
+class Outcomes {
+ public:
+  static constexpr std::size_t max_kept = 65'536;
+
+  // The outcome of an earlier copy of the command; `forgotten` if one may have been dropped; empty if there was none.
+  [[nodiscard]] std::optional<Outcome> find(const Request& request) const;
+  void add(CommandId id, Index index, Outcome outcome);
+
+  void save(ByteWriter& out) const;
+  void load(ByteReader& in);
+
+ private:
+  std::map<CommandId, Outcome> by_id_;
+  std::deque<std::pair<Index, CommandId>> order_;  // the oldest first
+  Index last_dropped_;
+};
+
+// The replicated state of the recipes. It depends only on the commands, and on their indexes and times.
+class State {
+ public:
+  // Applies a command that has passed `check`, after the deadlines up to `now`.
+  Answer execute(const Request& command, Index index, WallTime now);
+  void expire(Index index, WallTime now);
+
+  // Leaves Answer::index to the caller.
+  [[nodiscard]] Answer answer(const Request& query) const;
+  [[nodiscard]] WallTime next_deadline() const;
+  // Whether any command was executed. Until then, the recipes add nothing to snapshots and digests.
+  [[nodiscard]] bool was_used() const { return last_command_ != Index(); }
+  // A hash of a few totals, which costs nothing. It shows a replica that has missed a command, but not a changed value.
+  [[nodiscard]] std::uint64_t digest() const;
+
+  void save(std::vector<std::byte>& bytes) const;
+  [[nodiscard]] static std::optional<State> load(ByteView bytes);
+
+ private:
+  [[nodiscard]] Step step_at(Index index, WallTime now);
+  Outcome carry_out(const Request& command, Step& step);
+  Outcome add_to_counter(const Request& command, Step& step);
+
+  Index last_command_;
+  std::uint64_t last_number_ = 0;
+  Maps maps_;
+  Locks locks_;
+  Queues queues_;
+  std::map<std::string, std::uint64_t> counters_;  // those that are not 0, in two's complement
+  std::uint64_t counter_bytes_ = 0;
+  Outcomes outcomes_;
+};
+
+}  // namespace keel::recipes

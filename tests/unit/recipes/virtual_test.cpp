@@ -1,0 +1,293 @@
+// The recipes as their users see them, on virtual time.
+#include "virtual_recipes.hpp"
+
+namespace keel::test {
+namespace {
+
+class RecipesTest : public testing::Test, protected VirtualRecipes {
+ protected:
+  void SetUp() override {
+    found_group();
+    ada_ = &add_user();
+    bob_ = &add_user();
+  }
+  RecipeUser& ada() { return *ada_; }
+  RecipeUser& bob() { return *bob_; }
+  void isolate_ada(bool is_cut) {
+    set_user_cut(first_user, true, is_cut);
+    set_user_cut(first_user, false, is_cut);
+  }
+  Index last_entry() { return replica(leader_of(1), 1)->raft()->log().last().index; }
+  // So that each replica saves snapshots, and compacts its log.
+  void fill_log() {
+    for (int count = 0; count < 16; ++count)
+      ASSERT_THAT(add(ada().client(), 1, "0" + std::string(5000, ' ')), testing::MatchesRegex("[0-9]+"));
+  }
+  static std::string text_of(const MapPage& page) {
+    std::string text;
+    for (const MapItem& item : page.items)
+      text += fmt::format("{}={} ", item.key, item.value.value_or("gone"));
+    return text;
+  }
+
+ private:
+  RecipeUser* ada_ = nullptr;
+  RecipeUser* bob_ = nullptr;
+};
+
+TEST_F(RecipesTest, AMapChangesAnItemOnlyIfTheConditionsHold) {
+  const Map map = ada().map();
+  const auto first = value_of(map.put("k", "a", {.if_version = 0}));
+  ASSERT_TRUE(first);
+  EXPECT_FALSE(value_of(map.put("k", "b", {.if_version = 0})));
+  EXPECT_FALSE(value_of(map.put("k", "b", {.if_value = "x"})));
+  EXPECT_FALSE(value_of(map.put("other", "b", {.if_value = ""})));
+  const auto second = value_of(map.put("k", "b", {.if_value = "a", .if_version = first}));
+  EXPECT_GT(second, first);
+  EXPECT_EQ(value_of(bob().map().get("k")), (MapItem{"k", "b", second.value_or(0)}));
+  EXPECT_FALSE(value_of(bob().map("another").get("k")));
+  EXPECT_FALSE(value_of(map.erase("k", {.if_version = first})));
+  EXPECT_TRUE(value_of(map.erase("k")));
+  EXPECT_FALSE(value_of(map.erase("k")));
+}
+
+TEST_F(RecipesTest, AWatcherGetsTheChangesOfItsPrefixInOrderAndAlsoExpiries) {
+  const Map map = ada().map();
+  const std::uint64_t start = value_of(bob().map().list("a/")).revision;
+  auto waiting = bob().map().changes("a/", start);
+  value_of(map.put("b/1", "x"));
+  run_for(1s);
+  EXPECT_FALSE(is_ready(waiting));
+  value_of(map.put("a/1", "brief", {.ttl = 5s}));
+  const MapPage first = value_of(std::move(waiting), 100ms);
+  EXPECT_EQ(text_of(first), "a/1=brief ");
+  const sim::SimTime before = now();
+  EXPECT_EQ(text_of(value_of(bob().map().changes("a/", first.revision), 5200ms)), "a/1=gone ");
+  EXPECT_GT(now() - before, 4800ms);
+  EXPECT_EQ(text_of(value_of(bob().map().changes("", start))), "b/1=x a/1=brief a/1=gone ");
+}
+
+TEST_F(RecipesTest, OnlyAWatcherThatStaysAwayMissesChanges) {
+  const std::uint64_t start = value_of(bob().map().list()).revision;
+  auto waiting = bob().map().changes("quiet", start);
+  for (int count = 0; count < 70; ++count)
+    value_of(ada().map().put("busy", std::string(RecipeBounds::value_bytes, 'x')));
+  value_of(ada().map().put("quiet", "now"));
+  EXPECT_EQ(text_of(value_of(std::move(waiting))), "quiet=now ");
+  EXPECT_EQ(error_of(bob().map().changes("quiet", start)), ErrorCode::compacted);
+}
+
+TEST_F(RecipesTest, WaitersGetALockInTheirOrderWithRisingTokens) {
+  auto held = value_of(ada().lock().acquire({.value = "ada"})).value();
+  EXPECT_FALSE(value_of(bob().lock().acquire({}, {.wait = 0s})));
+  EXPECT_FALSE(value_of(bob().lock().acquire({}, {.wait = 1s})));
+  auto second = bob().lock().acquire();
+  run_for(100ms);
+  auto third = ada().lock().acquire();
+  run_for(3min);
+  EXPECT_TRUE(held.is_held());
+  EXPECT_EQ(value_of(bob().lock().holder()), (LockHolder{held.token(), "ada"}));
+  ASSERT_TRUE(result_of(held.release()));
+  EXPECT_TRUE(!held.is_held() && held.ended().stop_requested());
+  auto next = value_of(std::move(second), 100ms);
+  EXPECT_GT(next.value().token(), held.token());
+  EXPECT_FALSE(is_ready(third));
+  next.reset();
+  EXPECT_TRUE(value_of(std::move(third), 100ms));
+}
+
+TEST_F(RecipesTest, AHolderThatIsCutOffKnowsItsLossBeforeAnotherGetsTheLock) {
+  const auto held = value_of(ada().lock().acquire({.lease = 4s})).value();
+  auto next = bob().lock().acquire();
+  auto seen = bob().lock().next_holder(held.token());
+  isolate_ada(true);
+  ASSERT_TRUE(run_until([&] { return held.ended().stop_requested(); }, 4s));
+  EXPECT_FALSE(is_ready(next) || is_ready(seen));
+  EXPECT_TRUE(value_of(std::move(next), 1s));
+  EXPECT_TRUE(result_of(std::move(seen), 1s));
+  isolate_ada(false);
+  run_for(5s);
+  EXPECT_FALSE(held.is_held());
+}
+
+TEST_F(RecipesTest, AWaiterThatHasDiedDelaysTheNextOnlyBriefly) {
+  auto held = value_of(bob().lock().acquire());
+  auto dead = ada().lock().acquire({.lease = 1h});
+  run_for(1s);
+  isolate_ada(true);
+  auto next = bob().lock().acquire();
+  held.reset();
+  EXPECT_TRUE(value_of(std::move(next), 3500ms));
+}
+
+TEST_F(RecipesTest, ALockAndItsLineOutlastTheLeader) {
+  auto held = value_of(ada().lock().acquire()).value();
+  auto next = bob().lock().acquire();
+  run_for(3200ms);
+  set_isolated(leader_of(1), true);
+  run_for(30s);
+  EXPECT_TRUE(held.is_held());
+  ASSERT_TRUE(result_of(held.release()));
+  EXPECT_TRUE(value_of(std::move(next), 1s));
+}
+
+TEST_F(RecipesTest, ACallThatIsStoppedAtAnyMomentKeepsNeitherLockNorJob) {
+  value_of(bob().queue().put("job"));
+  for (Duration delay{}; delay < 3ms; delay += 100us) {
+    std::stop_source stop;
+    {
+      const auto lock = ada().lock().acquire({.lease = 1h}, {.stop = stop.get_token()});
+      auto job = ada().queue().take(1h, {.stop = stop.get_token()});
+      run_for(delay);
+      stop.request_stop();
+      if (const auto taken = result_of(std::move(job)); taken) value_of(ada().queue().retry(taken->value()));
+    }
+    run_for(1s);
+    ASSERT_FALSE(value_of(bob().lock().holder())) << delay.count();
+    ASSERT_EQ(value_of(bob().queue().size()), (QueueSize{.ready = 1})) << delay.count();
+  }
+}
+
+TEST_F(RecipesTest, ClosingReleasesTheLocksAndEndsTheCalls) {
+  const auto held = value_of(ada().lock().acquire({.lease = 1h})).value();
+  auto job = ada().queue().take();
+  run_for(1s);
+  bool is_closed = false;
+  ada().calls().close([&] { is_closed = true; });
+  EXPECT_EQ(error_of(std::move(job)), ErrorCode::stopping);
+  EXPECT_TRUE(run_until([&] { return is_closed; }, 100ms));
+  EXPECT_FALSE(held.is_held() || value_of(bob().lock().holder()));
+  EXPECT_EQ(error_of(ada().counter().add()), ErrorCode::stopping);
+}
+
+TEST_F(RecipesTest, AJobIsDeliveredAfterItsDelayAndAgainUntilItIsAcknowledged) {
+  const WorkQueue queue = bob().queue();
+  const sim::SimTime start = now();
+  const std::uint64_t id = value_of(ada().queue().put("late", 10s));
+  EXPECT_EQ(value_of(queue.size()), (QueueSize{.delayed = 1}));
+  const Job first = value_of(queue.take(2s)).value();
+  EXPECT_TRUE(now() - start >= 10s && now() - start < 10200ms);
+  EXPECT_EQ(std::tuple(first.id, first.payload, first.deliveries), std::tuple(id, "late", 1u));
+  EXPECT_TRUE(value_of(queue.extend(first, 5s)));
+  EXPECT_FALSE(value_of(queue.take(2s, {.wait = 4s})));
+  EXPECT_EQ(value_of(queue.size()), (QueueSize{.taken = 1}));
+  const Job second = value_of(queue.take(2s), 1200ms).value();
+  EXPECT_TRUE(second.deliveries == 2 && second.token > first.token);
+  EXPECT_FALSE(value_of(queue.acknowledge(first)));
+  EXPECT_TRUE(value_of(queue.retry(second, 1s)));
+  EXPECT_FALSE(value_of(queue.acknowledge(second)));
+  EXPECT_TRUE(value_of(queue.acknowledge(value_of(queue.take()).value())));
+  EXPECT_EQ(value_of(queue.size()), QueueSize());
+}
+
+TEST_F(RecipesTest, IdleWaitersSendNothing) {
+  const auto job = ada().queue().take();
+  const auto change = ada().map().changes("", 0);
+  const auto leader = ada().lock().next_holder(0);
+  run_for(1s);
+  const std::uint64_t messages = ada().messages();
+  const Index last = last_entry();
+  run_for(2min);
+  EXPECT_EQ(last_entry(), last);
+  for (int count = 0; count < 20; ++count)
+    value_of(bob().queue("other").put("job"));
+  run_for(1s);
+  EXPECT_EQ(ada().messages(), messages);
+}
+
+TEST_F(RecipesTest, ACommandWhoseReplyIsLostTakesEffectOnce) {
+  ada().lose_replies(3);
+  EXPECT_EQ(value_of(ada().counter().add(-5)), -5);
+  ada().lose_replies(3);
+  value_of(ada().queue().put("job"));
+  ada().lose_replies(3);
+  EXPECT_EQ(value_of(ada().queue().take()).value().deliveries, 1u);
+  EXPECT_EQ(value_of(bob().counter().get()), -5);
+  EXPECT_EQ(value_of(bob().queue().size()), (QueueSize{.taken = 1}));
+}
+
+TEST_F(RecipesTest, AnErrorSaysWhetherTheChangeMayHaveBeenMade) {
+  ada().lose_replies(1000);
+  EXPECT_EQ(error_of(ada().counter().add()), ErrorCode::timed_out);
+  run_for(2s);
+  kill_all();
+  EXPECT_EQ(error_of(bob().counter().add()), ErrorCode::no_leader);
+}
+
+TEST_F(RecipesTest, BadArgumentsAreRefusedBeforeAnythingIsSent) {
+  EXPECT_EQ(error_of(ada().map("").get("k")), ErrorCode::invalid);
+  EXPECT_EQ(error_of(ada().map().put(std::string(1025, 'k'), "")), ErrorCode::too_large);
+  EXPECT_EQ(error_of(ada().map().put("k", "", {.ttl = -1ns})), ErrorCode::invalid);
+  EXPECT_EQ(error_of(ada().queue().put(std::string(RecipeBounds::value_bytes + 1, 'x'))), ErrorCode::too_large);
+  EXPECT_EQ(error_of(ada().queue().put("", Duration::max())), ErrorCode::invalid);
+  EXPECT_EQ(error_of(ada().lock().acquire({.lease = 10ms})), ErrorCode::invalid);
+  EXPECT_EQ(ada().messages(), 0u);
+}
+
+TEST_F(RecipesTest, BothStatesAndAllDeadlinesComeBackFromASnapshot) {
+  value_of(ada().map().put("brief", "x", {.ttl = 1min}));
+  value_of(ada().queue().put("late", 1min));
+  value_of(ada().counter().add(7));
+  const auto held = value_of(ada().lock().acquire({.lease = 1min})).value();
+  EXPECT_EQ(add(ada().client(), 1, "own 60000"), "later");
+  fill_log();
+  ASSERT_GT(replica(1, 1)->raft()->log().first(), Index(8));
+  for (std::uint64_t id = 1; id <= size(); ++id)
+    start(id);
+  EXPECT_TRUE(value_of(bob().map().get("brief")));
+  EXPECT_EQ(value_of(bob().queue().take(), 2min).value().payload, "late");
+  run_for(1s);
+  EXPECT_FALSE(value_of(bob().map().get("brief")));
+  EXPECT_EQ(value_of(bob().counter().get()), 7);
+  EXPECT_TRUE(held.is_held());
+  EXPECT_EQ(get(bob().client(), 1, "own"), "1");
+}
+
+TEST_F(RecipesTest, TheProgramsConsumersGetNeitherCommandsNorStateOfTheRecipes) {
+  value_of(ada().map().put("k", "x", {.ttl = 1ms}));
+  run_for(1s);
+  Consumer consumer = ada().client().follow(1, Index(1), {});
+  auto batch = consumer.next();
+  run_for(1s);
+  EXPECT_EQ(add(bob().client(), 1, "own"), "1");
+  const FollowedBatch commands = value_of(std::move(batch));
+  ASSERT_EQ(commands.size(), 1u);
+  EXPECT_EQ(commands[0].text(), "own");
+  EXPECT_EQ(value_of(consumer.read_snapshot()).bytes, "~ own 1");
+}
+
+TEST_F(RecipesTest, AReplicaThatRestartsWithoutThemStopsItsMachine) {
+  value_of(ada().counter().add());
+  for (const bool has_snapshot : {false, true}) {
+    if (has_snapshot) fill_log();
+    server(3).options.make_machine = [](const GroupInfo&) { return std::make_unique<Counters>(); };
+    log.clear();
+    start(3);
+    run_for(5s);
+    EXPECT_THAT(log, testing::HasSubstr("this replica has no recipes"));
+    use_recipes(server(3).options);
+    start(3);
+    run_for(5s);
+    EXPECT_FALSE(replica(3, 1)->node()->status().failure);
+  }
+}
+
+TEST(RecipesLater, AreRefusedUntilTheReplicasHaveThemAndThenJoinTheOldState) {
+  VirtualRecipes cluster;
+  cluster.found_group({});
+  RecipeUser& user = cluster.add_user();
+  for (int count = 0; count < 16; ++count)
+    ASSERT_EQ(cluster.add(user.client(), 1, "a" + std::string(5000, ' ')), std::to_string(count + 1));
+  EXPECT_EQ(cluster.error_of(user.counter().add()), ErrorCode::invalid);
+  EXPECT_THAT(cluster.add(user.client(), 1, encode(recipes::Request{recipes::Operation::add_count, "n"})),
+              testing::StartsWith("invalid: "));
+  for (std::uint64_t id = 1; id <= cluster.size(); ++id) {
+    VirtualRecipes::use_recipes(cluster.server(id).options);
+    cluster.start(id);
+  }
+  EXPECT_EQ(cluster.value_of(user.counter().add()), 1);
+  EXPECT_EQ(cluster.get(user.client(), 1, "a"), "16");
+}
+
+}  // namespace
+}  // namespace keel::test
