@@ -110,7 +110,8 @@ std::vector<StatesDiffer> CheckResults::take_differences(const Members& members)
     for (const MemberCheck& member : judged.members) {
       if (member.verdict != CheckVerdict::differs || std::ranges::count(check.named, member.id) > 0) continue;
       check.named.push_back(member.id);
-      const bool is_exact = member.digest && member.digest->method != MachineReport::hash_of_snapshot;
+      // Methods from 2^31 on are Keel's own, such as the hash of a snapshot: equal states may give different values.
+      const bool is_exact = member.digest && member.digest->method < 0x8000'0000;
       found.push_back({index, member.id, member.is_stopped || is_exact});
     }
     if (check.named.empty() && (index < newest() || is_settled(index, members))) {
