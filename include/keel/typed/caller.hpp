@@ -1,0 +1,122 @@
+// Submits structs, and returns their results. See docs/guide/typed-commands.md.
+//
+// This header needs no Boost. Include keel/typed/asio.hpp for Asio's completion tokens.
+#pragma once
+
+#include <future>
+#include <string>
+#include <type_traits>
+#include <utility>
+
+#include "keel/node/node.hpp"
+#include "keel/port/call_options.hpp"
+#include "keel/port/future.hpp"
+#include "keel/replica/callback.hpp"
+#include "keel/typed/machine.hpp"
+
+namespace keel {
+namespace detail {
+
+// Turns the outcome of a plain call into that of a `T`, and passes it to `handler`.
+template <class Api, class T, class Handler>
+struct ReplyDecoder {
+  void operator()(Result<Applied> applied) {
+    (*this)(applied ? Result<std::string>(std::move(applied->reply)) : std::unexpected(std::move(applied).error()));
+  }
+  void operator()(Result<std::string> reply) {
+    using Decoded = Result<typename Api::template ResultOf<T>>;
+    std::move(handler)(reply ? Api::template decode_reply<T>(*reply)
+                             : Decoded(std::unexpect, std::move(reply).error()));
+  }
+
+  Handler handler;
+};
+
+// Selects an overload of `start_typed_call`. keel/typed/asio.hpp adds a better match, which takes any token.
+template <class Api, class T>
+struct TypedOperation {};
+
+template <class Operation, class Begin, class Token>
+void start_typed_call(Operation /*operation*/, Begin /*begin*/, Token&& /*token*/) {
+  static_assert(
+      !std::is_same_v<Token, Token>,
+      "a callback must take the call's Result; for Asio's tokens and executors, include <keel/typed/asio.hpp>");
+}
+
+}  // namespace detail
+
+// The commands and queries of `Api` as calls of a `Target`: a Replica, a Replica::Session, a Client, or a group of a client or
+// a host. `typed` makes one. It only points to the target, which must stay where it is; copy it freely.
+//
+// Threads, options and errors are those of the target's own calls, and those of TypedApi::decode_reply. Each call returns a
+// future, or takes a callback after its options. What the codec throws for a value that it cannot encode reaches the caller.
+template <class Api, class Target, class State = void>
+class TypedCaller {
+  template <class T>
+  using ResultOf = Api::template ResultOf<T>;
+
+ public:
+  explicit TypedCaller(Target& target, const State* state = nullptr) : target_(&target), state_(state) {}
+
+  template <class T>
+  [[nodiscard]] std::future<Result<ResultOf<T>>> submit(const T& command, CallOptions options = {}) const {
+    auto [done, future] = make_future<ResultOf<T>>();
+    submit(command, options, std::move(done));
+    return std::move(future);
+  }
+  template <class T, class Token>
+  auto submit(const T& command, CallOptions options, Token&& token) const {
+    static_assert(Api::template CallOf<T>::is_command, "this is a query: pass it to read");
+    return start<T>([target = target_, bytes = Api::encode(command),
+                     options](auto done) { target->submit(bytes, options, std::move(done)); },
+                    std::forward<Token>(token));
+  }
+
+  template <class T>
+  [[nodiscard]] std::future<Result<ResultOf<T>>> read(T query, ReadOptions options = {}) const {
+    auto [done, future] = make_future<ResultOf<T>>();
+    read(std::move(query), options, std::move(done));
+    return std::move(future);
+  }
+  template <class T, class Token>
+  auto read(T query, ReadOptions options, Token&& token) const {
+    static_assert(!Api::template CallOf<T>::is_command, "this is a command: pass it to submit");
+    if constexpr (std::is_void_v<State>) {
+      static_assert(!requires { target_->read([] {}); }, "to read on a replica, use keel::typed(replica, machine)");
+      return start<T>([target = target_, bytes = Api::encode(query),
+                       options](auto done) { target->read(bytes, options, std::move(done)); },
+                      std::forward<Token>(token));
+    } else {
+      return target_->read([state = state_, query = std::move(query)]() -> ResultOf<T> { return state->answer(query); },
+                           options, std::forward<Token>(token));
+    }
+  }
+
+ private:
+  template <class T, class Begin, class Token>
+  static auto start(Begin begin, Token&& token) {
+    if constexpr (detail::PlainCallback<Token, ResultOf<T>>) {
+      begin(detail::ReplyDecoder<Api, T, Completion<ResultOf<T>>>{
+          detail::callback_of<ResultOf<T>>(std::forward<Token>(token))});
+    } else {
+      return start_typed_call(detail::TypedOperation<Api, T>(), std::move(begin), std::forward<Token>(token));
+    }
+  }
+
+  Target* target_;
+  const State* state_;  // null if queries travel as bytes
+};
+
+// For a client or a session: `keel::typed<BankApi>(client).submit(Deposit{"ann", 5}).get()`. A session has no reads.
+template <class Api, class Target>
+[[nodiscard]] TypedCaller<Api, Target> typed(Target& target) {
+  return TypedCaller<Api, Target>(target);
+}
+
+// For a replica and the machine that it runs, which may be inside wrappers. Its queries are not encoded.
+template <class Target, class Api, class State>
+[[nodiscard]] TypedCaller<Api, Target, State> typed(Target& replica, const TypedMachine<Api, State>& machine) {
+  return TypedCaller<Api, Target, State>(replica, &machine.state());
+}
+
+}  // namespace keel
