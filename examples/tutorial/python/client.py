@@ -2,13 +2,24 @@
 import sys
 
 import keel
+from locks import Locks
 
 cluster, *hosts = sys.argv[1:]
 servers = [f"{host}:7302" for host in hosts]
 with keel.Client(servers, cluster=cluster, token_file="secret", exactly_once=True) as client:
-    for line in map(str.strip, sys.stdin):
+    locks = Locks.on(client)
+    for line in sys.stdin:
+        reply = "invalid command"
         try:
-            reply = client.read(line[5:]).decode() if line.startswith("show ") else client.submit(line).text
+            match line.split():
+                case ["acquire", name, owner, seconds]:
+                    reply = locks.acquire(name, owner, int(seconds))
+                case ["release", name, owner]:
+                    reply = locks.release(name, owner)
+                case ["show", name]:
+                    reply = locks.show(name)
+        except (ValueError, keel.TooLargeError):
+            pass
         except keel.Error as error:
             reply = f"error: {error}"
         print(reply, flush=True)
