@@ -10,7 +10,10 @@
 //
 // Threads. Every function may be called from any thread, also at the same time, except that freeing a handle is its last use. A
 // function marked "Blocks" fails with KEEL_INVALID inside a callback, where it could wait for itself; its `_async` form works
-// there. A callback must return: no longjmp, no pthread_exit. Keel's threads block signals. No handle works after a fork.
+// there. A callback must return: no longjmp, no pthread_exit. Keel's threads block signals; see keel_thread.
+//
+// Forks. A program may fork at any time. The child keeps none of Keel's locks, ports or connections. It can open replicas and
+// clients of its own, but must not use its parent's handles, except to close or free a replica or client, which does nothing there.
 //
 // Calls with a callback. If an `_async` function returns an error, `done` is never called. Otherwise it is called exactly once,
 // on the thread of the replica or client, which it must not block. `done` may be NULL.
@@ -90,6 +93,27 @@ void keel_error_free(keel_error* error);
 // A code's name in the manual, such as "timed_out". "unknown" for any other number.
 const char* keel_code_name(int code);
 
+// A name and its value. This struct never grows.
+typedef struct keel_pair {
+  const char* name;
+  const char* value;
+} keel_pair;
+
+// ---- Lending a thread
+
+// A thread of yours, on which one replica or client calls your functions. A language with a runtime needs that to keep the state
+// of its threads, and a program to choose their signal masks. Open the handle, call `keel_thread_run` on a new thread, name the
+// handle in one field of the options, open the replica or client, and call `keel_thread_stop`.
+typedef struct keel_thread keel_thread;
+
+keel_error* keel_thread_open(keel_thread** thread);
+// Does Keel's work until `keel_thread_stop` was called and no replica or client uses the thread. Call it once. Blocks.
+keel_error* keel_thread_run(keel_thread* thread);
+// Does not wait. Afterwards, no further replica or client accepts the handle.
+void keel_thread_stop(keel_thread* thread);
+// Only after `keel_thread_run` has returned, or if that is never called.
+void keel_thread_free(keel_thread* thread);
+
 // ---- The state machine
 
 // Collects the bytes that a callback returns.
@@ -118,6 +142,15 @@ keel_error* keel_command_schedule(const keel_command* command, const void* id, s
 // Removes the timer with this id. Returns 1, or 0 if there is none or an argument is invalid.
 int keel_command_cancel(const keel_command* command, const void* id, size_t id_size);
 
+// Commands that follow each other in the log. Only the first can be a timer.
+typedef struct keel_run {
+  const keel_command* commands;  // `count` of them, `command_size` bytes apart
+  size_t command_size;
+  size_t count;
+  const char* bytes;  // the data of all, one after the other
+  size_t size;
+} keel_run;
+
 // A state in memory, and the functions that work on it. They and the queries of reads run one at a time, and return 0 for success.
 // After a failure, what they have appended is the reason. Only `execute` is required.
 typedef struct keel_machine {
@@ -137,7 +170,77 @@ typedef struct keel_machine {
   // compare their snapshots, which only raises an alarm.
   int (*digest)(void* user, uint64_t* hash, keel_buffer* reason);
   uint64_t version;  // the newest version of the machine that this program has, below 2^32. Default: 1
+
+  // Replaces `execute`, for a language that is costly to enter. Applies the first command and as many more as it likes, and appends
+  // each reply after its size, as a uint64_t. Return within a few milliseconds if you can: only that counts as progress.
+  int (*execute_run)(void* user, const keel_run* run, keel_buffer* replies);
+  // Replaces `save`, for a state that is too large to copy. Appends the bytes from `offset` on, as many as it likes, and none at the
+  // end. Offset 0 begins a snapshot of the state as it is then: commands run between the pieces, and must not show in them.
+  int (*save_piece)(void* user, uint64_t offset, keel_buffer* piece);
+  // Optional. Called when a snapshot that `save_piece` has begun is finished or given up, before the next one begins.
+  void (*save_end)(void* user);
+  // Replaces `load`. Offset 0 begins a snapshot, so drop earlier pieces then. Pieces have any size, and an empty one is the end.
+  int (*load_piece)(void* user, uint64_t offset, const char* piece, size_t size, keel_buffer* reason);
+  // Sets the lowest version that understands this command, which may be any bytes. While the cluster's version is lower, the
+  // command fails with KEEL_WRONG_VERSION; if this function fails, with KEEL_INVALID. It must be quick and must not use the state:
+  // it is called at any time, on the replica's thread or keel_replica_options::versions_on.
+  int (*version_needed_for)(void* user, const char* command, size_t size, uint64_t* version, keel_buffer* reason);
+  // The highest version that `version_needed_for` ever sets, or 0. Once the cluster has it, that function is no longer called.
+  uint64_t max_version_needed;
+  // For a machine without `digest` whose snapshots differ although the states are equal: a hash that is compared in their place. It
+  // may take long, and a difference only raises an alarm. Return KEEL_UNSUPPORTED to have the snapshots compared after all.
+  int (*loose_digest)(void* user, uint64_t* hash, keel_buffer* reason);
 } keel_machine;
+
+// ---- SQL, for a replica with `sqlite_file`
+
+// The types of SQLite.
+enum keel_value_type {
+  KEEL_SQL_NULL = 0,
+  KEEL_SQL_INTEGER = 1,
+  KEEL_SQL_REAL = 2,
+  KEEL_SQL_TEXT = 3,
+  KEEL_SQL_BLOB = 4
+};
+
+// A parameter, or a column of a row. This struct never grows.
+typedef struct keel_value {
+  int64_t type;  // a keel_value_type, which says which of the other fields count
+  int64_t integer;
+  double real;
+  const char* data;  // in a row, followed by a 0 byte
+  size_t size;
+} keel_value;
+
+// What the last statement has returned.
+typedef struct keel_rows {
+  const char* const* columns;  // their names
+  size_t column_count;
+  const keel_value* values;  // row after row
+  size_t row_count;
+  int64_t changes;     // rows that it has inserted, updated or deleted
+  int64_t last_rowid;  // of the latest row that this command has inserted
+} keel_rows;
+
+// Runs one or more statements, which take their `?` from `parameters` in turn. Call it in `execute`, or to read in a query or
+// `answer`. `rows` may be NULL. docs/reference/sqlite.md says which SQL is allowed. Errors: KEEL_CONFLICT (a constraint), KEEL_INVALID
+// (any other fault of the SQL), KEEL_TOO_LARGE (also for 256 MiB of rows), and KEEL_IO, which in `execute` stops this replica.
+keel_error* keel_sql(const char* statements, const keel_value* parameters, size_t count, keel_rows** rows);
+void keel_rows_free(keel_rows* rows);
+// The `sqlite3*` that `keel_sql` uses here, for SQLite's own functions. NULL elsewhere, and in an `execute` on `machine_on`.
+void* keel_sql_connection(void);
+
+// ---- Your program's metrics
+
+// Collects the metrics for one request to the admin port.
+typedef struct keel_metrics keel_metrics;
+
+// Add a sample: of a value that goes up and down, or of one that only grows, whose name should end in "_total". At most 8 labels, and
+// 10,000 samples for one request. What Prometheus would not accept in a name is replaced by "_".
+keel_error* keel_metrics_gauge(keel_metrics* metrics, const char* name, const char* help, double value,
+                               const keel_pair* labels, size_t count);
+keel_error* keel_metrics_counter(keel_metrics* metrics, const char* name, const char* help, uint64_t value,
+                                 const keel_pair* labels, size_t count);
 
 // ---- Results and options of calls
 
@@ -229,10 +332,10 @@ typedef struct keel_replica_options {
 
   int64_t election_timeout_ms;    // default: 1 s
   int64_t heartbeat_interval_ms;  // at most a third of that. Default: 100 ms
-  int64_t lease_ms;               // for KEEL_READ_LEASE. Default: no leases
-  int64_t check_interval_ms;      // between comparisons of the members' states, or KEEL_NONE. Default: 5 minutes
-  uint64_t snapshot_log_bytes;    // of commands between two snapshots. Default: 64 MiB
-  uint64_t max_held_log_bytes;    // that named consumers keep from compaction. Default: 1 GiB
+  int64_t lease_ms;  // for KEEL_READ_LEASE: as leader, this replica makes it the shared setting, unless there is one
+  int64_t check_interval_ms;    // between comparisons of the members' states, or KEEL_NONE. Default: 5 minutes
+  uint64_t snapshot_log_bytes;  // of commands between two snapshots. Default: 64 MiB
+  uint64_t max_held_log_bytes;  // that named consumers keep from compaction. Default: 1 GiB
 
   // The admin port and the port for clients: "host:port", where 0 picks a port. NULL: there is none. Each needs a file with a
   // token, unless it is on a loopback address or there is TLS.
@@ -255,6 +358,32 @@ typedef struct keel_replica_options {
   // With `machine_thread`: a machine that has work and finishes none of it for this long counts as hung. The replica is then not
   // ready, and hands its leadership over. Set it above the time of your slowest call, or to KEEL_NONE. Default: 10 s.
   int64_t max_machine_stall_ms;
+
+  // Like `machine_thread` and `callback_thread`, with threads that you lend.
+  keel_thread* machine_on;
+  keel_thread* callbacks_on;
+  // Runs keel_machine::version_needed_for. If slow answers have cost the replica's thread 250 ms within one second, the commands in
+  // the rest of that second count as needing the machine's own version.
+  keel_thread* versions_on;
+
+  // Further options, such as {"max_log_bytes", "10 GiB"}. docs/reference/c.md lists them.
+  const keel_pair* tuning;
+  size_t tuning_count;
+
+  // Keeps the log and the state in this SQLite database, best inside `directory`. `execute` and queries use `keel_sql`. If `execute`
+  // fails, its changes are undone, and what it has appended is the reply. It may be called again for a command whose changes were
+  // undone, so keep no other state. It runs on `machine_on` or on the database's thread. The machine has no snapshot or digest
+  // functions and no `execute_run`. KEEL_UNSUPPORTED if the library was built without SQLite.
+  const char* sqlite_file;
+  const char* sqlite_schema;  // creates the first tables; the same on every replica, and never changed
+
+  // Adds your metrics to those of the admin port, and gets `user`. It runs where queries do, so it may read a state in memory. If
+  // that thread is busy for 250 ms, the request gets the previous values.
+  void (*metrics)(void* user, keel_metrics* metrics);
+
+  // 1: the cluster has the maps, locks, queues and counters of keel/recipes.h, beside your machine, which may then be NULL. Set it
+  // on every replica. It does not work with `sqlite_file`.
+  int64_t recipes;
 } keel_replica_options;
 
 // Starts a replica. The machine's functions may be called before this returns. Blocks, for a few seconds at most besides reading the
@@ -275,6 +404,31 @@ keel_error* keel_replica_submit(keel_replica* replica, const void* command, size
                                 const keel_call_options* options, keel_result** result);
 keel_error* keel_replica_submit_async(keel_replica* replica, const void* command, size_t size,
                                       const keel_call_options* options, keel_done done, void* user);
+
+// The outcomes of several commands, in their order. Each has a result or an error; the other is NULL.
+typedef struct keel_results {
+  const keel_result* const* results;
+  const keel_error* const* errors;
+  size_t count;
+} keel_results;
+
+void keel_results_free(keel_results* results);
+// Gets either an error or the outcomes; the other is NULL.
+typedef void (*keel_results_done)(void* user, const keel_error* error, const keel_results* results);
+
+// Submits many commands with one call, which is faster. They are separate commands: others may come between them, and each can fail
+// alone. An error of the call itself means that none was submitted. Blocks.
+keel_error* keel_replica_submit_all(keel_replica* replica, const char* const* commands, const size_t* sizes,
+                                    size_t count, const keel_call_options* options, keel_results** results);
+keel_error* keel_replica_submit_all_async(keel_replica* replica, const char* const* commands, const size_t* sizes,
+                                          size_t count, const keel_call_options* options, keel_results_done done,
+                                          void* user);
+
+// Waits until keel_status::not_ready is NULL. KEEL_TIMED_OUT says why it is not; a replica that has failed gives KEEL_FAILED at
+// once. At most 1,024 calls may wait. Blocks.
+keel_error* keel_replica_wait_until_ready(keel_replica* replica, const keel_call_options* options);
+keel_error* keel_replica_wait_until_ready_async(keel_replica* replica, const keel_call_options* options, keel_done done,
+                                                void* user);
 
 // Reads the state, and appends an answer. The state is that after the entry `index`, whose time is `time_ms`. Returns 0, or another
 // number to end the read with KEEL_FAILED.
@@ -326,7 +480,14 @@ keel_error* keel_replica_while_leading(keel_replica* replica, keel_task_function
 uint64_t keel_leadership_token(const keel_leadership* leadership);
 // Waits until the function should return, but at most `timeout_ms`: 0 only asks, and KEEL_NONE has no limit. Returns 1 if it should.
 int keel_leadership_wait(keel_leadership* leadership, int64_t timeout_ms);
-// Asks the function to return, and does not call it again. Waits until it has returned, except inside a callback or a task.
+// Ends this run's part in the leadership: `keel_leadership_wait` returns 1 on all threads.
+void keel_leadership_end(keel_leadership* leadership);
+// Call it before the function returns after an error. The reason is logged, and the function is called again after a pause of 1 to
+// 32 s. Otherwise it is called again with the next leadership.
+void keel_leadership_fail(keel_leadership* leadership, const char* reason);
+// Asks the function to return, and does not call it again. Does not wait: `ended` says when it has returned.
+void keel_task_stop(keel_task* task);
+// Like `keel_task_stop`, and frees the handle. Waits until it has returned, except inside a callback or a task.
 void keel_task_free(keel_task* task);
 
 // ---- Status, members, users and backups
@@ -375,6 +536,11 @@ typedef struct keel_status {
   size_t member_count;
   const keel_user_status* const* users;
   size_t user_count;
+  const keel_pair* settings;  // each setting that members can share, with the value that this replica uses
+  size_t setting_count;
+  const keel_pair* shared_settings;  // those that the cluster has set
+  size_t shared_setting_count;
+  uint64_t machine_version;  // the cluster's
 } keel_status;
 
 // Blocks, for one turn of the replica's thread.
@@ -399,6 +565,48 @@ keel_error* keel_replica_change_members(keel_replica* replica, const keel_member
 keel_error* keel_replica_change_members_async(keel_replica* replica, const keel_member_change* changes, size_t count,
                                               uint64_t expected, const keel_call_options* options, keel_done done,
                                               void* user);
+
+// Changes settings that all members share, such as {"election_timeout", "2s"}; the value "default" returns to each member's own
+// option. docs/guide/membership.md describes them. Repeating a change does no harm. The result has the `index` of the change. Blocks.
+keel_error* keel_replica_change_settings(keel_replica* replica, const keel_pair* settings, size_t count,
+                                         const keel_call_options* options, keel_result** result);
+keel_error* keel_replica_change_settings_async(keel_replica* replica, const keel_pair* settings, size_t count,
+                                               const keel_call_options* options, keel_done done, void* user);
+
+// Makes the member `to` the leader; with 0, the other member that has the most complete log. Works on any member, and takes a few
+// election timeouts at most. Errors: KEEL_NO_LEADER, KEEL_INVALID (it cannot lead), KEEL_NO_QUORUM (no other can), KEEL_TIMED_OUT,
+// KEEL_LEADERSHIP_LOST (another one leads now). Blocks.
+keel_error* keel_replica_transfer_leadership(keel_replica* replica, uint64_t to);
+keel_error* keel_replica_transfer_leadership_async(keel_replica* replica, uint64_t to, keel_done done, void* user);
+
+// What a comparison of states says about the cluster. INCOMPLETE: no difference was found, but some member was not compared.
+enum keel_check_outcome { KEEL_CHECK_EQUAL = 0, KEEL_CHECK_INCOMPLETE = 1, KEEL_CHECK_DIFFER = 2 };
+// What it says about one member, relative to a majority of the voters.
+enum keel_verdict { KEEL_VERDICT_UNKNOWN = 0, KEEL_VERDICT_AGREES = 1, KEEL_VERDICT_DIFFERS = 2 };
+
+// One member in a comparison.
+typedef struct keel_member_check {
+  uint64_t id;
+  int verdict;     // a keel_verdict
+  int is_stopped;  // 1: it has stopped serving because its state differs
+} keel_member_check;
+
+// One comparison of all members' states.
+typedef struct keel_check {
+  uint64_t index;   // of the entry at which they were compared
+  int64_t outcome;  // a keel_check_outcome
+  const keel_member_check* const* members;
+  size_t member_count;
+} keel_check;
+
+void keel_check_free(keel_check* check);
+// Gets either an error or a check; the other is NULL.
+typedef void (*keel_check_done)(void* user, const keel_error* error, const keel_check* check);
+
+// Lets all members compare their states now. After the timeout, a minute by default, the check has what is known then. Blocks.
+keel_error* keel_replica_verify(keel_replica* replica, const keel_call_options* options, keel_check** check);
+keel_error* keel_replica_verify_async(keel_replica* replica, const keel_call_options* options, keel_check_done done,
+                                      void* user);
 
 // Adds, changes or removes a user. What is 0 stays as it is.
 typedef struct keel_user_change {
@@ -451,6 +659,7 @@ typedef struct keel_client_options {
   keel_log log;
   void (*closed)(void* user);
   void* user;
+  keel_thread* callbacks_on;  // as for a replica
 } keel_client_options;
 
 // Connects at the first call, so no server need run now.
@@ -470,6 +679,55 @@ keel_error* keel_client_read(keel_client* client, const void* query, size_t size
                              keel_result** result);
 keel_error* keel_client_read_async(keel_client* client, const void* query, size_t size,
                                    const keel_call_options* options, keel_done done, void* user);
+
+// ---- Commands without callbacks
+
+// Collects the answers to commands, for an event loop or a language that is costly to enter. Replicas, sessions and clients may share
+// one. Only one thread at a time may take from it.
+typedef struct keel_queue keel_queue;
+
+// Commands for a queue. They have consecutive tickets, by which you know their answers.
+typedef struct keel_submission {
+  size_t struct_size;
+  const char* bytes;  // of all commands, one after the other
+  const uint64_t* sizes;
+  size_t count;
+  uint64_t first_ticket;
+  int64_t timeout_ms;  // default: 10 s
+} keel_submission;
+
+// The answer to one command. This struct never grows.
+typedef struct keel_answer {
+  uint64_t ticket;
+  const keel_error* error;  // NULL: the command was applied, and the other fields count
+  uint64_t index;
+  uint64_t term;
+  uint64_t begin;  // of its reply in keel_answers::bytes
+  uint64_t end;
+} keel_answer;
+
+// Answers in the order of their arrival.
+typedef struct keel_answers {
+  const keel_answer* answers;
+  size_t count;
+  const char* bytes;
+  size_t size;
+} keel_answers;
+
+keel_error* keel_queue_open(keel_queue** queue);
+// A file descriptor for `poll`, which is readable while there are answers. Only Keel reads and closes it.
+keel_error* keel_queue_descriptor(keel_queue* queue, int* descriptor);
+// Takes all answers, which are valid until the next call. If there is none, waits for one at most `timeout_ms`, which may be 0; inside
+// a callback it does not wait. Returns NULL if there is none then.
+const keel_answers* keel_queue_take(keel_queue* queue, int64_t timeout_ms);
+// Answers that arrive later are dropped.
+void keel_queue_free(keel_queue* queue);
+
+// Like the `submit_async` of each handle, for each command. Unless the call fails, each gets exactly one answer. While 65,536 answers
+// wait in the queue, it fails with KEEL_OVERLOADED.
+keel_error* keel_replica_submit_to(keel_replica* replica, keel_queue* queue, const keel_submission* commands);
+keel_error* keel_session_submit_to(keel_session* session, keel_queue* queue, const keel_submission* commands);
+keel_error* keel_client_submit_to(keel_client* client, keel_queue* queue, const keel_submission* commands);
 
 // ---- Following the log
 

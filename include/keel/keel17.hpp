@@ -4,8 +4,8 @@
 // Objects can be moved, and used from any thread. A call without a callback blocks, and fails with KEEL_INVALID inside a callback. A
 // callback is called exactly once: on Keel's thread, or before the call returns if that is refused at once.
 //
-// No exception of your functions reaches the library. One from the machine stops it, one from a query fails the read, and one from
-// a callback or a task is written to standard error.
+// No exception of your functions reaches the library. One from the machine stops it, one from a query fails the read, one from a
+// task makes it run again after a pause, and one from a callback is written to standard error.
 #pragma once
 
 #include <chrono>
@@ -103,6 +103,9 @@ struct FollowedCommand {
 // Commands in log order.
 using Batch = std::vector<FollowedCommand>;
 
+// The outcome of each command of `submit_all`.
+using Answers = std::vector<Result<Answer>>;
+
 // Options of one call. As everywhere here, a time of 0 selects the default.
 struct CallOptions {
   Duration timeout{};
@@ -134,6 +137,14 @@ inline Batch copy(const keel_batch& batch) {
     all.push_back({{c.data, c.size}, std::nullopt, c.index, c.term, WallTime(Duration(c.time_ms))});
     if (c.timer_id != nullptr) all.back().timer_id.emplace(c.timer_id, c.timer_id_size);
   }
+  return all;
+}
+
+inline Answers copy(const keel_results& given) {
+  Answers all;
+  all.reserve(given.count);
+  for (std::size_t i = 0; i < given.count; ++i)
+    given.errors[i] != nullptr ? all.emplace_back(copy(*given.errors[i])) : all.emplace_back(copy(*given.results[i]));
   return all;
 }
 
@@ -265,6 +276,7 @@ struct Machine {
   std::function<std::string(std::string_view query)> answer;
   std::function<std::uint64_t()> digest;
   std::uint32_t version = 1;
+  std::function<std::uint32_t(std::string_view command)> version_needed_for = {};
 };
 
 // The common fields of keel_replica_options. `tune` sets any other.
@@ -309,6 +321,8 @@ struct FollowOptions {
 
 // Owns a keel_status.
 using Status = detail::Owned<keel_status, keel_status_free>;
+// Owns a keel_check.
+using Check = detail::Owned<keel_check, keel_check_free>;
 // Keeps a function of `Replica::while_leading` registered. Its destructor waits for the function to return.
 using LeaderTask = detail::Owned<keel_task, keel_task_free>;
 
@@ -406,6 +420,22 @@ class Replica : public Submitter<keel_replica, keel_replica_free, keel_replica_s
   }
   Result<> close() { return detail::check(keel_replica_close(get())); }
 
+  Result<> wait_until_ready(const CallOptions& options = {}) {
+    return detail::check(keel_replica_wait_until_ready(get(), detail::Call(options)));
+  }
+
+  Result<Answers> submit_all(const std::vector<std::string>& commands, const CallOptions& options = {}) {
+    std::vector<std::size_t> sizes;
+    sizes.reserve(commands.size());
+    for (const std::string& command : commands)
+      sizes.push_back(command.size());
+    const auto make = [](keel_results* results) {
+      return detail::copy(*detail::Owned<keel_results, keel_results_free>(results));
+    };
+    return detail::get<keel_results>(make, keel_replica_submit_all, get(), detail::pointers(commands).data(),
+                                     sizes.data(), sizes.size(), detail::Call(options));
+  }
+
   Result<Answer> read(Query query, const CallOptions& options = {}) {
     Read call{std::move(query), {}};
     return detail::answer(keel_replica_read, get(), ask, &call, detail::Call(options));
@@ -431,7 +461,8 @@ class Replica : public Submitter<keel_replica, keel_replica_free, keel_replica_s
     using Function = decltype(function);
     auto kept = std::make_unique<Function>(std::move(function));
     const auto run = [](void* user, keel_leadership* leadership) {
-      detail::shield([&] { (*static_cast<Function*>(user))(Leadership(leadership)); });
+      detail::attempt([&] { (*static_cast<Function*>(user))(Leadership(leadership)); },
+                      [leadership](const char* what) { keel_leadership_fail(leadership, what); });
     };
     auto task = detail::handle<LeaderTask, keel_task>(keel_replica_while_leading, get(), +run,
                                                       &detail::destroy<Function>, kept.get());
@@ -440,6 +471,15 @@ class Replica : public Submitter<keel_replica, keel_replica_free, keel_replica_s
   }
 
   Result<Status> status() { return detail::handle<Status, keel_status>(keel_replica_status, get()); }
+  Result<Check> verify(const CallOptions& options = {}) {
+    return detail::handle<Check, keel_check>(keel_replica_verify, get(), detail::Call(options));
+  }
+  Result<> transfer_leadership(std::uint64_t to = 0) {
+    return detail::check(keel_replica_transfer_leadership(get(), to));
+  }
+  Result<Answer> change_settings(const std::vector<keel_pair>& settings, const CallOptions& options = {}) {
+    return detail::answer(keel_replica_change_settings, get(), settings.data(), settings.size(), detail::Call(options));
+  }
   // These two set `struct_size`.
   Result<Answer> change_members(std::vector<keel_member_change> changes, std::uint64_t expected = 0,
                                 const CallOptions& options = {}) {
@@ -490,6 +530,11 @@ class Replica : public Submitter<keel_replica, keel_replica_free, keel_replica_s
     all.digest = [](void* user, std::uint64_t* hash, keel_buffer* reason) {
       return detail::fill(reason, [&] { return *hash = of(user).digest(), ""; });
     };
+    all.version_needed_for = [](void* user, const char* command, std::size_t size, std::uint64_t* version,
+                                keel_buffer* reason) {
+      return detail::fill(reason, [&] { return *version = of(user).version_needed_for({command, size}), ""; });
+    };
+    if (!machine.version_needed_for) all.version_needed_for = nullptr;
     if (!machine.execute) all.execute = nullptr;
     if (!machine.save) all.save = nullptr;
     if (!machine.load) all.load = nullptr;

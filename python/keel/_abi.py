@@ -1,12 +1,18 @@
 """The structs and functions of keel/keel.h. tests/c/abi.py compares them with the header."""
 import ctypes
 import functools
-from ctypes import CFUNCTYPE, POINTER, Structure, c_char_p, c_int, c_int64, c_size_t, c_uint64, c_void_p
+import struct
+from ctypes import CFUNCTYPE, POINTER, Structure, c_char_p, c_double, c_int, c_int64, c_size_t, c_uint64, c_void_p
 from typing import Any, Callable
 
 from . import _search
 
 NONE = -1
+VALUE = struct.Struct("qqdPN")  # keel_value, with the address of its data
+
+# Copies bytes from an address. ctypes.string_at takes its size as an int, and so fails from 2 GiB on.
+bytes_at: Callable[[int | None, int], bytes] = ctypes.PYFUNCTYPE(ctypes.py_object, c_void_p, ctypes.c_ssize_t)(
+    ("PyBytes_FromStringAndSize", ctypes.pythonapi))
 
 
 def _callback(*types: Any) -> Callable[[Callable[..., Any]], object]:
@@ -18,6 +24,10 @@ Execute = _callback(c_int, c_void_p, c_void_p, c_void_p)
 Save = _callback(c_int, c_void_p, c_void_p)
 WithBytes = _callback(c_int, c_void_p, c_void_p, c_size_t, c_void_p)  # load and answer
 Digest = _callback(c_int, c_void_p, POINTER(c_uint64), c_void_p)
+SavePiece = _callback(c_int, c_void_p, c_uint64, c_void_p)
+LoadPiece = _callback(c_int, c_void_p, c_uint64, c_void_p, c_size_t, c_void_p)
+VersionNeeded = _callback(c_int, c_void_p, c_void_p, c_size_t, POINTER(c_uint64), c_void_p)
+Collect = _callback(None, c_void_p, c_void_p)
 Query = _callback(c_int, c_void_p, c_uint64, c_int64, c_void_p)
 Done = _callback(None, c_void_p, c_void_p, c_void_p)  # for every type of result
 Log = _callback(None, c_void_p, c_int, c_char_p, c_char_p)
@@ -41,18 +51,41 @@ class Error(Structure):
                        other_history=c_uint64)
 
 
+class Pair(Structure):
+    _fields_ = _fields(name=c_char_p, value=c_char_p)
+
+
 class Command(Structure):
     _fields_ = _fields(data=c_void_p, size=c_size_t, timer_id=c_void_p, timer_id_size=c_size_t, index=c_uint64,
                        term=c_uint64, time_ms=c_int64, version=c_uint64, internal=c_void_p)
 
 
+class Run(Structure):
+    _fields_ = _fields(commands=c_void_p, command_size=c_size_t, count=c_size_t, bytes=c_void_p, size=c_size_t)
+
+
 class Machine(Sized):
     _fields_ = _fields(struct_size=c_size_t, user=c_void_p, execute=Execute, save=Save, load=WithBytes,
-                       answer=WithBytes, digest=Digest, version=c_uint64)
+                       answer=WithBytes, digest=Digest, version=c_uint64, execute_run=Execute, save_piece=SavePiece,
+                       save_end=Ended, load_piece=LoadPiece, version_needed_for=VersionNeeded,
+                       max_version_needed=c_uint64, loose_digest=Digest)
+
+
+class Value(Structure):
+    _fields_ = _fields(type=c_int64, integer=c_int64, real=c_double, data=c_char_p, size=c_size_t)
+
+
+class Rows(Structure):
+    _fields_ = _fields(columns=POINTER(c_char_p), column_count=c_size_t, values=c_void_p, row_count=c_size_t,
+                       changes=c_int64, last_rowid=c_int64)
 
 
 class Result(Structure):
     _fields_ = _fields(data=c_void_p, size=c_size_t, index=c_uint64, term=c_uint64, offset=c_uint64, is_last=c_uint64)
+
+
+class Results(Structure):
+    _fields_ = _fields(results=POINTER(c_void_p), errors=POINTER(c_void_p), count=c_size_t)
 
 
 class CallOptions(Sized):
@@ -72,7 +105,9 @@ class ReplicaOptions(Sized):
         check_interval_ms=c_int64, snapshot_log_bytes=c_uint64, max_held_log_bytes=c_uint64, admin_listen=c_char_p,
         admin_token_file=c_char_p, client_listen=c_char_p, client_token_file=c_char_p, client_max_connections=c_size_t,
         client_max_request_bytes=c_size_t, tls_directory=c_char_p, tls_mode=c_int64, log_levels=c_char_p, log=Log,
-        closed=Ended, user=c_void_p, max_machine_stall_ms=c_int64)
+        closed=Ended, user=c_void_p, max_machine_stall_ms=c_int64, machine_on=c_void_p, callbacks_on=c_void_p,
+        versions_on=c_void_p, tuning=POINTER(Pair), tuning_count=c_size_t, sqlite_file=c_char_p, sqlite_schema=c_char_p,
+        metrics=Collect, recipes=c_int64)
 
 
 class MemberStatus(Structure):
@@ -89,7 +124,16 @@ class Status(Structure):
         snapshot=c_uint64, timers=c_uint64, role=c_int, is_member=c_int, not_ready=POINTER(Error),
         failure=POINTER(Error), admin_address=c_char_p, client_address=c_char_p, members_index=c_uint64,
         members=POINTER(POINTER(MemberStatus)), member_count=c_size_t, users=POINTER(POINTER(UserStatus)),
-        user_count=c_size_t)
+        user_count=c_size_t, settings=POINTER(Pair), setting_count=c_size_t, shared_settings=POINTER(Pair),
+        shared_setting_count=c_size_t, machine_version=c_uint64)
+
+
+class MemberCheck(Structure):
+    _fields_ = _fields(id=c_uint64, verdict=c_int, is_stopped=c_int)
+
+
+class Check(Structure):
+    _fields_ = _fields(index=c_uint64, outcome=c_int64, members=POINTER(POINTER(MemberCheck)), member_count=c_size_t)
 
 
 class MemberChange(Sized):
@@ -105,7 +149,21 @@ class UserChange(Sized):
 class ClientOptions(Sized):
     _fields_ = _fields(struct_size=c_size_t, cluster=c_char_p, servers=POINTER(c_char_p), server_count=c_size_t,
                        token_file=c_char_p, tls_directory=c_char_p, user_name=c_char_p, password_file=c_char_p,
-                       exactly_once=c_int, callback_thread=c_int, log=Log, closed=Ended, user=c_void_p)
+                       exactly_once=c_int, callback_thread=c_int, log=Log, closed=Ended, user=c_void_p,
+                       callbacks_on=c_void_p)
+
+
+class Submission(Sized):
+    _fields_ = _fields(struct_size=c_size_t, bytes=c_char_p, sizes=c_char_p, count=c_size_t, first_ticket=c_uint64,
+                       timeout_ms=c_int64)
+
+
+class Answer(Structure):
+    _fields_ = _fields(ticket=c_uint64, error=c_void_p, index=c_uint64, term=c_uint64, begin=c_uint64, end=c_uint64)
+
+
+class Answers(Structure):
+    _fields_ = _fields(answers=c_void_p, count=c_size_t, bytes=c_void_p, size=c_size_t)
 
 
 class History(Structure):
@@ -124,6 +182,7 @@ class Batch(Structure):
 _HANDLE = _ERROR = c_void_p
 _OUTPUT = POINTER(c_void_p)
 _BYTES = (c_char_p, c_size_t)
+_PAIRS = (POINTER(Pair), c_size_t)
 _DONE = (Done, c_void_p)
 _CALL = (POINTER(CallOptions), *_DONE)
 
@@ -167,6 +226,29 @@ FUNCTIONS: dict[str, tuple[Any, ...]] = {
     "consumer_history": (History, _HANDLE),
     "consumer_close": (None, _HANDLE),
     "consumer_free": (None, _HANDLE),
+    "thread_open": (_ERROR, _OUTPUT),
+    "thread_run": (_ERROR, _HANDLE),
+    "thread_stop": (None, _HANDLE),
+    "thread_free": (None, _HANDLE),
+    "sql": (_ERROR, c_char_p, POINTER(Value), c_size_t, _OUTPUT),
+    "rows_free": (None, _HANDLE),
+    "metrics_gauge": (_ERROR, _HANDLE, c_char_p, c_char_p, c_double, *_PAIRS),
+    "metrics_counter": (_ERROR, _HANDLE, c_char_p, c_char_p, c_uint64, *_PAIRS),
+    "replica_submit_all_async": (_ERROR, _HANDLE, POINTER(c_char_p), POINTER(c_size_t), c_size_t, *_CALL),
+    "replica_wait_until_ready_async": (_ERROR, _HANDLE, *_CALL),
+    "replica_change_settings_async": (_ERROR, _HANDLE, *_PAIRS, *_CALL),
+    "replica_transfer_leadership_async": (_ERROR, _HANDLE, c_uint64, *_DONE),
+    "replica_verify_async": (_ERROR, _HANDLE, *_CALL),
+    "leadership_end": (None, _HANDLE),
+    "leadership_fail": (None, _HANDLE, c_char_p),
+    "task_stop": (None, _HANDLE),
+    "queue_open": (_ERROR, _OUTPUT),
+    "queue_descriptor": (_ERROR, _HANDLE, POINTER(c_int)),
+    "queue_take": (c_void_p, _HANDLE, c_int64),
+    "queue_free": (None, _HANDLE),
+    "replica_submit_to": (_ERROR, _HANDLE, _HANDLE, POINTER(Submission)),
+    "session_submit_to": (_ERROR, _HANDLE, _HANDLE, POINTER(Submission)),
+    "client_submit_to": (_ERROR, _HANDLE, _HANDLE, POINTER(Submission)),
 }
 
 
@@ -182,3 +264,9 @@ def library() -> ctypes.CDLL:
         function.restype = result
         function.argtypes = parameters
     return loaded
+
+
+@functools.cache
+def with_gil(name: str) -> Callable[..., Any]:
+    """A quick function that keeps the GIL. To get that back can take a switch interval, which is 5 ms."""
+    return ctypes.PYFUNCTYPE(*FUNCTIONS[name])(("keel_" + name, library()))

@@ -6,6 +6,8 @@
 
 #include <fmt/format.h>
 
+#include "c/tuning.hpp"
+
 namespace keel::c {
 namespace {
 
@@ -37,6 +39,17 @@ std::vector<std::string> texts_of(const char* const* texts, std::size_t count, s
   all.reserve(count);
   for (std::size_t i = 0; i < count; ++i)
     all.emplace_back(&required(texts[i], fmt::format("{}[{}]", name, i)));
+  return all;
+}
+
+Pairs pairs_of(const keel_pair* pairs, std::size_t count, std::string_view name) {
+  check_array(pairs, count, name);
+  Pairs all;
+  all.reserve(count);
+  for (const keel_pair& pair : std::span(pairs, count)) {
+    if (pair.name == nullptr || pair.value == nullptr) refuse_null(fmt::format("a name or value in {}", name));
+    all.emplace_back(pair.name, pair.value);
+  }
   return all;
 }
 
@@ -119,11 +132,12 @@ ReplicaOptions options_of(const keel_replica_options& given) {
   options.tls = {text_or_empty(given.tls_directory), enum_of(given.tls_mode, TlsMode::off, "tls_mode")};
   if (given.log_levels != nullptr) options.log_levels = value_or_refuse(LogLevels::parse(given.log_levels));
   options.tune = [lease = duration_or_none(given.lease_ms, Duration(), "lease_ms"),
-                  snapshot_bytes = given.snapshot_log_bytes,
-                  held_bytes = given.max_held_log_bytes](ReplicaSettings& settings) {
-    settings.node.raft.lease = lease;
+                  snapshot_bytes = given.snapshot_log_bytes, held_bytes = given.max_held_log_bytes,
+                  tuning = Tuning(given)](ReplicaSettings& settings) {
+    settings.node.raft.lease = lease;  // only so that it is checked: see share_lease
     set_unless_zero(settings.node.snapshot_log_bytes, snapshot_bytes);
     set_unless_zero(settings.node.max_held_log_bytes, held_bytes);
+    tuning.apply(settings);
   };
   return options;
 }

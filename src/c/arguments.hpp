@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "c/errors.hpp"
@@ -35,6 +36,8 @@ T*& cleared(T** output, std::string_view name) {
 // Refuses an array that is NULL but not empty, or longer than any list that Keel takes.
 void check_array(const void* array, std::size_t count, std::string_view name);
 [[nodiscard]] std::vector<std::string> texts_of(const char* const* texts, std::size_t count, std::string_view name);
+using Pairs = std::vector<std::pair<std::string, std::string>>;
+[[nodiscard]] Pairs pairs_of(const keel_pair* pairs, std::size_t count, std::string_view name);
 // Converts milliseconds to a Duration. 0 gives `otherwise`.
 [[nodiscard]] Duration duration_of(std::int64_t milliseconds, Duration otherwise, std::string_view name);
 // Like duration_of, but also accepts KEEL_NONE, which gives a zero duration.

@@ -31,7 +31,13 @@ void throw_failure(std::string_view name, int status, const keel_buffer& buffer)
   throw std::runtime_error(fmt::format("{} failed: {}", name, buffer.bytes.substr(0, longest_reason)));
 }
 
-CallbackThread::CallbackThread() : thread_(start_thread([this] { run(); })) {}
+CallbackThread::CallbackThread(keel_thread* lent) {
+  if (lent == nullptr) {
+    thread_ = start_thread([this] { run(); });
+  } else {
+    loan_.emplace(*lent, "callbacks_on").thread().post([this] { run(); });
+  }
+}
 
 void CallbackThread::post(Task callback) {
   std::unique_lock lock(mutex_);
@@ -51,6 +57,7 @@ void CallbackThread::finish() {
   }
   changed_.notify_one();
   if (thread_.joinable()) thread_.join();
+  loan_.reset();
 }
 
 void CallbackThread::run() {

@@ -7,11 +7,13 @@
 #include <cstdint>
 #include <deque>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <thread>
 #include <utility>
 
+#include "c/lent_thread.hpp"
 #include "keel/keel.h"
 #include "keel/port/completion.hpp"
 
@@ -72,7 +74,8 @@ std::string bytes_from(std::string_view name, Function* function, Arguments... a
 // Runs callbacks in order, so that slow ones do not hold up an event loop.
 class CallbackThread {
  public:
-  CallbackThread();
+  // Starts a thread, unless `lent` is one.
+  explicit CallbackThread(keel_thread* lent);
   ~CallbackThread() { finish(); }
   CallbackThread(const CallbackThread&) = delete;
   CallbackThread& operator=(const CallbackThread&) = delete;
@@ -94,6 +97,7 @@ class CallbackThread {
   bool has_ended_ = false;
 
   std::atomic<std::size_t> waiting_ = 0;
+  std::optional<Loan> loan_;
   std::thread thread_;
 };
 

@@ -97,7 +97,7 @@ class Answer {
  private:
   static void tell(Done done, void* user, Result<T>& result) noexcept {
     if (result) return notify(done, user, nullptr, result->lend());
-    const keel_error error = view_of(result.error());
+    const keel_error error = reworded_view_of(result.error());
     notify(done, user, &error, nullptr);
   }
 

@@ -1,6 +1,7 @@
 #include "c/arguments.hpp"
 #include "c/calls.hpp"
 #include "c/handles.hpp"
+#include "c/queue.hpp"
 
 namespace keel::c {
 namespace {
@@ -20,7 +21,7 @@ void read_from_cluster(keel_client& handle, const void* query, std::size_t size,
 }  // namespace
 
 ClientOwner::ClientOwner(const keel_client_options& given)
-    : Owner(keel_client::name, {given.callback_thread != 0, given.log, given.closed, given.user}) {
+    : Owner(keel_client::name, {given.callback_thread != 0, given.log, given.closed, given.user, given.callbacks_on}) {
   ClientOptions options = options_of(given);
   if (given.log != nullptr)
     options.log = [this](std::string_view line) { log(LogLevel::warn, LogSubject::client, line); };
@@ -55,6 +56,12 @@ extern "C" keel_error* keel_client_submit(keel_client* client, const void* comma
 extern "C" keel_error* keel_client_submit_async(keel_client* client, const void* command, size_t size,
                                                 const keel_call_options* options, keel_done done, void* user) {
   return begin_call<Value>(client, done, user, submit_to_cluster, command, size, options);
+}
+
+extern "C" keel_error* keel_client_submit_to(keel_client* client, keel_queue* queue, const keel_submission* commands) {
+  return submit_to(client, queue, commands, [&](std::string_view command, CallOptions options, Ticket ticket) {
+    client->owner->client().submit(command, options, Completion<Applied>(std::move(ticket)));
+  });
 }
 
 extern "C" keel_error* keel_client_read(keel_client* client, const void* query, size_t size,

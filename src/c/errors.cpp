@@ -2,6 +2,8 @@
 
 #include <memory>
 
+#include "c/option_names.hpp"
+
 namespace keel::c {
 namespace {
 
@@ -29,7 +31,8 @@ Error current_exception_as_error() {
 
 void refuse(ErrorCode code, std::string message) { throw Refusal{{code, std::move(message)}}; }
 
-keel_error view_of(const Error& error) noexcept {
+keel_error reworded_view_of(Error& error) noexcept {
+  use_c_names(error.message);
   return {number_of(error.code), number_of(outcome_of(error.code)), error.message.c_str(), error.leader,
           error.first_available, error.other_history ? 1u : 0u};
 }
@@ -37,7 +40,7 @@ keel_error view_of(const Error& error) noexcept {
 keel_error* current_error() noexcept {
   try {
     auto owned = std::make_unique<OwnedError>(OwnedError{{}, current_exception_as_error()});
-    static_cast<keel_error&>(*owned) = view_of(owned->error);
+    static_cast<keel_error&>(*owned) = reworded_view_of(owned->error);
     return owned.release();
   } catch (...) {
     return &no_memory;

@@ -22,8 +22,8 @@ T value_or_refuse(Result<T> result) {
   return std::move(result).value();
 }
 
-// The view is valid as long as `error` exists.
-[[nodiscard]] keel_error view_of(const Error& error) noexcept;
+// Lets the message name the options of keel.h. The view is valid as long as `error` exists.
+[[nodiscard]] keel_error reworded_view_of(Error& error) noexcept;
 // Converts the exception that is being handled. Free the result with `keel_error_free`.
 [[nodiscard]] keel_error* current_error() noexcept;
 

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "c/errors.hpp"
+#include "c/option_names.hpp"
 #include "keel/port/event_log.hpp"
 #include "runtime/port/thread.hpp"
 
@@ -15,7 +16,7 @@ constexpr std::size_t max_waiting_lines = 10'000;
 }  // namespace
 
 Owner::Owner(std::string_view name, const Hooks& hooks) : name_(name), hooks_(hooks) {
-  if (hooks.has_thread) thread_.emplace();
+  if (hooks.has_thread || hooks.lent_thread != nullptr) thread_.emplace(hooks.lent_thread);
 }
 
 Owner::Pass::Pass(Owner& owner) : owner_(owner) {
@@ -50,24 +51,33 @@ void Owner::drop(const std::weak_ptr<void>& part) noexcept {
   if (const std::shared_ptr<void> last = part.lock()) {  // `last` destroys the part after the mutex is released
     const std::scoped_lock lock(mutex_);
     parts_.erase(last.get());
+    early_parts_.erase(last.get());
   }
   leave();
 }
 
+void Owner::release(Parts& parts) {
+  Parts released;  // destroyed unlocked
+  const std::scoped_lock lock(mutex_);
+  released.swap(parts);
+}
+
 void Owner::close() {
+  if (!home_.is_here()) return;
   if (Inside::here() != Place::outside) {
     refuse(ErrorCode::invalid,
            fmt::format("closing a {} inside a callback or a task could wait for itself: use another thread", name_));
   }
   const std::scoped_lock closing(closing_);
   if (is_closed()) return;
+  release(early_parts_);
   stop();
   std::unique_lock lock(mutex_);
   passes_ += closed_mark;
   left_.wait(lock, [this] { return passes_ == closed_mark; });
-  auto parts = std::exchange(parts_, {});
   lock.unlock();
-  parts.clear();
+  release(early_parts_);
+  release(parts_);
   destroy();
   if (thread_) thread_->finish();
   notify(hooks_.closed, hooks_.user);
@@ -76,8 +86,10 @@ void Owner::close() {
 void Owner::abandon(std::shared_ptr<Owner> owner) noexcept {
   // The holder is leaked if there is no thread or no memory to close with: the owner's threads still use the owner.
   keel_error_free(guarded([&] {
-    if (Inside::here() == Place::outside) return owner->close();
+    const bool is_inherited = !owner->home_.is_here();
+    if (!is_inherited && Inside::here() == Place::outside) return owner->close();
     auto* holder = std::make_unique<std::shared_ptr<Owner>>(std::move(owner)).release();
+    if (is_inherited) return;  // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): its threads are in the parent
     start_thread([holder] {
       abandon(std::move(*holder));
       delete holder;
@@ -87,7 +99,8 @@ void Owner::abandon(std::shared_ptr<Owner> owner) noexcept {
 
 void Owner::log(LogLevel level, LogSubject subject, std::string_view text) {
   static_assert(static_cast<int>(LogLevel::error) == KEEL_LOG_ERROR);
-  const auto write = [this, subject](LogLevel at, const std::string& line) {
+  const auto write = [this, subject](LogLevel at, std::string line) {
+    use_c_names(line);
     // The subject's name is a literal, so it is null-terminated.
     notify(hooks_.log, hooks_.user, static_cast<int>(at), to_string(subject).data(), line.c_str());
   };

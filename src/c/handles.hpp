@@ -15,7 +15,10 @@
 #include "keel/base/log_level.hpp"
 #include "keel/client.hpp"
 #include "keel/port/threaded_machine.hpp"
+#include "keel/recipes/machine.hpp"
 #include "keel/replica.hpp"
+#include "keel/storage/database_store.hpp"
+#include "runtime/port/fork.hpp"
 
 namespace keel::c {
 
@@ -29,6 +32,7 @@ class Owner {
     keel_log log = nullptr;
     void (*closed)(void*) = nullptr;
     void* user = nullptr;
+    keel_thread* lent_thread = nullptr;
   };
 
   // Keeps the C++ object from being destroyed. Hold a Pass to start a call, but never while waiting for a result.
@@ -61,9 +65,16 @@ class Owner {
     if (!is_closed()) parts_.emplace(part.get(), part);
     return part;
   }
+  // Like `keep`, but `close` releases the part first of all, while it can still make calls.
+  template <class T>
+  [[nodiscard]] std::weak_ptr<T> keep_until_stop(std::shared_ptr<T> part) {
+    const std::scoped_lock lock(mutex_);
+    if (!is_closed()) early_parts_.emplace(part.get(), part);
+    return part;
+  }
   void drop(const std::weak_ptr<void>& part) noexcept;
 
-  // Throws a Refusal inside a callback or a task.
+  // Throws a Refusal inside a callback or a task. Does nothing in the child of a fork, and neither does `abandon`.
   void close();
   // Called when the handle is freed. Closes the owner on this thread, or on a new thread if this thread may not wait.
   static void abandon(std::shared_ptr<Owner> owner) noexcept;
@@ -83,10 +94,14 @@ class Owner {
   [[nodiscard]] bool enter() noexcept;
   void leave() noexcept;
 
+  using Parts = std::map<const void*, std::shared_ptr<void>>;
+  void release(Parts& parts);
+
   static constexpr std::size_t closed_mark = std::size_t{1} << 30;
 
   const std::string_view name_;
   const Hooks hooks_;
+  const HomeProcess home_;
   std::atomic<std::size_t> waiting_lines_ = 0;
   std::atomic<std::size_t> dropped_lines_ = 0;
   std::optional<CallbackThread> thread_;
@@ -96,7 +111,8 @@ class Owner {
   std::atomic<std::size_t> passes_ = 0;
   std::mutex mutex_;
   std::condition_variable left_;
-  std::map<const void*, std::shared_ptr<void>> parts_;  // guarded by `mutex_`
+  Parts parts_;  // these two are guarded by `mutex_`
+  Parts early_parts_;
 };
 
 // A Replica with its machines.
@@ -106,12 +122,24 @@ class ReplicaOwner final : public Owner {
   ReplicaOwner(const keel_replica_options& given, const keel_machine* machine);
   // The caller must hold a Pass.
   [[nodiscard]] Replica& replica() { return *replica_; }
+  // Null without `sqlite_file`. The caller must hold a Pass, or be a query.
+  [[nodiscard]] DatabaseStore* store() { return store_.get(); }
+  // Null without `recipes`. The caller must hold a Pass.
+  [[nodiscard]] const RecipeMachine* recipe_machine() const { return recipes_ ? &*recipes_ : nullptr; }
+  // Each call that waits until the replica is ready holds a copy.
+  [[nodiscard]] const std::shared_ptr<const void>& waiting_calls() const { return waiting_calls_; }
 
  private:
   void stop() override { replica_->close(); }
   void destroy() override;
+  [[nodiscard]] StateMachine& stack_machines(const keel_replica_options& given);
+  [[nodiscard]] RecipeMachine::Answerer answerer();
 
-  Machine machine_;
+  const std::shared_ptr<const void> waiting_calls_ = std::make_shared<char>();
+  std::optional<Loan> machine_loan_;
+  std::optional<Machine> machine_;
+  std::unique_ptr<DatabaseStore> store_;
+  std::optional<RecipeMachine> recipes_;
   std::optional<ThreadedMachine> threaded_;
   std::optional<SessionMachine> sessions_;
   std::optional<Replica> replica_;

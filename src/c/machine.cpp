@@ -1,11 +1,15 @@
 #include "c/machine.hpp"
 
 #include <algorithm>
+#include <cstring>
 #include <limits>
 #include <stdexcept>
 
+#include <fmt/format.h>
+
 #include "c/arguments.hpp"
 #include "c/callbacks.hpp"
+#include "c/pieces.hpp"
 
 namespace keel::c {
 namespace {
@@ -16,24 +20,149 @@ const Command& executing(const keel_command* command) {
   return *static_cast<const Command*>(internal);
 }
 
-}  // namespace
+// Bounds the work of laying out a run again after the program has executed only a part of it.
+constexpr std::size_t max_run_commands = 256;
+constexpr std::size_t max_run_bytes = 128u << 10;
 
-Machine::Machine(const keel_machine* functions) : functions_(sized(&required(functions, "machine"), "keel_machine")) {
-  if (functions_.execute == nullptr) refuse_null("the machine's execute");
-  if ((functions_.save == nullptr) != (functions_.load == nullptr))
-    refuse(ErrorCode::invalid, "the machine has only one of save and load: give it both or neither");
-  if (functions_.version > std::numeric_limits<std::uint32_t>::max())
+// Outside the methods of users' digests, so a difference stops no member.
+constexpr std::uint32_t loose_method = 0x8000'0001;
+
+keel_machine checked(const keel_machine* given) {
+  const keel_machine machine = sized(&required(given, "machine"), "keel_machine");
+  const auto refuse_both = [](auto* one, auto* other, std::string_view names) {
+    if (one != nullptr && other != nullptr)
+      refuse(ErrorCode::invalid, fmt::format("the machine has both {}: give it one", names));
+  };
+  if (machine.execute == nullptr && machine.execute_run == nullptr) refuse_null("the machine's execute");
+  refuse_both(machine.execute, machine.execute_run, "execute and execute_run");
+  refuse_both(machine.save, machine.save_piece, "save and save_piece");
+  refuse_both(machine.load, machine.load_piece, "load and load_piece");
+  refuse_both(machine.digest, machine.loose_digest, "digest and loose_digest");
+  const bool saves = machine.save != nullptr || machine.save_piece != nullptr;
+  const bool loads = machine.load != nullptr || machine.load_piece != nullptr;
+  if (saves != loads) refuse(ErrorCode::invalid, "the machine has only one of save and load: give it both or neither");
+  if (machine.save_end != nullptr && machine.save_piece == nullptr)
+    refuse(ErrorCode::invalid, "the machine's save_end needs save_piece");
+  if (machine.version > std::numeric_limits<std::uint32_t>::max())
     refuse(ErrorCode::invalid, "invalid version of the machine: expected less than 2^32");
+  return machine;
 }
 
-Reply Machine::execute(const Command& command) {
+// Each timer begins a run, because the command before it may cancel it.
+std::span<const Command> first_run_of(std::span<const Command> commands) {
+  std::size_t count = 1;
+  std::size_t bytes = commands.front().bytes.size();
+  for (; count < std::min(commands.size(), max_run_commands) && !commands[count].is_timer(); ++count) {
+    bytes += commands[count].bytes.size();
+    if (bytes > max_run_bytes) break;
+  }
+  return commands.first(count);
+}
+
+// Appends the replies of a run, of which there must be at least one and at most `most`.
+void split_replies(std::string_view bytes, std::size_t most, Replies& replies) {
+  do {
+    std::uint64_t size = 0;
+    const bool has_size = bytes.size() >= sizeof size;
+    if (has_size) std::memcpy(&size, bytes.data(), sizeof size);
+    if (!has_size || size > bytes.size() - sizeof size || most-- == 0)
+      throw std::runtime_error(
+          "execute_run must append a size and a reply for at least one of its commands, and no more");
+    replies.emplace_back(bytes.substr(sizeof size, size));
+    bytes.remove_prefix(sizeof size + size);
+  } while (!bytes.empty());
+}
+
+}  // namespace
+
+Machine::Machine(const keel_machine* functions, LentThread* thread, keel_thread* versions_on)
+    : functions_(checked(functions)), thread_(thread), versions_(functions_, versions_on) {}
+
+keel_command Machine::view_for_execute(const Command& command) {
   if (command.kind == EntryKind::session)  // a keel_command has no kind, so this would look like a user's command
     throw std::runtime_error(
         "the cluster uses sessions, and this replica was opened without: set `sessions` on every replica");
+  versions_.note_cluster_version(command.version);
   keel_command view = command_of(command, command.time());
   view.version = command.version;
   view.internal = &command;
+  return view;
+}
+
+Reply Machine::execute(const Command& command) {
+  const keel_command view = view_for_execute(command);
   return bytes_from("execute", functions_.execute, functions_.user, &view);
+}
+
+Result<Reply> Machine::execute_in_database(const Command& command) {
+  const keel_command view = view_for_execute(command);
+  const Inside inside(Place::callback);
+  keel_buffer reply;
+  const int status = functions_.execute(functions_.user, &view, &reply);
+  if (reply.has_failed) throw std::bad_alloc();  // this replica stops, because the others may have the memory
+  if (status != 0) return fail(ErrorCode::failed, std::move(reply.bytes));
+  return std::move(reply.bytes);
+}
+
+void Machine::apply(std::span<Command> commands, Index up_to, Completion<Replies> done) {
+  if (functions_.execute_run == nullptr) return SimpleMachine::apply(commands, up_to, std::move(done));
+  Replies replies;
+  replies.reserve(commands.size());
+  while (replies.size() < commands.size()) {
+    const std::span<Command> rest = commands.subspan(replies.size());
+    if (rest.front().claim()) {
+      execute_run(first_run_of(rest), replies);
+    } else {
+      replies.emplace_back();
+    }
+  }
+  done(std::move(replies));
+}
+
+void Machine::execute_run(std::span<const Command> commands, Replies& replies) {
+  run_views_.clear();
+  run_bytes_.clear();
+  for (const Command& command : commands) {
+    run_views_.push_back(view_for_execute(command));
+    if (commands.size() > 1) run_bytes_ += command.text();
+  }
+  keel_run run{run_views_.data(), sizeof(keel_command), commands.size(), run_views_[0].data, run_views_[0].size};
+  if (commands.size() > 1) {
+    run.bytes = run_bytes_.data();
+    run.size = run_bytes_.size();
+  }
+  split_replies(bytes_from("execute", functions_.execute_run, functions_.user, &run), commands.size(), replies);
+  ++runs_;
+}
+
+Result<std::unique_ptr<SnapshotSource>> Machine::snapshot() {
+  if (functions_.save_piece == nullptr) return SimpleMachine::snapshot();
+  return save_in_pieces(functions_, thread_);
+}
+
+void Machine::restore(std::unique_ptr<SnapshotSource> source, Index index, Completion<void> done) {
+  if (functions_.load_piece == nullptr) return SimpleMachine::restore(std::move(source), index, std::move(done));
+  load_in_pieces(functions_, std::move(source), std::move(done));
+}
+
+void Machine::compute_digest(Completion<StateDigest> done) {
+  if (functions_.loose_digest == nullptr) return SimpleMachine::compute_digest(std::move(done));
+  StateDigest digest{.method = loose_method};
+  keel_buffer reason;
+  const int status = [&] {
+    const Inside inside(Place::callback);
+    return functions_.loose_digest(functions_.user, &digest.value, &reason);
+  }();
+  if (status == KEEL_UNSUPPORTED) return done(fail(ErrorCode::unsupported, "this state machine has no digest"));
+  if (status != 0) throw_failure("loose_digest", status, reason);
+  done(digest);
+}
+
+std::uint32_t Machine::version_needed_for(ByteView command) const { return versions_.needed_for(command); }
+
+bool Machine::keeps_its_own_state() const {
+  return functions_.save != nullptr || functions_.save_piece != nullptr || functions_.digest != nullptr ||
+         functions_.loose_digest != nullptr || functions_.execute_run != nullptr;
 }
 
 std::optional<std::string> Machine::save() const {

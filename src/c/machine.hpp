@@ -1,5 +1,10 @@
 #pragma once
 
+#include <atomic>
+#include <optional>
+
+#include "c/lent_thread.hpp"
+#include "c/version_hook.hpp"
 #include "keel/keel.h"
 #include "keel/port/simple_machine.hpp"
 
@@ -8,19 +13,40 @@ namespace keel::c {
 // The state machine that a keel_machine describes.
 class Machine final : public SimpleMachine {
  public:
-  // Throws a Refusal if the functions are incomplete.
-  explicit Machine(const keel_machine* functions);
+  // Throws a Refusal if the functions are incomplete. `thread` is the lent one on which the machine runs, and
+  // `versions_on` is that of the options; both may be null.
+  Machine(const keel_machine* functions, LentThread* thread, keel_thread* versions_on);
 
   Reply execute(const Command& command) override;
+  void apply(std::span<Command> commands, Index up_to, Completion<Replies> done) override;
   std::optional<std::string> save() const override;
   bool load(std::string_view state) override;
+  Result<std::unique_ptr<SnapshotSource>> snapshot() override;
+  void restore(std::unique_ptr<SnapshotSource> source, Index index, Completion<void> done) override;
   [[nodiscard]] std::optional<StateDigest> quick_digest() const override;
+  void compute_digest(Completion<StateDigest> done) override;
   [[nodiscard]] std::uint32_t machine_version() const override;
+  [[nodiscard]] std::uint32_t version_needed_for(ByteView command) const override;
+  [[nodiscard]] bool takes_timer_batches() const override { return true; }
+  [[nodiscard]] std::uint64_t steps_finished() const override { return SimpleMachine::steps_finished() + runs_; }
+
   // For ClientPortOptions::answer.
   [[nodiscard]] std::function<std::string(std::string_view)> answerer() const;
+  // Whether it has functions that a database has no use for.
+  [[nodiscard]] bool keeps_its_own_state() const;
+  // Like `execute`, for a database: the error of a command that fails is its reply.
+  [[nodiscard]] Result<Reply> execute_in_database(const Command& command);
 
  private:
+  [[nodiscard]] keel_command view_for_execute(const Command& command);
+  void execute_run(std::span<const Command> commands, Replies& replies);
+
   const keel_machine functions_;
+  LentThread* const thread_;
+  mutable VersionHook versions_;
+  std::atomic<std::uint64_t> runs_ = 0;  // calls of `execute_run` that have returned
+  std::vector<keel_command> run_views_;  // these two keep their memory from one run to the next
+  std::string run_bytes_;
 };
 
 // The C form of a Command or a FollowedCommand, without the fields that only the former has.

@@ -2,6 +2,13 @@
 #include "c/arguments.hpp"
 #include "c/calls.hpp"
 #include "c/handles.hpp"
+#include "c/metrics.hpp"
+#include "c/option_names.hpp"
+#include "c/queue.hpp"
+#include "c/settings.hpp"
+#include "c/sql.hpp"
+#include "c/tuning.hpp"
+#include "server/process/host_core.hpp"
 
 namespace keel::c {
 namespace {
@@ -16,7 +23,8 @@ constexpr auto submit_to_replica = [](keel_replica& handle, const void* command,
 void read_from_replica(keel_replica& handle, keel_query query, void* user, const keel_call_options* options,
                        Completion<Value> done) {
   if (query == nullptr) refuse_null("query");
-  const auto ask = [query, user](const ReadPoint& point) {
+  const auto ask = [query, user, store = handle.owner->store()](const ReadPoint& point) {
+    const SqlQuery sql(store);
     return Value(bytes_from("the query", query, user, point.applied.value(), point.time.time_since_epoch().count()),
                  {.term = Term(), .index = point.applied});
   };
@@ -26,20 +34,60 @@ void read_from_replica(keel_replica& handle, keel_query query, void* user, const
 }  // namespace
 
 ReplicaOwner::ReplicaOwner(const keel_replica_options& given, const keel_machine* machine)
-    : Owner(keel_replica::name, {given.callback_thread != 0, given.log, given.closed, given.user}), machine_(machine) {
+    : Owner(keel_replica::name, {given.callback_thread != 0, given.log, given.closed, given.user, given.callbacks_on}) {
   ReplicaOptions options = options_of(given);
-  options.clients.answer = machine_.answerer();
+  if (given.machine_on != nullptr) machine_loan_.emplace(*given.machine_on, "machine_on");
+  LentThread* const lent = machine_loan_ ? &machine_loan_->thread() : nullptr;
+  if (machine != nullptr || given.recipes == 0) machine_.emplace(machine, lent, given.versions_on);
+  if (given.recipes != 0 && !text_or_empty(given.sqlite_file).empty())
+    refuse(ErrorCode::invalid, "`recipes` keep their state in memory, and do not work with `sqlite_file`");
+  if (machine_) store_ = make_store(given, *machine_, lent);
+  if (store_) options.make_log = store_->log();
+  StateMachine& outermost = stack_machines(given);
+  options.clients.answer = answerer();
+  options.admin.metrics = metrics_of(given, threaded_ ? &threaded_->executor() : nullptr);
   if (given.log != nullptr) options.log = [this](const LogLine& line) { log(line.level, line.subject, line.text); };
-  StateMachine* outermost = &machine_;
-  if (given.machine_thread != 0) outermost = &threaded_.emplace(*outermost);
-  if (given.sessions != 0) outermost = &sessions_.emplace(*outermost);
-  replica_.emplace(value_or_refuse(Replica::open(std::move(options), *outermost)));
+  auto opened = Replica::open(std::move(options), outermost);
+  if (!opened) use_c_name_of_time(opened.error().message);
+  replica_.emplace(value_or_refuse(std::move(opened)));
+  if (given.lease_ms > 0) share_lease(*replica_, std::chrono::milliseconds(given.lease_ms));
+}
+
+StateMachine& ReplicaOwner::stack_machines(const keel_replica_options& given) {
+  StateMachine* outermost = machine_ ? &*machine_ : nullptr;
+  if (store_) outermost = store_.get();
+  if (outermost == nullptr) {
+    outermost = &recipes_.emplace();
+  } else if (given.recipes != 0) {
+    outermost = &recipes_.emplace(*outermost);
+  }
+  if (machine_loan_) {
+    outermost = &threaded_.emplace(*outermost, machine_loan_->thread());
+  } else if (given.machine_thread != 0) {
+    outermost = &threaded_.emplace(*outermost);
+  }
+  if (given.sessions != 0) outermost = &sessions_.emplace(*outermost, Tuning(given).session_limits());
+  return *outermost;
+}
+
+RecipeMachine::Answerer ReplicaOwner::answerer() {
+  RecipeMachine::Answerer own = machine_ ? machine_->answerer() : nullptr;
+  if (recipes_) return recipes_->answerer(std::move(own));
+  if (!own) return own;
+  return [this, own](std::string_view query) {
+    const SqlQuery sql(store());
+    return own(query);
+  };
 }
 
 void ReplicaOwner::destroy() {
   replica_.reset();
   sessions_.reset();
   threaded_.reset();
+  recipes_.reset();
+  store_.reset();
+  machine_.reset();
+  machine_loan_.reset();
 }
 
 extern "C" keel_error* keel_replica_open(const keel_replica_options* options, const keel_machine* machine,
@@ -73,6 +121,14 @@ extern "C" keel_error* keel_replica_submit(keel_replica* replica, const void* co
 extern "C" keel_error* keel_replica_submit_async(keel_replica* replica, const void* command, size_t size,
                                                  const keel_call_options* options, keel_done done, void* user) {
   return begin_call<Value>(replica, done, user, submit_to_replica, command, size, options);
+}
+
+// A ticket may be answered within the node's turn, so this skips the task that Replica posts for each callback.
+extern "C" keel_error* keel_replica_submit_to(keel_replica* replica, keel_queue* queue,
+                                              const keel_submission* commands) {
+  return submit_to(replica, queue, commands, [&](std::string_view command, CallOptions options, Ticket ticket) {
+    host_of(replica->owner->replica()).group().calls().submit(command, options.timeout, std::move(ticket));
+  });
 }
 
 extern "C" keel_error* keel_replica_read(keel_replica* replica, keel_query query, void* user,

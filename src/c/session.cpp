@@ -1,5 +1,6 @@
 #include "c/calls.hpp"
 #include "c/handles.hpp"
+#include "c/queue.hpp"
 
 struct keel_session {
   static constexpr std::string_view name = "session";
@@ -55,6 +56,13 @@ extern "C" keel_error* keel_session_submit(keel_session* session, const void* co
 extern "C" keel_error* keel_session_submit_async(keel_session* session, const void* command, size_t size,
                                                  const keel_call_options* options, keel_done done, void* user) {
   return begin_call<Value>(session, done, user, submit_in_session, command, size, options);
+}
+
+extern "C" keel_error* keel_session_submit_to(keel_session* session, keel_queue* queue,
+                                              const keel_submission* commands) {
+  return submit_to(session, queue, commands, [&](std::string_view command, CallOptions options, Ticket ticket) {
+    session->session.lock()->submit(command, options, Completion<Applied>(std::move(ticket)));
+  });
 }
 
 extern "C" void keel_session_free(keel_session* session) {

@@ -88,7 +88,9 @@ def main(library):
 
     symbols = subprocess.check_output(["nm", "--dynamic", "--defined-only", library], text=True).splitlines()
     exported = {line.split()[2] for line in symbols if line.split()[1] != "A"}  # "A" is the version's own name
-    differences = exported ^ {f"{name}@@KEEL_C_1" for name in functions}
+    others = [re.sub(r"//.*", "", header.read_text()) for header in INCLUDE.glob("keel/*.h") if header.name != "keel.h"]
+    declared = {*functions, *re.findall(r"\b(keel_\w+)\(", "".join(others))}
+    differences = exported ^ {f"{name}@@KEEL_C_1" for name in declared}
     assert not differences, f"exported or declared, but not both: {sorted(differences)}"
     assert "[libkeel-c.so.1]" in subprocess.check_output(["readelf", "--dynamic", library], text=True)
     check_python(lines, functions)

@@ -1,0 +1,10 @@
+#pragma once
+
+#include "keel/replica.hpp"
+
+namespace keel::c {
+
+// Only a shared setting can turn leases on. Whenever the replica leads a cluster without that setting, it sets it.
+void share_lease(Replica& replica, Duration lease);
+
+}  // namespace keel::c
