@@ -8,9 +8,13 @@ import keel
 class Reminders(keel.Machine):
     """Each command comes back half a second later. Keel keeps the timers, so there is no other state."""
 
-    def execute(self, command: keel.Command) -> None:
-        if not command.is_timer:
-            command.schedule(str(command.index), command.time + 0.5, command.data)
+    def execute(self, command: keel.Command) -> str:
+        try:
+            if not command.is_timer:
+                command.schedule(str(command.index), command.time + 0.5, command.data)
+        except (keel.TooLargeError, keel.OverloadedError) as error:  # the same on every replica
+            return f"refused: {error}"
+        return "ok"
 
     def save(self) -> bytes:
         return b""
@@ -30,13 +34,15 @@ async def main(address: str, directory: str, *texts: str) -> None:
         replica.while_leading(announce)
         session = await replica.open_session_async(timeout=60)
         applied = await asyncio.gather(*(session.submit_async(text, timeout=60) for text in texts))
-        waiting = {str(each.index).encode() for each in applied}
-        async for command in replica.follow(min(each.index for each in applied)):
+        for refusal in (each.text for each in applied if each.text != "ok"):
+            print(refusal, file=sys.stderr)
+        waiting = {str(each.index).encode() for each in applied if each.text == "ok"}
+        consumer = replica.follow(min((each.index for each in applied), default=1))
+        while waiting:
+            command = await anext(consumer)
             if command.timer_id in waiting:
                 print(command.text)
                 waiting.remove(command.timer_id)
-            if not waiting:
-                break
 
 
 asyncio.run(main(*sys.argv[1:]))

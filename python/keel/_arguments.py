@@ -4,12 +4,13 @@ import math
 import numbers
 import operator
 import os
-from typing import Any, Iterable, Literal, get_args
+from typing import Any, Callable, Iterable, Literal, Mapping, get_args
 
 from . import _abi
 
 Data = str | bytes | bytearray | memoryview
 File = str | os.PathLike[str]
+Setting = bool | int | float | str
 ReadLevel = Literal["linearizable", "lease", "bounded", "local"]
 
 
@@ -21,7 +22,7 @@ def as_bytes(data: Data, name: str) -> bytes:
     raise TypeError(f"{name} must be str or bytes, not {type(data).__name__}")
 
 
-def as_text(text: File | None, name: str) -> bytes | None:
+def as_text(text: File | bytes | None, name: str) -> bytes | None:
     if text is None:
         return None
     if not isinstance(text, (str, bytes, os.PathLike)):
@@ -37,6 +38,26 @@ def as_texts(texts: Iterable[str], name: str) -> Any:
         raise TypeError(f"{name} must be a list of addresses, not one string")
     encoded = [as_text(text, name) for text in texts]
     return (ctypes.c_char_p * len(encoded))(*encoded)
+
+
+def as_pairs(values: Mapping[str, Any], name: str, text_of: Callable[[str, Any], str]) -> Any:
+    if not isinstance(values, Mapping):
+        raise TypeError(f"{name} must be a dict, not {type(values).__name__}")
+    pairs = [_abi.Pair(as_text(key, f"a name in {name}"), as_text(text_of(key, value), key))
+             for key, value in values.items()]
+    return (_abi.Pair * len(pairs))(*pairs)
+
+
+def setting_text(name: str, value: Setting) -> str:
+    """As Keel's programs take it. Text is passed as it is, so it may have a unit."""
+    if isinstance(value, str):
+        return value
+    if isinstance(value, bool):
+        return "yes" if value else "no"
+    if not isinstance(value, (int, float)):
+        raise TypeError(f"{name} must be a number, a bool or str, not {type(value).__name__}")
+    number = f"{value:d}" if isinstance(value, int) else f"{value:.9f}".rstrip("0").rstrip(".")
+    return number + "s" if name.endswith(("timeout", "interval", "lease")) else number
 
 
 def as_number(number: int | None, name: str, bits: int = 64) -> int:

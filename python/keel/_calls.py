@@ -1,14 +1,31 @@
 """Calls of keel.h as futures. Blocking calls wait for one too, so that Ctrl-C works."""
-import asyncio
 import dataclasses
-from concurrent.futures import Future
 from typing import Any, Callable, TypeVar
 
 from . import _abi
 from ._errors import FailedError, InvalidError, Outcome, check, error_of
 from ._handles import Handle, keep, kept
+from ._threads import Future
 
 T = TypeVar("T")
+
+
+@dataclasses.dataclass(frozen=True)
+class Applied:
+    """The machine's reply to a command, and the command's place in the log."""
+    reply: bytes
+    index: int
+    term: int
+
+    @property
+    def text(self) -> str:
+        """The reply as UTF-8."""
+        return self.reply.decode(errors="replace")
+
+
+def applied_at(address: int) -> Applied:
+    result = _abi.Result.from_address(address)
+    return Applied(_abi.bytes_at(result.data, result.size), result.index, result.term)
 
 
 @dataclasses.dataclass
@@ -42,11 +59,16 @@ def _passable(raised: BaseException) -> BaseException:
 def begin(target: object, convert: Callable[[int], T], function: str, handle: Handle,
           *arguments: object) -> "Future[T]":
     """Calls keel_FUNCTION_async."""
+    call: Callable[..., int | None] = getattr(_abi.library(), f"keel_{function}_async")
+    return begin_with(target, convert, lambda done, user: call(handle.usable(), *arguments, done, user))
+
+
+def begin_with(target: object, convert: Callable[[int], T], start: Callable[[object, int], int | None]) -> "Future[T]":
+    """`start` makes the call with a `done` and a `user`, and returns the address of its error."""
     future: Future[T] = Future()
-    future.set_running_or_notify_cancel()  # a call cannot be taken back
     number = keep(_Call(future, convert, target))
     try:
-        check(getattr(_abi.library(), f"keel_{function}_async")(handle.usable(), *arguments, _done, number))
+        check(start(_done, number))
     except Exception:  # after a KeyboardInterrupt, the call may have begun
         kept.pop(number, None)
         raise
@@ -58,16 +80,16 @@ def converter_of(number: int) -> Any:
     return kept[number].convert
 
 
-def _check_may_wait() -> None:
-    if _abi.library().keel_in_callback():
+def check_may_wait() -> None:
+    if _abi.with_gil("in_callback")():
         raise InvalidError("a machine, a query or a log handler must not wait for Keel: use another thread")
 
 
 def wait(start: Callable[..., "Future[T]"], *arguments: object) -> T:
-    _check_may_wait()
+    check_may_wait()
     return start(*arguments).result()
 
 
 async def wait_async(start: Callable[..., "Future[T]"], *arguments: object) -> T:
-    _check_may_wait()
-    return await asyncio.wrap_future(start(*arguments))
+    check_may_wait()
+    return await start(*arguments).result_async()

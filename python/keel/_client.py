@@ -1,13 +1,12 @@
 """For programs outside the cluster."""
-from concurrent.futures import Future
 from typing import Iterable
 
 from . import _abi
 from ._arguments import Data, File, ReadLevel, as_bytes, as_text, as_texts, call_options
-from ._calls import begin, wait, wait_async
+from ._calls import applied_at, begin, wait, wait_async
 from ._handles import log
 from ._owner import Owner
-from ._submitter import applied_at
+from ._threads import Future
 
 
 class Client(Owner):
@@ -22,11 +21,11 @@ class Client(Owner):
                  token_file: File | None = None, tls_directory: File | None = None, user: str | None = None,
                  password_file: File | None = None) -> None:
         addresses = as_texts(servers, "servers")
-        super().__init__(_abi.ClientOptions(
+        super().__init__({"callbacks_on": "client callbacks"}, _abi.ClientOptions(
             cluster=as_text(cluster, "cluster"), servers=addresses, server_count=len(addresses),
             exactly_once=bool(exactly_once), token_file=as_text(token_file, "token_file"),
             tls_directory=as_text(tls_directory, "tls_directory"), user_name=as_text(user, "user"),
-            password_file=as_text(password_file, "password_file"), log=log, callback_thread=True))
+            password_file=as_text(password_file, "password_file"), log=log))
 
     def read(self, query: Data, *, level: ReadLevel = "linearizable", max_age: float | None = None,
              timeout: float | None = None) -> bytes:

@@ -1,11 +1,9 @@
 """Following the log."""
 import collections
 import contextlib
-import ctypes
 import dataclasses
 import threading
 import time
-from concurrent.futures import Future
 from typing import Iterator, NamedTuple
 
 from . import _abi
@@ -14,6 +12,7 @@ from ._errors import ConflictError, StoppingError
 from ._handles import Handle
 from ._machine import Command, command_at
 from ._submitter import Closing
+from ._threads import Future
 
 DEFAULT_WAIT = 10.0
 LONGEST_POLL = 0.25  # of one call of the library, which a cancellation cannot end: the next call waits for it
@@ -163,7 +162,6 @@ class Consumer(Closing):
     def _earlier_call(self) -> "Future[None]":
         """Completes when no call is pending."""
         ended: Future[None] = Future()
-        ended.set_running_or_notify_cancel()
         if self._pending is None:
             ended.set_result(None)
         else:
@@ -196,7 +194,7 @@ class Consumer(Closing):
 
     def _store_piece(self, address: int) -> None:
         piece = _abi.Result.from_address(address)
-        self._pieces[piece.offset:] = ctypes.string_at(piece.data, piece.size)
+        self._pieces[piece.offset:] = _abi.bytes_at(piece.data, piece.size)
         if piece.is_last:
             self._snapshot = Snapshot(piece.index, bytes(self._pieces))
             self._pieces.clear()

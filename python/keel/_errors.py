@@ -1,5 +1,7 @@
 """Keel's errors: a class for each code. docs/reference/errors.md says what to do about each."""
 import enum
+import re
+from typing import Any
 
 from . import _abi
 
@@ -14,6 +16,7 @@ class Outcome(enum.Enum):
 class Error(Exception):
     """The base of Keel's errors. The text is for people; programs use the class and `outcome`."""
     code = "unknown"  # the name in the manual
+    _refuses_timer = False  # it comes from Command.schedule, and so on every replica alike
 
     def __init__(self, message: str, outcome: Outcome = Outcome.NOT_APPENDED, leader: int = 0,
                  first_available: int = 0, other_history: bool = False) -> None:
@@ -170,9 +173,31 @@ class DeniedError(Error):
 _classes = {each.code: each for each in Error.__subclasses__()}
 
 
+# The library names the options of keel.h. No pattern matches a plain word, which may be from the user's own text.
+_PYTHON_NAMES: list[tuple[str, Any]] = [
+    (r"KEEL_START_([A-Z_]+)", lambda found: f'start="{found[1].lower()}"'),
+    (r"KEEL_TLS_([A-Z]+)", lambda found: f'tls_mode="{found[1].lower()}"'),
+    (r"\b(election_timeout|heartbeat_interval|lease|check_interval|max_machine_stall)_ms is ", r"\1 is "),
+    (r"`(wait|linger|timeout)_ms`", r"`\1`"),
+    (r"`(user|history)_(name|number)`", r"`\1`"),
+    (r"`(save|load)_piece`", r"`\1_stream`"),
+    (r"`sqlite_schema`", "SqliteStore.schema"),
+    (r"(that )?`sqlite_file`", "a SqliteStore"),
+]
+
+
+def message_of(text: bytes) -> str:
+    """A message of the library, with the names that options have in Python."""
+    message = text.decode(errors="replace")
+    if "_" in message:
+        for pattern, replacement in _PYTHON_NAMES:
+            message = re.sub(pattern, replacement, message)
+    return message
+
+
 def error_of(given: _abi.Error) -> Error:
     kind = _classes.get(_abi.library().keel_code_name(given.code).decode(), Error)
-    return kind(given.message.decode(errors="replace"), Outcome(given.outcome), given.leader, given.first_available,
+    return kind(message_of(given.message), Outcome(given.outcome), given.leader, given.first_available,
                 bool(given.other_history))
 
 

@@ -2,21 +2,24 @@
 
 Keel's threads call into Python, so every replica and client is closed before the interpreter ends.
 """
-import _thread
+import asyncio
 import atexit
+import contextlib
 import ctypes
 import itertools
 import logging
 import os
+import sys
 import threading
-from concurrent.futures import Future
 from typing import Any, Callable
 
 from . import _abi
-from ._errors import InvalidError, check
+from ._errors import InvalidError, check, message_of
+from ._threads import Event, Future, start
 
 logger = logging.getLogger("keel")
 this_thread = threading.local()  # has `is_task` while it runs a function of while_leading
+blocked_loops: list[asyncio.AbstractEventLoop | None] = []  # whose threads wait in a `close`
 
 kept: dict[int, Any] = {}  # by the numbers that callbacks get as `user`
 _numbers = itertools.count(1)
@@ -28,38 +31,31 @@ def keep(thing: object) -> int:
     return number
 
 
-@_abi.Ended
-def forget(number: int) -> None:
-    del kept[number]
-
-
 @_abi.Log
 def log(_: int, level: int, subject: bytes, text: bytes) -> None:
     levels = (5, logging.DEBUG, logging.INFO, logging.WARNING, logging.ERROR)
-    logger.getChild(subject.decode()).log(levels[min(level, 4)], "%s", text.decode(errors="replace"))
+    logger.getChild(subject.decode()).log(levels[min(level, 4)], "%s", message_of(text))
 
 
 def may_wait_for_an_end() -> bool:
     return not _abi.library().keel_in_callback() and not hasattr(this_thread, "is_task")
 
 
-def in_background(work: Callable[[], None]) -> "Future[None]":
-    """For a blocking function of keel.h: Ctrl-C interrupts the wait for a future, but not that function."""
-    future: Future[None] = Future()
-    future.set_running_or_notify_cancel()
-
-    def run() -> None:
-        try:
-            work()
-            future.set_result(None)
-        except Exception as error:
-            future.set_exception(error)
-
+def running_loop() -> asyncio.AbstractEventLoop | None:
     try:
-        _thread.start_new_thread(run, ())  # takes no lock, which the garbage collector's thread might hold
-    except RuntimeError:  # the interpreter is ending
-        run()
-    return future
+        return asyncio.get_running_loop()
+    except RuntimeError:
+        return None
+
+
+def wait_for_an_end(closing: "Future[None]") -> None:
+    """Closing waits for leader tasks, which must learn that their loop cannot run meanwhile."""
+    loop = running_loop()
+    blocked_loops.append(loop)
+    try:
+        closing.result()
+    finally:
+        blocked_loops.remove(loop)
 
 
 class Handle:
@@ -67,6 +63,7 @@ class Handle:
 
     def __init__(self, kind: str, address: int | None = None) -> None:
         self._as_parameter_ = self.output = ctypes.c_void_p(address)  # for ctypes; for the function that opens it
+        self.kind = kind  # as in the names of keel.h
         self._process = os.getpid()
         self._free = getattr(_abi.library(), f"keel_{kind}_free")
 
@@ -88,23 +85,61 @@ class Handle:
 
 
 class OwnerHandle(Handle):
-    """That of a replica or a client, which has threads until it is closed."""
+    """That of a replica or a client, which has threads until it is closed.
+
+    One of them does the closing, because Ctrl-C interrupts no function of keel.h. It is started beforehand: the garbage
+    collector must take no lock, and Python 3.12 starts no thread at exit.
+    """
 
     def __init__(self, kind: str) -> None:
         super().__init__(kind)
-        self._close = getattr(_abi.library(), f"keel_{kind}_close")
+        self._lent: list[tuple[Handle, Event]] = []  # each with the event of its end
+        self._closing = Event()
+        self._closed: Future[None] = Future()
+        start(f"keel {kind} closer", self._close_when_asked)
         _running.add(self)
+
+    def lend_thread(self, purpose: str) -> int | None:
+        """Starts a thread for the library, and returns the address of its keel_thread."""
+        thread, ended = Handle("thread"), Event()
+        check(_abi.library().keel_thread_open(thread.output))
+
+        def run() -> None:
+            try:
+                check(_abi.library().keel_thread_run(thread))
+            finally:
+                ended.set()
+
+        start(f"keel {purpose}", run)
+        self._lent.append((thread, ended))
+        return thread.output.value
 
     def is_running(self) -> bool:
         return self in _running and not self.is_inherited()
 
-    def close(self) -> "Future[None]":
-        def work() -> None:
-            if self.output and self.is_running():
-                check(self._close(self))
-            _running.discard(self)
+    def is_closing(self) -> bool:
+        return self._closing.is_set()
 
-        return in_background(work)
+    def close(self) -> "Future[None] | None":
+        if self.is_inherited():
+            return None
+        self._closing.set()
+        return self._closed
+
+    def _close_when_asked(self) -> None:
+        self._closing.block()
+        library = _abi.library()
+        try:
+            if self.output:
+                check(getattr(library, f"keel_{self.kind}_close")(self))
+            for thread, ended in self._lent:
+                library.keel_thread_stop(thread)
+                ended.block()
+        except Exception as error:
+            self._closed.set_exception(error)
+        else:
+            _running.discard(self)
+            self._closed.set_result(None)
 
 
 _running: set[OwnerHandle] = set()
@@ -113,7 +148,12 @@ _running: set[OwnerHandle] = set()
 @atexit.register
 def _close_all() -> None:
     try:
-        for closing in [handle.close() for handle in list(_running) if handle.is_running()]:
-            closing.result()
-    except KeyboardInterrupt:  # a machine or a task does not return, and would crash an interpreter that ends
-        os._exit(130)
+        for closing in [handle.close() for handle in list(_running)]:
+            if closing is not None:
+                closing.finished.block()
+    except BaseException as raised:  # from a signal handler. A machine that still runs would crash the interpreter
+        for stream in (sys.stdout, sys.stderr):
+            with contextlib.suppress(Exception):
+                stream.flush()
+        status = raised.code if isinstance(raised, SystemExit) else 130 if isinstance(raised, KeyboardInterrupt) else 1
+        os._exit(status if isinstance(status, int) else 0 if status is None else 1)

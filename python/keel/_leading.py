@@ -1,21 +1,24 @@
 """Work that runs only on the leader."""
+import asyncio
+import contextlib
+import contextvars
+import dataclasses
 import inspect
-import threading
-from concurrent.futures import Future
-from typing import Callable
+from typing import Any, Callable, Coroutine
 
 from . import _abi
-from ._errors import check
-from ._handles import Handle, forget, in_background, keep, kept, logger, this_thread
+from ._errors import Error, check
+from ._handles import Handle, OwnerHandle, blocked_loops, keep, kept, logger, running_loop, this_thread
 from ._submitter import Closing
+from ._threads import Event, Future, start
 
-_LOOK_MS = 100  # how often a run looks whether its function has returned
+_LOOK = 0.02  # how often a run that has ended looks whether its event loop can still finish it
 
 
 class Leadership:
     """One time of leadership. It may be used on any thread, also after its end."""
 
-    def __init__(self, token: int, ended: threading.Event) -> None:
+    def __init__(self, token: int, ended: Event) -> None:
         # Higher than that of every earlier run. Send it with each write to another system, which refuses lower ones.
         self.token = token
         self._ended = ended
@@ -26,53 +29,130 @@ class Leadership:
         return self._ended.is_set()
 
     def wait(self, timeout: float | None = None) -> bool:
-        """Returns `has_ended`: as soon as that is true, or after `timeout`."""
+        """Returns `has_ended`: as soon as that is true, or after `timeout`. A coroutine is cancelled instead."""
         return self._ended.wait(timeout)
 
 
+@dataclasses.dataclass
+class _Run:
+    address: int  # of the keel_leadership, which is valid until `returned` is set
+    ended: Event = dataclasses.field(default_factory=Event)
+    returned: Event = dataclasses.field(default_factory=Event)
+
+
 @_abi.TaskFunction
-def _run(number: int, address: int) -> None:
-    """`address` is valid only during this call, so the function gets an event, which a second thread sets."""
-    ended = threading.Event()
+def _lead(number: int, address: int) -> None:
+    """Keel's thread blocks signals and has no lasting state in Python, so it only watches the leadership."""
+    run = _Run(address)
+    kept[number]._next.set_result(run)
+    _abi.library().keel_leadership_wait(address, _abi.NONE)
+    run.ended.set()
+    run.returned.block()
 
-    def watch() -> None:
-        while not ended.is_set() and not _abi.library().keel_leadership_wait(address, _LOOK_MS):
-            pass
-        ended.set()
 
-    leadership = Leadership(_abi.library().keel_leadership_token(address), ended)
-    watching = in_background(watch)
-    this_thread.is_task = True
-    try:
-        kept[number].function(leadership)
-    except BaseException:
-        logger.exception("a function of while_leading raised an exception")
-    finally:
-        del this_thread.is_task
-        ended.set()
-        watching.result()
+@_abi.Ended
+def _end(number: int) -> None:
+    kept.pop(number)._next.set_result(None)
+
+
+def _comes_from_keel(raised: BaseException, depth: int = 16) -> bool:
+    """Also if the program or a task group has wrapped the error."""
+    if isinstance(raised, Error):
+        return True
+    cause = raised.__cause__ or raised.__context__
+    inner = getattr(raised, "exceptions", None) or ([cause] if cause else [])
+    return depth > 0 and bool(inner) and all(_comes_from_keel(each, depth - 1) for each in inner)
 
 
 class LeaderTask(Closing):
     """Runs until it or its replica is closed, also if nothing refers to it. Closing waits for the function."""
 
-    def __init__(self, replica: Handle, function: Callable[[Leadership], object]) -> None:
+    def __init__(self, replica: OwnerHandle, function: Callable[[Leadership], object]) -> None:
         """Only for `while_leading`."""
-        if not callable(function) or inspect.iscoroutinefunction(function):
-            raise TypeError("while_leading needs a plain function; it may call asyncio.run")
+        self._loop = running_loop()
+        if not callable(function):
+            raise TypeError(f"while_leading needs a function, not {type(function).__name__}")
+        if inspect.iscoroutinefunction(function) and self._loop is None:
+            raise TypeError("a coroutine function runs on the caller's event loop: call while_leading in a coroutine")
         self.function = function
-        self._handle = Handle("task")
-        self._lock = threading.Lock()
+        self._replica = replica
+        self._context = contextvars.copy_context()
+        self._next: Future[_Run | None] = Future()  # None: the task has ended
+        self._closed: Future[None] = Future()
+        handle = Handle("task")
+        self._handle: Handle | None = handle
+        start("keel leader task", self._serve)
         number = keep(self)
         try:
-            check(_abi.library().keel_replica_while_leading(replica, _run, forget, number, self._handle.output))
+            check(_abi.library().keel_replica_while_leading(replica, _lead, _end, number, handle.output))
         except Exception:
-            del kept[number]
+            kept.pop(number)._next.set_result(None)
             raise
 
-    def _close(self) -> "Future[None]":
-        def work() -> None:
-            with self._lock:
-                self._handle.free()
+    def _close(self) -> "Future[None] | None":
+        if self._replica.is_inherited():
+            return None
+        if (handle := self._handle) is not None:
+            _abi.library().keel_task_stop(handle)
+        return self._closed
 
-        return in_background(work)
+    def _serve(self) -> None:
+        this_thread.is_task = True
+        while self._next.finished.block() and (run := self._next.result()) is not None:
+            self._next = Future()
+            try:
+                self._call(run)
+            except BaseException as raised:
+                self._report(run, raised)
+            finally:
+                _abi.library().keel_leadership_end(run.address)
+                run.returned.set()
+        self._handle = None
+        self._closed.set_result(None)
+
+    def _call(self, run: _Run) -> None:
+        result = self.function(Leadership(_abi.library().keel_leadership_token(run.address), run.ended))
+        if not inspect.iscoroutine(result):
+            return
+        if self._loop is not None and not self._loop.is_closed():
+            return self._await(result, self._loop, run.ended)
+        result.close()
+        self._close()
+        if self._loop is None:
+            raise TypeError("the function returned a coroutine, but while_leading was called without an event loop")
+
+    def _await(self, coroutine: Coroutine[Any, Any, Any], loop: asyncio.AbstractEventLoop, ended: Event) -> None:
+        """Runs the coroutine as a task of the loop, and cancels that when the leadership ends."""
+        outcome: Future[BaseException | None] = Future()
+
+        def begin() -> None:
+            task = loop.create_task(coroutine, name="keel leader task")
+            task.add_done_callback(lambda _: outcome.set_result(None if task.cancelled() else task.exception()))
+
+            def cancel() -> None:
+                with contextlib.suppress(RuntimeError):  # the loop is closed
+                    loop.call_soon_threadsafe(task.cancel)
+
+            ended.when_set(cancel)
+
+        loop.call_soon_threadsafe(begin, context=self._context)
+        either = Event()
+        outcome.finished.when_set(either.set)
+        ended.when_set(either.set)
+        either.block()
+        while not outcome.finished.block(_LOOK):
+            if not loop.is_running() or loop in blocked_loops:
+                return  # the loop cancels the task if it goes on
+        if (raised := outcome.result()) is not None:
+            raise raised
+
+    def _report(self, run: _Run, raised: BaseException) -> None:
+        """Calls are expected to fail when the leadership ends, so their errors are no fault then."""
+        library = _abi.library()
+        with contextlib.suppress(BaseException):  # of a log handler or of __str__; this thread must go on
+            is_over = self._replica.is_closing() or library.keel_leadership_wait(run.address, 0)
+            if is_over and _comes_from_keel(raised):
+                logger.debug("a function of while_leading ended with its leadership: %r", raised)
+                return
+            library.keel_leadership_fail(run.address, type(raised).__name__.encode())
+            logger.error("a function of while_leading raised an exception", exc_info=raised)

@@ -1,12 +1,10 @@
 """The state machine."""
 import abc
-import ctypes
-from typing import Any, Callable
+from typing import IO, Iterable
 
 from . import _abi
-from ._arguments import Data, as_bytes, as_number, as_seconds
-from ._errors import InvalidError, check
-from ._handles import kept, logger
+from ._arguments import Data, as_bytes, as_seconds
+from ._errors import Error, FailedError, InvalidError, check
 
 
 class Command:
@@ -35,17 +33,22 @@ class Command:
     def schedule(self, id: Data, time: float, data: Data = b"") -> None:
         """Sets or replaces a timer: when the log's time has reached `time`, the machine gets a command for it.
 
-        Its errors are the same on every replica: InvalidError (an empty id), TooLargeError, OverloadedError.
+        Its errors are the same on every replica: InvalidError (an empty id), TooLargeError, OverloadedError. If
+        `execute` does not catch one, only this command ends there, and the error's class and text are its reply.
         """
         name, content = as_bytes(id, "id"), as_bytes(data, "data")
         milliseconds = round(min(max(as_seconds(time, "time") * 1000, -2**62), 2**62))
-        check(_abi.library().keel_command_schedule(self._executed(), name, len(name), milliseconds, content,
-                                                   len(content)))
+        address = self._executed()
+        try:
+            check(_abi.with_gil("command_schedule")(address, name, len(name), milliseconds, content, len(content)))
+        except Error as error:
+            error._refuses_timer = not isinstance(error, FailedError)  # such as a lack of memory
+            raise
 
     def cancel(self, id: Data) -> bool:
         """Removes a timer. False if there is none."""
         name = as_bytes(id, "id")
-        return bool(_abi.library().keel_command_cancel(self._executed(), name, len(name)))
+        return bool(_abi.with_gil("command_cancel")(self._executed(), name, len(name)))
 
     def _executed(self) -> int:
         if self._address is None:
@@ -57,8 +60,9 @@ class Command:
 
 
 class Machine(abc.ABC):
-    """A state in memory. Its methods and the queries of reads run one at a time, on a thread of their own."""
+    """A state in memory. Its methods and the queries of reads run one at a time, on one thread of their own."""
     machine_version = 1  # the newest that this program has
+    max_version_needed: int | None = None  # from `version_needed_for`, which is not called once the cluster has it
 
     @abc.abstractmethod
     def execute(self, command: Command) -> Data | None:
@@ -76,6 +80,26 @@ class Machine(abc.ABC):
         """Replaces the state with what `save` has returned on any replica. Raises an exception if it is not valid."""
         raise NotImplementedError
 
+    def save_stream(self) -> Iterable[Data]:
+        """Replaces `save`, for a state that is too large to copy: the bytes of the state, in pieces of any size.
+
+        Commands run between the pieces, and must not show in them. So before the first `yield`, take a shallow copy,
+        or whatever else keeps the state as it is then.
+        """
+        raise NotImplementedError
+
+    def load_stream(self, stream: IO[bytes]) -> None:
+        """Replaces `load`. `stream` is a temporary file in the replica's directory."""
+        raise NotImplementedError
+
+    def version_needed_for(self, data: bytes) -> int:
+        """The lowest `machine_version` that understands this command, which may be any bytes.
+
+        While the cluster's version is lower, the command raises WrongVersionError and is not appended. This method
+        runs on another thread than the others, and the replica waits for it: it must be quick, and not use the state.
+        """
+        return 1
+
     def answer(self, query: bytes) -> Data | None:
         """Answers `Client.read`. An exception becomes the client's error."""
         raise NotImplementedError
@@ -87,75 +111,6 @@ class Machine(abc.ABC):
 
 def command_at(address: int) -> Command:
     given = _abi.Command.from_address(address)
-    timer_id = ctypes.string_at(given.timer_id, given.timer_id_size) if given.timer_id else None
-    return Command(ctypes.string_at(given.data, given.size), given.index, given.term, given.time_ms / 1000, timer_id,
+    timer_id = _abi.bytes_at(given.timer_id, given.timer_id_size) if given.timer_id else None
+    return Command(_abi.bytes_at(given.data, given.size), given.index, given.term, given.time_ms / 1000, timer_id,
                    given.version)
-
-
-def _fill(buffer: int, method: str, produce: Callable[[], Any]) -> int:
-    try:
-        produced = produce()
-        status, data = 0, b"" if produced is None else as_bytes(produced, f"the result of {method}")
-    except BaseException as raised:
-        status, data = 1, _describe(raised, method)
-    _abi.library().keel_buffer_append(buffer, data, len(data))
-    return status
-
-
-def _describe(raised: BaseException, method: str) -> bytes:
-    try:
-        if method != "answer":  # or any client could fill the log
-            logger.error("the machine's %s raised an exception", method, exc_info=raised)
-        return f"{type(raised).__name__}: {raised}".encode(errors="replace")
-    except BaseException:  # ctypes would ignore it, and return any status
-        return type(raised).__name__.encode()
-
-
-@_abi.Execute
-def _execute(number: int, address: int, reply: int) -> int:
-    def produce() -> Any:
-        command = command_at(address)
-        command._address = address
-        try:
-            return kept[number].execute(command)
-        finally:
-            command._address = None
-
-    return _fill(reply, "execute", produce)
-
-
-@_abi.Save
-def _save(number: int, state: int) -> int:
-    return _fill(state, "save", lambda: as_bytes(kept[number].save(), "the result of save"))
-
-
-@_abi.WithBytes
-def _load(number: int, state: int, size: int, reason: int) -> int:
-    def produce() -> None:
-        if kept[number].load(ctypes.string_at(state, size)) is False:  # as a machine in C++ says it
-            raise ValueError("the snapshot is not valid")
-
-    return _fill(reason, "load", produce)
-
-
-@_abi.WithBytes
-def _answer(number: int, query: int, size: int, reply: int) -> int:
-    return _fill(reply, "answer", lambda: kept[number].answer(ctypes.string_at(query, size)))
-
-
-@_abi.Digest
-def _digest(number: int, value: Any, reason: int) -> int:
-    def produce() -> None:
-        value[0] = kept[number].digest()
-
-    return _fill(reason, "digest", produce)
-
-
-def functions_of(machine: Machine) -> _abi.Machine:
-    """Without `user`, which is the number under which the machine is kept."""
-    if not isinstance(machine, Machine):
-        raise TypeError(f"the machine must be an instance of keel.Machine, not {machine!r}")
-    optional = {"save": _save, "load": _load, "answer": _answer, "digest": _digest}
-    own = {name: function for name, function in optional.items()
-           if getattr(type(machine), name) is not getattr(Machine, name)}
-    return _abi.Machine(execute=_execute, version=as_number(machine.machine_version, "machine_version", 32), **own)

@@ -1,8 +1,7 @@
 """What replicas and clients have in common."""
 import warnings
 import weakref
-from concurrent.futures import Future
-from typing import Any, Sequence
+from typing import Any, Mapping, Sequence
 
 from . import _abi
 from ._arguments import as_milliseconds, as_number, as_seconds, as_text
@@ -10,20 +9,24 @@ from ._consumer import DEFAULT_WAIT, LONGEST_POLL, Consumer
 from ._errors import check
 from ._handles import Handle, OwnerHandle
 from ._submitter import Submitter
+from ._threads import Future
+from .recipes._entry import RecipeCalls
 
 
 def _abandoned(handle: OwnerHandle, kind: str) -> None:
-    if handle.is_running():
+    if handle.is_running() and not handle.is_closing():
         handle.close()  # without waiting: the garbage collector's thread may hold a lock that the machine needs
         warnings.warn(f"unclosed keel {kind}", ResourceWarning)
 
 
-class Owner(Submitter):
-    def __init__(self, *arguments: Any) -> None:
-        """Calls keel_KIND_open."""
+class Owner(Submitter, RecipeCalls):
+    def __init__(self, threads: Mapping[str, str], options: Any, *more: Any) -> None:
+        """Calls keel_KIND_open. `threads` has the options that get a thread, each with the thread's name."""
         self._handle = OwnerHandle(self._kind)
         try:
-            check(getattr(_abi.library(), f"keel_{self._kind}_open")(*arguments, self._handle.output))
+            for option, name in threads.items():
+                setattr(options, option, self._handle.lend_thread(name))
+            check(getattr(_abi.library(), f"keel_{self._kind}_open")(options, *more, self._handle.output))
             weakref.finalize(self, _abandoned, self._handle, self._kind).atexit = False
         except BaseException:  # after Ctrl-C, it is open
             self.close()
@@ -32,7 +35,7 @@ class Owner(Submitter):
     def _open_handle(self) -> Handle:
         return self._handle.usable()
 
-    def _close(self) -> "Future[None]":
+    def _close(self) -> "Future[None] | None":
         return self._handle.close()
 
     def follow(self, from_index: int = 1, *, name: str | None = None, wait: float | None = None,

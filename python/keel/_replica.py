@@ -1,17 +1,23 @@
 """The replica and its sessions."""
-from concurrent.futures import Future
+import ctypes
+import os
 from typing import Any, Callable, Generic, Iterable, Literal, Mapping, TypeVar
 
 from . import _abi
-from ._arguments import File, ReadLevel, as_choice, as_flag, as_milliseconds, as_number, as_text, as_texts, call_options
-from ._calls import begin, converter_of, wait, wait_async
-from ._errors import InvalidError, StoppingError, check
-from ._handles import Handle, forget, keep, kept, log
+from ._arguments import (Data, File, ReadLevel, Setting, as_bytes, as_choice, as_flag, as_milliseconds, as_number,
+                         as_pairs, as_text, as_texts, call_options, setting_text)
+from ._calls import Applied, applied_at, begin, converter_of, wait, wait_async
+from ._errors import Error, InvalidError, StoppingError, check, error_of
+from ._handles import Handle, keep, kept, log
+from ._hosting import Host, collect_metrics, functions_of, release_host
 from ._leading import Leadership, LeaderTask
-from ._machine import Machine, functions_of
+from ._machine import Machine
+from ._metrics import Metrics
 from ._owner import Owner
-from ._status import MemberChange, Status, UserRole, change_of, status_of
-from ._submitter import Submitter, applied_at
+from ._sqlite import SqliteStore
+from ._status import MemberChange, StateCheck, Status, UserRole, change_of, check_at, status_of
+from ._submitter import Submitter
+from ._threads import Future
 
 T = TypeVar("T")
 Start = Literal["automatic", "new_cluster", "existing"]
@@ -47,6 +53,12 @@ def _index_at(address: int) -> int:
     return applied_at(address).index
 
 
+def _outcomes_at(address: int) -> list[Applied | Error]:
+    given = _abi.Results.from_address(address)
+    return [error_of(_abi.Error.from_address(error)) if error else applied_at(result)
+            for result, error in zip(given.results[:given.count], given.errors[:given.count])]
+
+
 def _members(members: Mapping[int, str], name: str) -> Any:
     if not isinstance(members, Mapping):
         raise TypeError(f"{name} must be a dict of ids and addresses, not {type(members).__name__}")
@@ -68,6 +80,10 @@ class Session(Submitter):
         self._replica = replica  # keeps it from the garbage collector
         self._handle: Handle | None = Handle(self._kind, address)
 
+    @property
+    def replica(self) -> "Replica":
+        return self._replica
+
     def _open_handle(self) -> Handle:
         handle = self._handle
         if handle is None:
@@ -82,13 +98,17 @@ class Replica(Owner):
     """One replica of a cluster, which runs `machine`. Every call is safe from any thread, and works on any member.
 
     The options are those of keel_replica_options in keel/keel.h, with times in seconds; None selects the default.
+    `tuning` has further options by name, such as {"max_log_bytes": "10 GiB", "snapshot_interval": 3600}. `metrics` is
+    called on the machine's thread for each request to the admin port, and adds the program's own.
+    `recipes` adds maps, locks, queues and counters; that is the default if there is no machine.
     The log goes to the logger "keel". Opening blocks, for a few seconds at most besides reading the log. Closing
     hands over leadership, and answers all pending calls.
     """
     _kind = "replica"
 
-    def __init__(self, machine: Machine, *, cluster: str, id: int, members: Mapping[int, str], directory: File,
-                 start: Start = "automatic", sessions: bool = False, first_members: Mapping[int, str] | None = None,
+    def __init__(self, machine: Machine | None = None, *, cluster: str, id: int, members: Mapping[int, str],
+                 directory: File, start: Start = "automatic", sessions: bool = False,
+                 first_members: Mapping[int, str] | None = None,
                  join_through: Iterable[str] = (), listen: str | None = None, election_timeout: float | None = None,
                  heartbeat_interval: float | None = None, lease: float | None = None,
                  check_interval: float | None = None, snapshot_log_bytes: int | None = None,
@@ -97,10 +117,14 @@ class Replica(Owner):
                  client_token_file: File | None = None, client_max_connections: int | None = None,
                  client_max_request_bytes: int | None = None, tls_directory: File | None = None,
                  tls_mode: TlsMode | None = None, log_levels: str | None = None,
-                 max_machine_stall: float | None = None) -> None:
+                 max_machine_stall: float | None = None, tuning: Mapping[str, Setting] | None = None,
+                 metrics: Callable[[Metrics], object] | None = None, recipes: bool | None = None) -> None:
         if tls_mode == "required" and not tls_directory:  # the library cannot tell this from its default
             raise InvalidError("tls_mode 'required' needs tls_directory; for plain text, leave out tls_mode")
         first, admin_ports = _members(first_members or {}, "first_members"), as_texts(join_through, "join_through")
+        if metrics is not None and not callable(metrics):
+            raise TypeError(f"metrics must be a function, not {type(metrics).__name__}")
+        tuned = as_pairs({} if tuning is None else tuning, "tuning", setting_text)
         options = _abi.ReplicaOptions(
             **_required(cluster, id, members, directory),
             start=as_choice(start, Start, "start"),
@@ -123,15 +147,57 @@ class Replica(Owner):
             client_max_request_bytes=as_number(client_max_request_bytes, "client_max_request_bytes"),
             tls_directory=as_text(tls_directory, "tls_directory"),
             tls_mode=as_choice("required" if tls_mode is None else tls_mode, TlsMode, "tls_mode"),
-            log_levels=as_text(log_levels, "log_levels"), log=log, closed=forget,
-            machine_thread=True, callback_thread=True)  # so the thread that sends heartbeats never needs the GIL
-        functions = functions_of(machine)
-        options.user = functions.user = keep(machine)
+            log_levels=as_text(log_levels, "log_levels"), log=log, closed=release_host,
+            tuning=tuned, tuning_count=len(tuned),
+            recipes=machine is None if recipes is None else as_flag(recipes, "recipes"))
+        self._machine = machine
+        self._open(options, directory, metrics)
+
+    def _open(self, options: _abi.ReplicaOptions, directory: File, metrics: Callable[[Metrics], object] | None) -> None:
+        machine = self._machine
+        functions = None if machine is None and options.recipes else functions_of(machine)
+        if isinstance(machine, SqliteStore):
+            options.sqlite_file = as_text(machine.file or os.path.join(directory, "state.db"), "the store's file")
+            options.sqlite_schema = as_text(machine.schema, "the store's schema")
+        if metrics is not None:
+            options.metrics = collect_metrics
+        threads = {"machine_on": "machine", "callbacks_on": "callbacks"}  # the one that sends heartbeats needs no GIL
+        if functions is not None and functions.version_needed_for and functions.max_version_needed != 1:
+            threads["versions_on"] = "versions"
+        options.user = keep(Host(machine, os.path.abspath(directory or ""), metrics))
+        if functions is not None:
+            functions.user = options.user
         try:
-            super().__init__(options, functions)
+            super().__init__(threads, options, functions)
         except Exception:
             kept.pop(options.user, None)
             raise
+
+    @property
+    def machine(self) -> Machine:
+        """Look at its state only in a query of `read`."""
+        if self._machine is None:
+            raise InvalidError("this replica was opened without a machine")
+        return self._machine
+
+    def submit_all(self, commands: Iterable[Data], *, timeout: float | None = None) -> list[Applied | Error]:
+        """Submits many commands at once, and returns the result or the error of each.
+
+        They are separate commands: others may come between them, and each can fail alone. If this call raises
+        OverloadedError, TooLargeError or StoppingError, none was submitted.
+        """
+        return wait(self._submit_all, commands, timeout)
+
+    async def submit_all_async(self, commands: Iterable[Data], *,
+                               timeout: float | None = None) -> list[Applied | Error]:
+        return await wait_async(self._submit_all, commands, timeout)
+
+    def wait_until_ready(self, *, timeout: float | None = None) -> None:
+        """Waits until `Status.not_ready` is None. After 10 s by default, TimedOutError says why it is not."""
+        wait(self._wait_until_ready, timeout)
+
+    async def wait_until_ready_async(self, *, timeout: float | None = None) -> None:
+        await wait_async(self._wait_until_ready, timeout)
 
     def read(self, query: Callable[[], T], *, level: ReadLevel = "linearizable", max_age: float | None = None,
              timeout: float | None = None) -> T:
@@ -156,9 +222,12 @@ class Replica(Owner):
     def while_leading(self, function: Callable[[Leadership], object]) -> LeaderTask:
         """Calls `function` on a thread of its own, each time this replica becomes ready to lead.
 
-        It may block and call the replica, and must return soon after its leadership has ended.
+        It may block and call the replica, and must return soon after its leadership has ended. A coroutine function
+        runs as a task of the caller's event loop instead, and is cancelled then. After an exception, either is called
+        again in 1 to 32 s.
         """
-        return LeaderTask(self._open_handle(), function)
+        self._handle.usable()
+        return LeaderTask(self._handle, function)
 
     def status(self) -> Status:
         """Takes one turn of the replica's thread, and does not wait for the machine."""
@@ -177,6 +246,30 @@ class Replica(Owner):
     async def change_members_async(self, changes: Iterable[MemberChange], *, expected: int | None = None,
                                    timeout: float | None = None) -> int:
         return await wait_async(self._change_members, changes, expected, timeout)
+
+    def change_settings(self, *, timeout: float | None = None, **settings: Setting | None) -> int:
+        """Changes settings that all members share, such as election_timeout=2, and returns the index of the change.
+
+        None returns to each member's own option. `Status.settings` lists them.
+        """
+        return wait(self._change_settings, settings, timeout)
+
+    async def change_settings_async(self, *, timeout: float | None = None, **settings: Setting | None) -> int:
+        return await wait_async(self._change_settings, settings, timeout)
+
+    def transfer_leadership(self, to: int | None = None) -> None:
+        """Makes this member the leader; by default, the other one with the most complete log."""
+        wait(self._transfer_leadership, to)
+
+    async def transfer_leadership_async(self, to: int | None = None) -> None:
+        await wait_async(self._transfer_leadership, to)
+
+    def verify(self, *, timeout: float | None = None) -> StateCheck:
+        """Lets all members compare their states now. After a minute by default, it returns what is known then."""
+        return wait(self._verify, timeout)
+
+    async def verify_async(self, *, timeout: float | None = None) -> StateCheck:
+        return await wait_async(self._verify, timeout)
 
     def change_user(self, name: str, *, role: UserRole | None = None, password: str | None = None,
                     is_enabled: bool | None = None, remove: bool = False, force: bool = False,
@@ -200,6 +293,27 @@ class Replica(Owner):
         if not callable(query):
             raise TypeError(f"the query must be a function, not {type(query).__name__}")
         return begin(self, _Read(query), "replica_read", self._handle, _query, options)
+
+    def _submit_all(self, commands: Iterable[Data], timeout: float | None) -> "Future[list[Applied | Error]]":
+        if isinstance(commands, (str, bytes, bytearray, memoryview)):
+            raise TypeError("commands must be a list of commands, not one command")
+        given = [as_bytes(command, "a command") for command in commands]
+        return begin(self, _outcomes_at, "replica_submit_all", self._handle, (ctypes.c_char_p * len(given))(*given),
+                     (ctypes.c_size_t * len(given))(*map(len, given)), len(given), call_options(timeout))
+
+    def _wait_until_ready(self, timeout: float | None) -> "Future[int]":
+        return begin(self, _index_at, "replica_wait_until_ready", self._handle, call_options(timeout))
+
+    def _change_settings(self, settings: Mapping[str, Setting | None], timeout: float | None) -> "Future[int]":
+        given = {name: "default" if value is None else value for name, value in settings.items()}
+        return begin(self, _index_at, "replica_change_settings", self._handle,
+                     as_pairs(given, "settings", setting_text), len(given), call_options(timeout))
+
+    def _transfer_leadership(self, to: int | None) -> "Future[int]":
+        return begin(self, _index_at, "replica_transfer_leadership", self._handle, as_number(to, "to"))
+
+    def _verify(self, timeout: float | None) -> "Future[StateCheck]":
+        return begin(self, check_at, "replica_verify", self._handle, call_options(timeout))
 
     def _open_session(self, timeout: float | None) -> "Future[Session]":
         return begin(self, lambda address: Session(self, address), "session_open", self._handle, call_options(timeout))

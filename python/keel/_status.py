@@ -8,6 +8,8 @@ from ._errors import Error, error_of
 
 Role = Literal["follower", "candidate", "leader"]
 MemberRole = Literal["none", "learner", "voter", "witness"]
+CheckOutcome = Literal["equal", "incomplete", "differ"]
+Verdict = Literal["unknown", "agrees", "differs"]
 UserRole = Literal["none", "read", "write", "admin"]
 
 
@@ -47,6 +49,25 @@ class Status:
     members_index: int  # of the entry that last changed them
     members: list[Member]
     users: list[User]
+    # Each setting that members can share, with the value that this replica uses; and those that the cluster has set.
+    settings: dict[str, str] = dataclasses.field(default_factory=dict)
+    shared_settings: dict[str, str] = dataclasses.field(default_factory=dict)
+    machine_version: int = 1  # the cluster's
+
+
+@dataclasses.dataclass(frozen=True)
+class MemberCheck:
+    id: int
+    verdict: Verdict  # relative to a majority of the voters
+    is_stopped: bool  # it has stopped serving because its state differs
+
+
+@dataclasses.dataclass(frozen=True)
+class StateCheck:
+    """One comparison of all members' states."""
+    index: int  # of the entry at which they were compared
+    outcome: CheckOutcome  # "incomplete": no difference was found, but some member was not compared
+    members: list[MemberCheck]
 
 
 @dataclasses.dataclass(frozen=True)
@@ -75,6 +96,17 @@ def _text(given: bytes) -> str:
     return given.decode(errors="replace")
 
 
+def _texts(pairs: Any, count: int) -> dict[str, str]:
+    return {_text(pair.name): _text(pair.value) for pair in pairs[:count]}
+
+
+def check_at(address: int) -> StateCheck:
+    given = _abi.Check.from_address(address)
+    members = [each.contents for each in given.members[:given.member_count]]
+    return StateCheck(given.index, _word(CheckOutcome, given.outcome),
+                      [MemberCheck(m.id, _word(Verdict, m.verdict), bool(m.is_stopped)) for m in members])
+
+
 def status_of(given: _abi.Status) -> Status:
     members = [each.contents for each in given.members[:given.member_count]]
     users = [each.contents for each in given.users[:given.user_count]]
@@ -85,4 +117,7 @@ def status_of(given: _abi.Status) -> Status:
         failure=error_of(given.failure.contents) if given.failure else None, admin_address=_text(given.admin_address),
         client_address=_text(given.client_address), members_index=given.members_index,
         members=[Member(m.id, _text(m.address), _word(MemberRole, m.role - 1), m.priority) for m in members],
-        users=[User(_text(u.name), _word(UserRole, u.role - 1), bool(u.is_enabled)) for u in users])
+        users=[User(_text(u.name), _word(UserRole, u.role - 1), bool(u.is_enabled)) for u in users],
+        settings=_texts(given.settings, given.setting_count),
+        shared_settings=_texts(given.shared_settings, given.shared_setting_count),
+        machine_version=given.machine_version)

@@ -1,35 +1,14 @@
 """What replicas, sessions and clients have in common."""
 import abc
-import asyncio
-import ctypes
-import dataclasses
-from concurrent.futures import Future
 from typing import TypeVar
 
-from . import _abi
 from ._arguments import Data, as_bytes, call_options
-from ._calls import begin, wait, wait_async
-from ._handles import Handle, may_wait_for_an_end
+from ._calls import Applied as Applied, applied_at as applied_at, begin, wait
+from ._handles import Handle, may_wait_for_an_end, wait_for_an_end
+from ._queues import submit_and_wait, submit_on_loop
+from ._threads import Future, uses_gevent
 
 _Self = TypeVar("_Self", bound="Closing")
-
-
-@dataclasses.dataclass(frozen=True)
-class Applied:
-    """The machine's reply to a command, and the command's place in the log."""
-    reply: bytes
-    index: int
-    term: int
-
-    @property
-    def text(self) -> str:
-        """The reply as UTF-8."""
-        return self.reply.decode(errors="replace")
-
-
-def applied_at(address: int) -> Applied:
-    result = _abi.Result.from_address(address)
-    return Applied(ctypes.string_at(result.data, result.size), result.index, result.term)
 
 
 class Closing(abc.ABC):
@@ -46,12 +25,12 @@ class Closing(abc.ABC):
         """
         closing = self._close()
         if closing is not None and may_wait_for_an_end():
-            closing.result()
+            wait_for_an_end(closing)
 
     async def close_async(self) -> None:
         closing = self._close()
         if closing is not None and may_wait_for_an_end():
-            await asyncio.wrap_future(closing)
+            await closing.result_async()
 
     def __enter__(self: _Self) -> _Self:
         return self
@@ -78,11 +57,14 @@ class Submitter(Closing):
 
         After an Error, its `outcome` says whether the command may still be applied. After Ctrl-C it may.
         """
-        return wait(self._submit, command, timeout)
+        if uses_gevent():  # a queue would block all greenlets
+            return wait(self._submit, command, timeout)
+        return submit_and_wait(self._open_handle(), as_bytes(command, "command"), timeout)
 
     async def submit_async(self, command: Data, *, timeout: float | None = None) -> Applied:
         """Like `submit`. A command whose task is cancelled may still be applied."""
-        return await wait_async(self._submit, command, timeout)
+        data = command if type(command) is bytes else as_bytes(command, "command")
+        return await submit_on_loop(self._open_handle(), data, timeout)
 
     def _submit(self, command: Data, timeout: float | None) -> "Future[Applied]":
         data = as_bytes(command, "command")

@@ -1,11 +1,9 @@
 """Ctrl-C, the garbage collector, forks, and the end of the interpreter."""
 import contextlib
 import gc
-import os
 import signal
 import subprocess
 import sys
-import textwrap
 import threading
 import weakref
 from pathlib import Path
@@ -17,18 +15,9 @@ HERE = Path(__file__).resolve().parent
 
 
 class Life(Sole):
-    def start(self, program, **environment):
-        """Runs a program in which `options` are those of the replica."""
-        options = {**self.options, "directory": str(self.folder / "data"), "start": "new_cluster", "log_levels": "off"}
-        source = f"from sole import *\nimport os, signal, threading\noptions = {options}\n{textwrap.dedent(program)}"
-        process = subprocess.Popen([sys.executable, "-B", "-c", source], cwd=HERE, env={**os.environ, **environment},
-                                   text=True, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
-        self.addCleanup(process.kill)
-        return process
-
     def test_ctrl_c_ends_a_call_that_has_no_leader(self):
         self.options["members"][2] = self.reserve_address()
-        process = self.start("""
+        process = self.run_program("""
             signal.signal(signal.SIGINT, signal.default_int_handler)  # it is ignored in a background job
             with keel.Replica(Text(), **options) as replica:
                 threading.Timer(0.1, os.kill, (os.getpid(), signal.SIGINT)).start()
@@ -37,8 +26,28 @@ class Life(Sole):
         self.assertIn("KeyboardInterrupt", process.communicate()[1])
         self.assertEqual(process.returncode, -signal.SIGINT)
 
+    def test_a_signal_ends_the_wait_for_a_busy_task_at_exit(self):
+        for name, status in [("SIGINT", 130), ("SIGTERM", 3)]:
+            process = self.run_program(f"""
+                signal.signal(signal.SIGINT, signal.default_int_handler)
+                signal.signal(signal.SIGTERM, lambda *_: sys.exit(3))
+                runs = threading.Event()
+                def work(leadership):
+                    runs.set()
+                    leadership.wait()
+                    signal.pthread_kill(threading.main_thread().ident, signal.{name})
+                    while True:  # the first signal may come just before the main thread blocks
+                        time.sleep(1)
+                        signal.pthread_kill(threading.main_thread().ident, signal.{name})
+                replica = keel.Replica(Text(), **{{**options, "directory": options["directory"] + "{name}"}})
+                replica.while_leading(work)
+                runs.wait()
+                print("ending")
+                """)
+            self.assertEqual((process.communicate(), process.returncode), (("ending\n", ""), status))
+
     def test_the_interpreter_ends_while_all_threads_are_busy(self):
-        process = self.start("""
+        process = self.run_program("""
             replica = keel.Replica(Text(), **options)
             def write(leadership=None):
                 try:
@@ -54,7 +63,7 @@ class Life(Sole):
         self.assertEqual(process.returncode, 0)
 
     def test_a_forked_child_leaves_the_replica_alone(self):
-        process = self.start("""
+        process = self.run_program("""
             import sys, warnings
             warnings.simplefilter("ignore", DeprecationWarning)  # of a fork with threads
             with keel.Replica(Text(), **options) as replica:
@@ -68,7 +77,7 @@ class Life(Sole):
         self.assertEqual(process.communicate(), ("7 parent\n", ""))
 
     def test_a_missing_library_is_named(self):
-        process = self.start("keel.Replica(Text(), **options)", KEEL_LIBRARY=str(self.folder / "missing.so"))
+        process = self.run_program("keel.Replica(Text(), **options)", KEEL_LIBRARY=str(self.folder / "missing.so"))
         self.assertRegex(process.communicate()[1], "OSError: cannot load libkeel-c.*missing.so.*KEEL_LIBRARY")
 
     def test_a_replica_lives_as_long_as_something_uses_it(self):
@@ -98,22 +107,18 @@ class Life(Sole):
             replica.submit("a", timeout=LONG)
         self.assertTrue(returned.wait(LONG))
 
-    def test_a_replica_is_not_ready_while_its_machine_hangs(self):
-        machine = Text()
-        released = threading.Event()
-        machine.execute = lambda _: (released.wait(), b"")[-1]
-        replica = self.open(machine, max_machine_stall=0.05)
-        self.addCleanup(released.set)
-        until(lambda: replica.status().not_ready is None)
-        caller = threading.Thread(target=lambda: replica.submit("a", timeout=LONG))
-        caller.start()
-        until(lambda: "no progress" in str(replica.status().not_ready))
-        released.set()
-        caller.join()
-        until(lambda: replica.status().not_ready is None)
-
     def test_the_example_with_asyncio(self):
         example = HERE.parents[1] / "examples/python/reminders.py"
         ended = subprocess.run([sys.executable, "-B", example, self.address, self.folder / "data", "tea", "cake"],
                                capture_output=True, text=True)
         self.assertEqual((ended.returncode, sorted(ended.stdout.split())), (0, ["cake", "tea"]), ended.stderr)
+
+    def test_the_example_survives_a_reminder_that_is_too_large(self):
+        example = HERE.parents[1] / "examples/python/reminders.py"
+        process = self.run_program(f"""
+            sys.argv = ["reminders", {self.address!r}, options["directory"], "x" * (3 << 19), "tea"]
+            __import__("runpy").run_path({str(example)!r})
+            """)
+        output, errors = process.communicate()
+        self.assertEqual((process.returncode, output), (0, "tea\n"), errors)
+        self.assertIn("refused", errors)

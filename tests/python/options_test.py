@@ -1,6 +1,15 @@
-"""Options that would protect nothing."""
+"""Each option has its effect, or is refused. Errors name it as Python spells it."""
+import inspect
+import json
+import logging
+import socket
+import threading
+import urllib.error
+
 import keel
-from sole import Sole
+from sole import LONG, Sole, Text, admin_page, until
+
+ANY_PORT = "127.0.0.1:0"
 
 
 class Options(Sole):
@@ -9,3 +18,203 @@ class Options(Sole):
                         {"tls_mode": "optional"}, {"admin_token_file": "token"}, {"client_token_file": "token"}):
             with self.subTest(options), self.assertRaisesRegex(keel.InvalidError, "needs"):
                 self.open(**options)
+
+    def test_errors_name_options_as_python_does(self):
+        for expected, options in [('tls_mode="optional" needs tls_directory', {"tls_mode": "optional"}),
+                                  ("admin_token_file needs admin_listen", {"admin_token_file": "token"}),
+                                  ('start="existing".*start="new_cluster"', {"start": "existing"}),
+                                  ("heartbeat_interval is", {"heartbeat_interval": 1}), ("lease is", {"lease": 61}),
+                                  ("client_max_request_bytes is", {"client_listen": ANY_PORT,
+                                                                   "client_max_request_bytes": 1 << 30})]:
+            with self.subTest(options), self.assertRaisesRegex(keel.Error, expected):
+                self.open(**options)
+        self.assertRaisesRegex(keel.UnsupportedError, "with `sessions`", self.open().open_session)
+        with self.assertRaisesRegex(keel.InvalidError, "^`user` needs password_file or tls_directory"):
+            keel.Client([self.address], cluster="test", user="ada")
+
+    def test_bad_tuning_is_refused(self):
+        for expected, tuning in [("did you mean 'max_log_bytes'", {"max_log_byte": 1}),
+                                 ("max_log_bytes 'much'", {"max_log_bytes": "much"}),
+                                 ("max_log_bytes '-1'", {"max_log_bytes": -1}),
+                                 ("max_append_delay is", {"max_append_delay": 0.5}),
+                                 ("needs `sessions`", {"max_sessions": 1}),
+                                 ("needs a SqliteStore", {"lock_timeout": 1})]:
+            with self.subTest(tuning), self.assertRaisesRegex(keel.InvalidError, expected):
+                self.open(tuning=tuning)
+        self.assertRaises(TypeError, self.open, tuning={"pre_vote": None})
+        self.assertRaises(TypeError, self.open, tuning="pre_vote=no")
+
+
+class Effects(Sole):
+    """A test's name lists the options that it covers, between double underscores."""
+
+    def token_file(self):
+        path = self.folder / "token"
+        path.write_text("a-token-of-sixteen-or-more-characters")
+        return path
+
+    def client_of(self, replica, **options):
+        client = keel.Client([replica.status().client_address], **{"cluster": "test", **options})
+        self.addCleanup(client.close)
+        return client
+
+    def test_every_option_has_a_test(self):
+        covered = {option for name in dir(self) if name.startswith("test__") for option in name.split("__")}
+        options = {*inspect.signature(keel.Replica).parameters, *inspect.signature(keel.Client).parameters}
+        self.assertEqual(options - covered, set())
+
+    def test__machine__cluster__id__members__directory__start(self):
+        seven = dict(id=7, members={7: self.address})
+        self.assertRaises(keel.NotFoundError, self.open, **seven, start="existing")
+        with self.open(**seven) as replica:
+            self.assertEqual(replica.submit("a", timeout=LONG).text, "a")
+            self.assertEqual([(each.id, each.address) for each in replica.status().members], [(7, self.address)])
+        self.assertRaises(keel.WrongClusterError, self.open, **seven, start="existing", cluster="other")
+        self.assertEqual(self.open(**seven, start="existing").submit("b", timeout=LONG).text, "ab")
+
+    def test__first_members(self):
+        replica = self.open(first_members={1: self.address}, members={1: self.address, 2: self.reserve_address()})
+        self.assertEqual([each.id for each in replica.status().members], [1])
+
+    def test__join_through__admin_listen(self):
+        first = self.open(admin_listen=ANY_PORT)
+        first.submit("a", timeout=LONG)
+        second = self.open(id=2, members={2: self.reserve_address()}, directory=self.folder / "second",
+                           start="existing", join_through=[first.status().admin_address])
+        self.assertEqual(second.read(lambda: second.machine.state, timeout=LONG), b"a")
+
+    def test__listen(self):
+        host, port = self.reserve_address().split(":")
+        self.open(listen=f"{host}:{port}")
+        socket.create_connection((host, int(port))).close()
+        self.assertRaises(ConnectionRefusedError, socket.create_connection, (host, int(self.address.split(":")[1])))
+
+    def test__election_timeout__heartbeat_interval(self):
+        settings = self.open(election_timeout=0.07, heartbeat_interval=0.02).status().settings
+        self.assertEqual((settings["election_timeout"], settings["heartbeat_interval"]), ("70ms", "20ms"))
+
+    def test__lease(self):
+        replicas = self.open_three(lease=0.25)
+        for replica in replicas:
+            until(lambda: replica.status().settings["lease"] == "250ms")
+            self.assertEqual(replica.read(lambda: "read", level="lease", timeout=LONG), "read")
+            self.assertEqual(replica.status().shared_settings, {"lease": "250ms"})
+
+    def test_a_shared_lease_overrides_the_option_with_a_warning(self):
+        with self.open() as replica:
+            replica.change_settings(lease=0.02, timeout=LONG)
+        with self.assertLogs("keel", logging.WARNING) as logs:
+            replica = self.open(start="existing", lease=0.03, log_levels="warn")
+            until(lambda: any("lease=20ms overrides" in line for line in logs.output))
+        self.assertEqual(replica.status().settings["lease"], "20ms")
+
+    def test__check_interval(self):
+        replica = self.open_three(check_interval=0.01, admin_listen=ANY_PORT)[0]
+        until(lambda: replica.submit("", timeout=LONG) and "check_index" in admin_page(replica, "/status"))
+        self.assertGreater(json.loads(admin_page(replica, "/status"))["check_index"], 0)
+
+    def test__snapshot_log_bytes__max_held_log_bytes(self):
+        replica = self.open(snapshot_log_bytes=1, max_held_log_bytes=1)
+        replica.submit("a", timeout=LONG)
+        holder = replica.follow(name="holder", wait=0, timeout=LONG)
+        holder.next()
+        until(lambda: replica.submit("a", timeout=LONG) and replica.status().first > holder.position)
+        self.assertRaises(keel.CompactedError, holder.next)
+
+    def test__admin_token_file(self):
+        replica = self.open(admin_listen=ANY_PORT, admin_token_file=self.token_file())
+        with self.assertRaises(urllib.error.HTTPError) as caught:
+            admin_page(replica, "/status")
+        with caught.exception as response:
+            self.assertEqual(response.code, 401)
+
+    def test__client_listen__client_token_file__servers__token_file(self):
+        replica = self.open(client_listen=ANY_PORT, client_token_file=self.token_file())
+        self.assertRaisesRegex(keel.Error, "set token_file", self.client_of(replica).submit, "a", timeout=LONG)
+        self.assertEqual(self.client_of(replica, token_file=self.token_file()).submit("b", timeout=LONG).text, "b")
+
+    def test__client_max_connections__client_max_request_bytes(self):
+        replica = self.open(client_listen=ANY_PORT, client_max_connections=1, client_max_request_bytes=10)
+        first = self.client_of(replica)
+        self.assertRaises(keel.TooLargeError, first.submit, bytes(11), timeout=LONG)
+        self.assertEqual(first.submit(bytes(10), timeout=LONG).reply, bytes(10))
+        with self.assertLogs("keel") as logs:
+            second = self.client_of(replica)
+            while not any("client_max_connections" in line for line in logs.output):
+                self.assertRaises(keel.Error, second.submit, "a", timeout=0.05)
+
+    def test__sessions__exactly_once(self):
+        with self.open(client_listen=ANY_PORT) as replica:
+            client = self.client_of(replica, exactly_once=True)
+            self.assertRaisesRegex(keel.InvalidError, "no sessions", client.submit, "a", timeout=LONG)
+        replica = self.open(client_listen=ANY_PORT, sessions=True, directory=self.folder / "other")
+        self.assertEqual(self.client_of(replica, exactly_once=True).submit("a", timeout=LONG).text, "a")
+
+    def test__user__password_file(self):
+        replica = self.open(client_listen=ANY_PORT)
+        replica.change_user("root", role="admin", password="another long password", timeout=LONG)
+        replica.change_user("ada", role="read", password=self.token_file().read_text(), timeout=LONG)
+        client = self.client_of(replica, user="ada", password_file=self.token_file())
+        self.assertEqual(client.read("0", timeout=LONG), b"")
+        self.assertRaises(keel.DeniedError, client.submit, "a", timeout=LONG)
+
+    def test__tls_directory__tls_mode(self):
+        missing = self.folder / "no certificates"
+        self.assertRaisesRegex(keel.Error, "no certificates", self.open, tls_directory=missing)
+        self.assertRaisesRegex(keel.Error, "no certificates", keel.Client, [self.address], cluster="test",
+                               tls_directory=missing)
+        self.assertEqual(self.open(tls_directory=missing, tls_mode="off").submit("a", timeout=LONG).text, "a")
+
+    def test__log_levels(self):
+        with self.assertLogs("keel", logging.DEBUG) as logs, self.open(log_levels="off,election=info") as replica:
+            replica.wait_until_ready(timeout=LONG)
+        self.assertEqual({record.name for record in logs.records}, {"keel.election"})
+
+    def test__max_machine_stall(self):
+        released = threading.Event()
+        machine = type("Stuck", (Text,), {"execute": lambda *_: str(released.wait())})()
+        replica = self.open(machine, max_machine_stall=0.05)
+        self.addCleanup(released.set)
+        replica.wait_until_ready(timeout=LONG)
+        caller = threading.Thread(target=lambda: replica.submit("a", timeout=LONG))
+        caller.start()
+        until(lambda: "no progress" in str(replica.status().not_ready))
+        released.set()
+        caller.join()
+        replica.wait_until_ready(timeout=LONG)
+
+    def test__tuning(self):
+        replica = self.open(sessions=True, tuning={"max_entry_bytes": "1 KiB", "write_stall_timeout": 7.5,
+                                                   "pre_vote": False, "max_sessions": 1, "segment_bytes": 1 << 20})
+        self.assertRaises(keel.TooLargeError, replica.submit, bytes(2000), timeout=LONG)
+        settings = replica.status().settings
+        self.assertEqual((settings["write_stall_timeout"], settings["pre_vote"]), ("7500ms", "no"))
+        first, second = replica.open_session(timeout=LONG), replica.open_session(timeout=LONG)
+        self.assertRaises(keel.SessionExpiredError, first.submit, "a", timeout=LONG)
+        self.assertEqual(second.submit("b", timeout=LONG).text, "b")
+
+    def test__recipes(self):
+        self.assertRaises(TypeError, keel.Replica, **self.options, recipes=False)
+        with keel.Replica(**self.options, start="new_cluster", log_levels="off") as replica:
+            self.assertEqual(replica.submit("for no machine", timeout=LONG).reply, b"")
+        store = type("Store", (keel.SqliteStore,), {"execute": Text.execute})()
+        self.assertRaisesRegex(keel.InvalidError, "`recipes` .* a SqliteStore", self.open, store, recipes=True)
+
+    def test__metrics(self):
+        machine, kept = Text(), []
+
+        def add(metrics):
+            kept.append(metrics)
+            metrics.gauge("text_bytes", "Size of the text.", len(machine.state), {"kind": 'a "b"', "id": 1})
+            metrics.counter("scrapes_total", "Requests.", 2**40)
+            metrics.gauge("broken", "Ends this function.", "text")
+
+        self.assertRaisesRegex(keel.InvalidError, "needs admin_listen", self.open, metrics=add)
+        replica = self.open(machine, admin_listen=ANY_PORT, metrics=add)
+        replica.submit("abc", timeout=LONG)
+        with self.assertLogs("keel"):
+            page = until(lambda: "scrapes_total" in (text := admin_page(replica, "/metrics")) and text)
+            replica.close()
+        self.assertIn('\ntext_bytes{kind="a \\"b\\"",id="1"} 3\n', page)
+        self.assertIn(f"\nscrapes_total {2**40}\n", page)
+        self.assertRaises(keel.InvalidError, kept[0].gauge, "late", "", 1)

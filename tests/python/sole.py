@@ -1,8 +1,13 @@
-"""A cluster of one member, for tests."""
+"""A cluster of one member, or of three, for tests."""
+import os
 import socket
+import subprocess
+import sys
 import tempfile
+import textwrap
 import time
 import unittest
+import urllib.request
 from pathlib import Path
 
 import keel
@@ -35,6 +40,12 @@ def until(condition):
     return result
 
 
+def admin_page(replica, path):
+    direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+    with direct.open(f"http://{replica.status().admin_address}{path}", timeout=LONG) as response:
+        return response.read().decode()
+
+
 class Sole(unittest.TestCase):
     def setUp(self):
         folder = tempfile.TemporaryDirectory()
@@ -57,3 +68,22 @@ class Sole(unittest.TestCase):
         replica = keel.Replica(machine or Text(), **options)
         self.addCleanup(replica.close)
         return replica
+
+    def open_member(self, id, machine=None, **options):
+        """One of three. A leader keeps its role on a busy machine, and hands it over when it closes."""
+        if len(self.options["members"]) == 1:
+            self.options["members"].update({other: self.reserve_address() for other in (2, 3)})
+        return self.open(machine, **{"id": id, "directory": self.folder / str(id), "election_timeout": 0.3, **options})
+
+    def open_three(self, make_machine=Text, **options):
+        return [self.open_member(id, make_machine(), **options) for id in (1, 2, 3)]
+
+    def run_program(self, program, first_line="", **environment):
+        """Starts a program in which `options` are those of the replica."""
+        options = {**self.options, "directory": str(self.folder / "data"), "start": "new_cluster", "log_levels": "off"}
+        source = (f"{first_line}\nfrom sole import *\nimport os, signal, threading\noptions = {options}\n"
+                  + textwrap.dedent(program))
+        process = subprocess.Popen([sys.executable, "-B", "-c", source], cwd=Path(__file__).resolve().parent, text=True,
+                                   env={**os.environ, **environment}, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+        self.addCleanup(process.kill)
+        return process

@@ -1,0 +1,103 @@
+"""Compares states that are saved with pickle.
+
+A pickle records which values are the same object, and the order of sets. Both differ between a replica that has loaded
+a snapshot and one that has not. So replicas compare a hash of what the pickle contains, instead of its bytes.
+"""
+import hashlib
+import io
+import pickle
+import types
+from typing import Any, Iterable
+
+LARGEST = 8 << 20  # hashing a pickle of this size holds up the machine for seconds
+
+
+def may_be_used_by(function: Any) -> bool:
+    """Whether the function or its module has imported pickle. Other machines need no trial call of `save`."""
+    function = getattr(function, "__wrapped__", function)
+    if not isinstance(function, types.FunctionType):
+        return False
+    attributes: dict[type, str] = {types.ModuleType: "__name__", types.BuiltinFunctionType: "__module__",
+                                   type: "__module__"}  # by the exact type, which wakes no proxy or lazy module
+    imported = [getattr(each, attributes[type(each)], "") for each in list(function.__globals__.values())
+                if type(each) in attributes]
+    names = [*function.__code__.co_names, *imported]
+    return any("pickle" in str(name) or name == "dill" for name in names)
+
+
+class _Object:
+    """Stands for any class or function in a pickle, and records what is done with it. No code of the program runs."""
+    name = ""
+    arguments: object
+    state: object
+    items: list[object]
+    pairs: list[object]
+
+    def __new__(cls, /, *arguments: object, **keywords: object) -> "_Object":
+        self = super().__new__(cls)
+        self.arguments, self.state, self.items, self.pairs = (arguments, keywords), None, [], []
+        return self
+
+    def __setstate__(self, state: object) -> None:
+        self.state = state
+
+    def append(self, item: object) -> None:
+        self.items.append(item)
+
+    def __setitem__(self, key: object, value: object) -> None:
+        self.pairs.append((key, value))
+
+
+class _Reader(pickle.Unpickler):
+    def find_class(self, module: str, name: str) -> Any:
+        if module in ("builtins", "__builtin__") and name in ("set", "frozenset"):
+            return frozenset
+        return type("_Object", (_Object,), {"name": f"{module}.{name}"})
+
+
+class _Hasher:
+    def __init__(self) -> None:
+        self._known: dict[int, bytes] = {}  # by id, for shared parts and cycles
+
+    def code_of(self, value: Any) -> bytes:
+        """Equal for equal values. No code is the beginning of another."""
+        kind = type(value)
+        if kind is int:
+            return b"i%x;" % value
+        if kind is str or kind is bytes or kind is bytearray:
+            data = value.encode(errors="surrogatepass") if kind is str else value
+            return b"%c%d;%b" % (b"s" if kind is str else b"b", len(data), data)
+        if value is None or kind is bool or kind is float:
+            return b"v%a;" % value
+        if kind is type:
+            return b"c" + self.code_of(value.name)
+        if id(value) not in self._known:
+            self._known[id(value)] = b"cycle;"
+            self._known[id(value)] = b"h" + hashlib.blake2b(b"".join(self._parts_of(value)), digest_size=16).digest()
+        return self._known[id(value)]
+
+    def _parts_of(self, value: Any) -> Iterable[bytes]:
+        code_of = self.code_of
+        if isinstance(value, dict):
+            return [b"d", *sorted([code_of(key) + code_of(item) for key, item in value.items()])]
+        if isinstance(value, (set, frozenset)):
+            return [b"e", *sorted(map(code_of, value))]
+        if isinstance(value, _Object):
+            return [b"o", *map(code_of, (value.name, value.arguments, value.state, value.items)),
+                    *sorted(map(code_of, value.pairs))]
+        return [b"l" if isinstance(value, list) else b"t", *map(code_of, value)]
+
+
+def may_be_pickle(state: bytes) -> bool:
+    return state.endswith(pickle.STOP)
+
+
+def hash_of(state: bytes) -> int | None:
+    """None unless the bytes are one or more pickles."""
+    stream, values = io.BytesIO(state), []
+    try:
+        while stream.tell() < len(state):
+            values.append(_Reader(stream).load())
+    except Exception:  # other bytes cause errors of any class
+        return None
+    return int.from_bytes(_Hasher().code_of(values)[-8:], "little")

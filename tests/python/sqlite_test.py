@@ -1,0 +1,107 @@
+"""A machine whose state is in SQLite."""
+import contextlib
+import sqlite3
+
+import keel
+from sole import LONG, Sole, until
+
+
+class Bank(keel.SqliteStore):
+    schema = "CREATE TABLE account(name TEXT PRIMARY KEY, balance INTEGER CHECK (balance >= 0), luck, opened)"
+
+    def execute(self, command):
+        name, amount = command.text.split()
+        self.sql("INSERT OR IGNORE INTO account VALUES(?, 0, random(), strftime('%s', 'now'))", [name])
+        command.schedule(name, command.time + 3600)
+        try:
+            rows = self.sql("UPDATE account SET balance = balance + ? WHERE name = ? RETURNING balance",
+                            (int(amount), name))
+        except keel.ConflictError:
+            raise keel.Rollback("not enough money") from None
+        return str(rows[0][0])
+
+    def answer(self, query):
+        return repr(self.sql(query.decode()))
+
+    def balances(self):
+        return self.sql("SELECT name, balance FROM account ORDER BY name")
+
+
+class Plain(keel.SqliteStore):
+    def execute(self, command):
+        rows = self.sql(command.text)
+        return f"{rows} {rows.changes} {rows.last_rowid}"
+
+
+def balances(replica):
+    return replica.read(replica.machine.balances, timeout=LONG)
+
+
+class Sqlite(Sole):
+    def test_a_command_that_fails_changes_nothing(self):
+        replica = self.open(Bank(), client_listen="127.0.0.1:0")
+        self.assertEqual(replica.submit("ann 5", timeout=LONG).text, "5")
+        self.assertEqual(replica.submit("bob -1", timeout=LONG).text, "not enough money")
+        with self.assertLogs("keel"):
+            self.assertRegex(replica.submit("cy many", timeout=LONG).text, "^ValueError")
+        self.assertEqual((balances(replica), replica.status().timers), ([("ann", 5)], 1))
+        with keel.Client([replica.status().client_address], cluster="test") as client:
+            self.assertEqual(client.read("SELECT count(*) FROM account", timeout=LONG), b"[(1,)]")
+            self.assertRaisesRegex(keel.Error, "readonly", client.read, "DELETE FROM account", timeout=LONG)
+
+    def test_the_state_lasts_in_the_file_and_in_a_backup(self):
+        machine = Bank()
+        machine.file = self.folder / "bank.db"
+        with self.open(machine, sessions=True) as replica:
+            replica.open_session(timeout=LONG).submit("ann 5", timeout=LONG)
+            replica.backup(self.folder / "backup", timeout=LONG)
+        with contextlib.closing(sqlite3.connect(machine.file)) as database:
+            self.assertEqual(database.execute("SELECT balance FROM account").fetchall(), [(5,)])
+        with self.open(machine, sessions=True, start="existing") as replica:
+            self.assertEqual(replica.submit("ann 1", timeout=LONG).text, "6")
+        new = dict(cluster="restored", id=1, members={1: self.address}, directory=self.folder / "restored")
+        keel.restore(self.folder / "backup", **new)
+        self.assertEqual(balances(self.open(Bank(), **new, sessions=True, start="existing")), [("ann", 5)])
+
+    def test_replicas_agree_on_random_numbers_and_the_time(self):
+        replicas = self.open_three(Bank)
+        replicas[0].submit_all(["ann 1", "bob 2"], timeout=LONG)
+        tables = [each.read(lambda: each.machine.sql("SELECT * FROM account"), timeout=LONG) for each in replicas]
+        self.assertEqual(tables, [tables[0]] * 3)
+        outcome = until(lambda: (found := replicas[0].verify(timeout=LONG).outcome) != "incomplete" and found)
+        self.assertEqual(outcome, "equal")
+
+    def test_values_keep_their_types(self):
+        store, values = Plain(), (None, -2**63, 0.5, "", "ä\0b", b"", b"\0\xff")
+        replica = self.open(store)
+        rows = replica.read(lambda: store.sql("SELECT ? AS first" + ", ?" * 6, values), timeout=LONG)
+        self.assertEqual((rows, rows.columns[0]), ([values], "first"))
+        script = "CREATE TABLE t(a); INSERT INTO t VALUES(1), (2); -- end"
+        self.assertEqual(replica.submit(script, timeout=LONG).text, "[] 2 2")
+
+    def test_a_rollback_by_sqlite_ends_only_its_command(self):
+        replica = self.open(Plain())
+        replies = replica.submit_all(["CREATE TABLE t(a UNIQUE)", "INSERT INTO t VALUES(1)",
+                                      "INSERT OR ROLLBACK INTO t VALUES(1)", "COMMIT", "SELECT * FROM t"], timeout=LONG)
+        self.assertEqual([each.text.split()[0] for each in replies],
+                         ["[]", "[]", "ConflictError:", "InvalidError:", "[(1,)]"])
+
+    def test_a_query_leaves_no_transaction_open(self):
+        replica = self.open(Bank())
+        replica.read(lambda: replica.machine.sql("BEGIN; SELECT * FROM account"), timeout=LONG)
+        replica.submit("ann 5", timeout=LONG)
+        self.assertEqual(balances(replica), [("ann", 5)])
+
+    def test_mistakes_are_refused(self):
+        self.assertRaisesRegex(keel.InvalidError, "remove save", self.open, type("Saving", (Bank,), {"save": bytes})())
+        self.assertRaisesRegex(keel.InvalidError, "no effect", self.open, Bank(), tuning={"max_log_bytes": 1 << 30})
+        self.assertRaisesRegex(keel.InvalidError, "SqliteStore.schema: incomplete", self.open,
+                               type("Broken", (Bank,), {"schema": "CREATE"})(), directory=self.folder / "broken")
+        store = Plain()
+        replica = self.open(store)
+        self.assertRaisesRegex(keel.InvalidError, "only in execute", store.sql, "SELECT 1")
+        for error, arguments in [(keel.InvalidError, ["SELECT ?"]), (keel.InvalidError, ["SELECT 1", [1]]),
+                                 (TypeError, ["SELECT ?", "a"]), (TypeError, ["SELECT ?", [[]]]),
+                                 (OverflowError, ["SELECT ?", [2**63]]), (ValueError, ["SELECT 1\0"])]:
+            with self.subTest(arguments), self.assertRaises(error):
+                replica.read(lambda: store.sql(*arguments), timeout=LONG)
