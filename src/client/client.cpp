@@ -15,6 +15,7 @@
 #include "runtime/asio/callbacks.hpp"
 #include "runtime/net/system/system_network.hpp"
 #include "runtime/port/call_batcher.hpp"
+#include "runtime/port/fork.hpp"
 #include "runtime/port/thread.hpp"
 
 namespace keel {
@@ -95,6 +96,7 @@ class Client::Core final : public std::enable_shared_from_this<Core> {
     }
   }
 
+  const HomeProcess home_;
   std::unique_ptr<boost::asio::io_context> own_loop_;
   boost::asio::io_context& loop_;
   std::thread thread_;
@@ -119,6 +121,8 @@ void Client::Core::close() {
 
 // The last reference is released on the loop, because the core's members must be destroyed there.
 void Client::Core::end(std::shared_ptr<Core> core) {
+  // The child of a fork cannot join the thread, whose reference keeps the core from being destroyed there.
+  if (core->own_loop_ && !core->home_.is_here()) return;
   std::thread thread = std::move(core->thread_);
   boost::asio::io_context& loop = core->loop_;
   boost::asio::post(loop, [core = std::move(core)] { core->close(); });

@@ -1,5 +1,7 @@
 #include "core/wire/arena.hpp"
 
+#include <pthread.h>
+
 #include <algorithm>
 #include <mutex>
 #include <utility>
@@ -19,6 +21,11 @@
 namespace keel::wire {
 namespace {
 
+// Held during a fork, so that the child does not inherit it from a thread that the child does not have.
+constinit std::mutex pool_mutex;
+[[maybe_unused]] const int pool_fork_handlers =
+    ::pthread_atfork([] { pool_mutex.lock(); }, [] { pool_mutex.unlock(); }, [] { pool_mutex.unlock(); });
+
 // The blocks that no thread and no entry uses.
 class BlockPool {
  public:
@@ -30,7 +37,7 @@ class BlockPool {
 
   // Null if the arena is full.
   Block* take() {
-    const std::scoped_lock lock(mutex_);
+    const std::scoped_lock lock(pool_mutex);
     if (free_.empty() && bytes_ < max_arena_bytes) grow();
     if (free_.empty()) return nullptr;
     std::byte* const memory = free_.back();
@@ -40,7 +47,7 @@ class BlockPool {
   }
 
   std::size_t bytes() {
-    const std::scoped_lock lock(mutex_);
+    const std::scoped_lock lock(pool_mutex);
     return bytes_;
   }
 
@@ -60,11 +67,10 @@ class BlockPool {
   static void give_back(void* memory) {
     ASAN_POISON_MEMORY_REGION(memory, arena_block_bytes);
     BlockPool& pool = get();
-    const std::scoped_lock lock(pool.mutex_);
+    const std::scoped_lock lock(pool_mutex);
     pool.free_.push_back(static_cast<std::byte*>(memory));
   }
 
-  std::mutex mutex_;
   std::vector<std::byte*> free_;
   std::size_t bytes_ = 0;
 };

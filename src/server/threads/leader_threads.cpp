@@ -173,7 +173,7 @@ void LeaderTask::request_stop() {
 
 void LeaderTask::stop() {
   const auto thread = thread_;  // the function may own this handle
-  if (thread == nullptr) return;
+  if (thread == nullptr || thread->owner().is_inherited()) return;
   thread->remove();
   if (thread->owner().may_wait()) thread->wait();
 }

@@ -8,6 +8,7 @@
 #include <thread>
 #include <vector>
 
+#include "runtime/port/fork.hpp"
 #include "server/group/leader_work.hpp"
 
 namespace keel {
@@ -28,6 +29,8 @@ class LeaderThreads : public std::enable_shared_from_this<LeaderThreads> {
   [[nodiscard]] bool was_used() const;
   [[nodiscard]] bool may_wait() const;
   [[nodiscard]] bool is_in_a_task() const;
+  // Whether this is a copy in the child of a fork, where no task can be stopped.
+  [[nodiscard]] bool is_inherited() const { return !home_.is_here(); }
   // Waits for all runs but the caller's own.
   void wait();
   void disconnect();
@@ -37,6 +40,7 @@ class LeaderThreads : public std::enable_shared_from_this<LeaderThreads> {
  private:
   [[nodiscard]] std::vector<std::shared_ptr<LeaderThread>> all() const;
 
+  const HomeProcess home_;
   mutable std::mutex mutex_;
   bool is_connected_ = true;
   std::function<bool()> is_on_loop_;

@@ -65,7 +65,9 @@ bool ServerThreads::is_on_a_loop() {
 }
 
 // A node waits for its machine's call when it stops, so that call cannot wait for the node.
-void ServerThreads::close() { MachineThread::is_here() ? begin_closing() : close_and_wait(); }
+void ServerThreads::close() {
+  if (home_.is_here()) MachineThread::is_here() ? begin_closing() : close_and_wait();
+}
 
 void ServerThreads::close_and_wait() {
   if (is_on_main_loop()) return stop_server();
@@ -94,6 +96,10 @@ void ServerThreads::on_stopped() {
 }
 
 void ServerThreads::end() {
+  if (!home_.is_here()) {
+    kept_ = shared_from_this();
+    return;
+  }
   close_and_wait();
   const bool is_in_callback = platform_.owns_loop() ? is_on_a_loop() : loop().get_executor().running_in_this_thread();
   if (!is_in_callback) end_leader_threads();

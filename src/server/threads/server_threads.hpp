@@ -6,6 +6,7 @@
 #include <thread>
 #include <vector>
 
+#include "runtime/port/fork.hpp"
 #include "server/threads/backup_threads.hpp"
 #include "server/threads/leader_threads.hpp"
 #include "server/threads/system_platform.hpp"
@@ -29,7 +30,8 @@ class ServerThreads : public std::enable_shared_from_this<ServerThreads> {
   // Lets the server hand over its leaderships and stop, and waits for that unless the caller is a state machine's
   // thread. A loop cannot wait for itself either, so a call on a loop stops the server without a hand-over.
   void close();
-  // Closes the server and ends the threads. Nothing may be called afterwards.
+  // Closes the server and ends the threads. Nothing may be called afterwards. In the child of a fork, neither function
+  // touches the server.
   void end();
 
  protected:
@@ -71,6 +73,8 @@ class ServerThreads : public std::enable_shared_from_this<ServerThreads> {
   void end_leader_threads();
   void stop_loops();
 
+  const HomeProcess home_;
+  std::shared_ptr<ServerThreads> kept_;  // set in the child of a fork, where the server must never be destroyed
   SystemPlatform platform_;
   std::deque<GroupThread> group_loops_;
   std::vector<std::thread> threads_;

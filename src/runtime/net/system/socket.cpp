@@ -4,7 +4,6 @@
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <sys/socket.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <array>
@@ -13,6 +12,7 @@
 #include <cstring>
 #include <string>
 #include <system_error>
+#include <utility>
 
 #include "core/base/try.hpp"
 
@@ -55,6 +55,13 @@ Address from_raw(RawAddress raw) {
   return error != 0 ? Address() : Address{host.data(), static_cast<std::uint16_t>(std::stoul(port.data()))};
 }
 
+Result<PrivateDescriptor> open_socket(const RawAddress& address) {
+  auto opened =
+      PrivateDescriptor::open([&] { return ::socket(address.bytes.ss_family, SOCK_STREAM | socket_flags, 0); });
+  if (!opened.is_open()) return socket_error(errno);
+  return opened;
+}
+
 const char* advice_for_listening(int reason) {
   switch (reason) {
     case EADDRINUSE: return ": another program is using this port; stop it or choose another port";
@@ -73,41 +80,43 @@ Result<std::size_t> transferred(ssize_t bytes) {
 
 }  // namespace
 
-Socket::Socket(int descriptor, Address remote) : descriptor_(descriptor), remote_(std::move(remote)) {
+Socket::Socket(PrivateDescriptor descriptor, Address remote)
+    : descriptor_(std::move(descriptor)), remote_(std::move(remote)) {
   set(IPPROTO_TCP, TCP_NODELAY, 1);
 }
 
+// Frees the port at once, even if a child that is just starting has a copy of the socket.
 Socket::~Socket() {
-  if (descriptor_ >= 0) ::close(descriptor_);
+  if (is_listening_ && descriptor_.is_open() && !descriptor_.is_inherited()) ::shutdown(descriptor(), SHUT_RDWR);
 }
 
 // Errors are ignored: a socket works without any of these options.
-void Socket::set(int level, int option, int value) { ::setsockopt(descriptor_, level, option, &value, sizeof(value)); }
+void Socket::set(int level, int option, int value) { ::setsockopt(descriptor(), level, option, &value, sizeof(value)); }
 
 Result<Socket> Socket::listen(const Address& address) {
   KEEL_ASSIGN(auto raw, to_raw(address));
-  const int descriptor = ::socket(raw.bytes.ss_family, SOCK_STREAM | socket_flags, 0);
-  if (descriptor < 0) return socket_error(errno);
-  Socket socket(descriptor, {});
+  KEEL_ASSIGN(auto opened, open_socket(raw));
+  Socket socket(std::move(opened), {});
   socket.set(SOL_SOCKET, SO_REUSEADDR, 1);
-  if (::bind(descriptor, raw.get(), raw.size) != 0 || ::listen(descriptor, SOMAXCONN) != 0)
+  if (::bind(socket.descriptor(), raw.get(), raw.size) != 0 || ::listen(socket.descriptor(), SOMAXCONN) != 0)
     return socket_error(errno, advice_for_listening(errno));
+  socket.is_listening_ = true;
   return socket;
 }
 
 Result<Socket> Socket::connect(const Address& address) {
   KEEL_ASSIGN(auto raw, to_raw(address));
-  const int descriptor = ::socket(raw.bytes.ss_family, SOCK_STREAM | socket_flags, 0);
-  if (descriptor < 0) return socket_error(errno);
-  Socket socket(descriptor, address);
-  if (::connect(descriptor, raw.get(), raw.size) != 0 && errno != EINPROGRESS) return socket_error(errno);
+  KEEL_ASSIGN(auto opened, open_socket(raw));
+  Socket socket(std::move(opened), address);
+  if (::connect(socket.descriptor(), raw.get(), raw.size) != 0 && errno != EINPROGRESS) return socket_error(errno);
   return socket;
 }
 
 Result<std::optional<Socket>> Socket::accept() {
   RawAddress remote;
-  const int descriptor = ::accept4(descriptor_, remote.get(), &remote.size, socket_flags);
-  if (descriptor >= 0) return Socket(descriptor, from_raw(remote));
+  auto accepted =
+      PrivateDescriptor::open([&] { return ::accept4(descriptor(), remote.get(), &remote.size, socket_flags); });
+  if (accepted.is_open()) return Socket(std::move(accepted), from_raw(remote));
   if (errno == EAGAIN || errno == EINTR || errno == ECONNABORTED || errno == EPROTO) return std::nullopt;
   return socket_error(errno);
 }
@@ -115,20 +124,20 @@ Result<std::optional<Socket>> Socket::accept() {
 Result<bool> Socket::is_connected() {
   int reason = 0;
   socklen_t size = sizeof(reason);
-  if (::getsockopt(descriptor_, SOL_SOCKET, SO_ERROR, &reason, &size) != 0) reason = errno;
+  if (::getsockopt(descriptor(), SOL_SOCKET, SO_ERROR, &reason, &size) != 0) reason = errno;
   if (reason != 0) return socket_error(reason);
   RawAddress remote;
-  return ::getpeername(descriptor_, remote.get(), &remote.size) == 0;
+  return ::getpeername(descriptor(), remote.get(), &remote.size) == 0;
 }
 
 Result<std::size_t> Socket::read(std::span<std::byte> into) {
-  const ssize_t bytes = ::recv(descriptor_, into.data(), into.size(), 0);
+  const ssize_t bytes = ::recv(descriptor(), into.data(), into.size(), 0);
   return bytes == 0 ? end_of_stream() : transferred(bytes);
 }
 
 Result<std::size_t> Socket::write(std::span<const ByteView> pieces, std::size_t most) {
   if (pieces.size() == 1)
-    return transferred(::send(descriptor_, pieces[0].data(), std::min(pieces[0].size(), most), MSG_NOSIGNAL));
+    return transferred(::send(descriptor(), pieces[0].data(), std::min(pieces[0].size(), most), MSG_NOSIGNAL));
   std::array<iovec, max_gathered> gathered;
   msghdr message{};
   message.msg_iov = gathered.data();
@@ -137,14 +146,14 @@ Result<std::size_t> Socket::write(std::span<const ByteView> pieces, std::size_t 
     gathered[message.msg_iovlen++] = {const_cast<std::byte*>(piece.data()), size};
     most -= size;
   }
-  return transferred(::sendmsg(descriptor_, &message, MSG_NOSIGNAL));
+  return transferred(::sendmsg(descriptor(), &message, MSG_NOSIGNAL));
 }
 
-void Socket::end_writing() { ::shutdown(descriptor_, SHUT_WR); }
+void Socket::end_writing() { ::shutdown(descriptor(), SHUT_WR); }
 
 void Socket::reset_when_closed() {
   const linger at_once{.l_onoff = 1, .l_linger = 0};
-  ::setsockopt(descriptor_, SOL_SOCKET, SO_LINGER, &at_once, sizeof(at_once));
+  ::setsockopt(descriptor(), SOL_SOCKET, SO_LINGER, &at_once, sizeof(at_once));
 }
 
 void Socket::probe_when_idle(Duration idle) {
@@ -158,7 +167,7 @@ void Socket::probe_when_idle(Duration idle) {
 
 Address Socket::local() const {
   RawAddress raw;
-  return ::getsockname(descriptor_, raw.get(), &raw.size) == 0 ? from_raw(raw) : Address();
+  return ::getsockname(descriptor(), raw.get(), &raw.size) == 0 ? from_raw(raw) : Address();
 }
 
 }  // namespace keel::net

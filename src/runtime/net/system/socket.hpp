@@ -4,23 +4,22 @@
 #include <limits>
 #include <optional>
 #include <span>
-#include <utility>
 
 #include "runtime/net/stream.hpp"
+#include "runtime/port/fork.hpp"
 
 namespace keel::net {
 
-// A TCP socket: the system calls, with Keel's errors. It never blocks, sends small writes at once, and is close-on-exec
-// from its creation, because a child process that kept a port would prevent the program's restart. Addresses are
-// numeric, and errors are `io`.
+// A TCP socket: the system calls, with Keel's errors. It never blocks, and sends small writes at once. No child process
+// keeps it, because that would prevent the program's restart, and hide its end from peers. Addresses are numeric, and
+// errors are `io`.
 class Socket {
  public:
   [[nodiscard]] static Result<Socket> listen(const Address& address);
   // Only begins to connect: ask `is_connected` when the socket is writable.
   [[nodiscard]] static Result<Socket> connect(const Address& address);
 
-  Socket(Socket&& other) noexcept
-      : descriptor_(std::exchange(other.descriptor_, -1)), remote_(std::move(other.remote_)) {}
+  Socket(Socket&&) noexcept = default;
   Socket& operator=(Socket&&) = delete;
   ~Socket();
 
@@ -39,14 +38,15 @@ class Socket {
   [[nodiscard]] Address local() const;
   [[nodiscard]] const Address& remote() const { return remote_; }
 
-  [[nodiscard]] int descriptor() const { return descriptor_; }
+  [[nodiscard]] int descriptor() const { return descriptor_.number(); }
 
  private:
-  Socket(int descriptor, Address remote);
+  Socket(PrivateDescriptor descriptor, Address remote);
   void set(int level, int option, int value);
 
-  int descriptor_;
+  PrivateDescriptor descriptor_;
   Address remote_;  // kept, because the system forgets it after a reset
+  bool is_listening_ = false;
 };
 
 }  // namespace keel::net

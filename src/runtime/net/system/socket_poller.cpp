@@ -1,7 +1,6 @@
 #include "runtime/net/system/socket_poller.hpp"
 
 #include <sys/epoll.h>
-#include <unistd.h>
 
 #include <array>
 #include <cerrno>
@@ -11,8 +10,8 @@
 namespace keel::net {
 
 Result<void> SocketPoller::open(Executor& executor) {
-  epoll_ = ::epoll_create1(EPOLL_CLOEXEC);
-  if (epoll_ >= 0) watch_ = executor.watch(epoll_);
+  epoll_ = PrivateDescriptor::open([] { return ::epoll_create1(EPOLL_CLOEXEC); });
+  if (epoll_.is_open()) watch_ = executor.watch(epoll_.number());
   if (watch_ == nullptr) {
     return fail(ErrorCode::io, "cannot watch connections: " + std::generic_category().message(errno) +
                                    "; check the limits on open files and memory");
@@ -23,7 +22,7 @@ Result<void> SocketPoller::open(Executor& executor) {
 
 void SocketPoller::close() {
   watch_.reset();
-  if (epoll_ >= 0) ::close(std::exchange(epoll_, -1));
+  epoll_ = {};
 }
 
 bool SocketPoller::await_readable(int socket, Owner& owner) { return await(socket, owner, EPOLLIN); }
@@ -49,7 +48,7 @@ bool SocketPoller::set_watched(int socket, std::uint32_t events) {
   if (before == events) return true;
   const int change = before == 0 ? EPOLL_CTL_ADD : events == 0 ? EPOLL_CTL_DEL : EPOLL_CTL_MOD;
   epoll_event event{.events = events, .data = {.fd = socket}};
-  return ::epoll_ctl(epoll_, change, socket, &event) == 0;
+  return ::epoll_ctl(epoll_.number(), change, socket, &event) == 0;
 }
 
 // Ready sockets beyond one batch are reported first in the next poll. Peers and timers have their turn in between.
@@ -64,7 +63,7 @@ void SocketPoller::poll() {
   const WaitAgain at_end{weak_from_this().lock(), this};
   constexpr int most = 128;
   std::array<epoll_event, most> ready;
-  const int count = ::epoll_wait(epoll_, ready.data(), most, 0);
+  const int count = ::epoll_wait(epoll_.number(), ready.data(), most, 0);
   for (int i = 0; i < count; ++i)
     report(ready[i].data.fd, ready[i].events);
 }

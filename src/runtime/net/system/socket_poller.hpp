@@ -6,6 +6,7 @@
 
 #include "keel/base/error.hpp"
 #include "keel/port/executor.hpp"
+#include "runtime/port/fork.hpp"
 
 namespace keel::net {
 
@@ -54,7 +55,7 @@ class SocketPoller : public std::enable_shared_from_this<SocketPoller> {
   void poll();
   void report(int socket, std::uint32_t events);
 
-  int epoll_ = -1;
+  PrivateDescriptor epoll_;
   std::unique_ptr<DescriptorWatch> watch_;
   std::vector<Polled> sockets_;  // by descriptor
 };

@@ -85,9 +85,8 @@ Result<Recovered> LogRounds::open(const LogIdentity& owner) {
 
 Result<void> LogRounds::lock() {
   const std::string name = db_->path().string() + "-lock";
-  lock_ = std::make_unique<Descriptor>(::open(name.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
-  const int reason =
-      lock_->number < 0 ? errno : retry_on_eintr([&] { return ::flock(lock_->number, LOCK_EX | LOCK_NB); });
+  lock_ = PrivateDescriptor::open([&] { return ::open(name.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600); });
+  const int reason = lock_.is_open() ? lock_.try_lock(LOCK_EX) : errno;
   if (reason == 0) return {};
   if (reason == EWOULDBLOCK) {
     return fail(ErrorCode::locked, fmt::format("database {} is in use by another process; stop that process, or use "

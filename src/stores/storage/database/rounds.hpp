@@ -10,6 +10,7 @@
 
 #include "keel/port/executor.hpp"
 #include "keel/port/log_store.hpp"
+#include "runtime/port/fork.hpp"
 #include "stores/storage/database/database.hpp"
 #include "stores/storage/database/log_table.hpp"
 #include "stores/storage/disk/posix_io.hpp"
@@ -75,7 +76,7 @@ class LogRounds : public std::enable_shared_from_this<LogRounds> {
   void finish(const Round& round);
 
   Executor& executor_;
-  std::unique_ptr<Descriptor> lock_;
+  PrivateDescriptor lock_;
 
   // Used by the thread.
   std::shared_ptr<LogDatabase> db_;

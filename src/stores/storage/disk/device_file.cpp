@@ -67,8 +67,10 @@ int lock_file(int number, int command, short type) {
 
 }  // namespace
 
-DeviceFile::DeviceFile(int number) : descriptor_(number), is_ext4_or_xfs_(is_ext4_or_xfs(number)) {
-  if (const int flags = ::fcntl(number, F_GETFL); flags >= 0) direct_ = ::fcntl(number, F_SETFL, flags | O_DIRECT) == 0;
+DeviceFile::DeviceFile(PrivateDescriptor descriptor)
+    : descriptor_(std::move(descriptor)), is_ext4_or_xfs_(is_ext4_or_xfs(number())) {
+  if (const int flags = ::fcntl(number(), F_GETFL); flags >= 0)
+    direct_ = ::fcntl(number(), F_SETFL, flags | O_DIRECT) == 0;
 }
 
 // Some file systems accept O_DIRECT but fail the first transfer with EINVAL. Turns the flag off then, so that the call

@@ -13,6 +13,7 @@
 
 #include "core/wire/huge_page.hpp"
 #include "keel/port/disk.hpp"
+#include "runtime/port/fork.hpp"
 #include "stores/storage/disk/posix_io.hpp"
 
 // File access that bypasses the page cache (O_DIRECT): a log is written once and seldom read, so a cached copy is
@@ -25,9 +26,9 @@ inline constexpr std::size_t block_bytes = 4096;  // alignment of every transfer
 // An open file. Thread-safe.
 class DeviceFile {
  public:
-  explicit DeviceFile(int number);
+  explicit DeviceFile(PrivateDescriptor descriptor);
 
-  [[nodiscard]] int number() const { return descriptor_.number; }
+  [[nodiscard]] int number() const { return descriptor_.number(); }
   // Whether the file bypasses the cache, on a file system whose writes and locks are known not to block the submitting
   // thread.
   [[nodiscard]] bool suits_io_uring() const { return direct_ && is_ext4_or_xfs_; }
@@ -47,7 +48,7 @@ class DeviceFile {
  private:
   [[nodiscard]] bool fall_back_to_page_cache() const;
 
-  const Descriptor descriptor_;
+  const PrivateDescriptor descriptor_;  // a child's copy would keep the mark, and the space of a deleted file
   const bool is_ext4_or_xfs_;
   mutable std::atomic<bool> direct_ = false;
 };

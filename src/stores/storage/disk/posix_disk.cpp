@@ -14,6 +14,7 @@
 #include <fmt/format.h>
 
 #include "keel/base/assert.hpp"
+#include "runtime/port/fork.hpp"
 #include "stores/storage/disk/device_file.hpp"
 #include "stores/storage/disk/disk_threads.hpp"
 #include "stores/storage/disk/posix_io.hpp"
@@ -28,8 +29,9 @@ constexpr std::string_view recovered_name = "lost+found";  // created by the fil
 
 class PosixFile final : public File {
  public:
-  PosixFile(int number, std::string name)
-      : device_(std::make_shared<DeviceFile>(number)), name_(std::make_shared<std::string>(std::move(name))) {}
+  PosixFile(PrivateDescriptor descriptor, std::string name)
+      : device_(std::make_shared<DeviceFile>(std::move(descriptor))),
+        name_(std::make_shared<std::string>(std::move(name))) {}
 
   [[nodiscard]] const std::string& name() const override { return *name_; }
   [[nodiscard]] const std::shared_ptr<DeviceFile>& device() const { return device_; }
@@ -100,6 +102,9 @@ struct PosixDisk::Directory {
   [[nodiscard]] int rename(const std::string& from, const std::string& to) const {
     return ::renameat(descriptor.number, from.c_str(), descriptor.number, to.c_str()) < 0 ? errno : 0;
   }
+  [[nodiscard]] PrivateDescriptor open_private(const std::string& name, int flags) const {
+    return PrivateDescriptor::open([&] { return open(name, flags); });
+  }
   [[nodiscard]] Result<std::uint64_t> free_bytes() const {
     struct statvfs status{};
     if (::fstatvfs(descriptor.number, &status) < 0) return failed("get free space of", path, errno);
@@ -108,9 +113,9 @@ struct PosixDisk::Directory {
   // `fill` writes and syncs the new file. If anything fails, no file is left.
   template <class Fill>
   [[nodiscard]] Result<std::unique_ptr<File>> create(const std::string& name, Fill fill) const {
-    const int number = open(name, O_RDWR | O_CREAT | O_EXCL);
-    if (number < 0) return failed("create", name, errno);
-    auto file = std::make_unique<PosixFile>(number, name);
+    auto opened = open_private(name, O_RDWR | O_CREAT | O_EXCL);
+    if (!opened.is_open()) return failed("create", name, errno);
+    auto file = std::make_unique<PosixFile>(std::move(opened), name);
     int reason = fill(*file->device());
     if (reason == 0) reason = sync();
     if (reason == 0) return file;
@@ -132,7 +137,7 @@ struct PosixDisk::Directory {
   Descriptor descriptor;
   std::string path;
   const bool read_only;
-  std::unique_ptr<Descriptor> lock;
+  std::unique_ptr<PrivateDescriptor> lock;
   Staging staging;                    // of the read lane
   Staging contents;                   // of the lane that creates files
   bool stopped = false;               // used on the executor only: completions that are still posted do nothing
@@ -311,11 +316,11 @@ Result<std::unique_ptr<PosixDisk>> PosixDisk::open_read_only(const std::filesyst
 Result<void> PosixDisk::lock() {
   if (directory_->lock != nullptr) return {};
   const bool shared = directory_->read_only;
-  auto file =
-      std::make_unique<Descriptor>(directory_->open(std::string(lock_name), shared ? O_RDONLY : O_RDWR | O_CREAT));
-  if (file->number < 0 && shared && errno == ENOENT) return {};  // a copy without this file, which nobody writes to
-  if (file->number < 0) return failed("open", lock_name, errno);
-  const int reason = retry_on_eintr([&] { return ::flock(file->number, (shared ? LOCK_SH : LOCK_EX) | LOCK_NB); });
+  auto file = std::make_unique<PrivateDescriptor>(
+      directory_->open_private(std::string(lock_name), shared ? O_RDONLY : O_RDWR | O_CREAT));
+  if (!file->is_open() && shared && errno == ENOENT) return {};  // a copy without this file, which nobody writes to
+  if (!file->is_open()) return failed("open", lock_name, errno);
+  const int reason = file->try_lock(shared ? LOCK_SH : LOCK_EX);
   if (reason == EWOULDBLOCK) {
     return fail(ErrorCode::locked, fmt::format("directory {} is in use by another process; stop that process, or "
                                                "use another directory",
@@ -351,9 +356,9 @@ Result<std::vector<std::string>> PosixDisk::list() {
 }
 
 Result<std::unique_ptr<File>> PosixDisk::open(std::string_view name) {
-  const int number = directory_->open(std::string(name), directory_->read_only ? O_RDONLY : O_RDWR);
-  if (number < 0) return failed("open", name, errno);
-  auto file = std::make_unique<PosixFile>(number, std::string(name));
+  auto opened = directory_->open_private(std::string(name), directory_->read_only ? O_RDONLY : O_RDWR);
+  if (!opened.is_open()) return failed("open", name, errno);
+  auto file = std::make_unique<PosixFile>(std::move(opened), std::string(name));
   // With the directory locked, a mark can only be our own or that of a dead process.
   if (directory_->lock != nullptr && !writes_->has_marked()) file->device()->wait_until_unmarked();
   return file;
@@ -450,9 +455,9 @@ void PosixDisk::read(File& file, std::uint64_t offset, std::size_t size, Complet
 
 void PosixDisk::read_file(std::string name, std::size_t size, Completion<BlockPtr> done) {
   reads_->submit(std::move(done), [directory = directory_, name = std::move(name), size]() -> Result<BlockPtr> {
-    const int number = directory->open(name, O_RDONLY);
-    if (number < 0) return failed("open", name, errno);
-    return read_block(DeviceFile(number), directory->staging, name, 0, size);
+    auto opened = directory->open_private(name, O_RDONLY);
+    if (!opened.is_open()) return failed("open", name, errno);
+    return read_block(DeviceFile(std::move(opened)), directory->staging, name, 0, size);
   });
 }
 

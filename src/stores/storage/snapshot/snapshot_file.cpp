@@ -11,6 +11,7 @@
 #include <fmt/format.h>
 
 #include "core/base/try.hpp"
+#include "runtime/port/fork.hpp"
 #include "stores/storage/disk/posix_io.hpp"
 #include "stores/storage/fields.hpp"
 #include "stores/storage/other_formats.hpp"
@@ -88,7 +89,7 @@ struct SnapshotFileWriter::State {
   std::string name;
   std::string part_name;
   std::unique_ptr<Descriptor> directory = nullptr;
-  std::unique_ptr<Descriptor> file = nullptr;
+  PrivateDescriptor file = {};
   PartChecksums checksums = {};
   bool is_ours = false;  // this writer owns PATH.part, and removes that file when destroyed
 };
@@ -97,7 +98,8 @@ SnapshotFileWriter::SnapshotFileWriter(std::unique_ptr<State> state) : state_(st
 SnapshotFileWriter::SnapshotFileWriter(SnapshotFileWriter&&) noexcept = default;
 
 SnapshotFileWriter::~SnapshotFileWriter() {
-  if (state_ && state_->is_ours) (void)::unlinkat(state_->directory->number, state_->part_name.c_str(), 0);
+  if (state_ && state_->is_ours && !state_->file.is_inherited())
+    (void)::unlinkat(state_->directory->number, state_->part_name.c_str(), 0);
 }
 
 Result<SnapshotFileWriter> SnapshotFileWriter::create(const std::filesystem::path& path) {
@@ -111,19 +113,19 @@ Result<SnapshotFileWriter> SnapshotFileWriter::create(const std::filesystem::pat
   const int directory = state.directory->number;
   if (::faccessat(directory, state.name.c_str(), F_OK, AT_SYMLINK_NOFOLLOW) == 0)
     return file_error("create", path, EEXIST);
-  state.file = std::make_unique<Descriptor>(
-      ::openat(directory, state.part_name.c_str(), O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600));
-  if (state.file->number < 0) return file_error("create", path.string() + ".part", errno);
-  if (::flock(state.file->number, LOCK_EX | LOCK_NB) < 0 || !has_name(state.file->number, directory, state.part_name))
+  state.file = PrivateDescriptor::open(
+      [&] { return ::openat(directory, state.part_name.c_str(), O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600); });
+  if (!state.file.is_open()) return file_error("create", path.string() + ".part", errno);
+  if (state.file.try_lock(LOCK_EX) != 0 || !has_name(state.file.number(), directory, state.part_name))
     return fail(ErrorCode::locked, fmt::format("{}.part is being written by another process", path.string()));
   state.is_ours = true;
-  if (::ftruncate(state.file->number, 0) < 0) return file_error("truncate", path.string() + ".part", errno);
+  if (::ftruncate(state.file.number(), 0) < 0) return file_error("truncate", path.string() + ".part", errno);
   return writer;
 }
 
 Result<void> SnapshotFileWriter::add(ByteView bytes) {
   State& state = *state_;
-  if (const int reason = append(state.file->number, bytes, state.checksums.size()); reason != 0)
+  if (const int reason = append(state.file.number(), bytes, state.checksums.size()); reason != 0)
     return file_error("write", state.path.string() + ".part", reason);
   state.checksums.add(bytes);
   return {};
@@ -147,8 +149,8 @@ Result<void> SnapshotFileWriter::finish(const SnapshotInfo& info, const LogIdent
   FieldWriter out(end);
   out.put(std::uint64_t{end.size()});
   out.put(backup_magic);
-  int reason = append(state.file->number, end, info.bytes);
-  if (reason == 0) reason = retry_on_eintr([&] { return ::fsync(state.file->number); });
+  int reason = append(state.file.number(), end, info.bytes);
+  if (reason == 0) reason = retry_on_eintr([&] { return ::fsync(state.file.number()); });
   if (reason != 0) return file_error("write", state.path.string() + ".part", reason);
   reason = rename_to_new(state.directory->number, state.part_name, state.name);
   if (reason == 0) state.is_ours = false;

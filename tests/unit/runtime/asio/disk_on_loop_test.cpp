@@ -37,7 +37,9 @@ class DiskOnLoop : public testing::Test {
     return found == expected_ + '\0';
   }
 
-  [[nodiscard]] int open_again() const { return ::open((directory_.path() / "log").c_str(), O_RDWR | O_CLOEXEC); }
+  [[nodiscard]] PrivateDescriptor open_again() const {
+    return PrivateDescriptor::open([this] { return ::open((directory_.path() / "log").c_str(), O_RDWR | O_CLOEXEC); });
+  }
 
   test::TemporaryDirectory directory_;
   boost::asio::io_context context_;

@@ -369,11 +369,15 @@ TEST_F(PosixDiskTest, NamesWhatTheSystemRefuses) {
   EXPECT_TRUE(disk_->list().value().empty());
 }
 
+DeviceFile open_device(const std::filesystem::path& path, int flags) {
+  return DeviceFile(PrivateDescriptor::open([&] { return ::open(path.c_str(), flags | O_CLOEXEC); }));
+}
+
 // The log's writes bypass the page cache where the file system supports it; elsewhere the results are the same.
 TEST_F(PosixDiskTest, GoesThroughTheCacheWhereItMust) {
   const auto path = kind_.directory.path() / "deep" / "data" / "a";
   auto file = create("a", 8'192).value();
-  const DeviceFile device(::open(path.c_str(), O_RDWR | O_CLOEXEC));
+  const DeviceFile device = open_device(path, O_RDWR);
   Staging staging;
   std::fill_n(staging.hold(Staging::size), Staging::size, std::byte{'x'});
   EXPECT_EQ(device.write_durably(staging.data() + 1, 4'096, 0), 4'096) << "of memory that no device takes";
@@ -382,7 +386,7 @@ TEST_F(PosixDiskTest, GoesThroughTheCacheWhereItMust) {
   EXPECT_EQ(device.write(staging.data(), 0, 0), 0);
   EXPECT_EQ(read(*file, 0, 8'192), std::string(8'192, 'x'));
 
-  const DeviceFile cached(::open("/proc/self/stat", O_RDONLY | O_CLOEXEC));  // no file on procfs supports O_DIRECT
+  const DeviceFile cached = open_device("/proc/self/stat", O_RDONLY);  // no file on procfs supports O_DIRECT
   std::array<std::byte, 3> first{};
   std::size_t got = 0;
   EXPECT_EQ(read_bytes(cached, staging, first, 0, got), 0);
@@ -392,7 +396,7 @@ TEST_F(PosixDiskTest, GoesThroughTheCacheWhereItMust) {
 
 TEST_F(PosixDiskTest, AnErrorOfTheDeviceIsNotTriedAgain) {
   ASSERT_TRUE(create("a", 4'096));
-  const DeviceFile read_only(::open((kind_.directory.path() / "deep" / "data" / "a").c_str(), O_RDONLY | O_CLOEXEC));
+  const DeviceFile read_only = open_device(kind_.directory.path() / "deep" / "data" / "a", O_RDONLY);
   Staging staging;
   EXPECT_EQ(read_only.write_durably(staging.data(), 4'096, 0), -1);
   EXPECT_EQ(errno, EBADF);

@@ -1,0 +1,79 @@
+"""The child of a fork keeps no lock, port or connection of its parent."""
+import contextlib
+import multiprocessing
+import os
+import socket
+import stat
+import subprocess
+import sys
+import warnings
+from pathlib import Path
+
+import keel
+from sole import LONG, Sole, Text
+
+SERVER = """
+import os, sys, keel, sole
+replica = keel.Replica(sole.Text(), **{options})
+replica.submit("a", timeout=sole.LONG)
+if os.fork() == 0:
+    print("forked", flush=True)
+sys.stdin.read()
+os._exit(0)
+"""
+
+
+def count_sockets():
+    count = 0
+    for number in os.listdir("/proc/self/fd"):
+        with contextlib.suppress(OSError):  # the one that listed the folder
+            count += stat.S_ISSOCK(os.fstat(int(number)).st_mode)
+    return count
+
+
+def submit_through_a_new_client(address):
+    with keel.Client([address], cluster="test") as client:
+        return client.submit("b", timeout=LONG).text
+
+
+class Fork(Sole):
+    def pool(self):
+        with warnings.catch_warnings():
+            warnings.simplefilter("ignore", DeprecationWarning)  # of a fork with threads
+            pool = multiprocessing.get_context("fork").Pool(1)
+        self.addCleanup(pool.join)
+        self.addCleanup(pool.close)
+        return pool
+
+    def test_a_replica_opens_again_beside_a_pool(self):
+        replica = self.open()
+        replica.submit("a", timeout=LONG)
+        self.pool()
+        replica.close()
+        self.assertEqual(self.open(start="existing").submit("b", timeout=LONG).text, "ab")
+
+    def test_a_worker_has_no_socket_of_its_parent_and_opens_its_own_client(self):
+        address = self.reserve_address()
+        of_the_test = count_sockets()
+        self.open(client_listen=address)
+        with keel.Client([address], cluster="test") as client:
+            client.submit("a", timeout=LONG)
+            pool = self.pool()
+            self.assertEqual(pool.apply(count_sockets), of_the_test)
+            self.assertEqual(pool.apply(submit_through_a_new_client, [address]), "ab")
+            self.assertEqual(client.submit("c", timeout=LONG).text, "abc")
+        with self.assertRaises(keel.LockedError):
+            keel.Replica(Text(), **self.options, start="existing")
+
+    def test_a_killed_server_frees_its_port_and_restarts_beside_its_orphan(self):
+        options = {**self.options, "directory": str(self.folder / "data"), "start": "new_cluster", "log_levels": "off"}
+        command = [sys.executable, "-B", "-W", "ignore", "-c", SERVER.format(options=options)]
+        with subprocess.Popen(command, cwd=Path(__file__).parent, text=True, stdin=subprocess.PIPE,
+                              stdout=subprocess.PIPE) as server:
+            self.assertEqual(server.stdout.readline(), "forked\n")
+            server.kill()
+            server.wait()
+            host, port = self.address.split(":")
+            with self.assertRaises(ConnectionRefusedError):
+                socket.create_connection((host, int(port))).close()
+            self.assertEqual(self.open(start="existing").submit("b", timeout=LONG).text, "ab")
