@@ -85,12 +85,14 @@ Error of_shared_log(Error error, const std::filesystem::path& directory) {
 }
 
 // Waiting until the log is durable appends a batch to it.
-void LogMarkWriter::open_log(Incarnation incarnation, Completion<void> done) {
+void LogMarkWriter::open_log(Incarnation incarnation, bool is_first_start, Completion<void> done) {
   auto found = shared::read_mark(directory_, cluster_);
   if (!found) return done(std::unexpected(std::move(found).error()));
   mark_ = std::move(*found);
   incarnation_ = incarnation;
-  if (mark_.directory != Incarnation() && mark_.directory != incarnation)
+  // A first start may end after the mark is durable, and before the catalogue's notes with the incarnation are.
+  const bool may_be_drawn_again = is_first_start && mark_.log_id == 0;
+  if (mark_.directory != Incarnation() && mark_.directory != incarnation && !may_be_drawn_again)
     return done(std::unexpected(from_another_directory()));
   auto advance = [this, done = std::move(done)](Result<void> opened) mutable {
     if (opened) opened = check_log_id();

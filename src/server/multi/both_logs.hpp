@@ -32,8 +32,8 @@ class LogMarkWriter {
       : directory_(directory), cluster_(cluster), log_(log), failed_(std::move(failed)) {}
 
   // As SharedLog::open. Afterwards, every earlier copy of the log ends before the mark. `incarnation` is the
-  // catalogue's.
-  void open_log(Incarnation incarnation, Completion<void> done);
+  // catalogue's. `is_first_start`: the catalogue has no durable entry after its first.
+  void open_log(Incarnation incarnation, bool is_first_start, Completion<void> done);
   // `log_id` is 0 until the shared log's id is durable. No write of a group waits for the mark.
   void tick(std::uint64_t log_id);
 

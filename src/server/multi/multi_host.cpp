@@ -116,13 +116,16 @@ void MultiHost::open(Completion<void> done) {
   log_->cache().allow_bytes(budget_.caches);
   mark_ = std::make_unique<LogMarkWriter>(core_.disk(), cluster, *log_, failed);
   opened_ = std::move(done);
-  mark_->open_log(core_.group().node().status().directory, [this, cluster](Result<void> opened) {
-    report_damage();
-    if (opened && may_have_lost_writes(*log_)) on_line(LogSubject::log, LogLevel::warn, torn_end_warning);
-    if (opened) opened = start(cluster);
-    if (!opened) opened = std::unexpected(of_shared_log(opened.error(), options_.directory));
-    if (opened_) std::exchange(opened_, nullptr)(std::move(opened));
-  });
+  const Node& catalogue = core_.group().node();
+  mark_->open_log(catalogue.status().directory, catalogue.raft().log().stable() <= Index(1),
+                  [this, cluster](Result<void> opened) {
+                    report_damage();
+                    if (opened && may_have_lost_writes(*log_))
+                      on_line(LogSubject::log, LogLevel::warn, torn_end_warning);
+                    if (opened) opened = start(cluster);
+                    if (!opened) opened = std::unexpected(of_shared_log(opened.error(), options_.directory));
+                    if (opened_) std::exchange(opened_, nullptr)(std::move(opened));
+                  });
 }
 
 Result<void> MultiHost::start(ClusterId cluster) {

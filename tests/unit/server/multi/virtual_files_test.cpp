@@ -91,6 +91,19 @@ TEST_P(HostFiles, AStartWithoutAnyOneFileIsRefusedUnchangedOrLosesNothing) {
     ASSERT_NO_FATAL_FAILURE(start_without(name));
 }
 
+TEST(HostFirstStart, MayEndAtOnce) {
+  for (std::uint64_t seed = 1; seed <= 40; ++seed) {
+    VirtualHosts hosts(seed);
+    hosts.add_server().options.start = Start::new_cluster;
+    hosts.start(1);
+    seed % 2 == 0 ? hosts.kill(1) : hosts.cut_power(1);
+    hosts.server(1).options.start = Start::automatic;
+    const Result<void> started = hosts.try_start(1);
+    ASSERT_TRUE(started) << "seed " << seed << ": " << started.error().message;
+    ASSERT_TRUE(hosts.create({1, {1}})) << "seed " << seed;
+  }
+}
+
 TEST_P(HostFiles, AnOlderCopyOfTheSharedLogIsRefused) {
   begin(3);
   for (const bool was_running : {false, true}) {
