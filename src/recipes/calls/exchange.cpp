@@ -90,7 +90,9 @@ void Exchange::received(Result<std::string> reply, bool is_for_index) {
     if (why.code == ErrorCode::timed_out) patience_ = std::min(2 * patience_, longest_patience);
     may_have_effect_ = may_have_effect_ || (was_submitted && outcome_of(why.code) == keel::Outcome::unknown);
     // Without recipes, a replica passes the query on to the program, which may refuse it in any way.
-    if (!was_submitted && (why.code == ErrorCode::failed || why.code == ErrorCode::unsupported))
+    const bool is_refusal =
+        why.code == ErrorCode::invalid || why.code == ErrorCode::failed || why.code == ErrorCode::unsupported;
+    if (is_refusal && !sender_.was_answered())
       why.message += "; the recipes need a RecipeMachine and its `answerer` on every replica, or `recipes` (C, Python)";
     return refused(std::move(why));
   }

@@ -29,6 +29,7 @@ class Sender {
 
   // An index that the cluster has applied, if one was seen within the last second.
   [[nodiscard]] std::optional<Index> recent_index() const;
+  [[nodiscard]] bool was_answered() const { return seen_at_.has_value(); }
   void saw(Index index) { seen_ = index, seen_at_ = now(); }
 
  private:

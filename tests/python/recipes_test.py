@@ -1,0 +1,193 @@
+"""The recipes from Python. The C++ tests check their rules under faults."""
+import asyncio
+import gc
+import pickle
+import subprocess
+import sys
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import keel
+from keel.recipes import Change, QueueSize
+from sole import LONG, Sole, Text, until
+
+SCHEDULER = Path(__file__).resolve().parents[2] / "examples/python/scheduler.py"
+
+
+class Recipes(Sole):
+    def setUp(self):
+        super().setUp()
+        self.cluster = self.open(recipes=True, client_listen="127.0.0.1:0")
+        self.cluster.submit("own", timeout=LONG)
+
+    def client(self):
+        client = keel.Client([self.cluster.status().client_address], cluster="test")
+        self.addCleanup(client.close)
+        return client
+
+    def test_a_map_works_like_a_dict_with_conditions(self):
+        items = self.cluster.map("m")
+        items["é"] = "1"
+        items[b"\xff\0"] = b""
+        self.assertEqual(dict(self.client().map("m")), {"é": b"1", "\udcff\0": b""})
+        self.assertEqual((len(items), "\udcff\0" in items, items.get("none", 7)), (2, True, 7))
+        self.assertFalse(items.compare_and_set("é", None, "2") or items.compare_and_set("é", "0", "2"))
+        self.assertFalse(items.compare_and_set("new", "", "2"))
+        self.assertTrue(items.compare_and_set("é", "1", "2") and items.compare_and_set(b"\xff\0", "", "3"))
+        self.assertIsNone(items.put("é", "3", if_version=1))
+        self.assertTrue(items.delete("é", if_version=items.item("é").version))
+        self.assertRaises(KeyError, items.__getitem__, "é")
+        self.assertRaises(keel.TooLargeError, items.put, "k", bytes(300_000))
+        self.assertRaises(TypeError, items.put, "k", 5)
+        self.assertEqual(self.cluster.submit("!").text, "own!")
+
+    def test_a_watch_has_the_present_items_of_several_pages_and_then_the_changes(self):
+        items = self.cluster.map("m")
+
+        async def fill():
+            await asyncio.gather(*(items.put_async(f"a/{key:04}", "x", timeout=LONG) for key in range(1100)))
+
+        asyncio.run(fill())
+        watch = self.client().map("m").watch("a/", initial=True)
+        self.assertEqual([watch.next().key for _ in range(1100)], [f"a/{key:04}" for key in range(1100)])
+        self.assertIsNone(watch.next(timeout=0))
+        items.put("b", "other")
+        version = items.put("a/brief", "y", ttl=0.01)
+        self.assertEqual(next(watch), Change("a/brief", b"y", version))
+        self.assertIsNone(next(items.watch("a/", after=watch.revision)).value)
+        self.assertIsNone(next(watch).value)
+        with ThreadPoolExecutor() as pool:
+            rest = pool.submit(list, watch)
+            watch.close()
+            self.assertEqual(rest.result(), [])
+
+    def test_threads_and_tasks_share_one_lock_object(self):
+        lock, inside, tokens = self.cluster.lock("l", lease=LONG), threading.Lock(), []
+
+        def note(token):
+            self.assertTrue(inside.acquire(blocking=False) and token.is_held)
+            tokens.append(token)
+
+        def thread():
+            with lock as token:
+                note(token)
+                inside.release()
+
+        async def task():
+            async with lock as token:
+                note(token)
+                await asyncio.sleep(0)
+                inside.release()
+
+        async def main():
+            await asyncio.gather(*(each for _ in range(5) for each in (task(), asyncio.to_thread(thread))))
+
+        asyncio.run(main())
+        self.assertEqual(tokens, sorted(set(tokens)))
+        self.assertEqual(len(tokens), 10)
+        self.assertIs(type(pickle.loads(pickle.dumps(tokens[0]))), int)
+
+    def test_a_lock_says_what_is_wrong(self):
+        lock = self.cluster.lock("l", lease=LONG)
+        with self.assertRaises(keel.ConflictError), lock as token:
+            self.assertRaises(keel.ConflictError, lock.__enter__)
+            self.assertRaises(keel.TimedOutError, self.cluster.lock("l", timeout=0).__enter__)
+            token.release()
+            self.assertTrue(token.wait(LONG))
+        self.assertRaises(keel.ConflictError, lock.release)
+        self.assertRaises(keel.InvalidError, self.cluster.lock("l", lease=0.01).acquire)
+        self.assertRaises(keel.InvalidError, self.cluster.lock("").acquire)
+
+    def test_a_lock_stays_taken_without_references_until_its_client_closes(self):
+        client = self.client()
+        client.lock("l", lease=3600, value="ada").acquire()
+        gc.collect()
+        self.assertEqual(self.cluster.lock("l").holder().text, "ada")
+        client.close()
+        self.assertTrue(self.cluster.lock("l").acquire(timeout=LONG))
+
+    def test_a_cancelled_wait_keeps_neither_lock_nor_job(self):
+        lock, jobs = self.cluster.lock("l", lease=3600), self.cluster.queue("q")
+
+        async def main():
+            await jobs.put_async("job")
+            for turns in range(12):
+                waits = [asyncio.ensure_future(each) for each in (lock.acquire_async(), jobs.take_async(lease=3600))]
+                await asyncio.sleep(0)
+                for _ in range(turns % 4):
+                    self.cluster.submit("")
+                for each in waits:
+                    each.cancel()
+                await asyncio.wait(waits)
+                await (await lock.acquire_async(timeout=LONG)).release_async()
+                await (await jobs.take_async(timeout=LONG)).retry_async()
+
+        asyncio.run(main())
+
+    def test_an_election_shows_each_leader(self):
+        seen = self.client().election("e").observe()
+        self.assertIsNone(next(seen))
+        with self.cluster.election("e").campaign("ada", lease=LONG) as token:
+            self.assertEqual(next(seen), keel.recipes.Holder(token, b"ada"))
+        self.assertIsNone(next(seen))
+
+    def test_a_job_comes_back_after_an_exception_and_after_its_lease(self):
+        jobs = self.cluster.queue("q")
+        id = jobs.put("work", delay=-1)
+        jobs.put("later", delay=3600)
+        with self.assertRaises(ZeroDivisionError), jobs.take(lease=3600):
+            1 / 0
+        dropped = jobs.take(lease=0.1)
+        with jobs.take(lease=3600) as job:
+            self.assertEqual((job.id, job.text, job.deliveries), (id, "work", 3))
+            self.assertFalse(dropped.acknowledge() or dropped.extend())
+        self.assertEqual(jobs.size(), QueueSize(ready=0, delayed=1, taken=0))
+        self.assertIsNone(jobs.take(timeout=0))
+
+    def test_closing_ends_waits_and_the_state_lasts(self):
+        self.assertEqual(self.cluster.counter("n").add(-2**63), -2**63)
+        self.assertRaises(keel.TooLargeError, self.cluster.counter("n").add, -1)
+        with ThreadPoolExecutor() as pool:
+            job = pool.submit(self.cluster.queue("q").take)
+            self.cluster.close()
+            self.assertRaises(keel.StoppingError, job.result)
+        self.assertEqual(self.open(recipes=True, start="existing").counter("n").get(timeout=LONG), -2**63)
+
+
+class WithoutRecipes(Sole):
+    def test_replica_and_client_name_the_option(self):
+        replica = self.open(Text(), client_listen="127.0.0.1:0")
+        self.assertRaisesRegex(keel.UnsupportedError, "recipes", replica.lock, "l")
+        with keel.Client([replica.status().client_address], cluster="test") as client:
+            self.assertRaisesRegex(keel.Error, "recipes", client.counter("n").add, timeout=LONG)
+        self.assertEqual(replica.submit("intact", timeout=LONG).text, "intact")
+
+
+class Scheduler(Sole):
+    def test_it_is_short_and_loses_no_job_when_the_leader_is_killed_under_load(self):
+        self.assertLess(len(SCHEDULER.read_text().splitlines()), 60)
+        peers, fronts = ([self.reserve_address() for _ in range(3)] for _ in range(2))
+        servers = [subprocess.Popen([sys.executable, "-B", SCHEDULER, str(id), self.folder / str(id), front, *peers])
+                   for id, front in enumerate(fronts, 1)]
+        for server in servers:
+            self.addCleanup(server.wait)
+            self.addCleanup(server.kill)
+
+        class Ledger(keel.TypedMachine):
+            @keel.query
+            def results(self) -> list[str]: ...
+
+        with keel.Client(fronts, cluster="scheduler") as client, ThreadPoolExecutor(4) as pool:
+            jobs, ledger = client.queue("jobs"), Ledger.on(client, timeout=LONG)
+
+            def put(number):
+                jobs.put(f"account{number % 7} {number}", delay=number % 3 / 10, timeout=LONG)
+
+            first = pool.map(put, range(100))
+            until(lambda: len(ledger.results()) >= 20)
+            second = pool.map(put, range(100, 200))
+            servers[int(client.map("scheduler")["leader"]) - 1].kill()
+            list(first), list(second)
+            until(lambda: jobs.size(timeout=LONG) == QueueSize(0, 0, 0))
+            self.assertEqual(sorted(int(each.split()[1]) for each in ledger.results()), list(range(200)))
