@@ -2,6 +2,7 @@
 # link it.
 find_package(spdlog REQUIRED)
 find_package(CLI11 REQUIRED)
+find_path(KEEL_TOML_INCLUDE toml++/toml.h REQUIRED)
 find_package(Boost 1.81 REQUIRED COMPONENTS json)
 get_property(layers GLOBAL PROPERTY KEEL_LAYERS)
 

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "runtime/events/event_text.hpp"
 #include "server/multi/budget.hpp"
 
 namespace keel::multi {
@@ -252,7 +253,7 @@ void GroupLoop::on_event(HostedGroup& group, const NodeEvent& event) {
   const std::string what = describe_what(event);
   if (is_warning && is_paused(group.id()) && what.contains("max_machine_stall"))
     return warn(fmt::format("group {} {}", group.id().value(), HostedGroup::pause_of_split));
-  warn(fmt::format("group {}: {}", group.id().value(), what));
+  warn(fmt::format("group {}: {} ({})", group.id().value(), event_sentence(event), event_name(event)));
 }
 
 // A group gets less of the connections, the disk and a turn than a Replica has, so that a busy one leaves room for the
