@@ -23,6 +23,12 @@ blocked_loops: list[asyncio.AbstractEventLoop | None] = []  # whose threads wait
 
 kept: dict[int, Any] = {}  # by the numbers that callbacks get as `user`
 _numbers = itertools.count(1)
+_this_process = os.getpid()
+
+
+def _note_fork() -> None:
+    global _this_process
+    _this_process = os.getpid()
 
 
 def keep(thing: object) -> int:
@@ -71,7 +77,7 @@ class Handle:
         return self._process != getpid()
 
     def usable(self) -> "Handle":
-        if self.is_inherited():
+        if self._process != _this_process:  # a system call would be a tenth of what a command costs
             raise InvalidError("this object belongs to the parent process: open another one after a fork")
         return self
 
@@ -143,6 +149,7 @@ class OwnerHandle(Handle):
 
 
 _running: set[OwnerHandle] = set()
+os.register_at_fork(after_in_child=_note_fork)
 
 
 @atexit.register
