@@ -2,6 +2,7 @@
 
 All times are in seconds. Text is passed as UTF-8.
 """
+from . import recipes
 from ._client import Client
 from ._consumer import Consumer, History, Snapshot
 from ._errors import (CompactedError, ConflictError, CorruptError, DeniedError, DiscardedError, Error, ExistsError,
@@ -11,8 +12,10 @@ from ._errors import (CompactedError, ConflictError, CorruptError, DeniedError, 
                       WrongClusterError, WrongIncarnationError, WrongNodeError, WrongTermError, WrongVersionError)
 from ._leading import LeaderTask, Leadership
 from ._machine import Command, Machine
+from ._metrics import Metrics
 from ._replica import Replica, Session, restore
-from ._status import Member, MemberChange, Status, User
+from ._sqlite import Rollback, Rows, SqliteStore
+from ._status import Member, MemberChange, MemberCheck, StateCheck, Status, User
 from ._submitter import Applied
 from ._typed import TypedMachine
 from ._typed_annotations import Since
@@ -22,9 +25,10 @@ from ._typed_methods import Method, command, query
 __version__ = "0.4.0"
 __all__ = ["Applied", "Client", "Command", "CompactedError", "ConflictError", "Consumer", "CorruptError", "DeniedError",
            "DiscardedError", "Error", "ExistsError", "FailedError", "History", "InvalidError", "IoError", "LeaderTask",
-           "Leadership", "LeadershipLostError", "LockedError", "Machine", "Member", "MemberChange", "Method",
-           "NoDataError", "NoLeaderError", "NoQuorumError", "NotFoundError", "NotLeaderError", "Outcome",
-           "OverloadedError", "Replica", "Session", "SessionExpiredError", "Since", "Snapshot", "Status",
-           "StoppingError", "StorageFailedError", "TimedOutError", "TooLargeError", "TypedMachine", "UnhandledError",
-           "UnsupportedError", "User", "WrongClusterError", "WrongIncarnationError", "WrongNodeError", "WrongTermError",
-           "WrongVersionError", "command", "query", "restore"]
+           "Leadership", "LeadershipLostError", "LockedError", "Machine", "Member", "MemberChange", "MemberCheck",
+           "Method", "Metrics", "NoDataError", "NoLeaderError", "NoQuorumError", "NotFoundError", "NotLeaderError",
+           "Outcome", "OverloadedError", "Replica", "Rollback", "Rows", "Session", "SessionExpiredError", "Since",
+           "Snapshot", "SqliteStore", "StateCheck", "Status", "StoppingError", "StorageFailedError", "TimedOutError",
+           "TooLargeError", "TypedMachine", "UnhandledError", "UnsupportedError", "User", "WrongClusterError",
+           "WrongIncarnationError", "WrongNodeError", "WrongTermError", "WrongVersionError", "command", "query",
+           "recipes", "restore"]

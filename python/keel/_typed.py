@@ -5,8 +5,9 @@ from typing import TYPE_CHECKING, Any, ClassVar, Collection, TypeVar, cast, get_
 
 from ._arguments import Data, ReadLevel
 from ._machine import Command, Machine
+from ._sqlite import Rollback, SqliteStore
 from ._typed_encoding import Unfit
-from ._typed_messages import version_of
+from ._typed_messages import is_result, version_of
 from ._typed_methods import Place, declaration_of
 from ._typed_remote import Proxy, Remote, Target
 from ._typed_runner import Runner
@@ -27,6 +28,10 @@ class _Checked(abc.ABCMeta):
             if declaration_of(members[member]) and hasattr(TypedMachine, member):
                 raise TypeError(f"{name}.{member} cannot be a command or a query, because keel.TypedMachine uses that "
                                 "name: choose another")
+        if issubclass(cls, SqliteStore):  # Keel takes its snapshots
+            for method in ("save", "load"):
+                if getattr(cls, method) is getattr(TypedMachine, method):
+                    setattr(cls, method, getattr(Machine, method))
         frame = sys._getframe(1)  # annotations that are text may name the classes of the function around them
         around = {} if frame.f_locals is frame.f_globals else frame.f_locals
         cls._keel_scope = {key: value for key, value in {**around, **members}.items()
@@ -44,6 +49,7 @@ class TypedMachine(Machine, metaclass=_Checked):
 
     `Bank.on(replica).deposit("ann", 5)` calls one. Snapshots need no code, unless you define both `save` and `load`.
     Creating a machine raises TypeError if an annotation or the first state cannot be encoded.
+    A class that also derives from SqliteStore keeps its state there, and any exception undoes its command.
     docs/guide/typed-commands.md is the manual.
     """
     not_saved: ClassVar[Collection[str]] = ()  # the names of attributes that are not replicated, such as a logger
@@ -77,7 +83,10 @@ class TypedMachine(Machine, metaclass=_Checked):
         return self._keel_runner.command
 
     def execute(self, command: Command) -> bytes:
-        return self._keel_runner.execute(command)
+        reply = self._keel_runner.execute(command)
+        if not is_result(reply) and isinstance(self, SqliteStore):
+            raise Rollback(reply)
+        return reply
 
     def answer(self, query: bytes) -> bytes:
         return self._keel_runner.answer(query)
@@ -122,7 +131,9 @@ def _not_saved(kind: type[TypedMachine]) -> frozenset[str]:
 
 
 def _saves_itself(kind: type[TypedMachine]) -> bool:
-    return kind.save is not TypedMachine.save and kind.load is not TypedMachine.load
+    def has_own(method: str) -> bool:
+        return getattr(kind, method) is not getattr(TypedMachine, method)
+    return (has_own("save") or has_own("save_stream")) and (has_own("load") or has_own("load_stream"))
 
 
 def _schema_of(kind: type[TypedMachine]) -> Schema:

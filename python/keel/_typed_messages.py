@@ -58,6 +58,10 @@ def version_of(call: bytes) -> int:
     return min(max(reader.version, 1), ANY_VERSION)
 
 
+def is_result(reply: bytes) -> bool:
+    return reply.startswith(_RESULT)
+
+
 def failure(status: int, *words: str) -> bytes:
     return encode([status, [words[0][:_NAME_LIMIT], *words[1:]]], {})
 

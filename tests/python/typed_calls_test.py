@@ -3,6 +3,7 @@ from __future__ import annotations
 
 import asyncio
 import collections
+import contextlib
 import dataclasses
 import pickle
 
@@ -196,6 +197,44 @@ class Life(Sole):
         keel.restore(self.folder / "backup", **place)
         restored = self.open(Bank(), start="existing", **place)
         self.assertEqual(Bank.on(restored, timeout=LONG).statement("ann"), statement)
+
+    def test_in_sqlite_an_exception_undoes_the_command(self):
+        class Names(keel.TypedMachine, keel.SqliteStore):
+            schema = "CREATE TABLE names (name TEXT PRIMARY KEY)"
+
+            @keel.command(raises=keel.ConflictError)
+            def add(self, *names: str) -> None:
+                for name in names:
+                    self.sql("INSERT INTO names VALUES (?)", [name])
+
+            @keel.query
+            def all(self) -> list[str]:
+                return [name for name, in self.sql("SELECT name FROM names ORDER BY name")]
+
+        names = Names.on(self.open(Names()), timeout=LONG)
+        names.add("ann", "bob")
+        self.assertRaises(keel.ConflictError, names.add, "eve", "ann")
+        self.assertEqual(names.all(), ["ann", "bob"])
+
+    def test_a_command_of_a_later_release_is_refused(self):
+        class Later(Bank):
+            machine_version = 2
+
+            @keel.command(since=2)
+            def audit(self) -> int:
+                return self.command.version
+
+        held_back = Later()
+        held_back.machine_version = 1
+        replica = self.open(held_back)
+        self.assertRaises(keel.WrongVersionError, Later.on(replica, timeout=LONG).audit)
+        replica.close()
+        bank = Later.on(self.open(Later(), start="existing"), timeout=LONG)
+
+        def audit():
+            with contextlib.suppress(keel.WrongVersionError):  # until the cluster's version has risen
+                return bank.audit()
+        self.assertEqual(until(audit), 2)
 
     def test_a_cluster_with_a_plain_machine_is_noticed(self):
         port = self.reserve_address()

@@ -3,12 +3,14 @@ import os
 import re
 import shutil
 import subprocess
+import sys
 import tempfile
 import unittest
 from pathlib import Path
 
 import keel
 
+MYPY = shutil.which("mypy", path=f"/usr/bin:{os.environ.get('PATH', '')}")
 PROGRAM = """
 import keel
 
@@ -54,13 +56,13 @@ async def use(replica: keel.Replica, client: keel.Client) -> int:
 
 
 class Checker(unittest.TestCase):
-    @unittest.skipUnless(shutil.which("mypy"), "needs mypy")
+    @unittest.skipUnless(MYPY and sys.prefix == "/usr", "needs mypy; one run, with the Python of the system, is enough")
     def test_it_finds_the_wrong_lines_and_no_others(self):
         with tempfile.TemporaryDirectory() as folder:
             Path(folder, "program.py").write_text(PROGRAM)
             Path(folder, "keel").symlink_to(Path(keel.__file__).resolve().parent)
             environment = {name: value for name, value in os.environ.items() if name != "PYTHONPATH"}
-            ended = subprocess.run(["mypy", "--strict", "--follow-imports=silent", "--cache-dir=/dev/null",
+            ended = subprocess.run([MYPY, "--strict", "--follow-imports=silent", "--cache-dir=/dev/null",
                                     "program.py"], cwd=folder, env=environment, capture_output=True, text=True)
         found = {int(number) for number in re.findall(r"^program.py:(\d+): error", ended.stdout, re.MULTILINE)}
         wrong = {number for number, line in enumerate(PROGRAM.split("\n"), 1) if line.endswith("# wrong")}
