@@ -84,7 +84,8 @@ class Versions(Sole):
         replicas[2].close()
         self.open_member(3, Versioned(2), start="existing")
         until(lambda: replicas[0].status().machine_version == 2)
-        self.assertEqual(replicas[0].submit("2", timeout=LONG).text, "2")
+        replicas[0].submit("1", timeout=LONG)  # so the new version is committed too
+        self.assertEqual(replicas[0].submit("2", timeout=LONG).text, "12")
 
     def test_the_commands_of_clients_are_checked_too(self):
         replica = self.open(Versioned(1), client_listen="127.0.0.1:0")
