@@ -20,6 +20,7 @@ class Client(Owner):
     def __init__(self, servers: Iterable[str], *, cluster: str, exactly_once: bool = False,
                  token_file: File | None = None, tls_directory: File | None = None, user: str | None = None,
                  password_file: File | None = None) -> None:
+        """Does not block: it connects at the first call."""
         addresses = as_texts(servers, "servers")
         super().__init__({"callbacks_on": "client callbacks"}, _abi.ClientOptions(
             cluster=as_text(cluster, "cluster"), servers=addresses, server_count=len(addresses),

@@ -1,10 +1,13 @@
 """The state machine."""
 import abc
+import weakref
+from pathlib import Path
 from typing import IO, Iterable
 
 from . import _abi
 from ._arguments import Data, as_bytes, as_seconds
 from ._errors import Error, FailedError, InvalidError, check
+from ._handles import logger
 
 
 class Command:
@@ -107,6 +110,18 @@ class Machine(abc.ABC):
     def digest(self) -> int:
         """A hash of the state, of 64 bits, with which replicas compare it. `hash()` differs between processes."""
         raise NotImplementedError
+
+    def _keel_before_open(self, directory: Path) -> None:
+        """Called by Replica, which does not open if this raises an exception."""
+        if id(self) in _opened:
+            logger.warning("%s: this %s has served a replica before, and may now get the same commands again: give "
+                           "each Replica a new machine", directory, type(self).__name__)
+
+    def _keel_after_open(self, directory: Path) -> None:
+        _opened[id(self)] = self
+
+
+_opened: "weakref.WeakValueDictionary[int, Machine]" = weakref.WeakValueDictionary()  # by id
 
 
 def command_at(address: int) -> Command:

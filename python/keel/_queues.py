@@ -76,8 +76,8 @@ def submit_and_wait(target: Handle, command: bytes, timeout: float | None) -> Ap
 class _Channel:
     """The queue of one event loop, which owns this object through its reader.
 
-    The first command in a turn of the loop is submitted at once. Those that follow it with the same target and timeout
-    are gathered until the next turn.
+    The first command in a turn of the loop is submitted at once. While others are pending, those that follow it with
+    the same target and timeout are gathered until the next turn.
     """
 
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
@@ -86,7 +86,8 @@ class _Channel:
         self._waiting: dict[int, asyncio.Future[Applied]] = {}
         self._next_ticket = 0
         self._gathered: list[bytes] = []  # their tickets are the latest
-        self._target: Handle | None = None  # None between two turns
+        self._is_gathering = False  # `_end_turn` is due
+        self._target: Handle | None = None
         self._timeout: float | None = None
         self._timeout_ms = 0
         descriptor = ctypes.c_int()
@@ -100,7 +101,9 @@ class _Channel:
         future = self._waiting[self._next_ticket] = self._loop.create_future()
         self._next_ticket += 1
         self._gathered.append(command)
-        if is_first or len(self._gathered) == _MOST_GATHERED:
+        if not self._is_gathering:
+            self._end_turn()
+        elif is_first or len(self._gathered) == _MOST_GATHERED:
             self._flush()
         return future
 
@@ -108,7 +111,8 @@ class _Channel:
         check_may_wait()
         timeout_ms = as_milliseconds(timeout, "timeout")
         self._flush()
-        if self._target is None:
+        if not self._is_gathering and self._waiting:  # a lone command saves the loop this turn
+            self._is_gathering = True
             self._loop.call_soon(self._end_turn)
         self._target, self._timeout, self._timeout_ms = target, timeout, timeout_ms
 
@@ -116,7 +120,7 @@ class _Channel:
         try:
             self._flush()
         finally:
-            self._target = None
+            self._target, self._is_gathering = None, False
 
     def _flush(self) -> None:
         if not self._gathered or self._target is None:

@@ -1,6 +1,7 @@
 """The replica and its sessions."""
 import ctypes
 import os
+from pathlib import Path
 from typing import Any, Callable, Generic, Iterable, Literal, Mapping, TypeVar
 
 from . import _abi
@@ -97,12 +98,7 @@ class Session(Submitter):
 class Replica(Owner):
     """One replica of a cluster, which runs `machine`. Every call is safe from any thread, and works on any member.
 
-    The options are those of keel_replica_options in keel/keel.h, with times in seconds; None selects the default.
-    `tuning` has further options by name, such as {"max_log_bytes": "10 GiB", "snapshot_interval": 3600}. `metrics` is
-    called on the machine's thread for each request to the admin port, and adds the program's own.
-    `recipes` adds maps, locks, queues and counters; that is the default if there is no machine.
-    The log goes to the logger "keel". Opening blocks, for a few seconds at most besides reading the log. Closing
-    hands over leadership, and answers all pending calls.
+    The log goes to the logger "keel". Closing hands over leadership, and answers all pending calls.
     """
     _kind = "replica"
 
@@ -119,6 +115,31 @@ class Replica(Owner):
                  tls_mode: TlsMode | None = None, log_levels: str | None = None,
                  max_machine_stall: float | None = None, tuning: Mapping[str, Setting] | None = None,
                  metrics: Callable[[Metrics], object] | None = None, recipes: bool | None = None) -> None:
+        """Blocks, for a few seconds at most besides reading the log. Times are in seconds; None selects the default.
+
+        machine: a new object, because it gets the log from the last snapshot on.
+        recipes: adds maps, locks, queues and counters. That is the default if there is no machine.
+        cluster, id, members: the cluster's name, this member, and "host:port" by id, the same on every member.
+        directory: for the log and the snapshots. It is created if necessary, and locked.
+        start: in production, "new_cluster" for the very first start, and "existing" ever after.
+        sessions: allows `open_session` and clients with `exactly_once`. Set it from the beginning, on every replica.
+        first_members: the members at the very first start, for an empty directory if they have changed since.
+        join_through: admin ports of a running cluster, which this replica joins. `members` need only have itself.
+        listen: for the other members, if not at this member's own address.
+        election_timeout (1 s), heartbeat_interval (0.1 s): a silent leader is replaced after one to two timeouts.
+        lease: allows reads with level="lease". It becomes a shared setting, unless the cluster has one.
+        check_interval (5 min): between comparisons of the members' states; 0: only `verify` compares them.
+        max_machine_stall (10 s): a machine that finishes nothing for this long counts as hung; 0: no limit.
+        snapshot_log_bytes (64 MiB): of commands between two snapshots.
+        max_held_log_bytes (1 GiB): that named consumers keep from compaction.
+        admin_listen, client_listen: "host:port" for keelctl and metrics, and for a keel.Client. Each needs its
+            admin_token_file or client_token_file, unless it is a loopback address or there is TLS.
+        client_max_connections (1,000), client_max_request_bytes (1 MiB): the limits of that port.
+        tls_directory, tls_mode: the files of `keelctl cert`, and whether plain text is still allowed.
+        log_levels ("info"): such as "warn,election=debug".
+        tuning: further options by name, such as {"max_log_bytes": "10 GiB", "snapshot_interval": 3600}.
+        metrics: adds the program's own. It is called on the machine's thread for each request to the admin port.
+        """
         if tls_mode == "required" and not tls_directory:  # the library cannot tell this from its default
             raise InvalidError("tls_mode 'required' needs tls_directory; for plain text, leave out tls_mode")
         first, admin_ports = _members(first_members or {}, "first_members"), as_texts(join_through, "join_through")
@@ -164,7 +185,10 @@ class Replica(Owner):
         threads = {"machine_on": "machine", "callbacks_on": "callbacks"}  # the one that sends heartbeats needs no GIL
         if functions is not None and functions.version_needed_for and functions.max_version_needed != 1:
             threads["versions_on"] = "versions"
-        options.user = keep(Host(machine, os.path.abspath(directory or ""), metrics))
+        place = Path(os.path.abspath(os.fsdecode(directory or "")))
+        if machine is not None:
+            machine._keel_before_open(place)
+        options.user = keep(Host(machine, place, metrics))
         if functions is not None:
             functions.user = options.user
         try:
@@ -172,6 +196,8 @@ class Replica(Owner):
         except Exception:
             kept.pop(options.user, None)
             raise
+        if machine is not None:
+            machine._keel_after_open(place)
 
     @property
     def machine(self) -> Machine:

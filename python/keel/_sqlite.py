@@ -1,5 +1,6 @@
 """A machine whose state is in SQLite."""
 import operator
+from pathlib import Path
 from typing import Any, Mapping, Sequence
 
 from . import _abi
@@ -20,8 +21,9 @@ class Rollback(Exception):
         self.reply = as_bytes(reply, "reply")
 
 
-class Rows(list[tuple[Any, ...]]):
-    """What a statement has returned. Values are None, int, float, str or bytes."""
+class Rows(list[Any]):
+    """What a statement has returned: tuples of None, int, float, str and bytes."""
+    _keel_plain = list  # for typed commands
     columns: Sequence[str] = ()  # their names
     changes = 0  # rows that the statement has inserted, updated or deleted
     last_rowid = 0  # of the latest row that this command has inserted
@@ -50,6 +52,9 @@ class SqliteStore(Machine):
         check(_abi.library().keel_sql(as_text(as_bytes(statements, "statements"), "statements"),
                                       (_abi.Value * len(values))(*values), len(values), rows.output))
         return _rows_of(_abi.Rows.from_address(rows.output.value or 0))
+
+    def _keel_before_open(self, directory: Path) -> None:
+        """A store keeps no state in this object, so it may serve again."""
 
 
 def _value_of(parameter: Value) -> _abi.Value:

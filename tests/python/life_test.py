@@ -92,6 +92,15 @@ class Life(Sole):
             until(lambda: gc.collect() >= 0 and is_alive() is None)
         self.assertEqual(self.open(start="existing", sessions=True).submit("b", timeout=LONG).text, "ab")
 
+    def test_a_machine_that_serves_a_second_replica_causes_a_warning(self):
+        machine = Text()
+        with self.assertNoLogs("keel"):
+            self.assertRaises(keel.InvalidError, self.open, machine, id=2)
+            self.open(machine).close()
+        with self.assertLogs("keel") as logs:
+            self.open(machine, start="existing")
+        self.assertIn("give each Replica a new machine", logs.output[0])
+
     def test_a_task_may_close_its_replica(self):
         replica = self.open()
         replica.while_leading(lambda _: replica.close())
