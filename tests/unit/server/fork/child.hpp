@@ -33,9 +33,9 @@ class ForkedChild {
     char byte = 0;
     if (id_ == 0) {
       ::close(stay[1]);
-      if (lifeline_ < 0) lifeline_ = stay[0];
+      if (lifeline < 0) lifeline = stay[0];
       if (work) work();
-      ::_exit(::write(ready[1], &byte, 1) == 1 && ::read(lifeline_, &byte, 1) == 0 ? 0 : 1);
+      ::_exit(::write(ready[1], &byte, 1) == 1 && ::read(lifeline, &byte, 1) == 0 ? 0 : 1);
     }
     ::close(ready[1]);
     ::close(stay[0]);
@@ -60,7 +60,7 @@ class ForkedChild {
   }
 
  private:
-  static inline int lifeline_ = -1;  // in a child or grandchild: the pipe whose other end the test holds
+  static inline int lifeline = -1;  // in a child or grandchild: the pipe whose other end the test holds
   pid_t id_;
   int stay_;
   bool has_worked_;
