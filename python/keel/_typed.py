@@ -1,9 +1,12 @@
 """A machine whose commands and queries are methods."""
 import abc
 import sys
+from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar, Collection, TypeVar, cast, get_origin
 
+from . import _typed_names
 from ._arguments import Data, ReadLevel
+from ._errors import InvalidError
 from ._machine import Command, Machine
 from ._sqlite import Rollback, SqliteStore
 from ._typed_encoding import Unfit
@@ -19,6 +22,12 @@ _OWN_ATTRIBUTES = ("_keel_runner", "_keel_schema", "_keel_scope", "machine_versi
                    "not_saved", "__orig_class__")
 
 
+def _set_outside_commands(machine: "TypedMachine", name: str, value: object) -> None:
+    if name != "_keel_runner" and machine._keel_runner.is_executing and name not in _not_saved(type(machine)):
+        raise TypeError(f"self.{name} would be lost at a restart: keep it in the database, or name it in not_saved")
+    object.__setattr__(machine, name, value)
+
+
 class _Checked(abc.ABCMeta):
     """Looks at a class when it is defined, and at a machine when its __init__ has returned."""
 
@@ -32,6 +41,8 @@ class _Checked(abc.ABCMeta):
             for method in ("save", "load"):
                 if getattr(cls, method) is getattr(TypedMachine, method):
                     setattr(cls, method, getattr(Machine, method))
+            if getattr(cls, "__setattr__") is object.__setattr__:
+                setattr(cls, "__setattr__", _set_outside_commands)
         frame = sys._getframe(1)  # annotations that are text may name the classes of the function around them
         around = {} if frame.f_locals is frame.f_globals else frame.f_locals
         cls._keel_scope = {key: value for key, value in {**around, **members}.items()
@@ -106,6 +117,16 @@ class TypedMachine(Machine, metaclass=_Checked):
         except Unfit as unfit:
             raise ValueError(f"invalid snapshot for {type(self).__name__}: {unfit}") from None
 
+    def _keel_before_open(self, directory: Path) -> None:
+        if self._keel_runner.has_replica and not isinstance(self, SqliteStore):
+            raise InvalidError(f"another replica has run this {type(self).__name__}, so it would get each command "
+                               "twice: make a new object")
+        _typed_names.check(directory, _schema_of(type(self)), _names_of(self), self.machine_version)
+
+    def _keel_after_open(self, directory: Path) -> None:
+        self._keel_runner.has_replica = True
+        _typed_names.record(directory, _names_of(self))
+
     @classmethod
     def _keel_place_of(cls, machine: "TypedMachine | None") -> Place:
         return cast(Place, _OnClass(cls)) if machine is None else machine._keel_runner
@@ -142,6 +163,11 @@ def _schema_of(kind: type[TypedMachine]) -> Schema:
         scope = {key: value for base in reversed(bases) for key, value in vars(base).get("_keel_scope", {}).items()}
         kind._keel_schema = Schema(kind, bases, scope, _not_saved(kind), _saves_itself(kind))
     return kind._keel_schema
+
+
+def _names_of(machine: TypedMachine) -> dict[str, int]:
+    state = machine._keel_runner.state
+    return _typed_names.names_of(_schema_of(type(machine)), () if state is None else state.first_names)
 
 
 def _state_of(machine: TypedMachine) -> State:

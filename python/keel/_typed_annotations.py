@@ -241,6 +241,9 @@ class Catalog:
                 raise Unfit(f"two classes are named {kind.__name__}, in {known.kind.__module__} and {kind.__module__}")
             return
         options = getattr(kind, "__dataclass_params__", None)
+        if options is not None and not issubclass(kind, enum.Enum) and any(
+                base.__module__ == "builtins" for base in kind.__mro__[1:-1]):
+            raise Unfit(f"cannot encode {kind.__name__}, which derives from a built-in class such as Exception")
         has_identity = options is not None and not (options.frozen and options.eq) and not issubclass(kind, enum.Enum)
         record = self.records[kind.__name__] = Record(kind, {}, has_identity)
         checks = self._field_checks[kind] = {}
@@ -257,7 +260,8 @@ class Catalog:
         self._offer_subclasses(kind)
 
     def _offer_subclasses(self, kind: type) -> None:
-        for subclass in kind.__subclasses__():
+        """`slots=True` makes a class twice, and the first stays listed until the garbage collector has run."""
+        for subclass in {(each.__module__, each.__name__): each for each in kind.__subclasses__()}.values():
             self.offer(subclass)
 
 

@@ -26,6 +26,7 @@ class Reader:
         self._depth = 0
         self._max_depth = STATE_DEPTH if is_state else MESSAGE_DEPTH
         self._shared: list[Any] | None = [] if is_state else None
+        self._unfilled: list[tuple[Any, list[tuple[Any, Any]]]] = []  # mappings with their pairs
 
     def array(self) -> int:
         """Begins an array, and returns its length."""
@@ -50,6 +51,9 @@ class Reader:
     def end(self) -> None:
         if self._position != len(self._data):
             raise Unfit(f"unexpected data at byte {self._position}")
+        for pairs, items in self._unfilled:
+            for key, item in items:
+                pairs[key] = item
 
     def value(self) -> Any:
         first, number = self._head()
@@ -175,9 +179,16 @@ class Reader:
         return items
 
     def _pairs(self, pairs: Any, count: int) -> Any:
+        """In a state, a key may be an object whose fields are still being read, and so cannot be hashed yet."""
+        later: list[tuple[Any, Any]] = []
         for _ in range(count):
             key = self.value()
-            pairs[key] = self.value()
+            if later or self._shared is not None and type(key) not in (str, int, bytes):
+                later.append((key, self.value()))
+            else:
+                pairs[key] = self.value()
+        if later:
+            self._unfilled.append((pairs, later))
         return pairs
 
     def _object(self, name: str, parts: int, keep: Callable[[Any], Any]) -> Any:
@@ -208,8 +219,10 @@ class Reader:
             values = self.fields(record.fields)
             return tuple.__new__(record.kind, [values[name] for name in record.kind._fields])
         value = keep(object.__new__(record.kind))  # __post_init__ has had its effect on the fields already
-        for name, item in self.fields(record.fields).items():
-            object.__setattr__(value, name, item)
+        values = self.fields(record.fields)
+        for name in record.kind.__dataclass_fields__:  # in the order of __init__, which `vars` shows
+            if name in values:
+                object.__setattr__(value, name, values[name])
         return value
 
 

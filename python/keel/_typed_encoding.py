@@ -16,7 +16,7 @@ import uuid
 from typing import Any, Callable, Collection, Iterable, Mapping, get_origin
 
 MESSAGE_DEPTH = 64
-STATE_DEPTH = 200  # more, so that a state can hold any argument
+STATE_DEPTH = 128  # more, so that a state can hold any argument. A level takes five of the 1,000 frames of Python
 ANY_VERSION = 2**32 - 1
 
 UNSIGNED, NEGATIVE, BYTES, TEXT, ARRAY, MAP, TAG = range(0, 0xE0, 0x20)
@@ -158,6 +158,8 @@ class Writer:
         elif kind is bytes:
             self._head(BYTES, len(value))
             self.data += value
+        elif hasattr(kind, "_keel_plain"):  # one of Keel's own subclasses, such as a lock's token
+            self.value(kind._keel_plain(value))
         elif self._depth_left == 0:
             raise Unfit("the value is nested too deeply, or contains itself")
         elif not self._refer_to(value):
@@ -298,7 +300,8 @@ class Writer:
             self.value(value.value if isinstance(value, enum.Flag) else value.name)
             return
         for name in getattr(value, "__dict__", ()):
-            if name not in record.fields and name != "__orig_class__" and not hasattr(record.kind, name):
+            if name not in record.fields and name != "__orig_class__" and not isinstance(
+                    getattr(record.kind, name, None), functools.cached_property):
                 raise Unfit(f"the attribute {name} is not a field of {record.kind.__name__}, and would be lost")
         try:
             values = {name: getattr(value, name) for name in record.fields}

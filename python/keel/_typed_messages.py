@@ -79,7 +79,7 @@ class Signature:
         self.name = name
         self.declaration = declaration
         self._records: Mapping[str, Record] = catalog.records
-        self._fields: dict[str, Field] = {}
+        self.fields: dict[str, Field] = {}
         self._checks: dict[str, Check] = {}
         self._encoded_name = encode(name, {})
         whole = inspect.signature(declaration.function)
@@ -107,14 +107,14 @@ class Signature:
             checked, default = types.GenericAlias(dict, (str, annotation)), dict
         check = catalog.check_for(checked, names)
         self._checks[parameter.name] = or_none(check) if parameter.default is None else check
-        self._fields[parameter.name] = catalog.field(annotation, default)
+        self.fields[parameter.name] = catalog.field(annotation, default)
 
     def encode_call(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> bytes:
         """Raises TypeError. The defaults travel too, so that a later release may change them."""
         writer = Writer(self._records)
         try:
             values = self._bind(args, kwargs)
-            writer.fields(self._fields, values)  # first, because it bounds the depth
+            writer.fields(self.fields, values)  # first, because it bounds the depth
             self._check(values)
         except (Unfit, TypeError) as problem:
             raise TypeError(f"invalid call of {self.name}: {problem}") from None
@@ -124,7 +124,7 @@ class Signature:
     def _bind(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> dict[str, Any]:
         """All parameters in their order. `inspect` is slow, so it gets only unusual signatures and wrong calls."""
         if self._takes_names and len(args) <= self._positions:
-            values = dict(zip(self._fields, args))
+            values = dict(zip(self.fields, args))
             used = 0
             for name, default in self._defaults[len(args):]:
                 used += name in kwargs
@@ -140,7 +140,7 @@ class Signature:
 
     def decode_arguments(self, reader: Reader) -> tuple[tuple[Any, ...], dict[str, Any]]:
         """After Unfit, `reader.field` is the parameter."""
-        values = reader.fields(self._fields)
+        values = reader.fields(self.fields)
         reader.field = ""
         reader.end()
         self._check(values, reader)
@@ -200,7 +200,7 @@ class Signature:
         known = [kind for declared in self.declaration.raises for kind in _family(declared)]
         for kind in (kind for name in names for kind in known if kind.__name__ == name):
             refusal = kind.__new__(kind, *args)  # __init__ often takes other arguments than it passes on
-            refusal.args = tuple(args)
+            BaseException.__setattr__(refusal, "args", tuple(args))  # its class may be frozen
             vars(refusal).update(attributes)
             if isinstance(refusal, Error):
                 refusal.outcome = Outcome.UNKNOWN  # the command has run

@@ -5,6 +5,7 @@ from typing import Any, Callable, TypeVar
 
 from ._arguments import Data
 from ._errors import InvalidError, WrongVersionError
+from ._faults import is_local_fault
 from ._machine import Command
 from ._typed_decoding import Reader
 from ._typed_encoding import ANY_VERSION, OverBudget, querying
@@ -16,12 +17,6 @@ from ._typed_state import State
 T = TypeVar("T")
 _TRIAL_BUDGET = 20_000  # items; a larger state is tried only by its snapshots
 _logger = logging.getLogger("keel")
-
-
-def _is_local_fault(raised: Exception) -> bool:
-    """Whether other replicas may have run the same command without it. Then going on would make them differ."""
-    return isinstance(raised, (MemoryError, ImportError, SystemError)) or (
-        isinstance(raised, OSError) and raised.errno is not None)
 
 
 def _is_power_of_two(count: int) -> bool:
@@ -42,6 +37,7 @@ class Runner:
     def __init__(self, machine: object, schema: Schema) -> None:
         self.state: State | None = None  # None during __init__, and for a machine that saves itself
         self.is_initialized = False
+        self.has_replica = False  # one has opened with this machine
         self._machine = machine
         self._schema = schema
         self._command: Command | None = None
@@ -50,8 +46,12 @@ class Runner:
         self._problems: dict[tuple[str, str], int] = {}  # how often, by method and kind
 
     @property
+    def is_executing(self) -> bool:
+        return self._thread == threading.get_ident()
+
+    @property
     def command(self) -> Command:
-        if self._command is None or self._thread != threading.get_ident():
+        if self._command is None or not self.is_executing:
             raise InvalidError("self.command exists only while a command runs; a query has no time and no index")
         return self._command
 
@@ -80,7 +80,7 @@ class Runner:
                 return failure(UNKNOWN, name)
             args, kwargs = signature.decode_arguments(reader)
         except Exception as problem:  # a user's __hash__ or default may raise anything
-            if _is_local_fault(problem):
+            if is_local_fault(problem):
                 raise
             if not is_command:
                 return failure(MALFORMED, reader.field, str(problem))
@@ -100,12 +100,12 @@ class Runner:
             try:
                 result = declaration.function(self._machine, *args, **kwargs)
             except declaration.raises as refusal:
-                if declaration.is_command and _is_local_fault(refusal):
+                if declaration.is_command and is_local_fault(refusal) and type(refusal) not in declaration.raises:
                     raise
                 return signature.encode_refusal(refusal)
             return signature.encode_result(result)
         except Exception as raised:
-            if declaration.is_command and _is_local_fault(raised):
+            if declaration.is_command and is_local_fault(raised):
                 raise
             kind = type(raised).__name__
             self._report(logging.ERROR, signature.name, kind, f"{signature.name} raised an undeclared {kind}", raised)
@@ -115,7 +115,7 @@ class Runner:
         """The first snapshot may be weeks away, and whoever wrote the command should know before that."""
         try:
             if self.state is not None:
-                self.state.save(_TRIAL_BUDGET)
+                self.state.try_snapshot(_TRIAL_BUDGET)
         except OverBudget:
             pass
         except Exception as problem:
@@ -130,8 +130,10 @@ class Runner:
             _logger.log(level, "%s: %s%s", self._schema.name, text, times, exc_info=raised)
 
     def call(self, declaration: Declaration, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
-        if self._thread == threading.get_ident() or not self.is_initialized:
+        if self.is_executing or not self.is_initialized:
             return declaration.function(self._machine, *args, **kwargs)
+        if declaration.is_command and querying.is_active:
+            raise InvalidError(f"a query must not change the state, so it cannot call {declaration.function.__name__}")
         if declaration.is_command:
             self._schema.refuse_call(declaration)
         return _as_query(declaration.function, self._machine, *args, **kwargs)

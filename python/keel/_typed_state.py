@@ -69,11 +69,20 @@ class State:
                     raise Unfit("what is marked with Since needs a first value").within(name)
                 self._fields[name] = Field(since, left_out=encode(getattr(machine, name), self._records))
 
+    @property
+    def first_names(self) -> list[str]:
+        """The attributes that __init__ has made."""
+        return list(self._first_names)
+
     def save(self, budget: float = float("inf")) -> bytes:
         values = self._saved()
         writer = StateWriter(self._records, _START, budget)
         writer.fields({name: self._fields.get(name, _PLAIN) for name in values}, values)
         return b"".join((writer.data, encode([name for name in self._first_names if name not in values], {})))
+
+    def try_snapshot(self, budget: float) -> None:
+        """Saves the state, and reads that without loading it."""
+        self._decode(self.save(budget))
 
     def load(self, snapshot: bytes) -> None:
         """An attribute that the snapshot lacks gets its first value. Nothing changes if the snapshot is not valid."""

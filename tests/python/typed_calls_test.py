@@ -169,7 +169,7 @@ class Calls(Sole):
         self.bank.deposit("ann")
         before = self.replica.read(self.machine.save, timeout=LONG)
         with self.assertLogs("keel", "ERROR"):
-            self.assertRaisesRegex(keel.UnhandledError, "would not go through the cluster", self.bank.cheat)
+            self.assertRaisesRegex(keel.UnhandledError, "must not change the state", self.bank.cheat)
         self.bank.statement("ann")[0].amount = 1000
         self.assertEqual(self.bank.visits_of("nobody"), 0)
         self.assertEqual(self.replica.read(lambda: self.machine.visits_of("nobody"), timeout=LONG), 0)
@@ -197,6 +197,40 @@ class Life(Sole):
         keel.restore(self.folder / "backup", **place)
         restored = self.open(Bank(), start="existing", **place)
         self.assertEqual(Bank.on(restored, timeout=LONG).statement("ann"), statement)
+
+    def test_a_start_that_would_drop_or_repeat_commands_is_refused(self):
+        def machine(method, version=1, **others):
+            members = dict(machine_version=version, add=keel.command(method), total=[], **others)
+            return type(keel.TypedMachine)("Sum", (keel.TypedMachine,), members)()
+
+        first = machine(lambda self, k: self.total.append(k), 2, later=keel.command(since=2)(lambda self: None))
+        with self.open(first, start="automatic") as replica:
+            type(first).on(replica, timeout=LONG).add(5)
+        for wrong in (first, machine(lambda self, amount: None, 2), machine(lambda self, k, more: None),
+                      machine(lambda self, k: None, 2)):
+            self.assertRaisesRegex(keel.InvalidError, "twice|would lose", self.open, wrong, start="existing")
+        grown = machine(lambda self, k, more=1: self.total.append(k), 2, later=keel.command(since=2)(lambda self: 1))
+        self.assertEqual(self.open(grown, start="existing").read(lambda: list(grown.total), timeout=LONG), [5])
+
+    def test_a_lock_s_token_and_rows_travel_as_plain_values(self):
+        class Table(keel.TypedMachine, keel.SqliteStore):
+            count = 0
+
+            @keel.query
+            def rows(self, number: int) -> list[tuple[int]]:
+                return self.sql("SELECT ?", [number])
+
+            @keel.command
+            def forgetful(self) -> None:
+                self.count += 1
+
+        with self.open(recipes=True, directory=self.folder / "locks") as replica:
+            token = replica.lock("l").acquire(timeout=LONG)
+        table = Table.on(self.open(Table()), timeout=LONG)
+        self.assertEqual(table.rows(token), [(token,)])
+        self.assertEqual(Table.rows.encode(token), Table.rows.encode(int(token)))
+        with self.assertLogs("keel"):
+            self.assertRaises(keel.UnhandledError, table.forgetful)
 
     def test_in_sqlite_an_exception_undoes_the_command(self):
         class Names(keel.TypedMachine, keel.SqliteStore):

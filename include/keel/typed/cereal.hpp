@@ -20,7 +20,9 @@
 #include <cstdint>
 #include <expected>
 #include <limits>
+#include <map>
 #include <new>
+#include <set>
 #include <string>
 #include <string_view>
 #include <type_traits>
@@ -246,6 +248,26 @@ void load(ArchiveReader& archive, std::expected<T, E>& value) {
     archive(value.error());
   } else if constexpr (!std::is_void_v<T>) {
     archive(*value);
+  }
+}
+
+// cereal would load equal keys in reverse order, so a replica would differ from the others after a restart.
+template <class Key, class Value, class Less, class Allocator>
+void load(ArchiveReader& archive, std::multimap<Key, Value, Less, Allocator>& map) {
+  map.clear();
+  for (std::uint64_t left = archive.read_size(); left > 0; --left) {
+    std::pair<Key, Value> item;
+    archive(cereal::make_map_item(item.first, item.second));
+    map.emplace_hint(map.end(), std::move(item));
+  }
+}
+template <class Key, class Less, class Allocator>
+void load(ArchiveReader& archive, std::multiset<Key, Less, Allocator>& set) {
+  set.clear();
+  for (std::uint64_t left = archive.read_size(); left > 0; --left) {
+    Key key;
+    archive(key);
+    set.emplace_hint(set.end(), std::move(key));
   }
 }
 

@@ -146,5 +146,18 @@ TEST(TypedVersions, AStateThatIsNewerThanItsApiIsNotSaved) {
   EXPECT_THROW((void)(TypedMachine<Api, Shop<2>>(state).save()), std::logic_error);
 }
 
+TEST(CerealCodec, KeepsTheOrderOfEqualKeys) {
+  struct ByTens {
+    bool operator()(int left, int right) const { return left / 10 < right / 10; }
+  };
+  const std::pair<std::multimap<int, std::string>, std::multiset<int, ByTens>> saved{{{5, "a"}, {5, "b"}, {5, "c"}},
+                                                                                     {11, 13, 12}};
+  std::string bytes;
+  CerealCodec::encode(saved, 1, bytes);
+  std::remove_const_t<decltype(saved)> result;
+  ASSERT_TRUE(CerealCodec::decode(bytes, 1, result));
+  EXPECT_TRUE(result == saved);
+}
+
 }  // namespace
 }  // namespace keel::test
