@@ -1,20 +1,15 @@
 // Measures the C interface relative to Replica. Two clusters of three durable replicas run in this process, and take
 // turns under the same load: callbacks for one thread that keeps a number of commands in flight on the leader.
 #include <array>
-#include <condition_variable>
 #include <memory>
-#include <mutex>
-#include <stdexcept>
 
 #include <fmt/format.h>
 
 #include "keel-bench/bench.hpp"
+#include "keel-bench/c_cluster.hpp"
 #include "keel-bench/interrupt.hpp"
-#include "keel-bench/servers.hpp"
 #include "keel-bench/stats.hpp"
-#include "keel-demo/held_ports.hpp"
 #include "keel/base/json.hpp"
-#include "keel/keel.h"
 #include "keel/replica.hpp"
 
 namespace bench::c_interface {
@@ -29,59 +24,7 @@ struct Options {
   bool json = false;
 };
 
-template <class T>
-T value_of(keel::Result<T> result) {
-  if (!result) throw std::runtime_error(result.error().message);
-  return std::move(result).value();
-}
-
-void check(keel_error* error) {
-  const std::unique_ptr<keel_error, void (*)(keel_error*)> owned(error, keel_error_free);
-  if (owned) throw std::runtime_error(owned->message);
-}
-
-// The addresses and directories of one cluster.
-class Site {
- public:
-  explicit Site(const std::string& parent) : folder_(value_of(Folder::make(data_folder(parent)))) {
-    for (const auto port : value_of(held_.take(3)))
-      members_.emplace(members_.size() + 1, fmt::format("127.0.0.1:{}", port));
-  }
-  [[nodiscard]] const std::map<std::uint64_t, std::string>& members() const { return members_; }
-  [[nodiscard]] std::string directory(std::uint64_t id) const { return folder_.path() / std::to_string(id); }
-
- private:
-  Folder folder_;
-  demo::HeldPorts held_;
-  std::map<std::uint64_t, std::string> members_;
-};
-
-// Counts the answers that the submitting thread has not seen yet.
-class Answers {
- public:
-  void add(bool has_succeeded) {
-    {
-      const std::scoped_lock lock(mutex_);
-      ++unseen_;
-      has_failure_ = has_failure_ || !has_succeeded;
-    }
-    changed_.notify_one();
-  }
-  std::size_t wait() {
-    std::unique_lock lock(mutex_);
-    changed_.wait(lock, [this] { return unseen_ > 0; });
-    if (has_failure_) throw std::runtime_error("a command has failed");
-    return std::exchange(unseen_, 0);
-  }
-
- private:
-  std::mutex mutex_;
-  std::condition_variable changed_;
-  std::size_t unseen_ = 0;
-  bool has_failure_ = false;
-};
-
-// Both machines have no state, and snapshots so that their logs stay short.
+// Its machine is like that of CCluster.
 class CppCluster {
  public:
   explicit CppCluster(const std::string& folder) : site_(folder) {
@@ -116,75 +59,6 @@ class CppCluster {
   std::vector<keel::Replica> replicas_;
   std::size_t leader_ = 0;
 };
-
-class CCluster {
- public:
-  explicit CCluster(const std::string& folder) : site_(folder) {
-    keel_machine machine{};
-    machine.struct_size = sizeof machine;
-    machine.execute = [](void*, const keel_command*, keel_buffer*) { return 0; };
-    machine.save = [](void*, keel_buffer*) { return 0; };
-    machine.load = [](void*, const char*, std::size_t, keel_buffer*) { return 0; };
-    std::vector<keel_member> members;
-    for (const auto& [id, address] : site_.members())
-      members.push_back({id, address.c_str()});
-    for (const keel_member& member : members) {
-      const std::string directory = site_.directory(member.id);
-      keel_replica_options options{};
-      options.struct_size = sizeof options;
-      options.cluster = "bench";
-      options.id = member.id;
-      options.members = members.data();
-      options.member_count = members.size();
-      options.directory = directory.c_str();
-      options.start = KEEL_START_NEW_CLUSTER;
-      options.log_levels = "error";
-      keel_replica* replica = nullptr;
-      check(keel_replica_open(&options, &machine, &replica));
-      replicas_.emplace_back(replica, keel_replica_free);
-    }
-  }
-  void find_leader() {
-    check(keel_replica_submit(replicas_.at(leader_).get(), "", 0, nullptr, nullptr));
-    keel_status* status = nullptr;
-    check(keel_replica_status(replicas_.at(leader_).get(), &status));
-    leader_ = status->leader - 1;
-    keel_status_free(status);
-  }
-  void submit(std::string_view command) {
-    const auto done = [](void* answers, const keel_error* error, const keel_result*) {
-      static_cast<Answers*>(answers)->add(error == nullptr);
-    };
-    check(keel_replica_submit_async(replicas_.at(leader_).get(), command.data(), command.size(), nullptr, done,
-                                    &answers_));
-  }
-  std::size_t wait() { return answers_.wait(); }
-
- private:
-  Site site_;
-  Answers answers_;
-  std::vector<std::unique_ptr<keel_replica, void (*)(keel_replica*)>> replicas_;
-  std::size_t leader_ = 0;
-};
-
-// Commands per second.
-template <class Cluster>
-double rate_of(Cluster& cluster, std::size_t in_flight, double seconds, std::string_view command) {
-  value_of(check_interrupt());
-  cluster.find_leader();
-  const auto began = std::chrono::steady_clock::now();
-  const auto elapsed = [&] { return std::chrono::duration<double>(std::chrono::steady_clock::now() - began).count(); };
-  std::size_t sent = 0;
-  std::size_t answered = 0;
-  do {
-    for (; sent < answered + in_flight; ++sent)
-      cluster.submit(command);
-    answered += cluster.wait();
-  } while (elapsed() < seconds);
-  while (answered < sent)
-    answered += cluster.wait();
-  return static_cast<double>(answered) / elapsed();
-}
 
 struct Rates {
   std::vector<double> cpp;

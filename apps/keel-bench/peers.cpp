@@ -172,8 +172,13 @@ keel::Result<void> measure_all(Which which, const PeerOptions& options, Report& 
   if (has_aims) run_node_rounds(options.load, options.runs, folder, options.against, report);
   report.ratios.insert(report.ratios.end(), start->begin(), start->end());
   compare_builds(report);
-  for (const std::string part : {"node --in-flight 1 --spin 300", "node --in-flight 64 --store sqlite", "catchup"}) {
+  for (const std::string part :
+       {"node --in-flight 1 --spin 300", "node --in-flight 64 --store sqlite", "catchup", "python"}) {
     if (!all) break;
+    if (part == "python" && !fs::exists(python_load)) {
+      report.notes.emplace_back("skipped Python: this directory is not a checkout of Keel");
+      continue;
+    }
     fmt::print(stderr, "{}\n", part);
     auto rows =
         run_part(fmt::format("{} --folder '{}'", part, folder.string()), options.runs, built_program("keel-bench"));

@@ -18,6 +18,7 @@ int run_program(int argc, char** argv) {
   add_catchup_bench(app);
   add_check_bench(app);
   add_c_bench(app);
+  add_python_bench(app);
   add_groups_bench(app);
   add_group_server(app);
   add_counts_bench(app);

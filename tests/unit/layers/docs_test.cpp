@@ -134,7 +134,8 @@ TEST(Docs, TheReadmeLinksToEveryPage) {
   const std::set<std::string> links = links_in("README.md");
   for (const Path& page : files_below("docs", {".md"})) {
     const std::string name = page.lexically_relative(KEEL_SOURCE_DIR).string();
-    EXPECT_TRUE(links.contains(name) || name.starts_with("docs/scenarios/")) << name;
+    const bool has_moved = text_of(name).contains("This page has moved");  // it stays for old links
+    EXPECT_TRUE(links.contains(name) || name.starts_with("docs/scenarios/") || has_moved) << name;
   }
 }
 
