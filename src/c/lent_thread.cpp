@@ -20,7 +20,7 @@ void LentThread::run() {
     runner_ = std::this_thread::get_id();
   }
   while (Task task = next())
-    task();
+    keel_error_free(guarded(std::move(task)));
 }
 
 Task LentThread::next() {

@@ -18,7 +18,8 @@
 
 namespace keel::c {
 
-// An Executor whose thread is whichever calls `run`. Every call is safe from any thread. Tasks must not throw.
+// An Executor whose thread is whichever calls `run`. Every call is safe from any thread. The exceptions of tasks are
+// dropped, because closing waits for this thread.
 class LentThread final : public Executor {
  public:
   // Runs tasks until `stop` was called, no Loan exists, and no posted task is left. Throws a Refusal the second time.

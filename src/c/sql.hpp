@@ -17,7 +17,7 @@ namespace keel::c {
 class SqlQuery {
  public:
   explicit SqlQuery(DatabaseStore* store);
-  ~SqlQuery();
+  ~SqlQuery();  // NOLINT(performance-trivially-destructible): only in a build without SQLite
   SqlQuery(const SqlQuery&) = delete;
   SqlQuery& operator=(const SqlQuery&) = delete;
 };
