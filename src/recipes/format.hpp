@@ -28,9 +28,9 @@ enum class Operation : std::uint8_t {
   get_item,    // key; items
   list_items,  // key (the prefix), value (the first key); items, has_more, number (the revision), token (the map's size)
   get_changes,  // key (the prefix), token (the revision); as list_items
-  get_holder,   // subject (a claim); token, items (the value), number (that claim's Place)
-  get_size,     // of a queue; ready, delayed, taken
-  get_count,    // number
+  get_holder,  // subject (a claim); token, items (the value), number (that claim's Place), ready (the claims before it)
+  get_size,    // of a queue; ready, delayed, taken
+  get_count,   // number
   // Commands.
   put_item,     // key, value, time (the ttl), if_value, if_version; number (the version)
   erase_item,   // key, if_value, if_version

@@ -18,9 +18,16 @@
 namespace keel {
 namespace {
 
+// If it ignored other commands, a replica whose program has left out its machine would save a snapshot without their
+// effects.
 class NoOwnMachine final : public SimpleMachine {
  public:
-  Reply execute(const Command& /*command*/) override { return {}; }
+  Reply execute(const Command& /*command*/) override {
+    throw std::logic_error("the log has commands for a state machine beside the recipes: start this replica with it");
+  }
+  [[nodiscard]] std::uint32_t version_needed_for(ByteView /*command*/) const override {
+    throw std::logic_error("this replica has only the recipes, and takes no other commands");
+  }
   [[nodiscard]] std::optional<std::string> save() const override { return ""; }
   bool load(std::string_view state) override { return state.empty(); }
 };
@@ -243,7 +250,8 @@ bool RecipeMachine::frees_space(ByteView command) const {
   using enum recipes::Operation;
   const auto request = recipes::decode_request(as_text(command));
   return request &&
-         std::ranges::count(std::array{erase_item, renew, release, take_job, acknowledge}, request->operation) > 0;
+         std::ranges::count(std::array{erase_item, renew, release, take_job, acknowledge, retry_job, extend_job},
+                            request->operation) > 0;
 }
 
 std::uint32_t RecipeMachine::version_needed_for(ByteView command) const {

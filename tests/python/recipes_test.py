@@ -62,6 +62,58 @@ class Recipes(Sole):
             watch.close()
             self.assertEqual(rest.result(), [])
 
+    def test_a_watch_repeats_nothing_that_a_later_page_has_shown(self):
+        items = self.cluster.map("m")
+        for key in "abcde":
+            items.put(key, bytes(256 << 10), timeout=LONG)
+        list_page = items._list
+
+        def list_after_writes(prefix, first, timeout):
+            if first:
+                items["e"], items["e"], items["a"] = "old", "listed", "new"
+            return list_page(prefix, first, timeout)
+
+        items._list = list_after_writes
+        watch = items.watch(initial=True)
+        seen = [(change.key, change.value[:6].strip(b"\0")) for change in iter(lambda: watch.next(0), None)]
+        self.assertEqual(seen[4:], [("e", b"listed"), ("a", b"new")])
+
+    def test_a_watch_keeps_up_although_each_wait_is_cancelled(self):
+        async def main():
+            async with await self.cluster.map("quiet").watch_async() as watch:
+                for _ in range(70):
+                    waiting = asyncio.ensure_future(watch.next_async())
+                    await self.cluster.map("busy").put_async("k", bytes(256 << 10), timeout=LONG)
+                    waiting.cancel()
+                    await asyncio.wait([waiting])
+                await self.cluster.map("quiet").put_async("k", "now", timeout=LONG)
+                return (await watch.next_async()).text
+
+        self.assertEqual(asyncio.run(main()), "now")
+
+    def test_an_interrupt_in_any_call_of_a_with_statement_frees_the_lock(self):
+        lock = self.cluster.lock("l", lease=3600)
+        for victim in ("result", "_enter", "is_held", "release"):
+            def interrupt(frame, *_):
+                if frame.f_code.co_name == victim:
+                    raise KeyboardInterrupt  # which also ends the tracing
+
+            with self.assertRaises(KeyboardInterrupt):
+                sys.settrace(interrupt)
+                with lock:
+                    pass
+            gc.collect()
+            lock.acquire(timeout=LONG).release()
+
+    def test_a_lock_that_another_task_has_acquired_for_us_can_be_released(self):
+        async def main():
+            lock = self.cluster.lock("l", lease=3600)
+            await asyncio.ensure_future(lock.acquire_async())
+            await lock.release_async()
+
+        asyncio.run(main())
+        self.assertIsNone(self.cluster.lock("l").holder())
+
     def test_threads_and_tasks_share_one_lock_object(self):
         lock, inside, tokens = self.cluster.lock("l", lease=LONG), threading.Lock(), []
 
@@ -141,6 +193,7 @@ class Recipes(Sole):
         dropped = jobs.take(lease=0.1)
         with jobs.take(lease=3600) as job:
             self.assertEqual((job.id, job.text, job.deliveries), (id, "work", 3))
+            self.assertRaises(keel.ConflictError, dropped.__exit__, None)
             self.assertFalse(dropped.acknowledge() or dropped.extend())
         self.assertEqual(jobs.size(), QueueSize(ready=0, delayed=1, taken=0))
         self.assertIsNone(jobs.take(timeout=0))
@@ -162,6 +215,29 @@ class WithoutRecipes(Sole):
         with keel.Client([replica.status().client_address], cluster="test") as client:
             self.assertRaisesRegex(keel.Error, "recipes", client.counter("n").add, timeout=LONG)
         self.assertEqual(replica.submit("intact", timeout=LONG).text, "intact")
+
+
+class Restarts(Sole):
+    def test_a_replica_whose_machine_was_left_out_destroys_nothing(self):
+        with self.open(recipes=True) as replica:
+            replica.submit("kept", timeout=LONG)
+        with keel.Replica(**self.options, start="existing", log_levels="off") as replica:
+            until(lambda: replica.status().failure)
+        self.assertEqual(self.open(recipes=True, start="existing").submit("!", timeout=LONG).text, "kept!")
+
+    def test_a_replica_without_a_machine_refuses_other_commands(self):
+        with keel.Replica(**self.options, log_levels="off") as replica:
+            self.assertRaises(keel.InvalidError, replica.submit, "other", timeout=LONG)
+            self.assertEqual(replica.counter("n").add(timeout=LONG), 1)
+
+    def test_jobs_come_back_and_can_be_removed_while_the_disk_is_full(self):
+        with self.open(recipes=True) as replica:
+            replica.queue("q").put("job", timeout=LONG)
+        full = {"max_log_bytes": 512 << 20, "min_free_bytes": 290 << 20}  # the log may use half of its limit
+        jobs = self.open(recipes=True, start="existing", tuning=full).queue("q")
+        self.assertTrue(jobs.take(lease=3600, timeout=LONG).extend(0.1))
+        self.assertTrue(jobs.take(lease=3600, timeout=LONG).acknowledge())
+        self.assertRaises((keel.OverloadedError, keel.NoLeaderError), jobs.put, "more", timeout=0.2)
 
 
 class Scheduler(Sole):

@@ -46,7 +46,7 @@ class RecipeMachine final : public ForwardingMachine {
  public:
   using Answerer = std::function<std::string(std::string_view query)>;
 
-  // Without a machine of your own. Other commands have no effect, and get an empty reply.
+  // Without a machine of your own. Other commands are refused with `invalid`, and you cannot add a machine later.
   RecipeMachine();
   // `inner` must outlive this object.
   explicit RecipeMachine(StateMachine& inner);

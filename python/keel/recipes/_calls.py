@@ -1,4 +1,5 @@
 """The calls of keel/recipes.h, for threads and for coroutines."""
+import contextlib
 from typing import Any, Callable, Generic, TypeVar
 
 from .._abi import NONE, bytes_at
@@ -19,7 +20,7 @@ class Connection:
         open_recipes = functions()[f"{kind}_recipes"]
         self.handle = Handle("recipes")
         check(open_recipes(owner, self.handle.output))
-        self.tokens: dict[int, object] = {}  # so that the garbage collector releases no lock
+        self.tokens: dict[int, object] = {}  # from `acquire`, so that the garbage collector does not release them
 
 
 class Stop:
@@ -29,43 +30,54 @@ class Stop:
         self.handle = Handle("stop", functions()["stop_new"]())
 
     def request(self) -> None:
-        functions()["stop_request"](self.handle.usable())
+        if not self.handle.is_inherited():
+            functions()["stop_request"](self.handle)
 
 
 class Call(Generic[T]):
-    """A call that has begun. If its caller is interrupted, it stops, and `undo` gets a result that still comes."""
+    """A call that begins when you wait for it. If you are interrupted, it stops, and `undo` gets what it has got."""
 
-    def __init__(self, future: "Future[T]", stop: Stop | None = None,
-                 undo: Callable[[T], object] | None = None) -> None:
-        self._future, self._stop, self._undo = future, stop, undo
+    def __init__(self, start: Callable[[Callable[[Result], T]], "Future[T]"], convert: Callable[[Result], T],
+                 stop: Stop | None = None, undo: Callable[[T], object] | None = None) -> None:
+        self._start, self._convert, self._stop, self._undo = start, convert, stop, undo
+        self._got: list[T] = []
+        self._is_abandoned = False
+
+    def begin(self) -> "Future[T]":
+        check_may_wait()
+        return self._start(self._receive)
 
     def wait(self) -> T:
         try:
-            self._future.finished.wait()
+            return self.begin().result()
         except BaseException:
             self._abandon()
             raise
-        return self._future.result()
 
     async def wait_async(self) -> T:
         try:
-            await self._future.finished.wait_async()
+            return await self.begin().result_async()
         except BaseException:
             self._abandon()
             raise
-        return self._future.result()
+
+    def _receive(self, result: Result) -> T:
+        value = self._convert(result)
+        self._got.append(value)
+        if self._is_abandoned:
+            self._give_back()
+        return value
 
     def _abandon(self) -> None:
+        self._is_abandoned = True
         if self._stop is not None:
             self._stop.request()
-        self._future.add_done_callback(self._give_back)
+        self._give_back()
 
-    def _give_back(self, future: "Future[T]") -> None:
-        try:
+    def _give_back(self) -> None:
+        with contextlib.suppress(IndexError, Error):  # there is nothing, or the replica or client is closed
             if self._undo is not None:
-                self._undo(future.result())
-        except Error:  # it got nothing, or its replica or client is closed
-            pass
+                self._undo(self._got.pop())
 
 
 def begin(target: object, convert: Callable[[Result], T], function: str, *arguments: object,
@@ -98,18 +110,16 @@ class Named:
 
     def _call(self, convert: Callable[[Result], T], function: str, *arguments: object, timeout: float | None,
               **options: Any) -> Call[T]:
-        check_may_wait()
-        return Call(self._begin(convert, function, *arguments, timeout_ms=as_milliseconds(timeout, "timeout"),
-                                **options))
+        options["timeout_ms"] = as_milliseconds(timeout, "timeout")
+        return Call(lambda receive: self._begin(receive, function, *arguments, **options), convert)
 
     def _await(self, convert: Callable[[Result], T], function: str, *arguments: object, timeout: float | None,
                undo: Callable[[T], object] | None = None, stop: Stop | None = None, **options: Any) -> Call[T]:
         """Waits `timeout` for something to happen. The cluster gets 2 to 10 s more, to give its last answer."""
-        check_may_wait()
         stop, wait_ms = stop or Stop(), as_milliseconds(timeout, "timeout", NONE)
-        timeout_ms = 0 if timeout is None else min(max(wait_ms, 2000), 10000)
-        return Call(self._begin(convert, function, *arguments, wait_ms=wait_ms, timeout_ms=timeout_ms,
-                                stop=stop.handle.output, **options), stop, undo)
+        options.update(stop=stop.handle.output, wait_ms=wait_ms,
+                       timeout_ms=0 if timeout is None else min(max(wait_ms, 2000), 10000))
+        return Call(lambda receive: self._begin(receive, function, *arguments, **options), convert, stop, undo)
 
 
 def sized(data: Data, name: str) -> tuple[bytes, int]:

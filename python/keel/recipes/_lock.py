@@ -1,5 +1,6 @@
 """Locks and elections."""
 import asyncio
+import contextlib
 import dataclasses
 import functools
 import threading
@@ -20,20 +21,16 @@ class Token(int):
     A holder that is paused may lose its lock without knowing. So send the token with each write to another system, and
     let that refuse a lower one than it has seen. The lease is renewed in the background, whatever Python does.
     """
+    _keel_plain = int  # for typed commands
     _handle: Handle
     _end: "Future[None]"
+    _is_released = False
 
-    def _hold(self, lock: "Lock", address: int) -> "Token":
+    def _hold(self, address: int) -> "Token":
+        """The lock is released when the token is gone."""
         self._handle = Handle("held_lock", address)
-        tokens = lock._connection.tokens
-        tokens[int(self)] = (self, lock)
         when_ended = functions()["held_lock_when_ended"]
-        try:
-            self._end = begin_with(None, lambda _: None, functools.partial(when_ended, self._handle))
-        except Error:
-            del tokens[int(self)]
-            raise
-        self._end.add_done_callback(lambda _: tokens.pop(int(self), None))
+        self._end = begin_with(None, lambda _: None, functools.partial(when_ended, self._handle))
         return self
 
     @property
@@ -58,6 +55,7 @@ class Token(int):
         await self._release(timeout).result_async()
 
     def _release(self, timeout: float | None = None) -> "Future[None]":
+        self._is_released = True
         return begin(self, lambda _: None, "held_lock_release", self._handle.usable(),
                      timeout_ms=as_milliseconds(timeout, "timeout"))
 
@@ -99,7 +97,7 @@ class Lock(Named):
         self._lease_ms = as_milliseconds(as_seconds(lease, "lease"), "lease")
         self._timeout, self._value = timeout, sized(value, "value")
         self._entered: dict[object, Token] = {}  # by thread or task
-        self._last: tuple[object, Token] | None = None  # the caller that has last acquired it
+        self._acquired: dict[object, Token] = {}  # likewise
 
     def acquire(self, *, timeout: float | None = None) -> Token | None:
         """None if the lock is still taken after `timeout`, which may be 0. Release it here, or with the token."""
@@ -109,7 +107,7 @@ class Lock(Named):
         return self._note(await self._acquire(timeout).wait_async())
 
     def release(self, *, timeout: float | None = None) -> None:
-        """Releases what this thread or task has acquired. ConflictError if it does not have the lock any more."""
+        """Releases what `acquire` has got. ConflictError if there is nothing, or the lock was lost."""
         self._own_token().release(timeout=timeout)
 
     async def release_async(self, *, timeout: float | None = None) -> None:
@@ -123,35 +121,25 @@ class Lock(Named):
 
     def __enter__(self) -> Token:
         self._check_not_entered()
-        return self._enter(self.acquire())
+        return self._enter(self._acquire(None).wait())
 
     async def __aenter__(self) -> Token:
         self._check_not_entered()
-        return self._enter(await self.acquire_async())
+        return self._enter(await self._acquire(None).wait_async())
 
     def __exit__(self, raised: type[BaseException] | None, *_: object) -> None:
-        token = self._leave()
-        was_held = token.is_held
-        try:
-            if was_held:
+        with self._leaving(raised is not None) as token:
+            if token is not None:
                 token.release()
-        except Error as error:
-            self._warn_of(error)
-        self._check_kept(was_held or raised is not None)
 
     async def __aexit__(self, raised: type[BaseException] | None, *_: object) -> None:
-        token = self._leave()
-        was_held = token.is_held
-        try:
-            if was_held:
+        with self._leaving(raised is not None) as token:
+            if token is not None:
                 await token.release_async()
-        except Error as error:
-            self._warn_of(error)
-        self._check_kept(was_held or raised is not None)
 
     def _acquire(self, timeout: float | None) -> Call[Token | None]:
         def token_in(result: Result) -> Token | None:
-            return Token(result.token)._hold(self, result.lock) if result.ok else None
+            return Token(result.token)._hold(result.lock) if result.ok else None
 
         return self._await(token_in, "lock_acquire", *self._value, lease_ms=self._lease_ms,
                            timeout=self._timeout if timeout is None else timeout,
@@ -159,14 +147,19 @@ class Lock(Named):
 
     def _note(self, token: Token | None) -> Token | None:
         if token is not None:
-            self._last = _caller(), token
+            tokens, number = self._connection.tokens, int(token)
+            tokens[number] = token, self
+            token._end.add_done_callback(lambda _: tokens.pop(number, None))
+            others = {caller: each for caller, each in list(self._acquired.items()) if not each._is_released}
+            self._acquired = {**others, _caller(): token}
         return token
 
     def _own_token(self) -> Token:
-        last = self._last
-        if last is None or last[0] != _caller() or not last[1].is_held:
-            raise ConflictError(f"this thread or task does not have the lock {self.name!r}, or has lost it")
-        return last[1]
+        """One that has lost the lock must not release its successor's. But another task may have acquired it for us."""
+        token = self._acquired.pop(_caller(), None) or max(list(self._acquired.values()), default=None)
+        if token is None or not token.is_held:
+            raise ConflictError(f"the lock {self.name!r} was not acquired through this object, or was lost since")
+        return token
 
     def _check_not_entered(self) -> None:
         if _caller() in self._entered:
@@ -178,16 +171,21 @@ class Lock(Named):
         self._entered[_caller()] = token
         return token
 
-    def _leave(self) -> Token:
-        """An ExitStack or a generator may leave the block on another thread."""
+    @contextlib.contextmanager
+    def _leaving(self, has_raised: bool) -> Iterator[Token | None]:
+        """Gives the token if it is still held. An ExitStack or a generator may leave the block on another thread."""
         caller = _caller()
-        return self._entered.pop(caller) if caller in self._entered else self._entered.popitem()[1]
-
-    def _warn_of(self, error: Error) -> None:
-        logger.warning("cannot release the lock %r, which is free when its lease runs out: %s", self.name, error)
-
-    def _check_kept(self, is_fine: bool) -> None:
-        if not is_fine:
+        token = self._entered.pop(caller) if caller in self._entered else self._entered.popitem()[1]
+        try:
+            was_held = token.is_held
+            yield token if was_held else None
+        except Error as error:
+            logger.warning("cannot release the lock %r, which is free when its lease runs out: %s", self.name, error)
+        finally:
+            if not token._is_released:  # also after Ctrl-C
+                with contextlib.suppress(Error):
+                    token._release()
+        if not was_held and not has_raised:
             raise ConflictError(f"the lock {self.name!r} was lost or released before the end of the block, so another "
                                 "may have had it meanwhile")
 

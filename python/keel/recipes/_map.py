@@ -1,12 +1,20 @@
 """Maps, and watching them."""
+import asyncio
+import bisect
 import collections
+import contextlib
 import ctypes
 import dataclasses
+import threading
+import time
+import weakref
 from typing import Any, Iterator, TypeVar, overload
 
 from .._abi import bytes_at
 from .._arguments import Data, as_milliseconds, as_number
+from .._calls import check_may_wait
 from .._errors import ConflictError, StoppingError
+from .._threads import Future
 from ._abi import Result
 from ._calls import Call, Named, Stop, data_in, is_ok, sized
 
@@ -33,6 +41,11 @@ class Change:
     key: str
     value: bytes | None
     version: int
+
+    @property
+    def text(self) -> str | None:
+        """The value as UTF-8."""
+        return None if self.value is None else self.value.decode(errors="replace")
 
 
 @dataclasses.dataclass(frozen=True)
@@ -79,9 +92,15 @@ class Map(Named):
         item = self.item(key, timeout=timeout)
         return default if item is None else item.value
 
-    async def get_async(self, key: Data, *, timeout: float | None = None) -> bytes | None:
+    @overload
+    async def get_async(self, key: Data, *, timeout: float | None = None) -> bytes | None: ...
+
+    @overload
+    async def get_async(self, key: Data, default: T, *, timeout: float | None = None) -> bytes | T: ...
+
+    async def get_async(self, key: Data, default: object = None, *, timeout: float | None = None) -> object:
         item = await self.item_async(key, timeout=timeout)
-        return None if item is None else item.value
+        return default if item is None else item.value
 
     def item(self, key: Data, *, timeout: float | None = None) -> Item | None:
         """The value with its version."""
@@ -223,43 +242,49 @@ class Watch:
         self._changes = collections.deque(change for page in pages for change in page.changes)
         self._fetched = self._revision = pages[0].revision
         self._initial = len(self._changes)  # these are not in the order of their versions
-        self._stops: list[Stop] = []  # of the pending call
+        # A later page has the effects of later changes. Each begins after the last key of the one before.
+        self._page_ends = [sized(page.changes[-1].key, "key")[0] for page in pages[:-1]]
+        self._page_revisions = [page.revision for page in pages]
+        self._stop = Stop()
+        self._pending: Future[_Page] | None = None  # outlasts a caller that gives up, and so keeps up with the cluster
+        self._busy = threading.Lock()
         self._is_closed = False
+        weakref.finalize(self, self._stop.request).atexit = False
 
     @property
     def revision(self) -> int:
-        """Pass this as `after`, to go on after the changes that you have got."""
-        return self._revision if self._changes else self._fetched
+        """Pass this as `after`, to go on after the changes that you have got. 0 until you have all initial items."""
+        return 0 if self._initial else self._revision if self._changes else self._fetched
 
     def next(self, timeout: float | None = None) -> Change | None:
         """None if nothing has changed within `timeout`."""
-        if not self._changes:
-            stop = self._begin_wait()
-            try:
-                self._store(self._map._changes(self._prefix, self._fetched, timeout, stop).wait())
-            finally:
-                self._stops.remove(stop)
-        return self._take()
+        with self._alone():
+            for pending, left in self._calls(timeout):
+                pending.finished.wait(left)
+            return self._take()
 
     async def next_async(self, timeout: float | None = None) -> Change | None:
-        if not self._changes:
-            stop = self._begin_wait()
-            try:
-                self._store(await self._map._changes(self._prefix, self._fetched, timeout, stop).wait_async())
-            finally:
-                self._stops.remove(stop)
-        return self._take()
+        with self._alone():
+            for pending, left in self._calls(timeout):
+                with contextlib.suppress(asyncio.TimeoutError):
+                    await asyncio.wait_for(pending.finished.wait_async(), left)
+            return self._take()
 
     def close(self) -> None:
         """Any thread may close it, which ends the wait."""
         self._is_closed = True
-        for stop in list(self._stops):
-            stop.request()
+        self._stop.request()
 
     def __enter__(self) -> "Watch":
         return self
 
     def __exit__(self, *_: object) -> None:
+        self.close()
+
+    async def __aenter__(self) -> "Watch":
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
         self.close()
 
     def __iter__(self) -> "Watch":
@@ -288,20 +313,42 @@ class Watch:
                 raise
         raise StopAsyncIteration
 
-    def _begin_wait(self) -> Stop:
-        stop = Stop()
-        self._stops.append(stop)
-        if self._is_closed or self._stops[0] is not stop:
-            self._stops.remove(stop)
+    @contextlib.contextmanager
+    def _alone(self) -> Iterator[None]:
+        check_may_wait()
+        if not self._busy.acquire(blocking=False):
+            raise ConflictError("another thread or task is using this watch")
+        try:
             if self._is_closed:
                 raise StoppingError("this watch is closed")
-            raise ConflictError("another thread or task is using this watch")
-        return stop
+            yield
+        finally:
+            self._busy.release()
+
+    def _calls(self, timeout: float | None) -> Iterator[tuple["Future[_Page]", float | None]]:
+        """Each call to wait for, and for how long, until there are changes or `timeout` has passed."""
+        end = None if timeout is None else time.monotonic() + as_milliseconds(timeout, "timeout", 0) / 1000
+        while not self._changes:
+            left = None if end is None else max(end - time.monotonic(), 0)
+            is_new = self._pending is None
+            pending = self._pending = self._pending or self._map._changes(self._prefix, self._fetched, left,
+                                                                          self._stop).begin()
+            yield pending, None if is_new else left  # a new call ends by itself
+            if not pending.done():
+                return
+            self._pending = None
+            page = pending.result()
+            self._store(page)
+            if is_new and not page.changes:
+                return
 
     def _store(self, page: _Page) -> None:
         self._revision = self._fetched
-        self._changes.extend(page.changes)
+        self._changes.extend(change for change in page.changes if not self._was_listed(change))
         self._fetched = page.revision
+
+    def _was_listed(self, change: Change) -> bool:
+        return change.version <= self._page_revisions[bisect.bisect_left(self._page_ends, sized(change.key, "key")[0])]
 
     def _take(self) -> Change | None:
         if not self._changes:

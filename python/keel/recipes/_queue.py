@@ -3,7 +3,7 @@ import contextlib
 import dataclasses
 
 from .._arguments import Data, as_milliseconds, as_seconds
-from .._errors import Error
+from .._errors import ConflictError, Error
 from ._abi import Receipt, Result
 from ._calls import Call, Named, data_in, is_ok, sized
 
@@ -35,6 +35,7 @@ class Job:
     """One delivery of a job. `with` and `async with` acknowledge it, or after an exception retry it a second later.
 
     Its calls return False, and change nothing, if the job is gone, was returned, or has been delivered again.
+    `with` raises ConflictError then.
     """
 
     def __init__(self, queue: "Queue", result: Result) -> None:
@@ -44,6 +45,7 @@ class Job:
         self.payload = data_in(result)
         self.deliveries: int = result.deliveries  # 1 the first time
         self._queue = queue
+        self._is_settled = False  # the program has acknowledged or returned it
 
     @property
     def text(self) -> str:
@@ -76,7 +78,7 @@ class Job:
 
     def __exit__(self, raised: type[BaseException] | None, *_: object) -> None:
         if raised is None:
-            self.acknowledge()
+            self._check_kept(self._is_settled or self.acknowledge())
         else:
             self._give_back(_DELAY_AFTER_EXCEPTION)
 
@@ -85,7 +87,7 @@ class Job:
 
     async def __aexit__(self, raised: type[BaseException] | None, *_: object) -> None:
         if raised is None:
-            await self.acknowledge_async()
+            self._check_kept(self._is_settled or await self.acknowledge_async())
         else:
             self._give_back(_DELAY_AFTER_EXCEPTION)
 
@@ -93,7 +95,12 @@ class Job:
         return f"Job({self.payload!r}, id={self.id}, deliveries={self.deliveries})"
 
     def _call(self, name: str, timeout: float | None, **options: int) -> Call[bool]:
+        self._is_settled = self._is_settled or name != "extend"
         return self._queue._call(is_ok, f"work_queue_{name}", Receipt(self.id, self.token), timeout=timeout, **options)
+
+    def _check_kept(self, is_fine: bool) -> None:
+        if not is_fine:
+            raise ConflictError(f"job {self.id} has outlasted its lease, and was delivered again: choose a longer one")
 
     def _give_back(self, delay: float) -> None:
         """Does not wait. After an error, the job is ready when its lease runs out."""

@@ -8,6 +8,8 @@
 #include "keel/wire/frame.hpp"
 #include "node/state/call_machine.hpp"
 #include "node/state/old_log_store.hpp"
+#include "runtime/machine/recipe_marks.hpp"
+#include "runtime/machine/timer_format.hpp"
 
 namespace keel {
 namespace {
@@ -154,6 +156,8 @@ bool LogSpace::refuse_entries(AppendRequest& append) {
 }
 
 bool LogSpace::frees_space(EntryKind kind, ByteView command) {
+  // The timer of the recipes removes items, and hands locks and jobs to those who can remove more.
+  if (kind == EntryKind::timer && decode_timer_entry(command).value_or(TimerEntry()).id == recipe_mark) return true;
   return is_for_machine(kind) && kind != EntryKind::session &&
          call_machine<bool>([&] { return machine.frees_space(command); }).value_or(false);
 }

@@ -1,5 +1,7 @@
 #include "recipes/calls/calls.hpp"
 
+#include <algorithm>
+#include <array>
 #include <utility>
 
 #include <fmt/format.h>
@@ -12,11 +14,17 @@ namespace {
 class SingleRequest final : public Call {
  public:
   SingleRequest(Calls& calls, Request request, Duration timeout, Completion<Answer> done)
-      : Call(calls), request_(std::move(request)), timeout_(timeout), done_(std::move(done)) {}
+      : Call(calls), request_(std::move(request)), deadline_(sender().after(timeout)), done_(std::move(done)) {
+    if (deadline_ == Instant::max()) return;
+    unsent_.at(deadline_, [this] {
+      finish(
+          fail(ErrorCode::overloaded, "the call has waited behind others until its timeout, and nothing has changed"));
+    });
+  }
 
   void begin() override {
-    exchange_.send(std::move(request_), sender().after(timeout_),
-                   [this](Result<Answer> answer) { finish(std::move(answer)); });
+    unsent_.cancel();
+    exchange_.send(std::move(request_), deadline_, [this](Result<Answer> answer) { finish(std::move(answer)); });
   }
   // A command may finish, because it may be the one that releases a lock.
   void stop() override {
@@ -38,9 +46,10 @@ class SingleRequest final : public Call {
 
   Request request_;
   const bool is_command_ = !is_query(request_.operation);
-  const Duration timeout_;
+  const Instant deadline_;
   Completion<Answer> done_;
   Exchange exchange_{sender()};
+  ScopedTimer unsent_{sender().executor()};
 };
 
 class AwaitedAnswer final : public Call {
@@ -93,10 +102,16 @@ Result<void> Calls::admit(const Request& request) const {
                           pending_.size(), pending_bytes_));
 }
 
-std::uint64_t Calls::add(std::unique_ptr<Call> call, std::size_t bytes, const std::stop_token& stop) {
+std::uint64_t Calls::insert(std::unique_ptr<Call> call, std::size_t bytes) {
   const std::uint64_t id = call->id_ = ++last_id_;
-  Pending& pending = pending_[id] = {std::move(call), bytes};
+  pending_[id] = {std::move(call), bytes};
   pending_bytes_ += bytes;
+  return id;
+}
+
+std::uint64_t Calls::add(std::unique_ptr<Call> call, std::size_t bytes, const std::stop_token& stop) {
+  const std::uint64_t id = insert(std::move(call), bytes);
+  Pending& pending = pending_.at(id);
   if (stop.stop_possible()) {
     pending.on_stop = std::make_unique<OnStop>(stop, [mailbox = mailbox_, id] {
       mailbox->post([id](Calls* calls) {
@@ -113,13 +128,32 @@ void Calls::stop(std::uint64_t id) {
 }
 
 void Calls::end(std::uint64_t id) {
-  pending_bytes_ -= pending_.extract(id).mapped().bytes;
+  const auto ended = pending_.extract(id);
+  pending_bytes_ -= ended.mapped().bytes;
+  if (ended.mapped().counts_as_sent) sent_bytes_ -= ended.mapped().bytes;
+  queued_.erase(id);
+  send_queued();
   if (pending_.empty() && closed_) closing_.after({}, [this] { abort(); });
 }
 
 void Calls::send(Request request, Duration timeout, Completion<Answer> done) {
-  const std::size_t bytes = request.value.size() + (request.if_value ? request.if_value->size() : 0);
-  add(std::make_unique<SingleRequest>(*this, std::move(request), timeout, std::move(done)), bytes);
+  using enum Operation;
+  const bool may_wait = std::ranges::count(std::array{put_item, erase_item, put_job, add_count}, request.operation) > 0;
+  const std::size_t bytes =
+      cost_of(request.name, request.key, request.value) + (request.if_value ? request.if_value->size() : 0);
+  auto call = std::make_unique<SingleRequest>(*this, std::move(request), timeout, std::move(done));
+  if (!may_wait) return (void)add(std::move(call), bytes);
+  queued_.insert(insert(std::move(call), bytes));
+  send_queued();
+}
+
+void Calls::send_queued() {
+  while (!queued_.empty() && sent_bytes_ < max_sent_bytes) {
+    Pending& next = pending_.at(queued_.extract(queued_.begin()).value());
+    next.counts_as_sent = true;
+    sent_bytes_ += next.bytes;
+    next.call->begin();
+  }
 }
 
 void Calls::await(Request query, Wait::IsAwaited is_awaited, const WaitOptions& options, Completion<Answer> done) {
@@ -143,6 +177,7 @@ void Calls::abort() {
   is_closing_ = true;
   mailbox_->close();
   closing_.cancel();
+  queued_.clear();
   for (const auto& [id, pending] : std::exchange(pending_, {}))
     pending.call->abort();
   watcher_.close();

@@ -4,6 +4,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <stop_token>
 
 #include "keel/recipes.hpp"
@@ -46,6 +47,8 @@ class Call {
 class Calls {
  public:
   static constexpr std::uint64_t max_pending_bytes = 64u << 20;
+  // Of the commands that add data. Further ones wait here, so that the renewal of a lease does not wait behind them.
+  static constexpr std::uint64_t max_sent_bytes = 2u << 20;
   static constexpr Duration time_to_close = std::chrono::seconds(2);
 
   // `id` must be drawn at random.
@@ -91,7 +94,11 @@ class Calls {
     std::unique_ptr<Call> call;
     std::size_t bytes = 0;
     std::unique_ptr<OnStop> on_stop = {};
+    bool counts_as_sent = false;
   };
+
+  std::uint64_t insert(std::unique_ptr<Call> call, std::size_t bytes);
+  void send_queued();
 
   const std::shared_ptr<Mailbox> mailbox_;
   Sender sender_;
@@ -99,6 +106,8 @@ class Calls {
   std::map<std::uint64_t, Pending> pending_;
   std::uint64_t last_id_ = 0;
   std::uint64_t pending_bytes_ = 0;
+  std::set<std::uint64_t> queued_;  // the calls that wait for `max_sent_bytes`
+  std::uint64_t sent_bytes_ = 0;
   bool is_closing_ = false;
   Task closed_;
   ScopedTimer closing_{sender_.executor()};

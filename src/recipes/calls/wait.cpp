@@ -3,12 +3,16 @@
 #include <ranges>
 #include <utility>
 
+#include "recipes/state/locks.hpp"
+
 namespace keel::recipes {
 namespace {
 
 // The consumer is kept this long without a Wait, because a client needs a connection for each new one.
 constexpr Duration time_to_keep_consumer = std::chrono::seconds(5);
 constexpr Duration pause_after_error = std::chrono::milliseconds(100);
+constexpr Duration delay_per_claim = std::chrono::milliseconds(2);
+constexpr Duration longest_delay = Locks::time_to_confirm / 3;
 
 // Whether the command can give a Wait the answer that it awaits, or bring a deadline forward.
 bool is_news(Operation operation) { return operation != Operation::renew && operation != Operation::acknowledge; }
@@ -84,6 +88,7 @@ void Wait::until(Request query, IsAwaited is_awaited, Instant end, Duration time
 
 void Wait::ask() {
   timer_.cancel();
+  delay_.cancel();
   answer_.reset();
   changed_at_ = last_ = Index();
   cost_ = 0;
@@ -124,14 +129,18 @@ void Wait::ask_again() {
 void Wait::ask_if_outdated() {
   if (!answer_) return;
   const bool is_left_behind = query_.operation == Operation::get_changes && cost_ > RecipeBounds::change_bytes / 16;
-  if (may_have_missed_ || is_left_behind || changed_at_ > answer_->index ||
-      (last_ > answer_->index && time_ >= answer_->due))
-    ask();
+  const bool may_differ = changed_at_ > answer_->index || (last_ > answer_->index && time_ >= answer_->due);
+  if (!may_have_missed_ && !is_left_behind && !may_differ) return;
+  // The further back a claim is in its line, the later it asks. Otherwise each hand-over would cost a query per waiter.
+  const std::uint64_t before = query_.operation == Operation::get_holder ? answer_->ready : 0;
+  if (before <= 2) return ask();
+  if (!delay_.is_set()) delay_.after(std::min<Duration>(before * delay_per_claim, longest_delay), [this] { ask(); });
 }
 
 void Wait::finish(Result<Answer> result) {
   watcher_.remove(std::exchange(id_, 0));
   timer_.cancel();
+  delay_.cancel();
   exchange_.reset();
   answer_.reset();
   std::exchange(done_, nullptr)(std::move(result));

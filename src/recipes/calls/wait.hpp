@@ -75,6 +75,7 @@ class Wait {
   std::uint64_t id_ = 0;
   std::optional<Exchange> exchange_;
   ScopedTimer timer_;
+  ScopedTimer delay_{sender_.executor()};
   Request query_;
   IsAwaited is_awaited_;
   Instant end_;

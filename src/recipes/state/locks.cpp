@@ -50,9 +50,10 @@ Answer Locks::holder(const Request& request) const {
   if (line == lines_.end()) return {};
   const Claim& first = line->second.front();
   Place place = Place::absent;
-  if (std::ranges::find(line->second, request.subject, &Claim::id) != line->second.end())
-    place = first.id == request.subject ? Place::first : Place::waiting;
+  const auto own = std::ranges::find(line->second, request.subject, &Claim::id);
+  if (own != line->second.end()) place = own == line->second.begin() ? Place::first : Place::waiting;
   Answer answer{.outcome = {Status::done, std::to_underlying(place), first.token}, .due = first.expires};
+  if (place == Place::waiting) answer.ready = static_cast<std::uint64_t>(own - line->second.begin());
   if (first.token != 0) answer.items.push_back({.value = first.value});
   return answer;
 }

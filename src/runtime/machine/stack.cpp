@@ -29,8 +29,10 @@ void StackSurvey::report_sessions() {
   if (StackSurvey* const survey = current_survey()) survey->found_sessions_ = true;
 }
 
+// The outer surveys get this report too, so that whoever starts a node can learn it.
 void StackSurvey::report_recipes() {
-  if (StackSurvey* const survey = current_survey()) survey->found_recipes_ = true;
+  for (StackSurvey* survey = current_survey(); survey != nullptr; survey = survey->outer_)
+    survey->found_recipes_ = true;
 }
 
 void StackSurvey::report_database(DurableMachine& database) {

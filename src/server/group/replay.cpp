@@ -72,6 +72,7 @@ class Replay {
     const auto timers = std::make_shared<TimerTable>(machine.durable_part() != nullptr);
     // An entry after the replay's snapshot would be applied, and then dropped with the old log.
     timers->set_paused(true);
+    StackSurvey survey;  // NOLINT(misc-const-correctness): the reports change it
     const auto replayed = apply_all(machine, timers);
     timers->set_paused(false);
     if (!replayed) return std::unexpected(replayed.error());
@@ -82,7 +83,7 @@ class Replay {
       warn_of_old_indexes("the state machine has no snapshots");
     }
     KEEL_TRY(directory_.remove(next_index_file));
-    return std::make_unique<ResumedMachine>(machine, replayed->applied, timers);
+    return std::make_unique<ResumedMachine>(machine, replayed->applied, timers, survey.found_recipes());
   }
 
  private:

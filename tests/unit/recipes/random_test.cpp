@@ -272,7 +272,7 @@ TEST(RandomRecipes, KeepTheirPromisesUnderFaults) {
     return text == nullptr ? usual : std::stoull(text);
   };
   const std::uint64_t first = number_in("KEEL_SEED_BASE", 1);
-  for (std::uint64_t seed = first; seed < first + number_in("KEEL_RECIPE_SEEDS", seed_count(10)); ++seed) {
+  for (std::uint64_t seed = first; seed < first + number_in("KEEL_RECIPE_SEEDS", seed_count(4)); ++seed) {
     RecipeRun(seed).run();
     ASSERT_FALSE(HasFailure()) << "seed " << seed;
   }

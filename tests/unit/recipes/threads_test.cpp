@@ -4,6 +4,7 @@
 #include "keel/client.hpp"
 #include "keel/recipes.hpp"
 #include "keel/replica.hpp"
+#include "keel/replica/recover.hpp"
 #include "key_counters.hpp"
 #include "reserved_port.hpp"
 #include "temporary_directory.hpp"
@@ -15,13 +16,17 @@ class RealRecipes : public testing::Test {
  protected:
   static constexpr CallOptions patient{std::chrono::minutes(2)};
 
-  Result<Replica> open(StateMachine& machine, RecipeMachine::Answerer answer = {}) {
-    ReplicaOptions options{.cluster = "shop",
+  [[nodiscard]] ReplicaOptions options_of(const std::string& cluster) const {
+    ReplicaOptions options{.cluster = cluster,
                            .id = 1,
                            .members = {{1, "127.0.0.1:" + std::to_string(port_.number())}},
-                           .directory = folder_.path() / "data"};
-    options.start = Start::new_cluster;
+                           .directory = folder_.path() / cluster};
     options.log = [](const LogLine&) {};
+    return options;
+  }
+  Result<Replica> open(StateMachine& machine, RecipeMachine::Answerer answer = {}) const {
+    ReplicaOptions options = options_of("shop");
+    options.start = Start::new_cluster;
     options.clients = {.listen = "127.0.0.1:0", .answer = std::move(answer)};
     return Replica::open(options, machine);
   }
@@ -63,6 +68,17 @@ TEST_F(RealRecipes, AReplicaAndAClientShareThemBesideAThreadedMachineWithSession
   EXPECT_GT(next.get().value().value().token(), held.token());
   EXPECT_EQ(job.get().error().code, ErrorCode::stopping);
   EXPECT_EQ(queue.size().get().error().code, ErrorCode::stopping);
+}
+
+TEST_F(RealRecipes, ServeAtTheFirstStartAfterARecovery) {
+  const auto add = [](Replica replica, const RecipeMachine& machine) {
+    return Recipes(replica, machine).counter("n").add(1, patient).get();
+  };
+  RecipeMachine before;
+  ASSERT_EQ(add(open(before).value(), before), 1);
+  ASSERT_TRUE(recover_replica(options_of("second"), Survivor::open(options_of("shop").directory).value()));
+  RecipeMachine after;
+  EXPECT_EQ(add(Replica::open(options_of("second"), after).value(), after), 2);
 }
 
 TEST_F(RealRecipes, MayBeDestroyedInTheirOwnCallback) {

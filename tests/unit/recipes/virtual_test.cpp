@@ -120,6 +120,30 @@ TEST_F(RecipesTest, AWaiterThatHasDiedDelaysTheNextOnlyBriefly) {
   EXPECT_TRUE(value_of(std::move(next), 3500ms));
 }
 
+TEST_F(RecipesTest, ALongLineCostsFewQueriesForEachHandOver) {
+  constexpr int waiters = 300;
+  int served = 0;
+  for (int count = 0; count < waiters; ++count)
+    ada().lock().acquire({}, {}, [&](const Result<std::optional<HeldLock>>& held) { served += held && *held ? 1 : 0; });
+  ASSERT_TRUE(run_until([&] { return served == waiters; }, 10s));
+  EXPECT_LT(ada().messages(), 25u * waiters);
+}
+
+TEST_F(RecipesTest, LargeWritesWaitInTheClientSoThatRenewalsPassThem) {
+  value_of(ada().counter().get());
+  const std::uint64_t before = ada().messages();
+  std::vector<std::future<Result<std::uint64_t>>> jobs;
+  for (int count = 0; count < 20; ++count)
+    jobs.push_back(ada().queue().put(std::string(RecipeBounds::value_bytes, 'x')));
+  auto late = ada().queue().put("late", {}, {.timeout = 1us});
+  run_for(10us);
+  EXPECT_EQ(ada().messages() - before, 8u);
+  EXPECT_EQ(error_of(std::move(late)), ErrorCode::overloaded);
+  for (auto& job : jobs)
+    value_of(std::move(job));
+  EXPECT_EQ(value_of(bob().queue().size()).ready, 20u);
+}
+
 TEST_F(RecipesTest, ALockAndItsLineOutlastTheLeader) {
   auto held = value_of(ada().lock().acquire()).value();
   auto next = bob().lock().acquire();
