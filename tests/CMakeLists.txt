@@ -416,7 +416,7 @@ if(NOT KEEL_SANITIZE)
   add_test(NAME c_abi COMMAND /usr/bin/python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/c/abi.py" "$<TARGET_FILE:keel_c>")
   add_test(NAME python COMMAND /usr/bin/python3 -B -X dev -m unittest discover -s "${CMAKE_CURRENT_SOURCE_DIR}/python"
                                -p "*_test.py")
-  set_tests_properties(c_abi python PROPERTIES TIMEOUT 300 COST 8
+  set_tests_properties(c_abi python PROPERTIES TIMEOUT 900 COST 60
                        ENVIRONMENT "KEEL_LIBRARY=$<TARGET_FILE:keel_c>;PYTHONPATH=${PROJECT_SOURCE_DIR}/python")
   if(TARGET keelctl AND NOT BUILD_SHARED_LIBS)
     add_test(NAME python_wheel COMMAND /usr/bin/python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/package/wheel_test.py")

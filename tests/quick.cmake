@@ -16,10 +16,12 @@ if(KEEL_SANITIZE MATCHES "thread")
   list(APPEND left_out_sources
        # Only one thread.
        "sim/" "fuzz/" "${unit}(wire|node|jobs|client|access|guarantees|history|shared|timers)/[^/]*$" "${unit}(background|multi)/virtual_"
-       "unit/client/follow/(executed|hosts|node)_" "unit/server/multi/group_world_"
+       "unit/client/follow/(executed|hosts|node)_" "unit/server/multi/group_world_" "unit/recipes/(random|state|virtual)_"
        "unit/stores/storage/(content_store|data_directory|log_check|memory|posix_io|sim_disk|snapshot|wal)_"
        "unit/runtime/asio/(limited_log|message_reader|stream_corpus|tcp_(bytes|conformance|options|refusal|silence))_"
        "unit/server/replica/(admin_request|admin_texts|cluster_watch|recover|report)_"
+       # TSan does not follow the child of a process that has threads.
+       "unit/server/fork/"
        # The same threads as in the other tests of this store.
        "unit/stores/sqlite/sqlite_crash_")
   set(left_out_tests "Sim*" "PosixDiskLarge*" "*.TooManyBytesAreRefusedByName")
@@ -41,7 +43,7 @@ else()
        "sim/damage_")
   # CI runs half of the rest, by turns. The variable counts when the tree is configured.
   if("$ENV{KEEL_ASAN_TURN}" STREQUAL "0")
-    list(APPEND left_out_sources "${unit}(backup|jobs|keelkv|lmdb|node|rocksdb|sqlite|timers|wire)/" "sim/" "fuzz/[l-z]")
+    list(APPEND left_out_sources "${unit}(backup|jobs|keelkv|lmdb|node|recipes|rocksdb|sqlite|timers|typed|wire)/" "sim/" "fuzz/[l-z]")
   elseif("$ENV{KEEL_ASAN_TURN}" STREQUAL "1")
     list(APPEND left_out_sources "${unit}(access|asio|background|client|follow|guarantees|history|multi|net|replica|shared|storage)/" "process/" "fuzz/[a-k]")
   endif()
