@@ -5,12 +5,13 @@ Keel's threads call into Python, so every replica and client is closed before th
 import asyncio
 import atexit
 import contextlib
+import contextvars
 import ctypes
+import inspect
 import itertools
 import logging
 import os
 import sys
-import threading
 from typing import Any, Callable
 
 from . import _abi
@@ -18,7 +19,7 @@ from ._errors import InvalidError, check, message_of
 from ._threads import Event, Future, start
 
 logger = logging.getLogger("keel")
-this_thread = threading.local()  # has `is_task` while it runs a function of while_leading
+task_process = contextvars.ContextVar("keel_task_process", default=0)  # its id, in a function of while_leading
 blocked_loops: list[asyncio.AbstractEventLoop | None] = []  # whose threads wait in a `close`
 
 kept: dict[int, Any] = {}  # by the numbers that callbacks get as `user`
@@ -44,7 +45,24 @@ def log(_: int, level: int, subject: bytes, text: bytes) -> None:
 
 
 def may_wait_for_an_end() -> bool:
-    return not _abi.library().keel_in_callback() and not hasattr(this_thread, "is_task")
+    return not _abi.library().keel_in_callback() and task_process.get() != _this_process
+
+
+def _is_logging() -> bool:
+    """Then this thread may hold the lock of a log handler, as when a signal has interrupted it there."""
+    frame = inspect.currentframe()
+    while frame is not None and frame.f_globals.get("__name__") != "logging":
+        frame = frame.f_back
+    return frame is not None
+
+
+def exit_now(raised: BaseException | None) -> None:
+    """Ends the process with the status that the exception would give, but without ending the interpreter."""
+    for stream in (sys.stdout, sys.stderr):
+        with contextlib.suppress(Exception):
+            stream.flush()
+    status = raised.code if isinstance(raised, SystemExit) else 130 if isinstance(raised, KeyboardInterrupt) else raised
+    os._exit(status if isinstance(status, int) else 0 if status is None else 1)
 
 
 def running_loop() -> asyncio.AbstractEventLoop | None:
@@ -56,6 +74,8 @@ def running_loop() -> asyncio.AbstractEventLoop | None:
 
 def wait_for_an_end(closing: "Future[None]") -> None:
     """Closing waits for leader tasks, which must learn that their loop cannot run meanwhile."""
+    if _is_logging():  # closing also waits for the last lines of the log
+        return
     loop = running_loop()
     blocked_loops.append(loop)
     try:
@@ -159,8 +179,4 @@ def _close_all() -> None:
             if closing is not None:
                 closing.finished.block()
     except BaseException as raised:  # from a signal handler. A machine that still runs would crash the interpreter
-        for stream in (sys.stdout, sys.stderr):
-            with contextlib.suppress(Exception):
-                stream.flush()
-        status = raised.code if isinstance(raised, SystemExit) else 130 if isinstance(raised, KeyboardInterrupt) else 1
-        os._exit(status if isinstance(status, int) else 0 if status is None else 1)
+        exit_now(raised)

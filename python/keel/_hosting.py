@@ -10,6 +10,7 @@ from typing import IO, Any, Callable, Iterator
 from . import _abi, _pickles
 from ._arguments import Data, File, as_bytes, as_number
 from ._errors import Error, InvalidError
+from ._faults import is_local_fault
 from ._handles import kept, logger
 from ._machine import Command, Machine, command_at
 from ._metrics import Metrics
@@ -81,13 +82,14 @@ class Host:
         state = as_bytes(self.machine.save(), "the result of save")
         if not _pickles.may_be_pickle(state):
             return None
-        if len(state) <= _pickles.LARGEST:
+        try:
             return _pickles.hash_of(state)
-        if not self._has_warned:
-            logger.warning("this replica's state is not compared with the others, because a pickle of more than %d MiB "
-                           "takes too long to hash: give the machine a `digest`", _pickles.LARGEST >> 20)
-        self._has_warned = True
-        raise OverflowError("the pickle is too large to hash")
+        except _pickles.NotComparable as why:
+            if not self._has_warned:
+                logger.warning("this replica's state is not compared with the others, because %s: give the machine a "
+                               "`digest`", why)
+            self._has_warned = True
+            raise
 
 
 def _has(machine: Machine, method: str) -> bool:
@@ -164,9 +166,10 @@ def _execute_in_database(number: int, address: int, reply: int) -> int:
         status, data = 0, b"" if produced is None else as_bytes(produced, "the result of execute")
     except Rollback as rollback:
         status, data = 1, rollback.reply
-    except MemoryError:  # other replicas may have the memory, so this one must stop, as it does after this call
-        return int(_abi.library().keel_buffer_append(reply, None, 1))
     except BaseException as raised:
+        if is_local_fault(raised):  # other replicas may succeed, so this one must stop, as it does after this append
+            _describe(raised, "execute")
+            return int(_abi.library().keel_buffer_append(reply, None, 1))
         status, data = 1, _describe(raised, "execute", is_logged=not isinstance(raised, Error))
     finally:
         if command is not None:

@@ -4,11 +4,12 @@ import contextlib
 import contextvars
 import dataclasses
 import inspect
+import os
 from typing import Any, Callable, Coroutine
 
 from . import _abi
 from ._errors import Error, check
-from ._handles import Handle, OwnerHandle, blocked_loops, keep, kept, logger, running_loop, this_thread
+from ._handles import Handle, OwnerHandle, blocked_loops, exit_now, keep, kept, logger, running_loop, task_process
 from ._submitter import Closing
 from ._threads import Event, Future, start
 
@@ -97,12 +98,16 @@ class LeaderTask(Closing):
         return self._closed
 
     def _serve(self) -> None:
-        this_thread.is_task = True
+        task_process.set(os.getpid())
         while self._next.finished.block() and (run := self._next.result()) is not None:
             self._next = Future()
             try:
                 self._call(run)
+                if self._replica.is_inherited():  # the function has forked, and this is the child's only thread
+                    exit_now(None)
             except BaseException as raised:
+                if self._replica.is_inherited():
+                    exit_now(raised)
                 self._report(run, raised)
             finally:
                 _abi.library().keel_leadership_end(run.address)
@@ -126,8 +131,19 @@ class LeaderTask(Closing):
         outcome: Future[BaseException | None] = Future()
 
         def begin() -> None:
+            task_process.set(os.getpid())
             task = loop.create_task(coroutine, name="keel leader task")
-            task.add_done_callback(lambda _: outcome.set_result(None if task.cancelled() else task.exception()))
+            witness = loop.create_task(asyncio.wait([task]))  # a loop that shuts down cancels all of its tasks
+
+            def finish(_: object) -> None:
+                if not task.cancelled():
+                    outcome.set_result(task.exception())
+                elif ended.is_set() or witness.cancelled():
+                    outcome.set_result(None)
+                else:
+                    outcome.set_result(RuntimeError("the coroutine was cancelled, although its leadership goes on"))
+
+            task.add_done_callback(finish)
 
             def cancel() -> None:
                 with contextlib.suppress(RuntimeError):  # the loop is closed

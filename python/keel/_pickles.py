@@ -9,19 +9,29 @@ import pickle
 import types
 from typing import Any, Iterable
 
-LARGEST = 8 << 20  # hashing a pickle of this size holds up the machine for seconds
+_LARGEST = 8 << 20  # hashing a pickle of this size holds up the machine for seconds
+# Keyed by the exact type, which wakes no proxy or lazy module.
+_ORIGINS: dict[type, str] = {types.ModuleType: "__name__", types.BuiltinFunctionType: "__module__", type: "__module__"}
+
+
+class NotComparable(Exception):
+    """The pickle has no hash that all replicas would agree on in time."""
 
 
 def may_be_used_by(function: Any) -> bool:
-    """Whether the function or its module has imported pickle. Other machines need no trial call of `save`."""
+    """Whether its module, or a helper that it names, has imported pickle. Others need no trial call of `save`."""
     function = getattr(function, "__wrapped__", function)
     if not isinstance(function, types.FunctionType):
         return False
-    attributes: dict[type, str] = {types.ModuleType: "__name__", types.BuiltinFunctionType: "__module__",
-                                   type: "__module__"}  # by the exact type, which wakes no proxy or lazy module
-    imported = [getattr(each, attributes[type(each)], "") for each in list(function.__globals__.values())
-                if type(each) in attributes]
-    names = [*function.__code__.co_names, *imported]
+    names = list(function.__code__.co_names)
+    scopes = [function.__globals__]
+    for helper in [function.__globals__.get(name) for name in names]:
+        if isinstance(helper, types.ModuleType):
+            scopes.append(vars(helper))
+        elif isinstance(helper, types.FunctionType):
+            scopes.append(helper.__globals__)
+    names += [getattr(each, _ORIGINS[type(each)], "") for scope in scopes for each in list(scope.values())
+              if type(each) in _ORIGINS]
     return any("pickle" in str(name) or name == "dill" for name in names)
 
 
@@ -58,6 +68,7 @@ class _Reader(pickle.Unpickler):
 class _Hasher:
     def __init__(self) -> None:
         self._known: dict[int, bytes] = {}  # by id, for shared parts and cycles
+        self._has_cycle = self._has_set_of_objects = False
 
     def code_of(self, value: Any) -> bytes:
         """Equal for equal values. No code is the beginning of another."""
@@ -74,6 +85,9 @@ class _Hasher:
         if id(value) not in self._known:
             self._known[id(value)] = b"cycle;"
             self._known[id(value)] = b"h" + hashlib.blake2b(b"".join(self._parts_of(value)), digest_size=16).digest()
+        self._has_cycle |= self._known[id(value)] == b"cycle;"
+        if self._has_cycle and self._has_set_of_objects:  # the order of the set would decide where the cycle is cut
+            raise NotComparable("its pickle has both a cycle and a set of objects")
         return self._known[id(value)]
 
     def _parts_of(self, value: Any) -> Iterable[bytes]:
@@ -81,6 +95,7 @@ class _Hasher:
         if isinstance(value, dict):
             return [b"d", *sorted([code_of(key) + code_of(item) for key, item in value.items()])]
         if isinstance(value, (set, frozenset)):
+            self._has_set_of_objects |= any(isinstance(item, _Object) for item in value)
             return [b"e", *sorted(map(code_of, value))]
         if isinstance(value, _Object):
             return [b"o", *map(code_of, (value.name, value.arguments, value.state, value.items)),
@@ -93,7 +108,9 @@ def may_be_pickle(state: bytes) -> bool:
 
 
 def hash_of(state: bytes) -> int | None:
-    """None unless the bytes are one or more pickles."""
+    """None unless the bytes are one or more pickles. Raises NotComparable."""
+    if len(state) > _LARGEST:
+        raise NotComparable(f"a pickle of more than {_LARGEST >> 20} MiB takes too long to hash")
     stream, values = io.BytesIO(state), []
     try:
         while stream.tell() < len(state):

@@ -19,6 +19,7 @@ from ._sqlite import SqliteStore
 from ._status import MemberChange, StateCheck, Status, UserRole, change_of, check_at, status_of
 from ._submitter import Submitter
 from ._threads import Future
+from ._typed_encoding import querying
 
 T = TypeVar("T")
 Start = Literal["automatic", "new_cluster", "existing"]
@@ -33,10 +34,13 @@ class _Read(Generic[T]):
         self._raised: BaseException | None = None
 
     def run(self) -> None:
+        querying.is_active = True  # so the defaultdict of a typed machine gains no key
         try:
             self._value = self._query()
         except BaseException as raised:
             self._raised = raised
+        finally:
+            querying.is_active = False
 
     def __call__(self, _: int) -> T:
         if self._raised is not None:

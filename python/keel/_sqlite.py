@@ -34,8 +34,9 @@ class SqliteStore(Machine):
 
     `execute`, `answer` and the queries of reads call `sql`. Keel takes the snapshots, and compares the replicas. An
     exception in `execute` stops nothing: the command's changes are undone, and its reply is that of a Rollback, or
-    else the exception's class and text. `execute` may be called again for a command whose changes were undone, so keep
-    no state outside the database. docs/reference/sqlite.md says which SQL is allowed.
+    else the exception's class and text. Only a fault of this computer, such as MemoryError or ImportError, stops this
+    replica. `execute` may be called again for a command whose changes were undone, so keep no state outside the
+    database. docs/reference/sqlite.md says which SQL is allowed.
     """
     schema = ""  # creates the first tables. It must be the same on every replica, and stay as it is
     file: File | None = None  # None: state.db in the replica's directory

@@ -6,6 +6,7 @@ import queue
 import threading
 
 import keel
+from keel._typed_encoding import QuietDefaults
 from sole import LONG, Sole, Text, until
 
 
@@ -54,6 +55,10 @@ class Calls(Sole):
         self.assertRaises(keel.FailedError, replica.read, lambda: next(iter(())), timeout=LONG)
         self.assertRaises(keel.InvalidError, replica.read, lambda: replica.submit("a"), timeout=LONG)
         self.assertEqual(replica.submit("b", timeout=LONG).text, "b")
+
+    def test_a_query_adds_no_key_to_a_defaultdict_of_a_typed_machine(self):
+        tags = QuietDefaults(list)
+        self.assertEqual((self.open().read(lambda: tags["new"], timeout=LONG), tags), ([], {}))
 
     def test_an_exception_or_a_wrong_reply_stops_the_machine(self):
         for number, execute in enumerate([lambda *_: 1 / 0, lambda *_: 5, lambda *_: exec("raise SystemExit")]):

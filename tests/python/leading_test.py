@@ -131,3 +131,36 @@ class Coroutines(Sole):
         with self.assertLogs("keel", logging.ERROR):
             asyncio.run(main())
         self.assertLess(*self.events)
+
+    def test_a_stray_cancellation_is_repeated_and_cleaning_up_may_close_the_replica(self):
+        async def main():
+            started, closed = asyncio.Event(), asyncio.Event()
+
+            async def lead(_):
+                self.events.append("run")
+                if len(self.events) == 1:
+                    raise asyncio.CancelledError
+                try:
+                    await self.work(started)
+                finally:
+                    await replica.close_async()
+                    closed.set()
+
+            async with self.open() as replica:
+                replica.while_leading(lead)
+                await started.wait()
+            self.assertTrue(closed.is_set())
+
+        with self.assertLogs("keel", logging.ERROR):
+            asyncio.run(main())
+        self.assertEqual(self.events, ["run", "run", "cleaned up"])
+
+    def test_a_loop_that_ends_cancels_the_coroutine_without_an_error(self):
+        async def main():
+            started = asyncio.Event()
+            replica.while_leading(lambda _: self.work(started))
+            await started.wait()
+
+        with self.assertNoLogs("keel", logging.WARNING), self.open() as replica:
+            asyncio.run(main())
+        self.assertEqual(self.events, ["cleaned up"])

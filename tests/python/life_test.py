@@ -76,6 +76,38 @@ class Life(Sole):
             """)
         self.assertEqual(process.communicate(), ("7 parent\n", ""))
 
+    def test_a_child_of_a_task_waits_for_its_own_replica_and_can_exit(self):
+        process = self.run_program("""
+            import queue, warnings
+            warnings.simplefilter("ignore", DeprecationWarning)  # of a fork with threads
+            statuses = queue.Queue()
+            def work(_):
+                if os.fork() == 0:
+                    own = {**options, "directory": options["directory"] + "-child", "listen": "127.0.0.1:0"}
+                    keel.Replica(Text(), **own).close()
+                    keel.Replica(Text(), **{**own, "start": "automatic"}).close()
+                    sys.exit(3)
+                statuses.put(os.waitstatus_to_exitcode(os.wait()[1]))
+            with keel.Replica(Text(), **options) as replica:
+                replica.while_leading(work)
+                print(statuses.get())
+            """)
+        self.assertEqual(process.communicate(), ("3\n", ""))
+
+    def test_a_signal_handler_may_close_while_a_line_is_logged(self):
+        process = self.run_program("""
+            import logging
+            handler = logging.Handler()
+            handler.emit = lambda record: record.name == "root" and signal.raise_signal(signal.SIGTERM)
+            logging.basicConfig(level=logging.INFO, handlers=[handler])
+            replica = keel.Replica(Text(), **options)
+            replica.while_leading(lambda leadership: (leadership.wait(), logging.getLogger("task").info("ends")))
+            replica.submit("a", timeout=LONG)
+            signal.signal(signal.SIGTERM, lambda *_: (replica.close(), sys.exit(5)))
+            logging.info("interrupted")
+            """)
+        self.assertEqual((process.communicate(), process.returncode), (("", ""), 5))
+
     def test_a_missing_library_is_named(self):
         process = self.run_program("keel.Replica(Text(), **options)", KEEL_LIBRARY=str(self.folder / "missing.so"))
         self.assertRegex(process.communicate()[1], "OSError: cannot load libkeel-c.*missing.so.*KEEL_LIBRARY")

@@ -196,7 +196,7 @@ class Effects(Sole):
     def test__recipes(self):
         self.assertRaises(TypeError, keel.Replica, **self.options, recipes=False)
         with keel.Replica(**self.options, start="new_cluster", log_levels="off") as replica:
-            self.assertEqual(replica.submit("for no machine", timeout=LONG).reply, b"")
+            self.assertRaisesRegex(keel.InvalidError, "only the recipes", replica.submit, "a", timeout=LONG)
         store = type("Store", (keel.SqliteStore,), {"execute": Text.execute})()
         self.assertRaisesRegex(keel.InvalidError, "`recipes` .* a SqliteStore", self.open, store, recipes=True)
 

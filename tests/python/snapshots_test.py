@@ -3,6 +3,7 @@ import collections
 import dataclasses
 import pickle
 import threading
+import types
 import unittest
 
 import keel
@@ -93,6 +94,11 @@ class Job:
     tags: frozenset = frozenset()
 
 
+class Node:
+    def __init__(self, group):
+        self.group = group
+
+
 class Jobs(Text):
     def __init__(self):
         self.jobs = []
@@ -139,3 +145,15 @@ class Pickles(Sole):
             self.assertEqual(one, same)
             self.assertEqual(len({None, *one, *other}), 1 + 2 * len(one))
         self.assertIsNone(_pickles.hash_of(b"Plain text."))
+
+    def test_a_cycle_through_a_set_is_not_compared(self):
+        group = collections.UserDict()
+        group["members"] = {Node(group), Node(group)}
+        self.assertRaises(_pickles.NotComparable, _pickles.hash_of, pickle.dumps(group))
+
+    def test_pickle_is_found_in_a_helper_module(self):
+        helper = types.ModuleType("helper")
+        save = eval("lambda self: helper.dump(self)", {"helper": helper})
+        self.assertFalse(_pickles.may_be_used_by(save))
+        helper.dump = pickle.dumps
+        self.assertTrue(_pickles.may_be_used_by(save))

@@ -71,6 +71,12 @@ class Sqlite(Sole):
         outcome = until(lambda: (found := replicas[0].verify(timeout=LONG).outcome) != "incomplete" and found)
         self.assertEqual(outcome, "equal")
 
+    def test_a_fault_of_this_computer_stops_the_replica(self):
+        replica = self.open(type("Lacking", (Plain,), {"execute": lambda *_: __import__("no_such_module")})())
+        with self.assertLogs("keel"):
+            self.assertRaises(keel.Error, replica.submit, "a", timeout=LONG)
+        self.assertIsInstance(until(lambda: replica.status().failure), keel.Error)
+
     def test_values_keep_their_types(self):
         store, values = Plain(), (None, -2**63, 0.5, "", "ä\0b", b"", b"\0\xff")
         replica = self.open(store)
