@@ -97,7 +97,8 @@ std::string layer_of(const File& file) {
   if (file.starts_with("src/node/asio/")) return "asio";
   if (file == "include/keel/sim/group_world.hpp") return "sim/groups";
   if (file == "include/keel/follow.hpp") return "client";
-  if (file.starts_with("include/keel/keel") || file == "include/keel/recipes.h") return "c/headers";
+  if (file == "include/keel/keel.h" || file == "include/keel/keel17.hpp" || file == "include/keel/recipes.h")
+    return "c/headers";
   static const std::regex in_layer(
       R"(^(?:include/keel|src/(?:core|runtime|stores|server)|src)/(net/system|offline/groups|sim/operator|sim/groups|[^/]+)/.+|^include/keel/(\w+)\.hpp|^apps/(keelkv/[^/]+|common)/.+|^apps/(keelkv)/.+hpp|^(apps)/.+)");
   std::smatch match;
