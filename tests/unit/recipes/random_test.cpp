@@ -72,9 +72,9 @@ class RecipeRun : private VirtualRecipes {
   // Some waits are stopped from outside.
   WaitOptions some_wait() {
     const std::stop_source stop;
+    const Duration latest_stop = random_.chance(0.5) ? 3ms : 1000ms;
     if (random_.chance(0.3))
-      later(random_.between(0ms, random_.chance(0.5) ? 3ms : 1000ms),
-            [source = stop]() mutable { source.request_stop(); });
+      later(random_.between(0ms, latest_stop), [source = stop]() mutable { source.request_stop(); });
     const Duration wait = random_.pick(std::array<Duration, 3>{0s, 500ms, Duration::max()});
     return {.wait = wait, .timeout = some_timeout(), .stop = stop.get_token()};
   }
@@ -141,7 +141,8 @@ class RecipeRun : private VirtualRecipes {
   void use_counter(RecipeUser& user) {
     const NumberModel::Operation call{{}, Kind::add, static_cast<std::int64_t>(random_.below(std::uint64_t{1} << 40))};
     const auto same = +[](const std::int64_t& number) { return number; };
-    user.counter().add(call.value, {some_timeout()},
+    const Duration timeout = some_timeout();
+    user.counter().add(call.value, {timeout},
                        recorded(counter_, call, same, [this, &user] { again(user, &RecipeRun::use_counter); }));
   }
 
@@ -164,8 +165,8 @@ class RecipeRun : private VirtualRecipes {
         EXPECT_GT(held->token(), std::exchange(last_token_, held->token()));
         holder_ = held;
       }
-      later(random_.between(0ms, random_.chance(0.3) ? 4000ms : 50ms),
-            [this, &user, held] { again(user, &RecipeRun::use_lock); });
+      const Duration longest = random_.chance(0.3) ? 4000ms : 50ms;
+      later(random_.between(0ms, longest), [this, &user, held] { again(user, &RecipeRun::use_lock); });
     });
   }
 

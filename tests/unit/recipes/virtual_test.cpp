@@ -112,7 +112,7 @@ TEST_F(RecipesTest, AHolderThatIsCutOffKnowsItsLossBeforeAnotherGetsTheLock) {
 
 TEST_F(RecipesTest, AWaiterThatHasDiedDelaysTheNextOnlyBriefly) {
   auto held = value_of(bob().lock().acquire());
-  auto dead = ada().lock().acquire({.lease = 1h});
+  ada().lock().acquire({.lease = 1h}, {}, {});
   run_for(1s);
   isolate_ada(true);
   auto next = bob().lock().acquire();
@@ -159,13 +159,11 @@ TEST_F(RecipesTest, ACallThatIsStoppedAtAnyMomentKeepsNeitherLockNorJob) {
   value_of(bob().queue().put("job"));
   for (Duration delay{}; delay < 3ms; delay += 100us) {
     std::stop_source stop;
-    {
-      const auto lock = ada().lock().acquire({.lease = 1h}, {.stop = stop.get_token()});
-      auto job = ada().queue().take(1h, {.stop = stop.get_token()});
-      run_for(delay);
-      stop.request_stop();
-      if (const auto taken = result_of(std::move(job)); taken) value_of(ada().queue().retry(taken->value()));
-    }
+    ada().lock().acquire({.lease = 1h}, {.stop = stop.get_token()}, {});
+    auto job = ada().queue().take(1h, {.stop = stop.get_token()});
+    run_for(delay);
+    stop.request_stop();
+    if (const auto taken = result_of(std::move(job)); taken) value_of(ada().queue().retry(taken->value()));
     run_for(1s);
     ASSERT_FALSE(value_of(bob().lock().holder())) << delay.count();
     ASSERT_EQ(value_of(bob().queue().size()), (QueueSize{.ready = 1})) << delay.count();
@@ -217,6 +215,7 @@ TEST_F(RecipesTest, IdleWaitersSendNothing) {
     value_of(bob().queue("other").put("job"));
   run_for(1s);
   EXPECT_EQ(ada().messages(), messages);
+  EXPECT_FALSE(is_ready(job) || is_ready(change) || is_ready(leader));
 }
 
 TEST_F(RecipesTest, ACommandWhoseReplyIsLostTakesEffectOnce) {
