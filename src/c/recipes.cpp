@@ -1,4 +1,6 @@
 // The functions of keel/recipes.h.
+#include "keel/recipes.h"
+
 #include <condition_variable>
 #include <functional>
 #include <mutex>
@@ -8,7 +10,6 @@
 
 #include "c/calls.hpp"
 #include "core/base/timeout.hpp"
-#include "keel/recipes.h"
 #include "keel/recipes.hpp"
 #include "runtime/machine/recipe_marks.hpp"
 

@@ -28,9 +28,6 @@
 #include <type_traits>
 #include <utility>
 
-#if !__has_include(<cereal/cereal.hpp>)
-#error "keel/typed/cereal.hpp needs the library cereal (Debian: libcereal-dev). Install it, or use a codec of your own."
-#endif
 #include <cereal/cereal.hpp>
 #include <cereal/types/array.hpp>
 #include <cereal/types/chrono.hpp>
