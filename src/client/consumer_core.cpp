@@ -310,7 +310,7 @@ void ConsumerCore::take_batch(LogPart part) {
     needed_ = part.commands.back().index.next();
     read_at_ = bytes < options_.max_bytes / 2 ? now() + options_.linger : now();
   }
-  std::erase_if(part.commands, [this](const auto& each) { return belongs_to_recipes(each) != options_.of_recipes; });
+  std::erase_if(part.commands, [this](const auto& each) { return is_marked_for_recipes(each) != options_.of_recipes; });
   if (has_commands && part.commands.empty() && now() < wait_ends_) return step();
   answer_call<FollowedBatch>(finish(), std::move(part.commands));
 }

@@ -32,8 +32,6 @@ class NoOwnMachine final : public SimpleMachine {
   bool load(std::string_view state) override { return state.empty(); }
 };
 
-bool is_for_recipes(const Command& command) { return belongs_to_recipes(command); }
-
 // Reads the first bytes of a source, or all if it has fewer.
 void read_first_bytes(std::shared_ptr<SnapshotSource> source, std::uint64_t size,
                       Completion<std::vector<std::byte>> done) {
@@ -85,7 +83,7 @@ class RecipeMachine::Impl {
 };
 
 void RecipeMachine::Impl::apply(std::span<Command> commands, Index up_to, Completion<Replies> done) {
-  if (std::ranges::none_of(commands, is_for_recipes)) {
+  if (std::ranges::none_of(commands, belongs_to_recipes)) {
     {
       const std::scoped_lock lock(mutex_);
       applied_ = up_to;
@@ -105,7 +103,7 @@ void RecipeMachine::Impl::apply_parts() {
     was_answered_ = false;
     is_asking_ = true;
     const Result<void> began = catching([this] {
-      const auto count = static_cast<std::size_t>(std::ranges::find_if(left_, is_for_recipes) - left_.begin());
+      const auto count = static_cast<std::size_t>(std::ranges::find_if(left_, belongs_to_recipes) - left_.begin());
       if (count == 0) return part_applied(1, Replies{execute(left_.front())});
       inner_.apply(left_.first(count), count == left_.size() ? up_to_ : left_[count].index.previous(),
                    [this, count](Result<Replies> replies) { part_applied(count, std::move(replies)); });

@@ -51,8 +51,7 @@ std::uint32_t Versions::version_to_record() const {
 // A leader's own configuration counts at once: a command after it is committed only together with it.
 std::optional<Error> Versions::check_command(EntryKind kind, ByteView command) const {
   if (kind == EntryKind::session || kind == EntryKind::hold || kind == EntryKind::split) return std::nullopt;
-  if (!stack.has_recipes && has_recipe_mark(as_text(command)))
-    return Error{ErrorCode::invalid, missing_recipes_error().message};
+  if (has_recipe_mark(as_text(command))) return check_recipes();
   const auto needed = call_machine<std::uint32_t>([&] { return machine.version_needed_for(command); });
   if (!needed) return Error{ErrorCode::invalid, "the command was not appended: " + needed.error().message};
   if (*needed <= 1) return std::nullopt;
@@ -82,6 +81,15 @@ std::optional<Error> Versions::check_command(EntryKind kind, ByteView command) c
     }
   }
   return wait();
+}
+
+std::optional<Error> Versions::check_recipes() const {
+  if (!stack.has_recipes) return Error{ErrorCode::invalid, missing_recipes_error().message};
+  if (raft.configurations().current()->format_level >= format_with_recipes) return std::nullopt;
+  if (founding.is_in_progress() || (raft.role() != RoleName::leader && !catch_up.is_caught_up()))
+    return Error{ErrorCode::no_leader, "the recipes wait until the cluster's format level is known; try again"};
+  return Error{ErrorCode::wrong_version,
+               "the recipes need format level 3: upgrade every member, and run `keelctl settings format_level=3`"};
 }
 
 // Whether the entry must wait: an operator or a leader wants to skip it, and that is not committed yet.

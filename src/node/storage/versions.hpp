@@ -56,6 +56,7 @@ class Versions : private VersionsNeeds {
 
  private:
   [[nodiscard]] const Configuration& committed_configuration() const;
+  [[nodiscard]] std::optional<Error> check_recipes() const;
   [[nodiscard]] bool must_hold(Index index) const;
 
   const std::uint32_t own_;

@@ -8,6 +8,7 @@
 
 #include "keel/base/error.hpp"
 #include "keel/base/payload.hpp"
+#include "keel/port/state_machine.hpp"
 
 namespace keel {
 
@@ -17,9 +18,17 @@ inline constexpr std::string_view recipe_mark = "\xffKEELRC1";
 
 [[nodiscard]] inline bool has_recipe_mark(std::string_view bytes) { return bytes.starts_with(recipe_mark); }
 
+// Earlier releases pass a command with the mark to the program's machine, so below this level every release does.
+inline constexpr std::uint32_t format_with_recipes = format_with_histories;
+
 // `command` is a Command or a FollowedCommand.
-[[nodiscard]] bool belongs_to_recipes(const auto& command) {
+[[nodiscard]] bool is_marked_for_recipes(const auto& command) {
   return command.is_timer() ? command.timer_id == recipe_mark : has_recipe_mark(command.text());
+}
+
+// The timer counts at any level, because a group that is imported with it begins at level 2.
+[[nodiscard]] inline bool belongs_to_recipes(const Command& command) {
+  return is_marked_for_recipes(command) && (command.is_timer() || command.format_level >= format_with_recipes);
 }
 
 inline constexpr std::size_t recipes_head_size = 24;
