@@ -8,7 +8,8 @@
 // - `invalid`, `too_large`: an argument, or the cluster has no recipes. `overloaded`: a limit of RecipeBounds is reached.
 // - `no_leader`: nothing has changed. `timed_out`, `failed`: the change may still be made.
 // - `stopping`: the call was stopped, or the Recipes object, its replica or its client is closed.
-// - `wrong_version`: the cluster is at format level 1. `denied`: as for a Client.
+// - `failed` also ends the calls of a replica that has failed, or was removed from its cluster.
+// - `wrong_version`: the cluster is below format level 3. `denied`: as for a Client.
 #pragma once
 
 #include <chrono>

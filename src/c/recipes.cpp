@@ -96,15 +96,22 @@ Completion<T> as_recipe_result(RecipeDone done) {
   return converted<T>(std::move(done), [](auto... value) { return RecipeResult(std::move(value)...); });
 }
 
+// Unlike a timeout, a lease, delay or ttl may be longer than a year. The recipes refuse more than 100 years.
+Duration log_time_of(std::int64_t milliseconds, Duration otherwise, std::string_view name) {
+  constexpr std::chrono::milliseconds too_long = std::chrono::years(101);
+  if (milliseconds <= 0) return duration_of(milliseconds, otherwise, name);
+  return std::min(std::chrono::milliseconds(milliseconds), too_long);
+}
+
 // The options of one call. A call takes those that it uses, and refuses the rest.
 class RecipeOptions {
  public:
   explicit RecipeOptions(const keel_recipe_options& given) : left_(given) {}
 
   [[nodiscard]] Duration lease(Duration otherwise) {
-    return duration_of(std::exchange(left_.lease_ms, 0), otherwise, "lease_ms");
+    return log_time_of(std::exchange(left_.lease_ms, 0), otherwise, "lease_ms");
   }
-  [[nodiscard]] Duration delay() { return duration_of(std::exchange(left_.delay_ms, 0), {}, "delay_ms"); }
+  [[nodiscard]] Duration delay() { return log_time_of(std::exchange(left_.delay_ms, 0), {}, "delay_ms"); }
   [[nodiscard]] Duration wait() {
     return duration_or_none(std::exchange(left_.wait_ms, 0), Duration::max(), "wait_ms");
   }
@@ -129,7 +136,7 @@ class RecipeOptions {
   }
   [[nodiscard]] MapWriteOptions for_write(bool has_ttl) {
     MapWriteOptions write;
-    if (has_ttl) write.ttl = duration_of(std::exchange(left_.ttl_ms, 0), {}, "ttl_ms");
+    if (has_ttl) write.ttl = log_time_of(std::exchange(left_.ttl_ms, 0), {}, "ttl_ms");
     if (const void* const value = std::exchange(left_.if_value, nullptr))
       write.if_value = bytes_of(value, left_.if_value_size, "if_value");
     if (const std::uint64_t* const version = std::exchange(left_.if_version, nullptr)) write.if_version = *version;

@@ -48,6 +48,7 @@ class ReplicaChannel final : public SourceChannel<Replica&> {
     source().read([answer = answer_, query = std::move(query)] { return answer(query); }, {.timeout = timeout},
                   [done = std::move(done)](Result<std::string> answer) mutable { done(std::move(answer)); });
   }
+  [[nodiscard]] bool is_replica() const override { return true; }
 
  private:
   const RecipeMachine::Answerer answer_;

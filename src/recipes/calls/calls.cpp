@@ -130,28 +130,32 @@ void Calls::stop(std::uint64_t id) {
 void Calls::end(std::uint64_t id) {
   const auto ended = pending_.extract(id);
   pending_bytes_ -= ended.mapped().bytes;
-  if (ended.mapped().counts_as_sent) sent_bytes_ -= ended.mapped().bytes;
-  queued_.erase(id);
-  send_queued();
+  if (Lane* const lane = ended.mapped().lane) {
+    if (lane->queued.erase(id) == 0) lane->sent_bytes -= ended.mapped().bytes;
+    send_queued(*lane);
+  }
   if (pending_.empty() && closed_) closing_.after({}, [this] { abort(); });
 }
 
 void Calls::send(Request request, Duration timeout, Completion<Answer> done) {
   using enum Operation;
-  const bool may_wait = std::ranges::count(std::array{put_item, erase_item, put_job, add_count}, request.operation) > 0;
+  const bool adds = std::ranges::count(std::array{put_item, put_job, add_count}, request.operation) > 0;
+  Lane* lane = adds ? &additions_ : nullptr;
+  if (request.operation == erase_item) lane = &erasures_;
   const std::size_t bytes =
       cost_of(request.name, request.key, request.value) + (request.if_value ? request.if_value->size() : 0);
   auto call = std::make_unique<SingleRequest>(*this, std::move(request), timeout, std::move(done));
-  if (!may_wait) return (void)add(std::move(call), bytes);
-  queued_.insert(insert(std::move(call), bytes));
-  send_queued();
+  if (lane == nullptr) return (void)add(std::move(call), bytes);
+  const std::uint64_t id = insert(std::move(call), bytes);
+  pending_.at(id).lane = lane;
+  lane->queued.insert(id);
+  send_queued(*lane);
 }
 
-void Calls::send_queued() {
-  while (!queued_.empty() && sent_bytes_ < max_sent_bytes) {
-    Pending& next = pending_.at(queued_.extract(queued_.begin()).value());
-    next.counts_as_sent = true;
-    sent_bytes_ += next.bytes;
+void Calls::send_queued(Lane& lane) {
+  while (!lane.queued.empty() && lane.sent_bytes < max_sent_bytes) {
+    const Pending& next = pending_.at(lane.queued.extract(lane.queued.begin()).value());
+    lane.sent_bytes += next.bytes;
     next.call->begin();
   }
 }
@@ -177,7 +181,7 @@ void Calls::abort() {
   is_closing_ = true;
   mailbox_->close();
   closing_.cancel();
-  queued_.clear();
+  additions_ = erasures_ = {};
   for (const auto& [id, pending] : std::exchange(pending_, {}))
     pending.call->abort();
   watcher_.close();

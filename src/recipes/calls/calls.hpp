@@ -47,7 +47,7 @@ class Call {
 class Calls {
  public:
   static constexpr std::uint64_t max_pending_bytes = 64u << 20;
-  // Of the commands that add data. Further ones wait here, so that the renewal of a lease does not wait behind them.
+  // Of each Lane. Further commands wait here, so that the renewal of a lease does not wait behind them.
   static constexpr std::uint64_t max_sent_bytes = 2u << 20;
   static constexpr Duration time_to_close = std::chrono::seconds(2);
 
@@ -90,15 +90,19 @@ class Calls {
 
  private:
   using OnStop = std::stop_callback<std::function<void()>>;
+  struct Lane {
+    std::set<std::uint64_t> queued;  // the calls that wait for `max_sent_bytes`
+    std::uint64_t sent_bytes = 0;
+  };
   struct Pending {
     std::unique_ptr<Call> call;
     std::size_t bytes = 0;
     std::unique_ptr<OnStop> on_stop = {};
-    bool counts_as_sent = false;
+    Lane* lane = nullptr;
   };
 
   std::uint64_t insert(std::unique_ptr<Call> call, std::size_t bytes);
-  void send_queued();
+  void send_queued(Lane& lane);
 
   const std::shared_ptr<Mailbox> mailbox_;
   Sender sender_;
@@ -106,8 +110,8 @@ class Calls {
   std::map<std::uint64_t, Pending> pending_;
   std::uint64_t last_id_ = 0;
   std::uint64_t pending_bytes_ = 0;
-  std::set<std::uint64_t> queued_;  // the calls that wait for `max_sent_bytes`
-  std::uint64_t sent_bytes_ = 0;
+  Lane additions_;
+  Lane erasures_;  // they free a full disk, so they must not wait for the additions that it refuses
   bool is_closing_ = false;
   Task closed_;
   ScopedTimer closing_{sender_.executor()};

@@ -16,6 +16,8 @@ class Channel {
   // A linearizable read.
   virtual void read(std::string query, Duration timeout, Completion<std::string> done) = 0;
   [[nodiscard]] virtual Consumer follow(Index from, FollowOptions options) = 0;
+  // A replica has the recipes, and unlike a client it cannot turn to another server.
+  [[nodiscard]] virtual bool is_replica() const { return false; }
 };
 
 // Whether a call that has ended with this error may succeed if it is repeated.

@@ -41,9 +41,7 @@ std::optional<Error> error_in(Status status, Operation operation) {
     case Status::malformed:
       return Error{ErrorCode::wrong_version, "the cluster's release does not know this call of the recipes"};
     case Status::no_timers:
-      return Error{
-          ErrorCode::wrong_version,
-          "the recipes need a timer: run `keelctl settings format_level=2`, or cancel some of your own timers"};
+      return Error{ErrorCode::overloaded, "the recipes need a timer, and there is no space: cancel some of your own"};
   }
   return std::nullopt;
 }
@@ -56,6 +54,18 @@ Instant Sender::after(Duration duration) const {
 
 std::optional<Index> Sender::recent_index() const {
   return seen_at_ && now() < *seen_at_ + std::chrono::seconds(1) ? std::optional(seen_) : std::nullopt;
+}
+
+// Only a consumer at the end of the log is told of a removal.
+std::optional<Error> Sender::look_for_removal() {
+  constexpr Index after_all_entries(std::uint64_t{1} << 62);
+  if (!channel_.is_replica() || probe_ != nullptr) return removal_;
+  probe_ = std::make_shared<Consumer>(channel_.follow(after_all_entries, {.wait = {}}));
+  probe_->next(mailbox_.back_to<FollowedBatch>(probe_, [this](const Result<FollowedBatch>& batch) {
+    probe_.reset();
+    removal_ = !batch && batch.error().code == ErrorCode::failed ? std::optional(batch.error()) : std::nullopt;
+  }));
+  return removal_;
 }
 
 void Exchange::send(Request request, Instant deadline, Completion<Answer> done) {
@@ -88,12 +98,15 @@ void Exchange::received(Result<std::string> reply, bool is_for_index) {
   if (!reply) {
     Error& why = reply.error();
     if (why.code == ErrorCode::timed_out) patience_ = std::min(2 * patience_, longest_patience);
-    may_have_effect_ = may_have_effect_ || (was_submitted && outcome_of(why.code) == keel::Outcome::unknown);
+    // A client reports an expired session only if one of its own attempts may have been applied.
+    const bool is_unknown = outcome_of(why.code) == keel::Outcome::unknown || why.code == ErrorCode::session_expired;
+    may_have_effect_ = may_have_effect_ || (was_submitted && is_unknown);
     // Without recipes, a replica passes the query on to the program, which may refuse it in any way.
     const bool is_refusal =
         why.code == ErrorCode::invalid || why.code == ErrorCode::failed || why.code == ErrorCode::unsupported;
-    if (is_refusal && !sender_.was_answered())
+    if (is_refusal && !sender_.was_answered() && !sender_.channel().is_replica())
       why.message += "; the recipes need a RecipeMachine and its `answerer` on every replica, or `recipes` (C, Python)";
+    if (may_pass(why.code) && why.code != ErrorCode::overloaded) why = sender_.look_for_removal().value_or(why);
     return refused(std::move(why));
   }
   std::optional<Answer> answer = decode_answer(*reply);

@@ -30,7 +30,11 @@ class Sender {
   // An index that the cluster has applied, if one was seen within the last second.
   [[nodiscard]] std::optional<Index> recent_index() const;
   [[nodiscard]] bool was_answered() const { return seen_at_.has_value(); }
-  void saw(Index index) { seen_ = index, seen_at_ = now(); }
+  void saw(Index index) { seen_ = index, seen_at_ = now(), removal_.reset(); }
+
+  // For a call that has found no leader: the error of a replica that was removed from its cluster, and never finds one.
+  // It is the result of the previous look, and this function begins the next.
+  [[nodiscard]] std::optional<Error> look_for_removal();
 
  private:
   Executor& executor_;
@@ -39,6 +43,8 @@ class Sender {
   CommandId last_id_;
   Index seen_;
   std::optional<Instant> seen_at_;
+  std::shared_ptr<Consumer> probe_;
+  std::optional<Error> removal_;
 };
 
 // Sends one request at a time, and repeats it until there is an answer. A command takes effect at most once: it has an id,

@@ -31,6 +31,7 @@ void LogWatcher::follow_after(Index index, const Wait& wait) {
   const Index from = std::max(index.next(), std::exchange(first_available_, Index()));
   consumer_ =
       std::make_shared<Consumer>(sender_.channel().follow(from, {.wait = time_to_keep_consumer, .of_recipes = true}));
+  last_time_ = never;
   read_next();
   tell_all([&](Wait& each) {
     if (&each != &wait) each.ask_again();
@@ -46,8 +47,12 @@ void LogWatcher::take(const FollowedBatch& batch) {
   if (!waits_.empty()) needed_at_ = sender_.now();
   if (sender_.now() >= needed_at_ + time_to_keep_consumer) return consumer_.reset();
   read_next();
-  if (batch.empty() || waits_.empty()) return;
+  if (batch.empty()) return;
   Wait::News news{.changes = {}, .last = batch.back().index, .time = batch.back().time};
+  for (const FollowedCommand& command : batch) {
+    if (command.time < std::exchange(last_time_, command.time)) news.may_have_gone_back = true;
+  }
+  if (waits_.empty()) return;
   for (const FollowedCommand& command : batch) {
     auto request = command.is_timer() ? std::nullopt : decode_request(command.text());
     if (!request || !is_news(request->operation)) continue;
@@ -117,6 +122,7 @@ void Wait::hear(const News& news) {
   last_ = news.last;
   time_ = news.time;
   cost_ += news.cost;
+  if (news.may_have_gone_back && (!answer_ || answer_->due != never)) may_have_missed_ = true;
   ask_if_outdated();
 }
 

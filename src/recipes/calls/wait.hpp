@@ -37,6 +37,7 @@ class LogWatcher {
   ScopedTimer timer_;
   Instant needed_at_;      // when a Wait last existed
   Index first_available_;  // from the last error
+  WallTime last_time_;     // of the consumer's last command; `never` before its first
 };
 
 // Repeats a query whenever the log shows that its answer may have changed, until the answer is the awaited one.
@@ -49,6 +50,7 @@ class Wait {
     Index last;
     WallTime time;  // of the last command
     std::uint64_t cost = 0;
+    bool may_have_gone_back = false;  // the log time, which moves all deadlines
   };
 
   Wait(Sender& sender, LogWatcher& watcher) : sender_(sender), watcher_(watcher), timer_(sender.executor()) {}

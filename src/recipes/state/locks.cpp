@@ -45,6 +45,13 @@ void Locks::expire(Step& step) {
   }
 }
 
+void Locks::move_back(WallTime::duration by) {
+  for (auto& [lock, line] : lines_) {
+    for (Claim& claim : line)
+      set_deadline(lock, claim, moved_back(claim.expires, by));
+  }
+}
+
 Answer Locks::holder(const Request& request) const {
   const auto line = lines_.find(request.name);
   if (line == lines_.end()) return {};

@@ -28,6 +28,7 @@ class Locks {
   Outcome renew(const Request& request, Step& step);
   Outcome release(const Request& request, Step& step);
   void expire(Step& step);
+  void move_back(WallTime::duration by);
 
   [[nodiscard]] Answer holder(const Request& request) const;
   [[nodiscard]] WallTime next_deadline() const { return first_time(deadlines_); }

@@ -63,6 +63,11 @@ void Maps::expire(Step& step) {
   }
 }
 
+void Maps::move_back(WallTime::duration by) {
+  for (const auto& [time, map, key] : std::exchange(deadlines_, {}))
+    deadlines_.emplace(maps_.at(map).at(key).expires = moved_back(time, by), map, key);
+}
+
 Answer Maps::get(const Request& request) const {
   const Stored* const stored = find(request.name, request.key);
   if (stored == nullptr) return {};

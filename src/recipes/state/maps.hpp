@@ -16,6 +16,7 @@ class Maps {
   Outcome put(const Request& request, Step& step);
   Outcome erase(const Request& request, Step& step);
   void expire(Step& step);
+  void move_back(WallTime::duration by);
 
   [[nodiscard]] Answer get(const Request& request) const;
   [[nodiscard]] Answer list(const Request& request) const;

@@ -42,6 +42,17 @@ void Queues::expire(Step& step) {
   }
 }
 
+// Ready jobs move too, and so stay ahead of new ones.
+void Queues::move_back(WallTime::duration by) {
+  Queues old = std::exchange(*this, {});
+  for (auto& [queue, jobs] : old.queues_) {
+    for (auto& [id, job] : jobs.by_id) {
+      job.time = moved_back(job.time, by);
+      insert(queue, id, std::move(job));
+    }
+  }
+}
+
 Answer Queues::size(const Request& request) const {
   const auto found = queues_.find(request.name);
   if (found == queues_.end()) return {};

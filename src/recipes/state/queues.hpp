@@ -17,6 +17,7 @@ class Queues {
   // For `acknowledge`, `retry_job` and `extend_job`.
   Outcome settle(const Request& request, Step& step);
   void expire(Step& step);
+  void move_back(WallTime::duration by);
 
   [[nodiscard]] Answer size(const Request& request) const;
   // Completes the answer to `take`. It becomes `declined` if the delivery has ended, which a repetition may find.

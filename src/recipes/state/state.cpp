@@ -1,6 +1,7 @@
 #include "recipes/state/state.hpp"
 
 #include <algorithm>
+#include <utility>
 
 #include "core/wire/checksum.hpp"
 
@@ -56,6 +57,11 @@ Answer State::execute(const Request& command, Index index, WallTime now) {
 }
 
 void State::expire(Index index, WallTime now) {
+  if (const WallTime before = std::exchange(last_time_, now); before > now) {
+    maps_.move_back(before - now);
+    locks_.move_back(before - now);
+    queues_.move_back(before - now);
+  }
   Step step = step_at(index, now);
   maps_.expire(step);
   locks_.expire(step);
@@ -139,6 +145,7 @@ void State::save(std::vector<std::byte>& bytes) const {
   for (const auto& [name, value] : counters_)
     write(out, name, value);
   outcomes_.save(out);
+  write(out, last_time_);
 }
 
 std::optional<State> State::load(ByteView bytes) {
@@ -156,6 +163,7 @@ std::optional<State> State::load(ByteView bytes) {
     in.require(state.counters_.emplace(std::move(name), value).second);
   });
   state.outcomes_.load(in);
+  read(in, state.last_time_);
   return in.ok() && in.left() == 0 ? std::optional(std::move(state)) : std::nullopt;
 }
 

@@ -36,6 +36,8 @@ class State {
  public:
   // Applies a command that has passed `check`, after the deadlines up to `now`.
   Answer execute(const Request& command, Index index, WallTime now);
+  // If the log time has gone back, which only its repair does, each deadline first goes back with it. Otherwise a job that
+  // was returned, or the lock of a holder that has died, could stay away for years.
   void expire(Index index, WallTime now);
 
   // Leaves Answer::index to the caller.
@@ -55,6 +57,7 @@ class State {
   Outcome add_to_counter(const Request& command, Step& step);
 
   Index last_command_;
+  WallTime last_time_{};  // of a command or timer
   std::uint64_t last_number_ = 0;
   Maps maps_;
   Locks locks_;

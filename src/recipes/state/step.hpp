@@ -32,6 +32,11 @@ class Step {
 // So many deadlines of each kind take effect in one step. The timer fires again for the others.
 inline constexpr int deadlines_per_step = 1024;
 
+// Stops at the beginning of the log time, so that nothing overflows.
+[[nodiscard]] inline WallTime moved_back(WallTime time, WallTime::duration by) {
+  return std::max(time, WallTime(by)) - by;
+}
+
 // The time of the first element of a set of tuples that begin with their time.
 [[nodiscard]] WallTime first_time(const auto& deadlines) {
   return deadlines.empty() ? never : std::get<0>(*deadlines.begin());

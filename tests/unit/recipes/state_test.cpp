@@ -111,7 +111,28 @@ TEST_F(RecipeState, ARevisionThatARestoreHasLostCountsAsCompacted) {
             Status::compacted);
 }
 
-// The file has commands, each followed by its reply, and then the state after them.
+TEST_F(RecipeState, DeadlinesGoBackWithTheLogTime) {
+  const WallTime right = std::exchange(now_, now_ + std::chrono::years(10));
+  put("brief", 1, Milliseconds(9000));
+  acquire(1);
+  execute({.operation = Operation::put_job, .name = "q", .value = "first"});
+  execute({.operation = Operation::put_job, .name = "q", .time = Milliseconds(9000)});
+  std::vector<std::byte> saved;
+  state_.save(saved);
+  state_ = State::load(saved).value();
+
+  now_ = right;
+  execute({.operation = Operation::put_job, .name = "q", .value = "second"});
+  EXPECT_EQ(state_.next_deadline(), right + Milliseconds(9000));
+  now_ += Milliseconds(9000);
+  EXPECT_EQ(acquire(2), Status::done);
+  EXPECT_TRUE(state_.answer({Operation::get_item, "m", "brief"}).items.empty());
+  EXPECT_EQ(state_.answer({Operation::get_size, "q"}).ready, 3u);
+  EXPECT_EQ(execute({.operation = Operation::take_job, .name = "q", .time = shortest_lease}).items.at(0).value,
+            "first");
+}
+
+// The file has commands, each followed by its reply, and then the state after them, without the time at its end.
 TEST_F(RecipeState, KeepsTheBytesOfItsFirstRelease) {
   const std::string golden = test::whole_file(KEEL_SOURCE_DIR "/tests/golden/recipes/commands-and-state");
   ByteReader in(as_bytes(golden));
@@ -123,7 +144,10 @@ TEST_F(RecipeState, KeepsTheBytesOfItsFirstRelease) {
     EXPECT_EQ(encode(execute(decode_request(command).value())), reply);
   });
   EXPECT_GE(index_, 11u);
-  const ByteView saved = in.bytes(in.left());
+  std::vector<std::byte> saved;
+  ByteWriter out(saved);
+  out.bytes(in.bytes(in.left()));
+  write(out, now_);
   const State loaded = State::load(saved).value();
   for (const State* each : {&std::as_const(state_), &loaded}) {
     std::vector<std::byte> bytes;

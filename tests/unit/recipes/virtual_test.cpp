@@ -1,4 +1,9 @@
 // The recipes as their users see them, on virtual time.
+#include "client/consumer_core.hpp"
+#include "core/base/byte_text.hpp"
+#include "recipes/state/state.hpp"
+#include "runtime/machine/recipe_marks.hpp"
+#include "test_executor.hpp"
 #include "virtual_recipes.hpp"
 
 namespace keel::test {
@@ -310,6 +315,90 @@ TEST(RecipesLater, AreRefusedUntilTheReplicasHaveThemAndThenJoinTheOldState) {
   }
   EXPECT_EQ(cluster.value_of(user.counter().add()), 1);
   EXPECT_EQ(cluster.get(user.client(), 1, "a"), "16");
+}
+
+// The calls and the state without a cluster, so that a test chooses the log time and the errors.
+class ScriptedRecipes : public testing::Test, private recipes::Channel {
+ protected:
+  ~ScriptedRecipes() override { hub_->stop(); }
+
+  template <class T>
+  Result<T> result_of(std::future<Result<T>> call) {
+    executor_.advance(1s);
+    if (call.wait_for(0s) != std::future_status::ready) return fail(ErrorCode::failed, "the call has not ended");
+    return call.get();
+  }
+  void fire_timer() {
+    log_.push_back({Index(log_.size() + 1), Term(1), time_, EntryKind::timer, {}, recipe_mark});
+    state_.expire(log_.back().index, time_);
+  }
+
+  TestExecutor executor_;
+  recipes::Calls calls_{executor_, *this, 1};
+  const Map map_{calls_.mailbox(), "map"};
+  const WorkQueue queue_{calls_.mailbox(), "queue"};
+  WallTime time_{std::chrono::years(50)};
+  std::optional<ErrorCode> error_of_puts_;
+
+ private:
+  struct Log final : client::LogSource {
+    explicit Log(ScriptedRecipes& owner) : test(owner) {}
+    void read(Index from, std::size_t, Duration, Duration, Completion<client::LogPart> done) override {
+      test.executor_.at(test.executor_.now() + 10ms, [&log = test.log_, from, done = std::move(done)]() mutable {
+        done(client::LogPart{{log.begin() + static_cast<int>(from.value() - 1), log.end()}, Index(log.size() + 1)});
+      });
+    }
+    void hold(const std::string&, Index, Duration, Completion<void>) override {}
+    void read_snapshot(client::SnapshotPlace, Index, std::size_t, Duration,
+                       Completion<client::SnapshotBytes>) override {}
+    [[nodiscard]] HistoryRecord history() const override { return {}; }
+
+    ScriptedRecipes& test;
+  };
+
+  void submit(std::string command, Duration /*timeout*/, Completion<std::string> done) override {
+    const recipes::Request request = recipes::decode_request(command).value();
+    if (error_of_puts_ && request.operation == recipes::Operation::put_item) return done(fail(*error_of_puts_, "no"));
+    const std::string& kept = commands_.emplace_back(std::move(command));
+    log_.push_back({Index(log_.size() + 1), Term(1), time_, EntryKind::command, as_bytes(kept)});
+    done(encode(state_.execute(request, log_.back().index, time_)));
+  }
+  void read(std::string query, Duration /*timeout*/, Completion<std::string> done) override {
+    recipes::Answer answer = state_.answer(recipes::decode_request(query).value());
+    answer.index = Index(log_.size());
+    done(encode(answer));
+  }
+  Consumer follow(Index from, FollowOptions options) override { return hub_->follow(from, std::move(options)); }
+
+  recipes::State state_;
+  std::deque<std::string> commands_;
+  FollowedBatch log_;
+  const std::shared_ptr<client::ConsumerHub> hub_ =
+      std::make_shared<client::ConsumerHub>(executor_, [this] { return std::make_unique<Log>(*this); });
+};
+
+TEST_F(ScriptedRecipes, AnErasureDoesNotWaitBehindWritesThatAFullDiskRefuses) {
+  ASSERT_TRUE(result_of(map_.put("k", "v")));
+  error_of_puts_ = ErrorCode::overloaded;
+  for (int count = 0; count < 10; ++count)
+    map_.put("large", std::string(RecipeBounds::value_bytes, 'x'), {}, {});
+  EXPECT_EQ(result_of(map_.erase("k")), true);
+}
+
+TEST_F(ScriptedRecipes, AChangeMayHaveBeenMadeIfItsSessionHasExpired) {
+  error_of_puts_ = ErrorCode::session_expired;
+  EXPECT_EQ(result_of(map_.put("k", "v", {.timeout = 100ms})).error().code, ErrorCode::timed_out);
+}
+
+TEST_F(ScriptedRecipes, AWorkerNoticesADeadlineThatARepairOfTheLogTimeHasMoved) {
+  ASSERT_TRUE(result_of(queue_.put("job", 1s)));
+  auto job = queue_.take();
+  executor_.advance(1s);
+  time_ -= std::chrono::years(1);
+  ASSERT_TRUE(result_of(map_.put("any", "change")));
+  time_ += 1s;
+  fire_timer();
+  EXPECT_TRUE(result_of(std::move(job)));
 }
 
 }  // namespace
