@@ -27,7 +27,7 @@ async def work(cluster: keel.Replica) -> None:
     jobs, ledger = cluster.queue("jobs"), Ledger.on(cluster)
     while job := await jobs.take_async(lease=10):
         account = job.text.partition(" ")[0]  # two jobs of one account never run at once
-        async with job, cluster.lock(f"account {account[:100]}", lease=5) as token:
+        async with job, cluster.lock(f"account {account[:90]!r}", lease=5) as token:
             await ledger.record.call_async(job.id, f"{job.text} with token {token}")
 
 

@@ -1,5 +1,6 @@
 """The recipes from Python. The C++ tests check their rules under faults."""
 import asyncio
+import contextvars
 import gc
 import pickle
 import subprocess
@@ -13,6 +14,11 @@ from keel.recipes import Change, QueueSize
 from sole import LONG, Sole, Text, until
 
 SCHEDULER = Path(__file__).resolve().parents[2] / "examples/python/scheduler.py"
+
+
+def elsewhere(call):
+    """As a web server's pool would run it for one request."""
+    return contextvars.Context().run(call)
 
 
 class Recipes(Sole):
@@ -151,6 +157,67 @@ class Recipes(Sole):
         self.assertRaises(keel.InvalidError, self.cluster.lock("l", lease=0.01).acquire)
         self.assertRaises(keel.InvalidError, self.cluster.lock("").acquire)
 
+    def test_a_block_does_not_wait_for_its_own_lock(self):
+        async def nested():
+            async with self.cluster.lock("l"), self.cluster.lock("l"):
+                pass
+
+        with self.cluster.lock("l", lease=LONG):
+            self.assertRaisesRegex(keel.ConflictError, "reentrant", self.cluster.lock("l").__enter__)
+            self.assertRaisesRegex(keel.ConflictError, "reentrant", self.cluster.lock("l").acquire)
+        self.assertRaisesRegex(keel.ConflictError, "reentrant", asyncio.run, nested())
+
+    def test_one_thread_may_enter_for_two_requests(self):
+        lock = self.cluster.lock("l", lease=LONG, timeout=0)
+        elsewhere(lock.__enter__)
+        self.assertRaises(keel.TimedOutError, elsewhere, lock.__enter__)
+        elsewhere(lambda: lock.__exit__(None))
+        self.assertIsNone(lock.holder())
+
+    def test_a_holder_that_has_lost_the_lock_does_not_release_its_successor(self):
+        def lose(token):
+            token._release()
+            token._is_released = False
+
+        lock = self.cluster.lock("l", lease=LONG)
+        for acquire, release in (lock.acquire, lock.release), (lock.__enter__, lambda: lock.__exit__(None)):
+            lose(elsewhere(acquire))
+            successor = elsewhere(acquire)
+            self.assertRaises(keel.ConflictError, elsewhere, release)
+            self.assertTrue(successor.is_held)
+            elsewhere(release)
+            self.assertFalse(successor.is_held)
+
+        async def acquire_twice():
+            lose(await asyncio.ensure_future(lock.acquire_async()))
+            await asyncio.ensure_future(lock.acquire_async())
+            await asyncio.ensure_future(lock.release_async())
+
+        asyncio.run(acquire_twice())
+        self.assertIsNone(lock.holder())
+
+    def test_a_release_that_was_refused_can_be_repeated(self):
+        lock = self.cluster.lock("l", lease=LONG)
+        lock.acquire()
+        self.assertRaises(ValueError, lock.release, timeout=-1)
+        lock.release()
+        self.assertIsNone(lock.holder())
+
+    def test_a_name_is_the_same_in_every_locale(self):
+        self.cluster.counter("\xe9").add(7)
+        program = self.run_program(f"""
+            with keel.Client([{self.cluster.status().client_address!r}], cluster="test") as client:
+                print(client.counter(chr(0xe9)).get(timeout=LONG))
+            """, LC_ALL="C", PYTHONCOERCECLOCALE="0", PYTHONUTF8="0")
+        self.assertEqual(program.communicate()[0], "7\n")
+
+    def test_a_time_is_refused_and_not_shortened_if_it_is_too_long(self):
+        year = 366 * 86400
+        self.assertRaises(keel.InvalidError, self.cluster.map("m").put, "k", "v", ttl=100 * year)
+        self.assertRaises(keel.InvalidError, self.cluster.queue("q").put, "job", delay=float("inf"))
+        self.assertRaises(keel.InvalidError, self.cluster.lock("l", lease=float("inf")).acquire)
+        self.assertTrue(self.cluster.lock("l", lease=99 * year).acquire().is_held)
+
     def test_a_lock_stays_taken_without_references_until_its_client_closes(self):
         client = self.client()
         client.lock("l", lease=3600, value="ada").acquire()
@@ -215,6 +282,19 @@ class WithoutRecipes(Sole):
         with keel.Client([replica.status().client_address], cluster="test") as client:
             self.assertRaisesRegex(keel.Error, "recipes", client.counter("n").add, timeout=LONG)
         self.assertEqual(replica.submit("intact", timeout=LONG).text, "intact")
+
+
+class Removal(Sole):
+    def test_the_calls_of_a_removed_replica_end(self):
+        first, _, removed = members = self.open_three(recipes=True)
+        for member in members:
+            member.counter("n").add(timeout=LONG)
+        first.change_members([keel.MemberChange(3, role="none")], timeout=LONG)
+        self.assertRaises(keel.FailedError, list, removed.follow())
+        with ThreadPoolExecutor() as pool:
+            calls = removed.queue("q").take, removed.lock("l").acquire, removed.map("m").watch(after=0).next
+            for call in [pool.submit(each) for each in calls]:
+                self.assertRaisesRegex(keel.FailedError, "was removed[^;]*;[^;]*$", call.result)
 
 
 class Restarts(Sole):

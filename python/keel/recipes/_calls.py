@@ -99,7 +99,7 @@ class Named:
         self.name = name
         self._owner = owner  # keeps it from the garbage collector
         self._connection = connection
-        self._encoded_name = as_text(name, "the name")
+        self._encoded_name = as_text(sized(name, "the name")[0], "the name")  # the same bytes in every locale
 
     def __repr__(self) -> str:
         return f"<keel.recipes.{type(self).__name__} {self.name!r}>"

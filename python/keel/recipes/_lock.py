@@ -1,10 +1,12 @@
 """Locks and elections."""
 import asyncio
 import contextlib
+import contextvars
 import dataclasses
 import functools
 import threading
-from typing import Any, AsyncIterator, Iterator
+import weakref
+from typing import Any, AsyncIterator, Coroutine, Iterator
 
 from .._arguments import Data, as_milliseconds, as_seconds
 from .._calls import begin_with, check_may_wait
@@ -55,9 +57,10 @@ class Token(int):
         await self._release(timeout).result_async()
 
     def _release(self, timeout: float | None = None) -> "Future[None]":
+        released = begin(self, lambda _: None, "held_lock_release", self._handle.usable(),
+                         timeout_ms=as_milliseconds(timeout, "timeout"))
         self._is_released = True
-        return begin(self, lambda _: None, "held_lock_release", self._handle.usable(),
-                     timeout_ms=as_milliseconds(timeout, "timeout"))
+        return released
 
     def __reduce__(self) -> tuple[Any, ...]:
         return int, (int(self),)
@@ -79,8 +82,23 @@ def _holder_in(result: Result) -> Holder | None:
     return Holder(result.token, data_in(result)) if result.ok else None
 
 
-def _caller() -> object:
-    return (running_loop() and asyncio.current_task()) or threading.get_ident()
+class _Caller:
+    """A thread or task in one context. The thread of a web server's pool has another context for each request."""
+
+    def __init__(self, runner: object) -> None:
+        self.runner = runner
+        self.entered: weakref.WeakValueDictionary[tuple[Connection, str], Lock] = weakref.WeakValueDictionary()
+
+
+_last_caller: contextvars.ContextVar[_Caller] = contextvars.ContextVar("keel_lock_caller")
+
+
+def _caller() -> _Caller:
+    runner = (running_loop() and asyncio.current_task()) or threading.get_ident()
+    caller = _last_caller.get(None)
+    if caller is None or caller.runner != runner:
+        _last_caller.set(caller := _Caller(runner))
+    return caller
 
 
 class Lock(Named):
@@ -96,22 +114,28 @@ class Lock(Named):
         super().__init__(owner, connection, name)
         self._lease_ms = as_milliseconds(as_seconds(lease, "lease"), "lease")
         self._timeout, self._value = timeout, sized(value, "value")
-        self._entered: dict[object, Token] = {}  # by thread or task
-        self._acquired: dict[object, Token] = {}  # likewise
+        self._entered: dict[_Caller, Token] = {}
+        self._acquired: dict[_Caller, Token] = {}
 
     def acquire(self, *, timeout: float | None = None) -> Token | None:
         """None if the lock is still taken after `timeout`, which may be 0. Release it here, or with the token."""
-        return self._note(self._acquire(timeout).wait())
+        return self._note(_caller(), self._acquire(timeout).wait())
 
-    async def acquire_async(self, *, timeout: float | None = None) -> Token | None:
-        return self._note(await self._acquire(timeout).wait_async())
+    def acquire_async(self, *, timeout: float | None = None) -> Coroutine[Any, Any, Token | None]:
+        async def acquire(caller: _Caller) -> Token | None:
+            return self._note(caller, await self._acquire(timeout).wait_async())
+
+        return acquire(_caller())  # asyncio.wait_for may run the coroutine in another task
 
     def release(self, *, timeout: float | None = None) -> None:
         """Releases what `acquire` has got. ConflictError if there is nothing, or the lock was lost."""
-        self._own_token().release(timeout=timeout)
+        self._held_by(_caller()).release(timeout=timeout)
 
-    async def release_async(self, *, timeout: float | None = None) -> None:
-        await self._own_token().release_async(timeout=timeout)
+    def release_async(self, *, timeout: float | None = None) -> Coroutine[Any, Any, None]:
+        async def release(caller: _Caller) -> None:
+            await self._held_by(caller).release_async(timeout=timeout)
+
+        return release(_caller())
 
     def holder(self, *, timeout: float | None = None) -> Holder | None:
         return self._call(_holder_in, "lock_holder", timeout=timeout).wait()
@@ -120,11 +144,11 @@ class Lock(Named):
         return await self._call(_holder_in, "lock_holder", timeout=timeout).wait_async()
 
     def __enter__(self) -> Token:
-        self._check_not_entered()
+        self._check_not_entered(self)
         return self._enter(self._acquire(None).wait())
 
     async def __aenter__(self) -> Token:
-        self._check_not_entered()
+        self._check_not_entered(self)
         return self._enter(await self._acquire(None).wait_async())
 
     def __exit__(self, raised: type[BaseException] | None, *_: object) -> None:
@@ -141,41 +165,52 @@ class Lock(Named):
         def token_in(result: Result) -> Token | None:
             return Token(result.token)._hold(result.lock) if result.ok else None
 
-        return self._await(token_in, "lock_acquire", *self._value, lease_ms=self._lease_ms,
-                           timeout=self._timeout if timeout is None else timeout,
+        timeout = self._timeout if timeout is None else timeout
+        if timeout is None:  # the caller would wait for itself forever
+            self._check_not_entered(_caller().entered.get((self._connection, self.name)))
+        return self._await(token_in, "lock_acquire", *self._value, lease_ms=self._lease_ms, timeout=timeout,
                            undo=lambda token: token and token._release())
 
-    def _note(self, token: Token | None) -> Token | None:
+    def _note(self, caller: _Caller, token: Token | None) -> Token | None:
         if token is not None:
             tokens, number = self._connection.tokens, int(token)
             tokens[number] = token, self
             token._end.add_done_callback(lambda _: tokens.pop(number, None))
-            others = {caller: each for caller, each in list(self._acquired.items()) if not each._is_released}
-            self._acquired = {**others, _caller(): token}
+            others = {other: each for other, each in list(self._acquired.items()) if not each._is_released}
+            self._acquired = {**others, caller: token}
         return token
 
-    def _own_token(self) -> Token:
-        """One that has lost the lock must not release its successor's. But another task may have acquired it for us."""
-        token = self._acquired.pop(_caller(), None) or max(list(self._acquired.values()), default=None)
-        if token is None or not token.is_held:
-            raise ConflictError(f"the lock {self.name!r} was not acquired through this object, or was lost since")
-        return token
+    def _held_by(self, caller: _Caller) -> Token:
+        """Another may have acquired it for the caller. The oldest token counts then, because a holder that has lost the
+        lock must not release its successor's."""
+        tokens = {other: each for other, each in list(self._acquired.items()) if not each._is_released}
+        token = tokens.get(caller) or min(tokens.values(), default=None)
+        if token is not None and token.is_held:
+            return token
+        if token is not None:
+            token._is_released = True
+        raise ConflictError(f"the lock {self.name!r} was not acquired through this object, or was lost since")
 
-    def _check_not_entered(self) -> None:
-        if _caller() in self._entered:
+    def _check_not_entered(self, lock: "Lock | None") -> None:
+        if lock is not None and _caller() in lock._entered:
             raise ConflictError(f"the lock {self.name!r} is not reentrant, and this thread or task has it already")
 
     def _enter(self, token: Token | None) -> Token:
         if token is None:
             raise TimedOutError(f"the lock {self.name!r} is still taken after {self._timeout} s")
-        self._entered[_caller()] = token
+        caller = _caller()
+        caller.entered[self._connection, self.name] = self
+        self._entered[caller] = token
         return token
 
     @contextlib.contextmanager
     def _leaving(self, has_raised: bool) -> Iterator[Token | None]:
-        """Gives the token if it is still held. An ExitStack or a generator may leave the block on another thread."""
+        """Gives the token if it is still held. An ExitStack or a generator may leave the block on another thread; the
+        oldest token counts then, as in `_held_by`."""
         caller = _caller()
-        token = self._entered.pop(caller) if caller in self._entered else self._entered.popitem()[1]
+        if caller not in self._entered:
+            caller = list(self._entered)[0]
+        token = self._entered.pop(caller)
         try:
             was_held = token.is_held
             yield token if was_held else None
