@@ -1,5 +1,7 @@
 #include "c/handles.hpp"
 
+#include <pthread.h>
+
 #include <fmt/format.h>
 
 #include "c/errors.hpp"
@@ -13,6 +15,10 @@ namespace {
 constexpr std::size_t max_waiting_results = 1u << 16;
 constexpr std::size_t max_waiting_lines = 10'000;
 
+// Saves each call a system call, in a process that is not the child of a fork.
+constinit bool is_forked_child = false;
+[[maybe_unused]] const int child_handler = ::pthread_atfork(nullptr, nullptr, [] { is_forked_child = true; });
+
 }  // namespace
 
 Owner::Owner(std::string_view name, const Hooks& hooks) : name_(name), hooks_(hooks) {
@@ -20,6 +26,10 @@ Owner::Owner(std::string_view name, const Hooks& hooks) : name_(name), hooks_(ho
 }
 
 Owner::Pass::Pass(Owner& owner) : owner_(owner) {
+  if (is_forked_child && !owner.home_.is_here()) {
+    refuse(ErrorCode::invalid,
+           fmt::format("this {} belongs to the parent process: open another one after a fork", owner.name_));
+  }
   if (!owner.enter()) refuse(ErrorCode::stopping, fmt::format("this {} is closed", owner.name_));
 }
 

@@ -1,5 +1,6 @@
 #include "c/metrics.hpp"
 
+#include <algorithm>
 #include <future>
 #include <utility>
 #include <variant>
@@ -9,6 +10,7 @@
 
 #include "c/arguments.hpp"
 #include "c/callbacks.hpp"
+#include "c/sql.hpp"
 
 // Samples are kept until the replica's thread writes them, because they may arrive after their request was answered.
 struct keel_metrics {
@@ -26,7 +28,12 @@ namespace {
 
 constexpr std::size_t max_labels = 8;
 constexpr std::size_t max_samples = 10'000;
-constexpr Duration patience_for_metrics = std::chrono::milliseconds(250);
+
+// The replica's thread sends no heartbeat while it waits for the machine's.
+Duration patience_for_metrics(const keel_replica_options& given) {
+  constexpr Duration longest = std::chrono::milliseconds(250);
+  return std::min(longest, duration_of(given.election_timeout_ms, 4 * longest, "election_timeout_ms") / 4);
+}
 
 // MetricsText takes an initializer_list, whose length is fixed at compile time. So each step adds one label to a pack.
 template <class... Labels>
@@ -44,7 +51,11 @@ void write_sample(const keel_metrics::Sample& sample, MetricsText& text, const L
 class Collector {
  public:
   Collector(const keel_replica_options& given, Executor* machine)
-      : function_(given.metrics), user_(given.user), machine_(machine) {}
+      : function_(given.metrics),
+        user_(given.user),
+        sqlite_file_(sqlite_file_of(given)),
+        machine_(machine),
+        patience_(patience_for_metrics(given)) {}
 
   void write(MetricsText& text) {
     refresh();
@@ -54,7 +65,8 @@ class Collector {
 
  private:
   void refresh() {
-    const auto collect = [function = function_, user = user_] {
+    const auto collect = [function = function_, user = user_, file = sqlite_file_] {
+      const SqlQuery sql(file);
       keel_metrics metrics;
       notify(function, user, &metrics);
       return metrics;
@@ -62,7 +74,7 @@ class Collector {
     if (machine_ == nullptr) return void(latest_ = collect());
     if (pending_.valid() && !take_within({})) return;
     pending_ = LentThread::begin_on(*machine_, collect);
-    take_within(patience_for_metrics);
+    take_within(patience_);
   }
 
   // A machine that has failed drops its tasks, which breaks the promise.
@@ -74,7 +86,9 @@ class Collector {
 
   void (*const function_)(void*, keel_metrics*);
   void* const user_;
+  const std::filesystem::path sqlite_file_;
   Executor* const machine_;
+  const Duration patience_;
   std::future<keel_metrics> pending_;
   keel_metrics latest_;
 };

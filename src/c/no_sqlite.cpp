@@ -17,6 +17,7 @@ std::unique_ptr<DatabaseStore> make_store(const keel_replica_options& given, Mac
 }
 
 SqlQuery::SqlQuery(DatabaseStore*) {}
+SqlQuery::SqlQuery(const std::filesystem::path&) {}
 SqlQuery::~SqlQuery() = default;
 
 extern "C" keel_error* keel_sql(const char*, const keel_value*, size_t, keel_rows** rows) {

@@ -50,7 +50,7 @@ ReplicaOwner::ReplicaOwner(const keel_replica_options& given, const keel_machine
   auto opened = Replica::open(std::move(options), outermost);
   if (!opened) use_c_name_of_time(opened.error().message);
   replica_.emplace(value_or_refuse(std::move(opened)));
-  if (given.lease_ms > 0) share_lease(*replica_, std::chrono::milliseconds(given.lease_ms));
+  if (given.lease_ms != 0) share_lease(*replica_, duration_or_none(given.lease_ms, Duration(), "lease_ms"));
 }
 
 StateMachine& ReplicaOwner::stack_machines(const keel_replica_options& given) {

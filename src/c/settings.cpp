@@ -71,7 +71,7 @@ void share_lease(Replica& replica, Duration lease) {
           fmt::format("the shared setting lease={} overrides this replica's option: change it with `keelctl settings`",
                       keel::texts_of(settings).at("lease")));
     }
-    settings.lease = settings.lease.value_or(lease);
+    if (lease > Duration()) settings.lease = settings.lease.value_or(lease);
     return ClusterChange{.settings = settings};
   };
   const auto share = [&replica, edit](const std::stop_token& stop, const Leadership&) {

@@ -4,6 +4,7 @@
 
 #include "c/arguments.hpp"
 #include "c/sql.hpp"
+#include "c/sqlite/forks.hpp"
 #include "c/sqlite/rows.hpp"
 #include "c/tuning.hpp"
 #include "keel/sqlite/sqlite_store.hpp"
@@ -15,6 +16,7 @@ namespace {
 struct SqlPlace {
   sqlite3* database = nullptr;
   Executor* store_thread = nullptr;  // set if statements must run there
+  bool owns_database = false;
 };
 constinit thread_local SqlPlace sql_place;
 
@@ -49,8 +51,7 @@ std::unique_ptr<Rows> rows_of(sqlite3* database, const char* statements, std::sp
 }  // namespace
 
 std::unique_ptr<DatabaseStore> make_store(const keel_replica_options& given, Machine& machine, LentThread* thread) {
-  SqliteOptions options{
-      .file = text_or_empty(given.sqlite_file), .schema = text_or_empty(given.sqlite_schema), .execute = {}};
+  SqliteOptions options{.file = sqlite_file_of(given), .schema = text_or_empty(given.sqlite_schema), .execute = {}};
   if (options.file.empty() && !options.schema.empty()) refuse(ErrorCode::invalid, "sqlite_schema needs sqlite_file");
   if (options.file.empty()) return nullptr;
   if (machine.keeps_its_own_state()) {
@@ -65,6 +66,7 @@ std::unique_ptr<DatabaseStore> make_store(const keel_replica_options& given, Mac
   options.versions = {machine.machine_version(),
                       [&machine](ByteView command) { return machine.version_needed_for(command); }};
   options.lock_timeout = std::chrono::duration_cast<std::chrono::milliseconds>(Tuning(given).lock_timeout());
+  free_sqlite_mutexes_at_forks();
   return std::make_unique<SqliteStore>(std::move(options));
 }
 
@@ -72,11 +74,20 @@ SqlQuery::SqlQuery(DatabaseStore* store) {
   if (store != nullptr) sql_place = {static_cast<SqliteStore*>(store)->reader()};
 }
 
+SqlQuery::SqlQuery(const std::filesystem::path& file) {
+  if (file.empty()) return;
+  sql_place = {.owns_database = true};
+  sqlite3_open_v2(file.c_str(), &sql_place.database, SQLITE_OPEN_READONLY, nullptr);  // a failure shows in keel_sql
+}
+
 // A transaction that a query has left open would show its old state to all later queries.
 SqlQuery::~SqlQuery() {
-  sqlite3* const database = std::exchange(sql_place, {}).database;
-  if (database != nullptr && sqlite3_get_autocommit(database) == 0)
-    sqlite3_exec(database, "ROLLBACK", nullptr, nullptr, nullptr);
+  const SqlPlace place = std::exchange(sql_place, {});
+  if (place.owns_database) {
+    sqlite3_close_v2(place.database);
+  } else if (place.database != nullptr && sqlite3_get_autocommit(place.database) == 0) {
+    sqlite3_exec(place.database, "ROLLBACK", nullptr, nullptr, nullptr);
+  }
 }
 
 extern "C" keel_error* keel_sql(const char* statements, const keel_value* parameters, size_t count, keel_rows** rows) {
@@ -84,7 +95,8 @@ extern "C" keel_error* keel_sql(const char* statements, const keel_value* parame
   return guarded([&] {
     const SqlPlace place = sql_place;
     if (place.database == nullptr)
-      refuse(ErrorCode::invalid, "SQL runs only in execute, a query or answer, of a replica with `sqlite_file`");
+      refuse(ErrorCode::invalid,
+             "SQL runs only in execute, a query, answer or metrics, of a replica with `sqlite_file`");
     if (statements == nullptr) refuse_null("statements");
     if (count > 0 && parameters == nullptr) refuse_null("parameters");
     const auto run = [&] { return rows_of(place.database, statements, {parameters, count}); };
