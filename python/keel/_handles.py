@@ -10,13 +10,14 @@ import ctypes
 import inspect
 import itertools
 import logging
+import multiprocessing.util  # noqa: F401  (see _close_all)
 import os
 import sys
-from typing import Any, Callable
+from typing import Any, Callable, Iterator
 
 from . import _abi
-from ._errors import InvalidError, check, message_of
-from ._threads import Event, Future, start
+from ._errors import InvalidError, StoppingError, check, message_of
+from ._threads import Event, Future, start, thread_id
 
 logger = logging.getLogger("keel")
 task_process = contextvars.ContextVar("keel_task_process", default=0)  # its id, in a function of while_leading
@@ -25,11 +26,15 @@ blocked_loops: list[asyncio.AbstractEventLoop | None] = []  # whose threads wait
 kept: dict[int, Any] = {}  # by the numbers that callbacks get as `user`
 _numbers = itertools.count(1)
 _this_process = os.getpid()
+_exiting_thread: int | None = None  # set once `_close_all` has closed what was open
 
 
-def _note_fork() -> None:
-    global _this_process
-    _this_process = os.getpid()
+def _note_process() -> int:
+    """Also called for each new handle, because a server such as uWSGI forks without Python's hooks."""
+    global _this_process, _exiting_thread
+    if (process := os.getpid()) != _this_process:
+        _this_process, _exiting_thread = process, None
+    return process
 
 
 def keep(thing: object) -> int:
@@ -90,7 +95,7 @@ class Handle:
     def __init__(self, kind: str, address: int | None = None) -> None:
         self._as_parameter_ = self.output = ctypes.c_void_p(address)  # for ctypes; for the function that opens it
         self.kind = kind  # as in the names of keel.h
-        self._process = os.getpid()
+        self._process = _note_process()
         self._free = getattr(_abi.library(), f"keel_{kind}_free")
 
     def is_inherited(self, getpid: Callable[[], int] = os.getpid) -> bool:
@@ -120,10 +125,23 @@ class OwnerHandle(Handle):
     def __init__(self, kind: str) -> None:
         super().__init__(kind)
         self._lent: list[tuple[Handle, Event]] = []  # each with the event of its end
+        self._opened = Event()  # or failed to open
         self._closing = Event()
         self._closed: Future[None] = Future()
-        start(f"keel {kind} closer", self._close_when_asked)
-        _running.add(self)
+        self._has_closer = False
+
+    @contextlib.contextmanager
+    def opening(self) -> Iterator[None]:
+        """A closing that is asked for meanwhile, as at exit, waits until the block has ended."""
+        try:
+            start(f"keel {self.kind} closer", self._close_when_asked)
+            self._has_closer = True
+            _running.add(self)
+            if _exiting_thread not in (None, thread_id()):
+                raise StoppingError(f"cannot open a {self.kind}: the interpreter is exiting")
+            yield
+        finally:
+            self._opened.set()
 
     def lend_thread(self, purpose: str) -> int | None:
         """Starts a thread for the library, and returns the address of its keel_thread."""
@@ -150,10 +168,11 @@ class OwnerHandle(Handle):
         if self.is_inherited():
             return None
         self._closing.set()
-        return self._closed
+        return self._closed if self._has_closer else None
 
     def _close_when_asked(self) -> None:
         self._closing.block()
+        self._opened.block()
         library = _abi.library()
         try:
             if self.output:
@@ -169,14 +188,25 @@ class OwnerHandle(Handle):
 
 
 _running: set[OwnerHandle] = set()
-os.register_at_fork(after_in_child=_note_fork)
+os.register_at_fork(after_in_child=_note_process)
+
+
+def _close_running() -> None:
+    for closing in [handle.close() for handle in list(_running)]:
+        if closing is not None:
+            closing.finished.block()
 
 
 @atexit.register
 def _close_all() -> None:
+    """Registered after the exit handler of multiprocessing, and so called before it.
+
+    That one would wait for the processes of leader tasks, and end the pools that these tasks wait for.
+    """
+    global _exiting_thread
     try:
-        for closing in [handle.close() for handle in list(_running)]:
-            if closing is not None:
-                closing.finished.block()
+        _close_running()  # a task may still open a client to clean up
+        _exiting_thread = thread_id()
+        _close_running()  # daemon threads go on, and may have opened more
     except BaseException as raised:  # from a signal handler. A machine that still runs would crash the interpreter
         exit_now(raised)

@@ -1,6 +1,7 @@
 """The functions through which the library calls a machine."""
 import contextlib
 import functools
+import inspect
 import io
 import struct
 import tempfile
@@ -80,8 +81,6 @@ class Host:
     def hash_of_pickle(self) -> int | None:
         """None if the state is not a pickle."""
         state = as_bytes(self.machine.save(), "the result of save")
-        if not _pickles.may_be_pickle(state):
-            return None
         try:
             return _pickles.hash_of(state)
         except _pickles.NotComparable as why:
@@ -171,6 +170,8 @@ def _execute_in_database(number: int, address: int, reply: int) -> int:
             _describe(raised, "execute")
             return int(_abi.library().keel_buffer_append(reply, None, 1))
         status, data = 1, _describe(raised, "execute", is_logged=not isinstance(raised, Error))
+        if not isinstance(raised, Error):  # sessions store replies, and the text may have an address or a set's order
+            data = type(raised).__name__.encode()
     finally:
         if command is not None:
             command._address = None
@@ -252,6 +253,8 @@ def functions_of(machine: Machine | None) -> _abi.Machine:
     """Without `user`, which is the number under which the machine's Host is kept."""
     if not isinstance(machine, Machine):
         raise TypeError(f"the machine must be an instance of keel.Machine, not {machine!r}")
+    if inspect.iscoroutinefunction(machine.execute):
+        raise TypeError("the machine's execute must not be `async`: it runs on a thread without an event loop")
     has = functools.partial(_has, machine)
     functions: dict[str, Any] = {"version": as_number(machine.machine_version, "machine_version", 32)}
     if has("answer"):

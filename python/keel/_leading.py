@@ -4,34 +4,59 @@ import contextlib
 import contextvars
 import dataclasses
 import inspect
+import math
+import mmap
 import os
-from typing import Any, Callable, Coroutine
+import time
+from typing import Any, Callable, Coroutine, NoReturn
 
 from . import _abi
 from ._errors import Error, check
 from ._handles import Handle, OwnerHandle, blocked_loops, exit_now, keep, kept, logger, running_loop, task_process
 from ._submitter import Closing
-from ._threads import Event, Future, start
+from ._threads import Event, Future, keep_hub_alive, start
 
-_LOOK = 0.02  # how often a run that has ended looks whether its event loop can still finish it
+_LOOK = 0.02  # seconds between two looks at what no event reports
 
 
 class Leadership:
-    """One time of leadership. It may be used on any thread, also after its end."""
+    """One time of leadership. It may be used on any thread and in the child of a fork, also after its end."""
 
     def __init__(self, token: int, ended: Event) -> None:
         # Higher than that of every earlier run. Send it with each write to another system, which refuses lower ones.
         self.token = token
         self._ended = ended
+        self._process = os.getpid()
+        self._mark = mark = mmap.mmap(-1, 1)  # shared with the children of forks, in which nobody sets the event
+        ended.when_set(lambda: mark.write_byte(1))
 
     @property
     def has_ended(self) -> bool:
         """Whether the task's function should return."""
-        return self._ended.is_set()
+        if self._process == os.getpid():
+            return self._ended.is_set()
+        return bool(self._mark[0]) or not _is_alive(self._process)
 
     def wait(self, timeout: float | None = None) -> bool:
         """Returns `has_ended`: as soon as that is true, or after `timeout`. A coroutine is cancelled instead."""
-        return self._ended.wait(timeout)
+        if self._process == os.getpid():
+            return self._ended.wait(timeout)
+        end = time.monotonic() + (math.inf if timeout is None else timeout)
+        while not self.has_ended and (left := end - time.monotonic()) > 0:
+            time.sleep(min(left, _LOOK))
+        return self.has_ended
+
+    def __reduce__(self) -> NoReturn:
+        raise TypeError("a copy of a Leadership would never end: pass its token, and end the process with the task")
+
+
+def _is_alive(process: int) -> bool:
+    """Not if it has died and waits for its parent."""
+    try:
+        with open(f"/proc/{process}/stat", "rb") as status:
+            return status.read().rpartition(b")")[2].split()[0] != b"Z"
+    except OSError:
+        return os.getppid() == process
 
 
 @dataclasses.dataclass
@@ -71,6 +96,8 @@ class LeaderTask(Closing):
     def __init__(self, replica: OwnerHandle, function: Callable[[Leadership], object]) -> None:
         """Only for `while_leading`."""
         self._loop = running_loop()
+        if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
+            raise TypeError("while_leading needs a function without `yield`: a generator would never run")
         if not callable(function):
             raise TypeError(f"while_leading needs a function, not {type(function).__name__}")
         if inspect.iscoroutinefunction(function) and self._loop is None:
@@ -89,6 +116,7 @@ class LeaderTask(Closing):
         except Exception:
             kept.pop(number)._next.set_result(None)
             raise
+        keep_hub_alive(until=self._closed.finished)
 
     def _close(self) -> "Future[None] | None":
         if self._replica.is_inherited():

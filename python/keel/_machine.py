@@ -10,6 +10,10 @@ from ._errors import Error, FailedError, InvalidError, check
 from ._handles import logger
 
 
+class InvalidTimerError(InvalidError, ValueError):
+    _refuses_timer = True
+
+
 class Command:
     """A committed command, or a timer that fires."""
     __slots__ = ("data", "timer_id", "index", "term", "time", "version", "_address")
@@ -36,11 +40,14 @@ class Command:
     def schedule(self, id: Data, time: float, data: Data = b"") -> None:
         """Sets or replaces a timer: when the log's time has reached `time`, the machine gets a command for it.
 
-        Its errors are the same on every replica: InvalidError (an empty id), TooLargeError, OverloadedError. If
+        Its errors are the same on every replica: InvalidError (an empty id, NaN), TooLargeError, OverloadedError. If
         `execute` does not catch one, only this command ends there, and the error's class and text are its reply.
         """
-        name, content = as_bytes(id, "id"), as_bytes(data, "data")
-        milliseconds = round(min(max(as_seconds(time, "time") * 1000, -2**62), 2**62))
+        try:
+            name, content = as_bytes(id, "id"), as_bytes(data, "data")
+            milliseconds = round(min(max(as_seconds(time, "time") * 1000, -2**62), 2**62))
+        except ValueError:  # JSON from any client can have both
+            raise InvalidTimerError("a timer's time must not be NaN, and its text must be valid Unicode") from None
         address = self._executed()
         try:
             check(_abi.with_gil("command_schedule")(address, name, len(name), milliseconds, content, len(content)))

@@ -24,9 +24,10 @@ class Owner(Submitter, RecipeCalls):
         """Calls keel_KIND_open. `threads` has the options that get a thread, each with the thread's name."""
         self._handle = OwnerHandle(self._kind)
         try:
-            for option, name in threads.items():
-                setattr(options, option, self._handle.lend_thread(name))
-            check(getattr(_abi.library(), f"keel_{self._kind}_open")(options, *more, self._handle.output))
+            with self._handle.opening():
+                for option, name in threads.items():
+                    setattr(options, option, self._handle.lend_thread(name))
+                check(getattr(_abi.library(), f"keel_{self._kind}_open")(options, *more, self._handle.output))
             weakref.finalize(self, _abandoned, self._handle, self._kind).atexit = False
         except BaseException:  # after Ctrl-C, it is open
             self.close()

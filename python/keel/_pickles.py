@@ -3,15 +3,24 @@
 A pickle records which values are the same object, and the order of sets. Both differ between a replica that has loaded
 a snapshot and one that has not. So replicas compare a hash of what the pickle contains, instead of its bytes.
 """
+import base64
+import contextlib
 import hashlib
+import importlib
 import io
 import pickle
+import re
 import types
 from typing import Any, Iterable
 
 _LARGEST = 8 << 20  # hashing a pickle of this size holds up the machine for seconds
 # Keyed by the exact type, which wakes no proxy or lazy module.
 _ORIGINS: dict[type, str] = {types.ModuleType: "__name__", types.BuiltinFunctionType: "__module__", type: "__module__"}
+_BEGINNING = re.compile(rb"\x80[\x02-\x05]")  # of a pickle, from protocol 2 on
+_LONGEST_HEADER = 64
+# By their first bytes. Python may be built without any of the modules. 47 selects the formats of zlib and gzip.
+_DECOMPRESSORS = {(b"x", b"\x1f\x8b"): ("zlib", "decompressobj", [47]), (b"BZh",): ("bz2", "BZ2Decompressor", []),
+                  (b"\xfd7zXZ",): ("lzma", "LZMADecompressor", [])}
 
 
 class NotComparable(Exception):
@@ -47,6 +56,10 @@ class _Object:
         self = super().__new__(cls)
         self.arguments, self.state, self.items, self.pairs = (arguments, keywords), None, [], []
         return self
+
+    def __call__(self, *arguments: object) -> "_Object":
+        """A method that makes objects, such as that of ZoneInfo."""
+        return _Object(self, *arguments)
 
     def __setstate__(self, state: object) -> None:
         self.state = state
@@ -103,18 +116,37 @@ class _Hasher:
         return [b"l" if isinstance(value, list) else b"t", *map(code_of, value)]
 
 
-def may_be_pickle(state: bytes) -> bool:
-    return state.endswith(pickle.STOP)
+def _unpacked(state: bytes) -> bytes | None:
+    """The pickle in a state that is compressed or in Base64. It is cut off after more than _LARGEST bytes."""
+    content = b""
+    with contextlib.suppress(Exception):  # each format has its own
+        if state.startswith(b"gA"):
+            content = base64.urlsafe_b64decode(state[:2 * _LARGEST])
+        for beginnings, (module, name, arguments) in _DECOMPRESSORS.items():
+            if state.startswith(beginnings):
+                content = getattr(importlib.import_module(module), name)(*arguments).decompress(state, _LARGEST + 1)
+    return content if _BEGINNING.match(content) else None
 
 
-def hash_of(state: bytes) -> int | None:
-    """None unless the bytes are one or more pickles. Raises NotComparable."""
-    if len(state) > _LARGEST:
-        raise NotComparable(f"a pickle of more than {_LARGEST >> 20} MiB takes too long to hash")
-    stream, values = io.BytesIO(state), []
+def _values_in(state: bytes, header_size: int) -> list[object] | None:
+    stream = io.BytesIO(state)
+    values: list[object] = [stream.read(header_size)]
     try:
         while stream.tell() < len(state):
             values.append(_Reader(stream).load())
     except Exception:  # other bytes cause errors of any class
         return None
-    return int.from_bytes(_Hasher().code_of(values)[-8:], "little")
+    return values
+
+
+def hash_of(state: bytes) -> int | None:
+    """None unless the bytes are pickles, which may be packed or follow a short header. Raises NotComparable."""
+    if (content := _unpacked(state)) is None and not state.endswith(pickle.STOP):
+        return None
+    state = content or state
+    if len(state) > _LARGEST:
+        raise NotComparable(f"a pickle of more than {_LARGEST >> 20} MiB takes too long to hash")
+    for header_size in sorted({0, *(found.start() for found in _BEGINNING.finditer(state, 0, _LONGEST_HEADER))}):
+        if values := _values_in(state, header_size):
+            return int.from_bytes(_Hasher().code_of(values)[-8:], "little")
+    return None

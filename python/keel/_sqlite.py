@@ -32,11 +32,11 @@ class Rows(list[Any]):
 class SqliteStore(Machine):
     """A machine whose state is the tables of a SQLite database, which also holds the log.
 
-    `execute`, `answer` and the queries of reads call `sql`. Keel takes the snapshots, and compares the replicas. An
+    `execute`, `answer`, queries and `metrics` call `sql`. Keel takes the snapshots, and compares the replicas. An
     exception in `execute` stops nothing: the command's changes are undone, and its reply is that of a Rollback, or
-    else the exception's class and text. Only a fault of this computer, such as MemoryError or ImportError, stops this
-    replica. `execute` may be called again for a command whose changes were undone, so keep no state outside the
-    database. docs/reference/sqlite.md says which SQL is allowed.
+    else the exception's class; Keel's own errors add their text. Only a fault of this computer, such as MemoryError or
+    ImportError, stops this replica. `execute` may be called again for a command whose changes were undone, so keep no
+    state outside the database. docs/reference/sqlite.md says which SQL is allowed.
     """
     schema = ""  # creates the first tables. It must be the same on every replica, and stay as it is
     file: File | None = None  # None: state.db in the replica's directory

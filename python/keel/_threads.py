@@ -32,14 +32,37 @@ def _original_module() -> Any:
 
 _original = _original_module()
 _start_new_thread, _allocate_lock = _original.start_new_thread, _original.allocate_lock
+thread_id: Callable[[], int] = _original.get_ident
 
 
 def start(name: str, function: Callable[[], object]) -> None:
     """Starts a daemon thread: the interpreter would wait for any other before it closes the replicas."""
     if _is_patched():
-        _start_new_thread(function, ())
+        _start_new_thread(_run_with_hub, (function,))
     else:
         threading.Thread(target=function, name=name, daemon=True).start()
+
+
+def _run_with_hub(function: Callable[[], object]) -> None:
+    """gevent gives a hub to each thread that waits, and never closes its descriptors."""
+    try:
+        function()
+    finally:
+        if uses_gevent():
+            sys.modules["gevent"].get_hub().destroy(destroy_loop=True)
+
+
+def keep_hub_alive(until: "Event") -> None:
+    """Otherwise gevent raises LoopExit in a greenlet that waits for nothing but a real thread."""
+    if uses_gevent():
+        watcher = sys.modules["gevent"].get_hub().loop.async_()
+        watcher.start(watcher.close)
+
+        def release() -> None:
+            with contextlib.suppress(ValueError):  # the hub has ended with its thread
+                watcher.send()
+
+        until.when_set(release)
 
 
 def uses_gevent() -> bool:

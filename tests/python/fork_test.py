@@ -77,3 +77,39 @@ class Fork(Sole):
             with self.assertRaises(ConnectionRefusedError):
                 socket.create_connection((host, int(port))).close()
             self.assertEqual(self.open(start="existing").submit("b", timeout=LONG).text, "ab")
+
+    def test_the_child_of_a_task_sees_the_end_of_the_leadership_and_of_its_parent(self):
+        for number, end in enumerate(["replica.close()", "os.kill(os.getpid(), signal.SIGKILL)"]):
+            process = self.run_program(f"""
+                import warnings
+                warnings.simplefilter("ignore", DeprecationWarning)  # of a fork with threads
+                reading, writing = os.pipe()
+                def work(leadership):
+                    if os.fork() == 0:
+                        before = leadership.wait(0)
+                        os.write(writing, b"x")
+                        return print(before, leadership.wait(), leadership.has_ended)
+                    os.wait()
+                replica = keel.Replica(Text(), **{{**options, "directory": options["directory"] + "{number}"}})
+                replica.while_leading(work)
+                os.read(reading, 1)
+                {end}
+                """)
+            self.assertEqual(process.communicate(), ("False True True\n", ""))
+
+    def test_a_fork_without_the_hooks_of_python_is_noticed(self):
+        process = self.run_program("""
+            import warnings
+            warnings.simplefilter("ignore", DeprecationWarning)  # of a fork with threads
+            with keel.Client([options["members"][1]], cluster="test") as inherited:
+                if os.fork() == 0:
+                    keel._handles._this_process = os.getppid()  # as after a fork by uWSGI
+                    try:
+                        inherited.submit("a", timeout=LONG)
+                    except keel.InvalidError:
+                        with keel.Replica(Text(), **options) as own:
+                            print(own.submit("b", timeout=LONG).text, flush=True)
+                    os._exit(0)
+                os.wait()
+            """)
+        self.assertEqual(process.communicate(), ("b\n", ""))

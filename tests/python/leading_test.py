@@ -2,6 +2,7 @@
 import asyncio
 import contextvars
 import logging
+import pickle
 import queue
 import threading
 
@@ -51,6 +52,12 @@ class Functions(Sole):
             replica.while_leading(lambda leadership: (runs.set(), leadership.wait(), 1 / 0))
             runs.wait()
         self.assertIn("ZeroDivisionError", logs.output[0])
+
+    def test_what_could_never_work_is_refused(self):
+        replica, given = self.open(), queue.Queue()
+        self.assertRaisesRegex(TypeError, "generator", replica.while_leading, lambda _: (yield))
+        replica.while_leading(given.put)
+        self.assertRaisesRegex(TypeError, "pass its token", pickle.dumps, given.get())
 
 
 class Coroutines(Sole):

@@ -62,6 +62,46 @@ class Life(Sole):
         self.assertEqual(process.communicate(), ("b''\n", ""))
         self.assertEqual(process.returncode, 0)
 
+    def test_the_interpreter_ends_while_daemon_threads_open_clients(self):
+        """An exit handler from before the import runs after Keel's, and so sees what the end of Python would."""
+        process = self.run_program("""
+            def use_clients():
+                try:
+                    while True:
+                        with keel.Client([options["members"][1]], cluster="test"):
+                            began.set()
+                except (keel.StoppingError, RuntimeError):  # Python 3.12 starts no thread at exit
+                    pass
+            began = threading.Event()
+            threads = [threading.Thread(target=use_clients, daemon=True) for _ in range(3)]
+            for thread in threads:
+                thread.start()
+            began.wait()
+            def last():
+                for thread in threads:
+                    thread.join()
+                print("all were refused")
+            """, first_line="import atexit; atexit.register(lambda: last())")
+        self.assertEqual((process.communicate(), process.returncode), (("all were refused\n", ""), 0))
+
+    def test_tasks_end_before_multiprocessing_waits_for_their_processes(self):
+        process = self.run_program("""
+            import warnings
+            warnings.simplefilter("ignore", DeprecationWarning)  # of a fork with threads
+            runs = threading.Event()
+            def work(leadership):
+                import multiprocessing
+                job = multiprocessing.get_context("fork").Process(target=signal.pause)
+                job.start()
+                runs.set()
+                leadership.wait()
+                job.kill()
+            replica = keel.Replica(Text(), **options)
+            replica.while_leading(work)
+            runs.wait()
+            """)
+        self.assertEqual((process.communicate(), process.returncode), (("", ""), 0))
+
     def test_a_forked_child_leaves_the_replica_alone(self):
         process = self.run_program("""
             import sys, warnings

@@ -103,10 +103,11 @@ class Effects(Sole):
     def test_a_shared_lease_overrides_the_option_with_a_warning(self):
         with self.open() as replica:
             replica.change_settings(lease=0.02, timeout=LONG)
-        with self.assertLogs("keel", logging.WARNING) as logs:
-            replica = self.open(start="existing", lease=0.03, log_levels="warn")
-            until(lambda: any("lease=20ms overrides" in line for line in logs.output))
-        self.assertEqual(replica.status().settings["lease"], "20ms")
+        for lease in (0.03, 0):
+            with self.assertLogs("keel", logging.WARNING) as logs, \
+                    self.open(start="existing", lease=lease, log_levels="warn") as replica:
+                until(lambda: any("lease=20ms overrides" in line for line in logs.output))
+                self.assertEqual(replica.status().settings["lease"], "20ms")
 
     def test__check_interval(self):
         replica = self.open_three(check_interval=0.01, admin_listen=ANY_PORT)[0]

@@ -1,10 +1,15 @@
 """Snapshots that are streamed, large, or pickles."""
+import base64
+import bz2
 import collections
 import dataclasses
+import gzip
+import lzma
 import pickle
 import threading
 import types
 import unittest
+import zlib
 
 import keel
 from keel import _abi, _pickles
@@ -99,6 +104,17 @@ class Node:
         self.group = group
 
 
+class Zone:
+    """Pickled like ZoneInfo."""
+
+    @classmethod
+    def named(cls, name):
+        return cls()
+
+    def __reduce__(self):
+        return Zone.named, ("UTC",)
+
+
 class Jobs(Text):
     def __init__(self):
         self.jobs = []
@@ -136,7 +152,8 @@ class Pickles(Sole):
             cycle = [text]
             cycle.append(cycle)
             return [[text, "a text"], set(order), dict.fromkeys(order), Job(text, frozenset(order)), cycle,
-                    collections.defaultdict(list, dict.fromkeys(order)), collections.deque([text, 1.5])]
+                    collections.defaultdict(list, dict.fromkeys(order)), collections.deque([text, 1.5]),
+                    [Zone(), text]]
 
         cases = [((0, 8), "a text"), ((8, 0), " ".join(["a", "text"])), ((0, 9), "b")]
         for protocol in range(pickle.HIGHEST_PROTOCOL + 1):
@@ -145,6 +162,14 @@ class Pickles(Sole):
             self.assertEqual(one, same)
             self.assertEqual(len({None, *one, *other}), 1 + 2 * len(one))
         self.assertIsNone(_pickles.hash_of(b"Plain text."))
+
+    def test_a_pickle_may_be_packed_or_have_a_header(self):
+        pickles = [pickle.dumps(["a text", text]) for text in ("a text", " ".join(["a", "text"]), "another")]
+        for pack in (zlib.compress, gzip.compress, bz2.compress, lzma.compress, base64.b64encode, b"v1\n".__add__):
+            one, same, other = (_pickles.hash_of(pack(each)) for each in pickles)
+            self.assertTrue(one == same != other, pack)
+            self.assertIsNone(_pickles.hash_of(pack(b"Plain text.")))
+        self.assertRaises(_pickles.NotComparable, _pickles.hash_of, zlib.compress(pickle.dumps(bytes(9 << 20)), 1))
 
     def test_a_cycle_through_a_set_is_not_compared(self):
         group = collections.UserDict()

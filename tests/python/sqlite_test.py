@@ -1,9 +1,10 @@
 """A machine whose state is in SQLite."""
 import contextlib
+import os
 import sqlite3
 
 import keel
-from sole import LONG, Sole, until
+from sole import LONG, Sole, admin_page, until
 
 
 class Bank(keel.SqliteStore):
@@ -43,7 +44,7 @@ class Sqlite(Sole):
         self.assertEqual(replica.submit("ann 5", timeout=LONG).text, "5")
         self.assertEqual(replica.submit("bob -1", timeout=LONG).text, "not enough money")
         with self.assertLogs("keel"):
-            self.assertRegex(replica.submit("cy many", timeout=LONG).text, "^ValueError")
+            self.assertEqual(replica.submit("cy many", timeout=LONG).text, "ValueError")
         self.assertEqual((balances(replica), replica.status().timers), ([("ann", 5)], 1))
         with keel.Client([replica.status().client_address], cluster="test") as client:
             self.assertEqual(client.read("SELECT count(*) FROM account", timeout=LONG), b"[(1,)]")
@@ -70,6 +71,48 @@ class Sqlite(Sole):
         self.assertEqual(tables, [tables[0]] * 3)
         outcome = until(lambda: (found := replicas[0].verify(timeout=LONG).outcome) != "incomplete" and found)
         self.assertEqual(outcome, "equal")
+
+    def test_the_text_of_an_exception_does_not_make_replicas_differ(self):
+        replicas = self.open_three(type("Failing", (Plain,), {"execute": lambda store, _: {}[store]}), sessions=True)
+        with self.assertLogs("keel"):
+            self.assertEqual(replicas[0].open_session(timeout=LONG).submit("a", timeout=LONG).text, "KeyError")
+            outcome = until(lambda: (found := replicas[0].verify(timeout=LONG).outcome) != "incomplete" and found)
+        self.assertEqual(outcome, "equal")
+
+    def test_snapshots_work_after_the_working_directory_has_changed(self):
+        self.addCleanup(os.chdir, os.getcwd())
+        os.chdir(self.folder)
+        replica = self.open(Bank(), directory="data")
+        os.chdir("data")
+        self.assertGreater(replica.backup(self.folder / "backup", timeout=LONG), 0)
+
+    def test_metrics_may_read_the_tables(self):
+        store = Bank()
+        replica = self.open(store, admin_listen="127.0.0.1:0",
+                            metrics=lambda metrics: metrics.gauge("accounts", "", len(store.balances())))
+        replica.submit("ann 5", timeout=LONG)
+        until(lambda: "\naccounts 1\n" in admin_page(replica, "/metrics"))
+
+    def test_the_child_of_a_fork_can_use_sqlite_while_the_store_allocates(self):
+        process = self.run_program("""
+            import sqlite3, warnings
+            from sqlite_test import Plain
+            warnings.simplefilter("ignore", DeprecationWarning)  # of a fork with threads
+            def work(leadership):
+                while replica.submit(f"WITH n(i) AS (VALUES(1) UNION ALL SELECT i + 1 FROM n LIMIT 20000) {allocate}"):
+                    works.set()
+            allocate, works = "SELECT count(upper(i || zeroblob(2000))) FROM n", threading.Event()
+            with keel.Replica(Plain(), **options) as replica:
+                replica.while_leading(work)
+                works.wait()
+                for _ in range(40):
+                    if os.fork() == 0:
+                        signal.alarm(LONG)
+                        sqlite3.connect(":memory:").close()
+                        os._exit(0)
+                    assert os.wait()[1] == 0
+            """)
+        self.assertEqual((process.communicate(), process.returncode), (("", ""), 0))
 
     def test_a_fault_of_this_computer_stops_the_replica(self):
         replica = self.open(type("Lacking", (Plain,), {"execute": lambda *_: __import__("no_such_module")})())

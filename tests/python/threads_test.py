@@ -1,6 +1,7 @@
 """The program's code runs on ordinary, lasting threads of Python."""
 import decimal
 import importlib.util
+import json
 import logging
 import queue
 import signal
@@ -90,6 +91,20 @@ class Threads(Sole):
             self.assertRegex(replica.submit(bytes(3 << 19), timeout=LONG).text, "^TooLargeError")
         self.assertEqual(replica.submit("a", timeout=LONG).text, "a")
 
+    def test_a_timer_from_strange_json_ends_only_its_command(self):
+        machine = type("Careless", (Text,), {"execute": lambda _, command: command.schedule(*json.loads(command.data))})
+        replica = self.open(machine())
+        for arguments in ('["a", NaN]', r'["\ud83d", 1e99]'):
+            with self.assertLogs("keel"):
+                self.assertRegex(replica.submit(arguments, timeout=LONG).text, "^InvalidTimerError")
+        self.assertEqual(replica.submit('["a", Infinity]', timeout=LONG).text, "")
+
+    def test_a_coroutine_cannot_execute_commands(self):
+        async def execute(*_):
+            pass
+
+        self.assertRaisesRegex(TypeError, "async", self.open, type("Async", (Text,), {"execute": execute})())
+
 
 @unittest.skipUnless(importlib.util.find_spec("gevent"), "gevent is not installed for this Python")
 class Gevent(Sole):
@@ -117,3 +132,17 @@ class Gevent(Sole):
             process = self.run_program(f"\n        options['directory'] += '{number}'" + self.PROGRAM, first_line)
             output, errors = process.communicate()
             self.assertEqual((process.returncode, output), (0, "a\nabbb read\nNOT_APPENDED\n"), errors)
+
+    def test_a_greenlet_waits_for_a_task_which_leaves_no_descriptor_open(self):
+        process = self.run_program("""
+            with keel.Replica(Text(), **options) as replica:
+                replica.submit("a", timeout=LONG)
+                before = len(os.listdir("/proc/self/fd"))
+                for _ in range(10):
+                    done = threading.Event()
+                    with replica.while_leading(lambda _: (replica.submit("a", timeout=LONG), done.set())):
+                        done.wait()
+                until(lambda: len(os.listdir("/proc/self/fd")) < before + 10)
+            print(gevent.wait())
+            """, PATCH)
+        self.assertEqual(process.communicate(), ("True\n", ""))
