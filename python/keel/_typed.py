@@ -4,7 +4,6 @@ import sys
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar, Collection, TypeVar, cast, get_origin
 
-from . import _typed_names
 from ._arguments import Data, ReadLevel
 from ._errors import InvalidError
 from ._machine import Command, Machine
@@ -12,6 +11,7 @@ from ._sqlite import Rollback, SqliteStore
 from ._typed_encoding import Unfit
 from ._typed_messages import is_result, version_of
 from ._typed_methods import Place, declaration_of
+from ._typed_names import Names
 from ._typed_remote import Proxy, Remote, Target
 from ._typed_runner import Runner
 from ._typed_schema import Schema
@@ -121,11 +121,11 @@ class TypedMachine(Machine, metaclass=_Checked):
         if self._keel_runner.has_replica and not isinstance(self, SqliteStore):
             raise InvalidError(f"another replica has run this {type(self).__name__}, so it would get each command "
                                "twice: make a new object")
-        _typed_names.check(directory, _schema_of(type(self)), _names_of(self), self.machine_version)
+        _names_of(self).check(directory)
 
     def _keel_after_open(self, directory: Path) -> None:
         self._keel_runner.has_replica = True
-        _typed_names.record(directory, _names_of(self))
+        _names_of(self).record(directory)
 
     @classmethod
     def _keel_place_of(cls, machine: "TypedMachine | None") -> Place:
@@ -165,9 +165,9 @@ def _schema_of(kind: type[TypedMachine]) -> Schema:
     return kind._keel_schema
 
 
-def _names_of(machine: TypedMachine) -> dict[str, int]:
+def _names_of(machine: TypedMachine) -> Names:
     state = machine._keel_runner.state
-    return _typed_names.names_of(_schema_of(type(machine)), () if state is None else state.first_names)
+    return Names(_schema_of(type(machine)), () if state is None else state.first_names, machine.machine_version)
 
 
 def _state_of(machine: TypedMachine) -> State:

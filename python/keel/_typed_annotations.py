@@ -33,6 +33,11 @@ def since_of(annotation: Any) -> int:
     return max((mark.version for mark in marks if isinstance(mark, Since)), default=1)
 
 
+def without_marks(annotation: Any) -> Any:
+    """Of a parameter, a field or an attribute, where Since belongs."""
+    return get_args(annotation)[0] if get_origin(annotation) is Annotated else annotation
+
+
 def globals_of(kind: type) -> dict[str, Any]:
     return getattr(sys.modules.get(kind.__module__), "__dict__", {})
 
@@ -138,7 +143,13 @@ class Catalog:
             return Field(1, default)
         if default is None:
             raise Unfit("what is marked with Since needs a default, for the data of earlier versions")
+        if not self.is_constant(default):
+            raise Unfit("what is marked with Since needs a constant default, which every replica gives to old data")
         return Field(since, default, encode(default(), self.records))
+
+    def is_constant(self, default: Callable[[], Any]) -> bool:
+        """False for a default_factory such as uuid4 or time.time."""
+        return encode(default(), self.records) == encode(default(), self.records)
 
     def offer(self, kind: object) -> None:
         """Adds a class that the machine may or may not use, if it is fit for that."""
@@ -159,6 +170,9 @@ class Catalog:
             return _anything
         if annotation is None or annotation is typing.NoReturn:
             return _instance(type(None))
+        if since_of(annotation) > 1:
+            raise Unfit("Since must mark the whole type of a parameter, an attribute, or a field of a dataclass or a "
+                        "named tuple, as in Annotated[str | None, Since(2)]")
         if origin is Annotated or getattr(origin, "_name", "") in ("Final", "Required", "NotRequired", "ReadOnly"):
             return self.check_for(parts[0], names)
         if origin is Literal:
@@ -166,8 +180,6 @@ class Catalog:
                 self.check_for(type(choice), names)
             return _literal(parts)
         if origin in (typing.Union, types.UnionType):
-            if any(since_of(part) > 1 for part in parts):
-                raise Unfit("Since must mark the whole type, as in Annotated[str | None, Since(2)]")
             return _union([self.check_for(part, names) for part in parts], str(annotation).replace("typing.", ""))
         if hasattr(annotation, "__supertype__"):  # a NewType
             return self.check_for(annotation.__supertype__, names)
@@ -253,7 +265,7 @@ class Catalog:
             owner = next((base for base in kind.__mro__ if name in inspect.get_annotations(base)), kind)
             try:
                 annotation = self.resolve(inspect.get_annotations(owner).get(name, Any), globals_of(owner))
-                checks[name] = self.check_for(annotation, globals_of(owner))
+                checks[name] = self.check_for(without_marks(annotation), globals_of(owner))
                 record.fields[name] = self.field(annotation, default)
             except Unfit as unfit:
                 raise Unfit(f"{kind.__name__}.{name}: {unfit}") from None

@@ -4,8 +4,9 @@ import enum
 from typing import Any, Callable, Mapping
 
 from ._typed_encoding import (ANY_VERSION, ARRAY, BIG, BIG_NEGATIVE, BUILDERS, BYTES, DOUBLE, EMPTY_MAPPINGS, FACTORIES,
-                              FALSE, FLOAT, MAP, MESSAGE_DEPTH, NEGATIVE, NONE, OBJECT, SET, SHAREABLE, SHARED,
-                              STATE_DEPTH, TAG, TEXT, TRUE, UNSIGNED, Field, QuietDefaults, Record, Unfit)
+                              FALSE, FLOAT, LATER, MAP, MESSAGE_DEPTH, NEGATIVE, NONE, OBJECT, POSTPONED, SET,
+                              SHAREABLE, SHARED, STATE_DEPTH, TAG, TEXT, TRUE, UNSIGNED, Field, QuietDefaults, Record,
+                              Unfit)
 
 
 class Reader:
@@ -27,6 +28,7 @@ class Reader:
         self._max_depth = STATE_DEPTH if is_state else MESSAGE_DEPTH
         self._shared: list[Any] | None = [] if is_state else None
         self._unfilled: list[tuple[Any, list[tuple[Any, Any]]]] = []  # mappings with their pairs
+        self._postponed: list[Any] = []  # empty until `end`
 
     def array(self) -> int:
         """Begins an array, and returns its length."""
@@ -49,6 +51,9 @@ class Reader:
         return self._text(self._expect(TEXT, "text"))
 
     def end(self) -> None:
+        for empty in self._postponed:  # which grows meanwhile
+            first, number = self._head()
+            self._compound(first & 0xE0, number, lambda new: _the_same_kind(empty, new))
         if self._position != len(self._data):
             raise Unfit(f"unexpected data at byte {self._position}")
         for pairs, items in self._unfilled:
@@ -77,7 +82,7 @@ class Reader:
             raise Unfit("the value is nested too deeply")
         self._depth += 1
         try:
-            return self._compound(major, number)
+            return self._compound(major, number, _as_it_is)
         except (TypeError, ValueError, ArithmeticError, LookupError, AttributeError, AssertionError) as error:
             raise Unfit(f"invalid value before byte {self._position}: {error}") from None  # says its class, or hash()
         finally:
@@ -148,8 +153,8 @@ class Reader:
             if major in (BYTES, TEXT):
                 self._take(number)
 
-    def _compound(self, major: int, number: int) -> Any:
-        keep: Callable[[Any], Any] = _as_it_is  # gets a mutable object before its parts, which may refer to it
+    def _compound(self, major: int, number: int, keep: Callable[[Any], Any]) -> Any:
+        """`keep` gets a mutable object before its parts, which may refer to it, and returns the one to fill."""
         if major == TAG and self._shared is not None:
             if number == SHARED:
                 return self._shared[self.number()]
@@ -206,6 +211,11 @@ class Reader:
             named = self.value()
             factory = None if named is None else FACTORIES.get(named) or self._records[named].kind
             return self._pairs(keep(QuietDefaults(factory)), self.map())
+        if name == LATER and parts == 1 and self._shared is not None:
+            kind = self.text()
+            empty = POSTPONED[kind]() if kind in POSTPONED else object.__new__(self._records[kind].kind)
+            self._postponed.append(empty)
+            return keep(empty)
         if name in self._records and parts == 1:
             return self._record(self._records[name], keep)
         raise Unfit(f"unknown class {name!r:.80}")
@@ -224,6 +234,12 @@ class Reader:
             if name in values:
                 object.__setattr__(value, name, values[name])
         return value
+
+
+def _the_same_kind(announced: Any, found: Any) -> Any:
+    if type(found) is not type(announced):
+        raise Unfit(f"expected the content of a {type(announced).__name__}")
+    return announced
 
 
 def _as_it_is(value: Any) -> Any:

@@ -18,6 +18,9 @@ from typing import Any, Callable, Collection, Iterable, Mapping, get_origin
 MESSAGE_DEPTH = 64
 STATE_DEPTH = 128  # more, so that a state can hold any argument. A level takes five of the 1,000 frames of Python
 ANY_VERSION = 2**32 - 1
+_POSTPONING_DEPTH = 32  # in a state; leaves the depth of a message for what cannot be postponed
+LATER = "py.later"
+POSTPONED: dict[str, type] = {"py.list": list, "py.dict": dict}  # besides dataclasses
 
 UNSIGNED, NEGATIVE, BYTES, TEXT, ARRAY, MAP, TAG = range(0, 0xE0, 0x20)
 BIG, BIG_NEGATIVE, OBJECT, SHAREABLE, SHARED, SET = 2, 3, 27, 28, 29, 258  # tags in IANA's registry
@@ -311,7 +314,11 @@ class Writer:
 
 
 class StateWriter(Writer):
-    """Also records which references lead to one mutable object. Raises OverBudget beyond `budget` items."""
+    """Also records which references lead to one mutable object. Raises OverBudget beyond `budget` items.
+
+    A path through objects that refer to each other, such as users and their friends, can be as long as the state is
+    large. So a list, dict or mutable dataclass that lies deep is only announced there, and `finish` writes it.
+    """
 
     def __init__(self, records: Mapping[str, Record], start: bytes = b"", budget: float = float("inf")) -> None:
         super().__init__(records, start)
@@ -320,6 +327,14 @@ class StateWriter(Writer):
         self._numbers: dict[int, int] = {}  # by id()
         self._written: list[Any] = []  # keeps each id() in use
         self._is_in_set = False
+        self._postponed: list[Any] = []
+
+    def finish(self) -> None:
+        for value in self._postponed:  # which grows meanwhile
+            try:
+                self._compound(value, type(value))
+            except Unfit as unfit:
+                raise unfit.within(f".<a deep {type(value).__name__}>")
 
     def _refer_to(self, value: Any) -> bool:
         kind = type(value)
@@ -339,7 +354,12 @@ class StateWriter(Writer):
             return True
         self._written.append(value)
         self._head(TAG, SHAREABLE)
-        return False
+        if STATE_DEPTH - self._depth_left < _POSTPONING_DEPTH or kind in MUTABLE and kind not in POSTPONED.values():
+            return False
+        self._object(LATER, 1)
+        self.value(f"py.{kind.__name__}" if kind in MUTABLE else kind.__name__)
+        self._postponed.append(value)
+        return True
 
     def _is_default(self, value: Any, field: Field) -> bool:
         return id(value) not in self._numbers and super()._is_default(value, field)

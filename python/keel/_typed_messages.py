@@ -4,12 +4,15 @@ A call is [version, name, {parameter: value}], and a reply is [status, content].
 state, so the reply to a command holds no text that could differ between releases or processes.
 """
 import dataclasses
+import dis
 import inspect
+import re
+import sys
 import types
 from typing import Any, Callable, Iterator, Mapping
 
 from ._errors import Error, FailedError, InvalidError, Outcome, UnsupportedError, WrongVersionError
-from ._typed_annotations import Catalog, Check, copies_of, or_none
+from ._typed_annotations import Catalog, Check, copies_of, or_none, without_marks
 from ._typed_decoding import Reader
 from ._typed_encoding import ANY_VERSION, Field, Record, Unfit, Writer, encode
 
@@ -17,6 +20,8 @@ RESULT, REFUSED, UNHANDLED, UNKNOWN, MALFORMED, TOO_NEW = range(6)
 _CALL = b"\x83"  # an array of three
 _RESULT = b"\x82\0"  # an array of two, and RESULT
 _NAME_LIMIT = 100  # of a name in a reply, which may have come from anywhere
+_RAISE = dis.opmap["RAISE_VARARGS"]
+_NO_TEXT = "raised by Python itself; the log of a replica has the text"
 
 
 class UnhandledError(FailedError):
@@ -66,6 +71,26 @@ def failure(status: int, *words: str) -> bytes:
     return encode([status, [words[0][:_NAME_LIMIT], *words[1:]]], {})
 
 
+def name_of(kind: type) -> str:
+    """The same in all versions of Python."""
+    return "error" if kind is re.error else kind.__name__
+
+
+def _is_standard(module: object) -> bool:
+    return str(module).partition(".")[0] in sys.stdlib_module_names
+
+
+def is_worded_by_python(raised: Exception) -> bool:
+    """Whether Python or its library has worded an exception, as in `max([])`. Its versions do that differently."""
+    origin = raised.__traceback__
+    if origin is None or type(raised) is KeyError or not _is_standard(type(raised).__module__):
+        return False
+    while origin.tb_next is not None:
+        origin = origin.tb_next
+    frame = origin.tb_frame
+    return _is_standard(frame.f_globals.get("__name__")) or frame.f_code.co_code[origin.tb_lasti] != _RAISE
+
+
 def _family(kind: type[Exception]) -> Iterator[type[Exception]]:
     yield kind
     for subclass in kind.__subclasses__():
@@ -81,6 +106,7 @@ class Signature:
         self._records: Mapping[str, Record] = catalog.records
         self.fields: dict[str, Field] = {}
         self._checks: dict[str, Check] = {}
+        self._annotations: list[Any] = []
         self._encoded_name = encode(name, {})
         whole = inspect.signature(declaration.function)
         parameters = list(whole.parameters.values())[1:]
@@ -88,7 +114,7 @@ class Signature:
         self._takes_names = all(each.kind in (each.POSITIONAL_OR_KEYWORD, each.KEYWORD_ONLY) for each in parameters)
         self._positions = sum(each.kind is each.POSITIONAL_OR_KEYWORD for each in parameters)
         self._defaults = [(each.name, each.default) for each in parameters]
-        names = getattr(inspect.unwrap(declaration.function), "__globals__", {})
+        names = self._globals = getattr(inspect.unwrap(declaration.function), "__globals__", {})
         for parameter in parameters:
             try:
                 self._add(parameter, catalog, names)
@@ -100,14 +126,19 @@ class Signature:
     def _add(self, parameter: inspect.Parameter, catalog: Catalog, names: dict[str, Any]) -> None:
         annotation = Any if parameter.annotation is parameter.empty else catalog.resolve(parameter.annotation, names)
         default = None if parameter.default is parameter.empty else copies_of(parameter.default)
-        checked: Any = annotation
+        checked = without_marks(annotation)
+        self._annotations.append(checked)
         if parameter.kind is parameter.VAR_POSITIONAL:
-            checked, default = types.GenericAlias(tuple, (annotation, ...)), tuple
+            checked, default = types.GenericAlias(tuple, (checked, ...)), tuple
         elif parameter.kind is parameter.VAR_KEYWORD:
-            checked, default = types.GenericAlias(dict, (str, annotation)), dict
+            checked, default = types.GenericAlias(dict, (str, checked)), dict
         check = catalog.check_for(checked, names)
         self._checks[parameter.name] = or_none(check) if parameter.default is None else check
         self.fields[parameter.name] = catalog.field(annotation, default)
+
+    def add_classes_of_arguments(self, catalog: Catalog) -> None:
+        for annotation in self._annotations:
+            catalog.check_for(annotation, self._globals)
 
     def encode_call(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> bytes:
         """Raises TypeError. The defaults travel too, so that a later release may change them."""
@@ -167,9 +198,11 @@ class Signature:
             raise TypeError(f"invalid result of {self.name}: {unfit}") from None
         return bytes(writer.data)
 
-    def encode_refusal(self, refusal: Exception) -> bytes:
+    def encode_refusal(self, refusal: Exception, with_text: bool) -> bytes:
         """With the names of its bases, for a caller that lacks the class itself."""
-        names = [kind.__name__ for kind in type(refusal).__mro__ if issubclass(kind, self.declaration.raises)]
+        names = [name_of(kind) for kind in type(refusal).__mro__ if issubclass(kind, self.declaration.raises)]
+        if not with_text:
+            return encode([REFUSED, [names, [_NO_TEXT], {}]], {})
         attributes = {name: self._or_type(value) for name, value in vars(refusal).items()}
         return encode([REFUSED, [names, [self._or_type(value) for value in refusal.args], attributes]], self._records)
 
@@ -198,7 +231,7 @@ class Signature:
 
     def _refusal(self, names: list[str], args: list[Any], attributes: dict[str, Any]) -> Exception:
         known = [kind for declared in self.declaration.raises for kind in _family(declared)]
-        for kind in (kind for name in names for kind in known if kind.__name__ == name):
+        for kind in (kind for name in names for kind in known if name_of(kind) == name):
             refusal = kind.__new__(kind, *args)  # __init__ often takes other arguments than it passes on
             BaseException.__setattr__(refusal, "args", tuple(args))  # its class may be frozen
             vars(refusal).update(attributes)

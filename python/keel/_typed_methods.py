@@ -1,9 +1,13 @@
 """The marks `command` and `query`, and the methods that they make."""
+import copy
+import dataclasses
+import functools
 import inspect
 from typing import Any, Callable, Concatenate, Generic, ParamSpec, Protocol, TypeVar, cast, overload
 
 from ._arguments import Data
 from ._typed_annotations import Since
+from ._typed_encoding import MUTABLE
 from ._typed_messages import Declaration
 
 P = ParamSpec("P")
@@ -75,6 +79,28 @@ class Mark(Protocol):
     def __call__(self, function: Callable[Concatenate[Any, P], R], /) -> Method[P, R]: ...
 
 
+def _is_mutable(default: object) -> bool:
+    return type(default) in MUTABLE or dataclasses.is_dataclass(default)
+
+
+def _with_own_defaults(function: Callable[..., Any]) -> Callable[..., Any]:
+    """Python shares an `items=[]` among calls, which would link parts of the state until the replica restarts."""
+    inner = inspect.unwrap(function)
+    if not any(map(_is_mutable, (*(inner.__defaults__ or ()), *(inner.__kwdefaults__ or {}).values()))):
+        return function
+    signature = functools.cache(lambda: inspect.signature(function))  # later, because it may evaluate annotations
+
+    @functools.wraps(function)
+    def call(*args: Any, **kwargs: Any) -> Any:
+        bound = signature().bind(*args, **kwargs)
+        copies = {name: copy.deepcopy(each.default) for name, each in signature().parameters.items()
+                  if name not in bound.arguments and _is_mutable(each.default)}
+        bound.apply_defaults()
+        bound.arguments.update(copies)
+        return function(*bound.args, **bound.kwargs)
+    return call
+
+
 def _mark(function: Any, is_command: bool, raises: Raises, since: int) -> Any:
     refusals = tuple(raises) if isinstance(raises, (tuple, list)) else (raises,)
     if not all(isinstance(kind, type) and issubclass(kind, Exception) for kind in refusals):
@@ -88,7 +114,7 @@ def _mark(function: Any, is_command: bool, raises: Raises, since: int) -> Any:
                 or inspect.isasyncgenfunction(function)):
             raise TypeError(f"{function.__qualname__} must not use async or yield: it runs to its end on the machine's "
                             "thread. Callers await its call_async")
-        return Method(Declaration(function, is_command, refusals, version))
+        return Method(Declaration(_with_own_defaults(function), is_command, refusals, version))
     return mark if function is None else mark(function)
 
 

@@ -10,7 +10,7 @@ from ._machine import Command
 from ._typed_decoding import Reader
 from ._typed_encoding import ANY_VERSION, OverBudget, querying
 from ._typed_messages import (MALFORMED, TOO_NEW, UNHANDLED, UNKNOWN, Declaration, Signature, begin_call, failure,
-                              version_of)
+                              is_worded_by_python, name_of, version_of)
 from ._typed_schema import Schema
 from ._typed_state import State
 
@@ -102,12 +102,16 @@ class Runner:
             except declaration.raises as refusal:
                 if declaration.is_command and is_local_fault(refusal) and type(refusal) not in declaration.raises:
                     raise
-                return signature.encode_refusal(refusal)
+                with_text = not (declaration.is_command and is_worded_by_python(refusal))
+                if not with_text:
+                    kind = name_of(type(refusal))
+                    self._report(logging.WARNING, signature.name, kind, f"{signature.name} raised {refusal!r:.300}")
+                return signature.encode_refusal(refusal, with_text)
             return signature.encode_result(result)
         except Exception as raised:
             if declaration.is_command and is_local_fault(raised):
                 raise
-            kind = type(raised).__name__
+            kind = name_of(type(raised))
             self._report(logging.ERROR, signature.name, kind, f"{signature.name} raised an undeclared {kind}", raised)
             return failure(UNHANDLED, kind) if declaration.is_command else failure(UNHANDLED, kind, str(raised))
 

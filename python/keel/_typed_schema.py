@@ -18,6 +18,7 @@ class Schema:
         """`bases` are the user's classes, the most derived first. `scope` has the names around their definitions."""
         self.name = kind.__name__
         self.catalog = Catalog(scope)
+        self.arguments = Catalog(scope)  # only the classes that the parameters of commands name
         self.signatures: dict[str, Signature] = {}
         self._by_function: dict[object, Signature] = {}
         try:
@@ -25,6 +26,9 @@ class Schema:
                 for name, member in vars(base).items():
                     self._add(name, declaration_of(member))
             self.attribute_versions = {} if saves_itself else learn_attributes(bases, not_saved, self.catalog)
+            for signature in self.signatures.values():
+                if signature.declaration.is_command:
+                    signature.add_classes_of_arguments(self.arguments)
         except Unfit as unfit:
             raise TypeError(f"{self.name}.{unfit}") from None
         self.newest_version = max(self.catalog.newest_version, *self.attribute_versions.values(),

@@ -1,10 +1,11 @@
-"""Snapshots of a machine's attributes: [1, {attribute: value}, [attributes that were deleted]]."""
+"""Snapshots of a machine's attributes: [1, {attribute: value}, [deleted attributes]], and the postponed objects."""
 import collections
 import copy
+import functools
 import inspect
 from typing import Any, Collection, Mapping
 
-from ._typed_annotations import Catalog, globals_of, since_of
+from ._typed_annotations import Catalog, globals_of, since_of, without_marks
 from ._typed_decoding import Reader
 from ._typed_encoding import MUTABLE, Field, QuietDefaults, StateWriter, Unfit, encode, is_record
 
@@ -39,7 +40,7 @@ def learn_attributes(bases: Collection[type], not_saved: Collection[str], catalo
             if name not in not_saved and not _is_constant(name, written):
                 try:
                     annotation = catalog.resolve(written, globals_of(base))
-                    catalog.check_for(annotation, globals_of(base))
+                    catalog.check_for(without_marks(annotation), globals_of(base))
                 except Unfit as unfit:
                     raise Unfit(f"{unfit}. {NOT_SAVED_HINT}").within(name) from None
                 versions[name] = since_of(annotation)
@@ -55,6 +56,10 @@ class State:
         self._attributes = vars(machine)
         self._records = catalog.records
         self._not_saved = not_saved
+        self._caches = {name for base in type(machine).__mro__ for name in vars(base)
+                        if isinstance(inspect.getattr_static(type(machine), name), functools.cached_property)}
+        if saved_caches := self._caches.difference(not_saved):
+            raise Unfit("a query would fill this cached_property on one replica only").within(min(saved_caches))
         self._fields: dict[str, Field] = {}
         self._first_names: list[str] = []
         quiet: dict[int, QuietDefaults] = {}
@@ -78,7 +83,9 @@ class State:
         values = self._saved()
         writer = StateWriter(self._records, _START, budget)
         writer.fields({name: self._fields.get(name, _PLAIN) for name in values}, values)
-        return b"".join((writer.data, encode([name for name in self._first_names if name not in values], {})))
+        writer.data += encode([name for name in self._first_names if name not in values], {})
+        writer.finish()
+        return bytes(writer.data)
 
     def try_snapshot(self, budget: float) -> None:
         """Saves the state, and reads that without loading it."""
@@ -88,8 +95,8 @@ class State:
         """An attribute that the snapshot lacks gets its first value. Nothing changes if the snapshot is not valid."""
         values, deleted = self._decode(snapshot)
         values = {**self._decode(self._first)[0], **values}
-        for name in self._saved():
-            del self._attributes[name]
+        for name in (*self._saved(), *self._caches):
+            self._attributes.pop(name, None)
         self._attributes.update((name, value) for name, value in values.items()
                                 if name not in deleted and name not in self._not_saved)
 

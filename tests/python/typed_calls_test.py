@@ -5,7 +5,10 @@ import asyncio
 import collections
 import contextlib
 import dataclasses
+import enum
 import pickle
+import uuid
+from typing import Annotated
 
 import keel
 from sole import LONG, Sole, Text, until
@@ -210,7 +213,42 @@ class Life(Sole):
                       machine(lambda self, k: None, 2)):
             self.assertRaisesRegex(keel.InvalidError, "twice|would lose", self.open, wrong, start="existing")
         grown = machine(lambda self, k, more=1: self.total.append(k), 2, later=keel.command(since=2)(lambda self: 1))
-        self.assertEqual(self.open(grown, start="existing").read(lambda: list(grown.total), timeout=LONG), [5])
+        with self.assertLogs("keel", "WARNING") as logs:
+            self.assertEqual(self.open(grown, start="existing").read(lambda: list(grown.total), timeout=LONG), [5])
+        self.assertIn("Sum adds add(more) without a new machine_version", logs.output[0])
+
+    def test_the_names_within_arguments_are_checked_too(self):
+        def machine(*fields, members="RED", version=1):
+            def add(self, jobs):
+                pass
+
+            job = dataclasses.make_dataclass("Job", [("colour", enum.Enum("Colour", members)), *fields])
+            add.__annotations__ = {"jobs": list[job]}
+            members = dict(machine_version=version, add=keel.command(add))
+            return type(keel.TypedMachine)("Jobs", (keel.TypedMachine,), members)()
+
+        name, random_id = ("name", str), ("id", object, dataclasses.field(default_factory=uuid.uuid4))
+        self.open(machine(name)).close()
+        for text, wrong in [("Job.name is gone", machine()), ("Colour.RED is gone", machine(name, members="ROSE")),
+                            ("Job.size is new", machine(name, ("size", int))),
+                            ("Job.id is new", machine(name, random_id))]:
+            self.assertRaisesRegex(keel.InvalidError, text, self.open, wrong, start="existing")
+        held_back = machine(name, ("size", Annotated[int, keel.Since(2)], 0), members="RED BLUE", version=2)
+        held_back.machine_version = 1
+        with self.assertNoLogs("keel", "WARNING"):
+            self.open(held_back, start="existing").close()
+            self.open(machine(name), start="existing").close()
+
+    def test_a_damaged_file_of_names_is_refused_until_it_is_deleted(self):
+        self.open(Bank()).close()
+        file = self.folder / "data" / "typed-names.json"
+        whole = file.read_bytes()
+        for damaged in (b"", bytes(len(whole)), whole[:-1], b"[]", whole.replace(b": 1,", b": 3,", 1)):
+            file.write_bytes(damaged)
+            self.assertRaisesRegex(keel.CorruptError, "names.json is damaged", self.open, Bank(), start="existing")
+        file.unlink()
+        self.open(Bank(), start="existing")
+        self.assertEqual(file.read_bytes(), whole)
 
     def test_a_lock_s_token_and_rows_travel_as_plain_values(self):
         class Table(keel.TypedMachine, keel.SqliteStore):

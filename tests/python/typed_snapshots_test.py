@@ -1,6 +1,9 @@
 """A typed machine that has loaded a snapshot behaves like the one that has saved it."""
 import dataclasses
 import datetime
+import functools
+import json
+import re
 import unittest
 
 import keel
@@ -14,6 +17,11 @@ class User:
 
     def __hash__(self):
         return hash(self.name)
+
+
+@dataclasses.dataclass(frozen=True)
+class Link:
+    next: object
 
 
 @dataclasses.dataclass(frozen=True)
@@ -54,7 +62,72 @@ class Snapshots(unittest.TestCase):
         with self.assertRaisesRegex(TypeError, "too deeply"):
             while True:
                 self.assertEqual(type(copy_of(chain)), type(chain))
-                chain = User("", chain)
+                chain = Link(chain)
+
+    def test_objects_may_refer_to_each_other_at_any_depth(self):
+        users = [User(str(number)) for number in range(1000)]
+        for user, friend in zip(users, users[1:] + users[:1]):
+            user.debts[friend] = [user]
+        trie = leaf = {}
+        for letter in "x" * 1000:
+            leaf = leaf.setdefault(letter, {})
+        leaf["end"] = functools.reduce(lambda chain, _: Link(chain), range(63), [users[500]])  # as deep as an argument
+        loaded = copy_of([users[0], trie])
+        self.assertEqual(Holder(loaded).save(), Holder([users[0], trie]).save())
+        user = loaded[0]
+        for number in range(1000):
+            (friend, (same,)), = user.debts.items()
+            self.assertTrue(user.name == str(number) and same is user and friend in user.debts)
+            user = friend
+        self.assertIs(user, loaded[0])
+        self.assertRaises(ValueError, Holder().load, Holder(trie).save()[:-1])
+
+    def test_a_cached_property_is_no_state(self):
+        class Cached(Holder):
+            @functools.cached_property
+            def doubled(self):
+                return 2 * self.value
+
+        class NotSaved(Cached):
+            not_saved = ["doubled"]
+
+        self.assertRaisesRegex(TypeError, "Cached.doubled: .* not_saved", Cached)
+        machine = NotSaved(1)
+        self.assertEqual(machine.doubled, 2)
+        machine.load(NotSaved(5).save())
+        self.assertEqual(machine.doubled, 10)
+
+    def test_a_call_inside_the_machine_gets_its_own_defaults(self):
+        class Lists(Holder):
+            @keel.command
+            def make(self, first=[], /, *, second=User("")):
+                first.append(1)
+                second.name += "x"
+                return first, second.name
+
+            @keel.command
+            def twice(self):
+                return self.make(), self.make()
+
+        self.assertEqual(Lists.twice.decode(Lists().execute(keel.Command(Lists.twice.encode()))), (([1], "x"),) * 2)
+
+    def test_a_reply_has_no_text_that_differs_between_versions_of_python(self):
+        class Refusing(keel.TypedMachine):
+            @keel.command(raises=(ValueError, KeyError, re.error))
+            def refuse(self, how: str) -> None:
+                if how == "own":
+                    raise ValueError("my words")
+                {"max": lambda: max([]), "json": lambda: json.loads("[1,]"), "re": lambda: re.compile("(")}[how]()
+
+        def reply(how):
+            return Refusing().execute(keel.Command(Refusing.refuse.encode(how)))
+
+        self.assertRaisesRegex(ValueError, "^my words$", Refusing.refuse.decode, reply("own"))
+        self.assertRaisesRegex(KeyError, "^'key'$", Refusing.refuse.decode, reply("key"))
+        for how, kind in [("max", ValueError), ("json", json.JSONDecodeError), ("re", re.error)]:
+            with self.assertLogs("keel", "WARNING"):
+                self.assertRaisesRegex(kind, "^raised by Python itself", Refusing.refuse.decode, refusal := reply(how))
+        self.assertIn(b"\x81\x65error", refusal)  # not PatternError
 
     def test_what_would_not_come_back_is_refused(self):
         user = User("ann")

@@ -6,6 +6,7 @@ import dataclasses
 import datetime
 import decimal
 import enum
+import functools
 import logging
 import os
 import pathlib
@@ -51,6 +52,11 @@ class Tree:
 class Oak(Tree):
     def __post_init__(self):
         self.size *= 2
+
+
+@dataclasses.dataclass
+class Stamped:
+    id: Annotated[uuid.UUID, keel.Since(2)] = dataclasses.field(default_factory=uuid.uuid4)
 
 
 class Options(TypedDict):
@@ -123,6 +129,9 @@ class Encoding(Quiet):
         box, shared = Box(), [1]
         box.content = [shared, shared]
         self.assertEqual(box.save().hex(), "8301a167636f6e74656e74d81c82d81c8101d81d0180")
+        box.content = functools.reduce(lambda inner, _: [inner], range(33), 7)  # the last list is postponed
+        self.assertEqual(box.save(), b"\x83\1\xa1gcontent" + b"\xd8\x1c\x81" * 32
+                         + b"\xd8\x1c\xd8\x1b\x82hpy.latergpy.list\x80\x81\7")
 
     def test_the_bytes_do_not_depend_on_the_process(self):
         program = ("import decimal, sys, typed_values_test as t; decimal.getcontext().capitals = int(sys.argv[1]) % 2\n"
@@ -215,6 +224,9 @@ class Annotations(Quiet):
                 ("cannot evaluate", mark + "def f(self, x: Missing): ..."), ("async", mark + "async def f(self): ..."),
                 ("uses that name", mark + "def save(self): ..."), ("marked too", "def put(self): ..."),
                 ("needs a default", mark + "def f(self, x: Annotated[int, keel.Since(2)]): ..."),
+                ("whole type", mark + "def f(self, x: list[Annotated[int, keel.Since(2)]]): ..."),
+                ("whole type", mark + "def f(self, x: TypedDict('D', {'n': Annotated[int, keel.Since(2)]})): ..."),
+                ("constant default", mark + "def f(self, x: Stamped): ..."),
                 ("raise its machine_version", "@keel.command(since=2)\n    def f(self): ..."),
                 ("raises must be", "@keel.command(raises='KeyError')\n    def f(self): ..."),
                 ("Wrong.lock: .* not_saved", "def __init__(self): self.lock = threading.Lock()"),
