@@ -5,6 +5,8 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <exception>
+#include <new>
 #include <string>
 #include <string_view>
 #include <tuple>
@@ -14,6 +16,28 @@
 #include "keel/typed/message.hpp"
 
 namespace keel {
+namespace detail {
+
+template <class Codec>
+struct CallCodec : std::type_identity<Codec> {};
+template <class Codec>
+  requires requires { typename Codec::ForCalls; }
+struct CallCodec<Codec> : std::type_identity<typename Codec::ForCalls> {};
+
+// False if the codec refuses a value, as it then does on every replica. Others may have enough memory, so that is no refusal.
+template <class Encode>
+bool try_encoding(Encode encode) {
+  try {
+    encode();
+    return true;
+  } catch (const std::bad_alloc&) {
+    throw;
+  } catch (const std::exception&) {
+    return false;
+  }
+}
+
+}  // namespace detail
 
 // A string literal as a template argument.
 template <std::size_t Size>
@@ -54,6 +78,8 @@ struct TypedQuery : TypedCommand<Name, T, R> {
 //   static void encode(const T& value, std::uint32_t version, std::string& bytes);
 //   // Replaces `value`. `bytes` may be anything: return false if they are not valid, with the same verdict on every replica.
 //   static bool decode(std::string_view bytes, std::uint32_t version, T& value);
+//
+// If the codec has a member type `ForCalls`, that is the codec of commands and queries, which can so have lower limits.
 template <class Codec, std::uint32_t Version, class... Calls>
 class TypedApi {
   template <class T>
@@ -71,6 +97,7 @@ class TypedApi {
 
  public:
   using Encoding = Codec;
+  using CallEncoding = detail::CallCodec<Codec>::type;
   static constexpr std::uint32_t version = Version;
 
   // The TypedCommand or TypedQuery of the struct `T`, and the type of its result.
@@ -86,11 +113,15 @@ class TypedApi {
   }
 
   // The result in the reply to a `T`. These errors mean that the machine has not changed: `unsupported` (it does not know
-  // the name), `invalid` (it cannot decode the value), `wrong_version`. With `failed`, the reply is not that of a `T`.
+  // the name), `invalid` (it cannot decode the value), `wrong_version`. With `failed`, the call has run and its result
+  // could not be encoded, or the reply is not that of a `T`.
   template <class T>
   [[nodiscard]] static Result<ResultOf<T>> decode_reply(std::string_view reply) {
     const auto value = detail::parse_reply(reply, CallOf<T>::name);
     if (!value) return std::unexpected(value.error());
+    if (value->version == 0)
+      return fail(ErrorCode::failed,
+                  "'" + std::string(CallOf<T>::name) + "' has run, but the codec refuses its result");
     if constexpr (std::is_void_v<ResultOf<T>>) {
       return {};
     } else {
@@ -101,14 +132,20 @@ class TypedApi {
   }
 
   // Sets a timer that executes the command `later`; see Command::schedule. It also fails with `wrong_version` if
-  // `later` needs a higher version than `running` has.
+  // `later` needs a higher version than `running` has, and with `invalid` if the codec refuses `later`.
   template <class T>
   static Result<void> schedule(const Command& running, std::string_view id, WallTime when, const T& later) {
     static_assert(CallOf<T>::is_command, "a timer needs a command, not a query");
-    const std::uint32_t needed = needed_for(later);
+    std::uint32_t needed = 0;
+    std::string bytes;
+    const bool is_encoded = detail::try_encoding([&] {
+      needed = needed_for(later);
+      bytes = encode_for(later, needed, needed);  // the same bytes in every release
+    });
+    if (!is_encoded) return fail(ErrorCode::invalid, "the codec refuses this timer's command");
     if (needed > running.version)
       return fail(ErrorCode::wrong_version, "this timer's command needs a later machine version than the cluster has");
-    return running.schedule(id, when, encode_for(later, needed, needed));  // the same bytes in every release
+    return running.schedule(id, when, bytes);
   }
 
   // Calls `visitor` with the TypedCommand or TypedQuery of this name, if there is one.
@@ -120,13 +157,13 @@ class TypedApi {
  private:
   template <class T>
   static std::uint32_t needed_for(const T& value) {
-    return std::max(CallOf<T>::since, Codec::version_needed_for(value));
+    return std::max(CallOf<T>::since, CallEncoding::version_needed_for(value));
   }
 
   template <class T>
   static std::string encode_for(const T& value, std::uint32_t needed, std::uint32_t callers_version) {
     std::string bytes = detail::begin_call(needed, callers_version, CallOf<T>::name);
-    Codec::encode(value, needed, bytes);
+    CallEncoding::encode(value, needed, bytes);
     return bytes;
   }
 };

@@ -4,7 +4,9 @@
 #pragma once
 
 #include <future>
+#include <memory>
 #include <string>
+#include <string_view>
 #include <type_traits>
 #include <utility>
 
@@ -32,8 +34,27 @@ struct ReplyDecoder {
   Handler handler;
 };
 
+template <class Api, class T, class Handler>
+ReplyDecoder<Api, T, Handler> decoder_for(Handler handler) {
+  return {std::move(handler)};
+}
+
+// A host's Group and its sessions call a completion on their own thread. The other targets know executors.
+template <class Target>
+concept TakesOnlyCompletions = requires(Target& target) { target.submit(std::string_view(), CallOptions(), {}); };
+
+// Owns a temporary, such as `client.group(7)`, and only points to anything else.
+template <class Target>
+std::shared_ptr<std::remove_reference_t<Target>> hold(Target&& target) {
+  if constexpr (std::is_lvalue_reference_v<Target>) {
+    return {std::shared_ptr<void>(), &target};
+  } else {
+    return std::make_shared<Target>(std::forward<Target>(target));
+  }
+}
+
 // Selects an overload of `start_typed_call`. keel/typed/asio.hpp adds a better match, which takes any token.
-template <class Api, class T>
+template <class Target, class Value>
 struct TypedOperation {};
 
 template <class Operation, class Begin, class Token>
@@ -46,17 +67,18 @@ void start_typed_call(Operation /*operation*/, Begin /*begin*/, Token&& /*token*
 }  // namespace detail
 
 // The commands and queries of `Api` as calls of a `Target`: a Replica, a Replica::Session, a Client, or a group of a client or
-// a host. `typed` makes one. It only points to the target, which must stay where it is; copy it freely.
+// a host. `typed` makes one. Copy it freely. It only points to a target that is no temporary, which must stay where it is.
 //
 // Threads, options and errors are those of the target's own calls, and those of TypedApi::decode_reply. Each call returns a
 // future, or takes a callback after its options. What the codec throws for a value that it cannot encode reaches the caller.
-template <class Api, class Target, class State = void>
+template <class Api, class Target, class Machine = void>
 class TypedCaller {
   template <class T>
   using ResultOf = Api::template ResultOf<T>;
 
  public:
-  explicit TypedCaller(Target& target, const State* state = nullptr) : target_(&target), state_(state) {}
+  explicit TypedCaller(std::shared_ptr<Target> target, const Machine* machine = nullptr)
+      : target_(std::move(target)), machine_(machine) {}
 
   template <class T>
   [[nodiscard]] std::future<Result<ResultOf<T>>> submit(const T& command, CallOptions options = {}) const {
@@ -67,8 +89,8 @@ class TypedCaller {
   template <class T, class Token>
   auto submit(const T& command, CallOptions options, Token&& token) const {
     static_assert(Api::template CallOf<T>::is_command, "this is a query: pass it to read");
-    return start<T>([target = target_, bytes = Api::encode(command),
-                     options](auto done) { target->submit(bytes, options, std::move(done)); },
+    return start<T>([target = target_, bytes = Api::encode(command), options](
+                        auto done) { target->submit(bytes, options, detail::decoder_for<Api, T>(std::move(done))); },
                     std::forward<Token>(token));
   }
 
@@ -81,14 +103,26 @@ class TypedCaller {
   template <class T, class Token>
   auto read(T query, ReadOptions options, Token&& token) const {
     static_assert(!Api::template CallOf<T>::is_command, "this is a command: pass it to submit");
-    if constexpr (std::is_void_v<State>) {
+    if constexpr (std::is_void_v<Machine>) {
+      static_assert(!detail::TakesOnlyCompletions<Target>,
+                    "to read on a host's group, use keel::typed<Machine>(group)");
       static_assert(!requires { target_->read([] {}); }, "to read on a replica, use keel::typed(replica, machine)");
-      return start<T>([target = target_, bytes = Api::encode(query),
-                       options](auto done) { target->read(bytes, options, std::move(done)); },
+      return start<T>([target = target_, bytes = Api::encode(query), options](
+                          auto done) { target->read(bytes, options, detail::decoder_for<Api, T>(std::move(done))); },
                       std::forward<Token>(token));
+    } else if constexpr (detail::TakesOnlyCompletions<Target>) {
+      auto answer = [query = std::move(query)](const Machine& machine) -> ResultOf<T> {
+        return machine.state().answer(query);
+      };
+      return start<T>(
+          [target = target_, answer = std::move(answer), options](auto done) mutable {
+            target->template read<Machine>(std::move(answer), options, std::move(done));
+          },
+          std::forward<Token>(token));
     } else {
-      return target_->read([state = state_, query = std::move(query)]() -> ResultOf<T> { return state->answer(query); },
-                           options, std::forward<Token>(token));
+      return target_->read(
+          [machine = machine_, query = std::move(query)]() -> ResultOf<T> { return machine->state().answer(query); },
+          options, std::forward<Token>(token));
     }
   }
 
@@ -96,27 +130,35 @@ class TypedCaller {
   template <class T, class Begin, class Token>
   static auto start(Begin begin, Token&& token) {
     if constexpr (detail::PlainCallback<Token, ResultOf<T>>) {
-      begin(detail::ReplyDecoder<Api, T, Completion<ResultOf<T>>>{
-          detail::callback_of<ResultOf<T>>(std::forward<Token>(token))});
+      begin(detail::callback_of<ResultOf<T>>(std::forward<Token>(token)));
     } else {
-      return start_typed_call(detail::TypedOperation<Api, T>(), std::move(begin), std::forward<Token>(token));
+      return start_typed_call(detail::TypedOperation<Target, ResultOf<T>>(), std::move(begin),
+                              std::forward<Token>(token));
     }
   }
 
-  Target* target_;
-  const State* state_;  // null if queries travel as bytes
+  std::shared_ptr<Target> target_;
+  const Machine* machine_;  // only for a Replica
 };
 
-// For a client or a session: `keel::typed<BankApi>(client).submit(Deposit{"ann", 5}).get()`. A session has no reads.
+// For a client, its group or a session: `keel::typed<BankApi>(client).submit(Deposit{"ann", 5}).get()`. A session has no reads.
 template <class Api, class Target>
-[[nodiscard]] TypedCaller<Api, Target> typed(Target& target) {
-  return TypedCaller<Api, Target>(target);
+  requires requires { typename Api::Encoding; }
+[[nodiscard]] auto typed(Target&& target) {
+  return TypedCaller<Api, std::remove_reference_t<Target>>(detail::hold(std::forward<Target>(target)));
+}
+
+// For a host's group, whose machine is this TypedMachine or derives from it: `keel::typed<BankMachine>(*host.group(7))`.
+template <class Machine, detail::TakesOnlyCompletions Target>
+  requires requires { typename Machine::Calls; }
+[[nodiscard]] auto typed(Target group) {
+  return TypedCaller<typename Machine::Calls, Target, Machine>(detail::hold(std::move(group)));
 }
 
 // For a replica and the machine that it runs, which may be inside wrappers. Its queries are not encoded.
 template <class Target, class Api, class State>
-[[nodiscard]] TypedCaller<Api, Target, State> typed(Target& replica, const TypedMachine<Api, State>& machine) {
-  return TypedCaller<Api, Target, State>(replica, &machine.state());
+[[nodiscard]] auto typed(Target& replica, const TypedMachine<Api, State>& machine) {
+  return TypedCaller<Api, Target, TypedMachine<Api, State>>(detail::hold(replica), &machine);
 }
 
 }  // namespace keel

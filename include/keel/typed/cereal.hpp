@@ -18,15 +18,20 @@
 #include <cmath>
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <expected>
 #include <limits>
+#include <list>
 #include <map>
+#include <memory>
 #include <new>
+#include <queue>
 #include <set>
 #include <string>
 #include <string_view>
 #include <type_traits>
 #include <utility>
+#include <vector>
 
 #include <cereal/cereal.hpp>
 #include <cereal/types/array.hpp>
@@ -35,6 +40,7 @@
 #include <cereal/types/list.hpp>
 #include <cereal/types/map.hpp>
 #include <cereal/types/optional.hpp>
+#include <cereal/types/queue.hpp>
 #include <cereal/types/set.hpp>
 #include <cereal/types/string.hpp>
 #include <cereal/types/tuple.hpp>
@@ -45,8 +51,15 @@
 namespace keel {
 namespace detail {
 
-// Structs and containers within each other. A recursive type could otherwise exhaust the stack of every replica.
-inline constexpr int max_archive_depth = 256;
+struct ArchiveRules {
+  // Of structs and containers within each other. A recursive type could otherwise exhaust the stack of every replica.
+  int max_depth;
+  // Whether two shared_ptrs may lead to one object. cereal does not check that both have the same type.
+  bool shares_objects;
+};
+inline constexpr ArchiveRules rules_for_calls{.max_depth = 256, .shares_objects = false};
+// Deeper, so that the state and a result can hold whatever a command brings.
+inline constexpr ArchiveRules rules_for_state{.max_depth = 1024, .shares_objects = true};
 
 // What `since` returns.
 template <class T>
@@ -56,17 +69,33 @@ struct LaterField {
   T before;
 };
 
+// A wrapper adds no level, or a release that has added a field would refuse a command that the others accept.
+template <class T>
+inline constexpr bool is_level = std::is_class_v<T>;
+template <class T>
+inline constexpr bool is_level<LaterField<T>> = false;
+template <class T>
+inline constexpr bool is_level<cereal::NameValuePair<T>> = false;
+template <class T>
+inline constexpr bool is_level<cereal::SizeTag<T>> = false;
+template <class T>
+inline constexpr bool is_level<cereal::BinaryData<T>> = false;
+
 // What both archives count, so that all that can be written can be read.
 class ArchiveLimits {
  public:
+  explicit ArchiveLimits(ArchiveRules rules) : rules_(rules) {}
+
+  [[nodiscard]] const ArchiveRules& rules() const { return rules_; }
   void enter() {
-    if (++depth_ > max_archive_depth) throw cereal::Exception("the value is nested too deeply");
+    if (++depth_ > rules_.max_depth) throw cereal::Exception("the value is nested too deeply");
   }
   void leave() { --depth_; }
   void add_elements(std::uint64_t count) { elements_ += count; }
   [[nodiscard]] std::uint64_t elements() const { return elements_; }
 
  private:
+  ArchiveRules rules_;
   int depth_ = 0;
   std::uint64_t elements_ = 0;  // of all containers
 };
@@ -75,7 +104,8 @@ class ArchiveLimits {
 class ArchiveWriter : public cereal::OutputArchive<ArchiveWriter, cereal::AllowEmptyClassElision>,
                       public ArchiveLimits {
  public:
-  ArchiveWriter(std::string* bytes, std::uint32_t version) : OutputArchive(this), bytes_(bytes), version_(version) {}
+  ArchiveWriter(std::string* bytes, std::uint32_t version, ArchiveRules rules)
+      : OutputArchive(this), ArchiveLimits(rules), bytes_(bytes), version_(version) {}
 
   void write(const void* data, std::size_t size) {
     if (bytes_ != nullptr && size > 0) bytes_->append(static_cast<const char*>(data), size);
@@ -91,15 +121,33 @@ class ArchiveWriter : public cereal::OutputArchive<ArchiveWriter, cereal::AllowE
 
   template <class T>
   void write_later(const LaterField<T>& later) {
-    if (bytes_ == nullptr) {
-      if (*later.field == later.before) return;
-      version_ = std::max(version_, later.version);
-    }
+    if (bytes_ == nullptr && later.version > version_ && !is_same(*later.field, later.before)) version_ = later.version;
     if (later.version <= version_) (*this)(*later.field);
   }
   [[nodiscard]] std::uint32_t version() const { return version_; }
 
+  // Replaces cereal's function. The highest bit says that the object follows, and 0 is the null pointer.
+  // NOLINTNEXTLINE(readability-identifier-naming)
+  std::uint32_t registerSharedPointer(const std::shared_ptr<const void>& pointer) {
+    return rules().shares_objects || !pointer ? OutputArchive::registerSharedPointer(pointer) : 0x8000'0001;
+  }
+
  private:
+  // Not with `==`, which may look at only an id, and is wrong for -0.0 and NaN.
+  template <class T>
+  [[nodiscard]] bool is_same(const T& left, const T& right) const {
+    if constexpr (std::is_integral_v<T> || std::is_same_v<T, std::string>) {
+      return left == right;
+    } else {
+      const auto bytes_of = [this](const T& value) {
+        std::string bytes;
+        ArchiveWriter(&bytes, std::numeric_limits<std::uint32_t>::max(), rules())(value);
+        return bytes;
+      };
+      return bytes_of(left) == bytes_of(right);
+    }
+  }
+
   std::string* bytes_;
   std::uint32_t version_;
 };
@@ -107,8 +155,8 @@ class ArchiveWriter : public cereal::OutputArchive<ArchiveWriter, cereal::AllowE
 // Reads the fields up to `version` from any bytes. Throws cereal::Exception.
 class ArchiveReader : public cereal::InputArchive<ArchiveReader, cereal::AllowEmptyClassElision>, public ArchiveLimits {
  public:
-  ArchiveReader(std::string_view bytes, std::uint32_t version)
-      : InputArchive(this), rest_(bytes), size_(bytes.size()), version_(version) {}
+  ArchiveReader(std::string_view bytes, std::uint32_t version, ArchiveRules rules)
+      : InputArchive(this), ArchiveLimits(rules), rest_(bytes), size_(bytes.size()), version_(version) {}
 
   void read(void* data, std::size_t size) {
     if (size > rest_.size()) throw cereal::Exception("the data ends too early");
@@ -137,14 +185,21 @@ class ArchiveReader : public cereal::InputArchive<ArchiveReader, cereal::AllowEm
   }
 
   template <class T>
-  void read_later(const LaterField<T>& later) {
+  void read_later(LaterField<T>& later) {
     if (later.version <= version_) {
       (*this)(*later.field);
     } else {
-      *later.field = later.before;
+      *later.field = std::move(later.before);
     }
   }
   [[nodiscard]] bool is_at_end() const { return rest_.empty(); }
+
+  // Replaces cereal's function.
+  // NOLINTNEXTLINE(readability-identifier-naming)
+  std::shared_ptr<void> getSharedPointer(std::uint32_t id) {
+    if (id != 0 && !rules().shares_objects) throw cereal::Exception("two pointers lead to one object");
+    return InputArchive::getSharedPointer(id);
+  }
 
  private:
   std::string_view rest_;
@@ -248,6 +303,38 @@ void load(ArchiveReader& archive, std::expected<T, E>& value) {
   }
 }
 
+// cereal would create all elements before it reads one, so a wrong size would cost that many times `sizeof(T)`. It would also
+// load into the old elements, which keep the members that are not archived.
+template <class Sequence>
+void load_sequence(ArchiveReader& archive, Sequence& items) {
+  items.clear();
+  for (std::uint64_t left = archive.read_size(); left > 0; --left)
+    archive(items.emplace_back());
+}
+template <class T, class Allocator>
+  requires std::is_class_v<T>
+void load(ArchiveReader& archive, std::vector<T, Allocator>& items) {
+  load_sequence(archive, items);
+}
+template <class T, class Allocator>
+void load(ArchiveReader& archive, std::deque<T, Allocator>& items) {
+  load_sequence(archive, items);
+}
+template <class T, class Allocator>
+void load(ArchiveReader& archive, std::list<T, Allocator>& items) {
+  load_sequence(archive, items);
+}
+
+// cereal would build the heap again, which changes the order of equal elements.
+template <class T, class Container, class Less>
+void load(ArchiveReader& archive, std::priority_queue<T, Container, Less>& queue) {
+  struct Opened : std::priority_queue<T, Container, Less> {
+    void read(ArchiveReader& from) { from(this->comp, this->c); }
+  } opened;
+  opened.read(archive);
+  queue.swap(opened);
+}
+
 // cereal would load equal keys in reverse order, so a replica would differ from the others after a restart.
 template <class Key, class Value, class Less, class Allocator>
 void load(ArchiveReader& archive, std::multimap<Key, Value, Less, Allocator>& map) {
@@ -273,51 +360,48 @@ void serialize(Archive& archive, cereal::NameValuePair<T>& named) {
   archive(named.value);
 }
 
+template <class T>
+concept HasClassVersion = cereal::traits::has_member_versioned_serialize<T, ArchiveWriter>::value ||
+                          cereal::traits::has_non_member_versioned_serialize<T, ArchiveWriter>::value ||
+                          cereal::traits::has_member_versioned_save<T, ArchiveWriter>::value ||
+                          cereal::traits::has_non_member_versioned_save<T, ArchiveWriter>::value;
+
 template <KeelArchive Archive, class T>
 void prologue(Archive& archive, const T& /*value*/) {
   static_assert(
       !requires { typename T::hasher; },
       "the order of an unordered container differs between replicas: use std::map or std::set");
-  if constexpr (std::is_class_v<T>) archive.enter();
+  static_assert(!HasClassVersion<T>,
+                "the cluster cannot see cereal's versions of classes: remove that parameter, and use keel::since");
+  if constexpr (is_level<T>) archive.enter();
 }
 template <KeelArchive Archive, class T>
 void epilogue(Archive& archive, const T& /*value*/) {
-  if constexpr (std::is_class_v<T>) archive.leave();
+  if constexpr (is_level<T>) archive.leave();
 }
 
-}  // namespace detail
-
-// Marks a field that the machine version `version` has added, at any place and depth of a command, a result or the state.
-// Data of earlier versions gives it the value `before`. A command in which it has that value needs no new version.
-template <class T>
-[[nodiscard]] detail::LaterField<T> since(std::uint32_t version, T& field, std::type_identity_t<T> before = {}) {
-  return {.version = version, .field = &field, .before = std::move(before)};
-}
-
-// Encodes numbers, enums, strings, chrono's types, ordered containers, pairs, tuples, optional, variant, expected, and structs
-// with cereal's `serialize` function. Decoding creates at most one element of a container for each byte of its input.
-struct CerealCodec {
+// See CerealCodec.
+template <ArchiveRules Rules>
+struct CerealCodecWith {
   template <class T>
   [[nodiscard]] static std::uint32_t version_needed_for(const T& value) {
-    detail::ArchiveWriter archive(nullptr, 1);
+    ArchiveWriter archive(nullptr, 1, Rules);
     archive(value);
     return archive.version();
   }
 
-  // Throws cereal::Exception for what could not be decoded: more than 256 levels, or containers of structs without fields.
   template <class T>
   static void encode(const T& value, std::uint32_t version, std::string& bytes) {
     const std::size_t start = bytes.size();
-    detail::ArchiveWriter archive(&bytes, version);
+    ArchiveWriter archive(&bytes, version, Rules);
     archive(value);
     if (archive.elements() > bytes.size() - start) throw cereal::Exception("the elements of a container need a field");
   }
 
-  // A `serialize` function may throw a std::exception to refuse a value.
   template <class T>
   [[nodiscard]] static bool decode(std::string_view bytes, std::uint32_t version, T& value) {
     try {
-      detail::ArchiveReader archive(bytes, version);
+      ArchiveReader archive(bytes, version, Rules);
       archive(value);
       return archive.is_at_end();
     } catch (const std::bad_alloc&) {
@@ -326,6 +410,25 @@ struct CerealCodec {
       return false;
     }
   }
+};
+
+}  // namespace detail
+
+// Marks a field that the machine version `version` has added, at any place and depth of a command, a result or the state.
+// Data of earlier versions gives it the value `before`, which must equal the member's initializer. A command in which it has that
+// value needs no new version.
+template <class T>
+[[nodiscard]] detail::LaterField<T> since(std::uint32_t version, T& field, std::type_identity_t<T> before = {}) {
+  return {.version = version, .field = &field, .before = std::move(before)};
+}
+
+// Encodes numbers, enums, strings, chrono's types, ordered containers, pairs, tuples, optional, variant, expected, and structs
+// with cereal's `serialize` function. Decoding creates at most one element of a container for each byte of its input.
+//
+// Encoding throws cereal::Exception for what could not be decoded: containers of structs without fields, and more than 1,024
+// levels, or 256 in a command or a query. A `serialize` function may throw a std::exception to refuse a value.
+struct CerealCodec : detail::CerealCodecWith<detail::rules_for_state> {
+  using ForCalls = detail::CerealCodecWith<detail::rules_for_calls>;
 };
 
 }  // namespace keel

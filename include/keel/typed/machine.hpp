@@ -2,7 +2,10 @@
 #pragma once
 
 #include <algorithm>
+#include <atomic>
+#include <bit>
 #include <cstdint>
+#include <cstdio>
 #include <optional>
 #include <stdexcept>
 #include <string>
@@ -14,6 +17,19 @@
 #include "keel/typed/api.hpp"
 
 namespace keel {
+namespace detail {
+
+// Only the 1st, 2nd, 4th and so on in this process, or any client could fill the log.
+inline void print_unreadable(const Command& command) {
+  static std::atomic<std::uint64_t> count = 0;
+  if (!std::has_single_bit(++count)) return;
+  std::fprintf(stderr,
+               "keel: the typed command at index %s is unknown or malformed, and has no effect. If an earlier release "
+               "has accepted it, put back that release's names and fields\n",
+               std::to_string(command.index.value()).c_str());
+}
+
+}  // namespace detail
 
 // Decodes the commands and queries of a TypedApi, and passes them to a `State`, which has one function for each:
 //
@@ -28,7 +44,15 @@ class TypedMachine : public SimpleMachine {
   using Codec = Api::Encoding;
 
  public:
-  TypedMachine() = default;
+  using Calls = Api;
+
+  // Throws std::logic_error if a field of a later version starts with another value than an old snapshot gives it. A replica
+  // that replays the log would then differ from one that loads the snapshot.
+  TypedMachine() {
+    if (Codec::version_needed_for(state_) > 1)
+      throw std::logic_error(
+          "a field of the first state differs from its default: pass its initializer to keel::since");
+  }
   explicit TypedMachine(State first) : state_(std::move(first)) {}
 
   // Only on the machine's thread, such as in a read.
@@ -36,13 +60,20 @@ class TypedMachine : public SimpleMachine {
 
   Reply execute(const Command& command) override {
     const std::uint32_t version = std::min(command.version, Api::version);
-    return dispatch<true>(command.text(), version, [&]<class T>(T& value) -> decltype(auto) {
+    Reply reply = dispatch<true>(command.text(), version, [&]<class T>(T& value) -> decltype(auto) {
       if constexpr (requires { state_.execute(std::move(value), command); }) {
+        static_assert(
+            !requires { state_.execute(std::move(value)); },
+            "an execute with the keel::Command and one without both take this struct, perhaps as its base "
+            "class: give both that parameter");
         return state_.execute(std::move(value), command);
       } else {
         return state_.execute(std::move(value));
       }
     });
+    const auto status = static_cast<detail::ReplyStatus>(reply[1]);
+    if (status == detail::ReplyStatus::unknown || status == detail::ReplyStatus::malformed) report_unreadable(command);
+    return reply;
   }
 
   // For ClientPortOptions::answer: `[&](std::string_view query) { return machine.answer(query); }`.
@@ -74,6 +105,14 @@ class TypedMachine : public SimpleMachine {
     return call ? call->version : 1;
   }
 
+ protected:
+  // For Splittable::split, which takes the child's part from here and returns `TypedMachine(std::move(part)).snapshot()`.
+  [[nodiscard]] State& mutable_state() { return state_; }
+
+  // Called for an unknown or malformed command. Either a client has another TypedApi, or this release has renamed a command or
+  // changed its fields, and is dropping what was acknowledged. Writes to standard error, unless you override it.
+  virtual void report_unreadable(const Command& command) { detail::print_unreadable(command); }
+
  private:
   // A call is read as the release of its own version would read it, so all releases give the same reply.
   template <bool IsCommand, class Run>
@@ -94,14 +133,17 @@ class TypedMachine : public SimpleMachine {
   template <class Call, class Run>
   static std::string reply_to(const detail::TypedCall& call, std::uint32_t version, Run& run) {
     typename Call::Value value{};
-    if (!Codec::decode(call.value, call.version, value)) return detail::begin_reply(detail::ReplyStatus::malformed);
+    if (!Api::CallEncoding::decode(call.value, call.version, value))
+      return detail::begin_reply(detail::ReplyStatus::malformed);
     static_assert(std::is_same_v<std::remove_cvref_t<decltype(run(value))>, typename Call::Returns>,
                   "execute and answer must return the type that the TypedApi declares");
     std::string reply = detail::begin_reply(detail::ReplyStatus::done, version);
     if constexpr (std::is_void_v<typename Call::Returns>) {
       run(value);
     } else {
-      Codec::encode(run(value), version, reply);
+      const auto& result = run(value);
+      if (!detail::try_encoding([&] { Codec::encode(result, version, reply); }))
+        return detail::begin_reply(detail::ReplyStatus::done, 0);
     }
     return reply;
   }

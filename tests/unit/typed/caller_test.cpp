@@ -1,4 +1,4 @@
-// Typed calls through a replica, a session and a client.
+// Typed calls through a replica, a session, a client and a host's group.
 #include <thread>
 
 #include <boost/asio/co_spawn.hpp>
@@ -7,6 +7,7 @@
 #include <gtest/gtest.h>
 
 #include "keel/client.hpp"
+#include "keel/host.hpp"
 #include "keel/typed/asio.hpp"
 #include "reserved_port.hpp"
 #include "temporary_directory.hpp"
@@ -101,6 +102,49 @@ TEST_F(TypedCalls, SetTimersThatExecuteCommands) {
   ASSERT_TRUE(shop.submit(TakeLater{"1", "hat"}).get().value());
   while (shop.read(Count{}).get().value() > 0)
     std::this_thread::yield();
+}
+
+// The child gets the hat.
+struct ShopShard : ShopMachine, Splittable {
+  Result<std::unique_ptr<SnapshotSource>> split(const GroupInfo& /*child*/) override {
+    Shop<2> part;
+    if (const auto hat = mutable_state().execute(Take{"hat"})) part.execute(Stock<2>{{*hat}});
+    return ShopMachine(std::move(part)).snapshot();
+  }
+};
+
+TEST_F(TypedCalls, WorkOnGroups) {
+  const ReservedPort port;
+  Host host = Host::open({.cluster = "shops",
+                          .id = 1,
+                          .hosts = {{1, "127.0.0.1:" + std::to_string(port.number())}},
+                          .directory = folder_.path() / "host",
+                          .make_machine = [](const GroupInfo& /*group*/) { return std::make_unique<ShopShard>(); },
+                          .sessions = SessionLimits(),
+                          .election_timeout = std::chrono::milliseconds(50),
+                          .heartbeat_interval = std::chrono::milliseconds(10),
+                          .clients = {.listen = "127.0.0.1:0"},
+                          .answer =
+                              [](const GroupInfo& /*group*/, const StateMachine& machine, std::string_view query) {
+                                return dynamic_cast<const ShopMachine&>(machine).answer(query);
+                              }})
+                  .value();
+  ASSERT_TRUE(host.create_group({.id = 7, .voters = {1}}).get());
+  Client client = Client::open({.servers = {host.client_address()}, .cluster = "shops"}).value();
+  const auto shop = typed<ShopMachine>(host.group(7).value());
+  const auto remote = typed<ShopApi>(client.group(7));
+  expect_commands_work(shop);
+  expect_commands_work(remote);
+  expect_commands_work(typed<ShopApi>(host.group(7)->open_session().get().value()));
+
+  boost::asio::io_context loop;
+  auto sum = boost::asio::co_spawn(loop, stock_and_count(shop), boost::asio::use_future);
+  loop.run();
+  EXPECT_EQ(sum.get(), 4u);
+
+  ASSERT_TRUE(host.group(7)->split({.child = 8}).get());
+  EXPECT_EQ(remote.read(Count{}).get().value(), 1u);
+  EXPECT_TRUE(typed<ShopApi>(client.group(8)).submit(Take{"hat"}).get().value());
 }
 
 }  // namespace

@@ -1,7 +1,10 @@
 // Typed commands without a cluster: their bytes, malformed ones, snapshots and versions.
 #include <cmath>
 #include <limits>
+#include <memory>
+#include <queue>
 
+#include <cereal/types/memory.hpp>
 #include <gtest/gtest.h>
 
 #include "typed_shop.hpp"
@@ -21,13 +24,69 @@ std::string encoded(const T& value) {
 template <class T>
 std::optional<T> decoded(std::string_view bytes) {
   T value{};
-  return CerealCodec::decode(bytes, 1, value) ? std::optional(value) : std::nullopt;
+  return CerealCodec::decode(bytes, 1, value) ? std::optional(std::move(value)) : std::nullopt;
 }
 
 template <class T>
 auto run(SimpleMachine& machine, const T& command, std::uint32_t version = 2) {
   return ShopApi::decode_reply<T>(execute(machine, ShopApi::encode(command), version));
 }
+
+// Each note takes two levels.
+Note thread_of(int notes) {
+  Note deep;
+  for (int count = 1; count < notes; ++count) {
+    Note outer;
+    outer.replies.push_back(std::move(deep));
+    deep = std::move(outer);
+  }
+  return deep;
+}
+
+struct Grow {
+  int notes = 0;
+  void serialize(auto& archive) { archive(notes); }
+};
+
+using BoardApi = TypedApi<CerealCodec, 1, TypedCommand<"pin", Note, std::vector<std::vector<Note>>>,
+                          TypedCommand<"grow", Grow, Note>>;
+
+struct Board {
+  std::vector<std::vector<Note>> execute(Note note) { return {pinned[0] = {std::move(note)}}; }
+  static Note execute(Grow grow) { return thread_of(grow.notes); }
+  void serialize(auto& archive) { archive(pinned); }
+
+  std::map<int, std::vector<Note>> pinned;
+};
+
+template <class T>
+struct Later {
+  T field{};
+  void serialize(auto& archive) { archive(since(2, field)); }
+};
+
+template <class Leaf>
+struct Chain {
+  std::vector<Chain> inner = {};
+  Leaf leaf = {};
+  void serialize(auto& archive) { archive(inner, leaf); }
+};
+
+struct Ticket {
+  int priority = 0;
+  int number = 0;
+  int cached = 0;
+  void serialize(auto& archive) { archive(priority, number); }
+  bool operator<(const Ticket& other) const { return priority < other.priority; }
+  bool operator==(const Ticket& other) const { return priority == other.priority; }
+};
+
+template <int Before>
+struct Limited {
+  int limit = 5;
+  void serialize(auto& archive) { archive(since(2, limit, Before)); }
+  static void execute(Clear /*clear*/) {}
+};
 
 TEST(TypedBytes, NeverChange) {
   EXPECT_EQ(ShopApi::encode(Take{"hat"}), "T\1\0\0\0\2\0\0\0\4take\3hat"s);
@@ -65,14 +124,58 @@ TEST(TypedBytes, CannotClaimTheirSizeMoreThanOnce) {
 }
 
 TEST(TypedBytes, AreNotWrittenIfTheyCouldNotBeRead) {
-  Note deep;
-  for (int level = 0; level < 200; ++level) {
-    Note outer;
-    outer.replies.push_back(std::move(deep));
-    deep = std::move(outer);
-  }
-  EXPECT_THROW(encoded(deep), cereal::Exception);
+  EXPECT_THROW((void)ShopApi::encode(thread_of(129)), cereal::Exception);
+  EXPECT_THROW(encoded(thread_of(513)), cereal::Exception);
+  EXPECT_TRUE(decoded<Note>(encoded(thread_of(512))));
   EXPECT_THROW(encoded(std::vector<Clear>(5)), cereal::Exception);
+}
+
+TEST(TypedBytes, CreateElementsOnlyAsTheyAreRead) {
+  std::vector<std::array<char, 4096>> pages;
+  EXPECT_FALSE(CerealCodec::decode(encoded(std::string(10'000, 'x')), 1, pages));
+  EXPECT_EQ(pages.size(), 3u);
+}
+
+TEST(TypedBytes, ShareObjectsInTheStateButNotInACall) {
+  using Pointers = std::array<std::shared_ptr<int>, 3>;
+  const auto one = std::make_shared<int>(1);
+  const Pointers pointers{one, nullptr, one};
+  Pointers loaded = decoded<Pointers>(encoded(pointers)).value();
+  EXPECT_EQ(loaded[0], loaded[2]);
+  EXPECT_FALSE(CerealCodec::ForCalls::decode(encoded(pointers), 1, loaded));
+  std::string call;
+  CerealCodec::ForCalls::encode(pointers, 1, call);
+  ASSERT_TRUE(CerealCodec::ForCalls::decode(call, 1, loaded));
+  EXPECT_TRUE(loaded[0] != loaded[2] && !loaded[1] && *loaded[0] == 1 && *loaded[2] == 1);
+}
+
+TEST(TypedMachine, ReturnsAndSavesTheDeepestCommand) {
+  TypedMachine<BoardApi, Board> machine;
+  const Note deep = thread_of(128);
+  EXPECT_EQ(BoardApi::decode_reply<Note>(execute(machine, BoardApi::encode(deep), 1)).value().at(0).at(0), deep);
+  TypedMachine<BoardApi, Board> loaded;
+  ASSERT_TRUE(loaded.load(machine.save().value()));
+  EXPECT_EQ(loaded.state().pinned.at(0).at(0), deep);
+  const Reply reply = execute(machine, detail::begin_call(1, 1, "pin") + encoded(thread_of(129)), 1);
+  EXPECT_EQ(BoardApi::decode_reply<Note>(reply).error().code, ErrorCode::invalid);
+}
+
+TEST(TypedMachine, GoesOnIfAResultOrATimerCannotBeEncoded) {
+  TypedMachine<BoardApi, Board> machine;
+  const Error error = BoardApi::decode_reply<Grow>(execute(machine, BoardApi::encode(Grow{600}), 1)).error();
+  EXPECT_EQ(error, (Error{ErrorCode::failed, "'grow' has run, but the codec refuses its result"}));
+  EXPECT_EQ(BoardApi::schedule(Command{}, "id", WallTime(), thread_of(129)).error().code, ErrorCode::invalid);
+}
+
+TEST(TypedMachine, ReportsCommandsThatItDrops) {
+  struct Counting : ShopMachine {
+    void report_unreadable(const Command& /*command*/) override { ++reports; }
+    int reports = 0;
+  } machine;
+  for (const std::string& bytes :
+       {ShopApi::encode(Take{"hat"}), ShopApi::encode(Take{"hat"}) + "x", BoardApi::encode(Grow{})})
+    test::execute(machine, bytes, 2);
+  EXPECT_EQ(machine.reports, 2);
 }
 
 TEST(TypedMachine, AnswersMalformedAndUnknownCommandsWithErrors) {
@@ -144,6 +247,46 @@ TEST(TypedVersions, AStateThatIsNewerThanItsApiIsNotSaved) {
   state.execute(Clear{});
   using Api = TypedApi<CerealCodec, 1, TypedCommand<"note", Note, Note>>;
   EXPECT_THROW((void)(TypedMachine<Api, Shop<2>>(state).save()), std::logic_error);
+}
+
+TEST(TypedVersions, AFirstStateMustBeWhatAnOldSnapshotGives) {
+  using Api = TypedApi<CerealCodec, 2, TypedCommand<"clear", Clear>>;
+  EXPECT_THROW((TypedMachine<Api, Limited<0>>()), std::logic_error);
+  EXPECT_EQ((TypedMachine<Api, Limited<5>>().save()), "S\1\0\0\0"s);
+}
+
+TEST(TypedVersions, AFieldIsLeftOutOnlyIfItHasTheBytesOfItsDefault) {
+  EXPECT_EQ(CerealCodec::version_needed_for(Later<double>{-0.0}), 2u);
+  EXPECT_EQ(CerealCodec::version_needed_for(Later<Ticket>{{.number = 1}}), 2u);
+  EXPECT_EQ(CerealCodec::version_needed_for(Later<std::vector<Take>>{}), 1u);  // which has no `==`
+  EXPECT_TRUE(decoded<Later<std::unique_ptr<int>>>(""));
+}
+
+TEST(TypedVersions, ANewFieldAddsNoLevel) {
+  Chain<Clear> chain;
+  for (bool fits = true; fits;) {
+    chain = {.inner = {chain}};
+    Chain<Clear> older;
+    Chain<Later<int>> newer;
+    fits = CerealCodec::ForCalls::decode(encoded(chain), 1, older);
+    ASSERT_EQ(CerealCodec::ForCalls::decode(encoded(chain), 1, newer), fits);
+  }
+}
+
+TEST(CerealCodec, KeepsTheOrderOfEqualPriorities) {
+  std::priority_queue<Ticket> saved;
+  for (int number = 0; number < 6; ++number)
+    saved.push({.number = number});
+  auto loaded = decoded<std::priority_queue<Ticket>>(encoded(saved)).value();
+  for (; !saved.empty(); saved.pop(), loaded.pop())
+    EXPECT_EQ(loaded.top().number, saved.top().number);
+}
+
+TEST(CerealCodec, KeepsNothingOfTheOldElements) {
+  std::tuple<std::vector<Ticket>, std::deque<Ticket>, std::list<Ticket>> all{
+      {{.cached = 1}}, {{.cached = 1}}, {{.cached = 1}}};
+  ASSERT_TRUE(CerealCodec::decode(encoded(all), 1, all));
+  EXPECT_EQ(get<0>(all).front().cached + get<1>(all).front().cached + get<2>(all).front().cached, 0);
 }
 
 TEST(CerealCodec, KeepsTheOrderOfEqualKeys) {
