@@ -2,9 +2,11 @@
 import contextlib
 import os
 import sqlite3
+import subprocess
+import sys
 
 import keel
-from sole import LONG, Sole, admin_page, until
+from sole import LONG, Sole, Text, admin_page, until
 
 
 class Bank(keel.SqliteStore):
@@ -85,6 +87,19 @@ class Sqlite(Sole):
         replica = self.open(Bank(), directory="data")
         os.chdir("data")
         self.assertGreater(replica.backup(self.folder / "backup", timeout=LONG), 0)
+
+    def test_a_reader_leaves_the_wal_file_alone_after_this_process_has_copied_the_database(self):
+        file, wal = (self.folder / "data" / name for name in ("state.db", "state.db-wal"))
+        read = "import sqlite3, sys; db = sqlite3.connect(sys.argv[1]); db.execute('PRAGMA user_version'); db.close()"
+        with self.open(Bank()) as replica:
+            replica.submit("ann 5", timeout=LONG)
+            file.read_bytes()  # closing the file drops all POSIX locks that this process has on it
+            subprocess.run([sys.executable, "-c", read, file], check=True)
+            self.assertTrue(wal.exists())
+
+    def test_its_directory_is_refused_to_a_machine_in_memory(self):
+        self.open(Bank()).close()
+        self.assertRaisesRegex(keel.InvalidError, "belongs to a SqliteStore", self.open, Text())
 
     def test_metrics_may_read_the_tables(self):
         store = Bank()

@@ -12,6 +12,7 @@
 #include "stores/sqlite/connection.hpp"
 #include "stores/sqlite/digest.hpp"
 #include "stores/sqlite/restore.hpp"
+#include "stores/sqlite/use_marks.hpp"
 #include "stores/storage/database/database.hpp"
 
 namespace keel {
@@ -65,6 +66,7 @@ class SqliteDatabase final : public StateDatabase {
   void create_schema();
 
   const SqliteOptions& options_;
+  UseMarks marks_;  // outlasts the connections
   Connection db_;
   SqliteCommands commands_{db_};
   SqliteRestore restore_{db_, commands_, options_.file};
@@ -118,6 +120,7 @@ int ignore_locking_pragmas(void*, int action, const char* name, const char* valu
 }  // namespace
 
 SqliteDatabase::~SqliteDatabase() {
+  marks_.clear();
   // After a failed sync the page cache may have lost what SQLite would copy to the database now (H50).
   if (!db_.ok()) sqlite3_db_config(db_.handle(), SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, nullptr);
 }
@@ -140,6 +143,7 @@ Result<bool> SqliteDatabase::open() {
   begin(Face::log);
   const auto is_new = create_tables();
   if (!is_new) return is_new;
+  marks_.set(sqlite3_db_filename(db_.handle(), "main"));
   if (reader_.open(options_.file, SQLITE_OPEN_READONLY)) {
     sqlite3_set_authorizer(reader_.handle(), ignore_locking_pragmas, nullptr);
     prepare(reader_);
@@ -288,7 +292,10 @@ std::unique_ptr<Dump> SqliteDatabase::dump() {
 std::unique_ptr<Load> SqliteDatabase::load_snapshot() { return std::make_unique<SqliteLoad>(restore_); }
 std::unique_ptr<Digester> SqliteDatabase::digester() { return std::make_unique<SqliteDigester>(options_.file); }
 
-SqliteStore::SqliteStore(SqliteOptions options) : DatabaseStore(options.versions), options_(std::move(options)) {}
+SqliteStore::SqliteStore(SqliteOptions options) : DatabaseStore(options.versions), options_(std::move(options)) {
+  std::error_code failed;  // snapshots and digests open the file again, perhaps after a `chdir`
+  if (auto file = std::filesystem::absolute(options_.file, failed); !failed) options_.file = std::move(file);
+}
 SqliteStore::~SqliteStore() = default;
 
 std::unique_ptr<StateDatabase> SqliteStore::make_database() const { return std::make_unique<SqliteDatabase>(options_); }
