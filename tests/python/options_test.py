@@ -114,6 +114,10 @@ class Effects(Sole):
         until(lambda: replica.submit("", timeout=LONG) and "check_index" in admin_page(replica, "/status"))
         self.assertGreater(json.loads(admin_page(replica, "/status"))["check_index"], 0)
 
+    def test_a_snapshot_interval_also_brings_the_first_snapshot(self):
+        replica = self.open(tuning={"snapshot_interval": 0.02})
+        self.assertGreater(until(lambda: replica.submit("", timeout=LONG) and replica.status().snapshot), 0)
+
     def test__snapshot_log_bytes__max_held_log_bytes(self):
         replica = self.open(snapshot_log_bytes=1, max_held_log_bytes=1)
         replica.submit("a", timeout=LONG)

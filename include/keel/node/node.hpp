@@ -139,7 +139,7 @@ struct NodeStatus {
 struct SnapshotSituation {
   std::uint64_t log_bytes = 0;       // of the entries applied since the newest snapshot
   std::uint64_t snapshot_bytes = 0;  // size of the newest snapshot; 0: there is none
-  Duration age{};                    // between the last command in the newest snapshot and the last applied one
+  Duration age{};                    // of the log time since the newest snapshot, or without one since the start
   LogStats log;
 };
 

@@ -133,7 +133,8 @@ bool Snapshotter::needs_snapshot() {
 
 bool Snapshotter::ask_policy() {
   const bool is_first = snapshot_set.stored().empty();
-  const WallTime last_taken = is_first ? state.log_time() : snapshot_set.stored().back().base.time;
+  if (first_log_time_ == WallTime()) first_log_time_ = state.log_time();
+  const WallTime last_taken = is_first ? first_log_time_ : snapshot_set.stored().back().base.time;
   const SnapshotSituation now{.log_bytes = state.log_bytes(),
                               .snapshot_bytes = is_first ? 0 : snapshot_set.stored().back().bytes,
                               .age = std::max<Duration>(state.log_time() - last_taken, Duration()),
