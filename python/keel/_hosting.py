@@ -121,6 +121,13 @@ def _describe(raised: BaseException, method: str, is_logged: bool = True) -> byt
         return type(raised).__name__.encode()
 
 
+def _reply_of(result: Data | None) -> bytes:
+    """Text from JSON may have half a surrogate pair, which must not stop every replica."""
+    if isinstance(result, str):
+        return result.encode(errors="backslashreplace")
+    return b"" if result is None else as_bytes(result, "the result of execute")
+
+
 def _replies_to(address: int, execute: Callable[[Command], Data | None]) -> bytes:
     """Executes the commands of a keel_run. This loop is most of what a command costs in Python."""
     first, stride, count, data_address, data_size = _RUN.unpack(_abi.bytes_at(address, _RUN.size))
@@ -143,7 +150,7 @@ def _replies_to(address: int, execute: Callable[[Command], Data | None]) -> byte
         finally:
             command._address = None
         if type(reply) is not bytes:
-            reply = b"" if reply is None else as_bytes(reply, "the result of execute")
+            reply = _reply_of(reply)
         replies += pack(len(reply)), reply
         if now() > deadline:
             break
@@ -162,7 +169,7 @@ def _execute_in_database(number: int, address: int, reply: int) -> int:
         command = command_at(address)
         command._address = address
         produced = kept[number].machine.execute(command)
-        status, data = 0, b"" if produced is None else as_bytes(produced, "the result of execute")
+        status, data = 0, _reply_of(produced)
     except Rollback as rollback:
         status, data = 1, rollback.reply
     except BaseException as raised:

@@ -20,6 +20,10 @@ class Calls(Sole):
         self.assertGreater(second.index, first.index)
         self.assertEqual(replica.read(lambda: [len(machine.state)], timeout=LONG), [4])
 
+    def test_a_reply_with_half_a_surrogate_pair_does_not_stop_the_machine(self):
+        replica = self.open(type("Half", (Text,), {"execute": lambda self, command: "a\ud83d"})())
+        self.assertEqual(replica.submit("", timeout=LONG).text, "a\\ud83d")
+
     def test_bad_arguments_are_refused(self):
         for error, options in [(ValueError, dict(id=-1)), (ValueError, dict(id=2**64 + 1)), (TypeError, dict(id="1")),
                                (ValueError, dict(cluster="a\0b")), (TypeError, dict(members=[self.address])),
