@@ -222,8 +222,8 @@ typedef struct keel_rows {
   int64_t last_rowid;  // of the latest row that this command has inserted
 } keel_rows;
 
-// Runs one or more statements, which take their `?` from `parameters` in turn. Call it in `execute`, or to read in a query or
-// `answer`. `rows` may be NULL. docs/reference/sqlite.md says which SQL is allowed. Errors: KEEL_CONFLICT (a constraint), KEEL_INVALID
+// Runs one or more statements, which take their `?` from `parameters` in turn. Call it in `execute`, or to read in a query,
+// `answer` or `metrics`. `rows` may be NULL. docs/reference/sqlite.md says which SQL is allowed. Errors: KEEL_CONFLICT (a constraint), KEEL_INVALID
 // (any other fault of the SQL), KEEL_TOO_LARGE (also for 256 MiB of rows), and KEEL_IO, which in `execute` stops this replica.
 keel_error* keel_sql(const char* statements, const keel_value* parameters, size_t count, keel_rows** rows);
 void keel_rows_free(keel_rows* rows);
@@ -378,7 +378,7 @@ typedef struct keel_replica_options {
   const char* sqlite_schema;  // creates the first tables; the same on every replica, and never changed
 
   // Adds your metrics to those of the admin port, and gets `user`. It runs where queries do, so it may read a state in memory. If
-  // that thread is busy for 250 ms, the request gets the previous values.
+  // that thread is busy for 250 ms or a quarter of the election timeout, the request gets the previous values.
   void (*metrics)(void* user, keel_metrics* metrics);
 
   // 1: the cluster has the maps, locks, queues and counters of keel/recipes.h, beside your machine, which may then be NULL. Set it

@@ -144,10 +144,7 @@ TEST_F(RecipeState, KeepsTheBytesOfItsFirstRelease) {
     EXPECT_EQ(encode(execute(decode_request(command).value())), reply);
   });
   EXPECT_GE(index_, 11u);
-  std::vector<std::byte> saved;
-  ByteWriter out(saved);
-  out.bytes(in.bytes(in.left()));
-  write(out, now_);
+  const ByteView saved = in.bytes(in.left());
   const State loaded = State::load(saved).value();
   for (const State* each : {&std::as_const(state_), &loaded}) {
     std::vector<std::byte> bytes;
