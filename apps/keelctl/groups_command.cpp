@@ -39,13 +39,20 @@ struct GroupsFlags {
   double timeout_seconds = 60;
 };
 
-std::string voters_in(const boost::json::object& group) {
-  std::vector<std::uint64_t> voters;
-  const auto* const list = group.if_contains("voters");
+std::string hosts_in(const boost::json::object& fields, std::string_view name) {
+  std::vector<std::uint64_t> hosts;
+  const auto* const list = fields.if_contains(name);
   boost::system::error_code not_a_number;
   for (const boost::json::value& each : list != nullptr && list->is_array() ? list->get_array() : boost::json::array())
-    voters.push_back(each.to_number<std::uint64_t>(not_a_number));
-  return fmt::format("{}", fmt::join(voters, ","));
+    hosts.push_back(each.to_number<std::uint64_t>(not_a_number));
+  return fmt::format("{}", fmt::join(hosts, ","));
+}
+std::string voters_in(const boost::json::object& group) { return hosts_in(group, "voters"); }
+
+// Null if placement is off, and no host wants it.
+const boost::json::object* placement_in(const AdminAnswer& host) {
+  const auto* const placement = host.fields.if_contains("placement");
+  return placement == nullptr ? nullptr : placement->if_object();
 }
 
 // The successful answers. If there are none, returns the most useful error.
@@ -109,6 +116,28 @@ void show_worst(const std::vector<AdminAnswer>& hosts) {
     say_line("  " + line);
 }
 
+void show_placement(const boost::json::object& placement) {
+  const std::string_view state = !is_true_in(placement, "on")      ? "off"
+                                 : is_true_in(placement, "paused") ? "paused"
+                                                                   : "on";
+  say_line("");
+  say_line(fmt::format("placement is {}; moves in progress: {}", state, number_in(placement, "moving")));
+  for (const auto& [name, text] : {std::pair("dead", "dead hosts"), {"leaving", "hosts that are being emptied"}}) {
+    if (const std::string hosts = hosts_in(placement, name); !hosts.empty())
+      say_line(fmt::format("  {}: {}", text, hosts));
+  }
+  const auto* const next = placement.if_contains("next");
+  for (const boost::json::value& each :
+       next != nullptr && next->is_array() ? next->get_array() : boost::json::array()) {
+    if (const auto* const move = each.if_object()) {
+      say_line(fmt::format("  next: group {} from host {} to host {}, because {}", word_in(*move, "id"),
+                           number_in(*move, "from"), number_in(*move, "to"), word_in(*move, "why")));
+    }
+  }
+  if (const std::string_view problem = word_in(placement, "problem"); !problem.empty())
+    say_line(fmt::format("  problem: {}", problem));
+}
+
 int show_summary(const AdminNodes& nodes, bool json) {
   const std::vector<AdminAnswer> all = nodes.ask_all(fmt::format("/groups?only=worst&limit={}", worst_shown));
   const auto hosts = answering(all);
@@ -122,10 +151,13 @@ int show_summary(const AdminNodes& nodes, bool json) {
     say_line(fmt::format("{} groups, {} being changed", first.number("in_cluster"), first.number("changing")));
     show_totals(all);
     show_worst(*hosts);
+    if (const auto* const placement = placement_in(first)) show_placement(*placement);
   }
   if (std::ranges::any_of(*hosts, warn_if_catalogue_is_old)) return found_problem;
   const auto is_well = [](const AdminAnswer& each) {
-    return each.text && each.number("unavailable") + each.number("degraded") == 0;
+    const auto* const placement = placement_in(each);
+    return each.text && each.number("unavailable") + each.number("degraded") == 0 &&
+           (placement == nullptr || !placement->contains("problem"));
   };
   return std::ranges::all_of(all, is_well) ? 0 : found_problem;
 }
@@ -218,10 +250,13 @@ class GroupsCommand {
     return *this;
   }
   GroupsCommand& group() { return number("GROUP", &GroupsFlags::id, "The group's id"); }
-  GroupsCommand& new_group() {
+  GroupsCommand& new_group(bool needs_voters) {
     group();
-    command_.add_option("--voters", flags_->voters, "The hosts that get a replica (required)")
-        ->required()
+    command_
+        .add_option("--voters", flags_->voters,
+                    needs_voters ? "The hosts that get a replica (required)"
+                                 : "The hosts that get a replica; default: placement chooses them")
+        ->required(needs_voters)
         ->option_text("ID,...");
     command_.add_option("--data", flags_->data, "What the program gets with the group's id")->option_text("TEXT");
     return *this;
@@ -262,6 +297,15 @@ int remove_group(const GroupsFlags& flags) {
 int drain_host(const GroupsFlags& flags) {
   return change_groups(flags, "drain", {},
                        fmt::format("host {} hands over its leaderships until it restarts", flags.host));
+}
+
+int pause_placement(const GroupsFlags& flags) { return change_groups(flags, "pause", {}, "placement is paused"); }
+
+int resume_placement(const GroupsFlags& flags) { return change_groups(flags, "resume", {}, "placement is resumed"); }
+
+int keep_host(const GroupsFlags& flags) {
+  return change_groups(flags, "keep", JsonObject().add("host", flags.id),
+                       fmt::format("host {} is not being emptied", flags.id));
 }
 
 }  // namespace
@@ -306,13 +350,15 @@ void add_groups_commands(CLI::App& app, Chosen& chosen) {
   groups.add_flag("--json", flags->admin.json, "Print JSON, one object per line");
   groups.add_flag("--all", flags->all, "List every group instead");
   groups.require_subcommand(0, 1);
-  groups.footer("Exit status: 0 all is well; 1 a host does not answer, or a group cannot serve or lacks a host.");
+  groups.footer(
+      "Exit status: 0 all is well; 1 a host does not answer, a group cannot serve or lacks a host, or placement has a "
+      "problem.");
   groups.callback([flags, &groups, &chosen] {
     if (groups.get_subcommands().empty()) chosen = [flags] { return show_groups(*flags); };
   });
-  GroupsCommand(groups, chosen, "create", "Create an empty group", create_group).new_group();
+  GroupsCommand(groups, chosen, "create", "Create an empty group", create_group).new_group(false);
   GroupsCommand(groups, chosen, "import", "Create a group from a backup of a group or a replica", import_group)
-      .new_group()
+      .new_group(true)
       .number("--host", &GroupsFlags::host, "The voter that has the file (required)")
       .backup();
   GroupsCommand(groups, chosen, "move", "Move a replica to another host; the opposite move cancels", move_group)
@@ -322,6 +368,10 @@ void add_groups_commands(CLI::App& app, Chosen& chosen) {
   GroupsCommand(groups, chosen, "remove", "Delete a group and its data on all hosts", remove_group).group();
   GroupsCommand(groups, chosen, "drain", "Make a host hand over all leaderships", drain_host)
       .number("HOST", &GroupsFlags::host, "The host's id");
+  GroupsCommand(groups, chosen, "pause", "Let placement begin no further moves", pause_placement);
+  GroupsCommand(groups, chosen, "resume", "Let placement move replicas again", resume_placement);
+  GroupsCommand(groups, chosen, "keep", "Stop emptying a host whose removal has begun", keep_host)
+      .number("HOST", &GroupsFlags::id, "The host's id");
 }
 
 }  // namespace keelctl

@@ -1,4 +1,4 @@
-"""Writers work while a fourth host joins and each host is killed in turn: every acknowledged write is found."""
+"""Writers work while three hosts grow to five, one restarts and one dies for good. Then another host may fail too."""
 import random
 import subprocess
 import sys
@@ -9,7 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 with tempfile.TemporaryDirectory() as folder, ThreadPoolExecutor(3) as pool:
     hosts = {}
-    locks = {number: threading.Lock() for number in (1, 2, 3, 4)}
+    locks = {number: threading.Lock() for number in range(1, 6)}
     progress = threading.Semaphore(0)
     enough = threading.Event()
     deadline = time.monotonic() + 200
@@ -49,27 +49,37 @@ with tempfile.TemporaryDirectory() as folder, ThreadPoolExecutor(3) as pool:
         for _ in range(100):
             assert progress.acquire(timeout=100)
 
+    def kill(number):
+        hosts[number].kill()
+        hosts[number].wait()
+
+    def wait_for_rest(dead):
+        while not all(ask(number, "groups").endswith(f"{dead}; at rest") for number in (2, 3, 4, 5)):
+            wait_for_writes()
+
     try:
         for number in (1, 2, 3):
             start(number)
         writers = [pool.submit(write, name) for name in "abc"]
         wait_for_writes()
-        start(4)
-        while not (reply := ask(4, "groups")) or reply.startswith("0 "):
-            if not reply:  # it was refused during an election
-                start(4)
-            wait_for_writes()
-        for number in (1, 2, 3, 4):
-            hosts[number].kill()
-            hosts[number].wait()
-            wait_for_writes()
+        for number in (4, 5):
             start(number)
-            wait_for_writes()
+            while not (reply := ask(number, "groups")) or reply.startswith("0 "):
+                if not reply:  # it was refused during an election
+                    start(number)
+                wait_for_writes()
+        kill(2)
+        wait_for_writes()
+        start(2)
+        wait_for_rest(dead=0)
+        kill(1)
+        wait_for_rest(dead=1)
         enough.set()
         written = [key for writer in writers for key in writer.result(timeout=100)]
+        kill(3)
         for key in written:
             assert ask_any(f"get {key}") == f"= of-{key}", key
-        ranges = int(ask_any("groups").split()[-1])
+        ranges = int(ask_any("groups").split()[2])
         assert ranges > 1
     finally:
         enough.set()

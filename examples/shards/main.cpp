@@ -1,4 +1,4 @@
-// A key-value service whose ranges of keys are groups. They split as they grow, and move to hosts that have few.
+// A key-value service whose ranges of keys are groups. They split as they grow, and the hosts place their replicas.
 //   shards ID DIRECTORY    hosts 1 to 3 found the cluster; 4 to 9 join it
 // Type "set KEY VALUE", "get KEY" or "groups". A host that does not have the key's range names those that do.
 #include <algorithm>
@@ -77,31 +77,21 @@ void split_if_large(const keel::Group& group) {
   group.split({.child = id, .data = middle}).wait();
 }
 
-// Takes one replica from the host that has most.
-void take_a_range(keel::Host& host, std::uint64_t self, const std::vector<keel::GroupStatus>& ranges) {
-  std::map<std::uint64_t, int> replicas{{self, 0}};
-  for (const keel::GroupStatus& range : ranges) {
-    for (const std::uint64_t voter : range.voters)
-      ++replicas[voter];
-  }
-  const auto [busiest, most] = *std::ranges::max_element(replicas, {}, [](const auto& each) { return each.second; });
-  for (const keel::GroupStatus& range : ranges) {
-    if (most < replicas[self] + 2 || range.is_here || range.is_changing ||
-        std::ranges::count(range.voters, busiest) == 0)
-      continue;
-    return host.move_group(range.info.id, {.from = busiest, .to = self}).wait();
-  }
-}
-
 // Each step can be repeated, so one that fails is simply found again.
 void look_after(keel::Host& host, std::uint64_t self) {
   const std::vector<keel::GroupStatus> ranges = ranges_of(host);
-  if (ranges.empty()) host.create_group({.id = 1, .voters = {1, 2, 3}, .data = ""}).wait();
+  if (ranges.empty()) host.create_group({.id = 1}).wait();
   for (const keel::GroupStatus& range : ranges) {
     const auto group = host.group(range.info.id);
     if (group && range.leader == self) split_if_large(*group);
   }
-  take_a_range(host, self, ranges);
+}
+
+std::string summary_of(const keel::GroupList& list) {
+  const keel::PlacementStatus& placement = list.placement;
+  const bool rests = placement.is_on && placement.moving == 0 && placement.next.empty() && !placement.problem;
+  return std::to_string(list.here) + " of " + std::to_string(list.in_cluster) +
+         " ranges are here; dead hosts: " + std::to_string(placement.dead.size()) + (rests ? "; at rest" : "");
 }
 
 std::string answer(const keel::Host& host, const std::string& line) {
@@ -109,11 +99,8 @@ std::string answer(const keel::Host& host, const std::string& line) {
   std::string key;
   std::string value;
   std::istringstream(line) >> verb >> key >> value;
+  if (verb == "groups") return summary_of(host.groups().get().value_or(keel::GroupList()));
   std::vector<keel::GroupStatus> ranges = ranges_of(host);
-  if (verb == "groups") {
-    return std::to_string(std::ranges::count_if(ranges, &keel::GroupStatus::is_here)) + " of " +
-           std::to_string(ranges.size());
-  }
   if (key.empty() || verb != (value.empty() ? "get" : "set")) return "expected: set KEY VALUE | get KEY | groups";
   std::erase_if(ranges, [&](const keel::GroupStatus& each) { return each.info.data > key; });
   if (ranges.empty()) return "retry";
@@ -143,6 +130,8 @@ int main(int argc, char** argv) {
                             .directory = argv[2],
                             .make_machine = [](const keel::GroupInfo&) { return std::make_unique<Shard>(); },
                             .admin = {.listen = "127.0.0.1:" + std::to_string(7710 + id)}};
+  options.placement =
+      keel::PlacementOptions{.zone = "rack" + std::to_string(id), .dead_after = std::chrono::seconds(5)};
   if (id > 3) {
     options.hosts = {{id, "127.0.0.1:" + std::to_string(7700 + id)}};
     options.join_through = {"127.0.0.1:7711", "127.0.0.1:7712", "127.0.0.1:7713"};

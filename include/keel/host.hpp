@@ -156,6 +156,7 @@ class Host {
   ~Host();
 
   // Errors: `exists` (another group has or had this id), `invalid` (id, voters or data), `overloaded` (HostOptions::max_groups).
+  // With placement also `invalid` (two voters share a zone, or there are too few zones) and `no_quorum` (too few hosts are up).
   [[nodiscard]] std::future<Result<void>> create_group(NewGroup group, CallOptions options = management_call);
   // Creates a group with the state in a backup of a group or of a Replica: the machine's, and its timers and sessions. This host must be
   // among the voters. The group continues at `fenced_position`. Done when all voters have it; commands wait until a majority has.
@@ -174,6 +175,10 @@ class Host {
   // group), `conflict` (it is the child of a split in progress, or below format level 3 the parent). Removing the parent
   // of such a split removes the child too.
   [[nodiscard]] std::future<Result<void>> remove_group(std::uint64_t id, CallOptions options = management_call);
+
+  // Stops or resumes the moves of placement in the whole cluster, also across restarts. Moves in progress go on. Error:
+  // `invalid` if placement is off.
+  [[nodiscard]] std::future<Result<void>> pause_placement(bool is_paused, CallOptions options = management_call);
 
   // This host's replica. Errors: `not_found` if it has none, and `groups` tells which hosts do; `stopping`.
   [[nodiscard]] Result<Group> group(std::uint64_t id) const;

@@ -33,7 +33,7 @@ void run_catalogue(ByteView bytes) {
   for (Index index(1); bytes.size() >= 8; bytes = bytes.subspan(8), ++index) {
     const auto small = [&](std::size_t at, unsigned below) { return std::to_integer<unsigned>(bytes[at]) % below; };
     const std::string request =
-        multi::encode_record(multi::Request{.kind = static_cast<multi::Request::Kind>(small(0, 9)),
+        multi::encode_record(multi::Request{.kind = static_cast<multi::Request::Kind>(small(0, 17)),
                                             .group = GroupId(small(1, 5)),
                                             .parent = GroupId(small(2, 5)),
                                             .from = NodeId(small(3, 5)),
@@ -41,7 +41,8 @@ void run_catalogue(ByteView bytes) {
                                             .voters = {NodeId(small(5, 3)), NodeId(3)},
                                             .version = Index(small(6, 32)),
                                             .number = small(7, 5),
-                                            .birth = {{Term(), Index(small(7, 2))}}});
+                                            .birth = {{Term(), Index(small(7, 2))}},
+                                            .is_planned = small(7, 7) == 0});
     (void)catalogue.execute({index, Term(1), EntryKind::command, multi::bytes_in(request), {}, nullptr});
   }
   multi::Catalogue loaded;
@@ -58,6 +59,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   check_record<multi::Request>(bytes);
   check_record<multi::Listings>(bytes);
   check_record<multi::Beat>(bytes);
+  check_record<PlacementOptions>(bytes);
   replay_head(bytes);
   run_catalogue(bytes);
   return 0;

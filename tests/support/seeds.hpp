@@ -1,6 +1,8 @@
 #pragma once
 
 #include <cstdint>
+#include <cstdlib>
+#include <string>
 
 namespace keel {
 
@@ -16,5 +18,10 @@ constexpr std::uint64_t seed_count(std::uint64_t usual) {
 
 // Whether all usual seeds are run, so that rare things must have happened.
 constexpr bool all_seeds = seed_count(10) == 10;
+
+inline std::uint64_t number_in_environment(const char* variable, std::uint64_t usual) {
+  const char* const text = std::getenv(variable);
+  return text == nullptr ? usual : std::stoull(text);
+}
 
 }  // namespace keel

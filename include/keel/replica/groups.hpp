@@ -51,6 +51,20 @@ class Splittable {
   virtual Result<std::unique_ptr<SnapshotSource>> split(const GroupInfo& child) = 0;
 };
 
+// Lets the hosts decide where replicas are: docs/guide/groups.md. The values that a majority of the hosts was started with
+// apply to all, apart from `zone`.
+struct PlacementOptions {
+  // Hosts that can fail together have the same zone: up to 64 ASCII characters, without spaces and commas. Empty: this host is a
+  // zone of its own.
+  std::string zone = {};
+  std::uint64_t replicas = 3;  // of a group that is created without voters; 1 to 64
+  Duration dead_after =
+      std::chrono::minutes(10);  // a host that is down this long has its replicas rebuilt elsewhere; 1 s or more
+  std::uint64_t max_moves = 4;   // in progress in the whole cluster; 1 to 1,024
+
+  bool operator==(const PlacementOptions&) const = default;
+};
+
 // What `Host::open` needs. `cluster`, `id`, `hosts`, `directory` and `make_machine` are required. Members that ReplicaOptions has too
 // mean the same, with a host in place of a member.
 struct HostOptions {
@@ -95,13 +109,15 @@ struct HostOptions {
   std::function<bool(const AccessRequest&)> authorize = {};
   // How long a group's state machine may make no progress before it counts as hung: see NodeOptions::max_machine_stall.
   Duration max_machine_stall = std::chrono::seconds(10);
+  std::optional<PlacementOptions> placement = {};  // set it on every host, or on none
 };
 
 // For Host::create_group and Host::import_group.
 struct NewGroup {
-  std::uint64_t id = 0;               // 1 to 2^63 - 1. An id is never used again, even after its group was removed
-  std::vector<std::uint64_t> voters;  // the hosts that get a replica
-  std::string data = {};              // GroupInfo::data; at most 1 KiB
+  std::uint64_t id = 0;  // 1 to 2^63 - 1. An id is never used again, even after its group was removed
+  std::vector<std::uint64_t> voters =
+      {};                 // the hosts that get a replica. With placement, `create_group` can choose them
+  std::string data = {};  // GroupInfo::data; at most 1 KiB
 };
 
 // For Group::move: ids of hosts.
@@ -138,6 +154,39 @@ struct GroupQuery {
   std::uint64_t after = 0;  // the last id of the page before
 };
 
+// Why placement moves a replica, the most urgent first.
+enum class MoveReason : std::uint8_t { host_has_failed, host_is_leaving, same_zone, uneven };
+// Words that can follow "because".
+[[nodiscard]] constexpr std::string_view to_string(MoveReason reason) {
+  switch (reason) {
+    case MoveReason::host_has_failed: return "its host has failed";
+    case MoveReason::host_is_leaving: return "its host is being removed";
+    case MoveReason::same_zone: return "two of its replicas are in one zone";
+    case MoveReason::uneven: break;
+  }
+  return "its host has more than its share";
+}
+
+// A move that placement has not begun yet.
+struct PlannedMove {
+  std::uint64_t group = 0;
+  GroupMove move = {};
+  MoveReason reason = MoveReason::uneven;
+};
+
+// What placement is doing, as one host sees it. It is at rest when `moving` is 0 and `next` is empty.
+struct PlacementStatus {
+  bool is_on = false;
+  bool is_paused = false;
+  std::uint64_t moving = 0;                 // moves in progress
+  std::vector<PlannedMove> next = {};       // at most PlacementOptions::max_moves
+  std::vector<std::uint64_t> dead = {};     // hosts that have been down for PlacementOptions::dead_after
+  std::vector<std::uint64_t> leaving = {};  // hosts that are being emptied
+  // `no_quorum`: too many hosts are down. `overloaded`: no host can take a replica. `timed_out`: a move takes very long.
+  // `conflict`: the hosts' options differ. `wrong_version`: the format level is below 3.
+  std::optional<Error> problem = {};
+};
+
 // The result of Host::groups.
 struct GroupList {
   std::vector<GroupStatus> groups;
@@ -151,6 +200,7 @@ struct GroupList {
   // Why this host's copy of the catalogue may be old: after a start without a majority it may be empty. Replicas that it lacks are
   // listed all the same, with the voters in their own logs.
   std::optional<Error> catalogue_problem = {};
+  PlacementStatus placement = {};
 };
 
 }  // namespace keel

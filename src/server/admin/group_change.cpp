@@ -27,7 +27,7 @@ class GroupFields {
   }
   NewGroup new_group() {
     NewGroup group{.id = number(required("id")), .voters = {}, .data = text("data")};
-    const std::string voters = text(required("voters"));
+    const std::string voters = text("voters");
     for (const std::string_view item : typed::items_of(voters, ", \n")) {
       const auto [end, error] = std::from_chars(item.begin(), item.end(), group.voters.emplace_back());
       if (error == std::errc() && end == item.end()) continue;
@@ -62,6 +62,7 @@ Result<GroupChange> parse_group_change(std::string_view path, std::string_view b
   }
   if (path == "/groups/import") {
     GroupFields in(body, {"id", "voters", "data", "file", "above", "above_term", "keep_position", "timeout_ms"});
+    in.required("voters");
     return in.finish({.kind = import_backup,
                       .group = in.new_group(),
                       .file = in.text(in.required("file")),
@@ -78,6 +79,12 @@ Result<GroupChange> parse_group_change(std::string_view path, std::string_view b
     return in.finish({.kind = remove, .group = {in.number(in.required("id")), {}}});
   }
   if (path == "/groups/drain") return GroupFields(body, {"timeout_ms"}).finish({.kind = drain});
+  if (path == "/groups/pause") return GroupFields(body, {"timeout_ms"}).finish({.kind = pause});
+  if (path == "/groups/resume") return GroupFields(body, {"timeout_ms"}).finish({.kind = resume});
+  if (path == "/groups/keep") {
+    GroupFields in(body, {"host", "timeout_ms"});
+    return in.finish({.kind = keep, .host = in.number(in.required("host"))});
+  }
   return fail(ErrorCode::invalid, "no such path; docs/reference/admin.md lists them");
 }
 

@@ -163,6 +163,11 @@ Result<void> Catalogue::carry_out(const Request& request) {
   if (request.kind == declare) return this->declare(request), Result<void>();
   if (request.kind == retire) return this->retire(request.voters);
   if (request.kind == confirm_removal) return this->confirm_removal(request), Result<void>();
+  if (request.kind >= describe || request.is_planned) {
+    if (level_ < format_with_histories) return fail(ErrorCode::wrong_version, "placement needs format level 3");
+    if (!request.is_planned) return change_placement(request);
+    KEEL_TRY(check_planned(request));
+  }
   KEEL_TRY(check_not_retired(request));
   for (const NodeId host : request.targets())
     state_.retired.erase(host);
@@ -218,7 +223,30 @@ Result<void> Catalogue::retire(const Hosts& hosts) {
 
 void Catalogue::confirm_removal(const Request& request) {
   const auto found = state_.retired.find(request.from);
-  if (found != state_.retired.end() && found->second.since == request.version) found->second.is_removed = true;
+  if (found == state_.retired.end() || found->second.since != request.version) return;
+  found->second.is_removed = true;
+  state_.placement.hosts.erase(request.from);
+  state_.placement.leaving.erase(request.from);
+}
+
+Result<void> Catalogue::change_placement(const Request& request) {
+  PlacementState& placement = state_.placement;
+  if (request.kind == Request::Kind::pause) placement.is_paused = request.number != 0;
+  if (request.kind == Request::Kind::empty) placement.leaving.insert(request.voters.begin(), request.voters.end());
+  if (request.kind == Request::Kind::keep) placement.leaving.erase(request.from);
+  if (request.kind != Request::Kind::describe) return {};
+  if (request.data.empty()) return placement.hosts.erase(request.from), Result<void>();
+  KEEL_ASSIGN(auto options, decode_record<PlacementOptions>(bytes_in(request.data)));
+  placement.hosts[request.from] = std::move(options);
+  return {};
+}
+
+// A planned move may arrive late, from a leader that was deposed.
+Result<void> Catalogue::check_planned(const Request& request) const {
+  if (request.kind != Request::Kind::move) return {};
+  const Listing* const listing = find(request.group);
+  if (listing != nullptr && listing->voters == request.voters && !state_.placement.is_paused) return {};
+  return fail(ErrorCode::conflict, "the plan is out of date");
 }
 
 void Catalogue::declare(const Request& request) {
@@ -235,9 +263,9 @@ Result<void> Catalogue::create(const Request& request, Hosts founders) {
   const std::uint64_t id = request.group.value();
   if (const Listing* same = find(request.group)) {
     const Origin& origin = same->origin;
-    const bool has_same_start =
-        origin.parent == request.parent &&
-        (origin.parent != GroupId() || (origin.founders == founders && same->birth == request.birth));
+    const bool has_same_start = origin.parent == request.parent &&
+                                (origin.parent != GroupId() ||
+                                 ((request.is_planned || origin.founders == founders) && same->birth == request.birth));
     if (has_same_start && origin.data == request.data) return {};
     return fail(ErrorCode::exists, fmt::format("there is another group {} already: choose a new id", id));
   }

@@ -52,6 +52,8 @@ class Catalogue final : public SimpleMachine {
   Result<void> retire(const Hosts& hosts);
   void confirm_removal(const Request& request);
   void declare(const Request& request);
+  Result<void> change_placement(const Request& request);
+  [[nodiscard]] Result<void> check_planned(const Request& request) const;
   Result<void> create(const Request& request, Hosts founders);
   Result<void> import_backup(const Request& request);
   Result<void> split(const Request& request);

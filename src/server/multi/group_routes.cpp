@@ -15,6 +15,8 @@ namespace {
 
 // The names are in the order of GroupFilter. The last, "worst", has no enumerator and is not paged.
 constexpr std::array<std::string_view, 5> filter_names{"all", "here", "led-here", "unhealthy", "worst"};
+// In the order of MoveReason.
+constexpr std::array<std::string_view, 4> reason_names{"host_has_failed", "host_is_leaving", "same_zone", "uneven"};
 constexpr std::size_t usual_page = 20;
 
 std::unexpected<Error> not_running() { return fail(ErrorCode::stopping, "this host is starting or closing"); }
@@ -30,6 +32,21 @@ JsonObject json_of(const GroupStatus& group) {
     json.add("last_term", group.last.term.value()).add("last_index", group.last.index.value());
   }
   if (group.problem) json.add("problem", group.problem->message).add("code", to_string(group.problem->code));
+  return json;
+}
+
+JsonObject json_of(const PlacementStatus& placement) {
+  std::vector<JsonObject> next;
+  for (const PlannedMove& each : placement.next) {
+    JsonObject& move = next.emplace_back();
+    move.add("id", std::to_string(each.group)).add("from", each.move.from).add("to", each.move.to);
+    move.add("reason", reason_names.at(std::to_underlying(each.reason))).add("why", to_string(each.reason));
+  }
+  JsonObject json;
+  json.add("on", placement.is_on).add("paused", placement.is_paused).add("moving", placement.moving).add("next", next);
+  json.add("dead", placement.dead).add("leaving", placement.leaving);
+  if (placement.problem)
+    json.add("problem", placement.problem->message).add("code", to_string(placement.problem->code));
   return json;
 }
 
@@ -61,6 +78,7 @@ Result<std::string> GroupRoutes::list(const AdminRequest& request) const {
   json.add("changing", host_->catalogue.changing().size()).add("draining", host_->management.is_draining());
   json.add("log_bytes", list.log_bytes).add("log_free_bytes", host_->log.stats().free_bytes);
   if (list.catalogue_problem) json.add("catalogue_problem", list.catalogue_problem->message);
+  if (list.placement.is_on || list.placement.problem) json.add("placement", json_of(list.placement));
   return json.add("groups", groups).text();
 }
 
@@ -80,6 +98,7 @@ void GroupRoutes::add_metrics(MetricsText& out) const {
                                      {"unavailable", troubles.unavailable},
                                      {"degraded", troubles.degraded}})
     out.gauge("keel_group_replicas", "Replicas on this host.", number(count), {{"state", state}});
+  out.gauge("keel_groups_placement_problem", "1 while placement cannot do its work.", list.placement.problem ? 1 : 0);
   out.gauge("keel_groups_log_bytes", "Size of the log that the groups share.", number(log.bytes));
   out.gauge("keel_groups_log_free_bytes", "Bytes that the shared log can still take.", number(log.free_bytes));
   out.histogram("keel_groups_sync_seconds", "Time for a write of the shared log to become durable.", log.sync_times);
@@ -103,8 +122,12 @@ std::string GroupRoutes::why_not_ready() const {
 }
 
 // A host that still has replicas is refused: removing two such hosts could cost a group its majority.
-void GroupRoutes::prepare_removal(std::vector<NodeId> hosts, Completion<std::vector<NodeId>> done) {
-  host_ == nullptr ? done(not_running()) : host_->management.prepare_removal(std::move(hosts), std::move(done));
+void GroupRoutes::prepare_removal(std::vector<NodeId> hosts, Duration timeout, Completion<std::vector<NodeId>> done) {
+  if (host_ == nullptr) return done(not_running());
+  host_->placer.empty(hosts, timeout, [this, hosts, done = std::move(done)](const Result<void>& emptied) mutable {
+    if (!emptied) return done(std::unexpected(emptied.error()));
+    host_ == nullptr ? done(not_running()) : host_->management.prepare_removal(std::move(hosts), std::move(done));
+  });
 }
 
 void GroupRoutes::change(const AdminRequest& request, Completion<void> done) {
@@ -114,10 +137,13 @@ void GroupRoutes::change(const AdminRequest& request, Completion<void> done) {
   Management& management = host_->management;
   const GroupId id(change->group.id);
   switch (change->kind) {
-    case GroupChange::Kind::create: return management.create(change->group, change->timeout, std::move(done));
+    case GroupChange::Kind::create: return host_->placer.create(change->group, change->timeout, std::move(done));
     case GroupChange::Kind::move: return management.move(id, change->move, change->timeout, std::move(done));
     case GroupChange::Kind::remove: return management.remove(id, change->timeout, std::move(done));
     case GroupChange::Kind::drain: return management.drain(change->timeout, std::move(done));
+    case GroupChange::Kind::pause: return host_->placer.set_paused(true, change->timeout, std::move(done));
+    case GroupChange::Kind::resume: return host_->placer.set_paused(false, change->timeout, std::move(done));
+    case GroupChange::Kind::keep: return host_->placer.keep(NodeId(change->host), change->timeout, std::move(done));
     case GroupChange::Kind::import_backup:
       return host_->imports.add(change->group, change->file, change->fencing, change->timeout, std::move(done));
   }

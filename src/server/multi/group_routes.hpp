@@ -17,7 +17,7 @@ class GroupRoutes final : public GroupAdmin {
   [[nodiscard]] std::uint64_t count() const override;
   void limit(Redundancy& redundancy) const override;
   [[nodiscard]] std::string why_not_ready() const override;
-  void prepare_removal(std::vector<NodeId> hosts, Completion<std::vector<NodeId>> done) override;
+  void prepare_removal(std::vector<NodeId> hosts, Duration timeout, Completion<std::vector<NodeId>> done) override;
   void change(const AdminRequest& request, Completion<void> done) override;
   void verify(GroupId group, Duration timeout, Completion<StateCheck> done) override;
   void save_for_backup(const BackupOptions& options, Completion<BackupInfo> done) override;

@@ -12,7 +12,8 @@ GroupList HostParts::list(const GroupQuery& query) const {
           .awake = totals.awake,
           .log_bytes = stats.bytes,
           .syncs = stats.syncs,
-          .catalogue_problem = catalogue_replica.node().status().not_ready};
+          .catalogue_problem = catalogue_replica.node().status().not_ready,
+          .placement = placer.status()};
 }
 
 Error HostParts::no_space_error() {

@@ -6,6 +6,7 @@
 #include "server/multi/group_status_view.hpp"
 #include "server/multi/imports.hpp"
 #include "server/multi/log_backups.hpp"
+#include "server/multi/placement/placer.hpp"
 
 namespace keel::multi {
 
@@ -30,6 +31,7 @@ struct HostParts {
   GroupCore& catalogue_replica;
   shared::SharedLog& log;
   std::function<void()> moved_on;
+  std::function<void(LogLevel, const std::string&)> log_placement;
 
   Executor& executor = platform.executor();
   const HostOptions& options = common.options;
@@ -44,6 +46,8 @@ struct HostParts {
                        catalogue_replica.node().raft(), common.format}};
   Management management{{executor, options, catalogue, catalogue_calls, catalogue_replica.node().raft(), reconciler,
                          links, loops, common.format}};
+  Placer placer{{executor, options, catalogue, catalogue_calls, catalogue_replica.node().raft(), reconciler, links,
+                 common.format, management, log_placement}};
   Imports imports{executor, platform.worker_kind(), options, catalogue_replica.node().raft(), management, reconciler};
   LogBackups log_backups{options, log, reconciler, loops};
   GroupStatusView status_view{catalogue, reconciler, links, loops, catalogue_replica.node().raft()};

@@ -7,6 +7,7 @@
 #include "core/base/timeout.hpp"
 #include "core/base/try.hpp"
 #include "keel/port/call_options.hpp"
+#include "server/multi/placement/planner.hpp"
 
 namespace keel::multi {
 namespace {
@@ -68,8 +69,10 @@ Request Management::request_for(NewGroup group) const {
           .number = needs_.options.max_groups};
 }
 
-void Management::create(NewGroup group, Duration timeout, Completion<void> done) {
-  Call call{request_for(std::move(group)), deadline_after(timeout), std::move(done)};
+void Management::create(NewGroup group, Duration timeout, Completion<void> done, bool is_planned) {
+  Request request = request_for(std::move(group));
+  request.is_planned = is_planned;
+  Call call{std::move(request), deadline_after(timeout), std::move(done)};
   call.patience_ends = deadline_after(std::min<Duration>(timeout / 2, 4 * needs_.options.election_timeout));
   if (is_stopped_ || !awaits_founders(call)) return check_and_submit(std::move(call));
   if (postponed_.size() >= max_waiting)
@@ -163,6 +166,13 @@ void Management::drain(Duration timeout, Completion<void> done) {
   });
 }
 
+void Management::record(Request request, Duration timeout, Completion<void> done) {
+  check_and_submit({.request = std::move(request),
+                    .deadline = deadline_after(timeout),
+                    .done = std::move(done),
+                    .awaits_effects = false});
+}
+
 bool Management::is_host(NodeId id) const {
   const Member* const member = needs_.catalogue_raft.configurations().current()->find(id);
   return member != nullptr && member->role != MemberRole::none;
@@ -197,16 +207,43 @@ void Management::retire(const Hosts& hosts, Completion<Hosts> done) {
 }
 
 // A retirement ends with the removal, after which the host may return, or when the removal must have failed.
+bool Management::may_be_leaving(NodeId host, bool is_fresh) const {
+  const auto& retired = needs_.catalogue.state().retired;
+  const auto found = retired.find(host);
+  return found != retired.end() && !found->second.has_ended() && (!is_fresh || found->second.since > old_index_);
+}
+
 Result<void> Management::stamp_and_check(Call& call, bool is_fresh) const {
   if (!call.request) return {};
-  const Listings& state = needs_.catalogue.state();
-  const auto may_be_leaving = [&](NodeId host) {
-    const auto found = state.retired.find(host);
-    if (found == state.retired.end() || found->second.has_ended()) return false;
-    return !is_fresh || found->second.since > old_index_;
-  };
-  call.request->version = std::ranges::any_of(call.request->targets(), may_be_leaving) ? Index() : state.index;
+  const auto is_doubtful = [&](NodeId host) { return may_be_leaving(host, is_fresh); };
+  call.request->version =
+      std::ranges::any_of(call.request->targets(), is_doubtful) ? Index() : needs_.catalogue.state().index;
   return check(*call.request);
+}
+
+// Placement would undo such a request, unless it is paused. A repetition and the cancelling of a move are accepted.
+Result<void> Management::check_zones(const Request& request) const {
+  const PlacementState& placement = needs_.catalogue.state().placement;
+  const Listing* const listing = needs_.catalogue.find(request.group);
+  const bool is_move = request.kind == Request::Kind::move;
+  const bool adds_replicas =
+      is_move ? listing != nullptr && !listing->holders.contains(request.to) : listing == nullptr;
+  if (request.is_planned || placement.is_paused || !adds_replicas ||
+      !policy_of(placement, needs_.catalogue_raft.configurations().current()->members))
+    return {};
+  const auto zone_of = [&](NodeId host) { return placement.hosts.contains(host) ? placement.hosts.at(host).zone : ""; };
+  for (const NodeId host : request.targets()) {
+    for (const NodeId other : is_move ? listing->voters : request.voters) {
+      if (other == host || (is_move && other == request.from) || zone_of(host).empty() ||
+          zone_of(host) != zone_of(other))
+        continue;
+      return fail(
+          ErrorCode::invalid,
+          fmt::format("hosts {} and {} are both in zone {}: choose hosts in different zones, or pause placement",
+                      host.value(), other.value(), zone_of(host)));
+    }
+  }
+  return {};
 }
 
 // A new group with the same id would replace a replica that the catalogue has lost. Only a group that came from
@@ -218,6 +255,7 @@ Result<void> Management::check(const Request& request) const {
       return fail(ErrorCode::invalid, fmt::format("there is no host {}: let it join the cluster first", host.value()));
   }
   KEEL_TRY(needs_.catalogue.check_not_retired(request));
+  KEEL_TRY(check_zones(request));
   const Label* const unknown = is_move ? nullptr : needs_.reconciler.find_unknown(request.group);
   if (unknown == nullptr || (request.kind == Request::Kind::create && unknown->birth == Birth())) return {};
   return fail(
@@ -245,7 +283,7 @@ void Management::submit(Call call) {
         if (applied) {
           const Result<void> result = Catalogue::result_in(applied->reply);
           if (result && call.listed) call.listed(needs_.catalogue.find(call.request.value_or(Request()).group));
-          return result ? wait(std::move(call)) : call.done(result);
+          return result && call.awaits_effects ? wait(std::move(call)) : call.done(result);
         }
         const ErrorCode code = applied.error().code;
         if (is_stopped_ || code == ErrorCode::stopping) return call.done(host_is_closed());

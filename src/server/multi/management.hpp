@@ -25,12 +25,17 @@ class Management {
   };
   explicit Management(const Needs& needs) : needs_(needs) {}
 
-  void create(NewGroup group, Duration timeout, Completion<void> done);
+  // `is_planned`: placement has chosen the voters.
+  void create(NewGroup group, Duration timeout, Completion<void> done, bool is_planned = false);
   void move(GroupId group, GroupMove move, Duration timeout, Completion<void> done);
   void split(GroupId group, GroupSplit split, Duration timeout, Completion<void> done);
   void remove(GroupId group, Duration timeout, Completion<void> done);
   void drain(Duration timeout, Completion<void> done);
-  // Implements GroupAdmin::prepare_removal.
+  // Done when the catalogue has accepted the request, without waiting for its effects.
+  void record(Request request, Duration timeout, Completion<void> done);
+  // Whether a removal of this host may still take effect. `is_fresh`: this copy of the catalogue is up to date.
+  [[nodiscard]] bool may_be_leaving(NodeId host, bool is_fresh) const;
+  // Implements GroupAdmin::prepare_removal, once placement has emptied the hosts.
   void prepare_removal(Hosts hosts, Completion<Hosts> done);
   [[nodiscard]] bool is_draining() const { return is_draining_; }
   // `listed` gets the group's listing when the catalogue has it. If the call fails earlier, `listed` gets null before
@@ -52,6 +57,7 @@ class Management {
     Listed listed = {};
     Index finished_at = {};  // the catalogue's index when the change was first seen finished
     Instant patience_ends{};
+    bool awaits_effects = true;
   };
 
   [[nodiscard]] Instant deadline_after(Duration timeout) const;
@@ -59,6 +65,7 @@ class Management {
   [[nodiscard]] bool is_host(NodeId id) const;
   [[nodiscard]] Result<void> stamp_and_check(Call& call, bool is_fresh) const;
   [[nodiscard]] Result<void> check(const Request& request) const;
+  [[nodiscard]] Result<void> check_zones(const Request& request) const;
   [[nodiscard]] bool may_have_new_log(NodeId host, bool is_patient) const;
   [[nodiscard]] bool awaits_founders(const Call& call) const;
   void retire(const Hosts& hosts, Completion<Hosts> done);

@@ -43,7 +43,7 @@ Result<void> MultiHost::check(const HostOptions& options) {
                 fmt::format("memory_bytes is {}; it must be 128 MiB or more", options.memory_bytes));
   if (options.clients.answer)
     return fail(ErrorCode::invalid, "clients.answer cannot tell the groups apart: set HostOptions::answer instead");
-  return {};
+  return options.placement ? check_placement(*options.placement) : Result<void>();
 }
 
 MultiHost::MultiHost(Platform& platform, HostOptions options, std::vector<Executor*> loops,
@@ -136,7 +136,8 @@ Result<void> MultiHost::start(ClusterId cluster) {
                              catalogue_,
                              core_.group(),
                              *log_,
-                             [this] { follow_soon(); }});
+                             [this] { follow_soon(); },
+                             std::bind_front(&MultiHost::on_line, this, LogSubject::membership)});
   if (auto opened = parts_->reconciler.open(); !opened) return opened;
   links_.start(*hub_, NodeId(options_.id), cluster, core_.group().node().status().directory, platform_.random_number());
   service_.serve(parts_.get());
@@ -162,6 +163,7 @@ void MultiHost::tick() {
   if (parts_->management.is_draining()) hand_over_catalogue();
   beat();
   follow_soon();
+  parts_->placer.tick(!is_draining() && reported_capacity_ <= Capacity::only_commands);
 }
 
 // Only a group's leader carries out its moves and splits, so a host that does not hear of them must not lead.
@@ -334,6 +336,7 @@ void MultiHost::stop() {
     parts_->imports.stop();
     parts_->log_backups.stop();
     parts_->reconciler.stop();
+    parts_->placer.stop();
     parts_->management.stop();
     parts_->loops.stop();
   }

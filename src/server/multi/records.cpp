@@ -36,39 +36,63 @@ struct RecordFormat {
   static auto parts(Of<Listings> auto& each) {
     return std::tie(each.index, each.logs, each.groups, each.removed, each.refusals);
   }
+  static auto parts(Of<PlacementOptions> auto& each) {
+    return std::tie(each.zone, each.replicas, each.dead_after, each.max_moves);
+  }
+  static auto parts(Of<PlacementState> auto& each) { return std::tie(each.hosts, each.leaving, each.is_paused); }
   static auto parts(Of<Beat::Sleeper> auto& each) { return std::tie(each.group, each.last); }
   static auto parts(Of<Beat> auto& each) {
     return std::tie(each.run, each.lapses, each.leads, each.followed, each.is_draining, each.sleep, each.wake);
   }
 
   static bool is_valid(Label::State value) { return value <= Label::State::removed; }
-  static bool is_valid(Request::Kind value) { return value <= Request::Kind::confirm_removal; }
+  static bool is_valid(Request::Kind value) { return value <= Request::Kind::keep; }
   static bool is_valid(SessionChoice value) { return value <= SessionChoice::with; }
 };
 
-bool has_last_parts(const Listings& state) { return !state.declared.empty() || !state.retired.empty(); }
-
-bool has_later_parts(const Listings& state) {
-  return !state.refused_on.empty() || !state.removed_origins.empty() || has_last_parts(state);
+// How many of the optional parts at the end are stored: each only if it or a later one has a value.
+int count_later_parts(const Listings& state) {
+  if (state.placement.is_used()) return 4;
+  if (!state.retired.empty()) return 3;
+  if (!state.declared.empty()) return 2;
+  return state.refused_on.empty() && state.removed_origins.empty() ? 0 : 1;
 }
 
-// Each part is stored only if it or a later one has a value.
+void put_later_parts(ByteWriter& out, const Listings& state) {
+  const int count = count_later_parts(state);
+  if (count >= 1) wire::put_field<RecordFormat>(out, std::pair(state.refused_on, state.removed_origins));
+  if (count >= 2) wire::put_field<RecordFormat>(out, std::pair(state.declared, state.sessions));
+  if (count >= 3) wire::put_field<RecordFormat>(out, state.retired);
+  if (count >= 4) wire::put_field<RecordFormat>(out, state.placement);
+}
+
+void put_last_flag(ByteWriter& out, bool flag) {
+  if (flag) wire::put_field<RecordFormat>(out, true);
+}
+void put_later_parts(ByteWriter& out, const Label& label) { put_last_flag(out, label.needs_other_voters); }
+void put_later_parts(ByteWriter& out, const Request& request) { put_last_flag(out, request.is_planned); }
+
 void take_later_parts(ByteReader& in, Listings& state) {
-  const auto take = [&in](auto&... fields) {
-    if (!in.ok() || in.left() == 0) return false;
+  int count = 0;
+  const auto take = [&](auto&... fields) {
+    if (!in.ok() || in.left() == 0) return;
     (wire::take_field<RecordFormat>(in, fields), ...);
-    return true;
+    ++count;
   };
-  if (!take(state.refused_on, state.removed_origins)) return;
-  if (!take(state.declared, state.sessions)) return void(in.require(has_later_parts(state)));
-  in.require(take(state.retired) ? !state.retired.empty() : !state.declared.empty());
+  take(state.refused_on, state.removed_origins);
+  take(state.declared, state.sessions);
+  take(state.retired);
+  take(state.placement);
+  in.require(count == count_later_parts(state));
 }
 
-void take_later_parts(ByteReader& in, Label& label) {
+void take_last_flag(ByteReader& in, bool& flag) {
   if (!in.ok() || in.left() == 0) return;
-  wire::take_field<RecordFormat>(in, label.needs_other_voters);
-  in.require(label.needs_other_voters);
+  wire::take_field<RecordFormat>(in, flag);
+  in.require(flag);
 }
+void take_later_parts(ByteReader& in, Label& label) { take_last_flag(in, label.needs_other_voters); }
+void take_later_parts(ByteReader& in, Request& request) { take_last_flag(in, request.is_planned); }
 
 }  // namespace
 
@@ -78,14 +102,7 @@ std::string encode_record(const Record& record) {
   ByteWriter out(bytes);
   out.put(record_format);
   wire::put_field<RecordFormat>(out, record);
-  if constexpr (std::same_as<Record, Listings>) {
-    if (has_later_parts(record))
-      wire::put_field<RecordFormat>(out, std::pair(record.refused_on, record.removed_origins));
-    if (has_last_parts(record)) wire::put_field<RecordFormat>(out, std::pair(record.declared, record.sessions));
-    if (!record.retired.empty()) wire::put_field<RecordFormat>(out, record.retired);
-  } else if constexpr (std::same_as<Record, Label>) {
-    if (record.needs_other_voters) wire::put_field<RecordFormat>(out, true);
-  }
+  if constexpr (requires { put_later_parts(out, record); }) put_later_parts(out, record);
   return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
 }
 
@@ -108,11 +125,13 @@ template std::string encode_record(const Label&);
 template std::string encode_record(const Request&);
 template std::string encode_record(const Listings&);
 template std::string encode_record(const Beat&);
+template std::string encode_record(const PlacementOptions&);
 template Result<Origin> decode_record(ByteView);
 template Result<Label> decode_record(ByteView);
 template Result<Request> decode_record(ByteView);
 template Result<Listings> decode_record(ByteView);
 template Result<Beat> decode_record(ByteView);
+template Result<PlacementOptions> decode_record(ByteView);
 
 Result<void> check_sessions(SessionChoice of_cluster, const HostOptions& options) {
   if (of_cluster == SessionChoice::unknown || of_cluster == session_choice_of(options)) return {};

@@ -96,6 +96,11 @@ struct Request {
     // `version` is at least this entry's index can give them a replica.
     retire,
     confirm_removal,  // from format level 3 on: host `from`, which was retired at `version`, is no longer a member
+    // The rest is for placement, from format level 3 on.
+    describe,  // host `from` has the PlacementOptions in `data`, or none if that is empty
+    pause,     // `number` is 1 to pause, and 0 to resume
+    empty,     // the hosts in `voters` are to lose all their replicas
+    keep,      // host `from` is no longer to be emptied
   };
 
   Kind kind = Kind::enrol;
@@ -108,6 +113,9 @@ struct Request {
   Index version = {};
   std::uint64_t number = 0;
   Birth birth = {};
+  // Placement has chosen the hosts. A creation then counts as repeated whatever its voters, and a move needs the group to
+  // have `voters` still. From format level 3 on, and stored only if it is set.
+  bool is_planned = false;
 
   // The hosts that would get a replica, other than by a split.
   [[nodiscard]] Hosts targets() const {
@@ -151,6 +159,16 @@ struct Retirement {
   bool operator==(const Retirement&) const = default;
 };
 
+// What the catalogue knows for placement.
+struct PlacementState {
+  std::map<NodeId, PlacementOptions> hosts;
+  std::set<NodeId> leaving;
+  bool is_paused = false;
+
+  [[nodiscard]] bool is_used() const { return !hosts.empty() || !leaving.empty() || is_paused; }
+  bool operator==(const PlacementState&) const = default;
+};
+
 // The state of the catalogue.
 struct Listings {
   Index index;                           // of the last request
@@ -162,11 +180,12 @@ struct Listings {
   // an element.
   std::map<GroupId, Hosts> refused_on = {};       // for an unborn child, the founders that have refused it
   std::map<GroupId, Index> removed_origins = {};  // Origin::created of each group that was removed
-  // `declared` and `sessions` are used from format level 3 on, and stored only if `declared` or `retired` has an
+  // `declared` and `sessions` are used from format level 3 on, and stored only if they or a later field have an
   // element. The first choice that a majority of the hosts has declared is the cluster's, permanently.
   std::map<NodeId, SessionChoice> declared = {};
   SessionChoice sessions = SessionChoice::unknown;
-  std::map<NodeId, Retirement> retired = {};  // used from format level 3 on, and stored only if not empty
+  std::map<NodeId, Retirement> retired = {};  // likewise
+  PlacementState placement = {};              // likewise
 
   bool operator==(const Listings&) const = default;
 };
@@ -201,7 +220,7 @@ struct Beat {
   bool operator==(const Beat&) const = default;
 };
 
-// `Record` is Origin, Label, Request, Listings or Beat.
+// `Record` is Origin, Label, Request, Listings, Beat or PlacementOptions.
 template <class Record>
 [[nodiscard]] std::string encode_record(const Record& record);
 // Errors: `corrupt`, `wrong_version`.

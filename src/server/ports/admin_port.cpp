@@ -187,6 +187,9 @@ void Admin::handle(const AdminRequest& request, Answer answer) {
       {.path = "/groups/remove", .command = &Admin::change_groups},
       {.path = "/groups/import", .command = &Admin::change_groups},
       {.path = "/groups/drain", .command = &Admin::change_groups},
+      {.path = "/groups/pause", .command = &Admin::change_groups},
+      {.path = "/groups/resume", .command = &Admin::change_groups},
+      {.path = "/groups/keep", .command = &Admin::change_groups},
   };
   const Route* route = std::ranges::find(routes, request.path(), &Route::path);
   if (route == std::end(routes)) route = nullptr;

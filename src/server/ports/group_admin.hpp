@@ -28,8 +28,8 @@ class GroupAdmin {
   // Why the groups make this host unready; empty if they do not.
   [[nodiscard]] virtual std::string why_not_ready() const = 0;
   // Keeps new replicas off these hosts for a while, and returns the hosts that are not members. Error: `conflict` if a
-  // group needs one of the hosts.
-  virtual void prepare_removal(std::vector<NodeId> hosts, Completion<std::vector<NodeId>> done) = 0;
+  // group needs one of the hosts. With placement, it first waits up to `timeout` until they are empty.
+  virtual void prepare_removal(std::vector<NodeId> hosts, Duration timeout, Completion<std::vector<NodeId>> done) = 0;
 
   // A POST to a path below /groups/.
   virtual void change(const AdminRequest& request, Completion<void> done) = 0;

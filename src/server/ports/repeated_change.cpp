@@ -79,7 +79,7 @@ void change_hosts(GroupAdmin& groups, GroupCore& catalogue, const Executor& cloc
           ChangeDone{.members_index = catalogue.node().raft().configurations().changed_at(), .was_in_force = true});
     change_unless_in_force(catalogue, clock, std::move(changes), options, std::move(done));
   };
-  groups.prepare_removal(std::move(leaving), std::move(then));
+  groups.prepare_removal(std::move(leaving), options.timeout / 4 * 3, std::move(then));
 }
 
 }  // namespace keel

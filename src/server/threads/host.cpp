@@ -258,9 +258,10 @@ Host::~Host() {
 }
 
 std::future<Result<void>> Host::create_group(NewGroup group, CallOptions options) {
-  return manage(thread_, [group = std::move(group), options](multi::Management& management, Completion<void> done) {
-    management.create(group, options.timeout, std::move(done));
-  });
+  return with_parts<void>(*thread_,
+                          [group = std::move(group), options](multi::HostParts& parts, Completion<void> done) {
+                            parts.placer.create(group, options.timeout, std::move(done));
+                          });
 }
 
 std::future<Result<void>> Host::import_group(NewGroup group, std::filesystem::path backup, FencingOptions fencing,
@@ -280,6 +281,12 @@ std::future<Result<void>> Host::move_group(std::uint64_t id, GroupMove move, Cal
 std::future<Result<void>> Host::remove_group(std::uint64_t id, CallOptions options) {
   return manage(thread_, [id, options](multi::Management& management, Completion<void> done) {
     management.remove(GroupId(id), options.timeout, std::move(done));
+  });
+}
+
+std::future<Result<void>> Host::pause_placement(bool is_paused, CallOptions options) {
+  return with_parts<void>(*thread_, [is_paused, options](multi::HostParts& parts, Completion<void> done) {
+    parts.placer.set_paused(is_paused, options.timeout, std::move(done));
   });
 }
 

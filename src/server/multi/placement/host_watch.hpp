@@ -1,0 +1,26 @@
+#pragma once
+
+#include <map>
+#include <set>
+
+#include "server/multi/placement/planner.hpp"
+
+namespace keel::multi {
+
+// Decides which of the hosts that are down count as dead. Every host watches the others all the time, so a new leader of
+// the catalogue need not begin again.
+class HostWatch {
+ public:
+  // Sets Site::is_dead. Call it regularly.
+  void judge(Sites& sites, Instant now, Duration dead_after);
+  // Set while so many hosts are missing that a partition is more likely than their death. No further host dies then, and
+  // afterwards the others get their whole time to return.
+  [[nodiscard]] const std::optional<Error>& alarm() const { return alarm_; }
+
+ private:
+  std::map<NodeId, Instant> missing_since_;
+  std::set<NodeId> dead_;
+  std::optional<Error> alarm_;
+};
+
+}  // namespace keel::multi

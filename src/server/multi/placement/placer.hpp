@@ -1,0 +1,98 @@
+#pragma once
+
+#include <functional>
+#include <list>
+#include <map>
+
+#include "server/multi/management.hpp"
+#include "server/multi/placement/host_watch.hpp"
+
+namespace keel::multi {
+
+// Error: `invalid`.
+[[nodiscard]] Result<void> check_placement(const PlacementOptions& options);
+
+// A host's part in placement. Every host records its options in the catalogue and keeps a plan, which it can show. Only
+// the catalogue's leader carries out its plan, a few moves at a time. Lives on the host's executor.
+class Placer {
+ public:
+  struct Needs {
+    Executor& executor;
+    const HostOptions& options;
+    const Catalogue& catalogue;
+    CallQueue& catalogue_calls;
+    const Raft& catalogue_raft;
+    const ReplicaReconciler& reconciler;
+    const HostLinks& links;
+    const HostsFormat& format;
+    Management& management;
+    std::function<void(LogLevel, const std::string&)> log;
+  };
+  explicit Placer(Needs needs) : needs_(std::move(needs)) {}
+
+  // Implements Host::create_group: chooses the voters if there are none.
+  void create(NewGroup group, Duration timeout, Completion<void> done);
+  void set_paused(bool is_paused, Duration timeout, Completion<void> done);
+  // With placement, has these hosts emptied, and waits for that. Without, does nothing. Errors: `conflict` (the other
+  // hosts cannot take the replicas), `timed_out` (the emptying goes on).
+  void empty(Hosts hosts, Duration timeout, Completion<void> done);
+  // Ends the emptying of a host.
+  void keep(NodeId host, Duration timeout, Completion<void> done);
+  [[nodiscard]] PlacementStatus status() const;
+
+  // Call once per heartbeat interval. `is_well` is this host's Site::is_well.
+  void tick(bool is_well);
+  void stop();
+
+ private:
+  struct Creation {
+    NewGroup group;
+    Instant deadline;
+    Completion<void> done;
+  };
+  struct Removal {
+    Hosts hosts;
+    Instant deadline;
+    Completion<void> done;
+  };
+  struct Move {
+    Index version;  // Listing::changed_at
+    Instant seen_at;
+  };
+
+  [[nodiscard]] const PlacementState& state() const { return needs_.catalogue.state().placement; }
+  [[nodiscard]] std::span<const Member> members() const;
+  [[nodiscard]] bool is_informed() const;
+  [[nodiscard]] Result<void> check_is_possible() const;
+  [[nodiscard]] Result<void> check_can_spare(const Hosts& hosts) const;
+  [[nodiscard]] std::optional<Error> problem() const;
+  void describe_self();
+  [[nodiscard]] Sites observe_sites() const;
+  [[nodiscard]] std::set<GroupId> find_overdue();
+  void refresh();
+  void carry_out_plan();
+  void begin_moves();
+  void report_problem();
+  [[nodiscard]] bool try_to_end(Creation& creation);
+  [[nodiscard]] bool try_to_end(Removal& removal);
+  void end_calls();
+
+  const Needs needs_;
+  std::optional<PlacementOptions> policy_;
+  HostWatch watch_;
+  Sites sites_;
+  std::map<GroupId, Move> moves_;  // in progress
+  std::set<GroupId> overdue_;
+  Plan plan_;
+  Index planned_at_;  // the catalogue's index
+  Instant next_plan_ = Instant::min();
+  std::optional<ErrorCode> reported_problem_;
+  std::list<Creation> creations_;  // that wait for hosts
+  std::list<Removal> removals_;
+  std::size_t calls_ = 0;  // to the catalogue, for the plan
+  bool is_well_ = true;
+  bool is_describing_ = false;
+  bool is_stopped_ = false;
+};
+
+}  // namespace keel::multi

@@ -1,0 +1,247 @@
+#include "server/multi/placement/planner.hpp"
+
+#include <algorithm>
+#include <tuple>
+
+#include <fmt/format.h>
+
+namespace keel::multi {
+namespace {
+
+Site* find_site(Sites& sites, NodeId id) {
+  const auto found = std::ranges::lower_bound(sites, id, {}, &Site::id);
+  return found != sites.end() && found->id == id ? &*found : nullptr;
+}
+
+// The groups that one kind of problem affects.
+struct Affected {
+  std::uint64_t count = 0;
+  GroupId first;
+
+  void add(GroupId group) { first = count++ == 0 ? group : first; }
+};
+
+// One run of `plan_moves`.
+class Planning {
+ public:
+  Planning(const Listings& catalogue, Sites sites, const std::set<GroupId>& overdue, std::size_t most)
+      : catalogue_(catalogue), sites_(std::move(sites)), overdue_(overdue), most_(most) {}
+
+  Plan run();
+
+ private:
+  struct Fault {
+    MoveReason reason;
+    const Listing* listing;
+    NodeId host;
+  };
+
+  [[nodiscard]] Site& site(NodeId id);
+  [[nodiscard]] bool has_majority(const Listing& listing);
+  [[nodiscard]] bool shares_zone(const Listing& listing, const Site& with, NodeId except);
+  [[nodiscard]] std::optional<Fault> worst_fault_of(const Listing& listing);
+  [[nodiscard]] Site* target_for(const Listing& listing, NodeId from, bool may_share_zone);
+  [[nodiscard]] std::vector<Fault> survey();
+  void repair(const Fault& fault);
+  void even_out(const Listing& listing);
+  void add(const Listing& listing, NodeId from, Site& to, MoveReason reason);
+  [[nodiscard]] std::optional<Error> problem() const;
+
+  const Listings& catalogue_;
+  Sites sites_;
+  const std::set<GroupId>& overdue_;
+  const std::size_t most_;
+  // Stands for each host that has replicas and is no longer a member.
+  Site removed_{.id = nobody, .is_up = false, .is_well = false, .is_dead = true, .is_eligible = false};
+  Plan plan_;
+  Affected without_majority_;
+  Affected without_target_;
+};
+
+Site& Planning::site(NodeId id) {
+  Site* const found = find_site(sites_, id);
+  return found == nullptr ? removed_ : *found;
+}
+
+// During a move, the source may still be the one that votes.
+bool Planning::has_majority(const Listing& listing) {
+  const auto votes = [&](const auto& holder) {
+    return site(holder.first).is_up && !(listing.is_moving() && holder.first == listing.moved_to);
+  };
+  return 2 * std::ranges::count_if(listing.holders, votes) > std::ssize(listing.voters);
+}
+
+bool Planning::shares_zone(const Listing& listing, const Site& with, NodeId except) {
+  return std::ranges::any_of(listing.voters,
+                             [&](NodeId voter) { return voter != except && site(voter).shares_zone_with(with); });
+}
+
+// A move in progress can only be given another target.
+std::optional<Planning::Fault> Planning::worst_fault_of(const Listing& listing) {
+  std::optional<Fault> worst;
+  for (const NodeId voter : listing.voters) {
+    if (listing.is_moving() && voter != listing.moved_to) continue;
+    const Site& host = site(voter);
+    const bool blocks_move = listing.is_moving() && !host.is_well && overdue_.contains(listing.origin.group);
+    std::optional<MoveReason> reason;
+    if (host.is_dead || blocks_move || (host.is_leaving && !host.is_up)) {
+      reason = MoveReason::host_has_failed;
+    } else if (host.is_leaving) {
+      reason = MoveReason::host_is_leaving;
+    } else if (!listing.is_moving() && shares_zone(listing, host, voter)) {
+      reason = MoveReason::same_zone;
+    }
+    if (reason &&
+        (!worst || *reason < worst->reason || (*reason == worst->reason && host.replicas > site(worst->host).replicas)))
+      worst = {*reason, &listing, voter};
+  }
+  return worst;
+}
+
+Site* Planning::target_for(const Listing& listing, NodeId from, bool may_share_zone) {
+  Site* best = nullptr;
+  for (Site& each : sites_) {
+    if (!each.is_eligible || !each.is_well || (best != nullptr && each.replicas >= best->replicas)) continue;
+    if (!std::ranges::binary_search(listing.voters, each.id) && (may_share_zone || !shares_zone(listing, each, from)))
+      best = &each;
+  }
+  return best;
+}
+
+// Counts the moves in progress, and returns the faults that a move could repair, the worst first.
+std::vector<Planning::Fault> Planning::survey() {
+  std::vector<Fault> faults;
+  for (const auto& [id, listing] : catalogue_.groups) {
+    if (listing.is_unborn || listing.child != GroupId()) continue;
+    const std::optional<Fault> fault = worst_fault_of(listing);
+    if (!fault && !listing.is_moving()) continue;
+    if (!has_majority(listing)) {
+      without_majority_.add(id);
+    } else if (fault) {
+      faults.push_back(*fault);
+    } else if (site(listing.moved_to).is_up && !overdue_.contains(id)) {
+      ++plan_.moving;
+    }
+  }
+  std::ranges::stable_sort(faults, {}, &Fault::reason);
+  return faults;
+}
+
+void Planning::repair(const Fault& fault) {
+  Site* target = target_for(*fault.listing, fault.host, false);
+  if (target == nullptr && fault.reason == MoveReason::host_has_failed)
+    target = target_for(*fault.listing, fault.host, true);
+  target == nullptr ? without_target_.add(fault.listing->origin.group)
+                    : add(*fault.listing, fault.host, *target, fault.reason);
+}
+
+// A host may have one replica more than another, or 5% more.
+void Planning::even_out(const Listing& listing) {
+  if (listing.is_changing() || worst_fault_of(listing)) return;
+  std::uint64_t widest_gap = 0;
+  NodeId from;
+  Site* to = nullptr;
+  for (const NodeId voter : listing.voters) {
+    const std::uint64_t load = site(voter).replicas;
+    Site* const target = target_for(listing, voter, false);
+    const std::uint64_t gap = target == nullptr ? 0 : load - std::min(load, target->replicas);
+    if (gap > std::max({std::uint64_t{1}, load / 20, widest_gap}))
+      std::tie(widest_gap, from, to) = std::tuple(gap, voter, target);
+  }
+  if (to != nullptr) add(listing, from, *to, MoveReason::uneven);
+}
+
+void Planning::add(const Listing& listing, NodeId from, Site& to, MoveReason reason) {
+  plan_.moves.push_back({listing.origin.group.value(), {from.value(), to.id.value()}, reason});
+  if (Site* const source = find_site(sites_, from)) --source->replicas;
+  ++to.replicas;
+}
+
+std::optional<Error> Planning::problem() const {
+  const auto about = [](ErrorCode code, const Affected& groups, std::string_view what) {
+    return Error{code, fmt::format("{} groups, such as {}, {}", groups.count, groups.first.value(), what)};
+  };
+  if (without_majority_.count > 0)
+    return about(ErrorCode::no_quorum, without_majority_, "cannot move, because most of their hosts are down");
+  if (without_target_.count > 0) {
+    return about(
+        ErrorCode::overloaded, without_target_,
+        "should move, and no host can take them: add a healthy host with disk space, in a zone that they lack");
+  }
+  if (overdue_.empty()) return std::nullopt;
+  return about(ErrorCode::timed_out, {overdue_.size(), *overdue_.begin()},
+               "have been moving for a long time: check the logs of their hosts");
+}
+
+// Nothing is evened out while a host is down and may return, because the loads may be about to change.
+Plan Planning::run() {
+  for (const Fault& fault : survey()) {
+    if (plan_.moves.size() < most_) repair(fault);
+  }
+  if (std::ranges::all_of(sites_, [](const Site& each) { return each.is_up || each.is_dead || each.replicas == 0; })) {
+    for (auto each = catalogue_.groups.begin(); each != catalogue_.groups.end() && plan_.moves.size() < most_; ++each)
+      even_out(each->second);
+  }
+  plan_.problem = problem();
+  return std::move(plan_);
+}
+
+}  // namespace
+
+std::optional<PlacementOptions> policy_of(const PlacementState& state, std::span<const Member> hosts) {
+  std::vector<PlacementOptions> wishes;
+  for (const Member& host : hosts) {
+    const auto found = state.hosts.find(host.id);
+    if (found != state.hosts.end()) wishes.emplace_back(found->second).zone.clear();
+  }
+  for (const PlacementOptions& wish : wishes) {
+    if (2 * std::ranges::count(wishes, wish) > std::ssize(hosts)) return wish;
+  }
+  return std::nullopt;
+}
+
+void count_replicas(const Listings& catalogue, Sites& sites) {
+  for (Site& each : sites)
+    each.replicas = 0;
+  for (const auto& [id, listing] : catalogue.groups) {
+    for (const NodeId voter : listing.voters) {
+      if (Site* const site = find_site(sites, voter)) ++site->replicas;
+    }
+  }
+}
+
+std::size_t count_zones(const Sites& sites) {
+  std::set<std::pair<std::string_view, NodeId>> zones;
+  for (const Site& each : sites) {
+    if (each.is_eligible) zones.emplace(each.zone, each.zone.empty() ? each.id : nobody);
+  }
+  return zones.size();
+}
+
+std::optional<Hosts> choose_voters(Sites& sites, std::size_t count) {
+  std::vector<Site*> candidates;
+  for (Site& each : sites) {
+    if (each.is_eligible) candidates.push_back(&each);
+  }
+  std::ranges::stable_sort(candidates, {},
+                           [](const Site* each) { return std::tuple(!each->is_up, !each->is_well, each->replicas); });
+  std::vector<Site*> chosen;
+  for (Site* const each : candidates) {
+    const auto is_beside = [each](const Site* other) { return other->shares_zone_with(*each); };
+    if (chosen.size() < count && std::ranges::none_of(chosen, is_beside)) chosen.push_back(each);
+  }
+  if (chosen.size() < count || !chosen[count / 2]->is_up) return std::nullopt;
+  Hosts voters;
+  for (Site* const each : chosen) {
+    voters.push_back(each->id);
+    ++each->replicas;
+  }
+  std::ranges::sort(voters);
+  return voters;
+}
+
+Plan plan_moves(const Listings& catalogue, Sites sites, const std::set<GroupId>& overdue, std::size_t most) {
+  return Planning(catalogue, std::move(sites), overdue, most).run();
+}
+
+}  // namespace keel::multi

@@ -1,0 +1,60 @@
+// Where replicas should be: pure functions of the catalogue and of what is known about the hosts.
+#pragma once
+
+#include <optional>
+#include <set>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "server/multi/records.hpp"
+
+namespace keel::multi {
+
+// A host, as the planner sees it.
+struct Site {
+  NodeId id;
+  std::string zone = {};  // empty: the host is a zone of its own
+  bool is_up = true;
+  bool is_well = true;      // it is up, has space, is not drained, and has not failed lately
+  bool is_dead = false;     // it has been down for PlacementOptions::dead_after
+  bool is_leaving = false;  // it is being emptied
+  bool is_eligible = true;  // it was started with placement, and is not being removed
+  std::uint64_t replicas = 0;
+
+  [[nodiscard]] bool shares_zone_with(const Site& other) const {
+    return id == other.id || (!zone.empty() && zone == other.zone);
+  }
+  bool operator==(const Site&) const = default;
+};
+using Sites = std::vector<Site>;  // by ascending id
+
+struct Plan {
+  std::vector<PlannedMove> moves;  // the most urgent first, and at most one per group
+  std::uint64_t moving = 0;        // moves in progress that can advance, and are not overdue
+  std::optional<Error> problem;    // why some group cannot be placed as it should
+};
+
+// The options that a majority of these hosts was started with, without a zone. Empty if placement is off.
+[[nodiscard]] std::optional<PlacementOptions> policy_of(const PlacementState& state, std::span<const Member> hosts);
+
+// Sets Site::replicas. A replica that is being moved counts for its target.
+void count_replicas(const Listings& catalogue, Sites& sites);
+
+// How many zones the eligible hosts are in.
+[[nodiscard]] std::size_t count_zones(const Sites& sites);
+
+// Chooses the voters of a new group in different zones, and counts their new replicas. Empty unless a majority of them
+// is up.
+[[nodiscard]] std::optional<Hosts> choose_voters(Sites& sites, std::size_t count);
+
+// Up to `most` moves. They restore redundancy, empty leaving hosts, separate zones and even out, in this order. Only the
+// first kind may put two replicas into one zone, because a group is never safer with a dead one. `overdue` are the groups
+// whose move has taken too long.
+//
+// The plans come to rest while the hosts stay as they are. Each move of the first three kinds removes a fault, and adds
+// none of its own kind or an earlier one. Each move of the last kind lowers the sum of the squares of the hosts' loads.
+[[nodiscard]] Plan plan_moves(const Listings& catalogue, Sites sites, const std::set<GroupId>& overdue,
+                              std::size_t most);
+
+}  // namespace keel::multi

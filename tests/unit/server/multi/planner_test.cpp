@@ -1,0 +1,206 @@
+// The decisions of placement, without a cluster.
+#include "server/multi/placement/planner.hpp"
+
+#include <fmt/format.h>
+#include <gmock/gmock.h>
+
+#include "keel/raft/random.hpp"
+#include "server/multi/placement/host_watch.hpp"
+
+namespace keel::multi {
+namespace {
+
+class PlannerTest : public testing::Test {
+ protected:
+  // One host for each letter, which is its zone; '-' is none.
+  void add_hosts(std::string_view zones) {
+    for (const char zone : zones)
+      sites_.push_back({.id = NodeId(sites_.size() + 1), .zone = zone == '-' ? "" : std::string(1, zone)});
+  }
+  Listing& add_group(const std::vector<std::uint64_t>& voters) {
+    const GroupId id(catalogue_.groups.size() + 1);
+    Listing& listing = catalogue_.groups[id] = {.origin = {.group = id}};
+    for (const std::uint64_t host : voters) {
+      listing.voters.emplace_back(host);
+      listing.holders[NodeId(host)] = Index(1);
+    }
+    return listing;
+  }
+  Site& site(std::uint64_t id) { return sites_.at(id - 1); }
+  void stop(std::uint64_t id, bool is_dead) {
+    site(id).is_up = site(id).is_well = false;
+    site(id).is_dead = is_dead;
+  }
+  void let_leave(std::uint64_t id) {
+    site(id).is_leaving = true;
+    site(id).is_eligible = false;
+  }
+  void begin(const PlannedMove& move) {
+    Listing& listing = catalogue_.groups.at(GroupId(move.group));
+    listing.moved_from = NodeId(move.move.from);
+    listing.moved_to = NodeId(move.move.to);
+    ASSERT_EQ(std::erase(listing.voters, listing.moved_from), 1u);
+    ASSERT_FALSE(std::ranges::binary_search(listing.voters, listing.moved_to));
+    listing.voters.insert(std::ranges::lower_bound(listing.voters, listing.moved_to), listing.moved_to);
+    listing.holders[listing.moved_to] = listing.changed_at = Index(2);
+  }
+  void finish(const PlannedMove& move) {
+    Listing& listing = catalogue_.groups.at(GroupId(move.group));
+    listing.holders.erase(NodeId(move.move.from));
+    listing.changed_at = {};
+  }
+  Plan plan(const std::set<GroupId>& overdue = {}) {
+    count_replicas(catalogue_, sites_);
+    return plan_moves(catalogue_, sites_, overdue, 4);
+  }
+  // Carries out plans until there is none, and returns the number of moves.
+  std::size_t come_to_rest() {
+    std::size_t moves = 0;
+    for (Plan next = plan(); !next.moves.empty() && moves < 100'000; next = plan()) {
+      for (const PlannedMove& move : next.moves) {
+        EXPECT_TRUE(site(move.move.to).is_eligible && site(move.move.to).is_well);
+        begin(move);
+        finish(move);
+        ++moves;
+      }
+    }
+    return moves;
+  }
+  static std::string text_of(const Plan& plan) {
+    std::string text;
+    for (const PlannedMove& each : plan.moves)
+      text += fmt::format("{}: {}>{} {}; ", each.group, each.move.from, each.move.to, to_string(each.reason));
+    return plan.problem ? text + std::string(to_string(plan.problem->code)) : text;
+  }
+  Sites& sites() { return sites_; }
+  Listings& catalogue() { return catalogue_; }
+
+ private:
+  Sites sites_;
+  Listings catalogue_;
+};
+
+TEST_F(PlannerTest, RepairsTheWorstFaultsFirst) {
+  add_hosts("abcabcd");
+  add_group({1, 2, 4});
+  add_group({1, 2, 6});
+  add_group({1, 2, 3});
+  stop(3, true);
+  let_leave(6);
+  EXPECT_EQ(text_of(plan()),
+            "3: 3>7 its host has failed; 2: 6>7 its host is being removed; "
+            "1: 1>7 two of its replicas are in one zone; ");
+}
+
+TEST_F(PlannerTest, NewHostsGetTheirShareWithoutNeedlessMoves) {
+  add_hosts("-----");
+  for (int count = 0; count < 20; ++count)
+    add_group({1, 2, 3});
+  EXPECT_EQ(come_to_rest(), 24u);
+  EXPECT_THAT(sites(), testing::Each(testing::Field(&Site::replicas, 12)));
+}
+
+TEST_F(PlannerTest, EvensOutNothingWhileAHostMayReturn) {
+  add_hosts("----");
+  add_group({1, 2, 3});
+  add_group({1, 2, 3});
+  stop(3, false);
+  EXPECT_EQ(text_of(plan()), "");
+}
+
+TEST_F(PlannerTest, OnlyTheReplicaOfAFailedHostMayJoinAnotherInItsZone) {
+  add_hosts("abca");
+  add_group({1, 2, 3});
+  let_leave(3);
+  EXPECT_EQ(text_of(plan()), "overloaded");
+  stop(3, true);
+  EXPECT_EQ(text_of(plan()), "1: 3>4 its host has failed; ");
+}
+
+TEST_F(PlannerTest, AGroupWithoutAMajorityStaysAndTakesNoSlot) {
+  add_hosts("-----");
+  add_group({1, 2, 3});
+  begin({1, {3, 4}});
+  add_group({1, 2, 5});
+  stop(1, true);
+  stop(2, true);
+  EXPECT_EQ(text_of(plan()), "no_quorum");
+  EXPECT_EQ(plan().moving, 0u);
+}
+
+TEST_F(PlannerTest, AMoveGetsAnotherTargetIfItsOwnDiesOrStaysFull) {
+  add_hosts("---");
+  add_group({1});
+  begin({1, {1, 2}});
+  EXPECT_EQ(plan().moving, 1u);
+  site(2).is_well = false;
+  EXPECT_EQ(text_of(plan()), "");
+  EXPECT_EQ(text_of(plan({GroupId(1)})), "1: 2>1 its host has failed; timed_out");
+  stop(2, true);
+  EXPECT_EQ(text_of(plan()), "1: 2>1 its host has failed; ");
+}
+
+TEST_F(PlannerTest, ANewGroupGetsDifferentZonesAndAMajorityThatIsUp) {
+  add_hosts("aabc");
+  EXPECT_THAT(choose_voters(sites(), 3), testing::Optional(testing::ElementsAre(NodeId(1), NodeId(3), NodeId(4))));
+  stop(4, false);
+  EXPECT_THAT(choose_voters(sites(), 3), testing::Optional(testing::ElementsAre(NodeId(2), NodeId(3), NodeId(4))));
+  EXPECT_FALSE(choose_voters(sites(), 4));
+  stop(3, false);
+  EXPECT_FALSE(choose_voters(sites(), 3));
+}
+
+TEST_F(PlannerTest, AnyClusterComesToRestWithNothingLeftThatAMoveCouldRepair) {
+  for (std::uint64_t seed = 1; seed <= 300; ++seed) {
+    Random random(seed);
+    const auto below = [&](std::uint64_t end) { return random.next() % end; };
+    sites().clear();
+    catalogue() = {};
+    const std::uint64_t hosts = 3 + below(8);
+    for (std::uint64_t id = 1; id <= hosts; ++id) {
+      add_hosts(std::string_view("abcd-").substr(below(5), 1));
+      if (below(8) == 0) stop(id, below(2) == 0);
+      if (below(8) == 0) let_leave(id);
+    }
+    const std::uint64_t groups = below(60);
+    for (std::uint64_t count = 0; count < groups; ++count) {
+      std::set<std::uint64_t> voters{1 + below(2), 1 + below(3), 1 + below(hosts)};
+      add_group({voters.begin(), voters.end()});
+    }
+    EXPECT_LE(come_to_rest(), 6 * groups) << "seed " << seed;
+    if (plan().problem) continue;
+    for (const auto& [id, listing] : catalogue().groups) {
+      for (const NodeId voter : listing.voters) {
+        const Site& host = site(voter.value());
+        const auto is_beside = [&](NodeId other) { return site(other.value()).shares_zone_with(host); };
+        EXPECT_TRUE(!host.is_dead && !host.is_leaving && std::ranges::count_if(listing.voters, is_beside) == 1)
+            << "seed " << seed;
+      }
+    }
+  }
+}
+
+TEST_F(PlannerTest, HostsThatVanishTogetherDoNotDieAndLaterGetTheirWholeTime) {
+  using std::chrono::seconds;
+  add_hosts("-----");
+  add_group({1, 2, 3});
+  count_replicas(catalogue(), sites());
+  HostWatch watch;
+  const auto dead_at = [&](int time) {
+    watch.judge(sites(), Instant(seconds(time)), seconds(10));
+    return std::ranges::count_if(sites(), &Site::is_dead);
+  };
+  stop(1, false);
+  stop(2, false);
+  EXPECT_EQ(dead_at(0) + dead_at(100), 0);
+  EXPECT_TRUE(watch.alarm());
+  site(2).is_up = true;
+  EXPECT_EQ(dead_at(101) + dead_at(110), 0);
+  EXPECT_EQ(dead_at(111), 1);
+  stop(2, false);
+  EXPECT_EQ(dead_at(112), 1);
+  EXPECT_EQ(dead_at(122), 2);
+}
+
+}  // namespace
+}  // namespace keel::multi
