@@ -1,6 +1,7 @@
 """The structs and functions of keel/keel.h. tests/c/abi.py compares them with the header."""
 import ctypes
 import functools
+import sys
 import struct
 from ctypes import CFUNCTYPE, POINTER, Structure, c_char_p, c_double, c_int, c_int64, c_size_t, c_uint64, c_void_p
 from typing import Any, Callable
@@ -13,6 +14,8 @@ VALUE = struct.Struct("qqdPN")  # keel_value, with the address of its data
 # Copies bytes from an address. ctypes.string_at takes its size as an int, and so fails from 2 GiB on.
 bytes_at: Callable[[int | None, int], bytes] = ctypes.PYFUNCTYPE(ctypes.py_object, c_void_p, ctypes.c_ssize_t)(
     ("PyBytes_FromStringAndSize", ctypes.pythonapi))
+# The memory from an address on, to slice or to unpack. It costs a fraction of a call such as `bytes_at`.
+memory_at: Callable[[int], Any] = (ctypes.c_char * sys.maxsize).from_address
 
 
 def _callback(*types: Any) -> Callable[[Callable[..., Any]], object]:

@@ -130,8 +130,8 @@ def _reply_of(result: Data | None) -> bytes:
 
 def _replies_to(address: int, execute: Callable[[Command], Data | None]) -> bytes:
     """Executes the commands of a keel_run. This loop is most of what a command costs in Python."""
-    first, stride, count, data_address, data_size = _RUN.unpack(_abi.bytes_at(address, _RUN.size))
-    records, data = _abi.bytes_at(first, count * stride), _abi.bytes_at(data_address, data_size)
+    first, stride, count, data_address, data_size = _RUN.unpack_from(_abi.memory_at(address))
+    records, data = _abi.memory_at(first)[:count * stride], _abi.memory_at(data_address)[:data_size]
     unpack, pack, now = _COMMAND.unpack_from, _SIZE.pack, time.monotonic
     replies: list[bytes] = []
     begin, deadline = 0, now() + _SLICE
@@ -159,7 +159,12 @@ def _replies_to(address: int, execute: Callable[[Command], Data | None]) -> byte
 
 @_abi.Execute
 def _execute_run(number: int, address: int, replies: int) -> int:
-    return _fill(replies, "execute", lambda: _replies_to(address, kept[number].machine.execute))
+    try:
+        status, data = 0, _replies_to(address, kept[number].machine.execute)
+    except BaseException as raised:
+        status, data = 1, _describe(raised, "execute")
+    _append(replies, data)
+    return status
 
 
 @_abi.Execute

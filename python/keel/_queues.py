@@ -11,7 +11,7 @@ import ctypes
 import os
 import struct
 import weakref
-from typing import Any, Iterator
+from typing import Any
 
 from . import _abi
 from ._arguments import as_milliseconds
@@ -44,11 +44,11 @@ class _Queue:
             submission.bytes = None
 
 
-def _answers_at(address: int) -> Iterator[tuple[int, Applied | Error]]:
-    records, count, data, size = _ANSWERS.unpack(_abi.bytes_at(address, _ANSWERS.size))
-    replies = _abi.bytes_at(data, size)
-    for ticket, error, index, term, begin, end in _ANSWER.iter_unpack(_abi.bytes_at(records, count * _ANSWER.size)):
-        yield ticket, error_of(_abi.Error.from_address(error)) if error else Applied(replies[begin:end], index, term)
+def _answers_at(address: int) -> list[tuple[int, Applied | Error]]:
+    first, count, data, size = _ANSWERS.unpack_from(_abi.memory_at(address))
+    records, replies = _abi.memory_at(first)[:count * _ANSWER.size], _abi.memory_at(data)[:size]
+    return [(ticket, error_of(_abi.Error.from_address(error)) if error else Applied(replies[begin:end], index, term))
+            for ticket, error, index, term, begin, end in _ANSWER.iter_unpack(records)]
 
 
 _idle: list[_Queue] = []
