@@ -10,7 +10,7 @@ import types
 import typing
 from typing import Annotated, Any, Callable, Literal, Mapping, get_args, get_origin
 
-from ._typed_encoding import ANY_VERSION, BUILT_IN, Field, Record, Unfit, encode, is_record
+from ._typed_encoding import ANY_VERSION, BUILT_IN, Field, Record, Unfit, encode, encode_default, is_record
 
 Check = Callable[[Any], None]  # raises Unfit
 
@@ -145,7 +145,7 @@ class Catalog:
             raise Unfit("what is marked with Since needs a default, for the data of earlier versions")
         if not self.is_constant(default):
             raise Unfit("what is marked with Since needs a constant default, which every replica gives to old data")
-        return Field(since, default, encode(default(), self.records))
+        return Field(since, default, encode_default(default(), self.records))
 
     def is_constant(self, default: Callable[[], Any]) -> bool:
         """False for a default_factory such as uuid4 or time.time."""

@@ -123,8 +123,15 @@ MUTABLE = frozenset({list, dict, set, bytearray, collections.deque, collections.
 BUILT_IN = frozenset({type(None), bool, int, float, str, bytes, frozenset, *_IMMUTABLE, *MUTABLE})
 
 
-def encode(value: Any, records: Mapping[str, Record]) -> bytes:
-    writer = Writer(records)
+def encode(value: Any, records: Mapping[str, Record], max_version: int = ANY_VERSION) -> bytes:
+    writer = Writer(records, max_version=max_version)
+    writer.value(value)
+    return bytes(writer.data)
+
+
+def encode_default(value: Any, records: Mapping[str, Record], limit: float = float("inf")) -> bytes:
+    """For `Field.left_out`. May raise Unfit if that takes more than `limit` bytes."""
+    writer = _DefaultWriter(records, limit)
     writer.value(value)
     return bytes(writer.data)
 
@@ -135,12 +142,13 @@ def _encoded_name(name: str) -> bytes:
 
 
 class Writer:
-    """Appends values to `data`. `version` is the highest that a field among them needs."""
+    """Appends values to `data`, without fields after `max_version`. `version` is the highest among those written."""
 
-    def __init__(self, records: Mapping[str, Record], start: bytes = b"") -> None:
+    def __init__(self, records: Mapping[str, Record], start: bytes = b"", max_version: int = ANY_VERSION) -> None:
         self.data = bytearray(start)
         self.version = 1
         self._records = records
+        self._max_version = max_version
         self._depth_left = MESSAGE_DEPTH
 
     def value(self, value: Any) -> None:
@@ -174,7 +182,7 @@ class Writer:
         """A map from names to values, in the order of `values`. Both mappings have the same keys."""
         for name, field in fields.items():
             if field.left_out is not None:
-                if self._is_default(values[name], field):
+                if field.since > self._max_version or self._is_default(values[name], field):
                     values = {other: value for other, value in values.items() if other != name}
                 else:
                     self.version = max(self.version, field.since)
@@ -187,11 +195,9 @@ class Writer:
                 raise unfit.within(f".{name}")
 
     def _is_default(self, value: Any, field: Field) -> bool:
-        if type(value) in MUTABLE and len(value) > len(field.left_out or b""):
-            return False
         try:
-            return encode(value, self._records) == field.left_out
-        except Unfit:  # too deep for a message, which no default is
+            return encode_default(value, self._records, len(field.left_out or b"")) == field.left_out
+        except Unfit:
             return False
 
     def _refer_to(self, value: Any) -> bool:
@@ -313,6 +319,22 @@ class Writer:
         self.fields(record.fields, values)
 
 
+class _DefaultWriter(Writer):
+    """Leaves out no field, and gives up early: the value may lead to the whole state, and back to itself."""
+
+    def __init__(self, records: Mapping[str, Record], limit: float) -> None:
+        super().__init__(records)
+        self._limit = limit
+
+    def _refer_to(self, value: Any) -> bool:
+        if len(self.data) + _length_of(value) > self._limit:
+            raise Unfit("longer than the default")
+        return False
+
+    def _is_default(self, value: Any, field: Field) -> bool:
+        return False
+
+
 class StateWriter(Writer):
     """Also records which references lead to one mutable object. Raises OverBudget beyond `budget` items.
 
@@ -338,7 +360,7 @@ class StateWriter(Writer):
 
     def _refer_to(self, value: Any) -> bool:
         kind = type(value)
-        self._budget -= 1 + (len(value) if kind in MUTABLE or kind is tuple or kind is frozenset else 0)
+        self._budget -= 1 + _length_of(value)
         if self._budget < 0:
             raise OverBudget
         if kind in (datetime.datetime, datetime.time) and not isinstance(value.tzinfo, datetime.timezone | None):
@@ -368,6 +390,10 @@ class StateWriter(Writer):
         before, self._is_in_set = self._is_in_set, True
         super()._members(members)
         self._is_in_set = before
+
+
+def _length_of(value: Any) -> int:
+    return len(value) if type(value) in MUTABLE or type(value) in (tuple, frozenset) else 0
 
 
 def is_record(kind: object) -> bool:

@@ -190,21 +190,23 @@ class Signature:
                     reader.field = name
                 raise unfit.within(f".{name}")
 
-    def encode_result(self, result: Any) -> bytes:
-        writer = Writer(self._records, _RESULT)
+    def encode_result(self, result: Any, version: int) -> bytes:
+        """Without fields after `version`, so that the replicas of earlier releases give the same reply."""
+        writer = Writer(self._records, _RESULT, version)
         try:
             writer.value(result)
         except Unfit as unfit:
             raise TypeError(f"invalid result of {self.name}: {unfit}") from None
         return bytes(writer.data)
 
-    def encode_refusal(self, refusal: Exception, with_text: bool) -> bytes:
+    def encode_refusal(self, refusal: Exception, with_text: bool, version: int) -> bytes:
         """With the names of its bases, for a caller that lacks the class itself."""
         names = [name_of(kind) for kind in type(refusal).__mro__ if issubclass(kind, self.declaration.raises)]
         if not with_text:
             return encode([REFUSED, [names, [_NO_TEXT], {}]], {})
         attributes = {name: self._or_type(value) for name, value in vars(refusal).items()}
-        return encode([REFUSED, [names, [self._or_type(value) for value in refusal.args], attributes]], self._records)
+        args = [self._or_type(value) for value in refusal.args]
+        return encode([REFUSED, [names, args, attributes]], self._records, version)
 
     def _or_type(self, value: Any) -> Any:
         try:

@@ -87,14 +87,14 @@ class Runner:
             name = signature.name if signature else ""
             self._report(logging.WARNING, name, "malformed", f"malformed command {name!r}: {str(problem)!r:.300}")
             return failure(MALFORMED, reader.field)
-        reply = self._invoke(signature, args, kwargs)
+        reply = self._invoke(signature, args, kwargs, version)
         if is_command:
             self._runs[name] += 1
             if _is_power_of_two(self._runs[name]):
                 self._try_saving(name)
         return reply
 
-    def _invoke(self, signature: Signature, args: tuple[Any, ...], kwargs: dict[str, Any]) -> bytes:
+    def _invoke(self, signature: Signature, args: tuple[Any, ...], kwargs: dict[str, Any], version: int) -> bytes:
         declaration = signature.declaration
         try:
             try:
@@ -106,8 +106,8 @@ class Runner:
                 if not with_text:
                     kind = name_of(type(refusal))
                     self._report(logging.WARNING, signature.name, kind, f"{signature.name} raised {refusal!r:.300}")
-                return signature.encode_refusal(refusal, with_text)
-            return signature.encode_result(result)
+                return signature.encode_refusal(refusal, with_text, version)
+            return signature.encode_result(result, version)
         except Exception as raised:
             if declaration.is_command and is_local_fault(raised):
                 raise

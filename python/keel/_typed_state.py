@@ -7,7 +7,7 @@ from typing import Any, Collection, Mapping
 
 from ._typed_annotations import Catalog, globals_of, since_of, without_marks
 from ._typed_decoding import Reader
-from ._typed_encoding import MUTABLE, Field, QuietDefaults, StateWriter, Unfit, encode, is_record
+from ._typed_encoding import MUTABLE, Field, QuietDefaults, StateWriter, Unfit, encode, encode_default, is_record
 
 _START = b"\x83\1"  # an array of three, and the format
 _PLAIN = Field()
@@ -72,7 +72,7 @@ class State:
             if since > 1:
                 if not hasattr(machine, name):
                     raise Unfit("what is marked with Since needs a first value").within(name)
-                self._fields[name] = Field(since, left_out=encode(getattr(machine, name), self._records))
+                self._fields[name] = Field(since, left_out=encode_default(getattr(machine, name), self._records))
 
     @property
     def first_names(self) -> list[str]:

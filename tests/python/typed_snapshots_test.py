@@ -5,6 +5,7 @@ import functools
 import json
 import re
 import unittest
+from typing import Annotated
 
 import keel
 
@@ -13,6 +14,8 @@ import keel
 class User:
     name: str
     debts: dict = dataclasses.field(default_factory=dict)
+    boss: Annotated[object, keel.Since(2)] = None
+    friends: Annotated[list, keel.Since(2)] = dataclasses.field(default_factory=list)
     is_new = True
 
     def __hash__(self):
@@ -54,7 +57,7 @@ class Snapshots(unittest.TestCase):
         ann.debts.update({"first": 0, bob: 1, "last": 2})
         bob.debts[ann] = 3
         loaded = copy_of(ann)
-        self.assertEqual((list(vars(loaded)), list(loaded.debts.values())), (["name", "debts"], [0, 1, 2]))
+        self.assertEqual((list(vars(loaded)), list(loaded.debts.values())), (list(vars(ann)), [0, 1, 2]))
         self.assertEqual(list(loaded.debts)[1].debts[loaded], 3)
 
     def test_the_deepest_state_that_is_saved_loads(self):
@@ -81,6 +84,13 @@ class Snapshots(unittest.TestCase):
             user = friend
         self.assertIs(user, loaded[0])
         self.assertRaises(ValueError, Holder().load, Holder(trie).save()[:-1])
+
+    def test_objects_may_refer_to_each_other_through_new_fields(self):
+        users = [User(str(number)) for number in range(100)]
+        for user, other in zip(users, users[1:] + users[:1]):
+            user.boss, user.friends = other, [other]
+        loaded = copy_of(users)
+        self.assertTrue(all(user.boss is user.friends[0] is other for user, other in zip(loaded, loaded[1:])))
 
     def test_a_cached_property_is_no_state(self):
         class Cached(Holder):

@@ -360,6 +360,23 @@ class Versions(Quiet):
         self.assertEqual((copy_of(old, self.New).jobs, copy_of(old, self.New).notes), (new.jobs, []))
         self.assertRaises(keel.WrongVersionError, run, new, self.New.clear)
 
+    def test_a_reply_has_no_new_fields_while_the_version_is_old(self):
+        def replies(job, version):
+            class Maker(keel.TypedMachine):
+                kind = type(job)
+
+                @keel.command(raises=ValueError)
+                def make(self, refuses):
+                    if refuses:
+                        raise ValueError(job)
+                    return job
+
+            return [Maker().execute(keel.Command(Maker.make.encode(flag), version=version)) for flag in (False, True)]
+
+        self.assertEqual(replies(self.Job("a", ["tag"]), 1), replies(self.OldJob("a"), 1))
+        self.assertEqual([b"Job" in reply and b"tags" in reply for reply in replies(self.Job("a", ["tag"]), 2)],
+                         [True, True])
+
     def test_new_parts_work_once_the_version_has_risen(self):
         new = self.New()
         run(new, self.New.add, self.Job("a", ["tag"]), 1, "note", version=2)
