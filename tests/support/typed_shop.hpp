@@ -6,6 +6,7 @@
 #include <expected>
 #include <map>
 #include <optional>
+#include <stdexcept>
 #include <string>
 #include <variant>
 #include <vector>
@@ -106,14 +107,25 @@ using ShopMachine = TypedMachine<ShopApi, Shop<2>>;
 
 inline ByteView view_of(std::string_view text) { return std::as_bytes(std::span(text)); }
 
-inline Reply execute(SimpleMachine& machine, std::string_view bytes, std::uint32_t version) {
+inline Reply execute(SimpleMachine& machine, std::string_view bytes, std::uint32_t version,
+                     EntryKind kind = EntryKind::command) {
   return machine.execute({.index = Index(1),
                           .term = Term(1),
-                          .kind = EntryKind::command,
+                          .kind = kind,
                           .bytes = view_of(bytes),
                           .envelope = {},
                           .context = {},
                           .version = version});
+}
+
+// Like a node, which executes only what `version_needed_for` has let pass. Otherwise the result is that function's message.
+inline Reply check_and_execute(SimpleMachine& machine, std::string_view bytes, std::uint32_t version) {
+  try {
+    if (machine.version_needed_for(view_of(bytes)) > version) return "wrong version";
+  } catch (const std::invalid_argument& refusal) {
+    return refusal.what();
+  }
+  return execute(machine, bytes, version);
 }
 
 }  // namespace keel::test

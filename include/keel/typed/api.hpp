@@ -138,11 +138,14 @@ class TypedApi {
     static_assert(CallOf<T>::is_command, "a timer needs a command, not a query");
     std::uint32_t needed = 0;
     std::string bytes;
+    bool is_readable = false;  // a timer that is not would stop every replica
     const bool is_encoded = detail::try_encoding([&] {
       needed = needed_for(later);
-      bytes = encode_for(later, needed, needed);  // the same bytes in every release
+      bytes = encode_for(later, needed, detail::checked_timer);
+      T copy{};
+      is_readable = CallEncoding::decode(detail::parse_call(bytes).value().value, needed, copy);
     });
-    if (!is_encoded) return fail(ErrorCode::invalid, "the codec refuses this timer's command");
+    if (!is_encoded || !is_readable) return fail(ErrorCode::invalid, "the codec refuses this timer's command");
     if (needed > running.version)
       return fail(ErrorCode::wrong_version, "this timer's command needs a later machine version than the cluster has");
     return running.schedule(id, when, bytes);

@@ -19,6 +19,15 @@
 namespace keel {
 namespace detail {
 
+// A node reports every exception of `version_needed_for` as `invalid`, with words of its own before the message.
+inline Error unwrap_refusal(Error error, std::string_view name) {
+  if (error.code != ErrorCode::invalid) return error;
+  for (const ReplyStatus status : {ReplyStatus::unknown, ReplyStatus::malformed}) {
+    if (Error own = error_for(status, name); error.message.ends_with(own.message)) return own;
+  }
+  return error;
+}
+
 // Turns the outcome of a plain call into that of a `T`, and passes it to `handler`.
 template <class Api, class T, class Handler>
 struct ReplyDecoder {
@@ -27,8 +36,9 @@ struct ReplyDecoder {
   }
   void operator()(Result<std::string> reply) {
     using Decoded = Result<typename Api::template ResultOf<T>>;
+    constexpr std::string_view name = Api::template CallOf<T>::name;
     std::move(handler)(reply ? Api::template decode_reply<T>(*reply)
-                             : Decoded(std::unexpect, std::move(reply).error()));
+                             : Decoded(std::unexpect, unwrap_refusal(std::move(reply).error(), name)));
   }
 
   Handler handler;

@@ -2,10 +2,7 @@
 #pragma once
 
 #include <algorithm>
-#include <atomic>
-#include <bit>
 #include <cstdint>
-#include <cstdio>
 #include <optional>
 #include <stdexcept>
 #include <string>
@@ -19,14 +16,19 @@
 namespace keel {
 namespace detail {
 
-// Only the 1st, 2nd, 4th and so on in this process, or any client could fill the log.
-inline void print_unreadable(const Command& command) {
-  static std::atomic<std::uint64_t> count = 0;
-  if (!std::has_single_bit(++count)) return;
-  std::fprintf(stderr,
-               "keel: the typed command at index %s is unknown or malformed, and has no effect. If an earlier release "
-               "has accepted it, put back that release's names and fields\n",
-               std::to_string(command.index.value()).c_str());
+// Whether `version_needed_for` or TypedApi::schedule has decoded this call before, in whichever release accepted it. Neither
+// sees a timer that was set with plain bytes, or an entry of Keel's own.
+inline bool was_accepted(const Command& command, const TypedCall& call) {
+  if (command.is_timer()) return call.callers_version == checked_timer;
+  return command.kind == EntryKind::command || command.kind >= EntryKind::application;
+}
+
+inline std::string unreadable_message(const Command& command, const TypedCall& call) {
+  return "cannot decode the command '" + std::string(call.name) + "' at index " +
+         std::to_string(command.index.value()) +
+         ", which another release has accepted. Start that release, or give this one the same names and fields and "
+         "mark new fields with keel::since. As a last resort, skip_entry drops the command: see "
+         "docs/guide/troubleshooting.md";
 }
 
 }  // namespace detail
@@ -37,8 +39,11 @@ inline void print_unreadable(const Command& command) {
 //   std::int64_t answer(const Balance& query) const;
 //
 // The rules of SimpleMachine::execute apply: an exception stops the machine, so return a refusal as a result, such as a
-// std::expected. An unknown or malformed command gets an error reply, and does not reach the state. A snapshot is the `State`
-// in the encoding of the API's codec.
+// std::expected. A snapshot is the `State` in the encoding of the API's codec.
+//
+// `version_needed_for` keeps unknown and malformed commands out of the log, so a wrapper or an override must call it. If one is
+// in the log, another release has accepted it, and the machine stops rather than lose it. Bytes that are no typed call at all get
+// an error reply.
 template <class Api, class State>
 class TypedMachine : public SimpleMachine {
   using Codec = Api::Encoding;
@@ -72,7 +77,11 @@ class TypedMachine : public SimpleMachine {
       }
     });
     const auto status = static_cast<detail::ReplyStatus>(reply[1]);
-    if (status == detail::ReplyStatus::unknown || status == detail::ReplyStatus::malformed) report_unreadable(command);
+    if (status == detail::ReplyStatus::unknown || status == detail::ReplyStatus::malformed) {
+      const auto call = detail::parse_call(command.text());
+      if (call && detail::was_accepted(command, *call))
+        throw std::runtime_error(detail::unreadable_message(command, *call));
+    }
     return reply;
   }
 
@@ -100,21 +109,38 @@ class TypedMachine : public SimpleMachine {
 
   // Return a lower one to keep the way back to the previous release open.
   [[nodiscard]] std::uint32_t machine_version() const override { return Api::version; }
+  // Throws std::invalid_argument for an unknown or malformed command, which the node then refuses.
   [[nodiscard]] std::uint32_t version_needed_for(ByteView command) const override {
     const auto call = detail::parse_call({reinterpret_cast<const char*>(command.data()), command.size()});
-    return call ? call->version : 1;
+    if (!call) return 1;
+    if (call->version > Api::version) return call->version;
+    const auto status = decode<true>(*call, [](auto /*declaration*/, auto& /*value*/) {});
+    if (status != detail::ReplyStatus::done) throw std::invalid_argument(detail::error_for(status, call->name).message);
+    return call->version;
   }
 
  protected:
   // For Splittable::split, which takes the child's part from here and returns `TypedMachine(std::move(part)).snapshot()`.
   [[nodiscard]] State& mutable_state() { return state_; }
 
-  // Called for an unknown or malformed command. Either a client has another TypedApi, or this release has renamed a command or
-  // changed its fields, and is dropping what was acknowledged. Writes to standard error, unless you override it.
-  virtual void report_unreadable(const Command& command) { detail::print_unreadable(command); }
-
  private:
-  // A call is read as the release of its own version would read it, so all releases give the same reply.
+  // Passes the call's declaration and value to `use`. A call is read as the release of its own version would read it, so all
+  // releases give the same verdict.
+  template <bool IsCommand, class Use>
+  static detail::ReplyStatus decode(const detail::TypedCall& call, Use use) {
+    using enum detail::ReplyStatus;
+    detail::ReplyStatus status = unknown;
+    Api::visit(call.name, [&]<class Call>(Call declaration) {
+      if constexpr (Call::is_command == IsCommand) {
+        if (Call::since > call.version) return;
+        typename Call::Value value{};
+        status = Api::CallEncoding::decode(call.value, call.version, value) ? done : malformed;
+        if (status == done) use(declaration, value);
+      }
+    });
+    return status;
+  }
+
   template <bool IsCommand, class Run>
   static std::string dispatch(std::string_view bytes, std::uint32_t version, Run run) {
     using enum detail::ReplyStatus;
@@ -122,19 +148,14 @@ class TypedMachine : public SimpleMachine {
     if (!call) return detail::begin_reply(malformed);
     if (call->version > version) return detail::begin_reply(too_new);
     std::string reply;
-    Api::visit(call->name, [&]<class Call>(Call /*declaration*/) {
-      if constexpr (Call::is_command == IsCommand) {
-        if (Call::since <= call->version) reply = reply_to<Call>(*call, std::min(version, call->callers_version), run);
-      }
+    const auto status = decode<IsCommand>(*call, [&]<class Call>(Call /*declaration*/, Call::Value& value) {
+      reply = reply_to<Call>(value, std::min(version, call->callers_version), run);
     });
-    return reply.empty() ? detail::begin_reply(unknown) : std::move(reply);
+    return status == done ? std::move(reply) : detail::begin_reply(status);
   }
 
   template <class Call, class Run>
-  static std::string reply_to(const detail::TypedCall& call, std::uint32_t version, Run& run) {
-    typename Call::Value value{};
-    if (!Api::CallEncoding::decode(call.value, call.version, value))
-      return detail::begin_reply(detail::ReplyStatus::malformed);
+  static std::string reply_to(Call::Value& value, std::uint32_t version, Run& run) {
     static_assert(std::is_same_v<std::remove_cvref_t<decltype(run(value))>, typename Call::Returns>,
                   "execute and answer must return the type that the TypedApi declares");
     std::string reply = detail::begin_reply(detail::ReplyStatus::done, version);

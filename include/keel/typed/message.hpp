@@ -23,6 +23,9 @@ struct TypedCall {
   std::string_view value;
 };
 
+// The caller's version in a timer that TypedApi::schedule has set.
+inline constexpr std::uint32_t checked_timer = 0xffff'ffff;
+
 // An encoded result or state, with the fields of this version.
 struct TypedValue {
   std::uint32_t version = 1;
@@ -43,5 +46,10 @@ enum class ReplyStatus : std::uint8_t { done, unknown, malformed, too_new };
 [[nodiscard]] std::optional<TypedValue> parse_snapshot(std::string_view bytes);
 
 [[nodiscard]] std::unexpected<Error> undecodable_reply(std::string_view name);
+
+// What a caller gets for a status other than `done`.
+[[nodiscard]] inline Error error_for(ReplyStatus status, std::string_view name) {
+  return parse_reply(begin_reply(status), name).error();
+}
 
 }  // namespace keel::detail

@@ -133,7 +133,10 @@ TEST_F(TypedCalls, WorkOnGroups) {
   Client client = Client::open({.servers = {host.client_address()}, .cluster = "shops"}).value();
   const auto shop = typed<ShopMachine>(host.group(7).value());
   const auto remote = typed<ShopApi>(client.group(7));
+  using Other = TypedApi<CerealCodec, 1, TypedCommand<"steal", Take>>;
+  EXPECT_EQ(typed<Other>(*host.group(7)).submit(Take{}).get().error().code, ErrorCode::unsupported);
   expect_commands_work(shop);
+  EXPECT_EQ(typed<Other>(client.group(7)).submit(Take{}).get().error().code, ErrorCode::unsupported);
   expect_commands_work(remote);
   expect_commands_work(typed<ShopApi>(host.group(7)->open_session().get().value()));
 

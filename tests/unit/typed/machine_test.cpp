@@ -88,6 +88,12 @@ struct Limited {
   static void execute(Clear /*clear*/) {}
 };
 
+// Can be written, but not read.
+struct Picky {
+  void save(auto& /*archive*/) const {}
+  void load(auto& /*archive*/) { throw std::runtime_error("no"); }
+};
+
 TEST(TypedBytes, NeverChange) {
   EXPECT_EQ(ShopApi::encode(Take{"hat"}), "T\1\0\0\0\2\0\0\0\4take\3hat"s);
   EXPECT_EQ(encoded(std::tuple(true, 'a', 300u, -2, 1.0f, std::vector<std::int64_t>{1, -1})),
@@ -156,8 +162,8 @@ TEST(TypedMachine, ReturnsAndSavesTheDeepestCommand) {
   TypedMachine<BoardApi, Board> loaded;
   ASSERT_TRUE(loaded.load(machine.save().value()));
   EXPECT_EQ(loaded.state().pinned.at(0).at(0), deep);
-  const Reply reply = execute(machine, detail::begin_call(1, 1, "pin") + encoded(thread_of(129)), 1);
-  EXPECT_EQ(BoardApi::decode_reply<Note>(reply).error().code, ErrorCode::invalid);
+  const std::string too_deep = detail::begin_call(1, 1, "pin") + encoded(thread_of(129));
+  EXPECT_THROW((void)machine.version_needed_for(view_of(too_deep)), std::invalid_argument);
 }
 
 TEST(TypedMachine, GoesOnIfAResultOrATimerCannotBeEncoded) {
@@ -165,38 +171,42 @@ TEST(TypedMachine, GoesOnIfAResultOrATimerCannotBeEncoded) {
   const Error error = BoardApi::decode_reply<Grow>(execute(machine, BoardApi::encode(Grow{600}), 1)).error();
   EXPECT_EQ(error, (Error{ErrorCode::failed, "'grow' has run, but the codec refuses its result"}));
   EXPECT_EQ(BoardApi::schedule(Command{}, "id", WallTime(), thread_of(129)).error().code, ErrorCode::invalid);
+  using PickyApi = TypedApi<CerealCodec, 1, TypedCommand<"picky", Picky>>;
+  EXPECT_EQ(PickyApi::schedule(Command{}, "id", WallTime(), Picky{}).error().code, ErrorCode::invalid);
 }
 
-TEST(TypedMachine, ReportsCommandsThatItDrops) {
-  struct Counting : ShopMachine {
-    void report_unreadable(const Command& /*command*/) override { ++reports; }
-    int reports = 0;
-  } machine;
-  for (const std::string& bytes :
-       {ShopApi::encode(Take{"hat"}), ShopApi::encode(Take{"hat"}) + "x", BoardApi::encode(Grow{})})
-    test::execute(machine, bytes, 2);
-  EXPECT_EQ(machine.reports, 2);
-}
-
-TEST(TypedMachine, AnswersMalformedAndUnknownCommandsWithErrors) {
+TEST(TypedMachine, RefusesMalformedAndUnknownCommandsAndStopsAtThoseInTheLog) {
   ShopMachine machine;
-  const auto code_for = [&](const std::string& bytes) {
-    return ShopApi::decode_reply<Note>(execute(machine, bytes, 2)).error().code;
-  };
   const Note note{.is_urgent = true, .content = 1.5, .times = {{{7, std::chrono::seconds(1)}}}, .replies = {{}}};
+  const std::string head = detail::begin_call(1, 1, "note");
   const std::string whole = ShopApi::encode(note);
-  for (std::size_t size = 0; size < whole.size(); ++size)
-    EXPECT_EQ(code_for(whole.substr(0, size)), ErrorCode::invalid) << size;
-  EXPECT_EQ(code_for(whole + "x"), ErrorCode::invalid);
-  std::string deep = detail::begin_call(1, 1, "note");
+  std::vector<std::string> unreadable{head, whole + "x", detail::begin_call(1, 1, "steal"), ShopApi::encode(Count{})};
   for (int level = 0; level < 100'000; ++level)
-    deep += "\0\0\0\1\1"s;
-  EXPECT_EQ(code_for(deep), ErrorCode::invalid);
-  EXPECT_EQ(code_for(detail::begin_call(1, 1, "steal")), ErrorCode::unsupported);
-  EXPECT_EQ(code_for(ShopApi::encode(Count{})), ErrorCode::unsupported);
-  EXPECT_EQ(ShopApi::decode_reply<Note>(machine.answer(whole)).error().code, ErrorCode::unsupported);
-  EXPECT_EQ(ShopApi::decode_reply<Note>("a plain reply").error().code, ErrorCode::failed);
+    unreadable[0] += "\0\0\0\1\1"s;
+  for (std::size_t size = head.size(); size < whole.size(); ++size)
+    unreadable.push_back(whole.substr(0, size));
+  for (const std::string& bytes : unreadable) {
+    EXPECT_THROW((void)machine.version_needed_for(view_of(bytes)), std::invalid_argument) << bytes.size();
+    EXPECT_THROW(execute(machine, bytes, 2), std::runtime_error) << bytes.size();
+  }
   EXPECT_EQ(run(machine, note).value(), note);
+}
+
+TEST(TypedMachine, AnswersWithAnErrorWhatNoReleaseHasAccepted) {
+  ShopMachine machine;
+  const auto code_of = [](const Reply& reply) { return ShopApi::decode_reply<Note>(reply).error().code; };
+  const std::string unknown = detail::begin_call(1, 1, "steal");
+  for (std::size_t size = 0; size < unknown.size(); ++size)
+    EXPECT_EQ(code_of(check_and_execute(machine, unknown.substr(0, size), 2)), ErrorCode::invalid) << size;
+  for (const EntryKind kind : {EntryKind::session, EntryKind::split, EntryKind::timer})
+    EXPECT_EQ(code_of(execute(machine, unknown, 2, kind)), ErrorCode::unsupported);
+  EXPECT_EQ(code_of(machine.answer(ShopApi::encode(Note{}))), ErrorCode::unsupported);
+  EXPECT_EQ(code_of("a plain reply"), ErrorCode::failed);
+}
+
+TEST(TypedMachine, StopsAtATypedTimerThatItCannotDecode) {
+  ShopMachine machine;
+  EXPECT_THROW(execute(machine, "T\1\0\0\0\xff\xff\xff\xff\5steal"s, 2, EntryKind::timer), std::runtime_error);
 }
 
 TEST(TypedVersions, BothReleasesAgreeWhileTheVersionIsOld) {
@@ -214,7 +224,7 @@ TEST(TypedVersions, BothReleasesAgreeWhileTheVersionIsOld) {
   for (std::string bytes : {ShopApi::encode(Clear{}), ShopApi::encode(Stock<2>{{{"sock"}, {"tie", "red"}}})}) {
     expect_agreement(bytes, 2);
     bytes[1] = 1;  // claims to need less
-    expect_agreement(bytes, 1);
+    EXPECT_EQ(check_and_execute(older, bytes, 1), check_and_execute(newer, bytes, 1));
   }
   EXPECT_EQ(newer.state().answer(Count{}), 2u);
   EXPECT_EQ(run(newer, Clear{}, 1).error().code, ErrorCode::wrong_version);
