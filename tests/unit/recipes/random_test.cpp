@@ -1,5 +1,4 @@
 // The recipes under random faults: maps and counters are linearizable, a lock never has two holders, and no job is lost.
-#include <cstdlib>
 #include <map>
 #include <set>
 
@@ -39,7 +38,7 @@ struct NumberModel {
 
 class RecipeRun : private VirtualRecipes {
  public:
-  explicit RecipeRun(std::uint64_t seed) : VirtualRecipes(seed), random_(seed) {}
+  explicit RecipeRun(std::uint64_t seed) : VirtualRecipes(seed), random_(seed), has_wrong_clocks_(seed % 4 == 0) {}
 
   void run() {
     found_group();
@@ -52,6 +51,8 @@ class RecipeRun : private VirtualRecipes {
     watch(add_user(), std::nullopt);
     for (int fault = 0; fault < 6; ++fault)
       strike();
+    if (random_.chance(0.3)) join(leader_or_any());
+    run_for(2s);
     is_ending_ = true;
     run_for(25s);
     check_end(add_user());
@@ -79,26 +80,45 @@ class RecipeRun : private VirtualRecipes {
     return {.wait = wait, .timeout = some_timeout(), .stop = stop.get_token()};
   }
 
-  void strike() {
+  std::uint64_t leader_or_any() {
     const std::uint64_t leader = leader_of(1);
-    const std::uint64_t host = leader != 0 && random_.chance(0.7) ? leader : random_.between(std::uint64_t{1}, size());
+    return leader != 0 && random_.chance(0.7) ? leader : random_.between(std::uint64_t{1}, size());
+  }
+
+  void strike() {
+    enum class Fault : std::uint8_t { kill, power, all_power, isolate, mute_user, deafen_user, full_disk, slow_disk };
+    const auto fault = static_cast<Fault>(random_.below(std::uint64_t{8}));
+    const std::uint64_t host = leader_or_any();
     const std::uint64_t user = first_user + random_.below(users + 1);
-    const std::uint64_t kind = random_.below(std::uint64_t{6});
+    sim::SimMedia& disk = server(host).computer.media;
     const auto set_cuts = [&](bool is_cut) {
-      if (kind == 3) set_isolated(host, is_cut);
-      if (kind >= 4) set_user_cut(user, kind == 4, is_cut);
+      if (fault == Fault::isolate) set_isolated(host, is_cut);
+      if (fault == Fault::mute_user || fault == Fault::deafen_user)
+        set_user_cut(user, fault == Fault::mute_user, is_cut);
     };
+    if (has_wrong_clocks_) disturb_clock();
+    if (fault == Fault::kill) kill(host);
+    if (fault == Fault::full_disk) disk.set_capacity(disk.used_bytes() + random_.below(std::uint64_t{200'000}));
+    if (fault == Fault::slow_disk) disk.slow_down(random_.between(1ms, 500ms));
     for (std::uint64_t id = 1; id <= size(); ++id) {
-      if (kind == 0 && id == host) kill(id);
-      if (kind == 2 || (kind == 1 && id == host)) cut_power(id);
+      if (fault == Fault::all_power || (fault == Fault::power && id == host)) cut_power(id);
     }
     set_cuts(true);
     run_for(random_.between(10ms, 5s));
     set_cuts(false);
+    disk.heal();
     for (std::uint64_t id = 1; id <= size(); ++id) {
-      if (!is_up(id)) start(id);
+      if (!runs(id)) start(id);
     }
     run_for(random_.between(100ms, 3s));
+  }
+
+  // One host's clock is wrong at a time. Leases may then end early, but tokens must still keep holders apart.
+  void disturb_clock() {
+    server(wrong_host_).computer.clock.shift_wall(-wrong_by_);
+    wrong_host_ = leader_or_any();
+    wrong_by_ = random_.chance(0.5) ? random_.between(Duration(-8s), Duration(8s)) : Duration(1h);
+    server(wrong_host_).computer.clock.shift_wall(wrong_by_);
   }
 
   // Returns the completion of an operation, which `result_in` gives its result.
@@ -156,24 +176,28 @@ class RecipeRun : private VirtualRecipes {
 
   void use_lock(RecipeUser& user) {
     const LockOptions lock{.lease = random_.pick(std::array<Duration, 2>{300ms, 3s})};
-    user.lock().acquire(lock, some_wait(), [this, &user](Result<std::optional<HeldLock>> acquired) {
-      if (!acquired || !*acquired) return again(user, &RecipeRun::use_lock);
-      const auto held = std::make_shared<HeldLock>(std::move(**acquired));
-      const auto other = holder_.lock();
-      if (held->is_held()) {
-        EXPECT_FALSE(other != nullptr && other->is_held()) << "two holders";
-        EXPECT_GT(held->token(), std::exchange(last_token_, held->token()));
-        holder_ = held;
-      }
-      const Duration longest = random_.chance(0.3) ? 4000ms : 50ms;
-      later(random_.between(0ms, longest), [this, &user, held] { again(user, &RecipeRun::use_lock); });
-    });
+    user.lock().acquire(
+        lock, some_wait(), [this, &user, before = last_token_](Result<std::optional<HeldLock>> acquired) {
+          if (!acquired || !*acquired) return again(user, &RecipeRun::use_lock);
+          const auto held = std::make_shared<HeldLock>(std::move(**acquired));
+          EXPECT_GT(held->token(), before);
+          EXPECT_TRUE(tokens_.insert(held->token()).second) << "two holders have one token";
+          const auto other = holder_.lock();
+          if (held->is_held() && !has_wrong_clocks_) {
+            EXPECT_FALSE(other != nullptr && other->is_held()) << "two holders";
+            EXPECT_GT(held->token(), last_token_);
+            holder_ = held;
+          }
+          last_token_ = std::max(last_token_, held->token());
+          const Duration longest = random_.chance(0.3) ? 4000ms : 50ms;
+          later(random_.between(0ms, longest), [this, &user, held] { again(user, &RecipeRun::use_lock); });
+        });
   }
 
   void put_job(RecipeUser& user) {
     const std::string payload = std::to_string(++ticks_);
     const Duration delay = random_.chance(0.3) ? 1s : 0s;
-    earliest_[payload] = now() + delay - 1ms;
+    earliest_[payload] = now() + delay - (has_wrong_clocks_ ? delay : 1ms);
     user.queue().put(payload, delay, {some_timeout()}, [this, &user, payload](const Result<std::uint64_t>& id) {
       if (id) accepted_.insert(payload);
       if (!id && outcome_of(id.error().code) != Outcome::unknown) earliest_.erase(payload);
@@ -224,7 +248,7 @@ class RecipeRun : private VirtualRecipes {
                          [](const auto& call) { return call.interval.called != 0; });
     EXPECT_GT(calls.size(), 20u) << name;
     const NumberModel model;
-    EXPECT_NE(sim::Linearizer(model, calls).check(0, 2'000'000).verdict, sim::Verdict::violation) << name;
+    EXPECT_EQ(sim::Linearizer(model, calls).check(0, 20'000'000).verdict, sim::Verdict::linearizable) << name;
   }
 
   void check_end(RecipeUser& user) {
@@ -245,6 +269,9 @@ class RecipeRun : private VirtualRecipes {
   }
 
   sim::Random random_;
+  const bool has_wrong_clocks_;
+  std::uint64_t wrong_host_ = 1;
+  Duration wrong_by_{};
   bool is_ending_ = false;
   std::uint64_t ticks_ = 0;
 
@@ -255,6 +282,7 @@ class RecipeRun : private VirtualRecipes {
 
   std::weak_ptr<HeldLock> holder_;
   std::uint64_t last_token_ = 0;
+  std::set<std::uint64_t> tokens_;  // of the lock and of deliveries
 
   // Jobs, by their payloads.
   std::map<std::string, sim::SimTime> earliest_;
@@ -263,17 +291,12 @@ class RecipeRun : private VirtualRecipes {
   std::set<std::string> worked_;
   std::map<std::string, std::uint64_t> last_delivery_;
   std::multimap<std::string, std::uint64_t> acknowledged_;
-  std::set<std::uint64_t> tokens_;
 };
 
 // KEEL_RECIPE_SEEDS sets the number of seeds.
 TEST(RandomRecipes, KeepTheirPromisesUnderFaults) {
-  const auto number_in = [](const char* variable, std::uint64_t usual) {
-    const char* const text = std::getenv(variable);
-    return text == nullptr ? usual : std::stoull(text);
-  };
-  const std::uint64_t first = number_in("KEEL_SEED_BASE", 1);
-  for (std::uint64_t seed = first; seed < first + number_in("KEEL_RECIPE_SEEDS", seed_count(4)); ++seed) {
+  const std::uint64_t first = number_in_environment("KEEL_SEED_BASE", 1);
+  for (std::uint64_t seed = first; seed < first + number_in_environment("KEEL_RECIPE_SEEDS", seed_count(4)); ++seed) {
     RecipeRun(seed).run();
     ASSERT_FALSE(HasFailure()) << "seed " << seed;
   }
