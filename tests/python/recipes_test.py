@@ -10,7 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import keel
-from keel.recipes import Change, QueueSize
+from keel.recipes import Change, QueueSize, Token
 from sole import LONG, Sole, Text, until
 
 SCHEDULER = Path(__file__).resolve().parents[2] / "examples/python/scheduler.py"
@@ -19,6 +19,11 @@ SCHEDULER = Path(__file__).resolve().parents[2] / "examples/python/scheduler.py"
 def elsewhere(call):
     """As a web server's pool would run it for one request."""
     return contextvars.Context().run(call)
+
+
+def lose(token):
+    token._release()
+    token._is_released = False
 
 
 class Recipes(Sole):
@@ -175,10 +180,6 @@ class Recipes(Sole):
         self.assertIsNone(lock.holder())
 
     def test_a_holder_that_has_lost_the_lock_does_not_release_its_successor(self):
-        def lose(token):
-            token._release()
-            token._is_released = False
-
         lock = self.cluster.lock("l", lease=LONG)
         for acquire, release in (lock.acquire, lock.release), (lock.__enter__, lambda: lock.__exit__(None)):
             lose(elsewhere(acquire))
@@ -195,6 +196,36 @@ class Recipes(Sole):
 
         asyncio.run(acquire_twice())
         self.assertIsNone(lock.holder())
+
+    def test_a_loss_that_the_program_has_seen_does_not_keep_the_next_token_from_its_release(self):
+        lock = self.cluster.lock("l", lease=LONG)
+        for look in (lambda token: token.is_held), (lambda token: asyncio.run(token.wait_async())), Token.wait:
+            lost = elsewhere(lock.acquire)
+            lose(lost)
+            look(lost)
+            successor = elsewhere(lock.acquire)
+            elsewhere(lock.release)
+            self.assertFalse(successor.is_held)
+
+    def test_a_holder_that_has_seen_its_loss_does_not_release_its_successor(self):
+        lock = self.cluster.lock("l", lease=LONG)
+        own = lock.acquire()
+        lose(own)
+        own.wait()
+        first = elsewhere(lock.acquire)
+        self.assertRaises(keel.ConflictError, lock.release)
+        self.assertTrue(first.is_held)
+
+        async def main():
+            waiting = elsewhere(lambda: asyncio.ensure_future(lock.acquire_async()))
+            await asyncio.sleep(0)
+            lose(first)
+            first.wait()
+            second = await waiting
+            self.assertRaises(keel.ConflictError, elsewhere, lock.release)
+            self.assertTrue(second.is_held)
+
+        asyncio.run(main())
 
     def test_a_release_that_was_refused_can_be_repeated(self):
         lock = self.cluster.lock("l", lease=LONG)
@@ -265,6 +296,13 @@ class Recipes(Sole):
         self.assertEqual(jobs.size(), QueueSize(ready=0, delayed=1, taken=0))
         self.assertIsNone(jobs.take(timeout=0))
 
+    def test_a_job_is_extended_by_the_lease_that_it_was_taken_with(self):
+        jobs = self.cluster.queue("q")
+        jobs.put("work")
+        for extend in (lambda job: job.extend()), (lambda job: asyncio.run(job.extend_async())):
+            self.assertTrue(extend(jobs.take(lease=0.1, timeout=25)))  # it would not be back after the usual lease
+        self.assertEqual(jobs.take(timeout=25).deliveries, 3)
+
     def test_closing_ends_waits_and_the_state_lasts(self):
         self.assertEqual(self.cluster.counter("n").add(-2**63), -2**63)
         self.assertRaises(keel.TooLargeError, self.cluster.counter("n").add, -1)
@@ -295,6 +333,21 @@ class Removal(Sole):
             calls = removed.queue("q").take, removed.lock("l").acquire, removed.map("m").watch(after=0).next
             for call in [pool.submit(each) for each in calls]:
                 self.assertRaisesRegex(keel.FailedError, "was removed[^;]*;[^;]*$", call.result)
+
+
+class Outage(Sole):
+    def test_a_release_without_an_answer_raises_nothing_that_would_make_the_caller_release_again(self):
+        cluster = self.open(recipes=True, client_listen="127.0.0.1:0")
+        with keel.Client([cluster.status().client_address], cluster="test") as client:
+            first, second = (client.lock(name, lease=LONG) for name in "ab")
+            tokens = first.acquire(), second.acquire()
+            cluster.close()
+            with self.assertLogs("keel") as logs:
+                first.release(timeout=0.01)
+                asyncio.run(second.release_async(timeout=0.01))
+            self.assertEqual(sum("cannot release" in line for line in logs.output), 2)
+            self.assertFalse(any(token.is_held for token in tokens))
+            self.assertRaises(keel.Error, tokens[0].release, timeout=0.01)
 
 
 class Restarts(Sole):

@@ -27,6 +27,8 @@ class Token(int):
     _handle: Handle
     _end: "Future[None]"
     _is_released = False
+    _was_seen_ended = False
+    _is_given_up = False  # the program has seen its end, and then acquired the lock again
 
     def _hold(self, address: int) -> "Token":
         """The lock is released when the token is gone."""
@@ -38,15 +40,20 @@ class Token(int):
     @property
     def is_held(self) -> bool:
         """False for good once the lock is released, or its lease may have run out."""
-        return not self._handle.is_inherited() and bool(functions()["held_lock_is_held"](self._handle))
+        if self._handle.is_inherited() or not functions()["held_lock_is_held"](self._handle):
+            self._was_seen_ended = True
+        return not self._was_seen_ended
 
     def wait(self, timeout: float | None = None) -> bool:
         """Waits until the lock is released or lost, but at most `timeout`. Returns whether it is."""
-        return not self.is_held or self._end.finished.wait(timeout)
+        if self.is_held and self._end.finished.wait(timeout):
+            self._was_seen_ended = True
+        return self._was_seen_ended
 
     async def wait_async(self) -> None:
         if self.is_held:
             await self._end.finished.wait_async()
+            self._was_seen_ended = True
 
     def release(self, *, timeout: float | None = None) -> None:
         """After an error, the next waiter gets the lock when the lease runs out. It may be repeated."""
@@ -119,21 +126,30 @@ class Lock(Named):
 
     def acquire(self, *, timeout: float | None = None) -> Token | None:
         """None if the lock is still taken after `timeout`, which may be 0. Release it here, or with the token."""
-        return self._note(_caller(), self._acquire(timeout).wait())
+        return self._note(_caller(), self._seen_ended(), self._acquire(timeout).wait())
 
     def acquire_async(self, *, timeout: float | None = None) -> Coroutine[Any, Any, Token | None]:
         async def acquire(caller: _Caller) -> Token | None:
-            return self._note(caller, await self._acquire(timeout).wait_async())
+            return self._note(caller, self._seen_ended(), await self._acquire(timeout).wait_async())
 
         return acquire(_caller())  # asyncio.wait_for may run the coroutine in another task
 
     def release(self, *, timeout: float | None = None) -> None:
-        """Releases what `acquire` has got. ConflictError if there is nothing, or the lock was lost."""
-        self._held_by(_caller()).release(timeout=timeout)
+        """Releases what `acquire` has got. ConflictError if there is nothing, or the lock was lost.
+
+        Call it only once, because a second call may release the lock of the next thread or task. So, like `with`, it
+        only logs that the cluster has not answered. `Token.release` raises that error, and may be repeated.
+        """
+        check_may_wait()
+        token = self._held_by(_caller())
+        with self._logging_errors():
+            token.release(timeout=timeout)
 
     def release_async(self, *, timeout: float | None = None) -> Coroutine[Any, Any, None]:
         async def release(caller: _Caller) -> None:
-            await self._held_by(caller).release_async(timeout=timeout)
+            token = self._held_by(caller)
+            with self._logging_errors():
+                await token.release_async(timeout=timeout)
 
         return release(_caller())
 
@@ -171,8 +187,13 @@ class Lock(Named):
         return self._await(token_in, "lock_acquire", *self._value, lease_ms=self._lease_ms, timeout=timeout,
                            undo=lambda token: token and token._release())
 
-    def _note(self, caller: _Caller, token: Token | None) -> Token | None:
+    def _seen_ended(self) -> list[Token]:
+        return [each for each in list(self._acquired.values()) if each._was_seen_ended]
+
+    def _note(self, caller: _Caller, ended_before: list[Token], token: Token | None) -> Token | None:
         if token is not None:
+            for each in ended_before:
+                each._is_given_up = True
             tokens, number = self._connection.tokens, int(token)
             tokens[number] = token, self
             token._end.add_done_callback(lambda _: tokens.pop(number, None))
@@ -182,9 +203,9 @@ class Lock(Named):
 
     def _held_by(self, caller: _Caller) -> Token:
         """Another may have acquired it for the caller. The oldest token counts then, because a holder that has lost the
-        lock must not release its successor's."""
+        lock must not release its successor's. But one that has given its token up may never call `release`."""
         tokens = {other: each for other, each in list(self._acquired.items()) if not each._is_released}
-        token = tokens.get(caller) or min(tokens.values(), default=None)
+        token = tokens.get(caller) or min((each for each in tokens.values() if not each._is_given_up), default=None)
         if token is not None and token.is_held:
             return token
         if token is not None:
@@ -204,6 +225,13 @@ class Lock(Named):
         return token
 
     @contextlib.contextmanager
+    def _logging_errors(self) -> Iterator[None]:
+        try:
+            yield
+        except Error as error:
+            logger.warning("cannot release the lock %r, which is free when its lease runs out: %s", self.name, error)
+
+    @contextlib.contextmanager
     def _leaving(self, has_raised: bool) -> Iterator[Token | None]:
         """Gives the token if it is still held. An ExitStack or a generator may leave the block on another thread; the
         oldest token counts then, as in `_held_by`."""
@@ -213,9 +241,8 @@ class Lock(Named):
         token = self._entered.pop(caller)
         try:
             was_held = token.is_held
-            yield token if was_held else None
-        except Error as error:
-            logger.warning("cannot release the lock %r, which is free when its lease runs out: %s", self.name, error)
+            with self._logging_errors():
+                yield token if was_held else None
         finally:
             if not token._is_released:  # also after Ctrl-C
                 with contextlib.suppress(Error):

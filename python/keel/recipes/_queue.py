@@ -38,13 +38,13 @@ class Job:
     `with` raises ConflictError then.
     """
 
-    def __init__(self, queue: "Queue", result: Result) -> None:
+    def __init__(self, queue: "Queue", result: Result, lease: float) -> None:
         """Only for `Queue.take`."""
         self.id: int = result.job.id
         self.token: int = result.job.token  # a fencing token: higher with each delivery
         self.payload = data_in(result)
         self.deliveries: int = result.deliveries  # 1 the first time
-        self._queue = queue
+        self._queue, self._lease = queue, lease
         self._is_settled = False  # the program has acknowledged or returned it
 
     @property
@@ -66,12 +66,12 @@ class Job:
     async def retry_async(self, delay: float = 0, *, timeout: float | None = None) -> bool:
         return await self._call("retry", timeout, delay_ms=_delay_ms(delay)).wait_async()
 
-    def extend(self, lease: float = 30, *, timeout: float | None = None) -> bool:
-        """Keeps the job for `lease` from now on."""
-        return self._call("extend", timeout, lease_ms=_lease_ms(lease)).wait()
+    def extend(self, lease: float | None = None, *, timeout: float | None = None) -> bool:
+        """Keeps the job for `lease` from now on, by default for the one that it was taken with."""
+        return self._extend(lease, timeout).wait()
 
-    async def extend_async(self, lease: float = 30, *, timeout: float | None = None) -> bool:
-        return await self._call("extend", timeout, lease_ms=_lease_ms(lease)).wait_async()
+    async def extend_async(self, lease: float | None = None, *, timeout: float | None = None) -> bool:
+        return await self._extend(lease, timeout).wait_async()
 
     def __enter__(self) -> "Job":
         return self
@@ -97,6 +97,9 @@ class Job:
     def _call(self, name: str, timeout: float | None, **options: int) -> Call[bool]:
         self._is_settled = self._is_settled or name != "extend"
         return self._queue._call(is_ok, f"work_queue_{name}", Receipt(self.id, self.token), timeout=timeout, **options)
+
+    def _extend(self, lease: float | None, timeout: float | None) -> Call[bool]:
+        return self._call("extend", timeout, lease_ms=_lease_ms(self._lease if lease is None else lease))
 
     def _check_kept(self, is_fine: bool) -> None:
         if not is_fine:
@@ -137,7 +140,7 @@ class Queue(Named):
 
     def _take(self, lease: float, timeout: float | None) -> Call[Job | None]:
         def job_in(result: Result) -> Job | None:
-            return Job(self, result) if result.ok else None
+            return Job(self, result, lease) if result.ok else None
 
         return self._await(job_in, "work_queue_take", timeout=timeout, lease_ms=_lease_ms(lease),
                            undo=lambda job: job._give_back(0) if job else None)
