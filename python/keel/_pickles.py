@@ -17,7 +17,7 @@ _LARGEST = 8 << 20  # hashing a pickle of this size holds up the machine for sec
 # Keyed by the exact type, which wakes no proxy or lazy module.
 _ORIGINS: dict[type, str] = {types.ModuleType: "__name__", types.BuiltinFunctionType: "__module__", type: "__module__"}
 _BEGINNING = re.compile(rb"\x80[\x02-\x05]")  # of a pickle, from protocol 2 on
-_LONGEST_HEADER = 64
+_LONGEST_HEADER = 256
 # By their first bytes. Python may be built without any of the modules. 47 selects the formats of zlib and gzip.
 _DECOMPRESSORS = {(b"x", b"\x1f\x8b"): ("zlib", "decompressobj", [47]), (b"BZh",): ("bz2", "BZ2Decompressor", []),
                   (b"\xfd7zXZ",): ("lzma", "LZMADecompressor", [])}
@@ -94,7 +94,7 @@ class _Hasher:
         if value is None or kind is bool or kind is float:
             return b"v%a;" % value
         if kind is type:
-            return b"c" + self.code_of(value.name)
+            return b"c" + self.code_of("set" if value is frozenset else value.name)  # as in a defaultdict(set)
         if id(value) not in self._known:
             self._known[id(value)] = b"cycle;"
             self._known[id(value)] = b"h" + hashlib.blake2b(b"".join(self._parts_of(value)), digest_size=16).digest()
@@ -130,7 +130,8 @@ def _unpacked(state: bytes) -> bytes | None:
 
 def _values_in(state: bytes, header_size: int) -> list[object] | None:
     stream = io.BytesIO(state)
-    values: list[object] = [stream.read(header_size)]
+    stream.seek(header_size)  # the header is left out: it may have the pickle's length or checksum
+    values: list[object] = []
     try:
         while stream.tell() < len(state):
             values.append(_Reader(stream).load())
@@ -146,7 +147,8 @@ def hash_of(state: bytes) -> int | None:
     state = content or state
     if len(state) > _LARGEST:
         raise NotComparable(f"a pickle of more than {_LARGEST >> 20} MiB takes too long to hash")
-    for header_size in sorted({0, *(found.start() for found in _BEGINNING.finditer(state, 0, _LONGEST_HEADER))}):
+    beginnings = [found.start() for found in _BEGINNING.finditer(state, 0, _LONGEST_HEADER)]
+    for header_size in (*beginnings, 0):  # protocols 0 and 1 have no mark
         if values := _values_in(state, header_size):
             return int.from_bytes(_Hasher().code_of(values)[-8:], "little")
     return None

@@ -4,6 +4,7 @@ import bz2
 import collections
 import dataclasses
 import gzip
+import hashlib
 import lzma
 import pickle
 import threading
@@ -153,7 +154,7 @@ class Pickles(Sole):
             cycle.append(cycle)
             return [[text, "a text"], set(order), dict.fromkeys(order), Job(text, frozenset(order)), cycle,
                     collections.defaultdict(list, dict.fromkeys(order)), collections.deque([text, 1.5]),
-                    [Zone(), text]]
+                    [Zone(), text], collections.defaultdict(set, {text: set(order)})]
 
         cases = [((0, 8), "a text"), ((8, 0), " ".join(["a", "text"])), ((0, 9), "b")]
         for protocol in range(pickle.HIGHEST_PROTOCOL + 1):
@@ -165,7 +166,9 @@ class Pickles(Sole):
 
     def test_a_pickle_may_be_packed_or_have_a_header(self):
         pickles = [pickle.dumps(["a text", text]) for text in ("a text", " ".join(["a", "text"]), "another")]
-        for pack in (zlib.compress, gzip.compress, bz2.compress, lzma.compress, base64.b64encode, b"v1\n".__add__):
+        for pack in (zlib.compress, gzip.compress, bz2.compress, lzma.compress, base64.b64encode, b"v1\n".__add__,
+                     lambda state: len(state).to_bytes(4, "big") + state,
+                     lambda state: hashlib.sha256(state).hexdigest().encode() + state):
             one, same, other = (_pickles.hash_of(pack(each)) for each in pickles)
             self.assertTrue(one == same != other, pack)
             self.assertIsNone(_pickles.hash_of(pack(b"Plain text.")))
