@@ -182,7 +182,8 @@ _PYTHON_NAMES: list[tuple[str, Any]] = [
     (r"`(user|history)_(name|number)`", r"`\1`"),
     (r"`(save|load)_piece`", r"`\1_stream`"),
     (r"`sqlite_schema`", "SqliteStore.schema"),
-    (r"(that )?`sqlite_file`", "a SqliteStore"),
+    (r"\b(that|the) (store from )?`sqlite_file`", r"\1 SqliteStore"),
+    (r"`sqlite_file`", "a SqliteStore"),
 ]
 
 

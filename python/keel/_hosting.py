@@ -23,6 +23,7 @@ _SIZE = struct.Struct("Q")
 _SLICE = 0.01  # seconds of work, after which the library hears of the progress
 _PIECE = 1 << 18  # bytes of a snapshot that are passed together
 _UNSUPPORTED = 24
+_LAZY = (inspect.iscoroutinefunction, inspect.isgeneratorfunction, inspect.isasyncgenfunction)
 
 
 class Host:
@@ -265,8 +266,10 @@ def functions_of(machine: Machine | None) -> _abi.Machine:
     """Without `user`, which is the number under which the machine's Host is kept."""
     if not isinstance(machine, Machine):
         raise TypeError(f"the machine must be an instance of keel.Machine, not {machine!r}")
-    if inspect.iscoroutinefunction(machine.execute):
-        raise TypeError("the machine's execute must not be `async`: it runs on a thread without an event loop")
+    for name in ("execute", "load", "load_stream"):
+        method = getattr(machine, name)
+        if any(is_lazy(method) for is_lazy in _LAZY):
+            raise TypeError(f"the machine's {name} must not be `async` or have `yield`: its body would never run")
     has = functools.partial(_has, machine)
     functions: dict[str, Any] = {"version": as_number(machine.machine_version, "machine_version", 32)}
     if has("answer"):

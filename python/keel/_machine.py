@@ -46,8 +46,8 @@ class Command:
         try:
             name, content = as_bytes(id, "id"), as_bytes(data, "data")
             milliseconds = round(min(max(as_seconds(time, "time") * 1000, -2**62), 2**62))
-        except ValueError:  # JSON from any client can have both
-            raise InvalidTimerError("a timer's time must not be NaN, and its text must be valid Unicode") from None
+        except (ValueError, OverflowError):  # JSON from any client can cause these
+            raise InvalidTimerError("a timer needs a time that is a float but not NaN, and valid Unicode") from None
         address = self._executed()
         try:
             check(_abi.with_gil("command_schedule")(address, name, len(name), milliseconds, content, len(content)))
@@ -57,7 +57,10 @@ class Command:
 
     def cancel(self, id: Data) -> bool:
         """Removes a timer. False if there is none."""
-        name = as_bytes(id, "id")
+        try:
+            name = as_bytes(id, "id")
+        except UnicodeEncodeError:  # `schedule` refuses such an id
+            return False
         return bool(_abi.with_gil("command_cancel")(self._executed(), name, len(name)))
 
     def _executed(self) -> int:

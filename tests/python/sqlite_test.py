@@ -101,6 +101,12 @@ class Sqlite(Sole):
         self.open(Bank()).close()
         self.assertRaisesRegex(keel.InvalidError, "belongs to a SqliteStore", self.open, Text())
 
+    def test_a_lost_database_is_noticed(self):
+        with self.open(Bank()) as replica:
+            replica.backup(self.folder / "backup", timeout=LONG)
+        os.remove(self.folder / "data" / "state.db")
+        self.assertRaisesRegex(keel.InvalidError, "has had data .* with the SqliteStore and", self.open, Bank())
+
     def test_metrics_may_read_the_tables(self):
         store = Bank()
         replica = self.open(store, admin_listen="127.0.0.1:0",

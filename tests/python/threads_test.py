@@ -94,16 +94,23 @@ class Threads(Sole):
     def test_a_timer_from_strange_json_ends_only_its_command(self):
         machine = type("Careless", (Text,), {"execute": lambda _, command: command.schedule(*json.loads(command.data))})
         replica = self.open(machine())
-        for arguments in ('["a", NaN]', r'["\ud83d", 1e99]'):
+        for arguments in ('["a", NaN]', r'["\ud83d", 1e99]', f'["a", {10**400}]'):
             with self.assertLogs("keel"):
                 self.assertRegex(replica.submit(arguments, timeout=LONG).text, "^InvalidTimerError")
         self.assertEqual(replica.submit('["a", Infinity]', timeout=LONG).text, "")
 
-    def test_a_coroutine_cannot_execute_commands(self):
-        async def execute(*_):
+    def test_half_a_surrogate_pair_cancels_no_timer(self):
+        machine = type("Careless", (Text,), {"execute": lambda _, command: str(command.cancel("\ud83d"))})
+        self.assertEqual(self.open(machine()).submit("a", timeout=LONG).text, "False")
+
+    def test_a_method_that_would_never_run_is_refused(self):
+        async def coroutine(*_):
             pass
 
-        self.assertRaisesRegex(TypeError, "async", self.open, type("Async", (Text,), {"execute": execute})())
+        for name in ("execute", "load", "load_stream"):
+            for method in (coroutine, lambda *_: (yield)):
+                with self.subTest(name), self.assertRaisesRegex(TypeError, f"{name} must not be `async`"):
+                    self.open(type("Lazy", (Text,), {name: method})()).close()
 
 
 @unittest.skipUnless(importlib.util.find_spec("gevent"), "gevent is not installed for this Python")
