@@ -61,6 +61,10 @@ struct CommandId {
   auto parts() { return std::tie(sender, number); }
 };
 
+// All releases of a claim have this id, so the state knows that a delayed `acquire` is too late. The numbers of other
+// commands begin at 1.
+[[nodiscard]] inline CommandId id_of_release(std::uint64_t claim) { return {.sender = claim}; }
+
 struct Request {
   Operation operation = Operation::get_index;
   std::string name = {};

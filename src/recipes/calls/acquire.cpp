@@ -89,7 +89,7 @@ class Acquisition final : public Call {
     }
     const Status status = answer->outcome.status;
     has_claim_ = status != Status::declined;
-    if (!done_ || (status != Status::done && !request_.waits)) return give_up(std::nullopt);
+    if (!done_ || !has_claim_ || (status == Status::waiting && !request_.waits)) return give_up(std::nullopt);
     if (status == Status::waiting) return wait_in_line();
     if (sender().now() < end_of_lease(request_, sent)) return hand_over(answer->outcome.token, sent);
     if (++late_grants_ < 3) return begin();

@@ -70,7 +70,8 @@ std::optional<Error> Sender::look_for_removal() {
 
 void Exchange::send(Request request, Instant deadline, Completion<Answer> done) {
   request_ = std::move(request);
-  if (!is_query(request_.operation)) request_.id = sender_.next_id();
+  if (!is_query(request_.operation))
+    request_.id = request_.operation == Operation::release ? id_of_release(request_.subject) : sender_.next_id();
   deadline_ = deadline;
   done_ = std::move(done);
   patience_ = first_patience;

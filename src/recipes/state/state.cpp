@@ -77,7 +77,9 @@ Outcome State::carry_out(const Request& command, Step& step) {
   switch (command.operation) {
     case put_item: return maps_.put(command, step);
     case erase_item: return maps_.erase(command, step);
-    case acquire: return locks_.acquire(command, step);
+    case acquire:
+      if (outcomes_.contains(id_of_release(command.subject))) return {Status::declined};
+      return locks_.acquire(command, step);
     case renew: return locks_.renew(command, step);
     case release: return locks_.release(command, step);
     case put_job: return queues_.put(command, step);

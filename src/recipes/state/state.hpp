@@ -20,6 +20,7 @@ class Outcomes {
 
   // The outcome of an earlier copy of the command; `forgotten` if one may have been dropped; empty if there was none.
   [[nodiscard]] std::optional<Outcome> find(const Request& request) const;
+  [[nodiscard]] bool contains(CommandId id) const { return by_id_.contains(id); }
   void add(CommandId id, Index index, Outcome outcome);
 
   void save(ByteWriter& out) const;

@@ -332,13 +332,21 @@ class ScriptedRecipes : public testing::Test, private recipes::Channel {
     log_.push_back({Index(log_.size() + 1), Term(1), time_, EntryKind::timer, {}, recipe_mark});
     state_.expire(log_.back().index, time_);
   }
+  void deliver_delayed() {
+    delays_acquires_ = false;
+    for (std::string& command : std::exchange(delayed_, {}))
+      submit(std::move(command), {}, [](const Result<std::string>&) {});
+  }
 
   TestExecutor executor_;
   recipes::Calls calls_{executor_, *this, 1};
   const Map map_{calls_.mailbox(), "map"};
+  const Lock lock_{calls_.mailbox(), "lock"};
   const WorkQueue queue_{calls_.mailbox(), "queue"};
   WallTime time_{std::chrono::years(50)};
   std::optional<ErrorCode> error_of_puts_;
+  bool delays_acquires_ = false;
+  std::vector<std::string> delayed_;  // their senders have given up
 
  private:
   struct Log final : client::LogSource {
@@ -359,6 +367,10 @@ class ScriptedRecipes : public testing::Test, private recipes::Channel {
   void submit(std::string command, Duration /*timeout*/, Completion<std::string> done) override {
     const recipes::Request request = recipes::decode_request(command).value();
     if (error_of_puts_ && request.operation == recipes::Operation::put_item) return done(fail(*error_of_puts_, "no"));
+    if (delays_acquires_ && request.operation == recipes::Operation::acquire) {
+      delayed_.push_back(std::move(command));
+      return done(fail(ErrorCode::timed_out, "delayed"));
+    }
     const std::string& kept = commands_.emplace_back(std::move(command));
     log_.push_back({Index(log_.size() + 1), Term(1), time_, EntryKind::command, as_bytes(kept)});
     done(encode(state_.execute(request, log_.back().index, time_)));
@@ -388,6 +400,24 @@ TEST_F(ScriptedRecipes, AnErasureDoesNotWaitBehindWritesThatAFullDiskRefuses) {
 TEST_F(ScriptedRecipes, AChangeMayHaveBeenMadeIfItsSessionHasExpired) {
   error_of_puts_ = ErrorCode::session_expired;
   EXPECT_EQ(result_of(map_.put("k", "v", {.timeout = 100ms})).error().code, ErrorCode::timed_out);
+}
+
+TEST_F(ScriptedRecipes, AnAcquireThatArrivesAfterItsCallHasFailedTakesNoLock) {
+  delays_acquires_ = true;
+  EXPECT_EQ(result_of(lock_.acquire({}, {.wait = 0s, .timeout = 100ms})).error().code, ErrorCode::timed_out);
+  ASSERT_FALSE(delayed_.empty());
+  deliver_delayed();
+  EXPECT_FALSE(result_of(lock_.holder()).value());
+}
+
+TEST_F(ScriptedRecipes, AnAcquireThatArrivesAfterItsHolderHasReleasedTakesNoLock) {
+  delays_acquires_ = true;
+  auto held = lock_.acquire({}, {.timeout = 100ms});
+  executor_.advance(1s);
+  delays_acquires_ = false;
+  ASSERT_TRUE(result_of(result_of(std::move(held)).value().value().release()));
+  deliver_delayed();
+  EXPECT_FALSE(result_of(lock_.holder()).value());
 }
 
 TEST_F(ScriptedRecipes, AWorkerNoticesADeadlineThatARepairOfTheLogTimeHasMoved) {
