@@ -6,7 +6,7 @@ import dataclasses
 import functools
 import threading
 import weakref
-from typing import Any, AsyncIterator, Coroutine, Iterator
+from typing import Any, AsyncIterator, Iterator
 
 from .._arguments import Data, as_milliseconds, as_seconds
 from .._calls import begin_with, check_may_wait
@@ -28,7 +28,6 @@ class Token(int):
     _end: "Future[None]"
     _is_released = False
     _was_seen_ended = False
-    _is_given_up = False  # the program has seen its end, and then acquired the lock again
 
     def _hold(self, address: int) -> "Token":
         """The lock is released when the token is gone."""
@@ -122,36 +121,17 @@ class Lock(Named):
         self._lease_ms = as_milliseconds(as_seconds(lease, "lease"), "lease")
         self._timeout, self._value = timeout, sized(value, "value")
         self._entered: dict[_Caller, Token] = {}
-        self._acquired: dict[_Caller, Token] = {}
 
     def acquire(self, *, timeout: float | None = None) -> Token | None:
-        """None if the lock is still taken after `timeout`, which may be 0. Release it here, or with the token."""
-        return self._note(_caller(), self._seen_ended(), self._acquire(timeout).wait())
+        """None if the lock is still taken after `timeout`, which may be 0.
 
-    def acquire_async(self, *, timeout: float | None = None) -> Coroutine[Any, Any, Token | None]:
-        async def acquire(caller: _Caller) -> Token | None:
-            return self._note(caller, self._seen_ended(), await self._acquire(timeout).wait_async())
-
-        return acquire(_caller())  # asyncio.wait_for may run the coroutine in another task
-
-    def release(self, *, timeout: float | None = None) -> None:
-        """Releases what `acquire` has got. ConflictError if there is nothing, or the lock was lost.
-
-        Call it only once, because a second call may release the lock of the next thread or task. So, like `with`, it
-        only logs that the cluster has not answered. `Token.release` raises that error, and may be repeated.
+        Only the token can release it. Threads and tasks share this object, so it could not tell a holder that has lost
+        the lock from its successor.
         """
-        check_may_wait()
-        token = self._held_by(_caller())
-        with self._logging_errors():
-            token.release(timeout=timeout)
+        return self._keep(self._acquire(timeout).wait())
 
-    def release_async(self, *, timeout: float | None = None) -> Coroutine[Any, Any, None]:
-        async def release(caller: _Caller) -> None:
-            token = self._held_by(caller)
-            with self._logging_errors():
-                await token.release_async(timeout=timeout)
-
-        return release(_caller())
+    async def acquire_async(self, *, timeout: float | None = None) -> Token | None:
+        return self._keep(await self._acquire(timeout).wait_async())
 
     def holder(self, *, timeout: float | None = None) -> Holder | None:
         return self._call(_holder_in, "lock_holder", timeout=timeout).wait()
@@ -187,30 +167,12 @@ class Lock(Named):
         return self._await(token_in, "lock_acquire", *self._value, lease_ms=self._lease_ms, timeout=timeout,
                            undo=lambda token: token and token._release())
 
-    def _seen_ended(self) -> list[Token]:
-        return [each for each in list(self._acquired.values()) if each._was_seen_ended]
-
-    def _note(self, caller: _Caller, ended_before: list[Token], token: Token | None) -> Token | None:
+    def _keep(self, token: Token | None) -> Token | None:
         if token is not None:
-            for each in ended_before:
-                each._is_given_up = True
             tokens, number = self._connection.tokens, int(token)
             tokens[number] = token, self
             token._end.add_done_callback(lambda _: tokens.pop(number, None))
-            others = {other: each for other, each in list(self._acquired.items()) if not each._is_released}
-            self._acquired = {**others, caller: token}
         return token
-
-    def _held_by(self, caller: _Caller) -> Token:
-        """Another may have acquired it for the caller. The oldest token counts then, because a holder that has lost the
-        lock must not release its successor's. But one that has given its token up may never call `release`."""
-        tokens = {other: each for other, each in list(self._acquired.items()) if not each._is_released}
-        token = tokens.get(caller) or min((each for each in tokens.values() if not each._is_given_up), default=None)
-        if token is not None and token.is_held:
-            return token
-        if token is not None:
-            token._is_released = True
-        raise ConflictError(f"the lock {self.name!r} was not acquired through this object, or was lost since")
 
     def _check_not_entered(self, lock: "Lock | None") -> None:
         if lock is not None and _caller() in lock._entered:
@@ -225,24 +187,18 @@ class Lock(Named):
         return token
 
     @contextlib.contextmanager
-    def _logging_errors(self) -> Iterator[None]:
-        try:
-            yield
-        except Error as error:
-            logger.warning("cannot release the lock %r, which is free when its lease runs out: %s", self.name, error)
-
-    @contextlib.contextmanager
     def _leaving(self, has_raised: bool) -> Iterator[Token | None]:
         """Gives the token if it is still held. An ExitStack or a generator may leave the block on another thread; the
-        oldest token counts then, as in `_held_by`."""
+        oldest token counts then, because a holder that has lost the lock must not release its successor's."""
         caller = _caller()
         if caller not in self._entered:
             caller = list(self._entered)[0]
         token = self._entered.pop(caller)
         try:
             was_held = token.is_held
-            with self._logging_errors():
-                yield token if was_held else None
+            yield token if was_held else None
+        except Error as error:
+            logger.warning("cannot release the lock %r, which is free when its lease runs out: %s", self.name, error)
         finally:
             if not token._is_released:  # also after Ctrl-C
                 with contextlib.suppress(Error):
