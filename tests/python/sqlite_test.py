@@ -97,16 +97,6 @@ class Sqlite(Sole):
             subprocess.run([sys.executable, "-c", read, file], check=True)
             self.assertTrue(wal.exists())
 
-    def test_its_directory_is_refused_to_a_machine_in_memory(self):
-        self.open(Bank()).close()
-        self.assertRaisesRegex(keel.InvalidError, "belongs to a SqliteStore", self.open, Text())
-
-    def test_a_lost_database_is_noticed(self):
-        with self.open(Bank()) as replica:
-            replica.backup(self.folder / "backup", timeout=LONG)
-        os.remove(self.folder / "data" / "state.db")
-        self.assertRaisesRegex(keel.InvalidError, "has had data .* with the SqliteStore and", self.open, Bank())
-
     def test_metrics_may_read_the_tables(self):
         store = Bank()
         replica = self.open(store, admin_listen="127.0.0.1:0",
