@@ -187,6 +187,106 @@ class Recipes(Sole):
         token.release()
         self.assertIsNone(lock.holder())
 
+    def test_a_name_is_the_same_in_every_locale(self):
+        self.cluster.counter("\xe9").add(7)
+        program = self.run_program(f"""
+            with keel.Client([{self.cluster.status().client_address!r}], cluster="test") as client:
+                print(client.counter(chr(0xe9)).get(timeout=LONG))
+            """, LC_ALL="C", PYTHONCOERCECLOCALE="0", PYTHONUTF8="0")
+        self.assertEqual(program.communicate()[0], "7\n")
+
+    def test_a_time_is_refused_and_not_shortened_if_it_is_too_long(self):
+        year = 366 * 86400
+        self.assertRaises(keel.InvalidError, self.cluster.map("m").put, "k", "v", ttl=100 * year)
+        self.assertRaises(keel.InvalidError, self.cluster.queue("q").put, "job", delay=float("inf"))
+        self.assertRaises(keel.InvalidError, self.cluster.lock("l", lease=float("inf")).acquire)
+        self.assertTrue(self.cluster.lock("l", lease=99 * year).acquire().is_held)
+
+    def test_a_lock_stays_taken_without_references_until_its_client_closes(self):
+        client = self.client()
+        client.lock("l", lease=3600, value="ada").acquire()
+        gc.collect()
+        self.assertEqual(self.cluster.lock("l").holder().text, "ada")
+        client.close()
+        self.assertTrue(self.cluster.lock("l").acquire(timeout=LONG))
+
+    def test_a_cancelled_wait_keeps_neither_lock_nor_job(self):
+        lock, jobs = self.cluster.lock("l", lease=3600), self.cluster.queue("q")
+
+        async def main():
+            await jobs.put_async("job")
+            for turns in range(12):
+                waits = [asyncio.ensure_future(each) for each in (lock.acquire_async(), jobs.take_async(lease=3600))]
+                await asyncio.sleep(0)
+                for _ in range(turns % 4):
+                    self.cluster.submit("")
+                for each in waits:
+                    each.cancel()
+                await asyncio.wait(waits)
+                await (await lock.acquire_async(timeout=LONG)).release_async()
+                await (await jobs.take_async(timeout=LONG)).retry_async()
+
+        asyncio.run(main())
+
+    def test_an_election_shows_each_leader(self):
+        seen = self.client().election("e").observe()
+        self.assertIsNone(next(seen))
+        with self.cluster.election("e").campaign("ada", lease=LONG) as token:
+            self.assertEqual(next(seen), keel.recipes.Holder(token, b"ada"))
+        self.assertIsNone(next(seen))
+
+    def test_a_job_comes_back_after_an_exception_and_after_its_lease(self):
+        jobs = self.cluster.queue("q")
+        id = jobs.put("work", delay=-1)
+        jobs.put("later", delay=3600)
+        with self.assertRaises(ZeroDivisionError), jobs.take(lease=3600):
+            1 / 0
+        dropped = jobs.take(lease=0.1)
+        with jobs.take(lease=3600) as job:
+            self.assertEqual((job.id, job.text, job.deliveries), (id, "work", 3))
+            self.assertRaises(keel.ConflictError, dropped.__exit__, None)
+            self.assertFalse(dropped.acknowledge() or dropped.extend())
+        self.assertEqual(jobs.size(), QueueSize(ready=0, delayed=1, taken=0))
+        self.assertIsNone(jobs.take(timeout=0))
+
+    def test_a_job_is_extended_by_the_lease_that_it_was_taken_with(self):
+        jobs = self.cluster.queue("q")
+        jobs.put("work")
+        for extend in (lambda job: job.extend()), (lambda job: asyncio.run(job.extend_async())):
+            self.assertTrue(extend(jobs.take(lease=0.1, timeout=25)))  # it would not be back after the usual lease
+        self.assertEqual(jobs.take(timeout=25).deliveries, 3)
+
+    def test_closing_ends_waits_and_the_state_lasts(self):
+        self.assertEqual(self.cluster.counter("n").add(-2**63), -2**63)
+        self.assertRaises(keel.TooLargeError, self.cluster.counter("n").add, -1)
+        with ThreadPoolExecutor() as pool:
+            job = pool.submit(self.cluster.queue("q").take)
+            self.cluster.close()
+            self.assertRaises(keel.StoppingError, job.result)
+        self.assertEqual(self.open(recipes=True, start="existing").counter("n").get(timeout=LONG), -2**63)
+
+
+class WithoutRecipes(Sole):
+    def test_replica_and_client_name_the_option(self):
+        replica = self.open(Text(), client_listen="127.0.0.1:0")
+        self.assertRaisesRegex(keel.UnsupportedError, "recipes", replica.lock, "l")
+        with keel.Client([replica.status().client_address], cluster="test") as client:
+            self.assertRaisesRegex(keel.Error, "recipes", client.counter("n").add, timeout=LONG)
+        self.assertEqual(replica.submit("intact", timeout=LONG).text, "intact")
+
+
+class Removal(Sole):
+    def test_the_calls_of_a_removed_replica_end(self):
+        first, _, removed = members = self.open_three(recipes=True)
+        for member in members:
+            member.counter("n").add(timeout=LONG)
+        first.change_members([keel.MemberChange(3, role="none")], timeout=LONG)
+        self.assertRaises(keel.FailedError, list, removed.follow())
+        with ThreadPoolExecutor() as pool:
+            calls = removed.queue("q").take, removed.lock("l").acquire, removed.map("m").watch(after=0).next
+            for call in [pool.submit(each) for each in calls]:
+                self.assertRaisesRegex(keel.FailedError, "was removed[^;]*;[^;]*$", call.result)
+
 
 class Outage(Sole):
     def test_a_token_is_not_held_after_a_release_without_an_answer(self):

@@ -97,6 +97,14 @@ class Sqlite(Sole):
             subprocess.run([sys.executable, "-c", read, file], check=True)
             self.assertTrue(wal.exists())
 
+    def test_a_lost_or_forgotten_database_is_noticed(self):
+        with self.open(Bank()) as replica:
+            replica.submit("ann 5", timeout=LONG)
+            replica.submit("ann 5", timeout=LONG)
+        self.assertRaisesRegex(keel.InvalidError, "has had data", self.open, Text())
+        os.remove(self.folder / "data" / "state.db")
+        self.assertRaisesRegex(keel.InvalidError, "has had data .* with the SqliteStore and", self.open, Bank())
+
     def test_metrics_may_read_the_tables(self):
         store = Bank()
         replica = self.open(store, admin_listen="127.0.0.1:0",
