@@ -18,7 +18,14 @@ class HostWatch {
   [[nodiscard]] const std::optional<Error>& alarm() const { return alarm_; }
 
  private:
-  std::map<NodeId, Instant> missing_since_;
+  // The time that a host was down, less the time that it has been up since. So a host that crashes soon after each start
+  // dies too.
+  struct Absence {
+    Duration time;
+    Instant judged_at;
+  };
+
+  std::map<NodeId, Absence> absences_;
   std::set<NodeId> dead_;
   std::optional<Error> alarm_;
 };

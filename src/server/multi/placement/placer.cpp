@@ -14,8 +14,10 @@ namespace {
 
 constexpr std::size_t max_zone_bytes = 64;
 constexpr std::uint64_t most_moves = 1024;
-// A move that has taken this many election timeouts no longer keeps others waiting.
+// A move that has taken this many election timeouts no longer keeps others waiting. The time doubles with each further
+// target, so a group that is just large gets there in the end.
 constexpr int patience_with_moves = 600;
+constexpr std::size_t most_doublings = 8;
 // A plan looks at every group, so with many groups there is a pause of one more tick for each so many.
 constexpr std::size_t groups_per_tick = 10'000;
 
@@ -100,22 +102,33 @@ void Placer::set_paused(bool is_paused, Duration timeout, Completion<void> done)
   needs_.management.record({.kind = Request::Kind::pause, .number = is_paused ? 1u : 0u}, timeout, std::move(done));
 }
 
+// The members are checked last, because a host that lags may not know that `host` has joined.
 void Placer::keep(NodeId host, Duration timeout, Completion<void> done) {
   if (auto possible = check_is_possible(); !possible) return done(std::move(possible));
-  if (std::ranges::find(members(), host, &Member::id) == members().end())
-    return done(fail(ErrorCode::not_found, fmt::format("there is no host {}", host.value())));
-  needs_.management.record({.kind = Request::Kind::keep, .from = host}, timeout, std::move(done));
+  const Request request{.kind = Request::Kind::keep, .from = host};
+  needs_.management.record(request, timeout, [this, host, done = std::move(done)](Result<void> kept) mutable {
+    if (kept && std::ranges::count(members(), host, &Member::id) == 0)
+      kept = fail(ErrorCode::not_found, fmt::format("there is no host {}", host.value()));
+    done(std::move(kept));
+  });
 }
 
 // The replicas of a host that is down may share a zone with others: see `plan_moves`.
 Result<void> Placer::check_can_spare(const Hosts& hosts) const {
   const bool is_any_up = std::ranges::any_of(hosts, [this](NodeId host) { return needs_.links.is_up(host); });
   Sites others = sites_;
-  std::erase_if(others, [&](const Site& each) { return !each.is_eligible || std::ranges::count(hosts, each.id) > 0; });
-  const std::size_t places = is_any_up ? count_zones(others) : others.size();
-  if (!policy_ || places >= policy_->replicas) return {};
-  return fail(ErrorCode::conflict, fmt::format("a group needs {} {}, and only {} would be left: add a host first",
-                                               policy_->replicas, is_any_up ? "zones" : "hosts", places));
+  const auto leaves = [&](NodeId host) { return std::ranges::binary_search(hosts, host); };
+  std::erase_if(others, [&](const Site& each) { return !each.is_eligible || each.is_dead || leaves(each.id); });
+  const auto too_few = [](std::string_view places, std::size_t needed, std::size_t left) {
+    return fail(ErrorCode::conflict,
+                fmt::format("a group needs {} {}, and only {} would be left: add a host first", needed, places, left));
+  };
+  std::size_t needed = policy_.value_or(PlacementOptions()).replicas;
+  if (is_any_up && count_zones(others) < needed) return too_few("zones", needed, count_zones(others));
+  for (const auto& [id, listing] : needs_.catalogue.state().groups) {
+    if (std::ranges::any_of(listing.voters, leaves)) needed = std::max(needed, listing.voters.size());
+  }
+  return others.size() < needed ? too_few("hosts", needed, others.size()) : Result<void>();
 }
 
 void Placer::empty(Hosts hosts, Duration timeout, Completion<void> done) {
@@ -127,7 +140,10 @@ void Placer::empty(Hosts hosts, Duration timeout, Completion<void> done) {
     refresh();
     if (!policy_ || needs_.catalogue.check_removal(removal.hosts)) return removal.done({});
     if (auto spared = check_can_spare(removal.hosts); !spared) return removal.done(std::move(spared));
-    const Request request{.kind = Request::Kind::empty, .voters = removal.hosts};
+    Request request{.kind = Request::Kind::empty, .voters = removal.hosts};
+    // Only a member's removal clears the mark, so a host that joins later would find it.
+    std::erase_if(request.voters,
+                  [this](NodeId host) { return std::ranges::count(members(), host, &Member::id) == 0; });
     needs_.management.record(request, CallOptions().timeout,
                              [this, removal = std::move(removal)](Result<void> recorded) mutable {
                                if (recorded && is_stopped_) recorded = placer_is_stopped();
@@ -138,19 +154,22 @@ void Placer::empty(Hosts hosts, Duration timeout, Completion<void> done) {
 
 bool Placer::try_to_end(Removal& removal) {
   const auto end = [&](Result<void> result) { return removal.done(std::move(result)), true; };
+  const bool may_wait = needs_.executor.now() < removal.deadline && !state().is_paused;
   for (const Site& each : sites_) {
     if (!std::ranges::binary_search(removal.hosts, each.id)) continue;
     if (!state().leaving.contains(each.id))
       return end(fail(ErrorCode::conflict, fmt::format("the removal of host {} was cancelled", each.id.value())));
-    if (each.replicas > 0 && needs_.executor.now() < removal.deadline) return false;
+    if (each.replicas > 0 && may_wait) return false;
   }
   if (needs_.catalogue.check_removal(removal.hosts)) return end({});
-  if (needs_.executor.now() < removal.deadline) return false;
+  if (may_wait) return false;
+  const std::optional<Error> obstacle = plan_.problem ? plan_.problem : problem();
   return end(
       fail(ErrorCode::timed_out,
            fmt::format("the host still has replicas, which are being moved away{}: repeat this command to remove "
-                       "it, or cancel with `keelctl groups keep {}`",
-                       state().is_paused ? " after `keelctl groups resume`" : "", removal.hosts.front().value())));
+                       "it, or cancel with `keelctl groups keep {}`{}",
+                       state().is_paused ? " after `keelctl groups resume`" : "", removal.hosts.front().value(),
+                       obstacle ? ". Placement has a problem: " + obstacle->message : "")));
 }
 
 void Placer::describe_self() {
@@ -196,7 +215,8 @@ std::set<GroupId> Placer::find_overdue() {
     const auto known = moves_.find(id);
     const bool is_new = known == moves_.end() || known->second.version != listing.changed_at;
     const Move& move = moves[id] = is_new ? Move{listing.changed_at, now} : known->second;
-    if (now - move.seen_at >= patience_with_moves * needs_.options.election_timeout) overdue.insert(id);
+    const std::size_t doublings = std::min(listing.holders.size() - listing.voters.size() - 1, most_doublings);
+    if (now - move.seen_at >= (patience_with_moves << doublings) * needs_.options.election_timeout) overdue.insert(id);
   }
   moves_ = std::move(moves);
   return overdue;
@@ -206,7 +226,7 @@ std::set<GroupId> Placer::find_overdue() {
 void Placer::refresh() {
   const Listings& catalogue = needs_.catalogue.state();
   policy_ = policy_of(state(), members());
-  if (!policy_) return void(plan_ = {}), sites_.clear();
+  if (!policy_) return void(plan_ = {}), void(watch_ = {}), sites_.clear();
   const bool has_new_catalogue = std::exchange(planned_at_, catalogue.index) != catalogue.index || sites_.empty();
   Sites sites = observe_sites();
   if (has_new_catalogue) count_replicas(catalogue, sites);
@@ -219,11 +239,20 @@ void Placer::refresh() {
   plan_ = plan_moves(catalogue, sites_, overdue_, policy_->max_moves);
 }
 
+// A host whose disk is full hears no beats and sends none, but may still lead the catalogue. The first host that is up
+// then plans in its place. Two planners at once are safe, because the catalogue refuses a plan that is out of date.
+bool Placer::is_in_charge() const {
+  const NodeId leader = needs_.catalogue_raft.leader();
+  if (leader == nobody || needs_.links.is_up(leader)) return leader == needs_.links.self();
+  const auto first = std::ranges::find_if(sites_, &Site::is_up);
+  return first != sites_.end() && first->id == needs_.links.self();
+}
+
 // A new leader's catalogue may lack the moves that its predecessor has begun, so the plan is made again after a read.
 void Placer::carry_out_plan() {
   const auto has_work = [this] {
     return !is_stopped_ && policy_ && !state().is_paused && !plan_.moves.empty() && plan_.moving < policy_->max_moves &&
-           needs_.catalogue_raft.role() == RoleName::leader;
+           is_in_charge();
   };
   if (calls_ > 0 || !has_work()) return;
   ++calls_;

@@ -13,7 +13,7 @@ namespace keel::multi {
 [[nodiscard]] Result<void> check_placement(const PlacementOptions& options);
 
 // A host's part in placement. Every host records its options in the catalogue and keeps a plan, which it can show. Only
-// the catalogue's leader carries out its plan, a few moves at a time. Lives on the host's executor.
+// one host, usually the catalogue's leader, carries out its plan, a few moves at a time. Lives on the host's executor.
 class Placer {
  public:
   struct Needs {
@@ -70,6 +70,7 @@ class Placer {
   [[nodiscard]] Sites observe_sites() const;
   [[nodiscard]] std::set<GroupId> find_overdue();
   void refresh();
+  [[nodiscard]] bool is_in_charge() const;
   void carry_out_plan();
   void begin_moves();
   void report_problem();

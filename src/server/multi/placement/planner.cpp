@@ -13,6 +13,20 @@ Site* find_site(Sites& sites, NodeId id) {
   return found != sites.end() && found->id == id ? &*found : nullptr;
 }
 
+std::vector<Site*> first_of_each_zone(const std::vector<Site*>& sites) {
+  std::vector<Site*> first;
+  for (Site* const each : sites) {
+    if (std::ranges::none_of(first, [each](const Site* other) { return other->shares_zone_with(*each); }))
+      first.push_back(each);
+  }
+  return first;
+}
+
+std::optional<MoveReason> why_to_empty(const Site& host) {
+  if (host.is_dead || (host.is_leaving && !host.is_up)) return MoveReason::host_has_failed;
+  return host.is_leaving ? std::optional(MoveReason::host_is_leaving) : std::nullopt;
+}
+
 // The groups that one kind of problem affects.
 struct Affected {
   std::uint64_t count = 0;
@@ -34,13 +48,17 @@ class Planning {
     MoveReason reason;
     const Listing* listing;
     NodeId host;
+    bool is_retry = false;  // `host` is the target of an overdue move, and seems well
   };
 
   [[nodiscard]] Site& site(NodeId id);
   [[nodiscard]] bool has_majority(const Listing& listing);
   [[nodiscard]] bool shares_zone(const Listing& listing, const Site& with, NodeId except);
   [[nodiscard]] std::optional<Fault> worst_fault_of(const Listing& listing);
-  [[nodiscard]] Site* target_for(const Listing& listing, NodeId from, bool may_share_zone);
+  [[nodiscard]] std::optional<Fault> fault_of_move(const Listing& listing);
+  [[nodiscard]] Site* target_for(const Fault& fault, bool may_share_zone);
+  [[nodiscard]] Site* lightest_for(const Listing& listing, NodeId from);
+  void find_lightest();
   [[nodiscard]] std::vector<Fault> survey();
   void repair(const Fault& fault);
   void even_out(const Listing& listing);
@@ -53,6 +71,8 @@ class Planning {
   const std::size_t most_;
   // Stands for each host that has replicas and is no longer a member.
   Site removed_{.id = nobody, .is_up = false, .is_well = false, .is_dead = true, .is_eligible = false};
+  std::set<NodeId> slow_;        // the targets of overdue moves
+  std::vector<Site*> lightest_;  // of each zone, the least loaded host that is fit and not slow; by ascending load
   Plan plan_;
   Affected without_majority_;
   Affected without_target_;
@@ -76,21 +96,13 @@ bool Planning::shares_zone(const Listing& listing, const Site& with, NodeId exce
                              [&](NodeId voter) { return voter != except && site(voter).shares_zone_with(with); });
 }
 
-// A move in progress can only be given another target.
 std::optional<Planning::Fault> Planning::worst_fault_of(const Listing& listing) {
+  if (listing.is_moving()) return fault_of_move(listing);
   std::optional<Fault> worst;
   for (const NodeId voter : listing.voters) {
-    if (listing.is_moving() && voter != listing.moved_to) continue;
     const Site& host = site(voter);
-    const bool blocks_move = listing.is_moving() && !host.is_well && overdue_.contains(listing.origin.group);
-    std::optional<MoveReason> reason;
-    if (host.is_dead || blocks_move || (host.is_leaving && !host.is_up)) {
-      reason = MoveReason::host_has_failed;
-    } else if (host.is_leaving) {
-      reason = MoveReason::host_is_leaving;
-    } else if (!listing.is_moving() && shares_zone(listing, host, voter)) {
-      reason = MoveReason::same_zone;
-    }
+    std::optional<MoveReason> reason = why_to_empty(host);
+    if (!reason && shares_zone(listing, host, voter)) reason = MoveReason::same_zone;
     if (reason &&
         (!worst || *reason < worst->reason || (*reason == worst->reason && host.replicas > site(worst->host).replicas)))
       worst = {*reason, &listing, voter};
@@ -98,17 +110,54 @@ std::optional<Planning::Fault> Planning::worst_fault_of(const Listing& listing) 
   return worst;
 }
 
-Site* Planning::target_for(const Listing& listing, NodeId from, bool may_share_zone) {
+// A move in progress can only be given another target.
+std::optional<Planning::Fault> Planning::fault_of_move(const Listing& listing) {
+  const Site& target = site(listing.moved_to);
+  const bool is_overdue = overdue_.contains(listing.origin.group);
+  const auto own = is_overdue && !target.is_well ? MoveReason::host_has_failed : why_to_empty(target);
+  if (own) return Fault{*own, &listing, listing.moved_to};
+  if (!is_overdue) return std::nullopt;
+  std::optional<Fault> worst;
+  for (const auto& [holder, since] : listing.holders) {
+    const std::optional<MoveReason> reason = why_to_empty(site(holder));
+    if (reason && (!worst || *reason < worst->reason)) worst = {*reason, &listing, listing.moved_to, true};
+  }
+  return worst;
+}
+
+// The earlier targets of a move stay among the holders until it ends.
+Site* Planning::target_for(const Fault& fault, bool may_share_zone) {
+  const Listing& listing = *fault.listing;
+  const auto cost = [this](const Site& each) { return std::pair(slow_.contains(each.id), each.replicas); };
   Site* best = nullptr;
   for (Site& each : sites_) {
-    if (!each.is_eligible || !each.is_well || (best != nullptr && each.replicas >= best->replicas)) continue;
-    if (!std::ranges::binary_search(listing.voters, each.id) && (may_share_zone || !shares_zone(listing, each, from)))
+    if (!each.is_eligible || !each.is_well || (best != nullptr && cost(each) >= cost(*best))) continue;
+    if (fault.is_retry && (slow_.contains(each.id) || listing.holders.contains(each.id))) continue;
+    if (!std::ranges::binary_search(listing.voters, each.id) &&
+        (may_share_zone || !shares_zone(listing, each, fault.host)))
       best = &each;
   }
   return best;
 }
 
-// Counts the moves in progress, and returns the faults that a move could repair, the worst first.
+// This runs for every group, so it looks only at as many hosts as the group has voters. The result may be `from`.
+Site* Planning::lightest_for(const Listing& listing, NodeId from) {
+  const auto found =
+      std::ranges::find_if(lightest_, [&](const Site* each) { return !shares_zone(listing, *each, from); });
+  return found == lightest_.end() ? nullptr : *found;
+}
+
+void Planning::find_lightest() {
+  std::vector<Site*> fit;
+  for (Site& each : sites_) {
+    if (each.is_eligible && each.is_well && !slow_.contains(each.id)) fit.push_back(&each);
+  }
+  std::ranges::stable_sort(fit, {}, &Site::replicas);
+  lightest_ = first_of_each_zone(fit);
+}
+
+// Counts the moves in progress, and returns the faults that a move could repair, the worst first. Among equals, groups
+// that are changing come last: with a lost disk too they may have no majority, and their moves would keep others waiting.
 std::vector<Planning::Fault> Planning::survey() {
   std::vector<Fault> faults;
   for (const auto& [id, listing] : catalogue_.groups) {
@@ -117,44 +166,51 @@ std::vector<Planning::Fault> Planning::survey() {
     if (!fault && !listing.is_moving()) continue;
     if (!has_majority(listing)) {
       without_majority_.add(id);
-    } else if (fault) {
+      continue;
+    }
+    if (listing.is_moving() && overdue_.contains(id)) slow_.insert(listing.moved_to);
+    if (fault) {
       faults.push_back(*fault);
     } else if (site(listing.moved_to).is_up && !overdue_.contains(id)) {
       ++plan_.moving;
     }
   }
-  std::ranges::stable_sort(faults, {}, &Fault::reason);
+  std::ranges::stable_sort(faults, {},
+                           [](const Fault& each) { return std::pair(each.reason, each.listing->is_changing()); });
   return faults;
 }
 
 void Planning::repair(const Fault& fault) {
-  Site* target = target_for(*fault.listing, fault.host, false);
-  if (target == nullptr && fault.reason == MoveReason::host_has_failed)
-    target = target_for(*fault.listing, fault.host, true);
-  target == nullptr ? without_target_.add(fault.listing->origin.group)
-                    : add(*fault.listing, fault.host, *target, fault.reason);
+  Site* target =
+      fault.reason == MoveReason::same_zone ? lightest_for(*fault.listing, fault.host) : target_for(fault, false);
+  if (target == nullptr && fault.reason == MoveReason::host_has_failed) target = target_for(fault, true);
+  if (target != nullptr) return add(*fault.listing, fault.host, *target, fault.reason);
+  if (!fault.is_retry) without_target_.add(fault.listing->origin.group);
 }
 
-// A host may have one replica more than another, or 5% more.
+// A host may have one replica more than another, or 5% more. A voter that is not eligible may be in any zone.
 void Planning::even_out(const Listing& listing) {
-  if (listing.is_changing() || worst_fault_of(listing)) return;
+  if (listing.is_changing()) return;
   std::uint64_t widest_gap = 0;
   NodeId from;
   Site* to = nullptr;
   for (const NodeId voter : listing.voters) {
-    const std::uint64_t load = site(voter).replicas;
-    Site* const target = target_for(listing, voter, false);
+    const Site& host = site(voter);
+    if (!host.is_eligible) return;
+    const std::uint64_t load = host.replicas;
+    Site* const target = lightest_for(listing, voter);
     const std::uint64_t gap = target == nullptr ? 0 : load - std::min(load, target->replicas);
     if (gap > std::max({std::uint64_t{1}, load / 20, widest_gap}))
       std::tie(widest_gap, from, to) = std::tuple(gap, voter, target);
   }
-  if (to != nullptr) add(listing, from, *to, MoveReason::uneven);
+  if (to != nullptr && !worst_fault_of(listing)) add(listing, from, *to, MoveReason::uneven);
 }
 
 void Planning::add(const Listing& listing, NodeId from, Site& to, MoveReason reason) {
   plan_.moves.push_back({listing.origin.group.value(), {from.value(), to.id.value()}, reason});
   if (Site* const source = find_site(sites_, from)) --source->replicas;
   ++to.replicas;
+  find_lightest();
 }
 
 std::optional<Error> Planning::problem() const {
@@ -170,12 +226,15 @@ std::optional<Error> Planning::problem() const {
   }
   if (overdue_.empty()) return std::nullopt;
   return about(ErrorCode::timed_out, {overdue_.size(), *overdue_.begin()},
-               "have been moving for a long time: check the logs of their hosts");
+               fmt::format("have been moving for a long time: check the log and the disk space of host {}",
+                           catalogue_.groups.at(*overdue_.begin()).moved_to.value()));
 }
 
 // Nothing is evened out while a host is down and may return, because the loads may be about to change.
 Plan Planning::run() {
-  for (const Fault& fault : survey()) {
+  const std::vector<Fault> faults = survey();
+  find_lightest();
+  for (const Fault& fault : faults) {
     if (plan_.moves.size() < most_) repair(fault);
   }
   if (std::ranges::all_of(sites_, [](const Site& each) { return each.is_up || each.is_dead || each.replicas == 0; })) {
@@ -225,12 +284,9 @@ std::optional<Hosts> choose_voters(Sites& sites, std::size_t count) {
   }
   std::ranges::stable_sort(candidates, {},
                            [](const Site* each) { return std::tuple(!each->is_up, !each->is_well, each->replicas); });
-  std::vector<Site*> chosen;
-  for (Site* const each : candidates) {
-    const auto is_beside = [each](const Site* other) { return other->shares_zone_with(*each); };
-    if (chosen.size() < count && std::ranges::none_of(chosen, is_beside)) chosen.push_back(each);
-  }
+  std::vector<Site*> chosen = first_of_each_zone(candidates);
   if (chosen.size() < count || !chosen[count / 2]->is_up) return std::nullopt;
+  chosen.resize(count);
   Hosts voters;
   for (Site* const each : chosen) {
     voters.push_back(each->id);

@@ -49,8 +49,11 @@ void count_replicas(const Listings& catalogue, Sites& sites);
 [[nodiscard]] std::optional<Hosts> choose_voters(Sites& sites, std::size_t count);
 
 // Up to `most` moves. They restore redundancy, empty leaving hosts, separate zones and even out, in this order. Only the
-// first kind may put two replicas into one zone, because a group is never safer with a dead one. `overdue` are the groups
-// whose move has taken too long.
+// first kind may put two replicas into one zone, because a group is never safer with a dead one.
+//
+// `overdue` are the groups whose move has taken too long. Its target may be slow, or may never work, so only the first two
+// kinds still go there, and only for lack of another host. If the group has a replica on a dead or leaving host, the move
+// tries a host that it has not tried yet.
 //
 // The plans come to rest while the hosts stay as they are. Each move of the first three kinds removes a fault, and adds
 // none of its own kind or an earlier one. Each move of the last kind lowers the sum of the squares of the hosts' loads.

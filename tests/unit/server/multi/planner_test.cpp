@@ -140,6 +140,48 @@ TEST_F(PlannerTest, AMoveGetsAnotherTargetIfItsOwnDiesOrStaysFull) {
   EXPECT_EQ(text_of(plan()), "1: 2>1 its host has failed; ");
 }
 
+TEST_F(PlannerTest, AnOverdueMoveTriesEachHostOnceIfItsGroupHasADeadOne) {
+  add_hosts("------");
+  add_group({1, 2, 3});
+  begin({1, {1, 4}});
+  EXPECT_EQ(text_of(plan({GroupId(1)})), "timed_out");
+  stop(3, true);
+  EXPECT_EQ(text_of(plan()), "");
+  EXPECT_EQ(text_of(plan({GroupId(1)})), "1: 4>5 its host has failed; timed_out");
+  begin({1, {4, 5}});
+  EXPECT_EQ(text_of(plan({GroupId(1)})), "1: 5>6 its host has failed; timed_out");
+  begin({1, {5, 6}});
+  EXPECT_EQ(text_of(plan({GroupId(1)})), "timed_out");
+}
+
+TEST_F(PlannerTest, TheTargetOfAnOverdueMoveIsOnlyTheLastResort) {
+  add_hosts("-----");
+  for (int count = 0; count < 5; ++count)
+    add_group({1, 2, 3});
+  begin({1, {1, 4}});
+  EXPECT_THAT(text_of(plan({GroupId(1)})), testing::Not(testing::HasSubstr(">4")));
+  let_leave(1);
+  EXPECT_THAT(text_of(plan({GroupId(1)})), testing::Not(testing::HasSubstr(">4")));
+  site(5).is_well = false;
+  EXPECT_THAT(text_of(plan({GroupId(1)})), testing::StartsWith("2: 1>4 its host is being removed"));
+}
+
+TEST_F(PlannerTest, AGroupThatHasLostADiskTooKeepsNoOtherWaiting) {
+  add_hosts("----");
+  add_group({1, 2, 3}).changed_at = Index(2);
+  add_group({1, 2, 3});
+  stop(3, true);
+  EXPECT_THAT(text_of(plan()), testing::StartsWith("2: 3>4"));
+}
+
+TEST_F(PlannerTest, AGroupIsNotEvenedOutWhileTheZoneOfAVoterIsUnknown) {
+  add_hosts("-abc");
+  site(1).is_eligible = false;
+  for (int count = 0; count < 4; ++count)
+    add_group({1, 3, 4});
+  EXPECT_EQ(text_of(plan()), "");
+}
+
 TEST_F(PlannerTest, ANewGroupGetsDifferentZonesAndAMajorityThatIsUp) {
   add_hosts("aabc");
   EXPECT_THAT(choose_voters(sites(), 3), testing::Optional(testing::ElementsAre(NodeId(1), NodeId(3), NodeId(4))));
@@ -200,6 +242,32 @@ TEST_F(PlannerTest, HostsThatVanishTogetherDoNotDieAndLaterGetTheirWholeTime) {
   stop(2, false);
   EXPECT_EQ(dead_at(112), 1);
   EXPECT_EQ(dead_at(122), 2);
+}
+
+TEST_F(PlannerTest, AHostThatIsMostlyDownDiesAndOneThatIsMostlyUpDoesNot) {
+  add_hosts("---");
+  for (const int down_of_ten : {8, 4}) {
+    HostWatch watch;
+    bool has_died = false;
+    for (int time = 0; time < 100; ++time) {
+      site(3).is_up = time % 10 >= down_of_ten;
+      watch.judge(sites(), Instant(std::chrono::seconds(time)), std::chrono::seconds(10));
+      EXPECT_FALSE(site(3).is_dead && (site(3).is_up || time < 10));
+      has_died = has_died || site(3).is_dead;
+    }
+    EXPECT_EQ(has_died, down_of_ten == 8);
+  }
+}
+
+TEST_F(PlannerTest, AHostThatHearsNoMajorityDoesNotAdviseRemovingIt) {
+  add_hosts("---");
+  add_group({1, 2, 3});
+  count_replicas(catalogue(), sites());
+  stop(2, false);
+  stop(3, false);
+  HostWatch watch;
+  watch.judge(sites(), Instant(), std::chrono::seconds(10));
+  EXPECT_THAT(watch.alarm().value_or(Error()).message, testing::HasSubstr("this host's network"));
 }
 
 }  // namespace

@@ -172,13 +172,86 @@ TEST_F(Placement, AnUnfinishedRemovalGoesOnUntilItIsCancelled) {
   found_in("abcd");
   place_many(4);
   ASSERT_THAT(ask(1, "/groups/pause", "{}"), testing::StartsWith("200"));
+  const sim::SimTime began = now();
   EXPECT_THAT(remove_host(4), testing::HasSubstr("keelctl groups keep 4"));
+  EXPECT_LT(now() - began, 1s);
   ASSERT_THAT(ask(1, "/groups/resume", "{}"), testing::StartsWith("200"));
   come_to_rest();
   EXPECT_FALSE(loads().contains(4));
   ASSERT_THAT(ask(2, "/groups/keep", R"({"host": 4})"), testing::StartsWith("200"));
   come_to_rest();
   EXPECT_EQ(loads()[4], 3);
+}
+
+TEST_F(Placement, AHostThatLagsCanKeepAHostThatHasJustJoined) {
+  found_in("abc");
+  kill(3);
+  add_host('d');
+  run_for(3s);
+  start(3);
+  EXPECT_THAT(ask(3, "/groups/keep", R"({"host": 4})"), testing::StartsWith("200"));
+  EXPECT_THAT(ask(3, "/groups/keep", R"({"host": 5})"), testing::HasSubstr("there is no host 5"));
+}
+
+TEST_F(Placement, ARemovalCountsNeitherOnDeadHostsNorOnSmallGroups) {
+  found_in("abcd");
+  place_many(4);
+  ASSERT_EQ(place({.id = 5, .voters = {1, 2, 3, 4}}), std::nullopt);
+  EXPECT_THAT(remove_host(4), testing::HasSubstr("needs 4 hosts"));
+  ASSERT_TRUE(remove(5));
+  kill(3);
+  run_for(15s);
+  EXPECT_THAT(remove_host(4), testing::HasSubstr("needs 3 zones"));
+  EXPECT_THAT(placement().leaving, testing::IsEmpty());
+}
+
+TEST_F(Placement, ARemovalThatCannotFinishSaysWhy) {
+  found_in("abcde");
+  ASSERT_EQ(place({.id = 1, .voters = {1, 4, 5}}), std::nullopt);
+  kill(4);
+  kill(5);
+  EXPECT_THAT(remove_host(4), testing::HasSubstr("most of their hosts are down"));
+}
+
+TEST_F(Placement, AHostThatWasRemovedBeforeItJoinedGetsItsShare) {
+  found_in("abcd");
+  place_many(4);
+  ASSERT_THAT(ask(1, "/members", R"({"changes":"4 none, 5 none"})"), testing::StartsWith("200"));
+  add_host('e');
+  come_to_rest();
+  EXPECT_EQ(loads()[5], 3);
+}
+
+TEST_F(Placement, AFullHostIsEmptiedAlthoughItLeadsTheCatalogue) {
+  found_in("abcd");
+  place_many(80);
+  server(4).computer.media.set_capacity(0);
+  for (std::uint64_t round = 3; !host(4).parts().links.is_cut_off(); ++round) {  // elections use the last space
+    ASSERT_LT(round, 90u);
+    start(round == 3 ? 4 : 1 + (round % 3));
+    run_for(3s);
+  }
+  const auto catalogue_on = [this](std::uint64_t id) -> Node& { return host(id).parts().catalogue_replica.node(); };
+  catalogue_on(catalogue_on(4).raft().leader().value()).transfer_leadership(NodeId(4), {});
+  run_for(2s);
+  ASSERT_EQ(catalogue_on(4).raft().role(), RoleName::leader);
+  come_to_rest();
+  EXPECT_FALSE(loads().contains(4));
+}
+
+TEST_F(Placement, AReplicaIsRebuiltElsewhereIfItsFirstTargetNeverWorks) {
+  found(5, [](HostOptions& options) {
+    options.placement = {{.dead_after = 10s}};
+    options.heartbeat_interval = 250ms;
+    if (options.id == 4) options.make_machine = [](const GroupInfo&) { return nullptr; };
+  });
+  place_many(1);
+  kill(3);
+  run_for(9min);
+  EXPECT_THAT(voters_of(1), testing::ElementsAre(1, 2, 4));
+  run_for(2min);
+  kill(2);
+  EXPECT_EQ(get(5, 1, "a"), "1");
 }
 
 TEST_F(Placement, HostsThatVanishTogetherRaiseAnAlarmAndKeepTheirReplicas) {
@@ -207,7 +280,7 @@ TEST_F(Placement, ALatePlanOfADeposedLeaderIsRefused) {
   EXPECT_EQ(multi::decode_record<multi::Listings>(multi::bytes_in(multi::encode_record(state))), state);
 }
 
-// Hosts join, restart, are cut off and die, while a client writes and groups split.
+// Hosts join, restart, lose their disks, are cut off, emptied and die, while a client writes and groups split.
 class PlacementRun : private PlacingHosts {
  public:
   explicit PlacementRun(std::uint64_t seed) : PlacingHosts(seed, seed % 3 == 0 ? 2 : 1), random_(seed) {}
@@ -224,6 +297,7 @@ class PlacementRun : private PlacingHosts {
     later(15s, [this] { is_ending_ = true; });
     come_to_rest();
     EXPECT_EQ(placement().problem.value_or(Error()).message, "");
+    EXPECT_THAT(placement().leaving, testing::IsEmpty());
     for (const GroupStatus& group : list(any_host()).groups)
       check(group);
   }
@@ -244,7 +318,7 @@ class PlacementRun : private PlacingHosts {
   void strike() {
     const std::uint64_t id = random_.between(std::uint64_t{1}, size());
     const std::uint64_t other = id % size() + 1;
-    const std::uint64_t kind = random_.below(std::uint64_t{6});
+    const std::uint64_t kind = random_.below(std::uint64_t{8});
     const GroupId parent(random_.between(std::uint64_t{1}, groups));
     if (kind == 0) on(id).split(parent, {++last_group_, "z"}, 5s, [](const Result<void>&) {});
     if (kind == 1) kill(id);
@@ -252,12 +326,25 @@ class PlacementRun : private PlacingHosts {
     if (kind == 3) cut_power(other);
     if (kind == 4) set_isolated(id, true);
     if (kind == 5) set_cut(id, other, true);
+    if (kind == 6) empty_for_a_while(id, other);
+    if (kind == 7) replace_disk(id);
     run_for(random_.chance(0.5) ? random_.between(10ms, 2s) : random_.between(10s, 14s));
     set_isolated(id, false);
     for (const std::uint64_t each : {id, other}) {
       if (!runs(each)) start(each);
     }
     run_for(random_.between(10ms, 3s));
+  }
+
+  void empty_for_a_while(std::uint64_t id, std::uint64_t through) {
+    const Duration time = random_.between(10ms, 2s);
+    (void)wait<void>([&](auto done) { host(through).parts().placer.empty({NodeId(id)}, time, std::move(done)); });
+    (void)ask(through, "/groups/keep", fmt::format(R"({{"host": {}}})", id));  // fails while the host is joining
+  }
+
+  // A second lost disk before the rebuild may cost a group its majority.
+  void replace_disk(std::uint64_t id) {
+    if (!std::exchange(has_lost_disk_, true)) join(id);
   }
 
   void check(const GroupStatus& group) {
@@ -278,6 +365,7 @@ class PlacementRun : private PlacingHosts {
   std::uint64_t last_group_ = groups;
   std::map<std::uint64_t, int> sent_;
   std::map<std::uint64_t, int> acknowledged_;
+  bool has_lost_disk_ = false;
   bool is_ending_ = false;
 };
 
