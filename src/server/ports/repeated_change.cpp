@@ -64,6 +64,12 @@ void change_hosts(GroupAdmin& groups, GroupCore& catalogue, const Executor& cloc
     if (each.role == MemberRole::none) leaving.push_back(each.id);
   }
   if (leaving.empty()) return change_unless_in_force(catalogue, clock, std::move(changes), options, std::move(done));
+  const Index current = catalogue.node().raft().configurations().changed_at();
+  if (options.expected &&
+      *options.expected < current) {  // the leader would refuse it too, but after a host was emptied
+    return done(fail(ErrorCode::conflict, "the members have changed since they were read, in entry " +
+                                              std::to_string(current.value()) + ": read them again"));
+  }
   auto then = [&catalogue, &clock, changes, options, began = clock.now(),
                done = std::move(done)](const Result<std::vector<NodeId>>& absent) mutable {
     if (!absent) return done(std::unexpected(absent.error()));

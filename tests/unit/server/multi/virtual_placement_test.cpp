@@ -168,6 +168,14 @@ TEST_F(Placement, ARemovedHostIsEmptiedFirstUnlessTheOthersAreTooFew) {
   EXPECT_EQ(loads()[4], 3);
 }
 
+TEST_F(Placement, ARemovalThatIsOutOfDateEmptiesNothing) {
+  found_in("abcd");
+  place_many(4);
+  EXPECT_THAT(ask(1, "/members", R"({"changes":"4 none","expected":1})"), testing::StartsWith("409"));
+  come_to_rest();
+  EXPECT_EQ(loads()[4], 3);
+}
+
 TEST_F(Placement, AnUnfinishedRemovalGoesOnUntilItIsCancelled) {
   found_in("abcd");
   place_many(4);
