@@ -98,12 +98,18 @@ class Sqlite(Sole):
             self.assertTrue(wal.exists())
 
     def test_a_lost_or_forgotten_database_is_noticed(self):
-        with self.open(Bank()) as replica:
+        store = Bank()
+        store.file = self.folder / "bank.db"
+        with self.open(store) as replica:
             replica.submit("ann 5", timeout=LONG)
             replica.submit("ann 5", timeout=LONG)
         self.assertRaisesRegex(keel.InvalidError, "has had data", self.open, Text())
-        os.remove(self.folder / "data" / "state.db")
-        self.assertRaisesRegex(keel.InvalidError, "has had data .* with the SqliteStore and", self.open, Bank())
+        os.remove(store.file)
+        self.assertRaisesRegex(keel.InvalidError, "has had data .* with the SqliteStore and", self.open, store)
+
+    def test_one_of_several_members_is_refused_without_its_store(self):
+        self.open_member(1, Bank()).close()
+        self.assertRaisesRegex(keel.InvalidError, "belongs to a SqliteStore", self.open_member, 1, Text())
 
     def test_metrics_may_read_the_tables(self):
         store = Bank()
