@@ -126,7 +126,7 @@ class Lock(Named):
         """None if the lock is still taken after `timeout`, which may be 0.
 
         Only the token can release it. Threads and tasks share this object, so it could not tell a holder that has lost
-        the lock from its successor.
+        the lock from its successor. If you drop the token, the lock stays taken until the replica or client closes.
         """
         return self._keep(self._acquire(timeout).wait())
 
