@@ -45,12 +45,16 @@ class Names:
         added = {name: field for name, (owner, field) in self._fields.items()
                  if owner in recorded and name not in recorded}
         problems = [f"{name} is gone" for name, since in recorded.items()
-                    if since <= self._version and name not in versions]
+                    if max(since, recorded.get(name.partition(".")[0], 1)) <= self._version and name not in versions]
+        # A call is read with the parts of its own version, and leaves out a marked field that has its default.
+        problems += [f"{name} was of version {since} and is now of version {versions[name]}"
+                     for name, since in recorded.items()
+                     if versions.get(name, since) != since and not name.startswith("self.")]
         problems += [f"{name} is new and has no constant default" for name in added if not self._fits_old(added[name])]
         if problems:
             raise InvalidError(f"{self._schema.name} would lose what its log or snapshots hold: "
-                               f"{', '.join(problems[:10])}. Put the old names back, or delete {directory / FILE} if "
-                               "that loss is intended")
+                               f"{', '.join(problems[:10])}. Put the old names and marks back, or delete "
+                               f"{directory / FILE} if no call has used them or that loss is intended")
         new = {name: since for name, since in self._marked.items() if name not in recorded}
         new.update((name, field.since) for name, field in added.items())
         before = max(recorded.values(), default=0)
@@ -74,10 +78,11 @@ class Names:
             logger.warning("cannot record the names of the machine's commands: %s", error)
 
     def _versions(self, recorded: Mapping[str, int]) -> dict[str, int]:
-        """A name without a mark has the version of the first release that this replica has seen it in."""
+        """A name that cannot have a mark has the version of the first release that this replica has seen it in."""
         newest = max(self._version, self._schema.newest_version)
         versions = {**self._marked, **{name: recorded.get(name, newest) for name in self._unmarked}}
-        versions.update((name, max(versions[owner], field.since)) for name, (owner, field) in self._fields.items())
+        versions.update((name, max(self._marked.get(owner, 1), field.since))
+                        for name, (owner, field) in self._fields.items())
         return versions
 
     def _fits_old(self, field: Field) -> bool:

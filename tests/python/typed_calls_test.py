@@ -239,6 +239,27 @@ class Life(Sole):
             self.open(held_back, start="existing").close()
             self.open(machine(name), start="existing").close()
 
+    def test_a_release_that_changes_a_mark_is_refused(self):
+        def machine(command=1, parameter=1, field=1, removed=2, attribute=1):
+            def add(self, job, note="", urgent=False):
+                self.notes.append(note + job.title)
+
+            job = dataclasses.make_dataclass("Job", [("title", Annotated[str, keel.Since(field)], "")])
+            add.__annotations__ = {"job": job, "note": Annotated[str, keel.Since(parameter)],
+                                   "urgent": Annotated[bool, keel.Since(removed)]}
+            members = dict(machine_version=2, add=keel.command(since=command)(add), Job=job, notes=[],
+                           __annotations__={"notes": Annotated[list, keel.Since(attribute)]})
+            return type(keel.TypedMachine)("Jobs", (keel.TypedMachine,), members)()
+
+        first = machine()
+        with self.open(first) as replica:
+            type(first).on(replica, timeout=LONG).add(first.Job("b"), "a")
+        for name, wrong in [(r"add\(\)", machine(command=2)), (r"add\(note\)", machine(parameter=2)),
+                            ("Job.title", machine(field=2)), (r"add\(urgent\)", machine(removed=1))]:
+            self.assertRaisesRegex(keel.InvalidError, f"{name} was of version", self.open, wrong, start="existing")
+        harmless = machine(attribute=2)
+        self.assertEqual(self.open(harmless, start="existing").read(lambda: list(harmless.notes), timeout=LONG), ["ab"])
+
     def test_a_damaged_file_of_names_is_refused_until_it_is_deleted(self):
         self.open(Bank()).close()
         file = self.folder / "data" / "typed-names.json"
