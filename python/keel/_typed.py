@@ -19,7 +19,7 @@ from ._typed_state import NOT_SAVED_HINT, State, copy_class_attributes
 
 _Self = TypeVar("_Self", bound="TypedMachine")
 _OWN_ATTRIBUTES = ("_keel_runner", "_keel_schema", "_keel_scope", "machine_version", "max_version_needed",
-                   "not_saved", "__orig_class__")
+                   "not_saved", "__orig_class__", "_abc_impl")
 
 
 def _set_outside_commands(machine: "TypedMachine", name: str, value: object) -> None:
@@ -181,6 +181,10 @@ def _finish(machine: TypedMachine) -> None:
     kind, runner = type(machine), machine._keel_runner
     schema = _schema_of(kind)
     runner.is_initialized = True
+    for name, method in vars(Machine).items():  # a `self.load` would show only at the first restart with a snapshot
+        if callable(method) and not name.startswith("_") and not callable(getattr(machine, name)):
+            raise TypeError(f"{kind.__name__}.{name} cannot be an attribute, because keel.TypedMachine uses that name: "
+                            "choose another")
     is_fixed = "machine_version" not in vars(machine) and isinstance(kind.machine_version, int)
     if is_fixed and kind.machine_version < schema.newest_version:
         raise TypeError(f"{kind.__name__} has parts of version {schema.newest_version}: raise its machine_version")

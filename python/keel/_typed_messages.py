@@ -113,6 +113,7 @@ class Signature:
         self._signature = whole.replace(parameters=parameters)
         self._takes_names = all(each.kind in (each.POSITIONAL_OR_KEYWORD, each.KEYWORD_ONLY) for each in parameters)
         self._positions = sum(each.kind is each.POSITIONAL_OR_KEYWORD for each in parameters)
+        self._sorted_names = sorted(each.name for each in parameters)  # a timer must have equal bytes in all releases
         self._defaults = [(each.name, each.default) for each in parameters]
         names = self._globals = getattr(inspect.unwrap(declaration.function), "__globals__", {})
         for parameter in parameters:
@@ -145,8 +146,8 @@ class Signature:
         writer = Writer(self._records)
         try:
             values = self._bind(args, kwargs)
-            writer.fields(self.fields, values)  # first, because it bounds the depth
-            self._check(values)
+            writer.fields(self.fields, {name: values[name] for name in self._sorted_names})
+            self._check(values)  # second, because the writer bounds the depth
         except (Unfit, TypeError) as problem:
             raise TypeError(f"invalid call of {self.name}: {problem}") from None
         version = max(writer.version, self.declaration.since)

@@ -3,11 +3,12 @@ import collections
 import copy
 import functools
 import inspect
+import logging
 from typing import Any, Collection, Mapping
 
 from ._typed_annotations import Catalog, globals_of, since_of, without_marks
 from ._typed_decoding import Reader
-from ._typed_encoding import MUTABLE, Field, QuietDefaults, StateWriter, Unfit, encode, encode_default, is_record
+from ._typed_encoding import BUILT_IN, Field, QuietDefaults, StateWriter, Unfit, encode, encode_default, is_record
 
 _START = b"\x83\1"  # an array of three, and the format
 _PLAIN = Field()
@@ -20,16 +21,29 @@ def _is_constant(name: str, annotation: Any) -> bool:
             or str(annotation).partition("[")[0].rpartition(".")[2] in ("ClassVar", "InitVar"))
 
 
+def _can_change(value: object) -> bool:
+    """By Python's convention, only an immutable class has a hash of its own. Code and loggers are no state."""
+    if isinstance(value, tuple):
+        return any(map(_can_change, value))
+    return type(value).__hash__ in (None, object.__hash__) and not (
+        value is None or callable(value) or hasattr(type(value), "__get__") or isinstance(value, logging.Logger))
+
+
 def copy_class_attributes(machine: object, bases: Collection[type], not_saved: Collection[str]) -> None:
-    """Gives the machine its own copy of each `jobs = {}` in a class body, which a snapshot would otherwise miss."""
+    """Gives the machine its own copy of each `jobs = {}` in a class body, which a snapshot would otherwise miss.
+
+    It also gets an `ids = itertools.count()`, so that State refuses it.
+    """
     found: dict[str, Any] = {}
     for base in reversed(list(bases)):
         annotations = inspect.get_annotations(base)
         found.update((name, None if _is_constant(name, annotations.get(name)) else value)
                      for name, value in vars(base).items())
+    state = {name: value for name, value in found.items()
+             if name not in not_saved and (_can_change(value) or is_record(type(value)))}
+    vars(machine).update(state)
     vars(machine).update(copy.deepcopy({
-        name: value for name, value in found.items()
-        if name not in not_saved and (type(value) in MUTABLE or is_record(type(value)))}))
+        name: value for name, value in state.items() if type(value) in BUILT_IN or is_record(type(value))}))
 
 
 def learn_attributes(bases: Collection[type], not_saved: Collection[str], catalog: Catalog) -> dict[str, int]:

@@ -230,6 +230,10 @@ class Annotations(Quiet):
                 ("raise its machine_version", "@keel.command(since=2)\n    def f(self): ..."),
                 ("raises must be", "@keel.command(raises='KeyError')\n    def f(self): ..."),
                 ("Wrong.lock: .* not_saved", "def __init__(self): self.lock = threading.Lock()"),
+                ("Wrong.ids: .* not_saved", "ids = iter(range(9))"),
+                ("Wrong.lock: .* not_saved", "lock = threading.Lock()"),
+                ("Wrong.load .* uses that name", "def __init__(self): self.load = {}"),
+                ("Wrong.save .* uses that name", "save = False"),
                 ("Wrong.workers: cannot encode", "workers: list[threading.Thread] = []"),
                 ("__slots__", "__slots__ = ('a',)")]:
             with self.subTest(text), self.assertRaisesRegex(TypeError, text):
@@ -268,6 +272,18 @@ class Snapshots(Quiet):
         for size in range(len(first.save())):
             self.assertRaises(ValueError, second.load, first.save()[:size])
         self.assertEqual(second.save(), first.save())
+
+    def test_all_that_can_change_in_the_class_body_is_saved(self):
+        class Lanes(keel.TypedMachine):
+            lanes = ([], [])
+            constants = (None, "a", Colour.RED, Tag("b"), range(3), KeyError, int | None)
+            logger = logging.getLogger("lanes")
+            count = property(lambda self: len(self.lanes))
+
+        machine = Lanes()
+        machine.lanes[0].append(1)
+        self.assertEqual((copy_of(machine).lanes, Lanes.lanes), (([1], []), ([], [])))
+        self.assertFalse({"constants", "logger", "count"} & set(vars(machine)))
 
     def test_a_machine_may_be_a_dataclass_or_save_itself(self):
         @dataclasses.dataclass
@@ -359,6 +375,15 @@ class Versions(Quiet):
         self.assertEqual([job.name for job in new.jobs], ["a", "b", "b", "b"])
         self.assertEqual((copy_of(old, self.New).jobs, copy_of(old, self.New).notes), (new.jobs, []))
         self.assertRaises(keel.WrongVersionError, run, new, self.New.clear)
+
+    def test_a_call_does_not_depend_on_the_order_of_parameters(self):
+        Job = self.OldJob
+
+        class Reordered(keel.TypedMachine):
+            @keel.command
+            def add(self, copies: int, job: Job): ...
+
+        self.assertEqual(Reordered.add.encode(2, Job("a")), self.Old.add.encode(Job("a"), 2))
 
     def test_a_reply_has_no_new_fields_while_the_version_is_old(self):
         def replies(job, version):
