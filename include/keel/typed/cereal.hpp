@@ -144,7 +144,11 @@ class ArchiveWriter : public cereal::OutputArchive<ArchiveWriter, cereal::AllowE
         ArchiveWriter(&bytes, std::numeric_limits<std::uint32_t>::max(), rules())(value);
         return bytes;
       };
-      return bytes_of(left) == bytes_of(right);
+      try {
+        return bytes_of(left) == bytes_of(right);
+      } catch (const cereal::Exception&) {
+        return false;  // a pointer may lead to a long chain, which is flat in the whole state
+      }
     }
   }
 

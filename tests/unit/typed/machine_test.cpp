@@ -81,6 +81,11 @@ struct Ticket {
   bool operator==(const Ticket& other) const { return priority == other.priority; }
 };
 
+struct Page {
+  std::shared_ptr<Page> previous;
+  void serialize(auto& archive) { archive(previous); }
+};
+
 template <int Before>
 struct Limited {
   int limit = 5;
@@ -270,6 +275,14 @@ TEST(TypedVersions, AFieldIsLeftOutOnlyIfItHasTheBytesOfItsDefault) {
   EXPECT_EQ(CerealCodec::version_needed_for(Later<Ticket>{{.number = 1}}), 2u);
   EXPECT_EQ(CerealCodec::version_needed_for(Later<std::vector<Take>>{}), 1u);  // which has no `==`
   EXPECT_TRUE(decoded<Later<std::unique_ptr<int>>>(""));
+}
+
+TEST(TypedVersions, ANewFieldMayPointToALongChain) {
+  std::pair<std::vector<std::shared_ptr<Page>>, Later<std::shared_ptr<Page>>> book;
+  auto& [pages, last] = book;
+  while (pages.size() < 1000)
+    last.field = pages.emplace_back(std::make_shared<Page>(Page{last.field}));
+  EXPECT_EQ(CerealCodec::version_needed_for(book), 2u);
 }
 
 TEST(TypedVersions, ANewFieldAddsNoLevel) {
