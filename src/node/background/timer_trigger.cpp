@@ -56,6 +56,9 @@ void TimerTrigger::begin_round(WallTime now) {
   const bool has_order = raft.configurations().current()->format_level >= format_with_histories;
   const Index first_overtaker = has_order && max_round_ != unlimited ? raft.log().last().index.next() : Index();
   std::vector<TimerRef> due = timed.table().due(now, timer_round_bytes);
+  // A command that still runs may set its timer again, and consumers would get the earlier data.
+  if (applier.is_applying())
+    std::erase_if(due, [this](const TimerRef& each) { return each->set_by > applier.applied(); });
   if (due.empty()) return;
   TimerChains chains = max_round_ == unlimited ? TimerChains() : chains_;
   chains.round_begins(*due.front(), now, raft.log().last().index);

@@ -140,12 +140,13 @@ TimerRef TimerTable::take(const Command& entry) {
   return timer;
 }
 
-// The leader may have seen a timer in the middle of a command that has then set it again, so time and data are compared
-// too. An entry has no data if that would have made it too large.
+// From format level 3 on the data is not compared, because the next release of the program may encode it differently
+// when it replays the log. A leader of 0.3 may name a timer in the middle of a command that then sets it again. An entry
+// has no data if that would have made it too large.
 TimerRef TimerTable::timer_to_fire(const TimerEntry& named, const Command& entry) const {
   TimerRef timer = find(named.id);
   if (timer == nullptr || timer->set_by != Index(named.serial) || timer->when > entry.time()) return nullptr;
-  if (!named.data.empty() && named.data != timer->data) return nullptr;
+  if (entry.format_level < format_with_histories && !named.data.empty() && named.data != timer->data) return nullptr;
   return is_overtaken(timer, entry) ? nullptr : timer;
 }
 
@@ -201,10 +202,10 @@ bool TimerTable::recall(Command& command) {
   return offer == nullptr || complete(command, *offer);
 }
 
-// Returns whether the timer has fired, and adds its data if the entry has none.
+// Returns whether the timer has fired, and gives the command the data that this replica has set.
 bool TimerTable::complete(Command& command, const Offer& offer) {
   const TimerRef timer = offer.fired.value_or(nullptr);
-  if (timer != nullptr && offer.named.data.empty()) command.bytes = as_bytes(timer->data);
+  if (timer != nullptr) command.bytes = as_bytes(timer->data);
   return timer != nullptr;
 }
 

@@ -84,18 +84,29 @@ TEST(TimerTable, RefusesWhatIsBeyondItsLimitsAndKeepsTheOldTimer) {
 
 TEST(TimerTable, FiresOnlyTheTimerThatTheEntryNamesAndOnlyWhenItIsDue) {
   TimerTable table(false);
-  const auto fires = [&](const TimerEntry& named, std::uint64_t time) {
+  const auto fires = [&](const TimerEntry& named, std::uint64_t time, std::uint32_t level = 3) {
     const auto bytes = encode_timer_entry(named);
-    return table.take({Index(9), Term(1), EntryKind::timer, bytes, {.wall_time = at_ms(time)}, nullptr}) != nullptr;
+    const Envelope envelope{.wall_time = at_ms(time)};
+    return table.take({Index(9), Term(1), EntryKind::timer, bytes, envelope, nullptr, 1, level}) != nullptr;
   };
   ASSERT_TRUE(table.schedule(Index(5), "a", at_ms(10), "data"));
   EXPECT_FALSE(fires({4, "a", "data"}, 10));
   EXPECT_FALSE(fires({5, "b", "data"}, 10));
-  EXPECT_FALSE(fires({5, "a", "other"}, 10));
+  EXPECT_FALSE(fires({5, "a", "other"}, 10, 2));
   EXPECT_FALSE(fires({5, "a", "data"}, 9));
   EXPECT_TRUE(fires({5, "a", "data"}, 10));
   EXPECT_FALSE(fires({5, "a", "data"}, 10));
   EXPECT_EQ(table.digest(), 0u);
+}
+
+TEST(TimerTable, FiresWithItsOwnDataIfAnotherReleaseHasWrittenTheEntry) {
+  TimerTable table(false);
+  ASSERT_TRUE(table.schedule(Index(5), "a", at_ms(10), "new encoding"));
+  const auto bytes = encode_timer_entry({5, "a", "old encoding"});
+  Command entry{Index(9), Term(1), EntryKind::timer, bytes, {.wall_time = at_ms(10)}, nullptr};
+  ASSERT_TRUE(table.offer(entry));
+  ASSERT_TRUE(table.claim(entry));
+  EXPECT_EQ(entry.text(), "new encoding");
 }
 
 TEST(TimerSnapshot, WithoutTimersIsTheMachinesOwnBytes) {
