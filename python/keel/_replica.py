@@ -190,9 +190,6 @@ class Replica(Owner):
         if functions is not None and functions.version_needed_for and functions.max_version_needed != 1:
             threads["versions_on"] = "versions"
         place = Path(os.path.abspath(os.fsdecode(directory or "")))
-        # Before the first snapshot, the library notices this only on a sole voter.
-        if not isinstance(machine, SqliteStore) and (place / "state.db-lock").exists() and not any(place.glob("log-*")):
-            raise InvalidError(f"the log in {place} belongs to a SqliteStore: open the directory with that store")
         if machine is not None:
             machine._keel_before_open(place)
         options.user = keep(Host(machine, place, metrics))

@@ -102,14 +102,19 @@ class Sqlite(Sole):
         store.file = self.folder / "bank.db"
         with self.open(store) as replica:
             replica.submit("ann 5", timeout=LONG)
-            replica.submit("ann 5", timeout=LONG)
+            until((self.folder / "data" / "moved-log").exists)
         self.assertRaisesRegex(keel.InvalidError, "has had data", self.open, Text())
         os.remove(store.file)
         self.assertRaisesRegex(keel.InvalidError, "has had data .* with the SqliteStore and", self.open, store)
 
-    def test_one_of_several_members_is_refused_without_its_store(self):
-        self.open_member(1, Bank()).close()
-        self.assertRaisesRegex(keel.InvalidError, "belongs to a SqliteStore", self.open_member, 1, Text())
+    def test_each_of_several_members_is_refused_without_its_store(self):
+        members = self.open_three(Bank)
+        for id, member in enumerate(members, 1):
+            member.submit("ann 5", timeout=LONG)
+            until((self.folder / str(id) / "moved-log").exists)
+        for id, member in enumerate(members, 1):
+            member.close()
+            self.assertRaisesRegex(keel.InvalidError, "has had data", self.open_member, id, Text())
 
     def test_metrics_may_read_the_tables(self):
         store = Bank()

@@ -6,7 +6,6 @@
 
 #include "core/base/try.hpp"
 #include "keel/storage/read_only_disk.hpp"
-#include "server/group/sole_voter_mark.hpp"
 #include "stores/storage/snapshot/snapshot_format.hpp"
 #include "stores/storage/wal/wal_format.hpp"
 
@@ -57,14 +56,6 @@ Result<void> fill_store(StartingDirectory& directory, const ReplicaOptions& opti
   store->close();
   log.close();
   return copied;
-}
-
-// The mark is blank until its node leads, which it does only after its log store has data.
-bool has_led_alone(Disk& disk) {
-  const auto mark = disk.open(SoleVoterMark::file_name);
-  if (!mark) return false;
-  const auto first = disk.read_now(**mark, 0, 1);
-  return first && !first->empty() && first->front() != std::byte{0};
 }
 
 }  // namespace
@@ -128,9 +119,8 @@ Result<void> move_unstarted_log(Platform& platform, const ReplicaOptions& option
 
 Result<void> check_never_had_data(Disk& disk) {
   KEEL_ASSIGN(const auto names, disk.list());
-  const auto sign = std::ranges::find_if(names, [&](const std::string& name) {
-    return name == moved_log_file || name == next_index_file || snapshot_number(name) ||
-           (name == SoleVoterMark::file_name && has_led_alone(disk));
+  const auto sign = std::ranges::find_if(names, [](const std::string& name) {
+    return name == moved_log_file || name == next_index_file || snapshot_number(name);
   });
   if (sign == names.end()) return {};
   return fail(

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/base/try.hpp"
+#include "keel/storage/memory_log_store.hpp"
 #include "runtime/machine/stack.hpp"
 #include "server/group/first_start.hpp"
 #include "server/group/genesis.hpp"
@@ -45,6 +46,8 @@ Result<void> GroupCore::start(const ReplicaOptions& options, const ReplicaSettin
   if (!started) return in_directory(options, std::move(started).error());
   calls_.serve(*node_, has_sessions(machine));
   mark_ = std::make_unique<SoleVoterMark>(platform_, disk, options.directory, *node_);
+  const bool is_meant_to_last = dynamic_cast<const MemoryLogStore*>(log_.get()) == nullptr;
+  if (options.make_log && is_meant_to_last) store_mark_ = std::make_unique<UsedStoreMark>(disk, *node_);
   return {};
 }
 

@@ -169,8 +169,10 @@ TEST_F(Placement, ARemovedHostIsEmptiedFirstUnlessTheOthersAreTooFew) {
 }
 
 TEST_F(Placement, ARemovalThatIsOutOfDateEmptiesNothing) {
-  found_in("abcd");
+  found_in("abc");
   place_many(4);
+  add_host('d');
+  come_to_rest();
   EXPECT_THAT(ask(1, "/members", R"({"changes":"4 none","expected":1})"), testing::StartsWith("409"));
   come_to_rest();
   EXPECT_EQ(loads()[4], 3);
