@@ -116,6 +116,15 @@ class Sqlite(Sole):
             member.close()
             self.assertRaisesRegex(keel.InvalidError, "has had data", self.open_member, id, Text())
 
+    def test_a_member_that_has_joined_is_refused_without_its_store(self):
+        first = self.open(Bank(), admin_listen="127.0.0.1:0")
+        first.submit("ann 5", timeout=LONG)
+        joining = dict(id=2, members={2: self.reserve_address()}, directory=self.folder / "2", start="automatic",
+                       join_through=[first.status().admin_address])
+        with self.open(Bank(), **joining):
+            until((self.folder / "2" / "moved-log").exists)
+        self.assertRaisesRegex(keel.InvalidError, "has had data", self.open, Text(), **joining)
+
     def test_metrics_may_read_the_tables(self):
         store = Bank()
         replica = self.open(store, admin_listen="127.0.0.1:0",

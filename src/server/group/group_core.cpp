@@ -54,9 +54,10 @@ Result<void> GroupCore::start(const ReplicaOptions& options, const ReplicaSettin
 // On a member's first start the genesis becomes the first entry of its log; every later start finds it there.
 Result<void> GroupCore::start_node(const ReplicaOptions& options, const ReplicaSettings& settings, Parts parts) {
   const bool may_found = options.join_through.empty();
-  if (may_found && !options.make_log && !has_log_files(parts.disk).value_or(true)) {  // before an empty log is created
-    KEEL_TRY(check_never_had_data(parts.disk));
-    if (parts.genesis && parts.identity.cluster != parts.genesis->cluster_id()) return other_genesis();
+  if (!options.make_log && !has_log_files(parts.disk).value_or(true)) {  // before an empty log is created
+    // With a forgotten store, a member that has joined would join again and replace itself.
+    if (may_found || parts.disk.open(moved_log_file)) KEEL_TRY(check_never_had_data(parts.disk));
+    if (may_found && parts.genesis && parts.identity.cluster != parts.genesis->cluster_id()) return other_genesis();
   }
   auto node = open_node(options, settings, parts, nullptr);
   if (!node && node.error().code == ErrorCode::not_found) {
