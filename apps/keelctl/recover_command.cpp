@@ -3,6 +3,7 @@
 
 #include <filesystem>
 #include <iostream>
+#include <memory>
 
 #include <fmt/format.h>
 
@@ -14,6 +15,10 @@
 #include "keelctl/output.hpp"
 #include "keelkv/config/settings.hpp"
 #include "server/offline/fencing.hpp"
+
+#ifdef KEELCTL_WITH_SQLITE
+#include "keel/sqlite/sqlite_store.hpp"
+#endif
 
 namespace keelctl {
 namespace {
@@ -28,6 +33,7 @@ struct RecoverOptions {
   std::string confirmed;  // the old cluster's name
   std::string name;
   std::string address;
+  std::string sqlite;  // the database that has the log
   keel::RecoveryOptions recovery;
   NodeTlsFlags tls;
 };
@@ -111,12 +117,28 @@ void name_other_directories(const RecoverOptions& options) {
   }
 }
 
+// `store` gets the database that has the log, and must outlive the result.
+Result<keel::Survivor> open_survivor(const RecoverOptions& options, [[maybe_unused]] std::shared_ptr<void>& store) {
+  Progress progress("reading");
+  const auto show = [&](std::uint64_t done, std::uint64_t total) { progress.show(done, total); };
+  if (options.sqlite.empty()) return keel::Survivor::open(options.old, show);
+#ifdef KEELCTL_WITH_SQLITE
+  const auto never_called = [](sqlite3*, const keel::Command&) { return keel::Reply(); };
+  const auto sqlite =
+      std::make_shared<keel::SqliteStore>(keel::SqliteOptions{.file = options.sqlite, .execute = never_called});
+  store = sqlite;
+  keel::ReplicaOptions old;
+  old.directory = options.old;
+  old.make_log = sqlite->log();
+  return keel::Survivor::open_replica(old, show);
+#else
+  return keel::fail(ErrorCode::unsupported, "--sqlite needs a keelctl that was built with KEEL_WITH_SQLITE");
+#endif
+}
+
 int recover(const RecoverOptions& options) {
-  const auto survivor = [&] {
-    Progress progress("reading");
-    return keel::Survivor::open(options.old,
-                                [&](std::uint64_t done, std::uint64_t total) { progress.show(done, total); });
-  }();
+  std::shared_ptr<void> store;
+  const auto survivor = open_survivor(options, store);
   if (!survivor) return print_error(survivor.error());
   const SurvivorInfo& info = survivor->info();
   show(info);
@@ -147,6 +169,7 @@ int recover(const RecoverOptions& options) {
   explain_access(info.members->access);
   warn_if_revoked(options.tls, *replica, *info.members);
   name_other_directories(options);
+  if (!options.sqlite.empty()) say("Do not give the new node the old database. Its first start makes a new one.");
   return 0;
 }
 
@@ -168,6 +191,9 @@ void add_recover_command(CLI::App& app, Chosen& chosen) {
   command->add_option("--name", options->name, "The new cluster's name; default: as before")->option_text("NAME");
   command->add_option("--address", options->address, "Where other nodes will reach this one; default: as before")
       ->option_text("HOST:PORT");
+  command->add_option("--sqlite", options->sqlite, "The database of a node whose log is in a SqliteStore")
+      ->check(CLI::ExistingFile)
+      ->option_text("FILE");
   command->add_flag("--snapshot-only", options->recovery.snapshot_only,
                     "Accept a node without a write-ahead log, and lose all writes after its snapshot");
   add_node_tls_flags(*command, options->tls);

@@ -4,6 +4,7 @@ import os
 import sqlite3
 import subprocess
 import sys
+from pathlib import Path
 
 import keel
 from sole import LONG, Sole, Text, admin_page, until
@@ -124,6 +125,18 @@ class Sqlite(Sole):
         with self.open(Bank(), **joining):
             until((self.folder / "2" / "moved-log").exists)
         self.assertRaisesRegex(keel.InvalidError, "has had data", self.open, Text(), **joining)
+
+    def test_keelctl_recovers_a_stopped_survivor_with_every_write(self):
+        members = self.open_three(Bank)
+        members[0].submit("ann 5", timeout=LONG)
+        for member in members:
+            member.close()
+        old, new = self.folder / "1", self.folder / "new"
+        keelctl = Path(os.environ["KEEL_LIBRARY"]).parent / "bin/keelctl"
+        subprocess.run([keelctl, "recover", old, new, "--sqlite", old / "state.db", "--yes", "test"], check=True,
+                       stdout=subprocess.DEVNULL)
+        replica = self.open(Bank(), directory=new, members={1: self.address}, start="existing")
+        self.assertEqual(replica.submit("ann 1", timeout=LONG).text, "6")
 
     def test_metrics_may_read_the_tables(self):
         store = Bank()

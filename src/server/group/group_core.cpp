@@ -64,7 +64,8 @@ Result<void> GroupCore::start_node(const ReplicaOptions& options, const ReplicaS
     if (options.make_log && has_log_files(parts.disk).value_or(false)) {
       return fail(ErrorCode::invalid,
                   "this directory has a write-ahead log, and the store from `make_log` is empty: start without "
-                  "`make_log`. To change the store, let this node join with an empty directory");
+                  "`make_log`. To change the store, let this node join with an empty directory. If it was just "
+                  "restored, restore it again");
     }
     KEEL_TRY(may_found ? check_never_had_data(parts.disk) : Result<void>());
     if (!parts.genesis) {  // the first start was interrupted before it wrote a log

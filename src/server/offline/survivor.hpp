@@ -15,8 +15,9 @@
 namespace keel {
 
 inline constexpr std::string_view other_store_advice =
-    "Only the node's own program can read another log store than the write-ahead log: call Survivor::open_replica with "
-    "its `make_log`, and then recover_replica (docs/guide/backup-and-recovery.md).";
+    "For a SqliteStore, give `keelctl recover` its file with --sqlite. Only the node's own program can read other log "
+    "stores: call Survivor::open_replica with its `make_log`, and then recover_replica "
+    "(docs/guide/backup-and-recovery.md).";
 
 // Reads the data of a stopped replica from any disk, and writes it as that of a new cluster.
 class SurvivorData {
