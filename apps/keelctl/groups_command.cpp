@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <map>
+#include <ranges>
 
 #include <boost/json/serialize.hpp>
 #include <fmt/format.h>
@@ -109,10 +110,9 @@ void show_worst(const std::vector<AdminAnswer>& hosts) {
       lines[place->second] = std::min(lines[place->second], {rank, line});
     }
   }
-  std::ranges::stable_sort(lines, {}, [](const auto& each) { return each.first; });
-  lines.resize(std::min(lines.size(), worst_shown));
+  const std::multimap<int, std::string> by_rank(lines.begin(), lines.end());
   if (!lines.empty()) say("\nworst groups:");
-  for (const auto& [rank, line] : lines)
+  for (const auto& [rank, line] : by_rank | std::views::take(worst_shown))
     say_line("  " + line);
 }
 

@@ -152,7 +152,7 @@ void Planning::find_lightest() {
   for (Site& each : sites_) {
     if (each.is_eligible && each.is_well && !slow_.contains(each.id)) fit.push_back(&each);
   }
-  std::ranges::stable_sort(fit, {}, &Site::replicas);
+  std::ranges::sort(fit, {}, [](const Site* each) { return std::pair(each->replicas, each->id); });
   lightest_ = first_of_each_zone(fit);
 }
 
@@ -175,8 +175,9 @@ std::vector<Planning::Fault> Planning::survey() {
       ++plan_.moving;
     }
   }
-  std::ranges::stable_sort(faults, {},
-                           [](const Fault& each) { return std::pair(each.reason, each.listing->is_changing()); });
+  std::ranges::sort(faults, {}, [](const Fault& each) {
+    return std::tuple(each.reason, each.listing->is_changing(), each.listing->origin.group);
+  });
   return faults;
 }
 
@@ -282,8 +283,9 @@ std::optional<Hosts> choose_voters(Sites& sites, std::size_t count) {
   for (Site& each : sites) {
     if (each.is_eligible) candidates.push_back(&each);
   }
-  std::ranges::stable_sort(candidates, {},
-                           [](const Site* each) { return std::tuple(!each->is_up, !each->is_well, each->replicas); });
+  std::ranges::sort(candidates, {}, [](const Site* each) {
+    return std::tuple(!each->is_up, !each->is_well, each->replicas, each->id);
+  });
   std::vector<Site*> chosen = first_of_each_zone(candidates);
   if (chosen.size() < count || !chosen[count / 2]->is_up) return std::nullopt;
   chosen.resize(count);

@@ -60,9 +60,10 @@ TEST(RunIndex, AgreesWithASortedList) {
       const auto is_apart = [&](const PlacedRun& run) {
         return run.entries.last < range.first || run.entries.first > range.last;
       };
-      const auto overlapping = std::ranges::stable_partition(list, is_apart);
+      auto overlapping = list;
+      std::erase_if(overlapping, is_apart);
       ASSERT_EQ(fields_of_runs(index.extract(range)), fields_of_runs(overlapping)) << seed;
-      list.erase(overlapping.begin(), list.end());
+      std::erase_if(list, [&](const PlacedRun& run) { return !is_apart(run); });
       ASSERT_EQ(index.find(first), nullptr);
       if (drops_many) continue;
 
