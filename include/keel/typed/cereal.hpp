@@ -127,7 +127,7 @@ class ArchiveWriter : public cereal::OutputArchive<ArchiveWriter, cereal::AllowE
   [[nodiscard]] std::uint32_t version() const { return version_; }
 
   // Replaces cereal's function. The highest bit says that the object follows, and 0 is the null pointer.
-  // NOLINTNEXTLINE(readability-identifier-naming)
+  // NOLINTNEXTLINE(readability-identifier-naming,bugprone-derived-method-shadowing-base-method)
   std::uint32_t registerSharedPointer(const std::shared_ptr<const void>& pointer) {
     return rules().shares_objects || !pointer ? OutputArchive::registerSharedPointer(pointer) : 0x8000'0001;
   }
@@ -199,7 +199,7 @@ class ArchiveReader : public cereal::InputArchive<ArchiveReader, cereal::AllowEm
   [[nodiscard]] bool is_at_end() const { return rest_.empty(); }
 
   // Replaces cereal's function.
-  // NOLINTNEXTLINE(readability-identifier-naming)
+  // NOLINTNEXTLINE(readability-identifier-naming,bugprone-derived-method-shadowing-base-method)
   std::shared_ptr<void> getSharedPointer(std::uint32_t id) {
     if (id != 0 && !rules().shares_objects) throw cereal::Exception("two pointers lead to one object");
     return InputArchive::getSharedPointer(id);
