@@ -102,7 +102,7 @@ class Snapshotter : private SnapshotterNeeds {
   Instant leader_first_until_{};         // until then the store is reserved for a snapshot from the leader
   Index policy_asked_at_;                // the applier's position when the policy was last asked
   Instant ask_policy_again_{};           // at the same position
-  WallTime first_log_time_{};  // since the start; the age counts from here until there is a snapshot
+  WallTime first_log_time_{};            // since the start; the age counts from here until there is a snapshot
   bool found_busy_ = false;
   Instant next_space_report_{};
   std::optional<std::uint64_t> warned_at_bytes_;

@@ -100,7 +100,7 @@ struct Request {
     describe,  // host `from` has the PlacementOptions in `data`, or none if that is empty
     pause,     // `number` is 1 to pause, and 0 to resume
     empty,     // the hosts in `voters` are to lose all their replicas
-    keep,      // host `from` is no longer to be emptied
+    keep,      // ends the emptying of host `from`
   };
 
   Kind kind = Kind::enrol;

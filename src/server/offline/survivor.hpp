@@ -15,7 +15,7 @@
 namespace keel {
 
 inline constexpr std::string_view other_store_advice =
-    "For a SqliteStore, give `keelctl recover` its file with --sqlite. Only the node's own program can read other log "
+    "For a SqliteStore, give `keelctl recover` its file: see the help. Only the node's own program can read other log "
     "stores: call Survivor::open_replica with its `make_log`, and then recover_replica "
     "(docs/guide/backup-and-recovery.md).";
 
