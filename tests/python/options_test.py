@@ -120,9 +120,17 @@ class Effects(Sole):
 
     def test__snapshot_log_bytes__max_held_log_bytes(self):
         replica = self.open(snapshot_log_bytes=1, max_held_log_bytes=1)
-        replica.submit("a", timeout=LONG)
-        holder = replica.follow(name="holder", wait=0, timeout=LONG)
-        holder.next()
+
+        def hold():
+            """The log may be compacted before the consumer's first call."""
+            consumer = replica.follow(replica.submit("a", timeout=LONG).index, name="holder", wait=0, timeout=LONG)
+            try:
+                consumer.next()
+            except keel.CompactedError:
+                return consumer.close()
+            return consumer
+
+        holder = until(hold)
         until(lambda: replica.submit("a", timeout=LONG) and replica.status().first > holder.position)
         self.assertRaises(keel.CompactedError, holder.next)
 
