@@ -2,6 +2,7 @@
 #include <unistd.h>
 
 #include <filesystem>
+#include <fstream>
 #include <iostream>
 #include <memory>
 
@@ -123,6 +124,14 @@ Result<keel::Survivor> open_survivor(const RecoverOptions& options, [[maybe_unus
   const auto show = [&](std::uint64_t done, std::uint64_t total) { progress.show(done, total); };
   if (options.sqlite.empty()) return keel::Survivor::open(options.old, show);
 #ifdef KEELCTL_WITH_SQLITE
+  // The store would take another file for a damaged database, and recovery would go on with the snapshot alone.
+  constexpr std::string_view magic = "SQLite format 3";
+  std::string beginning(magic.size(), ' ');
+  std::ifstream(options.sqlite).read(beginning.data(), std::ssize(beginning));
+  if (beginning != magic) {
+    return keel::fail(ErrorCode::invalid,
+                      fmt::format("cannot read {} as a SQLite database: name the store's own file", options.sqlite));
+  }
   const auto never_called = [](sqlite3*, const keel::Command&) { return keel::Reply(); };
   const auto sqlite =
       std::make_shared<keel::SqliteStore>(keel::SqliteOptions{.file = options.sqlite, .execute = never_called});
@@ -144,7 +153,8 @@ int recover(const RecoverOptions& options) {
   show(info);
   explain(info);
   if (options.made.empty()) {
-    say(fmt::format("\nNothing was changed. To go on: keelctl recover {} NEW_DIR", options.old));
+    say(fmt::format("\nNothing was changed. To go on: keelctl recover {} NEW_DIR{}", options.old,
+                    options.sqlite.empty() ? "" : " --sqlite " + options.sqlite));
     return info.problems.empty() ? 0 : found_problem;
   }
   const auto replica = replica_options(info, options);

@@ -133,6 +133,8 @@ class Sqlite(Sole):
             member.close()
         old, new = self.folder / "1", self.folder / "new"
         keelctl = Path(os.environ["KEEL_LIBRARY"]).parent / "bin/keelctl"
+        wrong = subprocess.run([keelctl, "recover", old, "--sqlite", old / "identity"], capture_output=True, text=True)
+        self.assertIn("name the store's own file", wrong.stderr)
         subprocess.run([keelctl, "recover", old, new, "--sqlite", old / "state.db", "--yes", "test"], check=True,
                        stdout=subprocess.DEVNULL)
         replica = self.open(Bank(), directory=new, members={1: self.address}, start="existing")
