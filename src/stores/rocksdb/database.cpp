@@ -8,6 +8,7 @@
 #include "core/base/try.hpp"
 #include "keel/rocksdb/rocksdb_store.hpp"
 #include "runtime/machine/timer_table.hpp"
+#include "stores/rocksdb/iterator.hpp"
 #include "stores/rocksdb/keys.hpp"
 #include "stores/rocksdb/snapshot.hpp"
 
@@ -96,7 +97,7 @@ void RocksdbDatabase::scan(IndexRange range, const Take& take) {
   rocksdb::ReadOptions options;
   options.fill_cache = false;
   const std::unique_ptr<rocksdb::Iterator> at(
-      pending_.NewIteratorWithBase(open_->raft, open_->db->NewIterator(options, open_->raft)));
+      pending_.NewIteratorWithBase(open_->raft, checked_iterator(*open_->db, options, open_->raft).release()));
   for (at->Seek(entry_key(range.first)); at->Valid() && at->key().starts_with("e"); at->Next()) {
     const Index index = index_of_key(at->key().ToStringView());
     if (index > range.last || !take(index, bytes(at->value()))) break;
@@ -126,7 +127,7 @@ std::vector<std::string> RocksdbDatabase::names(std::string_view prefix) {
   if (error_) return names;
   const std::string first = value_key(prefix);
   const std::unique_ptr<rocksdb::Iterator> at(
-      pending_.NewIteratorWithBase(open_->raft, open_->db->NewIterator({}, open_->raft)));
+      pending_.NewIteratorWithBase(open_->raft, checked_iterator(*open_->db, {}, open_->raft).release()));
   // In another order than that of the bytes, keys with one prefix need not be neighbours.
   for (open_->is_bytewise ? at->Seek(first) : at->SeekToFirst(); at->Valid(); at->Next()) {
     if (at->key().starts_with(first)) {
@@ -178,7 +179,9 @@ void RocksdbDatabase::reset_state() {
 
 void RocksdbDatabase::clear(rocksdb::ColumnFamilyHandle* family, bool may_delete_files) {
   if (may_delete_files) check(rocksdb::DeleteFilesInRange(open_->db.get(), family, nullptr, nullptr));
-  const std::unique_ptr<rocksdb::Iterator> at(open_->db->NewIterator({}, family));
+  rocksdb::ReadOptions with_erased;  // such an iterator reports every error, and can move backward
+  with_erased.ignore_range_deletions = true;
+  const std::unique_ptr<rocksdb::Iterator> at(open_->db->NewIterator(with_erased, family));
   at->SeekToFirst();
   if (at->Valid()) {
     const std::string first = at->key().ToString();

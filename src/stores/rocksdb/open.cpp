@@ -18,6 +18,7 @@
 
 #include "core/base/try.hpp"
 #include "runtime/port/thread.hpp"
+#include "stores/rocksdb/iterator.hpp"
 #include "stores/rocksdb/keys.hpp"
 #include "stores/rocksdb/opened_into.hpp"
 
@@ -378,7 +379,7 @@ std::optional<RocksdbFamily> OpenRocksdb::unlisted(std::string_view name) const 
 }
 
 Result<bool> OpenRocksdb::has_keys(const RocksdbFamily& family, const rocksdb::ReadOptions& options) const {
-  const std::unique_ptr<rocksdb::Iterator> at(db->NewIterator(options, family.handle));
+  const auto at = checked_iterator(*db, options, family.handle);
   family.prefix.empty() ? at->SeekToFirst() : at->Seek(family.prefix);
   if (!at->status().ok()) return std::unexpected(error_of(at->status(), path));
   return at->Valid() && at->key().starts_with(family.prefix);

@@ -7,10 +7,8 @@
 #include <rocksdb/filter_policy.h>
 #include <rocksdb/perf_level.h>
 #include <rocksdb/slice_transform.h>
-#include <rocksdb/snapshot.h>
 #include <rocksdb/sst_file_manager.h>
 #include <rocksdb/table.h>
-#include <rocksdb/version.h>
 #include <rocksdb/write_batch.h>
 #include <sys/stat.h>
 
@@ -24,6 +22,7 @@
 
 #include "core/base/try.hpp"
 #include "runtime/port/thread.hpp"
+#include "stores/rocksdb/iterator.hpp"
 #include "stores/rocksdb/open.hpp"
 #include "stores/rocksdb/opened_into.hpp"
 #include "stores/storage/database/range_database.hpp"
@@ -38,9 +37,6 @@ constexpr std::uint64_t garbage_divisor = 20;
 // Added to both limits of the SstFileManager. Compactions then wait for space, but no flush exceeds the limit, which
 // would stop the database.
 constexpr std::uint64_t limit_offset = std::uint64_t{1} << 50;
-// In these versions, an iterator that cannot read the first block of its next file, or the block after a range tombstone,
-// leaves out the rest of that level, and reports success.
-constexpr bool iterators_forget_errors = (100 * ROCKSDB_MAJOR) + ROCKSDB_MINOR < 807;
 
 // Indexes and filters live in the cache, and few files are open, so neither the memory nor the time to open grows with
 // the data.
@@ -156,8 +152,6 @@ class RocksdbRanges final : public RangeDatabase {
     return status.ok() ? Result<void>() : std::unexpected(error_of(status, path_));
   }
   Result<void> scan_with(rocksdb::ReadOptions options, const Span& span, const Visit& visit) const;
-  Result<void> scan_with_two_iterators(rocksdb::ReadOptions options, const std::string& begin,
-                                       const Visit& visit) const;
   [[nodiscard]] std::uint64_t bytes_in(const Span& span) const;
   Result<void> delete_files_in(const Span& span);
   Result<void> compact(const Span& span);
@@ -175,38 +169,11 @@ Result<void> RocksdbRanges::scan_with(rocksdb::ReadOptions options, const Span& 
   const WithoutCounters uncounted;
   const rocksdb::Slice end(span.end);
   options.iterate_upper_bound = &end;
-  if (iterators_forget_errors) return scan_with_two_iterators(options, span.begin, visit);
-  const std::unique_ptr<rocksdb::Iterator> at(db_->NewIterator(options));
+  const auto at = checked_iterator(*db_, options, db_->DefaultColumnFamily());
   at->Seek(span.begin);
   while (at->Valid() && visit(at->key().ToStringView(), at->value().ToStringView()))
     at->Next();
   return check(at->status());
-}
-
-// An iterator that ignores range tombstones reports every error, so the keys and values come from such a one. The usual
-// iterator only confirms that a key was not erased. Where it does not, a lookup decides.
-Result<void> RocksdbRanges::scan_with_two_iterators(rocksdb::ReadOptions options, const std::string& begin,
-                                                    const Visit& visit) const {
-  std::optional<rocksdb::ManagedSnapshot> moment;
-  if (options.snapshot == nullptr) options.snapshot = moment.emplace(db_.get()).snapshot();
-  rocksdb::ReadOptions with_erased = options;
-  with_erased.ignore_range_deletions = true;
-  const std::unique_ptr<rocksdb::Iterator> stored(db_->NewIterator(with_erased));
-  const std::unique_ptr<rocksdb::Iterator> visible(db_->NewIterator(options));
-  visible->Seek(begin);
-  for (stored->Seek(begin); stored->Valid(); stored->Next()) {
-    const rocksdb::Slice key = stored->key();
-    while (visible->Valid() && visible->key().compare(key) < 0)
-      visible->Next();
-    if (!visible->Valid() || visible->key() != key) {
-      std::string value;
-      const rocksdb::Status found = db_->Get(options, key, &value);
-      if (found.IsNotFound()) continue;
-      KEEL_TRY(check(found));
-    }
-    if (!visit(key.ToStringView(), stored->value().ToStringView())) break;
-  }
-  return check(stored->status());
 }
 
 Result<void> RocksdbRanges::write(const Changes& changes) {

@@ -3,6 +3,7 @@
 #include "core/base/byte_text.hpp"
 #include "core/wire/checksum.hpp"
 #include "stores/rocksdb/database.hpp"
+#include "stores/rocksdb/iterator.hpp"
 
 namespace keel {
 namespace {
@@ -22,7 +23,7 @@ RocksdbWalk::~RocksdbWalk() { open_->db->ReleaseSnapshot(options_.snapshot); }
 
 bool RocksdbWalk::step(const Visit& visit) {
   if (!family_ || !status_) return false;
-  const std::unique_ptr<rocksdb::Iterator> at(open_->db->NewIterator(options_, family_->handle));
+  const auto at = checked_iterator(*open_->db, options_, family_->handle);
   if (next_key_ || !family_->prefix.empty()) {
     at->Seek(next_key_.value_or(family_->prefix));
   } else {
@@ -58,7 +59,7 @@ void RocksdbWalk::next_family() {
 // The first name after the current one that has keys in `default`.
 std::optional<std::string> RocksdbWalk::next_unlisted() {
   if (!open_->is_bytewise) return std::nullopt;
-  const std::unique_ptr<rocksdb::Iterator> at(open_->db->NewIterator(options_, open_->handles.front()));
+  const auto at = checked_iterator(*open_->db, options_, open_->handles.front());
   for (at->Seek(name_ + '\1'); at->Valid(); at->Next()) {
     const std::string_view key = at->key().ToStringView();
     const std::string_view name = key.substr(0, key.find('\0'));

@@ -4,6 +4,8 @@
 
 #include <fmt/format.h>
 
+#include "stores/rocksdb/iterator.hpp"
+
 namespace keel {
 namespace {
 
@@ -91,7 +93,7 @@ RocksdbReader::Pairs RocksdbTables::scan(std::string_view family, std::string_vi
   Pairs found;
   with_family(family, from.size(), [&](const RocksdbFamily& in) {
     const std::unique_ptr<rocksdb::Iterator> at(
-        pending_.NewIteratorWithBase(in.handle, open_.db->NewIterator({}, in.handle)));
+        pending_.NewIteratorWithBase(in.handle, checked_iterator(*open_.db, {}, in.handle).release()));
     return read_pairs(*at, in, from, end, max, found);
   });
   return found;
@@ -139,7 +141,7 @@ RocksdbReader::Pairs RocksdbView::scan(std::string_view family, std::string_view
   if (is_in_command()) return open_->command_batch->scan(family, from, end, max);
   Pairs found;
   if (const auto in = find(family)) {
-    const std::unique_ptr<rocksdb::Iterator> at(open_->db->NewIterator(options_, in->handle));
+    const auto at = checked_iterator(*open_->db, options_, in->handle);
     check(read_pairs(*at, *in, from, end, max, found));
   }
   return found;

@@ -1,6 +1,8 @@
 // Older versions of RocksDB forget an iterator's error when it skips erased keys, or steps from one file to the next.
-#include <rocksdb/options.h>
+#include <rocksdb/db.h>
+#include <rocksdb/file_system.h>
 
+#include <atomic>
 #include <fstream>
 #include <set>
 
@@ -8,6 +10,7 @@
 #include <gmock/gmock.h>
 
 #include "keel/rocksdb/rocksdb_ranges.hpp"
+#include "stores/rocksdb/opened_into.hpp"
 #include "stores/storage/database/range_database.hpp"
 #include "temporary_directory.hpp"
 
@@ -115,6 +118,71 @@ TEST_F(RocksdbDamagedFile, EndsACompactionWithAnError) {
   const auto compacted = compact();
   ASSERT_FALSE(compacted);
   EXPECT_THAT(compacted.error().message, testing::HasSubstr("checksum"));
+}
+
+// Fails one read of a table.
+class OneFailedRead final : public rocksdb::FileSystemWrapper {
+ public:
+  OneFailedRead() : FileSystemWrapper(rocksdb::FileSystem::Default()) {}
+
+  [[nodiscard]] const char* Name() const override { return "OneFailedRead"; }
+  rocksdb::IOStatus NewRandomAccessFile(const std::string& path, const rocksdb::FileOptions& options,
+                                        std::unique_ptr<rocksdb::FSRandomAccessFile>* file,
+                                        rocksdb::IODebugContext* context) override {
+    auto status = FileSystemWrapper::NewRandomAccessFile(path, options, file, context);
+    if (status.ok()) *file = std::make_unique<File>(std::move(*file), good_reads);
+    return status;
+  }
+
+  std::atomic<int> good_reads = -1;  // before the one that fails
+
+ private:
+  struct File final : rocksdb::FSRandomAccessFileOwnerWrapper {
+    File(std::unique_ptr<rocksdb::FSRandomAccessFile> inner, std::atomic<int>& reads)
+        : FSRandomAccessFileOwnerWrapper(std::move(inner)), good_reads(reads) {}
+    rocksdb::IOStatus Read(std::uint64_t offset, std::size_t bytes, const rocksdb::IOOptions& options,
+                           rocksdb::Slice* result, char* scratch, rocksdb::IODebugContext* context) const override {
+      if (good_reads-- == 0) return rocksdb::IOStatus::IOError("the disk has failed once");
+      return FSRandomAccessFileOwnerWrapper::Read(offset, bytes, options, result, scratch, context);
+    }
+
+    std::atomic<int>& good_reads;
+  };
+};
+
+// The last level has "e", and the level above it has the files [a] [b] [c] [d, and the tombstone of "e"].
+void write_two_levels(const std::filesystem::path& path) {
+  rocksdb::Options options;
+  options.create_if_missing = options.disable_auto_compactions = true;
+  std::unique_ptr<rocksdb::DB> db;
+  ASSERT_TRUE(rocksdb::DB::Open(options, path.string(), OpenedInto(db)).ok());
+  for (const std::string key : {"e", "a", "b", "c", "d"}) {
+    ASSERT_TRUE(db->Put({}, key, "").ok());
+    ASSERT_TRUE(key != "d" || db->DeleteRange({}, db->DefaultColumnFamily(), "e", "f").ok());
+    ASSERT_TRUE(db->Flush({}).ok());
+    rocksdb::ColumnFamilyMetaData files;
+    db->GetColumnFamilyMetaData(&files);
+    ASSERT_TRUE(db->CompactFiles({}, {files.levels[0].files.at(0).name}, key == "e" ? 6 : 5).ok());
+  }
+}
+
+TEST(RocksdbPassingReadError, BringsBackNoErasedKey) {
+  const TemporaryDirectory folder;
+  write_two_levels(folder.path() / "ranges");
+  const auto files = std::make_shared<OneFailedRead>();
+  const auto env = rocksdb::NewCompositeEnv(files);
+  const auto configure = [&](rocksdb::Options& options) {
+    options.env = env.get();
+    options.level_compaction_dynamic_level_bytes = false;  // which would compact the upper level
+  };
+  const auto database = rocksdb_ranges(configure)({folder.path() / "ranges", true, 8u << 20}).value();
+  for (int reads = 0; files->good_reads < 0; ++reads) {
+    files->good_reads = reads;
+    std::string found;
+    const auto scanned =
+        database->view()->scan({"a", "z"}, [&](std::string_view key, std::string_view) { return found += key, true; });
+    EXPECT_TRUE(!scanned || found == "abcd") << found << " after " << reads << " reads";
+  }
 }
 
 }  // namespace
