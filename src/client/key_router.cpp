@@ -65,14 +65,17 @@ void KeyRouter::answered(std::uint64_t id, GroupId group, Result<Answer> answer)
   look_up();
 }
 
-// One lookup at a time, for the oldest call. It begins in a task of its own, because a completion of the GroupRouter
+// One lookup at a time, for the oldest call. After a failure the next call gets its turn, because hosts without a majority
+// can still name the ranges that they know. A lookup begins in a task of its own, because a completion of the GroupRouter
 // must not call that router.
 void KeyRouter::look_up() {
   if (waiting_.empty() || is_closed_ || std::exchange(is_looking_up_, true)) return;
   next_lookup_ = executor_.at(executor_.now(), [this] {
     if (waiting_.empty()) return void(is_looking_up_ = false);
-    const Call& oldest = calls_.at(*waiting_.begin());
-    RangeQuestion question{oldest.needs_fresh, oldest.key};
+    const auto next = waiting_.upper_bound(asked_for_);
+    asked_for_ = next == waiting_.end() ? *waiting_.begin() : *next;
+    const Call& call = calls_.at(asked_for_);
+    RangeQuestion question{call.needs_fresh, call.key};
     ++lookups_;
     groups_.call({.kind = RequestKind::read, .body = encode_body(question), .group = range_directory}, longest_attempt,
                  [this, question](Result<Answer> answer) {
@@ -88,6 +91,7 @@ void KeyRouter::looked_up(const RangeQuestion& question, const Result<Answer>& a
   if (found && (found->empty() || !has_key(found->front(), question.key)))
     found = fail(ErrorCode::corrupt, "a server has named a range that does not have the key");
   if (!found) trouble_ = found.error().message;
+  if (found) asked_for_ = 0;
   if (ranges_.size() >= max_ranges) ranges_.clear();
   for (const FoundRange& range : found.value_or(FoundRanges()))
     learn(range);

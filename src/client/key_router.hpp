@@ -54,6 +54,7 @@ class KeyRouter {
   std::set<std::uint64_t> waiting_;  // the calls that wait for a lookup
   ClientSession no_session_{false};
   std::uint64_t lookups_ = 0;
+  std::uint64_t asked_for_ = 0;  // the call of the last lookup, unless that lookup has succeeded
   std::string trouble_ = "no server has answered yet";
   TimerId next_lookup_;
   bool is_looking_up_ = false;

@@ -65,6 +65,18 @@ TEST_P(RangeFaults, ClientLearnsOfASplitWhileTheCatalogueHasNoLeader) {
   EXPECT_EQ(run(client, "x", "add x"), "2");
 }
 
+TEST_P(RangeFaults, KeyThatNoHostCanPlaceDoesNotHoldUpOtherKeys) {
+  found(5, with_ranges());
+  ASSERT_TRUE(create(new_range(1, {"m"})));
+  run_for(2s);
+  for (const std::uint64_t id : {3, 4, 5})
+    kill(id);
+  run_for(5s);
+  Remote& client = add_client(false);
+  client.call_for_key(client::RequestKind::read, "a", "a", 1min, [](const Result<std::string>&) {});
+  EXPECT_EQ(run(client, "x", "add x"), "1");
+}
+
 TEST_P(RangeFaults, BackupMayPauseBetweenTwoPieces) {
   found_range();
   for (const char key : {'a', 'b', 'c'})
