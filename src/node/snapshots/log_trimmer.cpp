@@ -11,6 +11,7 @@ namespace {
 constexpr int timeouts_after_use = 4;
 constexpr int timeouts_for_a_peer = 30;
 constexpr int timeouts_after_failure = 10;
+constexpr int timeouts_for_a_flush = 60;  // before a warning
 constexpr int most_unread_doublings = 4;
 // A backup or a consumer reads at its own pace, and would have to begin again.
 constexpr Duration patience_with_callers = std::chrono::seconds(30);
@@ -32,6 +33,7 @@ void LogTrimmer::trim(bool is_short_of_space) {
 
 void LogTrimmer::run() {
   if (disk_ == nullptr) return;
+  warn_of_late_flush();
   if (std::exchange(newest_, snapshot_set.newest()) != newest_) newest_since_ = node.now();
   if (!restorer.has_state() || state.is_broken()) {
     earlier_.reset();
@@ -51,7 +53,7 @@ bool LogTrimmer::is_steady() const {
 
 std::optional<Instant> LogTrimmer::next_deadline() const {
   if (disk_ == nullptr) return std::nullopt;
-  std::optional<Instant> next = node.if_ahead(next_flush_);
+  std::optional<Instant> next = earliest(node.if_ahead(next_flush_), node.if_ahead(flush_late_at_));
   for (const SnapshotInfo& each : snapshot_set.stored())
     next = earliest(next, node.if_ahead(expiry_of(each.base.position.index)));
   return next;
@@ -73,15 +75,25 @@ LogBase LogTrimmer::current_base() const {
 // No entry before the log's base is read again after a restart, so the consumers' names must be durable first.
 void LogTrimmer::flush() {
   is_flushing_ = true;
+  flush_late_at_ = node.now() + timeouts_for_a_flush * raft.options().election_timeout;
   auto done = node.completion([this, base = current_base(), is_round = std::exchange(is_round_due_, false),
                                restores = restores_](const Result<Index>& durable) {
     is_flushing_ = false;
+    flush_late_at_ = {};
     node.feed([&] {
       if (restores == restores_ && restorer.has_state() && !state.is_broken()) flushed(base, is_round, durable);
     });
   });
   holds.when_durable(holds.applied_entry(),
                      [this, done = std::move(done)]() mutable { disk_->flush(std::move(done)); });
+}
+
+void LogTrimmer::warn_of_late_flush() {
+  if (flush_late_at_ == Instant() || node.now() < flush_late_at_) return;
+  flush_late_at_ = {};
+  node.record(OptionsWarning{
+      "the state machine has not finished its flush, and the log grows until it does: check the disk, and that "
+      "Flushable::flush calls `done`"});
 }
 
 void LogTrimmer::flushed(const LogBase& base, bool is_round, const Result<Index>& durable) {

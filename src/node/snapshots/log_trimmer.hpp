@@ -60,6 +60,7 @@ class LogTrimmer : private LogTrimmerNeeds {
   [[nodiscard]] LogBase current_base() const;
   [[nodiscard]] bool wants_flush() const { return is_round_due_ || snapshot_set.newest() > durable_; }
   void flush();
+  void warn_of_late_flush();
   void flushed(const LogBase& base, bool is_round, const Result<Index>& durable);
   void compact(const LogBase& wanted);
   [[nodiscard]] Retention::Need need_of_receivers(Index wanted);
@@ -75,6 +76,7 @@ class LogTrimmer : private LogTrimmerNeeds {
   Index caught_up_after_;  // every peer that has received this snapshot or an older one has caught up
   Instant asked_until_{};
   Instant next_flush_{};     // the earliest retry after a failure
+  Instant flush_late_at_{};  // set while a flush runs that has caused no warning yet
   Instant next_snapshot_{};  // the earliest snapshot after one that no peer has read
   int unread_snapshots_ = 0;
   bool is_round_due_ = false;

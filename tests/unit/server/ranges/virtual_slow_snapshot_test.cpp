@@ -9,6 +9,7 @@ namespace {
 struct CounterTrouble {
   Duration time_to_save = {};
   bool fails_to_flush = false;
+  bool never_ends_flush = false;
   bool fails_to_apply = false;
 };
 
@@ -64,6 +65,7 @@ class TroubledCounter final : public StateMachine, public Flushable {
         });
   }
   void flush(Completion<Index> done) override {
+    if (trouble_.never_ends_flush) return;
     done(trouble_.fails_to_flush ? fail(ErrorCode::io, "no sync") : Result<Index>(applied_));
   }
 
@@ -130,6 +132,15 @@ TEST_P(SlowSnapshots, ReplicaThatCannotFlushDelaysOthersOnlyForAWhile) {
   write_for(1s);
   start_and_await_snapshot();
   expect_that_another_group_can_leave();
+}
+
+TEST_P(SlowSnapshots, FlushThatNeverEndsCausesAWarning) {
+  run_for(70s);
+  EXPECT_THAT(log, testing::Not(testing::HasSubstr("flush")));
+  troubles_[leader_].never_ends_flush = true;
+  write_for(3s);
+  run_for(70s);
+  EXPECT_THAT(log, testing::HasSubstr("has not finished its flush"));
 }
 
 TEST_P(SlowSnapshots, ReplicaThatHasFailedDelaysOthersOnlyForAWhile) {
