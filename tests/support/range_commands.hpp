@@ -15,6 +15,7 @@ namespace keel::test {
 //   set KEY VALUE, del KEY, add KEY     `add` counts, and replies with the count
 //   get KEY, list FROM                  reply with a value, or with the keys from there on
 //   timer KEY SECONDS                   runs `add KEY` later
+//   cancel KEY                          cancels that timer, and replies whether there was one
 //   fail KEY, throw KEY                 end the command with an error
 inline Result<Reply> execute_range_command(RangeBatch& batch, const Command& command) {
   std::istringstream words{std::string(command.text())};
@@ -27,6 +28,7 @@ inline Result<Reply> execute_range_command(RangeBatch& batch, const Command& com
     if (verb == "add") batch.put(key, reply = std::to_string(std::stoull(batch.get(key).value_or("0")) + 1));
     if (verb == "timer")
       (void)command.schedule(key, command.time() + std::chrono::seconds(std::stoi(value)), "add " + key);
+    if (verb == "cancel") reply = command.cancel(key) ? "cancelled" : "none";
     if (verb == "fail") return fail(ErrorCode::timed_out, key);
     if (verb == "throw") throw std::runtime_error(key);
     for (const auto& pair : verb == "list" ? batch.scan(key, "", 100) : RangeReader::Pairs())

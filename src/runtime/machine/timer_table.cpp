@@ -89,9 +89,13 @@ Result<void> TimerTable::schedule(Index command, std::string_view id, WallTime w
 bool TimerTable::cancel(Index command, std::string_view id) {
   const std::scoped_lock lock(mutex_);
   check_not_lost();
-  if (!by_id_.contains(id)) return false;
-  change(command, id, nullptr);
-  return true;
+  const bool exists = by_id_.contains(id);
+  if (exists) {
+    change(command, id, nullptr);
+  } else if (is_durable_ && !id.empty() && id.size() <= max_id_bytes) {
+    journal_.push_back({command, std::string(id), nullptr});  // for `id_used_outside`
+  }
+  return exists;
 }
 
 // An error that only this replica returns would make its state differ, so the machine has to stop.
@@ -376,6 +380,15 @@ void TimerTable::remove_between(std::string_view begin, std::string_view end) {
     const TimerRef timer = (each++)->second;
     replace(timer->id, nullptr);
   }
+}
+
+std::optional<std::string> TimerTable::id_used_outside(Index command, std::string_view begin,
+                                                       std::string_view end) const {
+  const std::scoped_lock lock(mutex_);
+  for (auto each = journal_.rbegin(); each != journal_.rend() && each->command == command; ++each) {
+    if (!each->is_firing && (each->id < begin || (!end.empty() && each->id >= end))) return each->id;
+  }
+  return std::nullopt;
 }
 
 void TimerTable::take_changes(DurableMachine::Values& values) {

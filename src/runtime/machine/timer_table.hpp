@@ -125,6 +125,9 @@ class TimerTable {
   // For the split of a range. Both concern the timers with ids from `begin` on, and before `end` unless that is empty.
   void add_values_between(std::string_view begin, std::string_view end, DurableMachine::Values& values) const;
   void remove_between(std::string_view begin, std::string_view end);
+  // An id outside those bounds that `command`, the latest so far, has set or tried to cancel.
+  [[nodiscard]] std::optional<std::string> id_used_outside(Index command, std::string_view begin,
+                                                           std::string_view end) const;
   // Adds the values that have changed since the last call. A removed value is empty.
   void take_changes(DurableMachine::Values& values);
   [[nodiscard]] static bool is_own_value(std::string_view name);

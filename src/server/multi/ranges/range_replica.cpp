@@ -5,6 +5,9 @@
 #include <set>
 #include <utility>
 
+#include <fmt/format.h>
+
+#include "core/base/text.hpp"
 #include "core/base/try.hpp"
 #include "runtime/machine/catching.hpp"
 #include "runtime/machine/timer_table.hpp"
@@ -13,6 +16,16 @@ namespace keel::multi {
 namespace {
 
 std::unexpected<Error> range_is_closed() { return fail(ErrorCode::stopping, "this replica has stopped"); }
+
+// A split divides the timers by their ids, so a command for a timer must find the range of that id, as it does for a key.
+Result<void> check_timer_ids(const Command& command, const KeyRange& range) {
+  const auto id =
+      command.timers == nullptr ? std::nullopt : command.timers->id_used_outside(command.index, range.begin, range.end);
+  if (!id) return {};
+  return fail(ErrorCode::wrong_range,
+              fmt::format("the timer id '{}' is outside this group's range, {}; nothing has changed", excerpt(*id),
+                          describe(range)));
+}
 
 }  // namespace
 
@@ -63,6 +76,7 @@ Result<Reply> RangeReplica::execute(RangeAccess& batch, const Command& command) 
   } catch (...) {
     reply = fail(ErrorCode::rejected, "the command threw something other than a std::exception");
   }
+  if (auto own = check_timer_ids(command, usable_); !own) reply = std::unexpected(std::move(own).error());
   if (auto status = batch.status(); !status) reply = std::unexpected(std::move(status).error());
   if (!reply && reply.error().code == ErrorCode::failed) return reply;
   batch.end_command(reply.has_value());

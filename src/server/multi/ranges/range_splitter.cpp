@@ -20,9 +20,9 @@ void RangeSplitter::look(const HostedGroup& group) {
   const GroupId id = group.id();
   if (group.raft() == nullptr) return remove(id);
   RangeMachine* const range = group.machine().range();
-  if (range == nullptr || !range->may_be_large() || !group.leads()) return;
-  if (measured_ != GroupId() || splitting_ != GroupId()) return;
+  if (range == nullptr || !range->may_be_large() || !group.leads()) return void(waiting_.erase(id));
   if (const auto retry = retries_.find(id); retry != retries_.end() && executor_.now() < retry->second.at) return;
+  if (!take_turn(id)) return;
   measured_ = id;
   range->find_split_key([this, id](Result<std::string> key) {
     if (measured_ != id) return;
@@ -37,7 +37,22 @@ void RangeSplitter::look(const HostedGroup& group) {
   });
 }
 
+// The longest wait comes first, because a range that is overwritten all the time needs one measurement after another.
+// A sleeping range may get its next look much later, and does not hold up the others until then.
+bool RangeSplitter::take_turn(GroupId group) {
+  const Instant now = executor_.now();
+  Wait& own = waiting_.try_emplace(group, Wait{now}).first->second;
+  own.seen_at = now;
+  const auto is_ahead = [&](const auto& other) {
+    return other.second.since < own.since && now < other.second.seen_at + timeout_;
+  };
+  if (measured_ != GroupId() || splitting_ != GroupId() || std::ranges::any_of(waiting_, is_ahead)) return false;
+  waiting_.erase(group);
+  return true;
+}
+
 void RangeSplitter::remove(GroupId group) {
+  waiting_.erase(group);
   if (measured_ == group) measured_ = {};
 }
 

@@ -30,6 +30,13 @@ class RangeSplitter {
     Duration pause = {};
   };
 
+  // Of a range that waits for its turn.
+  struct Wait {
+    Instant since;
+    Instant seen_at = {};
+  };
+
+  [[nodiscard]] bool take_turn(GroupId group);
   void end(GroupId group, Instant began, const Result<void>& result);
 
   const Executor& executor_;
@@ -39,6 +46,7 @@ class RangeSplitter {
   GroupId measured_;  // the group that is being measured; 0: none
   GroupId splitting_;
   std::map<GroupId, Retry> retries_;
+  std::map<GroupId, Wait> waiting_;
   Instant next_warning_ = Instant::min();
 };
 

@@ -169,6 +169,34 @@ TEST_P(RangeSplits, KeepKeysWithOnePrefixTogether) {
   EXPECT_EQ(list(1).groups.at(1).range, (KeyRange{"bob/", ""}));
 }
 
+TEST_P(RangeSplits, ClientFindsTheChildForACommandThatUsesOnlyATimer) {
+  found_range();
+  Remote& setter = add_client(true);
+  Remote& canceller = add_client(false);
+  ASSERT_EQ(run(setter, "x", "add x"), "1");
+  ASSERT_EQ(run(canceller, "y", "timer y 20"), "");
+  ASSERT_TRUE(split(1, {.child = 2, .key = "m"}));
+  EXPECT_EQ(run(setter, "x", "timer x 5"), "");
+  EXPECT_EQ(run(canceller, "y", "cancel y"), "cancelled");
+  EXPECT_EQ(run(1, 2, "timer m 5 timer a 5"), "wrong_range");
+  EXPECT_EQ(run(1, 1, "cancel m fail m"), "wrong_range");
+  EXPECT_EQ(run(1, 1, "cancel a"), "none");
+  run_for(30s);
+  EXPECT_EQ(run(1, 2, "list m"), "x,");
+  EXPECT_EQ(read(setter, "x"), "2");
+}
+
+TEST_P(RangeSplits, GetTheirTurnBesideARangeThatIsOverwrittenAllTheTime) {
+  found(1, with_ranges(16u << 10));
+  ASSERT_TRUE(create(new_range(1, {"", "m"}, {1})));
+  ASSERT_TRUE(create(new_range(2, {"m"}, {1})));
+  for (int count = 0; count < 100; ++count, run_for(40ms)) {
+    ASSERT_EQ(run(1, 1, "set a " + std::string(20'000, 'x')), "");
+    if (count == 20 || count == 21) (void)run(1, 2, fmt::format("set n{} {}", count, std::string(10'000, 'y')));
+  }
+  EXPECT_EQ(list(1).in_cluster, 3u);
+}
+
 TEST_P(RangeSplits, WarnOfATimerThatHasLostItsKey) {
   found(3, [](HostOptions& options) {
     options.ranges = range_test_options();
