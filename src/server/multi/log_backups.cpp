@@ -7,6 +7,16 @@
 #include "server/group/backup_call.hpp"
 
 namespace keel::multi {
+namespace {
+
+// A copy that lacks its snapshot calls the replica damaged, although the disk was only too full to save one.
+Completion<BackupInfo> blaming(Error no_space, Completion<BackupInfo> done) {
+  return [no_space = std::move(no_space), done = std::move(done)](Result<BackupInfo> made) mutable {
+    done(!made && made.error().code == ErrorCode::corrupt ? std::unexpected(no_space) : std::move(made));
+  };
+}
+
+}  // namespace
 
 Result<void> LogBackups::check(GroupId group) const {
   if (reconciler_.find(group) == nullptr) return std::unexpected(Loops::missing_error(group));
@@ -28,7 +38,8 @@ void LogBackups::save(GroupId group, Index last, Completion<BackupInfo> done) {
   if (!reconciler_.find(group)->is_range()) return copy(group, last, std::move(done));
   loops_.ask<Index>(
       group, [](HostedGroup& range, Completion<Index> saved) { range.node()->take_snapshot(std::move(saved)); },
-      [this, group, last, done = std::move(done)](const Result<Index>&) mutable {
+      [this, group, last, done = std::move(done)](const Result<Index>& saved) mutable {
+        if (!saved && saved.error().code == ErrorCode::overloaded) done = blaming(saved.error(), std::move(done));
         const Result<void> possible = is_stopped_ ? fail(ErrorCode::stopping, "this host is closed") : check(group);
         possible ? copy(group, last, std::move(done)) : done(std::unexpected(possible.error()));
       });
