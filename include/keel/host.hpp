@@ -147,7 +147,7 @@ class Group {
 //
 // Calls that change the catalogue work on any host, and need a majority of all hosts. They are done when the hosts that are up have
 // followed. After `timed_out` or `stopping` the change may still be completed: repeat the call, which does no harm. Any other error
-// means that nothing has changed.
+// means that nothing has changed. A host whose disk is full creates its replica later, and `groups` shows that as a problem.
 class Host {
  public:
   // Starts a host on threads of its own, and reads its log. Errors: as for Replica::open.

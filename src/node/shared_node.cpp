@@ -33,6 +33,8 @@ void SharedNode::keep_state_in(StateOnDisk& disk) {
 
 void SharedNode::trim_log(bool is_short_of_space) { impl_.jobs().trimmer.trim(is_short_of_space); }
 
+bool SharedNode::is_restoring() const { return !impl_.jobs().restorer.has_state(); }
+
 // A snapshot that the node cannot drop must not keep the other groups from taking theirs.
 std::optional<std::uint64_t> SharedNode::snapshot_bytes() const {
   const Jobs& jobs = impl_.jobs();

@@ -26,6 +26,8 @@ class SharedNode {
   void keep_state_in(StateOnDisk& disk);
   // As LogTrimmer::trim.
   void trim_log(bool is_short_of_space);
+  // As NodeStatus::restoring.
+  [[nodiscard]] bool is_restoring() const;
   // The size of the node's stored snapshots; empty while it is saving one.
   [[nodiscard]] std::optional<std::uint64_t> snapshot_bytes() const;
 

@@ -220,6 +220,7 @@ void SimMedia::crash_at(std::uint64_t nth) { state_->crash_at = nth == 0 ? 0 : s
 std::uint64_t SimMedia::ops() const { return state_->begun_in_all; }
 std::uint64_t SimMedia::ops(DiskOp op) const { return state_->begun[slot(op)]; }
 std::uint64_t SimMedia::used_bytes() const { return state_->used(); }
+std::uint64_t SimMedia::free_bytes() const { return state_->free(); }
 const SimMedia::Troubles& SimMedia::troubles() const { return state_->troubles; }
 
 // A pending operation.

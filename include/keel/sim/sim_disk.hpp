@@ -67,6 +67,7 @@ class SimMedia {
   [[nodiscard]] std::uint64_t ops() const;  // operations begun, of all kinds
   [[nodiscard]] std::uint64_t ops(DiskOp op) const;
   [[nodiscard]] std::uint64_t used_bytes() const;
+  [[nodiscard]] std::uint64_t free_bytes() const;  // of the capacity
   // The effects of injected faults.
   struct Troubles {
     std::array<std::uint64_t, disk_ops> failed{};  // by DiskOp

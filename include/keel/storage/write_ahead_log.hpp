@@ -112,6 +112,7 @@ class WriteAheadLog final : public LogStore {
 
  private:
   friend struct DamagedEntry;
+  friend struct LogDiskSpace;
   class Log;
   std::shared_ptr<Log> log_;
 };

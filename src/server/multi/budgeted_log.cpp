@@ -144,8 +144,15 @@ const Leader* BudgetedLog::leader() const {
   return raft_ == nullptr ? nullptr : std::get_if<Leader>(&raft_->role_state());
 }
 
+std::uint64_t BudgetedLog::free_bytes_here() const {
+  const std::uint64_t free = gauge_.free_bytes();
+  if (left_free_ == 0) return free;
+  const std::uint64_t for_votes = std::min(free, SpaceBudget::min_free_bytes(segment_bytes_) / 2);
+  return std::max(for_votes, free - std::min(free, left_free_));
+}
+
 std::uint64_t BudgetedLog::free_bytes() const {
-  return peers_.has_full_peer() ? std::min(gauge_.free_bytes(), free_bytes_of_majority()) : gauge_.free_bytes();
+  return peers_.has_full_peer() ? std::min(free_bytes_here(), free_bytes_of_majority()) : free_bytes_here();
 }
 
 // If no majority has space, a follower is shown enough bytes for any entry but too few to lead. Otherwise the leader
@@ -176,7 +183,7 @@ std::optional<Error> BudgetedLog::check_command(std::uint64_t bytes, bool frees_
   const std::uint64_t reserve = SpaceBudget::min_free_bytes(segment_bytes_);
   const std::uint64_t needed = frees_space ? (reserve / 2) + bytes : reserve + cost_of(bytes);
   const std::uint64_t of_other_hosts = frees_space ? 0 : (peers_.senders() - 1) * bytes;
-  if (gauge_.free_bytes() >= needed && peers_.majority_has(*raft_, needed + of_other_hosts)) return std::nullopt;
+  if (free_bytes_here() >= needed && peers_.majority_has(*raft_, needed + of_other_hosts)) return std::nullopt;
   return Error{
       ErrorCode::overloaded,
       "the group's hosts have too little disk space for this command; try again, free disk space, or delete data"};

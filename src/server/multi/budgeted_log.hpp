@@ -79,6 +79,8 @@ class BudgetedLog final : public LogStore, public SharedLogStore, public SharedS
   // Makes a leader refuse commands while it is the only voter: see Label::needs_other_voters.
   void need_other_voters() { needs_other_voters_ = true; }
   [[nodiscard]] std::optional<Error> check_voters() const;
+  // This group takes no commands, not even deletions, in so many of the gauge's bytes. It still votes.
+  void leave_free(std::uint64_t bytes) { left_free_ = bytes; }
 
   Result<Recovered> open() override { return log_.open(); }
   void write(WriteBatch batch, Completion<void> done) override;
@@ -99,6 +101,7 @@ class BudgetedLog final : public LogStore, public SharedLogStore, public SharedS
 
  private:
   [[nodiscard]] const Leader* leader() const;
+  [[nodiscard]] std::uint64_t free_bytes_here() const;
   [[nodiscard, gnu::cold]] std::uint64_t free_bytes_of_majority() const;
   void release(std::uint64_t bytes);
 
@@ -110,6 +113,7 @@ class BudgetedLog final : public LogStore, public SharedLogStore, public SharedS
   const Raft* raft_ = nullptr;  // null before `serve` and after `close`
   bool needs_other_voters_ = false;
   std::uint64_t reserved_ = 0;
+  std::uint64_t left_free_ = 0;
   Index written_until_;  // the last entry that was given to `log_`
 };
 

@@ -15,6 +15,8 @@ constexpr std::uint64_t least_log_budget = 32u << 10;
 constexpr int patience_with_saves = 30;
 // The same for a snapshot that is being received, whose sender may be dead.
 constexpr int patience_with_senders = 30;
+// A machine whose flush takes this many election timeouts, or fails for so long, may be short of space.
+constexpr int patience_with_flushes = 5;
 
 }  // namespace
 
@@ -27,6 +29,7 @@ std::uint64_t TrimRounds::add(std::uint64_t bytes) {
 
 void DiskReplicas::Replica::flush(Completion<Index> done) {
   flushed_ = std::move(done);
+  if (!unflushed_since_) unflushed_since_ = all_.executor_.now();
   all_.to_flush_.insert(group_.id());
 }
 
@@ -48,11 +51,32 @@ void DiskReplicas::Replica::begin_flush() {
   const auto answer = [&executor = all_.executor_, weak = weak_from_this()](Result<Index> durable) {
     executor.post([weak, durable = std::move(durable)] {
       const auto self = weak.lock();
-      if (self != nullptr && self->flushed_) std::exchange(self->flushed_, nullptr)(durable);
+      if (self == nullptr || !self->flushed_) return;
+      if (durable) self->unflushed_since_.reset();
+      std::exchange(self->flushed_, nullptr)(durable);
     });
   };
   const auto begun = catching([&] { group_.machine().flushable()->flush(answer); });
   if (!begun) answer(std::unexpected(begun.error()));
+}
+
+// A machine is behind while it loads a snapshot, lacks an entry that was committed an election timeout ago, or cannot
+// flush.
+bool DiskReplicas::Replica::watch_backlog() {
+  bool is_behind = false;
+  if (node() != nullptr) {
+    const Instant now = all_.executor_.now();
+    if (group_.raft()->last_applied() >= awaited_) {
+      awaited_ = group_.raft()->commit();
+      awaited_since_ = now;
+    }
+    const Duration timeout = all_.options_.election_timeout;
+    is_behind = node()->is_restoring() || now >= awaited_since_ + timeout ||
+                now >= unflushed_since_.value_or(now) + (patience_with_flushes * timeout);
+  }
+  backlog_.set(is_behind ? group_.log_bytes() : 0);
+  group_.leave_disk_space(is_behind ? all_.budget_.kept_for_machines() : 0);
+  return is_behind;
 }
 
 // The log that a start finds counts as new, or a host that restarts often would never trim it.
@@ -61,56 +85,58 @@ void DiskReplicas::add(HostedGroup& group) {
   group.shared_node()->keep_state_in(*replica);
   grown_bytes_ += group.log_bytes();
   const std::vector<SnapshotInfo> found = group.node()->snapshots();  // the machine may still have to load the last
-  if (found.empty()) return;
-  *all_incoming_ += found.back().bytes;
-  incoming_[group.id()] = {found.back().bytes, executor_.now()};
+  if (!found.empty()) incoming_of(group.id()).claim.set(found.back().bytes);
+  if (replica->watch_backlog()) behind_.insert(group.id());
 }
 
 void DiskReplicas::remove(GroupId group) {
   replicas_.erase(group);
   to_flush_.erase(group);
+  behind_.erase(group);
   admitted_.erase(group);
-  end_incoming(group);
+  incoming_.erase(group);
 }
 
-// A snapshot needs its size in the log, and again in the machine's files. The gauge shows half of the free space, so
-// `bytes` of it cover both copies. As much again must stay free for the groups' further writes.
-bool DiskReplicas::accept_snapshot(GroupId group, std::uint64_t bytes, std::uint64_t free_bytes) {
+void DiskReplicas::look(const HostedGroup& group) {
+  grown_bytes_ += group.machine().take_applied_bytes();
+  const auto replica = replicas_.find(group.id());
+  if (replica != replicas_.end() && replica->second->watch_backlog()) behind_.insert(group.id());
+}
+
+DiskReplicas::Incoming& DiskReplicas::incoming_of(GroupId group) {
+  Incoming fresh{DiskBudget::Claim(budget_), ProgressWatch(executor_.now())};
+  return incoming_.try_emplace(group, std::move(fresh)).first->second;
+}
+
+bool DiskReplicas::accept_snapshot(GroupId group, std::uint64_t bytes) {
   const Replica& replica = *replicas_.at(group);
-  if (replica.is_receiving() && incoming_.contains(group)) return true;
-  free_bytes += replica.bytes_received() / 2;  // a transfer that resumes has taken that part already
-  if (bytes > free_bytes / 2) return false;
-  const std::uint64_t own = incoming_.contains(group) ? incoming_.at(group).bytes : 0;
-  if (all_incoming_->fetch_add(bytes) - own > free_bytes - (2 * bytes)) {
-    *all_incoming_ -= bytes;
-    return false;
+  const bool was_accepted = incoming_.contains(group);
+  if (was_accepted && replica.is_receiving()) return true;
+  Incoming& incoming = incoming_of(group);
+  if (incoming.claim.try_set(bytes, replica.bytes_received())) {
+    incoming.received = ProgressWatch(executor_.now());
+    return true;
   }
-  end_incoming(group);
-  incoming_[group] = {bytes, executor_.now()};
-  return true;
-}
-
-void DiskReplicas::end_incoming(GroupId group) {
-  if (const auto ended = incoming_.extract(group)) *all_incoming_ -= ended.mapped().bytes;
+  if (!was_accepted) incoming_.erase(group);
+  return false;
 }
 
 // A node drops a snapshot only after its machine has flushed, so the gauge has seen the files by then.
 void DiskReplicas::end_loaded_snapshots() {
   for (auto each = incoming_.begin(); each != incoming_.end();) {
-    const GroupId id = each->first;
-    Incoming& incoming = (each++)->second;
-    const Replica& replica = *replicas_.at(id);
-    const std::uint64_t received = replica.bytes_received();
-    if (std::exchange(incoming.received, received) != received) incoming.moved_at = executor_.now();
-    const Duration idle = executor_.now() - incoming.moved_at;
+    const Replica& replica = *replicas_.at(each->first);
+    const Duration idle = each->second.received.idle_time(replica.bytes_received(), executor_.now());
     const bool has_stalled = replica.is_receiving() && idle >= patience_with_senders * options_.election_timeout;
-    if (has_stalled || (idle >= options_.election_timeout && !replica.has_snapshot_to_load())) end_incoming(id);
+    const bool has_ended = idle >= options_.election_timeout && !replica.has_snapshot_to_load();
+    each = has_stalled || has_ended ? incoming_.erase(each) : std::next(each);
   }
 }
 
 void DiskReplicas::tick(bool is_short_of_space) {
+  budget_.note_use();
   count_snapshots();
   end_loaded_snapshots();
+  std::erase_if(behind_, [this](GroupId id) { return !replicas_.at(id)->watch_backlog(); });
   if (++ticks_ % ticks_between_flushes != 0) return;
   for (const GroupId id : std::exchange(to_flush_, {}))
     replicas_.at(id)->begin_flush();
@@ -133,7 +159,7 @@ bool DiskReplicas::admit_snapshot(GroupId group) {
   const std::uint64_t budget = std::max(options_.log_bytes / options_.threads, least_log_budget);
   if (saving_ >= max_saving || snapshot_bytes_ >= budget) return false;
   ++saving_;
-  admitted_[group] = {0, executor_.now()};
+  admitted_.insert_or_assign(group, ProgressWatch(executor_.now()));
   return true;
 }
 
@@ -144,8 +170,9 @@ void DiskReplicas::count_snapshots() {
     auto& [id, save] = *each;
     const Replica& replica = *replicas_.at(id);
     const std::optional<std::uint64_t> bytes = replica.node() == nullptr ? 0 : replica.node()->snapshot_bytes();
-    if (bytes || replica.snapshot_reads() != save.reads) save = {replica.snapshot_reads(), now};
-    if (!bytes && now < save.moved_at + patience_with_saves * options_.election_timeout) ++saving_;
+    if (bytes) save = ProgressWatch(now);
+    const Duration idle = save.idle_time(replica.snapshot_reads(), now);
+    if (!bytes && idle < patience_with_saves * options_.election_timeout) ++saving_;
     snapshot_bytes_ += bytes.value_or(0);
     each = bytes == 0u ? admitted_.erase(each) : std::next(each);
   }

@@ -6,7 +6,9 @@
 #include <memory>
 #include <set>
 
+#include "server/multi/disk_budget.hpp"
 #include "server/multi/hosted_group.hpp"
+#include "server/multi/progress_watch.hpp"
 
 namespace keel::multi {
 
@@ -26,30 +28,25 @@ class TrimRounds {
   std::atomic<std::uint64_t> round_ = 0;
 };
 
-// The replicas of one loop whose machines are Flushable. It tells them when to trim their logs, and limits their
-// snapshots. Lives on that loop.
+// The replicas of one loop whose machines are Flushable. It tells them when to trim their logs, limits their
+// snapshots, and claims the disk space that their machines will need. Lives on that loop.
 class DiskReplicas {
  public:
   static constexpr std::size_t max_saving = 2;
 
-  // The size of the snapshots that all loops of a host have accepted, and not yet loaded and dropped.
-  using IncomingBytes = std::atomic<std::uint64_t>;
-
-  DiskReplicas(const HostOptions& options, Executor& executor, TrimRounds& rounds,
-               std::shared_ptr<IncomingBytes> incoming)
-      : options_(options), executor_(executor), rounds_(rounds), all_incoming_(std::move(incoming)) {}
+  DiskReplicas(const HostOptions& options, Executor& executor, TrimRounds& rounds, DiskBudget& budget)
+      : options_(options), executor_(executor), rounds_(rounds), budget_(budget) {}
 
   [[nodiscard]] bool empty() const { return replicas_.empty(); }
   // `group` has just started, and its machine is Flushable.
   void add(HostedGroup& group);
   // Call this after the replica's node has stopped.
   void remove(GroupId group);
-  // Counts what the group has applied since the last look.
-  void look(const HostedGroup& group) { grown_bytes_ += group.machine().take_applied_bytes(); }
+  // Counts what the group has applied since the last look, and notices if its machine has fallen behind.
+  void look(const HostedGroup& group);
   void tick(bool is_short_of_space);
-  // Whether the group may receive a snapshot of this size, beside those that the host has accepted. `free_bytes` are
-  // those above the reserve, as LogGauge counts them.
-  [[nodiscard]] bool accept_snapshot(GroupId group, std::uint64_t bytes, std::uint64_t free_bytes);
+  // Whether the group may receive a snapshot of this size, beside those that the host has accepted.
+  [[nodiscard]] bool accept_snapshot(GroupId group, std::uint64_t bytes);
 
  private:
   class Replica final : public StateOnDisk, public std::enable_shared_from_this<Replica> {
@@ -62,6 +59,8 @@ class DiskReplicas {
     [[nodiscard]] std::uint64_t bytes_received() const;
     [[nodiscard]] bool has_snapshot_to_load() const;  // or one that was loaded, and is not dropped yet
     void begin_flush();
+    // Claims space for the log while the machine is behind, and returns whether it is.
+    bool watch_backlog();
 
     void flush(Completion<Index> done) override;
     [[nodiscard]] bool admit_snapshot() override { return all_.admit_snapshot(group_.id()); }
@@ -70,34 +69,32 @@ class DiskReplicas {
     DiskReplicas& all_;
     HostedGroup& group_;
     Completion<Index> flushed_;
-  };
-
-  // The progress of a save.
-  struct Save {
-    std::uint64_t reads = 0;
-    Instant moved_at;
+    DiskBudget::Claim backlog_{all_.budget_};
+    Index awaited_;  // a committed entry that the machine did not have at `awaited_since_`
+    Instant awaited_since_{};
+    std::optional<Instant> unflushed_since_;  // when the oldest flush that has not succeeded was asked for
   };
 
   struct Incoming {
-    std::uint64_t bytes = 0;
-    Instant moved_at;  // when it was accepted, or a piece has last arrived
-    std::uint64_t received = 0;
+    DiskBudget::Claim claim;
+    ProgressWatch received;
   };
 
+  [[nodiscard]] Incoming& incoming_of(GroupId group);
   [[nodiscard]] bool admit_snapshot(GroupId group);
   void count_snapshots();
-  void end_incoming(GroupId group);
   void end_loaded_snapshots();
   void trim_if_due(bool is_short_of_space);
 
   const HostOptions& options_;
   Executor& executor_;
   TrimRounds& rounds_;
-  const std::shared_ptr<IncomingBytes> all_incoming_;
-  std::map<GroupId, Incoming> incoming_;  // this loop's part
+  DiskBudget& budget_;
+  std::map<GroupId, Incoming> incoming_;  // the snapshots that were accepted, and are not yet loaded and dropped
   std::map<GroupId, std::shared_ptr<Replica>> replicas_;
   std::set<GroupId> to_flush_;
-  std::map<GroupId, Save> admitted_;  // the groups that may have a snapshot for a peer
+  std::set<GroupId> behind_;                   // the replicas whose machines are behind
+  std::map<GroupId, ProgressWatch> admitted_;  // the groups that may have a snapshot for a peer
   std::size_t saving_ = 0;
   std::uint64_t snapshot_bytes_ = 0;
   std::uint64_t grown_bytes_ = 0;  // not yet counted by `rounds_`

@@ -28,7 +28,7 @@ GroupLoop::GroupLoop(const Common& common, Executor& executor, Bridge& bridge, s
               bridge,   common.gauge, peer_space_,
               log_,     turns_,       common.ranges == nullptr ? nullptr : &common.ranges->lane_of(executor)},
       notices_(links_, common.crowd),
-      disk_replicas_(options_, executor, common.trim_rounds, common.incoming_bytes) {}
+      disk_replicas_(options_, executor, common.trim_rounds, common.disk_budget) {}
 
 void GroupLoop::add(std::shared_ptr<HostedGroup> group) {
   const GroupId id = group->id();
@@ -229,8 +229,7 @@ bool GroupLoop::has_disk_space_for(const SnapshotOffer& offer, const HostedGroup
   const std::uint64_t reserve = shared::SpaceBudget::min_free_bytes(options_.segment_bytes);
   const std::uint64_t free_bytes = shared_.gauge.free_bytes();
   if (offer.bytes <= (4u << 10)) return true;
-  if (group.machine().flushable() != nullptr)
-    return disk_replicas_.accept_snapshot(group.id(), offer.bytes, free_bytes - std::min(free_bytes, reserve));
+  if (group.machine().flushable() != nullptr) return disk_replicas_.accept_snapshot(group.id(), offer.bytes);
   if (free_bytes >= reserve + offer.bytes) return true;
   const NodeStatus status = group.node()->status();
   std::uint64_t own_bytes = status.log.bytes;
@@ -244,18 +243,17 @@ bool GroupLoop::has_room_for(const SnapshotOffer& offer, GroupId id) {
   if (offer.bytes <= shared::SharedLog::max_carrier_bytes || receiving_.contains(id)) return true;
   for (auto each = receiving_.begin(); each != receiving_.end();)
     each = keeps_transfer_slot(each->first, each->second) ? std::next(each) : receiving_.erase(each);
-  return receiving_.size() < max_receiving && receiving_.emplace(id, Transfer{0, shared_.executor.now()}).second;
+  return receiving_.size() < max_receiving && receiving_.emplace(id, shared_.executor.now()).second;
 }
 
 // A transfer without progress loses its slot: the sender may be dead, and the group may have no leader to end the
 // transfer.
-bool GroupLoop::keeps_transfer_slot(GroupId id, Transfer& transfer) const {
+bool GroupLoop::keeps_transfer_slot(GroupId id, ProgressWatch& transfer) const {
   const HostedGroup* const group = find_in(groups_, id);
   if (group == nullptr || group->raft() == nullptr) return false;
   const NodeStatus status = group->node()->status();
-  const Instant now = shared_.executor.now();
-  if (status.snapshot_bytes_received != transfer.bytes) transfer = {status.snapshot_bytes_received, now};
-  return status.snapshot_bytes_wanted != 0 && now < transfer.since + 2 * options_.election_timeout;
+  const Duration idle = transfer.idle_time(status.snapshot_bytes_received, shared_.executor.now());
+  return status.snapshot_bytes_wanted != 0 && idle < 2 * options_.election_timeout;
 }
 
 void GroupLoop::on_notes(NodeId host, const Beat& beat) {

@@ -63,8 +63,8 @@ class GroupLoop final : private HostedGroup::Listener {
     const HostsFormat& format;
     std::size_t crowd;  // see CommitNotices
     TrimRounds& trim_rounds;
+    DiskBudget& disk_budget;
     RangeStore* ranges;  // null without HostOptions::ranges
-    std::shared_ptr<DiskReplicas::IncomingBytes> incoming_bytes = std::make_shared<DiskReplicas::IncomingBytes>();
   };
   // What the host sends to each loop once per heartbeat interval.
   struct Tick {
@@ -119,14 +119,9 @@ class GroupLoop final : private HostedGroup::Listener {
     Completion<SplitOutcome> done;
   };
 
-  struct Transfer {
-    std::uint64_t bytes = 0;  // received so far
-    Instant since;
-  };
-
   [[nodiscard]] bool has_disk_space_for(const SnapshotOffer& offer, const HostedGroup& group);
   [[nodiscard]] bool has_room_for(const SnapshotOffer& offer, GroupId id);
-  [[nodiscard]] bool keeps_transfer_slot(GroupId id, Transfer& transfer) const;
+  [[nodiscard]] bool keeps_transfer_slot(GroupId id, ProgressWatch& transfer) const;
   [[nodiscard]] Completion<SplitOutcome> hold(GroupId parent, Completion<SplitOutcome> done);
   [[nodiscard]] std::size_t cache_budget() const;
   void trim_caches();
@@ -171,7 +166,7 @@ class GroupLoop final : private HostedGroup::Listener {
   std::deque<GroupId> unstarted_;
   std::set<GroupId> unpublished_;  // replicas whose published state may be out of date
   // The groups that have begun to receive a large snapshot; some may have finished.
-  std::map<GroupId, Transfer> receiving_;
+  std::map<GroupId, ProgressWatch> receiving_;
   std::map<GroupId, std::shared_ptr<Delivery>> deliveries_;  // by parent
   std::map<GroupId, Instant> children_;                      // new ranges without a leader, and until when to hurry
   ScopedTimer next_hurry_{shared_.executor};

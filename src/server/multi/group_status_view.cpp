@@ -29,18 +29,23 @@ std::size_t GroupStatusView::voters_with_replica(const Listing& listing) const {
   }));
 }
 
+std::optional<Error> GroupStatusView::problem_of_absent(const Listing& listing) const {
+  if (reconciler_.waits_for_space(listing.origin.group))
+    return Error{ErrorCode::overloaded, "this host's disk is too full to create its replica: free space"};
+  if (voters_up(listing) > 0) return std::nullopt;
+  return Error{ErrorCode::no_leader,
+               is_removed(listing.voters.front())
+                   ? "its host was removed: keep the directory, and add that host again with POST /members"
+                   : "all of its hosts are down"};
+}
+
 GroupStatus GroupStatusView::status_of(const Listing& listing, const std::optional<ReplicaState>& here) const {
   GroupStatus status{
       .info = listing.origin.info(), .voters = {}, .is_changing = listing.is_changing(), .is_here = here.has_value()};
   status.range = listing.range;
   for (const NodeId host : listing.voters)
     status.voters.push_back(host.value());
-  if (!here && has_no_voter_up(listing)) {
-    status.problem = Error{ErrorCode::no_leader,
-                           is_removed(listing.voters.front())
-                               ? "its host was removed: keep the directory, and add that host again with POST /members"
-                               : "all of its hosts are down"};
-  }
+  if (!here) status.problem = problem_of_absent(listing);
   if (!here) return status;
   // A copy of the catalogue that lags has not come to all splits.
   if (status.range && !here->range_end.empty() && status.range->contains(here->range_end))
@@ -84,7 +89,7 @@ std::vector<GroupStatus> GroupStatusView::page(const GroupQuery& query) const {
   const auto is_wanted = [&](const Listing& listing, const std::optional<ReplicaState>& here) {
     if (query.only == GroupFilter::all) return true;
     if (query.only != GroupFilter::unhealthy) return here && (query.only == GroupFilter::here || here->leads);
-    return here ? here->problem || first_down_voter(listing) != nobody : has_no_voter_up(listing);
+    return here ? here->problem || first_down_voter(listing) != nobody : problem_of_absent(listing).has_value();
   };
   for_each_after(GroupId(query.after), [&](const Listing& listing, const std::optional<ReplicaState>& here) {
     if (page.size() == std::min(query.limit, max_listed)) return false;
@@ -112,7 +117,7 @@ GroupStatusView::Troubles GroupStatusView::troubles(std::size_t limit) const {
   std::array<std::uint64_t, 3> counts{};
   std::array<std::vector<GroupStatus>, 3> ranks;
   for_each_after(GroupId(), [&](const Listing& listing, const std::optional<ReplicaState>& here) {
-    if (!here && !has_no_voter_up(listing)) return true;
+    if (!here && !problem_of_absent(listing)) return true;
     const std::size_t rank = !here || here->problem ? 0 : first_down_voter(listing) != nobody ? 1 : 2;
     if ((rank < 2 || listing.is_changing()) && ++counts.at(rank) <= limit)
       ranks.at(rank).push_back(status_of(listing, here));

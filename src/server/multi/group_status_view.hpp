@@ -37,7 +37,8 @@ class GroupStatusView {
   [[nodiscard]] bool is_up(NodeId host) const { return links_.is_up(host) && !is_removed(host); }
   [[nodiscard]] std::size_t voters_up(const Listing& listing) const;
   [[nodiscard]] std::size_t voters_with_replica(const Listing& listing) const;
-  [[nodiscard]] bool has_no_voter_up(const Listing& listing) const { return voters_up(listing) == 0; }
+  // For a group that has no replica here.
+  [[nodiscard]] std::optional<Error> problem_of_absent(const Listing& listing) const;
   [[nodiscard]] ReplicaState state_of(const HostedGroup& group) const;
   // The first voter whose host is down.
   [[nodiscard]] NodeId first_down_voter(const Listing& listing) const;

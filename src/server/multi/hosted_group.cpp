@@ -156,8 +156,10 @@ Result<void> HostedGroup::start_node() {
   options.start = !label_.is_founder() ? Start::existing : is_new ? Start::new_cluster : Start::automatic;
   options.snapshot_policy = [this](const SnapshotSituation& now) { return is_worth_a_snapshot(now); };
   // A check reads the whole state from the disk, so the groups take turns.
-  if (machine_->flushable() != nullptr)
+  if (machine_->flushable() != nullptr) {
     options.check_interval = std::chrono::minutes(60 + (options.raft.seed.drawn % 60));
+    stores_->snapshots.set_temporary();
+  }
   LogStore* log = &stores_->log;
   SnapshotStore* snapshots = &stores_->snapshots;
   if (!shared_.bridge.to_host.is_direct()) {

@@ -115,6 +115,10 @@ class HostedGroup final : private Observer {
   }
   // Requires that `node()` is not null.
   [[nodiscard]] std::uint64_t log_bytes() const { return log_->stats().bytes; }
+  // As BudgetedLog::leave_free.
+  void leave_disk_space(std::uint64_t bytes) {
+    if (log_) log_->leave_free(bytes);
+  }
   // Returns whether the state will stay as it is until the next Listener::on_state_changed.
   bool publish();
   // Call this when the replica has woken.

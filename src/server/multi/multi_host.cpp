@@ -139,15 +139,15 @@ void MultiHost::open(Completion<void> done) {
 
 Result<void> MultiHost::start(ClusterId cluster) {
   // NOLINTNEXTLINE(modernize-make-unique): it cannot pass braces on
-  parts_.reset(new HostParts{
-      platform_,
-      {options_, cluster, links_, *this, admission_, log_->gauge(), format_, crowd_, trim_rounds_, ranges_.get()},
-      executors_,
-      catalogue_,
-      core_.group(),
-      *log_,
-      [this] { follow_soon(); },
-      std::bind_front(&MultiHost::on_line, this, LogSubject::membership)});
+  parts_.reset(new HostParts{platform_,
+                             {options_, cluster, links_, *this, admission_, log_->gauge(), format_, crowd_,
+                              trim_rounds_, disk_budget_.emplace(log_->gauge(), options_.segment_bytes), ranges_.get()},
+                             executors_,
+                             catalogue_,
+                             core_.group(),
+                             *log_,
+                             [this] { follow_soon(); },
+                             std::bind_front(&MultiHost::on_line, this, LogSubject::membership)});
   if (auto opened = parts_->reconciler.open(); !opened)
     return std::unexpected(of_shared_log(opened.error(), options_.directory));
   const Incarnation directory = core_.group().node().status().directory;
@@ -168,6 +168,10 @@ void MultiHost::tick() {
   }
   next_tick_ = executor_.at(executor_.now() + options_.heartbeat_interval, [this] { tick(); });
   links_.tick(core_.group().node().raft().configurations().current()->members, options_.election_timeout);
+  if (ranges_ != nullptr) {
+    log_->budget().set_working_space(ranges_->working_space());
+    disk_budget_->note_use();  // also before the first range arrives
+  }
   log_->update_space();
   watch_space();
   report_damage();
@@ -325,10 +329,9 @@ void MultiHost::on_line(LogSubject subject, LogLevel level, const std::string& l
 Result<std::shared_ptr<HostedGroup>> MultiHost::group(GroupId id) const {
   if (!is_running_) return fail(ErrorCode::stopping, "this host is closed, or has failed: see its log");
   if (auto found = parts_->reconciler.find(id)) return found;
-  return fail(ErrorCode::not_found,
-              fmt::format("host {} has no replica of group {}: it was not created, was removed, or "
-                          "is on other hosts",
-                          options_.id, id.value()));
+  return fail(ErrorCode::not_found, fmt::format("host {} has no replica of group {}: it was not created, was removed, "
+                                                "is on other hosts, or waits for disk space here",
+                                                options_.id, id.value()));
 }
 
 void MultiHost::CatalogueWatch::on_event(const Event& event) {

@@ -405,12 +405,12 @@ void ReplicaReconciler::save_initial_state(const Origin& origin, const Birth& bi
   const bool was_born = known && (known->since > origin.created ||
                                   (known->since == origin.created && known->state != Label::State::unborn));
   if (was_born || births_.contains(origin.group)) return done({});
-  // The gauge shows half of the free space, so this is the rule of DiskReplicas::accept_snapshot.
-  const std::uint64_t reserve = shared::SpaceBudget::min_free_bytes(needs_.options.segment_bytes);
-  if (bytes_to_load > 0 && log_.gauge().free_bytes() < reserve + (2 * bytes_to_load)) {
+  DiskBudget::Claim claim(needs_.disk_budget);
+  if (bytes_to_load > 0 && !claim.try_set(bytes_to_load)) {
     return done(
         fail(ErrorCode::overloaded,
-             "this host needs free disk space of four times the range's size: free space, or import on another"));
+             "this host needs free disk space of four times the range's size, beside the ranges that it is loading: "
+             "try again, free space, or import on another host"));
   }
 
   // A live replica with this id is left over from an attempt that was refused.
@@ -421,7 +421,9 @@ void ReplicaReconciler::save_initial_state(const Origin& origin, const Birth& bi
   const bool needs_other_voters =
       imported != nullptr && imported->voters.size() > 1 && needs_.format.level() >= format_with_histories;
   const Label label{Label::State::unborn, origin.created, origin, birth, needs_other_voters};
-  Saving& saving = births_[origin.group] = {nullptr, std::move(done), log_.executor().now()};
+  Saving& saving =
+      births_.emplace(origin.group, Saving{nullptr, std::move(done), std::move(claim), log_.executor().now()})
+          .first->second;
   due_.insert(origin.group);  // the child may have been moved away or removed already
   if (auto* const offer = std::get_if<RangeOffer>(&state)) {
     // A record in the database whose label a crash has taken would stay forever.

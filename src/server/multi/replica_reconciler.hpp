@@ -7,6 +7,7 @@
 
 #include "server/group/call_queue.hpp"
 #include "server/multi/catalogue.hpp"
+#include "server/multi/disk_budget.hpp"
 #include "server/multi/loops.hpp"
 #include "server/multi/open_splits.hpp"
 #include "server/multi/state_deleter.hpp"
@@ -33,6 +34,7 @@ class ReplicaReconciler {
     const HostsFormat& format;
     std::function<void()> moved_on;  // asks for another `run`, and says that `followed` or `birth_of` may have changed
     RangeStore* ranges;              // null without HostOptions::ranges
+    DiskBudget& disk_budget;
     net::Worker::Kind worker_kind;
     std::function<void(const std::string&)> warn;
   };
@@ -58,6 +60,10 @@ class ReplicaReconciler {
   [[nodiscard]] LogPosition last_entry_of(GroupId group) const { return log_.groups().at(group).last_position(); }
   [[nodiscard]] Hosts voters_of(const HostedGroup& replica) const;
   [[nodiscard]] std::size_t replicas() const { return replicas_.size(); }
+  // Whether this host should have a replica of the group, and its disk is too full to create one.
+  [[nodiscard]] bool waits_for_space(GroupId group) const {
+    return postponed_.contains(group) && log_.room_for_snapshots() == 0;
+  }
   // The id of the shared log; 0 until the id is durable. The catalogue must have it before this host creates any
   // replica.
   [[nodiscard]] std::uint64_t log_id() const { return log_id_; }
@@ -101,6 +107,7 @@ class ReplicaReconciler {
   struct Saving {
     std::unique_ptr<shared::GroupSnapshots> store;  // null for the child of a range
     Completion<void> done;
+    DiskBudget::Claim claim;
     Instant moved_at;         // when `bytes` last changed, or the split was last seen open
     std::uint64_t bytes = 0;  // of the group in the log
   };

@@ -37,7 +37,11 @@ class SimRangeView final : public RangeDatabase::View {
 
 class SimRanges::Database final : public RangeDatabase {
  public:
-  Database(SimRanges& files, SimMedia* disk) : files_(files), disk_(disk) {}
+  Database(SimRanges& files, SimMedia* disk, std::uint64_t reserve_bytes)
+      : files_(files), disk_(disk), reserve_bytes_(reserve_bytes) {
+    take_space();
+    Database::watch_disk();
+  }
 
   Result<std::optional<std::string>> get(std::string_view key) const override {
     const auto found = files_.current_->find(key);
@@ -54,6 +58,7 @@ class SimRanges::Database final : public RangeDatabase {
   }
   Result<void> flush() override {
     if (auto possible = begin_operation(); !possible) return possible;
+    if (!has_free(0)) return fail(ErrorCode::overloaded, "no space left for a flush");
     for (const Changes& changes : std::exchange(files_.unflushed_, {}))
       apply_to(files_.durable_, changes);
     take_space();
@@ -67,6 +72,9 @@ class SimRanges::Database final : public RangeDatabase {
     take_space();
     return erased;
   }
+  void watch_disk() override { has_space_to_flush_ = has_free(2 * reserve_bytes_); }
+  bool has_space_to_flush() const override { return has_space_to_flush_; }
+  Sizes sizes() const override { return {.files = stored_bytes_}; }
 
  private:
   Result<void> begin_operation() {
@@ -74,16 +82,31 @@ class SimRanges::Database final : public RangeDatabase {
     ++files_.operations_;
     return {};
   }
+  // Whether so many bytes would be free after a flush, which writes each key once.
+  [[nodiscard]] bool has_free(std::uint64_t bytes) const {
+    if (disk_ == nullptr) return true;
+    std::map<std::string_view, std::size_t> sizes;
+    for (const Changes& changes : files_.unflushed_) {
+      for (const Change& change : changes)
+        sizes[change.key] = change.value.size();
+    }
+    for (const auto& [key, size] : sizes)
+      bytes += key.size() + size;
+    return bytes <= disk_->free_bytes();
+  }
   void take_space() {
     if (disk_ == nullptr) return;
-    std::size_t bytes = 0;
+    stored_bytes_ = 0;
     for (const auto& [key, value] : files_.durable_)
-      bytes += key.size() + value.size();
-    disk_->put("ranges", std::vector<std::byte>(bytes));
+      stored_bytes_ += key.size() + value.size();
+    disk_->put("ranges", std::vector<std::byte>(stored_bytes_));
   }
 
   SimRanges& files_;
   SimMedia* const disk_;
+  const std::uint64_t reserve_bytes_;
+  std::uint64_t stored_bytes_ = 0;
+  bool has_space_to_flush_ = true;
 };
 
 OpenRangeDatabase SimRanges::opener(SimMedia* disk) {
@@ -91,7 +114,7 @@ OpenRangeDatabase SimRanges::opener(SimMedia* disk) {
     if (!exists_ && !request.may_create) return fail(ErrorCode::not_found, "there is no database");
     exists_ = true;
     recover();
-    return std::make_shared<Database>(*this, disk);
+    return std::make_shared<Database>(*this, disk, request.reserve_bytes);
   };
 }
 

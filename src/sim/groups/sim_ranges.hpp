@@ -21,7 +21,7 @@ class SimRanges {
   explicit SimRanges(std::uint64_t seed) : random_(seed) {}
 
   // The value for RangeOptions::database. This object must outlive the databases. If there is a `disk`, the flushed
-  // keys take space there, as a file of zeros. A flush succeeds even if that file does not fit.
+  // keys take space there, as a file of zeros. A flush fails unless the unflushed writes fit beside that file.
   [[nodiscard]] OpenRangeDatabase opener(SimMedia* disk = nullptr);
 
   void erase();

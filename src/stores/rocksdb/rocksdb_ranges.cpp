@@ -5,6 +5,7 @@
 #include <rocksdb/cache.h>
 #include <rocksdb/convenience.h>
 #include <rocksdb/filter_policy.h>
+#include <rocksdb/metadata.h>
 #include <rocksdb/perf_level.h>
 #include <rocksdb/slice_transform.h>
 #include <rocksdb/sst_file_manager.h>
@@ -60,6 +61,15 @@ void set_range_defaults(rocksdb::Options& options, std::uint64_t memory_bytes) {
   tables.partition_filters = true;
   tables.cache_index_and_filter_blocks = true;
   options.table_factory.reset(rocksdb::NewBlockBasedTableFactory(tables));
+}
+
+// Small files let most of an erased span be deleted without a compaction, and keep each compaction small enough for a
+// disk that is nearly full.
+void limit_compactions(rocksdb::Options& options, std::uint64_t reserve_bytes) {
+  const auto file_bytes = std::clamp<std::uint64_t>(reserve_bytes / 4, 256u << 10, 16u << 20);
+  options.target_file_size_base = file_bytes;
+  options.max_bytes_for_level_base = 8 * file_bytes;
+  options.max_compaction_bytes = 10 * file_bytes;
 }
 
 // Lets a memtable remember where each hot key is, which spares the search for half of all keys that small commands
@@ -120,8 +130,10 @@ class RocksdbRanges final : public RangeDatabase {
     return check(db_->Flush(now));
   }
   Result<std::vector<Span>> reclaim(const std::vector<Span>& erased, bool is_short_of_space) override;
+  Result<void> compact_all() override;
   void watch_disk() override;
   bool has_space_to_flush() const override { return has_space_to_flush_; }
+  Sizes sizes() const override { return {stored_bytes_, unflushed_bytes_, space_to_compact_}; }
   void interrupt() override { db_->DisableManualCompaction(); }
 
  private:
@@ -154,7 +166,9 @@ class RocksdbRanges final : public RangeDatabase {
   Result<void> scan_with(rocksdb::ReadOptions options, const Span& span, const Visit& visit) const;
   [[nodiscard]] std::uint64_t bytes_in(const Span& span) const;
   Result<void> delete_files_in(const Span& span);
-  Result<void> compact(const Span& span);
+  // Returns whether it has come to the end.
+  Result<bool> compact(const rocksdb::Slice* begin, const rocksdb::Slice* end);
+  void measure_files();
 
   const std::filesystem::path path_;
   const std::unique_ptr<rocksdb::DB> db_;
@@ -162,6 +176,10 @@ class RocksdbRanges final : public RangeDatabase {
   const bool flushes_at_close_;
   const std::uint64_t reserve_bytes_;
   std::atomic<bool> has_space_to_flush_ = true;
+  std::atomic<std::uint64_t> stored_bytes_ = 0;
+  std::atomic<std::uint64_t> unflushed_bytes_ = 0;
+  std::atomic<std::uint64_t> space_to_compact_ = 0;
+  std::atomic<bool> has_changed_ = true;  // since the last `compact_all`
   std::atomic<std::size_t> views_ = 0;
 };
 
@@ -191,7 +209,10 @@ Result<void> RocksdbRanges::write(const Changes& changes) {
   const WithoutCounters uncounted;
   rocksdb::WriteOptions unlogged;
   unlogged.disableWAL = true;
-  return check(db_->Write(unlogged, &batch));
+  KEEL_TRY(check(db_->Write(unlogged, &batch)));
+  const auto is_hot = [](const Change& change) { return change.key.starts_with(hot_keys); };
+  if (!has_changed_ && !std::ranges::all_of(changes, is_hot)) has_changed_ = true;
+  return {};
 }
 
 std::uint64_t RocksdbRanges::bytes_in(const Span& span) const {
@@ -212,15 +233,23 @@ Result<void> RocksdbRanges::delete_files_in(const Span& span) {
   return bytes_in(span) == before ? Result<void>() : write({{Change::Kind::erase_span, span.begin, span.end}});
 }
 
-Result<void> RocksdbRanges::compact(const Span& span) {
+Result<bool> RocksdbRanges::compact(const rocksdb::Slice* begin, const rocksdb::Slice* end) {
   rocksdb::CompactRangeOptions options;
   options.exclusive_manual_compaction = false;
   options.allow_write_stall = true;  // otherwise it waits for other compactions, and `interrupt` does not end that
-  options.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForceOptimized;
-  const rocksdb::Slice begin(span.begin);
-  const rocksdb::Slice end(span.end);
-  const rocksdb::Status compacted = db_->CompactRange(options, &begin, &end);
-  return compacted.IsCompactionTooLarge() || compacted.IsIncomplete() ? Result<void>() : check(compacted);
+  if (begin != nullptr) options.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForceOptimized;
+  const rocksdb::Status compacted = db_->CompactRange(options, begin, end);
+  if (compacted.IsCompactionTooLarge() || compacted.IsIncomplete()) return false;
+  KEEL_TRY(check(compacted));
+  return true;
+}
+
+// RocksDB compacts by itself only as further writes arrive, and a full host refuses those.
+Result<void> RocksdbRanges::compact_all() {
+  if (!has_changed_.exchange(false)) return {};
+  KEEL_ASSIGN(const bool is_complete, compact(nullptr, nullptr));
+  if (!is_complete) has_changed_ = true;
+  return {};
 }
 
 // RocksDB deletes files even if a snapshot needs them. A view that begins later sees the spans as erased.
@@ -237,20 +266,36 @@ Result<std::vector<RangeDatabase::Span>> RocksdbRanges::reclaim(const std::vecto
   const bool is_worth_compacting = is_short_of_space || garbage >= all / garbage_divisor;
   std::vector<Span> reclaimed;
   for (const Span& span : erased) {
-    if (is_worth_compacting && bytes_in(span) >= negligible_bytes) KEEL_TRY(compact(span));
+    const rocksdb::Slice begin(span.begin);
+    const rocksdb::Slice end(span.end);
+    if (is_worth_compacting && bytes_in(span) >= negligible_bytes) KEEL_TRY(compact(&begin, &end));
     if (bytes_in(span) < negligible_bytes) reclaimed.push_back(span);
   }
   return reclaimed;
 }
 
+// One compaction takes all of level 0, and with it the next level. Any other stays near `max_compaction_bytes`.
+void RocksdbRanges::measure_files() {
+  std::uint64_t stored = 0;
+  db_->GetIntProperty(rocksdb::DB::Properties::kLiveSstFilesSize, &stored);
+  if (stored_bytes_.exchange(stored) == stored) return;
+  rocksdb::ColumnFamilyMetaData files;
+  db_->GetColumnFamilyMetaData(&files);
+  space_to_compact_ = std::min(stored, files.levels.front().size + (db_->GetOptions().max_compaction_bytes / 3 * 4));
+}
+
+// If the free space cannot be read, the last figure stays. A disk that is really broken fails the next flush.
 void RocksdbRanges::watch_disk() {
+  measure_files();
+  std::uint64_t unflushed = 0;
+  db_->GetIntProperty(rocksdb::DB::Properties::kCurSizeAllMemTables, &unflushed);
+  unflushed_bytes_ = unflushed;
   std::error_code failed;
   const auto disk = std::filesystem::space(path_, failed);
   if (failed) return;
-  if (files_ != nullptr) files_->SetMaxAllowedSpaceUsage(limit_offset + files_->GetTotalSize() + disk.available);
-  std::uint64_t unflushed = 0;
-  db_->GetIntProperty(rocksdb::DB::Properties::kCurSizeAllMemTables, &unflushed);
-  has_space_to_flush_ = disk.available >= unflushed + (2 * reserve_bytes_);  // a compaction may be taking one reserve
+  const std::uint64_t after_flush = disk.available - std::min<std::uint64_t>(disk.available, unflushed);
+  if (files_ != nullptr) files_->SetMaxAllowedSpaceUsage(limit_offset + files_->GetTotalSize() + after_flush);
+  has_space_to_flush_ = after_flush >= 2 * reserve_bytes_;  // a compaction may be taking one reserve
 }
 
 Result<std::shared_ptr<RangeDatabase>> open_ranges(const RangeDatabaseRequest& request,
@@ -264,6 +309,7 @@ Result<std::shared_ptr<RangeDatabase>> open_ranges(const RangeDatabaseRequest& r
   }
   const auto tune = [&](rocksdb::Options& options) {
     set_range_defaults(options, request.memory_bytes);
+    limit_compactions(options, request.reserve_bytes);
     if (configure) configure(options);
   };
   KEEL_ASSIGN(auto safe, safe_options({.directory = path, .column_families = {}, .execute = {}, .configure = tune}));

@@ -15,7 +15,7 @@ namespace {
 using RangePiece = std::vector<std::byte>;
 
 constexpr std::size_t loaded_at_once = 256u << 10;
-// A range that is nearly large is measured again after this fraction of RangeOptions::split_bytes was written to it.
+// A range is measured again after this fraction of RangeOptions::split_bytes, or of its own larger size, was written to it.
 constexpr std::uint64_t measure_divisor = 8;
 
 }  // namespace
@@ -247,7 +247,8 @@ void RangeMachine::find_split_key(Completion<std::string> done) {
         lane_.commands.to_thread.send(
             [replica = replica_, estimated, measured = size->bytes] { replica->correct_size(estimated, measured); });
         progress_.bytes = size->bytes;
-        measure_above_ = std::max(options_.split_bytes, size->bytes + (options_.split_bytes / measure_divisor));
+        measure_above_ = std::max(options_.split_bytes,
+                                  size->bytes + (std::max(options_.split_bytes, size->bytes) / measure_divisor));
         if (size->bytes > options_.split_bytes) split_key_ = std::move(size->middle);
         done(split_key_);
       },

@@ -16,6 +16,7 @@ constexpr std::uint64_t least_split_bytes = 4u << 10;
 constexpr std::uint64_t least_range_memory = 8u << 20;
 constexpr Duration time_between_looks = std::chrono::seconds(1);
 constexpr Duration time_between_sweeps = std::chrono::seconds(30);
+constexpr Duration time_between_sweeps_if_full = std::chrono::seconds(3);
 
 constexpr std::string_view lost_ranges_advice =
     "Put this host's own folder back. Otherwise move the whole directory aside, and let this host join with an empty "
@@ -88,6 +89,12 @@ bool RangeStore::has_disk_space() const {
          table_->database().has_space_to_flush();
 }
 
+// A range outgrows `split_bytes` a little, and its snapshot has 8 more bytes for each key.
+std::uint64_t RangeStore::working_space() const {
+  const RangeDatabase::Sizes sizes = table_->database().sizes();
+  return sizes.unflushed + std::max(std::min(sizes.files, options().split_bytes) / 2 * 3, sizes.compaction);
+}
+
 Error RangeStore::located(Error error) const {
   const std::string folder = (options_.directory / folder_of_ranges).string();
   if (!error.message.contains(folder)) error.message = fmt::format("{}: {}", folder, error.message);
@@ -140,20 +147,34 @@ void RangeStore::close() {
   table_.reset();
 }
 
+void RangeStore::watch_disk() {
+  if (std::exchange(is_watching_, true)) return;
+  calls_.run<void>(
+      scans_, [table = table_] { return table->database().watch_disk(), Result<void>(); },
+      [this](const Result<void>&) { is_watching_ = false; });
+}
+
 std::optional<Error> RangeStore::tick() {
   if (auto failure = table_->failure()) return located(std::move(*failure));
   const Instant now = executor_.now();
-  if (now < next_look_) return std::nullopt;
+  const bool is_due = now >= next_look_;
+  if (is_due || gauge_->free_bytes() < options_.log_bytes) watch_disk();
+  if (!is_due) return std::nullopt;
   next_look_ = now + time_between_looks;
-  scans_.to_thread.send([table = table_] { table->database().watch_disk(); });
   const bool is_short_of_space = gauge_->free_bytes() < std::max(options_.log_bytes / 4, options_.segment_bytes);
-  if (is_sweeping_ || (!table_->has_new_garbage() && now < next_sweep_)) return std::nullopt;
+  const bool is_full = gauge_->free_bytes() < shared::SpaceBudget::min_free_bytes(options_.segment_bytes);
+  const Duration pause = is_full ? time_between_sweeps_if_full : time_between_sweeps;
+  if (is_sweeping_ || (!table_->has_new_garbage() && now < swept_at_ + pause)) return std::nullopt;
   is_sweeping_ = true;
   calls_.run<void>(
-      sweeps_, [table = table_, is_short_of_space] { return table->sweep(is_short_of_space); },
+      sweeps_,
+      [table = table_, is_short_of_space, is_full]() -> Result<void> {
+        KEEL_TRY(table->sweep(is_short_of_space));
+        return is_full ? table->compact_all() : Result<void>();
+      },
       [this](const Result<void>&) {
         is_sweeping_ = false;
-        next_sweep_ = executor_.now() + time_between_sweeps;
+        swept_at_ = executor_.now();
       });
   return std::nullopt;
 }

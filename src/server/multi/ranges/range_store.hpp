@@ -127,6 +127,9 @@ class RangeStore {
 
   // Call this once per heartbeat interval. Returns the error if the database has failed.
   [[nodiscard]] std::optional<Error> tick();
+  // The space that commands must leave on the disk, so that a full host can still flush and compact its database, and send a range
+  // to another host.
+  [[nodiscard]] std::uint64_t working_space() const;
   // Gives a child its record, durably.
   void adopt(GroupId child, RangeOffer offer, Completion<void> done);
   // A split pauses its parent for a flush. That one is short if another has just ended. The first call for a split begins
@@ -135,6 +138,7 @@ class RangeStore {
 
  private:
   [[nodiscard]] Result<void> open_database(bool may_create);
+  void watch_disk();
   [[nodiscard]] Error located(Error error) const;
 
   const HostOptions& options_;
@@ -152,8 +156,9 @@ class RangeStore {
   Index flushing_before_;  // the latest split for which a flush has begun
   Index flushed_before_;
   Instant next_look_ = Instant::min();
-  Instant next_sweep_ = Instant::min();  // of the garbage that earlier sweeps have left
+  Instant swept_at_ = Instant::min();
   bool is_sweeping_ = false;
+  bool is_watching_ = false;
 };
 
 }  // namespace keel::multi

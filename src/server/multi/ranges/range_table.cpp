@@ -268,4 +268,9 @@ Result<void> RangeTable::sweep(bool is_short_of_space) {
   return changes.empty() ? Result<void>() : write(changes);
 }
 
+Result<void> RangeTable::compact_all() {
+  if (auto compacted = database_->compact_all(); !compacted) return fail_with(std::move(compacted).error());
+  return {};
+}
+
 }  // namespace keel::multi

@@ -96,6 +96,8 @@ class RangeTable {
   [[nodiscard]] bool has_new_garbage() const { return has_new_garbage_; }
   // Frees the disk space of erased keys, as far as that is worth its cost.
   [[nodiscard]] Result<void> sweep(bool is_short_of_space);
+  // As RangeDatabase::compact_all.
+  [[nodiscard]] Result<void> compact_all();
 
  private:
   using Span = RangeDatabase::Span;

@@ -60,11 +60,22 @@ class RangeDatabase {
   // Frees the disk space of spans that were erased and flushed, and that nobody writes to again. Returns the spans that
   // need no further call. The others are not worth their cost yet, or have to wait for a view or for space.
   [[nodiscard]] virtual Result<std::vector<Span>> reclaim(const std::vector<Span>& erased, bool is_short_of_space) = 0;
-  // Call this about once per second, and between the writes of a large load.
+  // Frees the space of all keys that were erased or overwritten. This may rewrite the whole database, so call it only
+  // for a full disk. It does nothing if no key has changed since the last call.
+  [[nodiscard]] virtual Result<void> compact_all() { return {}; }
+  // Call this at least once per second, and between the writes of a large load.
   virtual void watch_disk() {}
   // Whether, at the last `watch_disk`, a flush would have left the disk with its reserve. Does not block.
   [[nodiscard]] virtual bool has_space_to_flush() const { return true; }
-  // Ends `reclaim` early, now and from now on.
+  // In bytes.
+  struct Sizes {
+    std::uint64_t files = 0;
+    std::uint64_t unflushed = 0;
+    std::uint64_t compaction = 0;  // the free space that `reclaim` and `compact_all` need
+  };
+  // As of the last `watch_disk`. Does not block.
+  [[nodiscard]] virtual Sizes sizes() const { return {}; }
+  // Ends `reclaim` and `compact_all` early, now and from now on.
   virtual void interrupt() {}
 };
 

@@ -274,7 +274,8 @@ void GroupSnapshots::save(LogBase base, std::unique_ptr<SnapshotSource> source, 
   const std::uint64_t expected = std::exchange(measured_, std::nullopt).value_or(last);
   // A snapshot may make its group larger for good, as the first snapshot of a child group does. Such growth must not
   // use the reserves.
-  save_->max_bytes = if_full_ == IfFull::wait ? unknown_size : group_.live_bytes() + log_.room_to_grow();
+  const bool is_unlimited = if_full_ == IfFull::wait || is_temporary_;
+  save_->max_bytes = is_unlimited ? unknown_size : group_.live_bytes() + log_.room_to_grow();
   is_measuring_ = expected > std::min(log_.room_for_snapshots(), save_->max_bytes);
   claimed_ = is_measuring_ ? 0 : expected;
   log_.budget().claim(claimed_);

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <atomic>
 #include <memory>
 #include <optional>
 
@@ -72,6 +73,9 @@ class GroupSnapshots final : public SnapshotStore {
   // Once the store is closed, any thread may destroy it.
   void close() override;
   [[nodiscard]] bool is_open() const { return *is_open_; }
+  // Says that the group drops each snapshot after its use, so a save may take space that commands have to leave. Any
+  // thread may call this.
+  void set_temporary() { is_temporary_ = true; }
 
  private:
   struct Save;
@@ -93,6 +97,7 @@ class GroupSnapshots final : public SnapshotStore {
   std::uint64_t claimed_ = 0;  // bytes claimed from the SpaceBudget
   std::uint64_t margin_ = 1;   // sixteenths that are added to a measured size; doubles when a save has written in vain
   bool is_measuring_ = false;
+  std::atomic<bool> is_temporary_ = false;
   const std::shared_ptr<bool> is_open_ = std::make_shared<bool>(true);
 };
 

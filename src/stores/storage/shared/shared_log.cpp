@@ -9,6 +9,7 @@
 #include "keel/wire/frame.hpp"
 #include "stores/storage/shared/log_cleaner.hpp"
 #include "stores/storage/wal/damaged_entry.hpp"
+#include "stores/storage/wal/log_disk_space.hpp"
 #include "stores/storage/wal/parity_disk.hpp"
 
 namespace keel::shared {
@@ -372,6 +373,8 @@ void SharedLog::update_space() {
   update_gauge();
   clean_if_due();
 }
+
+void SharedLog::look_at_disk() { LogDiskSpace::refresh(log_); }
 
 void SharedLog::clean_if_due() {
   const std::optional<Index> until = stretches_.oldest_end();

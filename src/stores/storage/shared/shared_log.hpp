@@ -108,6 +108,8 @@ class SharedLog : public std::enable_shared_from_this<SharedLog> {
   // Updates the gauge, and cleans if that is due. Each write does this. Call it now and then too, because other
   // programs take and free space.
   void update_space();
+  // The log itself asks the disk for its free space only when that is low, or for a new segment.
+  void look_at_disk();
   // The number of reads that wait for the disk, which serves one at a time.
   [[nodiscard]] std::size_t reads_waiting() const { return reads_waiting_ + small_.reads_waiting(); }
   // The size of the carriers that wait for the write in progress.

@@ -51,6 +51,7 @@ void SpaceBudget::find_large_carriers(GroupId id, const StoredGroup& group) {
 std::uint64_t SpaceBudget::free_bytes(std::uint64_t left) const {
   left = without(left, largest_carrier_);
   const std::uint64_t steps = 4 * step();
+  left = std::max(std::min(left, steps / 8 * 5), without(left, working_space_));
   return (min_free_bytes(segment_) * (std::min(left, steps) * 1024 / steps) / 1024) + (without(left, steps) / 2);
 }
 
@@ -60,7 +61,7 @@ std::uint64_t SpaceBudget::room_for_snapshots(std::uint64_t left, std::uint64_t 
 }
 
 std::uint64_t SpaceBudget::room_to_grow(std::uint64_t left) const {
-  return without(left, (4 * step()) + largest_carrier_) / 8 * 7;
+  return without(left, (4 * step()) + largest_carrier_ + working_space_) / 8 * 7;
 }
 
 // The reserve is smaller for a young log, which has small files and little to copy.

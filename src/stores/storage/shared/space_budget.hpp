@@ -16,6 +16,7 @@ namespace keel::shared {
 //   segments left  are needed by
 //   4              commands
 //   2.75           commands on followers, whose leaders may have more space
+//                  (the bytes of `set_working_space` lie here)
 //   2.25           commands that free space
 //   2              commands that free space, on followers
 //   1.5            snapshots
@@ -70,6 +71,8 @@ class SpaceBudget {
   // Calls `find_large_carriers` if the change may have added or dropped a large carrier.
   void follow_large_carriers(const Change& change, const StoredGroup& group);
 
+  // Commands that free no space stop this much earlier, which leaves space for temporary snapshots and for other files.
+  void set_working_space(std::uint64_t bytes) { working_space_ = bytes; }
   void set_live_bytes(std::uint64_t bytes) { live_ = bytes; }
   void note_freed(std::uint64_t bytes) {
     freed_ += bytes;
@@ -93,6 +96,7 @@ class SpaceBudget {
   std::uint64_t largest_carrier_ = 0;       // the maximum over `large_`
   std::uint64_t large_bytes_ = 0;
   std::uint64_t claimed_ = 0;
+  std::uint64_t working_space_ = 0;
   std::uint64_t needed_to_copy_ = 0;
   std::uint64_t freed_ = segment_;  // bytes that the groups have freed since the last pass began; unknown at the start
   Index pass_ends_;                 // where the cleaner's pass through the whole log ends, on a full disk

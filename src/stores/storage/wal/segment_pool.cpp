@@ -213,6 +213,10 @@ void SegmentPool::handle_create_error(const Error& error) {
   schedule_space_check();
 }
 
+void SegmentPool::refresh() {
+  if (!working_ && !closed_) look_again();
+}
+
 // Checks the free space, then continues.
 void SegmentPool::look_again() {
   working_ = true;
@@ -232,8 +236,7 @@ void SegmentPool::see(std::uint64_t free) {
 void SegmentPool::schedule_space_check() {
   executor_.cancel(retry_);
   retry_ = executor_.at(executor_.now() + retry_after, [self = weak_from_this()] {
-    const auto pool = self.lock();
-    if (pool != nullptr && !pool->working_) pool->look_again();  // otherwise the running operation checks when it ends
+    if (const auto pool = self.lock()) pool->refresh();
   });
 }
 

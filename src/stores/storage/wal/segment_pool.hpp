@@ -40,6 +40,8 @@ class SegmentPool : public std::enable_shared_from_this<SegmentPool> {
   // Removes these files.
   void discard(std::vector<std::string> names);
 
+  // Asks the disk for its free space, unless an operation runs, which does that when it ends.
+  void refresh();
   // Bytes of records that fit into the prepared segment and those that can still be created.
   [[nodiscard]] std::uint64_t free_bytes() const;
   // Whether `free_bytes` is limited by the disk's free space, not by max_log_bytes.

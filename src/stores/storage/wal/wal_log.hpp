@@ -30,6 +30,7 @@ class WriteAheadLog::Log : public std::enable_shared_from_this<Log> {
   void read_unchecked(Index index, Completion<std::vector<Entry>> done);
   void replace(Entry entry, Completion<void> done);
   [[nodiscard]] LogStats stats() const;
+  void refresh_free_space();
   void close();
   void abandon();
 

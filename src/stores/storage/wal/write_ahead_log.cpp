@@ -10,6 +10,7 @@
 #include "stores/storage/compat/peer_files.hpp"
 #include "stores/storage/fields.hpp"
 #include "stores/storage/log_base.hpp"
+#include "stores/storage/wal/log_disk_space.hpp"
 #include "stores/storage/wal/wal_correct.hpp"
 #include "stores/storage/wal/wal_damaged.hpp"
 #include "stores/storage/wal/wal_log.hpp"
@@ -530,6 +531,12 @@ LogStats WriteAheadLog::Log::stats() const {
   stats.free_bytes = free_bytes / 2 > reserve ? free_bytes / 2 - reserve : 0;
   return stats;
 }
+
+void WriteAheadLog::Log::refresh_free_space() {
+  if (pool_ != nullptr) pool_->refresh();
+}
+
+void LogDiskSpace::refresh(WriteAheadLog& log) { log.log_->refresh_free_space(); }
 
 WriteAheadLog::WriteAheadLog(Disk& disk, Executor& executor, WriteAheadLogOptions options, LogIdentity identity)
     : log_(std::make_shared<Log>(disk, executor, options, identity)) {}

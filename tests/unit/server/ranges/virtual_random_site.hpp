@@ -97,6 +97,7 @@ class RangeSite : public VirtualHosts {
     const std::uint64_t id = options.id;
     alive_.push_back(id);
     server(id).ranges_take_space = true;
+    heal_disk(id);
     options.heartbeat_interval = 250ms;  // idle hosts cost most of a run's time
     options.max_machine_stall = 2s;
     options.sessions.emplace();
@@ -169,9 +170,13 @@ class RangeSite : public VirtualHosts {
     const std::uint64_t end = writes() + random_.below(random_.chance(0.5) ? 8u : 30u);
     run_until([&] { return writes() >= end; }, 1s);
   }
+  void heal_disk(std::uint64_t id) {
+    disk(id).heal();
+    disk(id).set_capacity(disk_bytes_);
+  }
   // A host that has not joined yet stays down while it reaches no other host.
   void revive(std::uint64_t id) {
-    disk(id).heal();
+    heal_disk(id);
     server(id).ranges.set_failure({});
     if (runs(id)) return;
     if (is_up(id) && !may_stop_.contains(id))
@@ -187,7 +192,7 @@ class RangeSite : public VirtualHosts {
     tell(0, "all faults end");
     for (const std::uint64_t id : alive_) {
       set_isolated(id, false);
-      disk(id).heal();
+      heal_disk(id);
       for (sim::SimThread* const thread : runs(id) ? threads_of(id) : std::vector<sim::SimThread*>())
         thread->hang(false);
     }
@@ -198,6 +203,9 @@ class RangeSite : public VirtualHosts {
   sim::Random random_;
   const bool has_placement_ = random_.chance(0.7);
   const std::uint64_t split_bytes_ = random_.pick(std::array<std::uint64_t, 4>{0, 6000, 10'000, 16'000});
+  // On a small disk, a host must neither stop nor get stuck, whatever else happens. Its catalogue takes 1.6 MB.
+  const std::uint64_t disk_bytes_ =
+      random_.chance(0.6) ? sim::SimMedia::ample : random_.between(2'800'000u, 3'600'000u);
   Ids alive_;  // the hosts that have neither died for good nor been removed
   std::map<std::string, ListLedger> ledgers_;
   std::map<std::string, std::uint64_t> group_of_;                             // for the keys outside the ranges
@@ -300,7 +308,7 @@ class RangeSite : public VirtualHosts {
   // Another program takes the space, and the host's reserve with it. So a write may fail.
   void fill_disk(std::uint64_t id) {
     may_stop_.try_emplace(id, disk(id).troubles().full);
-    disk(id).set_capacity(disk(id).used_bytes() + random_.below(300'000u));
+    disk(id).set_capacity(std::min(disk(id).used_bytes() + random_.below(300'000u), disk_bytes_));
   }
   void hang_database(std::uint64_t id) {
     sim::SimThread& thread = *random_.pick(threads_of(id));
