@@ -48,6 +48,8 @@ void set_range_defaults(rocksdb::Options& options, std::uint64_t memory_bytes) {
   options.skip_stats_update_on_db_open = true;
   options.level_compaction_dynamic_level_bytes = true;
   options.bytes_per_sync = 1u << 20;  // so that a sync of the log does not wait for a whole file
+  // Each round of trimming and each split flushes a small file, and a compaction of level 0 rewrites the whole next level.
+  options.level0_file_num_compaction_trigger = 8;
   // Writes slow down while compactions lag, but never stop: on a full disk no compaction runs until a write frees space.
   options.level0_stop_writes_trigger = std::numeric_limits<int>::max() / 2;
   options.hard_pending_compaction_bytes_limit = 0;
