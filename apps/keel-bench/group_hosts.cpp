@@ -132,6 +132,7 @@ keel::Host Seat::open_host() const {
     options.make_machine = [](const keel::GroupInfo&) { return std::make_unique<KeysInMemory>(); };
     options.ranges = range_options();
   }
+  if (client_port != 0) options.clients.listen = fmt::format("127.0.0.1:{}", client_port);
   return value_or_throw(keel::Host::open(std::move(options)));
 }
 
@@ -158,9 +159,12 @@ void OtherServers::start(std::uint64_t id) {
     command.push_back(std::to_string(port));
   command.push_back(fmt::format("--threads={}", seat_.threads));
   command.push_back(fmt::format("--kind={}", static_cast<int>(seat_.kind)));
+  if (id == 3 && seat_.kind == ServerKind::range_host) command.push_back(fmt::format("--client-port={}", client_port_));
   value_or_throw(
       children_.at(id - 2).start(command, fmt::format("{}/{}.log", seat_.folder, id), std::chrono::minutes(1)));
 }
+
+std::string OtherServers::client_address() const { return fmt::format("127.0.0.1:{}", client_port_); }
 
 Usage OtherServers::usage_of(std::uint64_t id) const {
   const std::filesystem::path process = fmt::format("/proc/{}", children_.at(id - 2).pid());
@@ -191,6 +195,7 @@ void add_group_server(CLI::App& app) {
   server->add_option("folder", seat->folder)->required();
   server->add_option("ports", seat->ports)->required();
   server->add_option("--threads", seat->threads);
+  server->add_option("--client-port", seat->client_port);
   const auto kind = std::make_shared<int>();
   server->add_option("--kind", *kind);
   server->callback([seat, kind] {

@@ -63,6 +63,7 @@ struct Seat {
   std::size_t threads = 1;
   int admin_port = 0;  // 0: none
   ServerKind kind = ServerKind::host;
+  int client_port = 0;  // of a host; 0: none
 
   [[nodiscard]] keel::Host open_host() const;
   [[nodiscard]] keel::Replica open_replica(Stateless& machine) const;
@@ -87,12 +88,15 @@ class OtherServers {
   // Returns when it has opened, and all its groups can serve. Each range has then answered a linearizable read.
   void start(std::uint64_t id);
   void kill(std::uint64_t id) { children_.at(id - 2).kill(); }
+  // Where host 3 serves clients, if it is a `range_host`.
+  [[nodiscard]] std::string client_address() const;
   [[nodiscard]] Usage usage_of(std::uint64_t id) const;
 
  private:
   Folder folder_;
   demo::HeldPorts held_;
   Seat seat_;
+  const int client_port_ = value_or_throw(held_.take(1)).front();
   std::array<demo::Child, 2> children_;
 };
 

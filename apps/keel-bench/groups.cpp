@@ -232,6 +232,7 @@ void add_groups_bench(CLI::App& app) {
     groups->add_option(flag, mib, help)->check(CLI::Range(1, 1 << 20))->capture_default_str();
   };
   add_size("--data-mib", options->sizes.data_mib, "MiB in all ranges together; each of the three hosts stores them");
+  groups->add_flag("--one-copy", options->sizes.has_one_copy, "Only one host stores --data-mib");
   add_size("--split-mib", options->sizes.split_mib, "MiB in the range that splits");
   add_size("--move-mib", options->sizes.move_mib, "MiB in the range that moves");
   groups->add_option("--groups", options->groups, "Number of groups in memory")

@@ -10,6 +10,7 @@
 #include "keel-bench/interrupt.hpp"
 #include "keel-bench/range_commands.hpp"
 #include "keel-bench/stats.hpp"
+#include "keel/client.hpp"
 
 namespace bench::groups {
 namespace {
@@ -23,7 +24,7 @@ class RangeHosts {
  public:
   explicit RangeHosts(const RunOptions& options) : others(options.folder, ServerKind::range_host, options.threads) {}
 
-  // Ids count up from 1.
+  // Ids count up from 1. Returns this host's replicas.
   Groups create(std::uint64_t count, bool are_ranges, const std::vector<std::uint64_t>& voters = {1, 2, 3}) {
     std::vector<std::future<keel::Result<void>>> created;
     for (std::uint64_t id = last_id + 1; id <= last_id + count; ++id) {
@@ -33,23 +34,32 @@ class RangeHosts {
     Groups groups;
     for (auto& each : created) {
       value_or_throw(each.get());
-      groups.push_back(value_or_throw(host.group(++last_id)));
+      ++last_id;
+      if (voters.front() == 1) groups.push_back(value_or_throw(host.group(last_id)));
     }
     settle(host);
     return groups;
   }
 
-  // Gives each range the keys from `first` on and before `end`, one range after the other.
-  void fill(const Groups& ranges, std::uint64_t first, std::uint64_t end) {
-    fmt::print(stderr, "writing {} MiB\n", ranges.size() * (end - first) / keys_per_mib);
+  // A range without a replica here is on host 3.
+  void submit_to(std::uint64_t id, const std::string& command, keel::Completion<keel::Applied> done) {
+    if (const auto here = host.group(id)) return here->submit(command, patient, std::move(done));
+    if (!client)
+      client.emplace(value_or_throw(keel::Client::open({.servers = {others.client_address()}, .cluster = "bench"})));
+    client->group(id).submit(command, patient, std::move(done));
+  }
+
+  // Gives each of the newest `ranges` the keys from `first` on and before `end`, one range after the other.
+  void fill(std::uint64_t ranges, std::uint64_t first, std::uint64_t end) {
+    fmt::print(stderr, "writing {} MiB\n", ranges * (end - first) / keys_per_mib);
     const std::uint64_t per_range = (end - first + keys_per_fill - 1) / keys_per_fill;
     std::uint64_t next = 0;
     const auto submit = [&](keel::Completion<keel::Applied> done) {
-      const keel::Group& range = ranges.at(next / per_range);
+      const std::uint64_t id = last_id - ranges + 1 + (next / per_range);
       const std::uint64_t key = first + (next++ % per_range * keys_per_fill);
-      range.submit(maker.fill(range.info().id, key, std::min(keys_per_fill, end - key)), patient, std::move(done));
+      submit_to(id, maker.fill(id, key, std::min(keys_per_fill, end - key)), std::move(done));
     };
-    keep_in_flight(submit, 16, [&](std::size_t sent) { return sent < per_range * ranges.size() && check_interrupt(); });
+    keep_in_flight(submit, 16, [&](std::size_t sent) { return sent < per_range * ranges && check_interrupt(); });
   }
 
   // Those that this host leads, or all if it leads none.
@@ -72,25 +82,25 @@ class RangeHosts {
 
   OtherServers others;
   keel::Host host = others.own_seat().open_host();
+  std::optional<keel::Client> client;
   CommandMaker maker;
   std::uint64_t last_id = 0;
 };
 
 // Commands that read fill the database's cache. The host is killed right after the last of them.
-void measure_host_with(RangeHosts& hosts, const Groups& ranges, std::uint64_t keys_per_range) {
+void measure_host_with(RangeHosts& hosts, std::uint64_t ranges, std::uint64_t keys_per_range) {
   const auto exchange = [&](keel::Completion<keel::Applied> done) {
-    const keel::Group& range = ranges.at(hosts.maker.number_below(ranges.size()));
-    const std::string key = key_of(range.info().id, hosts.maker.number_below(keys_per_range));
-    range.submit(hosts.maker.exchange(key), patient, std::move(done));
+    const std::uint64_t id = 1 + hosts.maker.number_below(ranges);
+    hosts.submit_to(id, hosts.maker.exchange(key_of(id, hosts.maker.number_below(keys_per_range))), std::move(done));
   };
-  keep_in_flight(exchange, 256, [&](std::size_t sent) { return sent < 20 * ranges.size(); });
-  const Usage loaded = hosts.others.usage_of(2);
+  keep_in_flight(exchange, 256, [&](std::size_t sent) { return sent < 20 * ranges; });
+  const Usage loaded = hosts.others.usage_of(3);
+  hosts.client.reset();
   hosts.others.kill(3);
   settle(hosts.host);
   const double seconds = seconds_of([&] { hosts.others.start(3); });
   const Usage restarted = hosts.others.usage_of(3);
-  const std::string what =
-      fmt::format("{} MiB in {} ranges", ranges.size() * keys_per_range / keys_per_mib, ranges.size());
+  const std::string what = fmt::format("{} MiB in {} ranges", ranges * keys_per_range / keys_per_mib, ranges);
   fmt::print("memory of a host with {}: {:.0f} MiB, at most {:.0f} MiB so far; aim: under 512 MiB\n", what,
              loaded.resident_bytes / mebibyte, loaded.peak_bytes / mebibyte);
   fmt::print(
@@ -149,7 +159,8 @@ void sleep_for_a_round(const RunOptions& options) {
 
 void measure_range_size(const RunOptions& options, const RangeSizes& sizes) {
   RangeHosts hosts(options);
-  const Groups ranges = hosts.create(sizes.ranges, true);
+  const std::uint64_t ranges = sizes.ranges;
+  sizes.has_one_copy ? hosts.create(ranges, true, {3}) : hosts.create(ranges, true);
   const std::uint64_t keys = std::max<std::uint64_t>(((sizes.data_mib * keys_per_mib) - 1) / sizes.ranges + 1, 10);
   hosts.fill(ranges, 0, keys / 10);
   measure_host_with(hosts, ranges, keys / 10);
@@ -181,12 +192,17 @@ void measure_range_split(const RunOptions& options, const RangeSizes& sizes) {
   RangeHosts hosts(options);
   const Groups range = hosts.create(1, true);
   const std::uint64_t keys = sizes.split_mib * keys_per_mib;
-  hosts.fill(range, 0, keys + options.rounds);
+  hosts.fill(1, 0, keys + options.rounds);
   std::vector<double> staying_gaps;
   std::vector<double> leaving_gaps;
+  std::vector<double> usual_gaps;
   for (int left = options.rounds - 1; left >= 0; --left) {
     const std::uint64_t child = ++hosts.last_id;
     const std::uint64_t cut = left == 0 ? keys / 2 : keys + left;
+    LoneWriter undisturbed(write_across_split(hosts, 1, child, 0));
+    sleep_for_a_round(options);
+    sleep_for_a_round(options);
+    usual_gaps.push_back(1000 * std::ranges::max(undisturbed.end()));
     LoneWriter staying(write_across_split(hosts, 1, child, 0));
     LoneWriter leaving(write_across_split(hosts, 1, child, cut));
     sleep_for_a_round(options);
@@ -201,6 +217,8 @@ void measure_range_split(const RunOptions& options, const RangeSizes& sizes) {
         "aim: under 100 ms\n",
         sizes.split_mib, whose, median(gaps).value_or(0), std::ranges::min(gaps), std::ranges::max(gaps));
   }
+  fmt::print("the same between the splits: {:.0f} ms (min {:.0f}, max {:.0f})\n", median(usual_gaps).value_or(0),
+             std::ranges::min(usual_gaps), std::ranges::max(usual_gaps));
 }
 
 // The range has two voters, and moves between hosts 2 and 3. The other ranges get one write at a time.
@@ -208,7 +226,7 @@ void measure_range_move(const RunOptions& options, const RangeSizes& sizes) {
   RangeHosts hosts(options);
   const Groups others = hosts.led_here(hosts.create(std::min<std::uint64_t>(sizes.ranges, 100), true));
   const Groups moving = hosts.create(1, true, {1, 2});
-  hosts.fill(moving, 0, sizes.move_mib * keys_per_mib);
+  hosts.fill(1, 0, sizes.move_mib * keys_per_mib);
   const auto sample = [&](Histogram& times, const std::function<void()>& meanwhile) {
     LoneWriter writer(
         [submit = hosts.writes_to(others)] { keep_in_flight(submit, 1, [](std::size_t sent) { return sent == 0; }); });

@@ -12,6 +12,7 @@ struct RangeSizes {
   std::uint64_t data_mib = 4'096;  // of all ranges together
   std::uint64_t split_mib = 1'024;
   std::uint64_t move_mib = 128;
+  bool has_one_copy = false;  // only one host stores `data_mib`, for disks that cannot hold it three times
 };
 
 // A host's memory and its restart, with a tenth of the data and with all of it.
