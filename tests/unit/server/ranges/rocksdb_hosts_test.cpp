@@ -4,6 +4,7 @@
 
 #include <fstream>
 
+#include "golden_data.hpp"
 #include "keel/raft/random.hpp"
 #include "keel/rocksdb/rocksdb_ranges.hpp"
 #include "real_ranges.hpp"
@@ -39,6 +40,22 @@ class RocksdbHosts : public RealRangesTest {
   }
 };
 INSTANTIATE_TEST_SUITE_P(Rocksdb, RocksdbHosts, testing::Values(RealRangeSetup{plain_rocksdb_ranges, 1}));
+
+// tests/golden/writers/ranges.cpp has written it.
+TEST_P(RocksdbHosts, OpenRangesOfTheFirstFormat) {
+  unpack_golden("host", "ranges", folder_.path());
+  options_.hosts = {{1, "127.0.0.1:" + std::to_string(ports_.front().number())}};
+  hosts_.push_back(open(1).value());
+  EXPECT_EQ(read(group(1, 1), "a"), "2000");
+  EXPECT_EQ(read(group(1, 1), "h"), "wrong_range");
+  EXPECT_EQ(group(1, 1).status().get().value().timers, 1u);
+  EXPECT_EQ(run(group(1, 2), "get i"), "unflushed");
+  EXPECT_EQ(read(group(1, 2), "h"), "middle");
+  EXPECT_EQ(read(group(1, 4), "x"), "last");
+  ASSERT_TRUE(host(1).remove_group(4, patient).get());
+  ASSERT_TRUE(host(1).import_group({.id = 5, .voters = {1}}, folder_.path() / "backup", {}, patient).get());
+  EXPECT_EQ(read(group(1, 5), "x"), "last");
+}
 
 TEST_P(RocksdbHosts, RefuseADatabaseThatIsMissingOrNotTheirOwn) {
   using testing::ContainsRegex;
