@@ -170,7 +170,9 @@ void MultiHost::tick() {
   links_.tick(core_.group().node().raft().configurations().current()->members, options_.election_timeout);
   if (ranges_ != nullptr) {
     log_->budget().set_working_space(ranges_->working_space());
-    disk_budget_->note_use();  // also before the first range arrives
+    log_->budget().set_flush_space(ranges_->flush_space());
+    if (ranges_->take_growth()) log_->look_at_disk();  // small commands may write much
+    disk_budget_->note_use();                          // also before the first range arrives
   }
   log_->update_space();
   watch_space();

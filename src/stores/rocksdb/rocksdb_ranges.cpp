@@ -23,6 +23,7 @@
 
 #include "core/base/try.hpp"
 #include "runtime/port/thread.hpp"
+#include "stores/rocksdb/compaction_guard.hpp"
 #include "stores/rocksdb/iterator.hpp"
 #include "stores/rocksdb/open.hpp"
 #include "stores/rocksdb/opened_into.hpp"
@@ -45,6 +46,7 @@ void set_range_defaults(rocksdb::Options& options, std::uint64_t memory_bytes) {
   options.max_write_buffer_number = 3;
   options.write_buffer_size = memory_bytes / 6;
   options.max_open_files = 256;
+  options.max_log_file_size = 256u << 10;  // on a full disk, RocksDB logs each compaction that has to wait
   options.skip_stats_update_on_db_open = true;
   options.level_compaction_dynamic_level_bytes = true;
   options.bytes_per_sync = 1u << 20;  // so that a sync of the log does not wait for a whole file
@@ -102,9 +104,10 @@ class WithoutCounters {
 class RocksdbRanges final : public RangeDatabase {
  public:
   // `files` is null if the application has a manager of its own.
-  RocksdbRanges(std::filesystem::path path, std::unique_ptr<rocksdb::DB> db,
+  RocksdbRanges(std::filesystem::path path, CompactionGuard guard, std::unique_ptr<rocksdb::DB> db,
                 std::shared_ptr<rocksdb::SstFileManager> files, bool flushes_at_close, std::uint64_t reserve_bytes)
       : path_(std::move(path)),
+        guard_(std::move(guard)),
         db_(std::move(db)),
         files_(std::move(files)),
         flushes_at_close_(flushes_at_close),
@@ -173,13 +176,14 @@ class RocksdbRanges final : public RangeDatabase {
   void measure_files();
 
   const std::filesystem::path path_;
+  const CompactionGuard guard_;
   const std::unique_ptr<rocksdb::DB> db_;
   const std::shared_ptr<rocksdb::SstFileManager> files_;
   const bool flushes_at_close_;
   const std::uint64_t reserve_bytes_;
   std::atomic<bool> has_space_to_flush_ = true;
   std::atomic<std::uint64_t> stored_bytes_ = 0;
-  std::atomic<std::uint64_t> unflushed_bytes_ = 0;
+  std::atomic<std::uint64_t>& unflushed_bytes_ = guard_.unflushed_bytes();
   std::atomic<std::uint64_t> space_to_compact_ = 0;
   std::atomic<bool> has_changed_ = true;  // since the last `compact_all`
   std::atomic<std::size_t> views_ = 0;
@@ -212,6 +216,7 @@ Result<void> RocksdbRanges::write(const Changes& changes) {
   rocksdb::WriteOptions unlogged;
   unlogged.disableWAL = true;
   KEEL_TRY(check(db_->Write(unlogged, &batch)));
+  unflushed_bytes_ += bytes;  // too much after a flush, until the next `watch_disk`
   const auto is_hot = [](const Change& change) { return change.key.starts_with(hot_keys); };
   if (!has_changed_ && !std::ranges::all_of(changes, is_hot)) has_changed_ = true;
   return {};
@@ -241,7 +246,7 @@ Result<bool> RocksdbRanges::compact(const rocksdb::Slice* begin, const rocksdb::
   options.allow_write_stall = true;  // otherwise it waits for other compactions, and `interrupt` does not end that
   if (begin != nullptr) options.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForceOptimized;
   const rocksdb::Status compacted = db_->CompactRange(options, begin, end);
-  if (compacted.IsCompactionTooLarge() || compacted.IsIncomplete()) return false;
+  if (compacted.IsCompactionTooLarge() || compacted.IsNoSpace() || compacted.IsIncomplete()) return false;
   KEEL_TRY(check(compacted));
   return true;
 }
@@ -330,13 +335,14 @@ Result<std::shared_ptr<RangeDatabase>> open_ranges(const RangeDatabaseRequest& r
     files->SetCompactionBufferSize(limit_offset + request.reserve_bytes);
     options.sst_file_manager = files;
   }
+  CompactionGuard guard(options, request.reserve_bytes);
   ::mkdir(path.c_str(), 0700);  // RocksDB would make it readable by everybody, and reports any error
   std::unique_ptr<rocksdb::DB> db;
   const rocksdb::Status opened = rocksdb::DB::Open(options, path.string(), OpenedInto(db));
   if (!opened.ok()) return std::unexpected(error_of_opening(opened, path));
   warn_of_ignored(*db, safe.ignored);
-  auto ranges =
-      std::make_shared<RocksdbRanges>(path, std::move(db), std::move(files), flushes_at_close, request.reserve_bytes);
+  auto ranges = std::make_shared<RocksdbRanges>(path, std::move(guard), std::move(db), std::move(files),
+                                                flushes_at_close, request.reserve_bytes);
   ranges->watch_disk();
   return ranges;
 }

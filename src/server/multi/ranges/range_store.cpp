@@ -92,7 +92,12 @@ bool RangeStore::has_disk_space() const {
 // A range outgrows `split_bytes` a little, and its snapshot has 8 more bytes for each key.
 std::uint64_t RangeStore::working_space() const {
   const RangeDatabase::Sizes sizes = table_->database().sizes();
-  return sizes.unflushed + std::max(std::min(sizes.files, options().split_bytes) / 2 * 3, sizes.compaction);
+  return std::max(std::min(sizes.files, options().split_bytes) / 2 * 3, sizes.compaction);
+}
+
+bool RangeStore::take_growth() {
+  const std::uint64_t writes = table_->writes();
+  return std::exchange(seen_writes_, writes) != writes;
 }
 
 Error RangeStore::located(Error error) const {

@@ -127,9 +127,13 @@ class RangeStore {
 
   // Call this once per heartbeat interval. Returns the error if the database has failed.
   [[nodiscard]] std::optional<Error> tick();
-  // The space that commands must leave on the disk, so that a full host can still flush and compact its database, and send a range
-  // to another host.
+  // The space that commands must leave on the disk, so that a full host can still compact its database, and send a range to
+  // another host.
   [[nodiscard]] std::uint64_t working_space() const;
+  // The space that all commands and snapshots must leave, because a flush that fails stops the host.
+  [[nodiscard]] std::uint64_t flush_space() const { return table_->database().sizes().unflushed; }
+  // Whether the database was written to since the last call.
+  [[nodiscard]] bool take_growth();
   // Gives a child its record, durably.
   void adopt(GroupId child, RangeOffer offer, Completion<void> done);
   // A split pauses its parent for a flush. That one is short if another has just ended. The first call for a split begins
@@ -157,6 +161,7 @@ class RangeStore {
   Index flushed_before_;
   Instant next_look_ = Instant::min();
   Instant swept_at_ = Instant::min();
+  std::uint64_t seen_writes_ = 0;
   bool is_sweeping_ = false;
   bool is_watching_ = false;
 };

@@ -73,7 +73,7 @@ class RangeDatabase {
     std::uint64_t unflushed = 0;
     std::uint64_t compaction = 0;  // the free space that `reclaim` and `compact_all` need
   };
-  // As of the last `watch_disk`. Does not block.
+  // As of the last `watch_disk`, but `unflushed` may include later writes. Does not block.
   [[nodiscard]] virtual Sizes sizes() const { return {}; }
   // Ends `reclaim` and `compact_all` early, now and from now on.
   virtual void interrupt() {}

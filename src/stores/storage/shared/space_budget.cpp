@@ -51,17 +51,20 @@ void SpaceBudget::find_large_carriers(GroupId id, const StoredGroup& group) {
 std::uint64_t SpaceBudget::free_bytes(std::uint64_t left) const {
   left = without(left, largest_carrier_);
   const std::uint64_t steps = 4 * step();
+  left = std::max(std::min(left, steps / 8 * 3), without(left, flush_space_));  // votes go on
   left = std::max(std::min(left, steps / 8 * 5), without(left, working_space_));
   return (min_free_bytes(segment_) * (std::min(left, steps) * 1024 / steps) / 1024) + (without(left, steps) / 2);
 }
 
+// Up to two segments of `left` are allocated already, so the cleaner's part alone would leave nothing for a flush.
 std::uint64_t SpaceBudget::room_for_snapshots(std::uint64_t left, std::uint64_t own_claim) const {
   const std::uint64_t for_cleaner = (2 * step()) - (segment_ / 2) + largest_carrier_ + gap_before(largest_carrier_);
-  return without(left, for_cleaner + claimed_ - own_claim);
+  const std::uint64_t for_flush = flush_space_ == 0 ? 0 : flush_space_ + segment_;
+  return without(left, for_cleaner + for_flush + claimed_ - own_claim);
 }
 
 std::uint64_t SpaceBudget::room_to_grow(std::uint64_t left) const {
-  return without(left, (4 * step()) + largest_carrier_ + working_space_) / 8 * 7;
+  return without(left, (4 * step()) + largest_carrier_ + flush_space_ + working_space_) / 8 * 7;
 }
 
 // The reserve is smaller for a young log, which has small files and little to copy.

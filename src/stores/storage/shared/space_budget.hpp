@@ -22,6 +22,8 @@ namespace keel::shared {
 //   1.5            snapshots
 //   the rest       the cleaner, votes, and the removal of groups
 //
+// Commands and snapshots also leave the bytes of `set_flush_space`.
+//
 // The steps are so wide because space comes back in whole segments. They grow a little with the live data, whose copies
 // may fill their segments less well than the originals, so that the cleaner loses space on its way to the garbage.
 class SpaceBudget {
@@ -73,6 +75,8 @@ class SpaceBudget {
 
   // Commands that free no space stop this much earlier, which leaves space for temporary snapshots and for other files.
   void set_working_space(std::uint64_t bytes) { working_space_ = bytes; }
+  // What a database on the same disk needs for its next flush, without which the log cannot shrink.
+  void set_flush_space(std::uint64_t bytes) { flush_space_ = bytes; }
   void set_live_bytes(std::uint64_t bytes) { live_ = bytes; }
   void note_freed(std::uint64_t bytes) {
     freed_ += bytes;
@@ -97,6 +101,7 @@ class SpaceBudget {
   std::uint64_t large_bytes_ = 0;
   std::uint64_t claimed_ = 0;
   std::uint64_t working_space_ = 0;
+  std::uint64_t flush_space_ = 0;
   std::uint64_t needed_to_copy_ = 0;
   std::uint64_t freed_ = segment_;  // bytes that the groups have freed since the last pass began; unknown at the start
   Index pass_ends_;                 // where the cleaner's pass through the whole log ends, on a full disk

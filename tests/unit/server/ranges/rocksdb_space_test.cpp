@@ -11,6 +11,7 @@
 #include "keel/sim/random.hpp"
 #include "real_ranges.hpp"
 #include "stores/storage/database/range_database.hpp"
+#include "stores/storage/shared/space_budget.hpp"
 #include "temporary_directory.hpp"
 
 namespace keel::test {
@@ -21,6 +22,23 @@ TEST(RocksdbRangeSpace, IsShortWhileTheDiskLacksTheReserve) {
   const std::uint64_t whole_disk = std::filesystem::space(folder.path()).capacity;
   EXPECT_TRUE(rocksdb_ranges()({folder.path() / "a", true, 8u << 20, 1u << 20}).value()->has_space_to_flush());
   EXPECT_FALSE(rocksdb_ranges()({folder.path() / "b", true, 8u << 20, whole_disk}).value()->has_space_to_flush());
+}
+
+TEST(RocksdbRangeSpace, CountsAWriteAsUnflushedAtOnce) {
+  const TemporaryDirectory folder;
+  const auto database = rocksdb_ranges()({folder.path() / "a", true, 8u << 20, 1u << 20}).value();
+  ASSERT_TRUE(database->write({{RangeDatabase::Change::Kind::put, "a", std::string(100'000, 'v')}}));
+  EXPECT_GT(database->sizes().unflushed, 100'000u);
+}
+
+TEST(RocksdbRangeSpace, IsLeftForAFlushByDeletionsAndSnapshots) {
+  constexpr std::uint64_t segment = 1u << 20;
+  const std::uint64_t reserve = shared::SpaceBudget::min_free_bytes(segment);
+  shared::SpaceBudget budget(segment);
+  budget.set_flush_space(8 * segment);
+  EXPECT_EQ(budget.room_for_snapshots(10 * segment, 0), 0u);  // two of these segments may be allocated already
+  EXPECT_LT(budget.free_bytes(9 * segment), reserve / 2);     // too little for deletions
+  EXPECT_GE(budget.free_bytes(9 * segment), reserve / 4);     // enough to vote
 }
 
 // One host whose ranges have filled a file system of 48 MB, with values that RocksDB cannot compress.

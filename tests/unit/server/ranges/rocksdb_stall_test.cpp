@@ -1,4 +1,7 @@
 // The database of ranges on a disk that has no space for compactions.
+#include <rocksdb/options.h>
+#include <rocksdb/sst_file_manager.h>
+
 #include <gtest/gtest.h>
 
 #include "keel/rocksdb/rocksdb_ranges.hpp"
@@ -30,6 +33,28 @@ TEST(RocksdbStall, ErasesKeysAndClosesAlthoughNoCompactionHasSpace) {
   database = rocksdb_ranges()(request).value();
   EXPECT_EQ(database->get("c").value(), std::nullopt);
   EXPECT_EQ(database->get("x").value(), "last");
+}
+
+// A manager without a limit lets each compaction begin, as the usual one does before others take the space.
+TEST(RocksdbStall, CompactionThatLosesItsSpaceGivesUpAndStopsNothing) {
+  using Kind = RangeDatabase::Change::Kind;
+  const TemporaryDirectory folder;
+  const auto without_limit = [](rocksdb::Options& options) {
+    options.sst_file_manager.reset(rocksdb::NewSstFileManager(options.env));
+  };
+  const auto database =
+      rocksdb_ranges(without_limit)({folder.path() / "ranges", true, 8u << 20, std::uint64_t{1} << 49}).value();
+  const auto overwrite = [&](const std::string& value) {
+    return database->write({{Kind::put, "a", value}, {Kind::put, "c", value}}) && database->flush();
+  };
+  ASSERT_TRUE(overwrite("1") && overwrite("2"));
+  database->watch_disk();
+  const std::uint64_t before = database->sizes().files;
+  ASSERT_TRUE(database->compact_all());
+  database->watch_disk();
+  EXPECT_EQ(database->sizes().files, before);
+  EXPECT_TRUE(overwrite("3"));
+  EXPECT_EQ(database->get("c").value(), "3");
 }
 
 }  // namespace

@@ -98,13 +98,14 @@ TEST_P(RangeDiskSpace, IdleHostSeesThatAnotherProgramHasFilledItsDisk) {
 }
 
 TEST_P(RangeDiskSpace, FullClusterIsRelievedByNewHosts) {
-  Remote& client = found_full_cluster();
+  found_full_cluster();
   for (const std::uint64_t id : {4, 5, 6}) {
     place_ranges(add_server().options);
     join(id);
   }
   EXPECT_TRUE(poll_until([this] { return count_stored(*this, 1) < keys_ * 3 / 4 && !is_changing(); }, 3min)) << log;
   run_for(1min);
+  Remote& client = add_client(true);  // a range may now be only on hosts that the first client does not know
   for (int key = 0; key < 1000; key += 100)
     EXPECT_EQ(run(client, std::to_string(key), fmt::format("add {}x", key)), "1") << key;
 }
