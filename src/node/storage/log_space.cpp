@@ -158,6 +158,8 @@ bool LogSpace::refuse_entries(AppendRequest& append) {
 bool LogSpace::frees_space(EntryKind kind, ByteView command) {
   // The timer of the recipes removes items, and hands locks and jobs to those who can remove more.
   if (kind == EntryKind::timer && decode_timer_entry(command).value_or(TimerEntry()).id == recipe_mark) return true;
+  // The split of a state on disk copies nothing, and its halves need less space to be sent away.
+  if (kind == EntryKind::split && !machine.state_is_in_memory()) return true;
   return is_for_machine(kind) && kind != EntryKind::session &&
          call_machine<bool>([&] { return machine.frees_space(command); }).value_or(false);
 }

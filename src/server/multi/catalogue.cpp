@@ -58,11 +58,12 @@ Reply Catalogue::execute(const Command& command) {
   return result ? Reply() : static_cast<char>(wire::number_of(result.error().code)) + result.error().message;
 }
 
-// Every request that ends a change, or takes a replica off a host, must work on a full disk.
+// Every request that ends a change, or takes a replica off a host, must work on a full disk. So must the split of a
+// range, which copies nothing: a full host has no space to send a range that has grown too large.
 bool Catalogue::frees_space(ByteView command) const {
   const auto request = decode_record<Request>(command);
-  return request && request->kind != Request::Kind::create && request->kind != Request::Kind::split &&
-         request->kind != Request::Kind::import_backup;
+  if (request && request->kind == Request::Kind::split) return request->range.has_value();
+  return request && request->kind != Request::Kind::create && request->kind != Request::Kind::import_backup;
 }
 
 Result<void> Catalogue::result_in(const Reply& reply) {

@@ -218,7 +218,9 @@ void HostedGroup::stop(Error why) {
 
 Result<void> HostedGroup::propose_split(const Origin& child) {
   if (!leads() || machine_->last_split() >= child.created || proposed_split_ == child.created) return {};
-  if (const auto why = node_->status().not_ready) return std::unexpected(*why);
+  const auto why = node_->status().not_ready;
+  const bool is_full_range = why && why->code == ErrorCode::overloaded && is_range();  // its split needs no space
+  if (why && !is_full_range) return std::unexpected(*why);
   proposed_split_ = child.created;
   node_->submit(bytes_in(encode_record(child)), {.kind = EntryKind::split, .timeout = CallOptions().timeout},
                 [this](const Result<Applied>&) { proposed_split_ = {}; });

@@ -110,6 +110,29 @@ TEST_P(RangeDiskSpace, FullClusterIsRelievedByNewHosts) {
     EXPECT_EQ(run(client, std::to_string(key), fmt::format("add {}x", key)), "1") << key;
 }
 
+// The working space is too small for a snapshot of the whole range.
+TEST_P(RangeDiskSpace, RangeThatOutgrewItsSizeSplitsOnFullDisks) {
+  found(3, with_ranges(400'000));
+  const auto pause = [this](bool is_paused) {
+    return wait<void>([&](auto done) { host(1).parts().placer.set_paused(is_paused, 10s, std::move(done)); });
+  };
+  for (const std::uint64_t id : {1, 2, 3})
+    limit_disk(id, 2'500'000);
+  ASSERT_TRUE(create(new_range(1)));
+  ASSERT_TRUE(pause(true));
+  Remote& client = add_client(true);
+  const std::size_t keys = fill_disks(client);
+  for (const std::uint64_t id : {1, 2, 3})
+    leave_free(id, 650'000);
+  run_for(2s);
+  ASSERT_TRUE(pause(false));
+  const auto ranges = [this] { return host(1).parts().catalogue.state().groups.size(); };
+  EXPECT_TRUE(poll_until([&] { return ranges() >= keys / 20 && !is_changing(); }, 3min)) << ranges() << log;
+  run_for(10s);
+  const auto saved = back_up(1, 1, {});
+  EXPECT_TRUE(saved) << saved.error().message;
+}
+
 TEST_P(RangeDiskSpace, ReplicaThatFindsNoSpaceIsReportedAndCreatedLater) {
   found(1, [](HostOptions& options) {
     with_ranges()(options);
