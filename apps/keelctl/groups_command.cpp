@@ -54,11 +54,14 @@ std::string hosts_in(const boost::json::object& fields, std::string_view name) {
 }
 std::string voters_in(const boost::json::object& group) { return hosts_in(group, "voters"); }
 
-// Empty unless the group is a range. The keys stay encoded as the host has sent them, without quotes or blanks.
+// The keys stay encoded as the host has sent them, without quotes or blanks.
+std::string keys_between(std::string_view begin, std::string_view end) {
+  return fmt::format("keys [\"{}\", {})", begin, end.empty() ? "end" : fmt::format("\"{}\"", end));
+}
+
+// Empty unless the group is a range.
 std::string keys_in(const boost::json::object& group) {
-  if (!group.contains("begin")) return "";
-  const std::string_view end = word_in(group, "end");
-  return fmt::format("keys [\"{}\", {})", word_in(group, "begin"), end.empty() ? "end" : fmt::format("\"{}\"", end));
+  return group.contains("begin") ? keys_between(word_in(group, "begin"), word_in(group, "end")) : "";
 }
 
 std::string data_and_keys_in(const boost::json::object& group) {
@@ -101,9 +104,12 @@ void show_totals(const std::vector<AdminAnswer>& hosts) {
   say_line(fmt::format(row, "host", "replicas", "leads", "awake", "unavailable", "degraded", "log", ""));
   for (const AdminAnswer& each : hosts) {
     if (!each.text) continue;
+    const std::string_view zone = word_in(each.fields, "zone");
+    const std::string notes = fmt::format("{}{}{}", zone.empty() ? "" : "  zone ", zone,
+                                          is_true_in(each.fields, "draining") ? "  drained" : "");
     say_line(fmt::format(row, each.number("host"), each.number("here"), each.number("led_here"), each.number("awake"),
                          each.number("unavailable"), each.number("degraded"), size_text(each.number("log_bytes")),
-                         is_true_in(each.fields, "draining") ? "  drained" : ""));
+                         notes));
   }
   for (const AdminAnswer& each : hosts) {
     if (!each.text) say_line(each.text.error().message);
@@ -172,8 +178,8 @@ int show_summary(const AdminNodes& nodes, bool json) {
     if (const auto* const placement = placement_in(first)) show_placement(*placement);
     if (first.fields.contains("gap_begin")) {
       say("");
-      say_line(fmt::format("no range has the keys from {} to before {}", word_in(first.fields, "gap_begin"),
-                           word_in(first.fields, "gap_end")));
+      say_line("no range has the " +
+               keys_between(word_in(first.fields, "gap_begin"), word_in(first.fields, "gap_end")));
     }
     if (is_true_in(first.fields, "splits_paused"))
       say("\nautomatic splits of ranges are paused until `keelctl groups resume`");

@@ -99,6 +99,7 @@ TEST_F(KeelctlRanges, CreatesAndShowsRangesWithAnyKeysAndTheirPause) {
   EXPECT_THAT(tool({"groups", "create", "1", "--voters", "1", "--range", "--end", "5%"}), HasSubstr("invalid key 5%"));
   ASSERT_THAT(tool({"groups", "create", "1", "--voters", "1", "--range", "--end", "m%00\xff\x1b\"%25 "}),
               StartsWith("0"));
+  EXPECT_THAT(tool({"groups"}), HasSubstr("no range has the keys [\"" + shown + "\", end)"));
   EXPECT_THAT(tool({"groups", "create", "2", "--voters", "1", "--range"}), StartsWith("2"));
   ASSERT_THAT(tool({"groups", "create", "2", "--voters", "1", "--range", "--begin", shown}), StartsWith("0"));
   EXPECT_EQ(hosts_[0].find_range("z", patient_).get().value().range, KeyRange{odd});

@@ -81,6 +81,7 @@ Result<std::string> GroupRoutes::list(const AdminRequest& request) const {
   json.add("log_bytes", list.log_bytes).add("log_free_bytes", host_->log.stats().free_bytes);
   if (list.catalogue_problem) json.add("catalogue_problem", list.catalogue_problem->message);
   if (list.placement.is_on || list.placement.problem) json.add("placement", json_of(list.placement));
+  if (host_->options.placement) json.add("zone", host_->options.placement->zone);
   if (host_->options.ranges) json.add("splits_paused", list.placement.is_paused);
   if (const auto gap = host_->catalogue.ranges().first_gap())
     json.add("gap_begin", key_text(gap->begin)).add("gap_end", key_text(gap->end));

@@ -23,8 +23,9 @@ void GroupService::handle(client::Request request, Reply reply) {
   const std::uint64_t id = request.id;
   if (request.kind == client::RequestKind::ping) return reply({.id = id});
   if (request.group == GroupId())
-    return reply(
-        refusal_for(id, {ErrorCode::invalid, "this server is a keel::Host: name a group, with Client::group"}));
+    return reply(refusal_for(
+        id, {ErrorCode::invalid,
+             "this server is a keel::Host: name a group with Client::group, or a key with Client::for_key"}));
   if (host_ == nullptr) return reply(not_running_answer(id));
   if (client::asks_for_range(request)) return find_ranges(request, std::move(reply));
   const GroupId group = request.group;

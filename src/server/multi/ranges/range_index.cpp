@@ -34,9 +34,12 @@ std::vector<const Listing*> RangeIndex::from(std::string_view key, std::size_t m
 }
 
 std::optional<KeyRange> RangeIndex::first_gap() const {
-  const auto gap = std::ranges::adjacent_find(
-      ranges_, [](const auto& one, const auto& next) { return one.second->range->end != next.first; });
-  return gap == ranges_.end() ? std::nullopt : std::optional(KeyRange{gap->second->range->end, std::next(gap)->first});
+  std::string_view end;  // of the ranges so far
+  for (const auto& [begin, listing] : ranges_) {
+    if (begin != end) return KeyRange{std::string(end), std::string(begin)};
+    end = listing->range->end;
+  }
+  return end.empty() ? std::nullopt : std::optional(KeyRange{std::string(end), ""});
 }
 
 Result<void> RangeIndex::check_unused(const KeyRange& keys) const {

@@ -20,7 +20,7 @@ class RangeIndex {
 
   // The range with this key, and those after it; none if no range has the key.
   [[nodiscard]] std::vector<const Listing*> from(std::string_view key, std::size_t most) const;
-  // The first keys between two ranges that no range has.
+  // The first keys that no range has. Empty also if there is no range at all.
   [[nodiscard]] std::optional<KeyRange> first_gap() const;
   // Error: `exists`.
   [[nodiscard]] Result<void> check_unused(const KeyRange& keys) const;

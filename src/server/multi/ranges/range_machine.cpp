@@ -249,8 +249,11 @@ void RangeMachine::find_split_key(Completion<std::string> done) {
         progress_.bytes = size->bytes;
         measure_above_ = std::max(options_.split_bytes,
                                   size->bytes + (std::max(options_.split_bytes, size->bytes) / measure_divisor));
-        if (size->bytes > options_.split_bytes) split_key_ = std::move(size->middle);
-        done(split_key_);
+        if (size->bytes <= options_.split_bytes) return done("");
+        if (size->middle.empty())
+          return done(
+              fail(ErrorCode::unsupported, fmt::format("its {} bytes have a single key or prefix", size->bytes)));
+        done(split_key_ = std::move(size->middle));
       },
       options_.prefix_bytes);
 }

@@ -61,7 +61,8 @@ class RangeMachine final : public DurableMachine, public Flushable, public Range
 
   // Whether the range may have outgrown RangeOptions::split_bytes.
   [[nodiscard]] bool may_be_large() const { return !split_key_.empty() || progress_.bytes > measure_above_; }
-  // Gives the key at which the range should be split; an empty one if it is not large after all.
+  // Gives the key at which the range should be split; an empty one if it is not large after all. Error:
+  // `unsupported` if no key divides it.
   void find_split_key(Completion<std::string> done);
 
  private:

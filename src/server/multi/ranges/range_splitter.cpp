@@ -56,7 +56,7 @@ void RangeSplitter::remove(GroupId group) {
   if (measured_ == group) measured_ = {};
 }
 
-// An attempt that ends with `conflict` has cost nothing. Any other has written to the catalogue, and may have paused
+// An attempt that ends with `conflict` or `unsupported` has cost nothing. Any other has written to the catalogue, and may have paused
 // the range until the split was abandoned. So the range then gets most of the time, and more with each failure.
 void RangeSplitter::end(GroupId group, Instant began, const Result<void>& result) {
   const Instant now = executor_.now();
@@ -65,10 +65,12 @@ void RangeSplitter::end(GroupId group, Instant began, const Result<void>& result
   std::erase_if(retries_, [&](const auto& each) { return each.second.at + longest <= now; });
   if (result) return void(retries_.erase(group));
   Retry& retry = retries_.try_emplace(group, Retry{began}).first->second;
-  const bool was_free = result.error().code == ErrorCode::conflict;
+  const bool is_indivisible = result.error().code == ErrorCode::unsupported;
+  const bool was_free = is_indivisible || result.error().code == ErrorCode::conflict;
   retry.pause = was_free ? shortest : std::clamp(std::max(2 * retry.pause, 8 * (now - began)), shortest, longest);
   retry.at = now + retry.pause;
-  if (now < std::max(next_warning_, retry.failing_since + patience_with_splits * timeout_)) return;
+  const bool may_pass = !is_indivisible && now < retry.failing_since + patience_with_splits * timeout_;
+  if (may_pass || now < next_warning_) return;
   next_warning_ = now + longest;
   warn_(fmt::format("group {} is larger than ranges.split_bytes, and cannot be split: {}", group.value(),
                     result.error().message));

@@ -167,6 +167,7 @@ TEST_P(RangeSplits, KeepKeysWithOnePrefixTogether) {
   run_for(30s);
   ASSERT_EQ(list(1).in_cluster, 2u);
   EXPECT_EQ(list(1).groups.at(1).range, (KeyRange{"bob/", ""}));
+  EXPECT_THAT(log, testing::HasSubstr("have a single key or prefix"));
 }
 
 TEST_P(RangeSplits, ClientFindsTheChildForACommandThatUsesOnlyATimer) {
@@ -210,6 +211,15 @@ TEST_P(RangeSplits, WarnOfATimerThatHasLostItsKey) {
   ASSERT_TRUE(split(1, {.child = 2, .key = "m"}));
   run_for(25s);
   EXPECT_THAT(log, testing::HasSubstr("group 1: the timer 'expire:x' has fired in vain"));
+}
+
+TEST_P(RangeSplits, GapsAtBothEndsAreNamed) {
+  found(3, with_ranges());
+  EXPECT_THAT(ask(1, "/groups"), testing::Not(testing::HasSubstr("gap_begin")));
+  ASSERT_TRUE(create(new_range(1, {"g", "m"})));
+  EXPECT_THAT(ask(1, "/groups"), testing::ContainsRegex(R"("gap_begin": ?"", ?"gap_end": ?"g")"));
+  ASSERT_TRUE(create(new_range(2, {"", "g"})));
+  EXPECT_THAT(ask(1, "/groups"), testing::ContainsRegex(R"("gap_begin": ?"m", ?"gap_end": ?"")"));
 }
 
 TEST_P(RangeSplits, SurvivorListsItsOwnBoundsAndAGapIsNamed) {
