@@ -20,6 +20,7 @@
 #include "runtime/port/thread.hpp"
 #include "stores/rocksdb/iterator.hpp"
 #include "stores/rocksdb/keys.hpp"
+#include "stores/rocksdb/log_file.hpp"
 #include "stores/rocksdb/opened_into.hpp"
 
 namespace keel {
@@ -149,6 +150,8 @@ Result<SafeOptions> safe_options(const RocksdbOptions& wanted) {
   const auto default_tables = options.table_factory;
   if (wanted.configure) wanted.configure(options);
   if (options.env == nullptr) options.env = rocksdb::Env::Default();
+  if (options.info_log == nullptr && options.db_log_dir.empty() && options.info_log_level >= rocksdb::WARN_LEVEL)
+    options.info_log = make_log_file(wanted.directory / "LOG", options.info_log_level);
   if (options.comparator == nullptr) options.comparator = rocksdb::BytewiseComparator();
   if (!is_bytewise(*options.comparator) && !can_order_log(*options.comparator)) {
     return fail(ErrorCode::invalid,
