@@ -160,6 +160,8 @@ bool LogSpace::frees_space(EntryKind kind, ByteView command) {
   if (kind == EntryKind::timer && decode_timer_entry(command).value_or(TimerEntry()).id == recipe_mark) return true;
   // The split of a state on disk copies nothing, and its halves need less space to be sent away.
   if (kind == EntryKind::split && !machine.state_is_in_memory()) return true;
+  // A client with `exactly_once` needs a session before it can delete, also in each child of a split.
+  if (kind == EntryKind::session && shared_ != nullptr) return true;
   return is_for_machine(kind) && kind != EntryKind::session &&
          call_machine<bool>([&] { return machine.frees_space(command); }).value_or(false);
 }

@@ -19,6 +19,18 @@ bool DiskBudget::Claim::try_set(std::uint64_t bytes, std::uint64_t stored) {
   return true;
 }
 
+// A load pauses with less than four free segments.
+bool DiskBudget::Claim::try_set_to_replace(std::uint64_t bytes, std::uint64_t stored) {
+  if (try_set(bytes, stored)) return true;
+  const std::uint64_t room = budget_.gauge_.room_for_snapshots() + stored;
+  if (bytes > (room - std::min(room, 4 * budget_.segment_)) / 2) return false;
+  std::uint64_t all = budget_.claimed_;
+  const bool fits = 2 * (all - bytes_ + bytes) <= room - (4 * budget_.segment_);
+  if (!fits || !budget_.claimed_.compare_exchange_strong(all, all - bytes_ + bytes)) return false;
+  bytes_ = bytes;
+  return true;
+}
+
 // The gauge also counts up to three segments that the log has allocated already, and that no machine can use.
 std::uint64_t DiskBudget::kept_for_machines() const { return (claimed_ / 2) + (2 * segment_); }
 

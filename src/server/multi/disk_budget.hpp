@@ -29,6 +29,9 @@ class DiskBudget {
     void set(std::uint64_t bytes) { budget_.claimed_ += bytes - std::exchange(bytes_, bytes); }
     // For a snapshot, of which the log has `stored` bytes so far. False if it does not fit: nothing has changed then.
     [[nodiscard]] bool try_set(std::uint64_t bytes, std::uint64_t stored = 0);
+    // Likewise, for a snapshot that replaces a replica's state. A full host can free the old state in no other way, so
+    // such snapshots may use the working space.
+    [[nodiscard]] bool try_set_to_replace(std::uint64_t bytes, std::uint64_t stored);
 
    private:
     DiskBudget& budget_;

@@ -113,7 +113,9 @@ bool DiskReplicas::accept_snapshot(GroupId group, std::uint64_t bytes) {
   const bool was_accepted = incoming_.contains(group);
   if (was_accepted && replica.is_receiving()) return true;
   Incoming& incoming = incoming_of(group);
-  if (incoming.claim.try_set(bytes, replica.bytes_received())) {
+  const std::uint64_t stored = replica.bytes_received();
+  if (replica.has_applied() ? incoming.claim.try_set_to_replace(bytes, stored)
+                            : incoming.claim.try_set(bytes, stored)) {
     incoming.received = ProgressWatch(executor_.now());
     return true;
   }

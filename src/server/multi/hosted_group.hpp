@@ -160,8 +160,9 @@ class HostedGroup final : private Observer {
   bool is_published_ = true;            // what `publish` has returned, unless the state has changed since
   Instant next_raise_{};
   Index proposed_split_;  // Origin::created of the split whose entry is submitted and not yet applied
-  Index saved_split_;     // the last split that has caused a snapshot
-  Error why_stopped_{};   // set before `state_` becomes `stopped`
+  std::optional<std::pair<Index, Error>> refused_split_;  // for lack of space; `propose_split` reports it once
+  Index saved_split_;                                     // the last split that has caused a snapshot
+  Error why_stopped_{};                                   // set before `state_` becomes `stopped`
 
   mutable std::mutex mutex_;  // guards `published_` and `leader_work_`
   std::optional<ReplicaState> published_;

@@ -74,7 +74,7 @@ class SimRanges::Database final : public RangeDatabase {
   }
   void watch_disk() override { has_space_to_flush_ = has_free(2 * reserve_bytes_); }
   bool has_space_to_flush() const override { return has_space_to_flush_; }
-  Sizes sizes() const override { return {.files = stored_bytes_}; }
+  Sizes sizes() const override { return {.files = stored_bytes_, .unflushed = unflushed_bytes()}; }
 
  private:
   Result<void> begin_operation() {
@@ -82,9 +82,14 @@ class SimRanges::Database final : public RangeDatabase {
     ++files_.operations_;
     return {};
   }
-  // Whether so many bytes would be free after a flush, which writes each key once.
+  // Whether so many bytes would be free after a flush.
   [[nodiscard]] bool has_free(std::uint64_t bytes) const {
-    if (disk_ == nullptr) return true;
+    return disk_ == nullptr || unflushed_bytes() + bytes <= disk_->free_bytes();
+  }
+  // A flush writes each key once.
+  [[nodiscard]] std::uint64_t unflushed_bytes() const {
+    if (disk_ == nullptr) return 0;
+    std::uint64_t bytes = 0;
     std::map<std::string_view, std::size_t> sizes;
     for (const Changes& changes : files_.unflushed_) {
       for (const Change& change : changes)
@@ -92,7 +97,7 @@ class SimRanges::Database final : public RangeDatabase {
     }
     for (const auto& [key, size] : sizes)
       bytes += key.size() + size;
-    return bytes <= disk_->free_bytes();
+    return bytes;
   }
   void take_space() {
     if (disk_ == nullptr) return;

@@ -46,7 +46,7 @@ void set_range_defaults(rocksdb::Options& options, std::uint64_t memory_bytes) {
   options.max_write_buffer_number = 3;
   options.write_buffer_size = memory_bytes / 6;
   options.max_open_files = 256;
-  options.max_log_file_size = 256u << 10;  // on a full disk, RocksDB logs each compaction that has to wait
+  options.max_manifest_file_size = 32u << 20;  // each flush adds to it
   options.skip_stats_update_on_db_open = true;
   options.level_compaction_dynamic_level_bytes = true;
   options.bytes_per_sync = 1u << 20;  // so that a sync of the log does not wait for a whole file

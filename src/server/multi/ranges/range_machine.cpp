@@ -139,7 +139,7 @@ void RangeMachine::restore_with(std::unique_ptr<SnapshotSource> source, Index in
 // A flush that finds no space stops the host, so the restore waits while the disk is full. The copy for a backup fails
 // instead, because it would hold up every other backup of a whole log.
 void RangeMachine::read_for_restore() {
-  if (!lane_.store.has_disk_space()) {
+  if (!lane_.store.has_space_to_load(group_)) {
     if (group_.value() < RangeStore::first_copy)
       return wait_for_space_.after(std::chrono::seconds(1), [this] { read_for_restore(); });
     return end_restore(fail(ErrorCode::overloaded, "the disk is too full for a copy of the range: free space first"));

@@ -82,17 +82,19 @@ RangeLane& RangeStore::lane_of(const Executor& loop) {
   return *std::ranges::find(lanes_, &loop, [](const RangeLane& lane) { return &lane.loop; });
 }
 
-// The gauge also counts up to three segments that the log has allocated already, and that the database cannot use. It does
-// not see what a load writes, so the database looks at the disk too.
-bool RangeStore::has_disk_space() const {
-  return gauge_->free_bytes() >= shared::SpaceBudget::min_free_bytes(options_.segment_bytes) &&
-         table_->database().has_space_to_flush();
+// The copy for a backup must leave the working space too.
+bool RangeStore::has_space_to_load(GroupId group) const {
+  const bool is_full = gauge_->free_bytes() < shared::SpaceBudget::min_free_bytes(options_.segment_bytes);
+  return table_->database().has_space_to_flush() && (group.value() < first_copy || !is_full);
 }
 
-// A range outgrows `split_bytes` a little, and its snapshot has 8 more bytes for each key.
+// A replica that lags needs a range's size twice, and the four segments at which its load would pause. A range outgrows
+// `split_bytes` a little.
 std::uint64_t RangeStore::working_space() const {
   const RangeDatabase::Sizes sizes = table_->database().sizes();
-  return std::max(std::min(sizes.files, options().split_bytes) / 2 * 3, sizes.compaction);
+  const std::uint64_t range = std::min(sizes.files, options().split_bytes);
+  return std::max((range / 4 * 9) + (range == 0 ? 0 : std::min(sizes.files, 4 * options_.segment_bytes)),
+                  sizes.compaction);
 }
 
 bool RangeStore::take_growth() {

@@ -122,13 +122,13 @@ class RangeStore {
   // Any thread may call these three, between `start` and `close`.
   [[nodiscard]] const std::shared_ptr<RangeTable>& table() const { return table_; }
   [[nodiscard]] const RangeOptions& options() const { return *options_.ranges; }
-  [[nodiscard]] bool has_disk_space() const;
+  [[nodiscard]] bool has_space_to_load(GroupId group) const;
   [[nodiscard]] RangeLane& lane_of(const Executor& loop);
 
   // Call this once per heartbeat interval. Returns the error if the database has failed.
   [[nodiscard]] std::optional<Error> tick();
-  // The space that commands must leave on the disk, so that a full host can still compact its database, and send a range to
-  // another host.
+  // The space that commands must leave on the disk, so that a full host can still compact its database, and send or
+  // replace a range.
   [[nodiscard]] std::uint64_t working_space() const;
   // The space that all commands and snapshots must leave, because a flush that fails stops the host.
   [[nodiscard]] std::uint64_t flush_space() const { return table_->database().sizes().unflushed; }

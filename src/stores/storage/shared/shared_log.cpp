@@ -361,6 +361,7 @@ std::uint64_t SharedLog::unreserved_bytes() const {
 void SharedLog::update_gauge() {
   left_in_log_.reset();
   lower_gauge();
+  gauge_.set_room_for_snapshots(budget_.room_for_snapshots(left_in_log_.value_or(0), 0));
 }
 
 // The write-ahead log is asked once per batch, not for each change.

@@ -51,7 +51,8 @@ void SpaceBudget::find_large_carriers(GroupId id, const StoredGroup& group) {
 std::uint64_t SpaceBudget::free_bytes(std::uint64_t left) const {
   left = without(left, largest_carrier_);
   const std::uint64_t steps = 4 * step();
-  left = std::max(std::min(left, steps / 8 * 3), without(left, flush_space_));  // votes go on
+  const std::uint64_t for_flush = flush_space_ + without(live_, live_at_flush_space_);
+  left = std::max(std::min(left, steps / 8 * 3), without(left, for_flush));  // votes go on
   left = std::max(std::min(left, steps / 8 * 5), without(left, working_space_));
   return (min_free_bytes(segment_) * (std::min(left, steps) * 1024 / steps) / 1024) + (without(left, steps) / 2);
 }

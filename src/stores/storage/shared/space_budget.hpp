@@ -75,8 +75,12 @@ class SpaceBudget {
 
   // Commands that free no space stop this much earlier, which leaves space for temporary snapshots and for other files.
   void set_working_space(std::uint64_t bytes) { working_space_ = bytes; }
-  // What a database on the same disk needs for its next flush, without which the log cannot shrink.
-  void set_flush_space(std::uint64_t bytes) { flush_space_ = bytes; }
+  // What a database on the same disk needs for its next flush, without which the log cannot shrink. Until the next call,
+  // all that the log gains counts too.
+  void set_flush_space(std::uint64_t bytes) {
+    flush_space_ = bytes;
+    live_at_flush_space_ = live_;
+  }
   void set_live_bytes(std::uint64_t bytes) { live_ = bytes; }
   void note_freed(std::uint64_t bytes) {
     freed_ += bytes;
@@ -102,6 +106,7 @@ class SpaceBudget {
   std::uint64_t claimed_ = 0;
   std::uint64_t working_space_ = 0;
   std::uint64_t flush_space_ = 0;
+  std::uint64_t live_at_flush_space_ = ~std::uint64_t{0};
   std::uint64_t needed_to_copy_ = 0;
   std::uint64_t freed_ = segment_;  // bytes that the groups have freed since the last pass began; unknown at the start
   Index pass_ends_;                 // where the cleaner's pass through the whole log ends, on a full disk
@@ -112,11 +117,14 @@ class LogGauge {
  public:
   // The log calls this when its free space changes.
   void set(std::uint64_t free_bytes) { free_bytes_ = free_bytes; }
+  void set_room_for_snapshots(std::uint64_t bytes) { room_ = bytes; }
   // Reserves space for entries that are on their way to the log. Release the space after they have arrived.
   void reserve(std::uint64_t bytes) { reserved_ += bytes; }
   void release(std::uint64_t bytes) { reserved_ -= bytes; }
 
   [[nodiscard]] std::uint64_t reserved() const { return reserved_; }
+  // As SpaceBudget::room_for_snapshots, which includes the working space.
+  [[nodiscard]] std::uint64_t room_for_snapshots() const { return room_; }
   // The free bytes that are not reserved.
   [[nodiscard]] std::uint64_t free_bytes() const {
     const std::uint64_t reserved = reserved_;  // read first, so that a write which arrives now counts at least once
@@ -127,6 +135,7 @@ class LogGauge {
  private:
   std::atomic<std::uint64_t> free_bytes_ = 0;
   std::atomic<std::uint64_t> reserved_ = 0;
+  std::atomic<std::uint64_t> room_ = 0;
 };
 
 }  // namespace keel::shared

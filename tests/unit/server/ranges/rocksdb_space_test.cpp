@@ -52,7 +52,7 @@ class RealFullRanges : public RealRangesTest {
     if (!volume_.is_ready()) GTEST_SKIP() << "this process may not mount a file system";
     if (std::distance(std::filesystem::directory_iterator("/proc/self/task"), {}) > 1)
       GTEST_SKIP() << "RocksDB's threads from an earlier test would not see the file system";
-    options_.ranges->split_bytes = 6u << 20;
+    options_.ranges->split_bytes = 4u << 20;
     options_.log_bytes = 4u << 20;
     options_.log_levels = LogLevel::error;
     options_.log = [](const LogLine& line) { ADD_FAILURE() << line.text; };
@@ -88,6 +88,17 @@ TEST_P(RealFullRanges, AreBackedUpAndFreedByARemoval) {
     ASSERT_TRUE(each.info.id == 1 || host(1).remove_group(each.info.id, patient).get());
   EXPECT_TRUE(comes_true([this] { return free_bytes() > 28'000'000; })) << free_bytes();
   EXPECT_TRUE(comes_true([this] { return write(0); }));
+}
+
+TEST_P(RealFullRanges, AreNotOpenedWithoutAFreeByteAndKeepTheirKeys) {
+  client_.reset();
+  host(1).close();
+  volume_.take_all_bytes();
+  options_.log_levels = LogLevel::off;
+  EXPECT_FALSE(open(1));
+  volume_.remove_others();
+  reopen_all();
+  EXPECT_EQ(read(group(1, 1), key_of(0)).size(), 100'000u);
 }
 
 TEST_P(RealFullRanges, AreFreedByDeletions) {

@@ -41,7 +41,7 @@ class RangeDiskSpace : public LargeRangesTest {
   Remote& found_full_cluster() {
     found(3, place_ranges);
     for (const std::uint64_t id : {1, 2, 3})
-      limit_disk(id, 2'500'000);
+      limit_disk(id, 3'000'000);
     EXPECT_TRUE(create(new_range(1)));
     Remote& client = add_client(true);
     keys_ = fill_disks(client);
@@ -117,7 +117,7 @@ TEST_P(RangeDiskSpace, RangeThatOutgrewItsSizeSplitsOnFullDisks) {
     return wait<void>([&](auto done) { host(1).parts().placer.set_paused(is_paused, 10s, std::move(done)); });
   };
   for (const std::uint64_t id : {1, 2, 3})
-    limit_disk(id, 2'500'000);
+    limit_disk(id, 3'000'000);
   ASSERT_TRUE(create(new_range(1)));
   ASSERT_TRUE(pause(true));
   Remote& client = add_client(true);
@@ -131,6 +131,28 @@ TEST_P(RangeDiskSpace, RangeThatOutgrewItsSizeSplitsOnFullDisks) {
   run_for(10s);
   const auto saved = back_up(1, 1, {});
   EXPECT_TRUE(saved) << saved.error().message;
+}
+
+// The others trim their logs at once, so host 3 needs snapshots before it can free anything. The client is new, and has
+// no sessions yet.
+TEST_P(RangeDiskSpace, FullHostThatHasMissedDeletionsCatchesUp) {
+  found_full_cluster();
+  run_for(20s);
+  Remote& client = add_client(true);
+  const auto erase_tenths = [&](std::size_t first, std::size_t end) {
+    for (std::size_t number = 0; number < keys_; ++number) {
+      if (number % 10 < first || number % 10 >= end) continue;
+      const std::string key = fmt::format("{:03}", number * 37 % 1000);
+      ASSERT_EQ(run(client, key, "del " + key), "");
+    }
+  };
+  kill(3);
+  ASSERT_NO_FATAL_FAILURE(erase_tenths(0, 1));
+  run_for(5s);
+  start(3);
+  EXPECT_TRUE(poll_until([this] { return count_stored(*this, 3) == count_stored(*this, 1); }, 5min));
+  ASSERT_NO_FATAL_FAILURE(erase_tenths(1, 6));
+  EXPECT_TRUE(poll_until([this] { return count_stored(*this, 3) == count_stored(*this, 1); }, 5min));
 }
 
 TEST_P(RangeDiskSpace, ReplicaThatFindsNoSpaceIsReportedAndCreatedLater) {
@@ -187,14 +209,8 @@ TEST_P(RangeDiskSpace, SnapshotsThatArriveTogetherShareTheFreeSpace) {
 
 // The log still has space in files of its own, which the database cannot use.
 TEST_P(RangeDiskSpace, LoadingWaitsWhileTheDiskHasNoSpaceForAFlush) {
-  move_halfway();
-  kill(4);
-  server(4).ranges.set_keeps_unflushed(false);
-  leave_free(4, 20'000);
-  start(4);
-  run_for(5s);
+  ASSERT_NO_FATAL_FAILURE(pause_a_load());
   ASSERT_GT(host(4).parts().log.gauge().free_bytes(), 0u);
-  EXPECT_EQ(count_stored(*this, 4), 0u);
   leave_free(4, 10'000'000);
   EXPECT_TRUE(comes_to_store(4, 6));
 }

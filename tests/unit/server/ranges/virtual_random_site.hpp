@@ -38,6 +38,8 @@ class RangeSite : public VirtualHosts {
     std::string text;
     for (const std::uint64_t id : running()) {
       text += fmt::format("host {}: catalogue at {}\n", id, catalogue(id).index.value());
+      text +=
+          fmt::format("  {} bytes free, {} in files of the catalogue\n", disk(id).free_bytes(), catalogue_bytes(id));
       for (const auto& [group, listing] : catalogue(id).groups) {
         const auto here = replica(id, group.value());
         if (here == nullptr) continue;
@@ -81,6 +83,12 @@ class RangeSite : public VirtualHosts {
   }
 
   sim::SimMedia& disk(std::uint64_t id) { return server(id).computer.media; }
+  std::uint64_t catalogue_bytes(std::uint64_t id) {
+    std::uint64_t bytes = 0;
+    for (const std::string& name : disk(id).files())
+      bytes += name.starts_with("groups.") || name == "ranges" ? 0 : disk(id).size(name);
+    return bytes;
+  }
   const multi::Listings& catalogue(std::uint64_t id) { return host(id).parts().catalogue.state(); }
   Ids running() {
     Ids ids = alive_;
@@ -97,7 +105,6 @@ class RangeSite : public VirtualHosts {
     const std::uint64_t id = options.id;
     alive_.push_back(id);
     server(id).ranges_take_space = true;
-    heal_disk(id);
     options.heartbeat_interval = 250ms;  // idle hosts cost most of a run's time
     options.max_machine_stall = 2s;
     options.sessions.emplace();
@@ -170,9 +177,13 @@ class RangeSite : public VirtualHosts {
     const std::uint64_t end = writes() + random_.below(random_.chance(0.5) ? 8u : 30u);
     run_until([&] { return writes() >= end; }, 1s);
   }
+  // A start after a torn write gives the catalogue another file of 1 MB, which would leave nothing of a small disk. So the
+  // limit counts only the other files, and begins a moment after each start.
   void heal_disk(std::uint64_t id) {
-    disk(id).heal();
-    disk(id).set_capacity(disk_bytes_);
+    sim::SimMedia& media = disk(id);
+    media.heal();
+    if (!runs(id) || now() < started_at_[id] + 1s) return;
+    media.set_capacity(std::max(catalogue_bytes(id) + disk_bytes_, media.used_bytes() + 400'000));
   }
   // A host that has not joined yet stays down while it reaches no other host.
   void revive(std::uint64_t id) {
@@ -182,6 +193,7 @@ class RangeSite : public VirtualHosts {
     if (is_up(id) && !may_stop_.contains(id))
       throw std::runtime_error(fmt::format("host {} has stopped by itself", id));
     tell(id, "starts");
+    started_at_[id] = now();
     if (random_.chance(0.1)) server(id).options.threads = random_.between(1, 3);
     const Result<void> started = try_start(id);
     may_stop_.erase(id);
@@ -203,9 +215,8 @@ class RangeSite : public VirtualHosts {
   sim::Random random_;
   const bool has_placement_ = random_.chance(0.7);
   const std::uint64_t split_bytes_ = random_.pick(std::array<std::uint64_t, 4>{0, 6000, 10'000, 16'000});
-  // On a small disk, a host must neither stop nor get stuck, whatever else happens. Its catalogue takes 1.6 MB.
-  const std::uint64_t disk_bytes_ =
-      random_.chance(0.6) ? sim::SimMedia::ample : random_.between(2'800'000u, 3'600'000u);
+  // On a small disk, a host must neither stop nor get stuck, whatever else happens.
+  std::uint64_t disk_bytes_ = random_.chance(0.6) ? sim::SimMedia::ample : random_.between(1'500'000u, 2'200'000u);
   Ids alive_;  // the hosts that have neither died for good nor been removed
   std::map<std::string, ListLedger> ledgers_;
   std::map<std::string, std::uint64_t> group_of_;                             // for the keys outside the ranges
@@ -308,7 +319,7 @@ class RangeSite : public VirtualHosts {
   // Another program takes the space, and the host's reserve with it. So a write may fail.
   void fill_disk(std::uint64_t id) {
     may_stop_.try_emplace(id, disk(id).troubles().full);
-    disk(id).set_capacity(std::min(disk(id).used_bytes() + random_.below(300'000u), disk_bytes_));
+    disk(id).set_capacity(disk(id).used_bytes() + random_.below(300'000u));
   }
   void hang_database(std::uint64_t id) {
     sim::SimThread& thread = *random_.pick(threads_of(id));
@@ -330,6 +341,7 @@ class RangeSite : public VirtualHosts {
     thread.resume();
   }
 
+  std::map<std::uint64_t, sim::SimTime> started_at_;
   std::deque<Remote> clients_;
   std::vector<std::size_t> kinds_;
   std::uint64_t last_item_ = 0;

@@ -13,6 +13,8 @@ class RangeRun : public RangeSite {
 
   void run() {
     found_with_groups();
+    pass(1s);
+    heal();  // limits the disks
     start_users();
     for (std::uint64_t incidents = random_.between(1, 2); incidents > 0; --incidents) {
       storm();
@@ -303,6 +305,9 @@ class RangeRun : public RangeSite {
     for (const auto& [key, ledger] : ledgers_) {
       await_no([&] { return ledger.missing_timer().empty() ? "" : why_no_reply({key}) + ledger.missing_timer(); }, 30s);
     }
+    disk_bytes_ =
+        sim::SimMedia::ample;  // beside hosts with too little space to lead, a group may keep changing its leader
+    heal();
     await_rest();
     for (const Listing& group : listings()) {
       if (verify_group(group) != CheckOutcome::equal && group.range)
