@@ -133,8 +133,7 @@ TEST_P(RangeDiskSpace, RangeThatOutgrewItsSizeSplitsOnFullDisks) {
   EXPECT_TRUE(saved) << saved.error().message;
 }
 
-// The others trim their logs at once, so host 3 needs snapshots before it can free anything. The client is new, and has
-// no sessions yet.
+// The others trim their logs at once, so host 3 needs snapshots before it can free anything.
 TEST_P(RangeDiskSpace, FullHostThatHasMissedDeletionsCatchesUp) {
   found_full_cluster();
   run_for(20s);
@@ -153,6 +152,15 @@ TEST_P(RangeDiskSpace, FullHostThatHasMissedDeletionsCatchesUp) {
   EXPECT_TRUE(poll_until([this] { return count_stored(*this, 3) == count_stored(*this, 1); }, 5min));
   ASSERT_NO_FATAL_FAILURE(erase_tenths(1, 6));
   EXPECT_TRUE(poll_until([this] { return count_stored(*this, 3) == count_stored(*this, 1); }, 5min));
+}
+
+TEST_P(RangeDiskSpace, NewClientOpensASessionToDeleteOnFullDisks) {
+  found_full_cluster();
+  run_for(20s);
+  for (const std::uint64_t id : {1, 2, 3})
+    leave_free(id, 650'000);
+  run_for(2s);
+  EXPECT_EQ(run(add_client(true), "000", "del 000"), "");
 }
 
 TEST_P(RangeDiskSpace, ReplicaThatFindsNoSpaceIsReportedAndCreatedLater) {
