@@ -29,6 +29,7 @@ void Quiescence::begin_settling(GroupId group) {
 
 // A restarted replica that finds a leader needs no election.
 void Quiescence::after_message(const HostedGroup& group) {
+  if (is_called_by_leader_ && group.raft() != nullptr && !group.raft()->is_asleep()) awake_.try_emplace(group.id());
   if (restarted_.empty() || group.raft() == nullptr || group.raft()->leader() == nobody) return;
   const auto seen = awake_.find(group.id());
   if (restarted_.erase(group.id()) == 0 || seen == awake_.end()) return;
@@ -114,8 +115,11 @@ void Quiescence::break_tie(HostedGroup& group, Awake& seen) {
 // not know that the leader is a member.
 void Quiescence::wake_silent_leader(const HostedGroup& group, Awake& seen) {
   const NodeId former = std::exchange(seen.leader, group.raft()->leader());
-  if (seen.leader == nobody && former != nobody && former != links_.self() && links_.is_up(former))
-    links_.tell_to_wake(former, group.id());
+  const auto* follower = std::get_if<Follower>(&group.raft()->role_state());
+  const std::optional<Instant> heard = std::exchange(seen.heard_before_waking, std::nullopt);
+  const bool woke_alone = follower != nullptr && heard == follower->last_heard;
+  const NodeId silent = woke_alone ? seen.leader : seen.leader == nobody ? former : nobody;
+  if (silent != nobody && silent != links_.self() && links_.is_up(silent)) links_.tell_to_wake(silent, group.id());
 }
 
 bool Quiescence::has_quorum(const Raft& raft) const {
@@ -173,7 +177,9 @@ void Quiescence::woken(GroupId id) {
   HostedGroup* const group = find_in(groups_, id);
   if (group == nullptr) return;
   group->unpublish();
-  awake_.try_emplace(id);
+  const auto [seen, woke_by_itself] = awake_.try_emplace(id);
+  const auto* follower = group->raft() == nullptr ? nullptr : std::get_if<Follower>(&group->raft()->role_state());
+  if (woke_by_itself && follower != nullptr) seen->second.heard_before_waking = follower->last_heard;
   if (const auto alarm = alarms_.extract(id)) ring(id, alarm.mapped());
 }
 
@@ -190,6 +196,8 @@ void Quiescence::ring(GroupId id, Alarm alarm) {
 // A pending alarm rings before a Raft message is delivered. Another follower may have woken first, and need this
 // replica's vote. Any other message may be from a new leader, to which the alarm must not apply.
 void Quiescence::before_message(HostedGroup& group, const PeerMessage& message) {
+  const Raft* const raft = group.raft();
+  is_called_by_leader_ = raft != nullptr && raft->is_asleep() && message.from == raft->leader();
   if (alarms_.empty() || !std::holds_alternative<Message>(message.body)) return;
   if (const auto alarm = alarms_.extract(group.id())) ring(group.id(), alarm.mapped());
 }
@@ -222,12 +230,14 @@ void Quiescence::on_notes(NodeId host, const Beat& beat) {
   for (const GroupId id : beat.wake) {
     const HostedGroup* const group = find_in(groups_, id);
     if (group == nullptr || !group->leads()) continue;
+    const bool has_slept = group->raft()->is_asleep();
     group->node()->wake();
     const auto is_in_doubt = [host](const Progress& peer) {
       return peer.id == host && (!peer.is_fit || peer.state == ReplicationState::snapshot);
     };
-    // The reply to a heartbeat carries a new fitness report.
-    if (group->leads() && std::ranges::any_of(std::get<Leader>(group->raft()->role_state()).peers, is_in_doubt))
+    // The follower's election timer is running, and the reply to a heartbeat carries a new fitness report.
+    if (!group->leads()) continue;
+    if (has_slept || std::ranges::any_of(std::get<Leader>(group->raft()->role_state()).peers, is_in_doubt))
       group->node()->expire(Timer::heartbeat);
   }
 }

@@ -69,6 +69,8 @@ class CatchUpRetries {
 //
 // A leader sleeps at once, and only notifies its followers. A follower that misses the note, or cannot sleep, wakes the
 // leader again, at the latest after an election timeout. So a lost note costs a few messages, and no note needs an answer.
+// A follower that wakes by itself, for example to trim its log, wakes its leader at the next tick. Otherwise two such
+// followers would elect another leader.
 class Quiescence {
  public:
   // No more groups are started or woken for an election while this many have not gone back to sleep. Otherwise their
@@ -119,6 +121,7 @@ class Quiescence {
     int idle_ticks = 0;       // ticks since the log has last grown
     int ticks_to_settle = 0;  // remaining ticks for which the group counts towards `max_settling`
     std::size_t load = load_of_election;
+    std::optional<Instant> heard_before_waking = {};  // Follower::last_heard, until the tick after it woke by itself
   };
   // Why a sleeping group waits to be woken.
   enum class Alarm : std::uint8_t { check, leader_is_gone };
@@ -145,6 +148,7 @@ class Quiescence {
   std::map<GroupId, Alarm> alarms_;
   std::map<GroupId, Space> short_of_space_;  // followers, with the space that there was when they went to sleep
   std::map<GroupId, int> restarted_;         // replicas that have found no leader yet, with the ticks since their start
+  bool is_called_by_leader_ = false;         // the message in delivery is from the leader of a sleeping follower
   int ticks_with_more_space_ = 0;
   Space space_ = Space::to_lead;
   std::size_t load_ = 0;  // of the groups that are settling

@@ -42,13 +42,6 @@ class RangeCrossings : public RangesTest {
   bool is_at_rest_without(std::uint64_t id) {
     return catalogue_on(1).changing().empty() && catalogue_on(1).check_removal({NodeId(id)});
   }
-  void make_leader(std::uint64_t id, std::uint64_t group) {
-    ASSERT_TRUE(poll_until([&] {
-      if (leader_of(group) != id && replica(id, group)->node() != nullptr)
-        replica(id, group)->node()->transfer_leadership(NodeId(id), {});
-      return leader_of(group) == id;
-    }));
-  }
   bool has_open_split(std::uint64_t id) {
     const std::string& record = server(id).ranges.keys().at(multi::stored_key(multi::RangeTag::record, 1));
     return !multi::decode_stored<multi::RangeRecord>(record).value().cut.empty();

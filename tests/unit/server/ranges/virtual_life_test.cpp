@@ -199,5 +199,24 @@ TEST_P(RangeLife, HostStopsWhenItsDatabaseFails) {
   EXPECT_EQ(read(3, 1, "a"), "2");
 }
 
+// Trimming wakes a replica. The leader's host has no part in the busy range, so it trims nothing.
+TEST_P(RangeLife, SleepingRangeKeepsItsLeaderWhileItsFollowersTrimTheirLogs) {
+  found(4, with_ranges());
+  ASSERT_TRUE(create(new_range(1, {"a", "m"}, {2, 3, 4})));
+  ASSERT_TRUE(create(new_range(2, {"m", ""}, {1, 2, 3})));
+  make_leader(1, 2);
+  const Term term = replica(1, 2)->raft()->term();
+  for (int round = 0; round < 3; ++round) {
+    ASSERT_EQ(run(1, 2, "add m"), std::to_string(round + 1));
+    const Index last = replica(1, 2)->raft()->log().last().index;
+    for (int count = 0; replica(2, 2)->raft()->log().base().index < last; ++count) {
+      ASSERT_LT(count, 10);
+      ASSERT_NO_FATAL_FAILURE(outlast_log(2, 1, "a"));
+      run_for(3s);
+    }
+  }
+  EXPECT_EQ(replica(1, 2)->raft()->term(), term);
+}
+
 }  // namespace
 }  // namespace keel::test

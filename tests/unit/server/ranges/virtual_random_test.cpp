@@ -305,9 +305,6 @@ class RangeRun : public RangeSite {
     for (const auto& [key, ledger] : ledgers_) {
       await_no([&] { return ledger.missing_timer().empty() ? "" : why_no_reply({key}) + ledger.missing_timer(); }, 30s);
     }
-    disk_bytes_ =
-        sim::SimMedia::ample;  // beside hosts with too little space to lead, a group may keep changing its leader
-    heal();
     await_rest();
     for (const Listing& group : listings()) {
       if (verify_group(group) != CheckOutcome::equal && group.range)

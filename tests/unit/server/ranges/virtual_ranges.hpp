@@ -89,6 +89,13 @@ class RangesTest : public BackupTest {
   std::string read(Remote& client, const std::string& key) {
     return word_of(call_for_key(*this, client, client::RequestKind::read, key, key));
   }
+  void make_leader(std::uint64_t id, std::uint64_t group) {
+    ASSERT_TRUE(poll_until([&] {
+      if (leader_of(group) != id && replica(id, group)->node() != nullptr)
+        replica(id, group)->node()->transfer_leadership(NodeId(id), {});
+      return leader_of(group) == id;
+    }));
+  }
   // Writes the key until the log on this host has lost all entries that it has now.
   void outlast_log(std::uint64_t id, std::uint64_t group, const std::string& key) {
     ASSERT_EQ(run(id, group, "del " + key), "");
