@@ -213,16 +213,33 @@ void warn_of_unavailable_replicas(const AdminNodes& nodes) {
   }
 }
 
+// A host knows only the leaders of its own replicas. The other hosts are asked for the same page.
+void add_leaders(std::vector<boost::json::object>& groups, const AdminNodes& nodes, const std::string& page) {
+  std::map<std::string, boost::json::object*, std::less<>> lacking;
+  for (boost::json::object& group : groups) {
+    if (number_in(group, "leader") == 0) lacking.emplace(word_in(group, "id"), &group);
+  }
+  if (lacking.empty()) return;
+  for (const AdminAnswer& host : nodes.ask_all(page)) {
+    for (const boost::json::object& group : host.objects("groups")) {
+      const auto found = lacking.find(word_in(group, "id"));
+      if (found != lacking.end() && number_in(group, "leader") != 0)
+        (*found->second)["leader"] = number_in(group, "leader");
+    }
+  }
+}
+
 int show_all(const AdminNodes& nodes, bool json) {
   const auto node = find_host(nodes, 0);
   if (!node) return print_error(node.error());
   constexpr std::string_view row = "{:>8}  {:<12} {:>6}  {}";
   if (!json) say_line(fmt::format(row, "group", "voters", "leader", "data"));
   for (std::string after = "0";;) {
-    const AdminAnswer page =
-        nodes.ask(*node, fmt::format("/groups?only=all&limit={}&after={}", groups_per_page, after));
+    const std::string target = fmt::format("/groups?only=all&limit={}&after={}", groups_per_page, after);
+    const AdminAnswer page = nodes.ask(*node, target);
     if (!page.text) return print_error(page.text.error());
-    const std::vector<boost::json::object> groups = page.objects("groups");
+    std::vector<boost::json::object> groups = page.objects("groups");
+    add_leaders(groups, nodes, target);
     for (const boost::json::object& group : groups) {
       const std::uint64_t leader = number_in(group, "leader");
       say_line(json ? boost::json::serialize(group)

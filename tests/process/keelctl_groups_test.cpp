@@ -145,6 +145,11 @@ TEST_F(KeelctlGroups, VerifySaysThatWholeGroupsMayBeLostWithAFile) {
               AllOf(StartsWith("1"), HasSubstr("lost, with any group that had all its changes there")));
 }
 
+TEST_F(KeelctlGroups, ListsTheLeadersOfGroupsOnOtherHosts) {
+  ASSERT_TRUE(hosts_[0].create_group({7, {3}}).get());
+  EXPECT_THAT(await({"groups", "--all"}, " 3  \n"), testing::ContainsRegex("7  3 +3"));
+}
+
 TEST_F(KeelctlGroups, MarksAGroupThatIsBeingChanged) {
   ASSERT_TRUE(hosts_[0].create_group({7, {1, 2}}).get());
   hosts_[2].close();

@@ -178,7 +178,7 @@ void Management::split(GroupId group, GroupSplit split, Duration timeout, Comple
 }
 
 // Another host may choose the same id at the same time. One of the splits then fails, and is tried again.
-void Management::split_large_range(GroupId group, std::string key, Completion<void> done) {
+void Management::split_large_range(GroupId group, std::string key, Completion<GroupId> done) {
   const Listings& state = needs_.catalogue.state();
   const Listing* const parent = needs_.catalogue.find(group);
   const auto not_yet = [&](const char* why) { done(fail(ErrorCode::conflict, why)); };
@@ -191,7 +191,10 @@ void Management::split_large_range(GroupId group, std::string key, Completion<vo
   do {
     ++last_child_;
   } while (needs_.catalogue.find(GroupId(last_child_)) != nullptr || state.removed.contains(GroupId(last_child_)));
-  split(group, {last_child_, parent->origin.data, std::move(key)}, std::chrono::minutes(1), std::move(done));
+  split(group, {last_child_, parent->origin.data, std::move(key)}, std::chrono::minutes(1),
+        [child = GroupId(last_child_), done = std::move(done)](const Result<void>& made) mutable {
+          done(made ? Result<GroupId>(child) : std::unexpected(made.error()));
+        });
 }
 
 void Management::remove(GroupId group, Duration timeout, Completion<void> done) {

@@ -30,7 +30,7 @@ class Management {
   void move(GroupId group, GroupMove move, Duration timeout, Completion<void> done);
   void split(GroupId group, GroupSplit split, Duration timeout, Completion<void> done);
   // Splits a range that has outgrown RangeOptions::split_bytes. Error, besides those of `split`: `conflict` during a pause.
-  void split_large_range(GroupId group, std::string key, Completion<void> done);
+  void split_large_range(GroupId group, std::string key, Completion<GroupId> done);
   void remove(GroupId group, Duration timeout, Completion<void> done);
   void drain(Duration timeout, Completion<void> done);
   // Done when the catalogue has accepted the request, without waiting for its effects.

@@ -321,7 +321,15 @@ void MultiHost::on_split(AppliedSplit split, Completion<SplitOutcome> done) {
 }
 
 void MultiHost::on_large_range(GroupId group, std::string key, Completion<void> done) {
-  if (is_running_) parts_->management.split_large_range(group, std::move(key), std::move(done));
+  if (!is_running_) return;
+  parts_->management.split_large_range(
+      group, std::move(key), [this, group, done = std::move(done)](const Result<GroupId>& child) mutable {
+        if (!child) return done(std::unexpected(child.error()));
+        on_line(LogSubject::membership, LogLevel::info,
+                fmt::format("group {} has outgrown ranges.split_bytes, and group {} has taken its upper keys",
+                            group.value(), child->value()));
+        done({});
+      });
 }
 
 void MultiHost::on_line(LogSubject subject, LogLevel level, const std::string& line) {

@@ -312,9 +312,12 @@ std::optional<Error> Placer::problem() const {
   return std::nullopt;
 }
 
-// Each host causes a `conflict` for a moment when it first starts, so that is no reason for a warning.
+// Each host causes a `conflict` for a moment when it first starts, so that is no reason for a warning. Neither is a brief
+// problem: a host that has just started may know the catalogue before it has heard of all hosts.
 void Placer::report_problem() {
   const std::optional<Error> found = is_informed() ? problem() : std::nullopt;
+  if (!found) last_without_problem_ = needs_.executor.now();
+  if (found && needs_.executor.now() < last_without_problem_ + needs_.options.election_timeout) return;
   const std::optional<ErrorCode> code = found ? std::optional(found->code) : std::nullopt;
   if (std::exchange(reported_problem_, code) != code && found && code != ErrorCode::conflict)
     needs_.log(LogLevel::warn, "placement has a problem: " + found->message);

@@ -89,6 +89,7 @@ class Placer {
   Index planned_at_;  // the catalogue's index
   Instant next_plan_ = Instant::min();
   std::optional<ErrorCode> reported_problem_;
+  Instant last_without_problem_ = needs_.executor.now();
   std::list<Creation> creations_;  // that wait for hosts
   std::list<Removal> removals_;
   std::size_t calls_ = 0;  // to the catalogue, for the plan

@@ -216,18 +216,18 @@ void Planning::add(const Listing& listing, NodeId from, Site& to, MoveReason rea
 
 std::optional<Error> Planning::problem() const {
   const auto about = [](ErrorCode code, const Affected& groups, std::string_view what) {
-    return Error{code, fmt::format("{} groups, such as {}, {}", groups.count, groups.first.value(), what)};
+    const std::string others = groups.count > 1 ? fmt::format(" (and {} more)", groups.count - 1) : "";
+    return Error{code, fmt::format("group {}{} {}", groups.first.value(), others, what)};
   };
   if (without_majority_.count > 0)
-    return about(ErrorCode::no_quorum, without_majority_, "cannot move, because most of their hosts are down");
+    return about(ErrorCode::no_quorum, without_majority_, "cannot move, because most of its hosts are down");
   if (without_target_.count > 0) {
-    return about(
-        ErrorCode::overloaded, without_target_,
-        "should move, and no host can take them: add a healthy host with disk space, in a zone that they lack");
+    return about(ErrorCode::overloaded, without_target_,
+                 "should move, and no host can take it: add a healthy host with disk space, in a zone that it lacks");
   }
   if (overdue_.empty()) return std::nullopt;
   return about(ErrorCode::timed_out, {overdue_.size(), *overdue_.begin()},
-               fmt::format("have been moving for a long time: check the log and the disk space of host {}",
+               fmt::format("has been moving for a long time: check the log and the disk space of host {}",
                            catalogue_.groups.at(*overdue_.begin()).moved_to.value()));
 }
 

@@ -220,7 +220,7 @@ TEST_F(Placement, ARemovalThatCannotFinishSaysWhy) {
   ASSERT_EQ(place({.id = 1, .voters = {1, 4, 5}}), std::nullopt);
   kill(4);
   kill(5);
-  EXPECT_THAT(remove_host(4), testing::HasSubstr("most of their hosts are down"));
+  EXPECT_THAT(remove_host(4), testing::HasSubstr("most of its hosts are down"));
 }
 
 TEST_F(Placement, AHostThatWasRemovedBeforeItJoinedGetsItsShare) {
