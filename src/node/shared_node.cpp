@@ -35,6 +35,12 @@ void SharedNode::trim_log(bool is_short_of_space) { impl_.jobs().trimmer.trim(is
 
 bool SharedNode::is_restoring() const { return !impl_.jobs().restorer.has_state(); }
 
+bool SharedNode::owes_snapshot() const {
+  return impl_.jobs().snapshot_set.is_on_demand() && impl_.jobs().trimmer.is_needed_by_peer();
+}
+
+bool SharedNode::lacks_space_for_snapshot() const { return impl_.jobs().snapshotter.lacks_space(); }
+
 // A snapshot that the node cannot drop must not keep the other groups from taking theirs.
 std::optional<std::uint64_t> SharedNode::snapshot_bytes() const {
   const Jobs& jobs = impl_.jobs();

@@ -193,7 +193,7 @@ void Snapshotter::save_snapshot() {
                         state.snapshot_covers(covered);
                         node.guard([&] { snapshot_saved(*saved); });
                       } else if (saved.error().code == ErrorCode::overloaded) {
-                        next_try_ = did_not_fit(saved.error(), true);
+                        lacks_space_until_ = next_try_ = did_not_fit(saved.error(), true);
                       } else if (*abandoned) {
                         room.failed_otherwise();
                       } else {

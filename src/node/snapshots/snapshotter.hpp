@@ -55,6 +55,9 @@ class Snapshotter : private SnapshotterNeeds {
   // Whether the last `run` found the machine applying a batch, which has ended since.
   [[nodiscard]] bool has_missed_turn() const { return found_busy_ && !applier.is_applying(); }
 
+  // Whether the node waits to try again, after its own snapshot did not fit.
+  [[nodiscard]] bool lacks_space() const { return node.now() < lacks_space_until_; }
+
   // For Node::take_snapshot.
   void take(Completion<Index> done);
   void end_all(const Error& why);
@@ -102,6 +105,7 @@ class Snapshotter : private SnapshotterNeeds {
   Index wanted_;
   std::optional<Index> skipped_in_log_;  // the latest skipped command, until a snapshot has replaced it
   Instant next_try_{};                   // the earliest retry after a failure
+  Instant lacks_space_until_{};          // the same, if the failure was a lack of space
   Instant leader_first_until_{};         // until then the store is reserved for a snapshot from the leader
   Index policy_asked_at_;                // the applier's position when the policy was last asked
   Instant ask_policy_again_{};           // at the same position

@@ -36,11 +36,10 @@ void LogSpace::end_turn() {
 std::optional<Error> LogSpace::check_command(EntryKind kind, ByteView command) {
   auto refusal = check_own_space(kind, command);
   if (refusal || shared_ == nullptr) return refusal;
-  refusal = shared_->check_command(command.size(), false);
-  return refusal && frees_space(kind, command) ? shared_->check_command(command.size(), true) : refusal;
+  refusal = shared_->check_command(command.size(), Purpose::other);
+  return refusal ? shared_->check_command(command.size(), purpose_of(kind, command)) : refusal;
 }
 
-// Commands that shrink the state may use a quarter of the reserve; followers accept entries until half of it is left.
 std::optional<Error> LogSpace::check_own_space(EntryKind kind, ByteView command) {
   const auto fits = [&](std::uint64_t free, std::uint64_t reserve) {
     return free >= reserve && free - reserve >= command.size();
@@ -48,9 +47,8 @@ std::optional<Error> LogSpace::check_own_space(EntryKind kind, ByteView command)
   if (fits(free_bytes_for_commands(), options.min_free_bytes)) return std::nullopt;
   set_full(true);
   room.log_refused(node.now());
-  const std::uint64_t reserve = options.min_free_bytes;
-  const std::uint64_t kept = shared_ == nullptr ? reserve - (reserve / 4) : SharedSpace::kept_by_deletions(reserve);
-  if (fits(free_bytes(), kept) && frees_space(kind, command)) return std::nullopt;
+  const Purpose purpose = purpose_of(kind, command);
+  if (purpose != Purpose::other && fits(free_bytes(), kept_by(purpose))) return std::nullopt;
   if (shared_ != nullptr) {
     return Error{ErrorCode::overloaded,
                  "the disk of this host, or of a majority of the group, is full; free disk space, delete data, or move "
@@ -135,9 +133,11 @@ std::uint64_t LogSpace::free_bytes_for(const AppendRequest& append, std::uint64_
   return free_bytes_for_commands() < usual && has_deletion(append) ? least : usual;
 }
 
+// Sessions and splits count too, because they would hold up a deletion after them.
 bool LogSpace::has_deletion(const AppendRequest& append) {
-  return std::ranges::any_of(append.entries,
-                             [this](const Entry& each) { return frees_space(each.kind, each.payload.bytes()); });
+  return std::ranges::any_of(append.entries, [this](const Entry& each) {
+    return purpose_of(each.kind, each.payload.bytes()) != Purpose::other;
+  });
 }
 
 // A refusal holds only while the term and the last entry stay the same. A snapshot may have replaced the dropped
@@ -155,15 +155,22 @@ bool LogSpace::refuse_entries(AppendRequest& append) {
   return raft.log().has(append.previous) && std::min(append.commit, append.previous.index) > raft.commit();
 }
 
-bool LogSpace::frees_space(EntryKind kind, ByteView command) {
+Purpose LogSpace::purpose_of(EntryKind kind, ByteView command) {
   // The timer of the recipes removes items, and hands locks and jobs to those who can remove more.
-  if (kind == EntryKind::timer && decode_timer_entry(command).value_or(TimerEntry()).id == recipe_mark) return true;
-  // The split of a state on disk copies nothing, and its halves need less space to be sent away.
-  if (kind == EntryKind::split && !machine.state_is_in_memory()) return true;
-  // A client with `exactly_once` needs a session before it can delete, also in each child of a split.
-  if (kind == EntryKind::session && shared_ != nullptr) return true;
-  return is_for_machine(kind) && kind != EntryKind::session &&
-         call_machine<bool>([&] { return machine.frees_space(command); }).value_or(false);
+  if (kind == EntryKind::timer && decode_timer_entry(command).value_or(TimerEntry()).id == recipe_mark)
+    return Purpose::deletion;
+  if (kind == EntryKind::split && !machine.state_is_in_memory()) return Purpose::split;
+  if (kind == EntryKind::session) return Purpose::session;
+  const bool frees_space =
+      is_for_machine(kind) && call_machine<bool>([&] { return machine.frees_space(command); }).value_or(false);
+  return frees_space ? Purpose::deletion : Purpose::other;
+}
+
+// Deletions may use a quarter of the reserve, and sessions an eighth. Followers accept entries until half of it is left.
+std::uint64_t LogSpace::kept_by(Purpose purpose) const {
+  const std::uint64_t reserve = options.min_free_bytes;
+  if (shared_ != nullptr) return SharedSpace::kept_by(purpose, reserve);
+  return reserve - (reserve / (purpose == Purpose::deletion ? 4 : 8));
 }
 
 std::uint64_t LogSpace::free_bytes_to_lead() const {

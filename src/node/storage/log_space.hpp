@@ -53,7 +53,8 @@ class LogSpace : private LogSpaceNeeds {
   bool refuse_entries(AppendRequest& append);
   [[nodiscard]] std::uint64_t free_bytes_for(const AppendRequest& append, std::uint64_t bytes);
   bool has_deletion(const AppendRequest& append);
-  bool frees_space(EntryKind kind, ByteView command);
+  Purpose purpose_of(EntryKind kind, ByteView command);
+  [[nodiscard]] std::uint64_t kept_by(Purpose purpose) const;
   [[nodiscard]] std::uint64_t free_bytes_to_lead() const;
   void set_full(bool now_full);
 

@@ -4,6 +4,25 @@
 #include <tuple>
 
 namespace keel::multi {
+namespace {
+
+// In election timeouts. A snapshot may fit on none of the hosts, and each failed attempt leaves its host with the least
+// space for a while.
+constexpr int pause_between_searches = 300;
+
+// Only a peer that has every committed entry can take over at once. A busy group often has no such peer, and is tried
+// again on a later tick.
+bool can_take_over(const Progress& peer, const Raft& raft) {
+  const bool answers = raft.now() < peer.last_heard + raft.options().election_timeout / 2;
+  return raft.cluster().can_lead(peer.id) && answers && peer.match >= raft.commit();
+}
+
+bool can_transfer(const Raft& raft) {
+  const auto& leader = std::get<Leader>(raft.role_state());
+  return leader.ready && !leader.transfer && !raft.cluster().joint();
+}
+
+}  // namespace
 
 void Balancer::set_leading(GroupId group, bool leads) {
   leads ? void(led_.insert(group)) : void(led_.erase(group));
@@ -29,21 +48,17 @@ bool Balancer::accepts_leadership(const PeerState& peer, std::uint64_t own) cons
   return peer.rank > 0 || (peer.rank == 0 && expected_leads(peer) + std::max(tolerance, own / 20) < own);
 }
 
-// Only a peer that has every committed entry is chosen, because it can take over at once. A busy group often has no
-// such peer, and is tried again on a later tick.
 NodeId Balancer::successor_in(const Raft& raft, std::uint64_t own) const {
-  const auto& leader = std::get<Leader>(raft.role_state());
-  if (!leader.ready || leader.transfer || raft.cluster().joint()) return nobody;
+  if (!can_transfer(raft)) return nobody;
   const auto order = [this](const PeerState& each) {
     return std::tuple(each.is_on_probation, -each.rank, expected_leads(each));
   };
   const PeerState* best = nullptr;
   NodeId successor = nobody;
-  for (const Progress& peer : leader.peers) {
+  for (const Progress& peer : std::get<Leader>(raft.role_state()).peers) {
     const auto host = links_.peers().find(peer.id);
     if (host == links_.peers().end() || !accepts_leadership(host->second, own)) continue;
-    const bool answers = raft.now() < peer.last_heard + raft.options().election_timeout / 2;
-    if (!raft.cluster().can_lead(peer.id) || !peer.is_fit || !answers || peer.match < raft.commit()) continue;
+    if (!peer.is_fit || !can_take_over(peer, raft)) continue;
     if (best == nullptr || order(host->second) < order(*best)) {
       best = &host->second;
       successor = peer.id;
@@ -65,8 +80,11 @@ void Balancer::tick(std::uint64_t on_other_loops, bool is_draining) {
   for (std::size_t looks = std::min(led_.size(), 4 * left); looks > 0 && left > 0; --looks) {
     const auto next = led_.upper_bound(scan_cursor_);
     scan_cursor_ = next == led_.end() ? *led_.begin() : *next;
-    const HostedGroup* const group = find_in(groups_, scan_cursor_);
-    const NodeId successor = group != nullptr && group->leads() ? successor_in(*group->raft(), own) : nobody;
+    HostedGroup* const group = find_in(groups_, scan_cursor_);
+    if (group == nullptr || !group->leads()) continue;
+    // A new leader would begin the snapshot again, and may be the one that had no space for it.
+    if (!is_draining_ && group->shared_node()->owes_snapshot()) continue;
+    const NodeId successor = successor_in(*group->raft(), own);
     if (successor == nobody) continue;
     group->node()->transfer_leadership(successor, {});
     links_.count_transfer(successor);
@@ -74,6 +92,28 @@ void Balancer::tick(std::uint64_t on_other_loops, bool is_draining) {
     --own;
     --left;
   }
+}
+
+// If most of a group's hosts are full, then all its followers report that they are, whatever space they have.
+void Balancer::look_for_space(HostedGroup& group, std::uint64_t free_bytes, Instant now) {
+  const SharedNode& node = *group.shared_node();
+  const Raft& raft = *group.raft();
+  if (!node.lacks_space_for_snapshot() || !node.owes_snapshot() || !can_transfer(raft)) return;
+  std::erase_if(next_search_, [now](const auto& each) { return each.second <= now; });
+  if (next_search_.contains(group.id())) return;
+  const std::map<NodeId, Fitness> reports = group.node()->status().peer_fitness;
+  NodeId successor = nobody;
+  std::uint64_t most = free_bytes + (free_bytes / 8);
+  for (const Progress& peer : std::get<Leader>(raft.role_state()).peers) {
+    const auto host = links_.peers().find(peer.id);
+    if (host == links_.peers().end() || host->second.is_draining || host->second.free_bytes <= most) continue;
+    if (!reports.contains(peer.id) || reports.at(peer.id) < Fitness::full || !can_take_over(peer, raft)) continue;
+    successor = peer.id;
+    most = host->second.free_bytes;
+  }
+  if (successor == nobody) return;
+  next_search_[group.id()] = now + (pause_between_searches * raft.options().election_timeout);
+  group.node()->transfer_leadership(successor, {});
 }
 
 }  // namespace keel::multi

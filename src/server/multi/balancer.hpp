@@ -51,7 +51,8 @@ class BacklogWatch {
 };
 
 // Transfers the leaderships of one loop, a few per tick, to hosts that have a higher priority, or the same priority and
-// fewer leaderships. A draining host transfers all its leaderships.
+// fewer leaderships. A draining host transfers all its leaderships. A leader that has no space for the snapshot that a
+// peer needs transfers its leadership to a host with more space.
 class Balancer {
  public:
   // A host may lead this many more groups than another host, or 5% more. A lower tolerance would pass a leadership back
@@ -69,6 +70,8 @@ class Balancer {
   [[nodiscard]] bool is_drained() const;
   // Call once per heartbeat interval. `on_other_loops` is the number of groups that this host leads on its other loops.
   void tick(std::uint64_t on_other_loops, bool is_draining);
+  // Call on each tick, for each leader that is awake. `free_bytes` are those of this host.
+  void look_for_space(HostedGroup& group, std::uint64_t free_bytes, Instant now);
 
  private:
   [[nodiscard]] std::uint64_t expected_leads(const PeerState& peer) const;
@@ -80,6 +83,7 @@ class Balancer {
   std::set<GroupId> led_;
   std::set<GroupId> leaving_;  // the groups in `led_` whose leadership is being transferred
   std::atomic<std::size_t> leads_ = 0;
+  std::map<GroupId, Instant> next_search_;  // for the groups that `look_for_space` has transferred lately
   GroupId scan_cursor_;
   bool is_draining_ = false;
 };

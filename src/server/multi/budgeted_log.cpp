@@ -175,15 +175,21 @@ std::optional<Error> BudgetedLog::check_voters() const {
   return Error{ErrorCode::no_leader, "the import has not reached a majority of the group's hosts yet"};
 }
 
-std::optional<Error> BudgetedLog::check_command(std::uint64_t bytes, bool frees_space) const {
+std::optional<Error> BudgetedLog::check_command(std::uint64_t bytes, Purpose purpose) const {
   if (leader() == nullptr) return std::nullopt;
   if (auto refusal = check_voters()) return refusal;
   if (leader()->uncommitted_bytes >= max_backlog(segment_bytes_))
     return Error{ErrorCode::overloaded, "too many commands of this group are not committed yet; try again"};
   const std::uint64_t reserve = SpaceBudget::min_free_bytes(segment_bytes_);
-  const std::uint64_t needed = frees_space ? (reserve / 2) + bytes : reserve + cost_of(bytes);
+  const bool frees_space = purpose != Purpose::other;
+  const std::uint64_t kept = purpose == Purpose::deletion ? reserve / 2 : kept_by(purpose, reserve);
+  const std::uint64_t needed = kept + (frees_space ? bytes : cost_of(bytes));
   const std::uint64_t of_other_hosts = frees_space ? 0 : (peers_.senders() - 1) * bytes;
-  if (free_bytes_here() >= needed && peers_.majority_has(*raft_, needed + of_other_hosts)) return std::nullopt;
+  // Each child keeps a little space for good, also on a host that has less than the majority. So splits stop well before
+  // the working space ends, which the free bytes do not show.
+  const bool fits_here =
+      free_bytes_here() >= needed && (purpose != Purpose::split || gauge_.room_for_snapshots() >= 3 * segment_bytes_);
+  if (fits_here && peers_.majority_has(*raft_, needed + of_other_hosts)) return std::nullopt;
   return Error{
       ErrorCode::overloaded,
       "the group's hosts have too little disk space for this command; try again, free disk space, or delete data"};

@@ -95,7 +95,7 @@ class BudgetedLog final : public LogStore, public SharedLogStore, public SharedS
 
   [[nodiscard]] std::uint64_t free_bytes() const override;
   [[nodiscard]] std::uint64_t cost_of(std::uint64_t bytes) const override;
-  [[nodiscard]] std::optional<Error> check_command(std::uint64_t bytes, bool frees_space) const override;
+  [[nodiscard]] std::optional<Error> check_command(std::uint64_t bytes, Purpose purpose) const override;
   void reserve(std::uint64_t bytes) override;
   void end_turn() override;
 

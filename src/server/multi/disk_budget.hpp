@@ -12,9 +12,10 @@ namespace keel::multi {
 // copy only after that. So a log that had taken all space could never shrink again. This class counts the bytes that
 // the machines of a host have yet to store, and decides what else fits beside them. Safe from any thread.
 //
-//   who claims                         what                          and meanwhile
-//   a snapshot or an import            its size, until it is loaded  others begin only if they fit too
-//   a machine that loads, or is stuck  the size of its log           its log leaves all claimed bytes free
+//   who claims                          what                          and meanwhile
+//   a snapshot or an import             its size, until it is loaded  others begin only if they fit too
+//   a snapshot for a replica that lags  the same                      the same, but the working space counts too
+//   a machine that loads, or is stuck   the size of its log           its log leaves all claimed bytes free
 class DiskBudget {
  public:
   // Space that a machine will need. Use a claim on one thread, and destroy it before its budget.

@@ -126,6 +126,7 @@ void GroupLoop::tick(Tick tick) {
     if (!group.leads()) continue;
     peer_space_.count_backlog(*group.raft());
     if (peer_space_.is_blocked(id, *group.raft(), shared_.executor.now())) group.node()->step_down();
+    if (group.leads()) balancer_.look_for_space(group, shared_.gauge.free_bytes(), shared_.executor.now());
   }
   backlog_.end_tick(shared_.executor.now());
   const bool is_nearly_full = space() != Quiescence::Space::to_lead || links_.has_full_peer();

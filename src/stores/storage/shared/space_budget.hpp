@@ -17,6 +17,7 @@ namespace keel::shared {
 //   4              commands
 //   2.75           commands on followers, whose leaders may have more space
 //                  (the bytes of `set_working_space` lie here)
+//   2.4 and 2.3    the splits of ranges, and sessions
 //   2.25           commands that free space
 //   2              commands that free space, on followers
 //   1.5            snapshots
@@ -30,7 +31,7 @@ class SpaceBudget {
  public:
   explicit SpaceBudget(std::uint64_t segment_bytes) : segment_(segment_bytes) {}
 
-  // The value for NodeOptions::min_free_bytes. A node applies the first four limits of the class's table at fractions
+  // The value for NodeOptions::min_free_bytes. A node applies the first five limits of the class's table at fractions
   // of this value: see SharedSpace.
   [[nodiscard]] static std::uint64_t min_free_bytes(std::uint64_t segment_bytes) { return segment_bytes / 2; }
 

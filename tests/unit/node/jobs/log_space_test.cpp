@@ -80,7 +80,7 @@ struct LogInSharedSpace final : LogStore, SharedSpace {
   void close() override {}
   [[nodiscard]] std::uint64_t free_bytes() const override { return free; }
   [[nodiscard]] std::uint64_t cost_of(std::uint64_t bytes) const override { return bytes; }
-  [[nodiscard]] std::optional<Error> check_command(std::uint64_t /*bytes*/, bool /*frees_space*/) const override {
+  [[nodiscard]] std::optional<Error> check_command(std::uint64_t /*bytes*/, Purpose /*purpose*/) const override {
     return {};
   }
   void reserve(std::uint64_t bytes) override { free -= bytes; }
@@ -101,8 +101,11 @@ TEST_F(LogSpaceTest, AFollowerOnAHostLeavesTheSpaceInWhichLeadersAcceptDeletions
   EXPECT_GT(shared.free, SharedSpace::kept_by_deletions(options.min_free_bytes) + 100);
 }
 
-TEST_F(LogSpaceTest, OnlyCommandsCanFreeSpace) {
+TEST_F(LogSpaceTest, SessionsUseHalfOfTheSpaceForDeletions) {
   set_free(900);
+  EXPECT_FALSE(space().check_command(EntryKind::session, {}));
+  EXPECT_TRUE(space().check_command(EntryKind::check, {}));
+  set_free(800);
   EXPECT_FALSE(space().check_command(EntryKind::command, {}));
   EXPECT_TRUE(space().check_command(EntryKind::session, {}));
   EXPECT_TRUE(space().check_command(EntryKind::check, {}));
@@ -143,11 +146,11 @@ TEST_F(LogSpaceTest, AFollowerIsNotFullBeforeItDropsEntries) {
 
 TEST_F(LogSpaceTest, ARefusalSaysWhetherTheSpaceIsKeptForASnapshot) {
   set_free(900);
-  EXPECT_TRUE(space().check_command(EntryKind::session, {}).value().message.contains("min_free_bytes"));
+  EXPECT_TRUE(space().check_command(EntryKind::check, {}).value().message.contains("min_free_bytes"));
   set_free(5000);
   jobs().room.save_begins(now(), 0);
   (void)jobs().room.did_not_fit(true);
-  EXPECT_TRUE(space().check_command(EntryKind::session, {}).value().message.contains("kept for a snapshot"));
+  EXPECT_TRUE(space().check_command(EntryKind::check, {}).value().message.contains("kept for a snapshot"));
 }
 
 using LogReserveTest = JobTest;

@@ -21,17 +21,35 @@ class RangeDiskSpace : public LargeRangesTest {
     run_for(5300ms);
     ASSERT_EQ(count_stored(*this, 4), 0u);
   }
-  // Adds keys of 20 kB until the hosts have refused them for a while. Returns how many there are.
-  std::size_t fill_disks(Remote& client) {
+  // Adds keys until the hosts have refused them for a while. Returns how many there are.
+  std::size_t fill_disks(Remote& client, std::size_t value_bytes = 20'000) {
     std::size_t keys = 0;
     for (int refusals = 0; refusals < 3 && keys < 1000; run_for(50ms)) {
       const std::string key = fmt::format("{:03}", keys * 37 % 1000);
-      const std::string command = fmt::format("set {} {}", key, std::string(20'000, 'v'));
+      const std::string command = fmt::format("set {} {}", key, std::string(value_bytes, 'v'));
       const bool is_written = call_for_key(*this, client, client::RequestKind::command, key, command, 3s).has_value();
       refusals = is_written ? 0 : refusals + 1;
       keys += is_written ? 1 : 0;
     }
     return keys;
+  }
+  Result<void> pause(bool is_paused) {
+    return wait<void>([&](auto done) { host(1).parts().placer.set_paused(is_paused, 10s, std::move(done)); });
+  }
+  // Range 1 is too large, and is on hosts 3 to 5. Another program takes all space of hosts 4 and 5 but `free_bytes`,
+  // also what their logs free meanwhile.
+  void fill_majority_of_large_range(std::uint64_t free_bytes) {
+    found(5, with_ranges(400'000));
+    ASSERT_TRUE(create(new_range(1, {}, {3, 4, 5})));
+    ASSERT_TRUE(pause(true));
+    fill_range(4, 1, "a", 5);
+    for (int round = 0; round < 4; ++round) {
+      run_for(4s);
+      for (const std::uint64_t id : {4, 5})
+        leave_free(id, free_bytes);
+    }
+    run_for(3s);
+    make_leader(4, 1);
   }
   static void place_ranges(HostOptions& options) {
     with_ranges(400'000)(options);
@@ -113,9 +131,6 @@ TEST_P(RangeDiskSpace, FullClusterIsRelievedByNewHosts) {
 // The working space is too small for a snapshot of the whole range.
 TEST_P(RangeDiskSpace, RangeThatOutgrewItsSizeSplitsOnFullDisks) {
   found(3, with_ranges(400'000));
-  const auto pause = [this](bool is_paused) {
-    return wait<void>([&](auto done) { host(1).parts().placer.set_paused(is_paused, 10s, std::move(done)); });
-  };
   for (const std::uint64_t id : {1, 2, 3})
     limit_disk(id, 3'000'000);
   ASSERT_TRUE(create(new_range(1)));
@@ -131,6 +146,37 @@ TEST_P(RangeDiskSpace, RangeThatOutgrewItsSizeSplitsOnFullDisks) {
   run_for(10s);
   const auto saved = back_up(1, 1, {});
   EXPECT_TRUE(saved) << saved.error().message;
+}
+
+// Each split takes a little space on every host.
+TEST_P(RangeDiskSpace, ManySplitsLeaveTheSpaceForDeletions) {
+  found(3, with_ranges(8000));
+  for (const std::uint64_t id : {1, 2, 3})
+    limit_disk(id, 2'500'000);
+  ASSERT_TRUE(create(new_range(1)));
+  ASSERT_TRUE(pause(true));
+  fill_disks(add_client(false), 2000);
+  ASSERT_TRUE(pause(false));
+  run_for(40s);
+  EXPECT_THAT(log, testing::HasSubstr("group 1 has outgrown ranges.split_bytes"));
+  Remote& client = add_client(true);
+  for (const std::string key : {"000", "333", "666", "999"})
+    EXPECT_EQ(run(client, key, "del " + key), "");
+}
+
+// Host 3 has space, but reports that it is full because the majority is.
+TEST_P(RangeDiskSpace, LeaderWithoutSpaceForASnapshotHandsOverSoThatAMoveEnds) {
+  ASSERT_NO_FATAL_FAILURE(fill_majority_of_large_range(120'000));
+  const auto moved = move(1, {4, 1}, 1min);
+  EXPECT_TRUE(moved) << moved.error().message;
+}
+
+TEST_P(RangeDiskSpace, SplitThatFindsNoSpaceIsRefusedAndHoldsUpNoMove) {
+  ASSERT_NO_FATAL_FAILURE(fill_majority_of_large_range(30'000));
+  const auto refused = split(1, {.child = 2, .key = "a2"}, 4);
+  ASSERT_FALSE(refused);
+  EXPECT_EQ(refused.error().code, ErrorCode::overloaded) << refused.error().message;
+  EXPECT_FALSE(is_changing());
 }
 
 // The others trim their logs at once, so host 3 needs snapshots before it can free anything.
