@@ -79,6 +79,18 @@ TEST_F(EligibilityTest, ANodeThatHasJustJoinedIsNotReplacedByALeaderThatLags) {
   EXPECT_TRUE(node->runs());
 }
 
+// The replica has caught up and restarted, and the voters still expect the one that it replaces.
+TEST_F(EligibilityTest, AReplicaThatItsHostRebuildsOutlastsTheRefusalOfAllVoters) {
+  options.shares_space = true;
+  options.asks_to_join = true;
+  begin();
+  ASSERT_FALSE(is_joining());
+  refuse(2);
+  refuse(3);
+  EXPECT_EQ(told<RefusedByPeer>(), 2);
+  EXPECT_TRUE(node->runs());
+}
+
 TEST_F(EligibilityTest, BeingNamedInTheLogDoesNotExcuseAnOlderCopy) {
   begin();
   record_self(10);
