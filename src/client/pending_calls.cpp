@@ -43,12 +43,13 @@ ClientSession::Next ClientSession::after_failure(PendingCall& call, const Error&
 }
 
 // Whatever became of the last attempt, an earlier one may have been applied. But a range's refusal is the session's reply
-// to the command, and so holds for all attempts.
+// to the command, and so holds for all attempts. After `not_found`, callers send a command to the key's new group, whose
+// sessions do not know it.
 void ClientSession::finish(PendingCall& call, Result<Answer> result) {
   if (has(call)) numbers_.end(call.number);
   const bool is_reply =
       result || result.error().code == ErrorCode::wrong_range || result.error().code == ErrorCode::rejected;
-  if (!is_reply && call.is_uncertain && !is_unknown(result.error()))
+  if (!is_reply && call.is_uncertain && (!is_unknown(result.error()) || result.error().code == ErrorCode::not_found))
     result = fail(ErrorCode::leadership_lost, "an earlier attempt may have been applied; " + result.error().message);
   call.done(std::move(result));
 }
