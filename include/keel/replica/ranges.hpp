@@ -82,8 +82,9 @@ struct RangeOptions {
   // As StateMachine::frees_space. Called on the group's thread.
   std::function<bool(ByteView command)> frees_space = {};
   StoreVersions versions = {};
-  // Returns how many bytes at the beginning of a key name what belongs together, such as "ann/" in "ann/balance". Automatic
-  // splits never part keys with the same such prefix, so one command can use them all. Called on another thread.
+  // Returns how many bytes at the beginning of a key name what belongs together, such as "ann/" in "ann/balance". Splits
+  // never part keys with the same such prefix, so one command can use them all: a split by hand inside a prefix fails with
+  // `invalid`. Called on several threads.
   std::function<std::size_t(std::string_view key)> prefix_bytes = {};
 };
 

@@ -249,8 +249,10 @@ Result<void> Catalogue::change_placement(const Request& request) {
   return {};
 }
 
-// A planned move may arrive late, from a leader that was deposed.
+// A planned move or split may arrive late, from a host that was cut off.
 Result<void> Catalogue::check_planned(const Request& request) const {
+  if (request.kind == Request::Kind::split && state_.placement.is_paused && find(request.group) == nullptr)
+    return fail(ErrorCode::conflict, "automatic splits are paused until `keelctl groups resume`");
   if (request.kind != Request::Kind::move) return {};
   const Listing* const listing = find(request.group);
   if (listing != nullptr && listing->voters == request.voters && !state_.placement.is_paused) return {};

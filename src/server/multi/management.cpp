@@ -4,9 +4,11 @@
 
 #include <fmt/format.h>
 
+#include "core/base/text.hpp"
 #include "core/base/timeout.hpp"
 #include "core/base/try.hpp"
 #include "keel/port/call_options.hpp"
+#include "runtime/machine/catching.hpp"
 #include "server/multi/placement/planner.hpp"
 
 namespace keel::multi {
@@ -52,6 +54,17 @@ std::string why_unfinished(const Request& request, const Catalogue& catalogue) {
       "{0}. The new replica on host {1} must work and have disk space; to cancel, move the group from host {1} to host "
       "{2}",
       needs, request.to.value(), source_of(request, catalogue.find(request.group)).value());
+}
+
+// Ranges are never merged, so no command could ever use both halves of the prefix again.
+Result<void> check_keeps_prefix(const std::string& key, const HostOptions& options) {
+  if (key.empty() || !options.ranges || !options.ranges->prefix_bytes) return {};
+  std::size_t bytes = 0;
+  KEEL_TRY(catching([&] { bytes = options.ranges->prefix_bytes(key); }));
+  if (bytes == 0 || bytes >= key.size()) return {};
+  return fail(ErrorCode::invalid,
+              fmt::format("a split at {} would part keys that belong together (ranges.prefix_bytes): split at {}",
+                          excerpt(key), excerpt(key.substr(0, bytes))));
 }
 
 }  // namespace
@@ -159,12 +172,15 @@ void Management::move(GroupId group, GroupMove move, Duration timeout, Completio
   check_and_submit({request, deadline_after(timeout), std::move(done)});
 }
 
-void Management::split(GroupId group, GroupSplit split, Duration timeout, Completion<void> done) {
+void Management::split(GroupId group, GroupSplit split, Duration timeout, Completion<void> done, bool is_planned) {
   Request request{.kind = Request::Kind::split,
                   .group = GroupId(split.child),
                   .parent = group,
                   .data = std::move(split.data),
-                  .number = needs_.options.max_groups};
+                  .number = needs_.options.max_groups,
+                  .is_planned = is_planned};
+  if (auto whole = is_planned ? Result<void>() : check_keeps_prefix(split.key, needs_.options); !whole)
+    return done(std::move(whole));
   if (!split.key.empty()) request.range = KeyRange{std::move(split.key)};
   if (auto valid = check_range(request.range.value_or(KeyRange())); !valid) return done(std::move(valid));
   if (is_stopped_) return done(host_is_closed());
@@ -191,10 +207,12 @@ void Management::split_large_range(GroupId group, std::string key, Completion<Gr
   do {
     ++last_child_;
   } while (needs_.catalogue.find(GroupId(last_child_)) != nullptr || state.removed.contains(GroupId(last_child_)));
-  split(group, {last_child_, parent->origin.data, std::move(key)}, std::chrono::minutes(1),
-        [child = GroupId(last_child_), done = std::move(done)](const Result<void>& made) mutable {
-          done(made ? Result<GroupId>(child) : std::unexpected(made.error()));
-        });
+  split(
+      group, {last_child_, parent->origin.data, std::move(key)}, std::chrono::minutes(1),
+      [child = GroupId(last_child_), done = std::move(done)](const Result<void>& made) mutable {
+        done(made ? Result<GroupId>(child) : std::unexpected(made.error()));
+      },
+      true);
 }
 
 void Management::remove(GroupId group, Duration timeout, Completion<void> done) {

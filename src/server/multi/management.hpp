@@ -25,10 +25,10 @@ class Management {
   };
   explicit Management(const Needs& needs) : needs_(needs) {}
 
-  // `is_planned`: placement has chosen the voters.
+  // `is_planned`: placement has chosen the voters, or the split is automatic.
   void create(NewGroup group, Duration timeout, Completion<void> done, bool is_planned = false);
   void move(GroupId group, GroupMove move, Duration timeout, Completion<void> done);
-  void split(GroupId group, GroupSplit split, Duration timeout, Completion<void> done);
+  void split(GroupId group, GroupSplit split, Duration timeout, Completion<void> done, bool is_planned = false);
   // Splits a range that has outgrown RangeOptions::split_bytes. Error, besides those of `split`: `conflict` during a pause.
   void split_large_range(GroupId group, std::string key, Completion<GroupId> done);
   void remove(GroupId group, Duration timeout, Completion<void> done);

@@ -118,7 +118,7 @@ struct Request {
   std::uint64_t number = 0;
   Birth birth = {};
   // Placement has chosen the hosts. A creation then counts as repeated whatever its voters, and a move needs the group to
-  // have `voters` still. From format level 3 on, and stored only if it is set.
+  // have `voters` still. An automatic split sets it too. From format level 3 on, and stored only if it is set.
   bool is_planned = false;
   // For the creation or import of a range. For its split, `begin` is the child's first key. Likewise.
   std::optional<KeyRange> range = {};

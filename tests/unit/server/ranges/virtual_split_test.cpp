@@ -290,5 +290,56 @@ TEST_P(RangeSplits, ClientAppliesEachCommandOnceWhileRangesSplitAndHostsCrash) {
   EXPECT_EQ(read(client, "x"), std::to_string(sent));
 }
 
+// The leader has asked for the split before the pause, but is cut off until afterwards.
+TEST_P(RangeSplits, AutomaticSplitThatArrivesDuringAPauseIsRefused) {
+  found_range(3, 450'000);
+  ASSERT_EQ(read(1, 1, "a"), "none");
+  const std::uint64_t leader = leader_of(1);
+  const std::uint64_t other = (leader % 3) + 1;
+  for (const char* const key : {"a", "b", "c", "d", "e"}) {
+    run_for(1s);
+    ASSERT_EQ(run(leader, 1, fmt::format("set {} {}", key, std::string(100'000, 'v'))), "");
+  }
+  set_isolated(leader, true);
+  run_for(300ms);
+  ASSERT_TRUE(wait<void>([&](auto done) { host(other).parts().placer.set_paused(true, 10s, std::move(done)); }));
+  run_for(10s);
+  set_isolated(leader, false);
+  run_for(15s);
+  EXPECT_EQ(host(other).parts().catalogue.state().groups.size(), 1u);
+}
+
+// The child does not know the session, and the parent that could recognize the repetition is gone.
+TEST_P(RangeSplits, CommandInDoubtIsNotRepeatedOnTheChildOfARemovedRange) {
+  found_range();
+  Remote& client = add_client(true);
+  ASSERT_EQ(run(client, "x", "add x"), "1");
+  for (const std::uint64_t id : {1, 2, 3})
+    environment().fabric.cut(address_of(id), address_of(200));
+  std::string answer;
+  client.call_for_key(client::RequestKind::command, "x", "add x", 1min,
+                      [&](const Result<std::string>& got) { answer = word_of(got); });
+  run_for(15s);
+  ASSERT_EQ(read(1, 1, "x"), "2");
+  ASSERT_TRUE(split(1, {.child = 2, .key = "m"}));
+  ASSERT_TRUE(remove(1));
+  for (const std::uint64_t id : {1, 2, 3})
+    environment().fabric.heal(address_of(id), address_of(200));
+  ASSERT_TRUE(poll_until([&] { return !answer.empty(); }));
+  EXPECT_EQ(answer, "leadership_lost");
+  EXPECT_EQ(read(1, 2, "x"), "2");
+}
+
+TEST_P(RangeSplits, SplitByHandInsideAPrefixIsRefused) {
+  found(3, [](HostOptions& options) {
+    with_ranges()(options);
+    options.ranges->prefix_bytes = [](std::string_view key) { return key.find('/') + 1; };
+  });
+  ASSERT_TRUE(create(new_range(1)));
+  EXPECT_EQ(code_of(split(1, {.child = 2, .key = "ann/m"})), ErrorCode::invalid);
+  EXPECT_TRUE(split(1, {.child = 2, .key = "bob"}));
+  EXPECT_TRUE(split(1, {.child = 3, .key = "ann/"}));
+}
+
 }  // namespace
 }  // namespace keel::test
