@@ -24,6 +24,12 @@ void SharedNode::defer_commit_notices(bool defers) {
 
 bool SharedNode::take_consumer_activity() { return impl_.jobs().applied_reader.take_activity(); }
 
+std::optional<Error> SharedNode::check_space_for_split(ByteView entry) {
+  std::optional<Error> refusal;
+  impl_.feed([&] { refusal = impl_.jobs().space.check_command(EntryKind::split, entry); });
+  return refusal;
+}
+
 void SharedNode::keep_state_in(StateOnDisk& disk) {
   Jobs& jobs = impl_.jobs();
   jobs.applier.pass_empty_batches();

@@ -22,6 +22,9 @@ class SharedNode {
   // Whether a consumer waits for entries here, or has asked for some since the last call.
   [[nodiscard]] bool take_consumer_activity();
 
+  // Why this leader has no space for the entry of a split.
+  [[nodiscard]] std::optional<Error> check_space_for_split(ByteView entry);
+
   // Replaces the node's regular snapshots by flushes of its machine. Call it before the node's first turn.
   void keep_state_in(StateOnDisk& disk);
   // As LogTrimmer::trim.

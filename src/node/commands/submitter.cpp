@@ -100,7 +100,7 @@ std::optional<Error> Submitter::check(ByteView bytes, const SubmitOptions& submi
     return Error{ErrorCode::wrong_term,
                  fmt::format("the current term is {}, not {}", raft.term().value(), submitted.expected_term->value())};
   }
-  if (waiting() >= options.max_waiting_commands) {
+  if (waiting() >= options.max_waiting_commands && submitted.kind != EntryKind::split) {
     return Error{ErrorCode::overloaded,
                  fmt::format("{} commands are already waiting (max_waiting_commands); try again later",
                              options.max_waiting_commands)};

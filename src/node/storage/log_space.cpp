@@ -37,7 +37,9 @@ std::optional<Error> LogSpace::check_command(EntryKind kind, ByteView command) {
   auto refusal = check_own_space(kind, command);
   if (refusal || shared_ == nullptr) return refusal;
   refusal = shared_->check_command(command.size(), Purpose::other);
-  return refusal ? shared_->check_command(command.size(), purpose_of(kind, command)) : refusal;
+  if (refusal) refusal = shared_->check_command(command.size(), purpose_of(kind, command));
+  // A split is the way out for a group with too much load.
+  return refusal || kind == EntryKind::split ? refusal : shared_->check_backlog();
 }
 
 std::optional<Error> LogSpace::check_own_space(EntryKind kind, ByteView command) {

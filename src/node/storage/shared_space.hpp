@@ -44,6 +44,8 @@ class SharedSpace {
   [[nodiscard]] virtual std::uint64_t cost_of(std::uint64_t bytes) const = 0;
   // Why a leader must not append a command for which it has the free bytes.
   [[nodiscard]] virtual std::optional<Error> check_command(std::uint64_t bytes, Purpose purpose) const = 0;
+  // Why a leader must not append a command until it has replicated more of the earlier ones.
+  [[nodiscard]] virtual std::optional<Error> check_backlog() const = 0;
   // Keeps the space for entries that the node has accepted.
   virtual void reserve(std::uint64_t bytes) = 0;
   virtual void end_turn() = 0;

@@ -178,8 +178,6 @@ std::optional<Error> BudgetedLog::check_voters() const {
 std::optional<Error> BudgetedLog::check_command(std::uint64_t bytes, Purpose purpose) const {
   if (leader() == nullptr) return std::nullopt;
   if (auto refusal = check_voters()) return refusal;
-  if (leader()->uncommitted_bytes >= max_backlog(segment_bytes_))
-    return Error{ErrorCode::overloaded, "too many commands of this group are not committed yet; try again"};
   const std::uint64_t reserve = SpaceBudget::min_free_bytes(segment_bytes_);
   const bool frees_space = purpose != Purpose::other;
   const std::uint64_t kept = purpose == Purpose::deletion ? reserve / 2 : kept_by(purpose, reserve);
@@ -193,6 +191,15 @@ std::optional<Error> BudgetedLog::check_command(std::uint64_t bytes, Purpose pur
   return Error{
       ErrorCode::overloaded,
       "the group's hosts have too little disk space for this command; try again, free disk space, or delete data"};
+}
+
+std::optional<Error> BudgetedLog::check_backlog() const {
+  if (leader() == nullptr) return std::nullopt;
+  if (leader()->uncommitted_bytes >= max_backlog(segment_bytes_))
+    return Error{ErrorCode::overloaded, "too many commands of this group are not committed yet; try again"};
+  if (pace_.holds_back(*raft_))
+    return Error{ErrorCode::overloaded, "this group is slowed down until its new replica has caught up; try again"};
+  return std::nullopt;
 }
 
 void BudgetedLog::reserve(std::uint64_t bytes) {

@@ -8,6 +8,7 @@
 #include "node/state/shared_parts.hpp"
 #include "node/storage/shared_space.hpp"
 #include "server/multi/bridged_stores.hpp"
+#include "server/multi/learner_pace.hpp"
 #include "server/multi/loop_links.hpp"
 
 namespace keel::multi {
@@ -81,6 +82,8 @@ class BudgetedLog final : public LogStore, public SharedLogStore, public SharedS
   [[nodiscard]] std::optional<Error> check_voters() const;
   // This group takes no commands, not even deletions, in so many of the gauge's bytes. It still votes.
   void leave_free(std::uint64_t bytes) { left_free_ = bytes; }
+  // Call on each tick while the group's leader is here, and awake.
+  void pace_learner(Instant now) { pace_.look(*raft_, now); }
 
   Result<Recovered> open() override { return log_.open(); }
   void write(WriteBatch batch, Completion<void> done) override;
@@ -96,6 +99,7 @@ class BudgetedLog final : public LogStore, public SharedLogStore, public SharedS
   [[nodiscard]] std::uint64_t free_bytes() const override;
   [[nodiscard]] std::uint64_t cost_of(std::uint64_t bytes) const override;
   [[nodiscard]] std::optional<Error> check_command(std::uint64_t bytes, Purpose purpose) const override;
+  [[nodiscard]] std::optional<Error> check_backlog() const override;
   void reserve(std::uint64_t bytes) override;
   void end_turn() override;
 
@@ -114,6 +118,7 @@ class BudgetedLog final : public LogStore, public SharedLogStore, public SharedS
   bool needs_other_voters_ = false;
   std::uint64_t reserved_ = 0;
   std::uint64_t left_free_ = 0;
+  LearnerPace pace_;
   Index written_until_;  // the last entry that was given to `log_`
 };
 

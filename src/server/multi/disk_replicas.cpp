@@ -11,9 +11,8 @@ namespace {
 // Flushes begin together, so that a database needs only one.
 constexpr std::uint64_t ticks_between_flushes = 5;
 constexpr std::uint64_t least_log_budget = 32u << 10;
-// A save that has got no piece for this many election timeouts may hang, and no longer keeps others waiting.
-constexpr int patience_with_saves = 30;
-// The same for a snapshot that is being received, whose sender may be dead.
+// A snapshot that has got no piece for this many election timeouts may have a dead sender, and no longer keeps others
+// waiting.
 constexpr int patience_with_senders = 30;
 // A machine whose flush takes this many election timeouts, or fails for so long, may be short of space.
 constexpr int patience_with_flushes = 5;
@@ -31,6 +30,27 @@ void DiskReplicas::Replica::flush(Completion<Index> done) {
   flushed_ = std::move(done);
   if (!unflushed_since_) unflushed_since_ = all_.executor_.now();
   all_.to_flush_.insert(group_.id());
+}
+
+bool DiskReplicas::Replica::admit_snapshot() {
+  return all_.slots_.admit(group_.id(), serves_only_full_hosts(), all_.executor_.now());
+}
+
+// A peer that has lost its state asks for a snapshot itself, and is not among those that lag.
+bool DiskReplicas::Replica::serves_only_full_hosts() const {
+  if (!group_.leads() || !all_.links_.has_full_peer()) return false;
+  bool has_full_one = false;
+  for (const Progress& peer : std::get<Leader>(group_.raft()->role_state()).peers) {
+    if (peer.state != ReplicationState::snapshot || !all_.links_.is_up(peer.id)) continue;
+    if (all_.links_.peers().at(peer.id).capacity < Capacity::only_deletions) return false;
+    has_full_one = true;
+  }
+  return has_full_one;
+}
+
+SnapshotSlots::Use DiskReplicas::Replica::use_of_slot() const {
+  if (node() == nullptr) return {.bytes = 0};
+  return {.bytes = node()->snapshot_bytes(), .reads = group_.machine().snapshot_reads()};
 }
 
 bool DiskReplicas::Replica::is_receiving() const {
@@ -93,7 +113,7 @@ void DiskReplicas::remove(GroupId group) {
   replicas_.erase(group);
   to_flush_.erase(group);
   behind_.erase(group);
-  admitted_.erase(group);
+  slots_.remove(group);
   incoming_.erase(group);
 }
 
@@ -136,7 +156,7 @@ void DiskReplicas::end_loaded_snapshots() {
 
 void DiskReplicas::tick(bool is_short_of_space) {
   budget_.note_use();
-  count_snapshots();
+  slots_.tick(executor_.now(), [this](GroupId id) { return replicas_.at(id)->use_of_slot(); });
   end_loaded_snapshots();
   std::erase_if(behind_, [this](GroupId id) { return !replicas_.at(id)->watch_backlog(); });
   if (++ticks_ % ticks_between_flushes != 0) return;
@@ -152,31 +172,6 @@ void DiskReplicas::trim_if_due(bool is_short_of_space) {
   rounds_to_empty_ = std::max(rounds_to_empty_ - 1, 0);
   for (const auto& [id, replica] : replicas_) {
     if (SharedNode* const node = replica->node()) node->trim_log(is_short_of_space);
-  }
-}
-
-// After a long absence a host needs a snapshot of every group. Without a limit, their leaders would copy all their state
-// into the log at once.
-bool DiskReplicas::admit_snapshot(GroupId group) {
-  const std::uint64_t budget = std::max(options_.log_bytes / options_.threads, least_log_budget);
-  if (saving_ >= max_saving || snapshot_bytes_ >= budget) return false;
-  ++saving_;
-  admitted_.insert_or_assign(group, ProgressWatch(executor_.now()));
-  return true;
-}
-
-void DiskReplicas::count_snapshots() {
-  saving_ = snapshot_bytes_ = 0;
-  const Instant now = executor_.now();
-  for (auto each = admitted_.begin(); each != admitted_.end();) {
-    auto& [id, save] = *each;
-    const Replica& replica = *replicas_.at(id);
-    const std::optional<std::uint64_t> bytes = replica.node() == nullptr ? 0 : replica.node()->snapshot_bytes();
-    if (bytes) save = ProgressWatch(now);
-    const Duration idle = save.idle_time(replica.snapshot_reads(), now);
-    if (!bytes && idle < patience_with_saves * options_.election_timeout) ++saving_;
-    snapshot_bytes_ += bytes.value_or(0);
-    each = bytes == 0u ? admitted_.erase(each) : std::next(each);
   }
 }
 

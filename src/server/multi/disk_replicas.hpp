@@ -9,6 +9,7 @@
 #include "server/multi/disk_budget.hpp"
 #include "server/multi/hosted_group.hpp"
 #include "server/multi/progress_watch.hpp"
+#include "server/multi/snapshot_slots.hpp"
 
 namespace keel::multi {
 
@@ -32,10 +33,9 @@ class TrimRounds {
 // snapshots, and claims the disk space that their machines will need. Lives on that loop.
 class DiskReplicas {
  public:
-  static constexpr std::size_t max_saving = 2;
-
-  DiskReplicas(const HostOptions& options, Executor& executor, TrimRounds& rounds, DiskBudget& budget)
-      : options_(options), executor_(executor), rounds_(rounds), budget_(budget) {}
+  DiskReplicas(const HostOptions& options, Executor& executor, const LoopLinks& links, TrimRounds& rounds,
+               DiskBudget& budget)
+      : options_(options), executor_(executor), links_(links), rounds_(rounds), budget_(budget) {}
 
   [[nodiscard]] bool empty() const { return replicas_.empty(); }
   // `group` has just started, and its machine is Flushable.
@@ -54,7 +54,7 @@ class DiskReplicas {
     Replica(DiskReplicas& all, HostedGroup& group) : all_(all), group_(group) {}
 
     [[nodiscard]] SharedNode* node() const { return group_.raft() == nullptr ? nullptr : group_.shared_node(); }
-    [[nodiscard]] std::uint64_t snapshot_reads() const { return group_.machine().snapshot_reads(); }
+    [[nodiscard]] SnapshotSlots::Use use_of_slot() const;
     [[nodiscard]] bool has_applied() const { return node() != nullptr && group_.raft()->last_applied() > Index(1); }
     [[nodiscard]] bool is_receiving() const;
     [[nodiscard]] std::uint64_t bytes_received() const;
@@ -64,9 +64,11 @@ class DiskReplicas {
     bool watch_backlog();
 
     void flush(Completion<Index> done) override;
-    [[nodiscard]] bool admit_snapshot() override { return all_.admit_snapshot(group_.id()); }
+    [[nodiscard]] bool admit_snapshot() override;
 
    private:
+    [[nodiscard]] bool serves_only_full_hosts() const;
+
     DiskReplicas& all_;
     HostedGroup& group_;
     Completion<Index> flushed_;
@@ -82,22 +84,19 @@ class DiskReplicas {
   };
 
   [[nodiscard]] Incoming& incoming_of(GroupId group);
-  [[nodiscard]] bool admit_snapshot(GroupId group);
-  void count_snapshots();
   void end_loaded_snapshots();
   void trim_if_due(bool is_short_of_space);
 
   const HostOptions& options_;
   Executor& executor_;
+  const LoopLinks& links_;
   TrimRounds& rounds_;
   DiskBudget& budget_;
   std::map<GroupId, Incoming> incoming_;  // the snapshots that were accepted, and are not yet loaded and dropped
   std::map<GroupId, std::shared_ptr<Replica>> replicas_;
   std::set<GroupId> to_flush_;
-  std::set<GroupId> behind_;                   // the replicas whose machines are behind
-  std::map<GroupId, ProgressWatch> admitted_;  // the groups that may have a snapshot for a peer
-  std::size_t saving_ = 0;
-  std::uint64_t snapshot_bytes_ = 0;
+  std::set<GroupId> behind_;  // the replicas whose machines are behind
+  SnapshotSlots slots_{options_};
   std::uint64_t grown_bytes_ = 0;  // not yet counted by `rounds_`
   std::uint64_t round_ = 0;
   int rounds_to_empty_ = 0;  // after so many more, the logs have nothing that was applied so far

@@ -28,7 +28,7 @@ GroupLoop::GroupLoop(const Common& common, Executor& executor, Bridge& bridge, s
               bridge,   common.gauge, peer_space_,
               log_,     turns_,       common.ranges == nullptr ? nullptr : &common.ranges->lane_of(executor)},
       notices_(links_, common.crowd),
-      disk_replicas_(options_, executor, common.trim_rounds, common.disk_budget) {}
+      disk_replicas_(options_, executor, links_, common.trim_rounds, common.disk_budget) {}
 
 void GroupLoop::add(std::shared_ptr<HostedGroup> group) {
   const GroupId id = group->id();
@@ -124,6 +124,7 @@ void GroupLoop::tick(Tick tick) {
     }
     backlog_.look(group);
     if (!group.leads()) continue;
+    group.pace_learner();
     peer_space_.count_backlog(*group.raft());
     if (peer_space_.is_blocked(id, *group.raft(), shared_.executor.now())) group.node()->step_down();
     if (group.leads()) balancer_.look_for_space(group, shared_.gauge.free_bytes(), shared_.executor.now());
@@ -329,7 +330,9 @@ NodeOptions GroupLoop::node_options() {
                             .heartbeat_interval = heartbeat_interval_of_groups(options_)}};
   // The entries in flight when a follower's disk becomes full must fit into that follower's reserve: see SpaceBudget.
   node.raft.max_append_bytes = std::min<std::size_t>(256u << 10, options_.segment_bytes / 8);
-  node.raft.max_uncommitted_bytes = BudgetedLog::max_backlog(options_.segment_bytes) + node.raft.max_entry_bytes;
+  constexpr std::size_t for_a_split = 64u << 10;
+  node.raft.max_uncommitted_bytes =
+      BudgetedLog::max_backlog(options_.segment_bytes) + node.raft.max_entry_bytes + for_a_split;
   node.raft.max_inflight_bytes = 2u << 20;
   node.raft.log_cache_bytes = 1u << 20;
   node.max_forwarded_bytes = node.raft.max_entry_bytes + (1u << 20);

@@ -221,15 +221,12 @@ Result<void> HostedGroup::propose_split(const Origin& child) {
   const auto why = node_->status().not_ready;
   const bool is_full_range = why && why->code == ErrorCode::overloaded && is_range();  // its split needs no space
   if (why && !is_full_range) return std::unexpected(*why);
-  if (auto refusal = std::exchange(refused_split_, std::nullopt); refusal && refusal->first == child.created)
-    return std::unexpected(std::move(refusal->second));
+  const std::string entry = encode_record(child);
+  if (auto no_space = is_range() ? shared_node_->check_space_for_split(bytes_in(entry)) : std::nullopt)
+    return std::unexpected(std::move(*no_space));
   proposed_split_ = child.created;
-  node_->submit(bytes_in(encode_record(child)), {.kind = EntryKind::split, .timeout = CallOptions().timeout},
-                [this, split = child.created](const Result<Applied>& applied) {
-                  proposed_split_ = {};
-                  if (!applied && applied.error().code == ErrorCode::overloaded && is_range())
-                    refused_split_.emplace(split, applied.error());
-                });
+  node_->submit(bytes_in(entry), {.kind = EntryKind::split, .timeout = CallOptions().timeout},
+                [this](const Result<Applied>&) { proposed_split_ = {}; });
   return {};
 }
 

@@ -119,6 +119,10 @@ class HostedGroup final : private Observer {
   void leave_disk_space(std::uint64_t bytes) {
     if (log_) log_->leave_free(bytes);
   }
+  // As BudgetedLog::pace_learner. Requires that this replica leads.
+  void pace_learner() {
+    if (log_) log_->pace_learner(executor().now());
+  }
   // Returns whether the state will stay as it is until the next Listener::on_state_changed.
   bool publish();
   // Call this when the replica has woken.
@@ -129,7 +133,8 @@ class HostedGroup final : private Observer {
   void raise_format(std::uint32_t level);
   // Lets the node find this damage, so that it gets a copy from a peer or saves its state again.
   void repair(const shared::SharedLog::Loss& loss) const;
-  // A leader appends the entry for this split, unless it has done so. Errors: as NodeStatus::not_ready.
+  // A leader appends the entry for this split, unless it has done so. Errors: as NodeStatus::not_ready; `overloaded`
+  // only for lack of disk space.
   [[nodiscard]] Result<void> propose_split(const Origin& child);
   // Answers a client. Requires that `node()` is not null.
   void handle(client::Request request, Completion<client::Answer> done);
@@ -160,9 +165,8 @@ class HostedGroup final : private Observer {
   bool is_published_ = true;            // what `publish` has returned, unless the state has changed since
   Instant next_raise_{};
   Index proposed_split_;  // Origin::created of the split whose entry is submitted and not yet applied
-  std::optional<std::pair<Index, Error>> refused_split_;  // for lack of space; `propose_split` reports it once
-  Index saved_split_;                                     // the last split that has caused a snapshot
-  Error why_stopped_{};                                   // set before `state_` becomes `stopped`
+  Index saved_split_;     // the last split that has caused a snapshot
+  Error why_stopped_{};   // set before `state_` becomes `stopped`
 
   mutable std::mutex mutex_;  // guards `published_` and `leader_work_`
   std::optional<ReplicaState> published_;

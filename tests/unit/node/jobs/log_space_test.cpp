@@ -83,6 +83,7 @@ struct LogInSharedSpace final : LogStore, SharedSpace {
   [[nodiscard]] std::optional<Error> check_command(std::uint64_t /*bytes*/, Purpose /*purpose*/) const override {
     return {};
   }
+  [[nodiscard]] std::optional<Error> check_backlog() const override { return {}; }
   void reserve(std::uint64_t bytes) override { free -= bytes; }
   void end_turn() override {}
 

@@ -176,7 +176,7 @@ TEST_P(RangeDiskSpace, SplitThatFindsNoSpaceIsRefusedAndHoldsUpNoMove) {
   const auto refused = split(1, {.child = 2, .key = "a2"}, 4);
   ASSERT_FALSE(refused);
   EXPECT_EQ(refused.error().code, ErrorCode::overloaded) << refused.error().message;
-  EXPECT_FALSE(is_changing());
+  EXPECT_TRUE(poll_until([this] { return !is_changing(); }, 1s));
 }
 
 // The others trim their logs at once, so host 3 needs snapshots before it can free anything.

@@ -1,0 +1,120 @@
+// Ranges under a load that never pauses.
+#include "virtual_large_ranges.hpp"
+
+namespace keel::test {
+namespace {
+
+class RangesUnderLoad : public LargeRangesTest {
+ protected:
+  ~RangesUnderLoad() override {
+    is_loading_ = false;
+    kill_all();
+  }
+
+  // More bytes are on their way than a group's backlog takes, and the disks set the pace. Ten keys are overwritten.
+  void saturate() {
+    for (std::uint64_t id = 1; id <= size(); ++id)
+      disk(id).slow_down(50ms);
+    for (int clients = 0; clients < 4; ++clients) {
+      Remote& client = add_client(true);
+      for (int writer = 0; writer < 4; ++writer)
+        keep_writing(client);
+    }
+    run_for(10s);
+  }
+  // One small command at each interval, whatever the answers are.
+  void keep_busy(std::uint64_t group) {
+    if (!is_loading_) return;
+    const std::string command = fmt::format("set {} {}", key_of(group), std::string(100, 'v'));
+    if (const std::uint64_t leader = leader_of(group); leader != 0)
+      begin_add(leader, group, command, 5s, [](const Result<std::string>&) {});
+    later(90ms, [this, group] { keep_busy(group); });
+  }
+  std::uint64_t commands_within(Duration time) {
+    const std::uint64_t before = written_;
+    run_for(time);
+    return written_ - before;
+  }
+  [[nodiscard]] std::uint64_t failures() const { return failed_; }
+
+ private:
+  void keep_writing(Remote& client) {
+    if (!is_loading_) return;
+    const std::string key = key_of(sent_++ % 10);
+    client.call_for_key(client::RequestKind::command, key, fmt::format("set {} {}", key, std::string(8000, 'v')), 1min,
+                        [this, &client](const Result<std::string>& done) {
+                          if (!is_loading_) return;
+                          ++(done ? written_ : failed_);
+                          later(100us, [this, &client] { keep_writing(client); });
+                        });
+  }
+
+  bool is_loading_ = true;
+  std::uint64_t sent_ = 0;
+  std::uint64_t written_ = 0;
+  std::uint64_t failed_ = 0;
+};
+INSTANTIATE_TEST_SUITE_P(Threads, RangesUnderLoad, testing::Values(std::size_t{1}, std::size_t{3}));
+
+TEST_P(RangesUnderLoad, SplitDoesNotWaitForTheBacklog) {
+  found_range();
+  saturate();
+  for (const std::uint64_t child : {9, 8, 7}) {
+    const auto made = split(1, {.child = child, .key = key_of(child)});
+    EXPECT_TRUE(made) << made.error().message;
+  }
+  EXPECT_EQ(failures(), 0u);
+}
+
+TEST_P(RangesUnderLoad, MoveEndsAndTheGroupRegainsItsSpeed) {
+  found_range(4);
+  saturate();
+  const std::uint64_t usual = commands_within(10s);
+  const auto moved = move(1, {3, 4}, 1min);
+  ASSERT_TRUE(moved) << moved.error().message;
+  EXPECT_GT(commands_within(10s), usual * 3 / 4);
+  EXPECT_EQ(failures(), 0u);
+}
+
+TEST_P(RangesUnderLoad, GroupDoesNotWaitForASlowOrHungTarget) {
+  found_range(4);
+  saturate();
+  const std::uint64_t usual = commands_within(10s);
+  disk(4).slow_down(400ms);
+  begin_move(1, {3, 4});
+  for (int round = 0; round < 6; ++round) {
+    disk(4).hang(round == 5);
+    EXPECT_GT(commands_within(10s), usual / 2) << round;
+  }
+}
+
+TEST_P(RangesUnderLoad, TimersChecksAndBackupsGetTheirTurn) {
+  found_range();
+  ASSERT_EQ(run(1, 1, "timer t 5"), "");
+  saturate();
+  EXPECT_EQ(read(1, 1, "t"), "1");
+  EXPECT_EQ(verify_range(*this, leader_of(1), 1), CheckOutcome::equal);
+  const auto saved = back_up(1, 1, {});
+  EXPECT_TRUE(saved) << saved.error().message;
+}
+
+// Host 3 needs snapshots of the busy ranges again and again, and reads none.
+TEST_P(RangesUnderLoad, SnapshotsForAFullHostHoldUpNoMove) {
+  constexpr std::uint64_t busy = 8;
+  found(4, with_ranges());
+  for (std::uint64_t group = 1; group <= busy + 1; ++group) {
+    ASSERT_TRUE(create(new_range(group, {key_of(group), key_of(group + 1)}, {1, 2, 3})));
+    fill_range(1, group, key_of(group), 3);
+  }
+  outlast_log(1, busy + 1, key_of(busy + 1));
+  for (std::uint64_t group = 1; group <= busy; ++group)
+    keep_busy(group);
+  for (int round = 0; round < 5; ++round, run_for(2s))
+    leave_free(3, 60'000);
+  run_for(20s);
+  const auto moved = move(busy + 1, {3, 4}, 8s);
+  EXPECT_TRUE(moved) << moved.error().message;
+}
+
+}  // namespace
+}  // namespace keel::test
