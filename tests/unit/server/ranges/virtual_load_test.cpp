@@ -70,6 +70,7 @@ TEST_P(RangesUnderLoad, MoveEndsAndTheGroupRegainsItsSpeed) {
   found_range(4);
   saturate();
   const std::uint64_t usual = commands_within(10s);
+  disk(4).slow_down(80ms);  // a little slower than the voters
   const auto moved = move(1, {3, 4}, 1min);
   ASSERT_TRUE(moved) << moved.error().message;
   EXPECT_GT(commands_within(10s), usual * 3 / 4);
