@@ -156,6 +156,9 @@ class RangeRun : public RangeSite {
     heal();
     await_no([&] {
       may_stop_.try_emplace(id, disk(id).troubles().full);
+      for (const std::uint64_t other : alive_) {
+        if (other != id && !runs(other)) revive(other);  // an earlier fault may stop a host only now
+      }
       const std::uint64_t through = any_running();
       const std::string reply =
           through == id ? "no answer" : ask(through, "/members", fmt::format(R"({{"changes":"{} none"}})", id));
