@@ -29,7 +29,8 @@ constexpr std::string_view fast_commands =
     "keel|applied keel|get keel|read lastsave llen lpop lpush lpushx mget multi persist pexpire pexpireat pexpiretime "
     "ping pttl quit readonly readwrite renamenx reset rpop rpush rpushx sadd scard select setnx sismember smismember "
     "smove spop srem strlen touch ttl type unlink unwatch watch zadd zcard zcount zincrby zlexcount zmscore zpopmax "
-    "zpopmin zrank zrem zrevrank zscore";
+    "zpopmin zrank zrem zrevrank zscore xack xadd xautoclaim xclaim xdel xlen xsetid";
+constexpr std::string_view blocking_commands = "xread xreadgroup";
 // A server command is for administrators unless it is listed here, so a new command cannot be open to all by mistake.
 constexpr std::string_view harmless_server_commands =
     "acl|cat acl|genpass acl|help acl|whoami config|help info keel|applied keel|help keel|status";
@@ -39,7 +40,7 @@ constexpr std::string_view other_connection_commands = "asking keel|read readonl
 
 constexpr std::string_view shows_no_value =
     "exists hexists hlen hstrlen llen object|encoding object|freq object|idletime object|refcount scard sismember "
-    "strlen touch type watch zcard";
+    "strlen touch type watch xlen zcard";
 constexpr std::string_view reads_what_it_writes =
     "decr decrby getdel getex getset hincrby hincrbyfloat incr incrby incrbyfloat lmove lpop rename renamenx rpop "
     "rpoplpush setbit smove spop zincrby zpopmax zpopmin";
@@ -55,9 +56,8 @@ constexpr std::string_view only_in_redis =
     "georadiusbymember_ro geosearch geosearchstore latency lmpop lolwut memory migrate module monitor move pfadd "
     "pfcount pfdebug pfmerge pfselftest psubscribe psync publish pubsub punsubscribe replconf replicaof restore "
     "restore-asking role script shutdown slaveof slowlog sort sort_ro spublish ssubscribe subscribe sunsubscribe "
-    "swapdb sync time unsubscribe wait waitaof xack xadd xautoclaim xclaim xdel xgroup xinfo xlen xpending xrange "
-    "xread xreadgroup xrevrange xsetid xtrim zdiff zdiffstore zinter zintercard zinterstore zmpop zrangestore zunion "
-    "zunionstore";
+    "swapdb sync time unsubscribe wait waitaof "
+    "zdiff zdiffstore zinter zintercard zinterstore zmpop zrangestore zunion zunionstore";
 
 bool is_listed(std::string_view name, std::string_view list) {
   if (name.empty() || name.contains(' ')) return false;
@@ -89,6 +89,7 @@ Categories categories_of(const CommandSpec& command) {
   add(is_listed(command.name, fast_commands) ? "fast" : "slow");
   if (command.is_read() || command.name == "keel|get") add("read");
   if (command.is_write()) add("write");
+  if (is_listed(command.name, blocking_commands)) add("blocking");
   if (is_admin) add("admin");
   if (is_admin || is_listed(command.name, other_dangerous_commands)) add("dangerous");
   return categories;
@@ -139,6 +140,7 @@ bool is_only_in_redis(std::string_view name) {
 KeyUses key_uses_of(const CommandSpec& command, Args args) {
   using enum KeyUse;
   if (!command.is_write()) return is_listed(command.name, shows_no_value) ? KeyUses{any, any} : KeyUses{read, read};
+  if (command.name == "xreadgroup") return {read, read};
   if (command.cost == Cost::copies) return {read, write};
   if (command.cost == Cost::stores_union || command.cost == Cost::stores_intersection) return {write, read};
   return {is_listed(command.name, reads_what_it_writes) || is_set_with_get(command, args) ? both : write, write};

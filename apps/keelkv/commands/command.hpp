@@ -5,6 +5,7 @@
 #include <span>
 #include <string_view>
 #include <variant>
+#include <vector>
 
 #include "keelkv/data/letter_case.hpp"
 #include "keelkv/data/numbers.hpp"
@@ -40,6 +41,8 @@ struct KeyPositions {
   int last = 0;
   int step = 0;
   int counted_by = 0;  // if not 0: the argument that holds the number of keys that follow it
+  // If not null: finds the keys, which the numbers above cannot describe. The number of `args` is valid.
+  std::vector<std::string_view> (*find)(Args args) = nullptr;
 };
 
 inline constexpr KeyPositions one_key{1, 1, 1};
@@ -65,6 +68,13 @@ enum class Cost : std::uint8_t {
   aligns,              // LCS
 };
 
+// The costs of a command that works them out itself, by the rules of `growth_of` and `steps_of` in cost.hpp.
+struct CostEstimate {
+  std::uint64_t growth = 0;
+  std::uint64_t steps = 0;  // besides those for the growth
+};
+using CostEstimator = CostEstimate (*)(const KvStore& store, Args args);
+
 // One row of the command table. A container such as CLIENT has subcommands, and its handler is never called.
 struct CommandSpec {
   std::string_view name;  // lower case; a subcommand's is "client|id"
@@ -78,12 +88,13 @@ struct CommandSpec {
   // The state machine version that introduced the command or its newest argument. Give a new command or argument the
   // next number: the command is then refused until every member has that version.
   std::uint32_t since = 1;
+  CostEstimator estimate = nullptr;  // if not null, it replaces the figures that `cost` would give
 
   [[nodiscard]] bool takes(std::size_t args) const {
     const auto wanted = static_cast<std::size_t>(arity < 0 ? -arity : arity);
     return arity < 0 ? args >= wanted : args == wanted;
   }
-  [[nodiscard]] bool has_keys() const { return keys.first > 0 || keys.counted_by > 0; }
+  [[nodiscard]] bool has_keys() const { return keys.first > 0 || keys.counted_by > 0 || keys.find != nullptr; }
   [[nodiscard]] bool is_write() const { return std::holds_alternative<WriteHandler>(handler); }
   [[nodiscard]] bool is_read() const { return std::holds_alternative<ReadHandler>(handler); }
   [[nodiscard]] bool is_plain() const { return std::holds_alternative<PlainHandler>(handler); }
@@ -91,6 +102,13 @@ struct CommandSpec {
   [[nodiscard]] bool is_unwatch() const { return handler == CommandHandler(TransactionStep::unwatch); }
   [[nodiscard]] bool fits_transaction() const { return is_write() || is_read() || is_plain() || is_unwatch(); }
 };
+
+// The row of a command that came with version 2 of the state machine.
+[[nodiscard]] constexpr CommandSpec since_2(CommandSpec command, CostEstimator estimate = nullptr) {
+  command.since = 2;
+  command.estimate = estimate;
+  return command;
+}
 
 // The Redis version whose commands, replies and error texts keelkv follows.
 inline constexpr std::string_view redis_version = "7.2.0";

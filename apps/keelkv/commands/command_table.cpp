@@ -84,6 +84,10 @@ CommandTable::CommandTable() {
         server_commands(),     persistence_commands(), introspection_commands(), keel_commands()}) {
     add(commands);
   }
+  for (const auto commands : {stream_entry_commands(), stream_read_commands(), stream_group_commands(),
+                              stream_pending_commands(), stream_info_commands()}) {
+    add(commands);
+  }
   std::ranges::sort(ordered_, {}, &CommandSpec::name);
 }
 
@@ -128,6 +132,7 @@ std::variant<const CommandSpec*, CommandTable::Unknown> CommandTable::resolve(Ar
 }
 
 std::vector<std::string_view> keys_of(const CommandSpec& command, Args args) {
+  if (command.keys.find != nullptr) return command.keys.find(args);
   const auto size = static_cast<std::int64_t>(args.size());
   KeyPositions keys = command.keys;
   if (keys.counted_by > 0) {

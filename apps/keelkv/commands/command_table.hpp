@@ -66,6 +66,12 @@ std::span<const CommandSpec> sorted_set_commands();
 std::span<const CommandSpec> sorted_range_commands();
 std::span<const CommandSpec> introspection_commands();
 
+std::span<const CommandSpec> stream_entry_commands();
+std::span<const CommandSpec> stream_read_commands();
+std::span<const CommandSpec> stream_group_commands();
+std::span<const CommandSpec> stream_pending_commands();
+std::span<const CommandSpec> stream_info_commands();
+
 std::span<const CommandSpec> transaction_commands();
 std::span<const CommandSpec> connection_commands();
 std::span<const CommandSpec> client_commands();

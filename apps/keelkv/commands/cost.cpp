@@ -97,6 +97,7 @@ std::uint64_t least(const KvStore& store, std::span<const std::string_view> keys
 }  // namespace
 
 std::uint64_t growth_of(const CommandSpec& command, Args args, const KvStore& store) {
+  if (command.estimate != nullptr) return command.estimate(store, args).growth;
   switch (command.cost) {
     case Cost::frees:
     case Cost::renames:
@@ -117,6 +118,10 @@ bool fits_memory(std::uint64_t growth, const KvStore& store, std::uint64_t max_m
 }
 
 std::uint64_t steps_of(const CommandSpec& command, Args args, const KvStore& store) {
+  if (command.estimate != nullptr) {
+    const CostEstimate estimate = command.estimate(store, args);
+    return 1 + estimate.growth / bytes_in_a_step + estimate.steps;
+  }
   const std::uint64_t made = 1 + growth_of(command, args, store) / bytes_in_a_step;
   switch (command.cost) {
     case Cost::searches:
@@ -141,6 +146,8 @@ AdmissionCost admission_cost_of(const CommandSpec& command, Args args, const KvS
   // empty.
   constexpr std::uint64_t least_steps = 1u << 15;
   const std::uint64_t growth = command.is_write() ? growth_of(command, args, store) : 0;
+  if (command.estimate != nullptr && command.cost == Cost::arguments)
+    return {.growth = growth, .steps = steps_of(command, args, store)};
   switch (command.cost) {
     case Cost::arguments:
     case Cost::frees: return {.growth = growth};

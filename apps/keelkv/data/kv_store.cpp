@@ -101,11 +101,15 @@ void KvStore::subtract_from_totals(std::uint64_t key_hash, const Entry& entry) {
   keys_.before_change(entry);
   hash_ -= share(key_hash, entry.second.value);
   contents_ -= entry.first.size() + memory_of(entry.second.value.value);
+  if (const auto* stream = value_as<StreamValue>(entry.second.value.value))
+    consumer_memory_ -= stream->consumer_memory();
 }
 
 void KvStore::add_to_totals(std::uint64_t key_hash, const Entry& entry) {
   hash_ += share(key_hash, entry.second.value);
   contents_ += entry.first.size() + memory_of(entry.second.value.value);
+  if (const auto* stream = value_as<StreamValue>(entry.second.value.value))
+    consumer_memory_ += stream->consumer_memory();
 }
 
 // Finds or creates the key's entry, leaves it out of the store's hash and memory count, and marks it as changed now.
@@ -197,6 +201,7 @@ void KvStore::clear() {
   cleared_ = index_;
   hash_ = 0;
   contents_ = 0;
+  consumer_memory_ = 0;
 }
 
 std::uint64_t KvStore::memory() const {

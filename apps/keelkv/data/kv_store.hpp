@@ -107,6 +107,10 @@ class KvStore {
   [[nodiscard]] std::uint64_t hash() const { return hash_; }
   // Estimated memory use in bytes. It depends only on the current contents, so it is the same on every node.
   [[nodiscard]] std::uint64_t memory() const;
+  // The share of the streams' consumers and their pending entries in `memory`.
+  [[nodiscard]] std::uint64_t consumer_memory() const { return consumer_memory_; }
+  // Whether a read can depend on the time: through an expiry, or a consumer's idle time.
+  [[nodiscard]] bool depends_on_time() const { return !expiries_.empty() || consumer_memory_ > 0; }
 
  private:
   template <class T>
@@ -138,6 +142,7 @@ class KvStore {
   std::unique_ptr<ClearedKeys> cleared_keys_;
   std::uint64_t hash_ = 0;
   std::uint64_t contents_ = 0;  // bytes of keys and values in memory
+  std::uint64_t consumer_memory_ = 0;
   // For each hash slot, the index at which a key was last removed. Empty until the first removal.
   static constexpr std::size_t removal_places = 1u << 16;
   std::vector<Index> removed_;

@@ -108,11 +108,13 @@ KvValue copy_of(const HashValue& value) {
   return copy;
 }
 
+KvValue copy_of(const StreamValue& value) { return value.copy(); }
+
 }  // namespace
 
 std::string_view type_name(const KvValue& value) {
-  static constexpr std::array<std::string_view, std::variant_size_v<KvValue>> names = {"string", "list", "set", "zset",
-                                                                                       "hash"};
+  static constexpr std::array<std::string_view, std::variant_size_v<KvValue>> names = {"string", "list", "set",
+                                                                                       "zset",   "hash", "stream"};
   return names[value.index()];
 }
 
@@ -122,7 +124,9 @@ std::uint64_t hash_of(const KvValue& value) {
 
 std::size_t memory_of(const KvValue& value) {
   return with_contents(value, [](const auto& contents) {
-    if constexpr (requires { contents.size(); }) {
+    if constexpr (requires { contents.memory(); }) {
+      return collection_overhead + contents.memory();
+    } else if constexpr (requires { contents.size(); }) {
       return collection_overhead + contents.bytes() + contents.size() * overhead_of(contents);
     } else {
       return contents.bytes();
@@ -207,6 +211,8 @@ std::string_view name_of(const HashValue& value) {
   };
   return all_short(value.size(), is_short) ? "listpack" : "hashtable";
 }
+
+std::string_view name_of(const StreamValue&) { return "stream"; }
 
 }  // namespace
 

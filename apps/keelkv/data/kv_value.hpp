@@ -11,6 +11,7 @@
 #include "keel/base/ids.hpp"
 #include "keelkv/data/collections.hpp"
 #include "keelkv/data/scan_map.hpp"
+#include "keelkv/data/stream_value.hpp"
 #include "keelkv/namespace.hpp"
 
 namespace keelkv {
@@ -35,7 +36,7 @@ class StringValue {
 
 // The value of a key. Strings, the most frequent type, are stored inline.
 using KvValue = std::variant<StringValue, std::unique_ptr<ListValue>, std::unique_ptr<SetValue>,
-                             std::unique_ptr<SortedSetValue>, std::unique_ptr<HashValue>>;
+                             std::unique_ptr<SortedSetValue>, std::unique_ptr<HashValue>, std::unique_ptr<StreamValue>>;
 
 // Null if the value is of another type. `Value` is KvValue, const or not.
 template <class T, class Value>
@@ -66,7 +67,7 @@ template <class T>
 [[nodiscard]] std::size_t memory_of(const KvValue& value);
 // The number of elements of a collection; 1 for a string.
 [[nodiscard]] std::size_t elements_of(const KvValue& value);
-// True for a collection without elements. An empty string is a valid value.
+// True for a collection without elements. An empty string or stream is a valid value.
 [[nodiscard]] bool is_empty(const KvValue& value);
 [[nodiscard]] KvValue copy_of(const KvValue& value);
 

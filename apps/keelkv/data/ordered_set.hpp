@@ -10,5 +10,9 @@ namespace keelkv {
 template <class T>
 using OrderedSet = __gnu_pbds::tree<T, __gnu_pbds::null_type, std::less<T>, __gnu_pbds::rb_tree_tag,
                                     __gnu_pbds::tree_order_statistics_node_update>;
+// The same for a map.
+template <class Key, class T>
+using RankedMap =
+    __gnu_pbds::tree<Key, T, std::less<Key>, __gnu_pbds::rb_tree_tag, __gnu_pbds::tree_order_statistics_node_update>;
 
 }  // namespace keelkv

@@ -7,6 +7,7 @@
 #include "keelkv/data/change_observer.hpp"
 #include "keelkv/data/fields.hpp"
 #include "keelkv/data/snapshot_format.hpp"
+#include "keelkv/data/stream_records.hpp"
 
 namespace keelkv {
 
@@ -37,7 +38,7 @@ void RowReader::keep(std::uint64_t position) {
 
 namespace {
 
-using NoReader = std::unique_ptr<RowReader>;
+using NoReader = std::unique_ptr<RecordReader>;
 
 NoReader write_record(const SetValue::Members::Element& member, std::string& out) {
   const Record record(out);
@@ -59,7 +60,7 @@ NoReader write_record(const HashValue::Fields::Element& field, std::string& out)
   return nullptr;
 }
 
-std::unique_ptr<RowReader> write_record(const Keys::Element& key, std::string& out);
+std::unique_ptr<RecordReader> write_record(const Keys::Element& key, std::string& out);
 
 template <class Map>
 class MapReader final : public RowReader, ChangeObserver<typename Map::Row> {
@@ -81,7 +82,7 @@ class MapReader final : public RowReader, ChangeObserver<typename Map::Row> {
     map_ = nullptr;
     row_ = std::move(elements);
   }
-  std::unique_ptr<RowReader> write(std::uint64_t position, std::string& out) override {
+  std::unique_ptr<RecordReader> write(std::uint64_t position, std::string& out) override {
     return write_record(map_ != nullptr ? map_->at(position) : *row_[position], out);
   }
 
@@ -106,7 +107,7 @@ class ListReader final : public RowReader, ChangeObserver<std::deque<ListValue::
     list_ = nullptr;
     elements_ = std::move(elements);
   }
-  std::unique_ptr<RowReader> write(std::uint64_t position, std::string& out) override {
+  std::unique_ptr<RecordReader> write(std::uint64_t position, std::string& out) override {
     const Record record(out);
     const std::uint64_t place = begin_ + position;
     out += list_ != nullptr ? list_->elements()[place - list_->first()].text : elements_[place - first_].text;
@@ -119,19 +120,20 @@ class ListReader final : public RowReader, ChangeObserver<std::deque<ListValue::
   std::uint64_t first_ = 0;                  // the place of the front of `elements_`
 };
 
-std::unique_ptr<RowReader> reader_of(const std::unique_ptr<ListValue>& list) {
+std::unique_ptr<RecordReader> reader_of(const std::unique_ptr<ListValue>& list) {
   return std::make_unique<ListReader>(*list);
 }
-std::unique_ptr<RowReader> reader_of(const std::unique_ptr<SetValue>& set) {
+std::unique_ptr<RecordReader> reader_of(const std::unique_ptr<SetValue>& set) {
   return std::make_unique<MapReader<SetValue::Members>>(set->members());
 }
-std::unique_ptr<RowReader> reader_of(const std::unique_ptr<SortedSetValue>& set) {
+std::unique_ptr<RecordReader> reader_of(const std::unique_ptr<SortedSetValue>& set) {
   return std::make_unique<MapReader<SortedSetValue::Members>>(set->members());
 }
-std::unique_ptr<RowReader> reader_of(const std::unique_ptr<HashValue>& hash) {
+std::unique_ptr<RecordReader> reader_of(const std::unique_ptr<HashValue>& hash) {
   return std::make_unique<MapReader<HashValue::Fields>>(hash->fields());
 }
-std::unique_ptr<RowReader> reader_of(const StringValue&) { return nullptr; }
+std::unique_ptr<RecordReader> reader_of(const std::unique_ptr<StreamValue>& stream) { return read_stream(*stream); }
+std::unique_ptr<RecordReader> reader_of(const StringValue&) { return nullptr; }
 
 void write_key(const Keys::Element& key, std::string& out) {
   const Record record(out);
@@ -142,13 +144,15 @@ void write_key(const Keys::Element& key, std::string& out) {
   append_text(out, key.first);
   if (const auto* const string = value_as<StringValue>(value)) {
     out += string->text();
+  } else if (const auto* const stream = value_as<StreamValue>(value)) {
+    append_stream_head(*stream, out);
   } else {
     append_number(out, elements_of(value));
     if (const auto* const list = value_as<ListValue>(value)) append_number(out, list->first());
   }
 }
 
-std::unique_ptr<RowReader> write_record(const Keys::Element& key, std::string& out) {
+std::unique_ptr<RecordReader> write_record(const Keys::Element& key, std::string& out) {
   write_key(key, out);
   const KvValue& value = key.second.value.value;
   if (std::holds_alternative<StringValue>(value)) return nullptr;

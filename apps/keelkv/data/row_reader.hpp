@@ -6,6 +6,7 @@
 #include <unordered_map>
 
 #include "keelkv/data/kv_value.hpp"
+#include "keelkv/data/record_reader.hpp"
 
 namespace keelkv {
 
@@ -19,16 +20,11 @@ namespace keelkv {
 // A large collection among the elements gets a reader of its own when it is about to change, or when its turn comes. So
 // a change copies what it changes, as much again if it removes, and at most `copied_at_once` bytes or one string (8
 // MiB) besides; only changes in the middle of a list, which take time in proportion to the list anyway, copy all of it.
-class RowReader {
+class RowReader : public RecordReader {
  public:
   static constexpr std::size_t copied_at_once = 1u << 16;
 
-  RowReader(const RowReader&) = delete;
-  RowReader& operator=(const RowReader&) = delete;
-  virtual ~RowReader() = default;
-
-  // Appends the next record to `out`. False if there are no more.
-  bool next(std::string& out);
+  bool next(std::string& out) final;
 
  protected:
   explicit RowReader(std::uint64_t count) : count_(count) {}
@@ -37,16 +33,16 @@ class RowReader {
  private:
   // Appends the record of the element that is now at the position. Returns a reader for the element's nested records,
   // if any.
-  virtual std::unique_ptr<RowReader> write(std::uint64_t position, std::string& out) = 0;
+  virtual std::unique_ptr<RecordReader> write(std::uint64_t position, std::string& out) = 0;
 
   struct Kept {
     std::string record;
-    std::unique_ptr<RowReader> inner;
+    std::unique_ptr<RecordReader> inner;
   };
 
   std::uint64_t position_ = 0;  // of the next element
   std::uint64_t count_;
-  std::unique_ptr<RowReader> inner_;  // reads the elements of the last element returned
+  std::unique_ptr<RecordReader> inner_;  // reads the elements of the last element returned
   std::unordered_map<std::uint64_t, Kept> kept_;
 };
 

@@ -14,7 +14,7 @@ namespace keelkv::snapshot_format {
 //   for each key   its kind, expiry (0: none), last change, and name; then, for a string, the value, and for a collection
 //                  the number of elements; for a list also its first element's place
 //     elements     a record for each: an element or member; a score (8 bytes, little-endian) and a member; a field's
-//                  name and value
+//                  name and value. Streams are described in stream_records.hpp
 //   the end        kind 0, and the number of keys
 //
 // Keys and elements are in the order of their positions, which is the same on every node, and so are all bytes. Numbers
@@ -23,7 +23,7 @@ inline constexpr std::string_view head = "keelkv snapshot";
 inline constexpr std::uint64_t version = 1;
 
 // What a record after the history is. A key's kind is its value's position in KvValue, plus 1.
-enum class Kind : std::uint8_t { end = 0, string = 1, list = 2, set = 3, sorted_set = 4, hash = 5 };
+enum class Kind : std::uint8_t { end = 0, string = 1, list = 2, set = 3, sorted_set = 4, hash = 5, stream = 6 };
 
 inline constexpr std::size_t size_bytes = 4;
 // A larger record is damaged: names and values come from log entries, which are smaller.

@@ -24,6 +24,7 @@ std::unexpected<Error> damaged(std::string message) { return fail(ErrorCode::cor
 // Each `add` returns false if the record is invalid, or duplicates a member or field.
 
 bool add(StringValue&, std::string_view) { return false; }
+bool add(std::unique_ptr<StreamValue>&, std::string_view) { return false; }
 
 bool add(std::unique_ptr<ListValue>& list, std::string_view record) {
   list->push_back(ListValue::Element(record));
@@ -108,6 +109,7 @@ Result<void> SnapshotLoader::take_key(std::string_view record) {
     key().value = std::move(text);
     return key_complete();
   }
+  if (*kind == static_cast<std::uint64_t>(Kind::stream)) return begin_stream(record);
   return begin_collection(*kind, record);
 }
 
@@ -131,6 +133,19 @@ Result<void> SnapshotLoader::take_element(std::string_view record) {
   if (!std::visit([&](auto& value) { return add(value, record); }, key().value))
     return damaged("an element is invalid or repeated");
   return --missing_ == 0 ? key_complete() : Result<void>();
+}
+
+Result<void> SnapshotLoader::begin_stream(std::string_view record) {
+  key().value = std::make_unique<StreamValue>();
+  stream_.emplace(*value_as<StreamValue>(key().value));
+  if (!stream_->take_head(record)) return damaged("the head of a stream is invalid");
+  step_ = &SnapshotLoader::take_stream_part;
+  return stream_->is_complete() ? key_complete() : Result<void>();
+}
+
+Result<void> SnapshotLoader::take_stream_part(std::string_view record) {
+  if (!stream_->take(record)) return damaged("a part of a stream is invalid or repeated");
+  return stream_->is_complete() ? key_complete() : Result<void>();
 }
 
 Result<void> SnapshotLoader::key_complete() {

@@ -3,12 +3,14 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 
 #include "keel/base/error.hpp"
 #include "keel/base/payload.hpp"
 #include "keelkv/data/kv_store.hpp"
+#include "keelkv/data/stream_records.hpp"
 #include "keelkv/namespace.hpp"
 
 namespace keelkv {
@@ -32,6 +34,8 @@ class SnapshotLoader {
   Result<void> take_key(std::string_view record);
   Result<void> begin_collection(std::uint64_t kind, std::string_view record);
   Result<void> take_element(std::string_view record);
+  Result<void> begin_stream(std::string_view record);
+  Result<void> take_stream_part(std::string_view record);
   Result<void> take_nothing(std::string_view record);
   Result<void> key_complete();
   Result<void> add_keys();
@@ -53,7 +57,8 @@ class SnapshotLoader {
   // table.
   std::array<Key, 32> keys_;
   std::size_t complete_ = 0;
-  std::uint64_t missing_ = 0;  // elements of the current key that are still to be read
+  std::uint64_t missing_ = 0;           // elements of the current key that are still to be read
+  std::optional<StreamLoader> stream_;  // loads the current key if it is a stream
 };
 
 }  // namespace keelkv

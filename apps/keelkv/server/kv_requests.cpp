@@ -196,7 +196,7 @@ bool KvConnection::read(ReadHandler handler, RespWriter& reply) {
   }
   const KvStore& store = server_.machine().store();
   // A local read contacts no other node, so keys expire only by the log's time.
-  const bool by_clock = store.expiring() > 0 && !time_committed_ && session_.reads.level != ReadLevel::local;
+  const bool by_clock = store.depends_on_time() && !time_committed_ && session_.reads.level != ReadLevel::local;
   KvView view(store, by_clock ? server_.read_clock().now() : store.now(), server_.counters().requests);
   const std::size_t before = output_.size();
   handler(view, parser_.args(), reply);

@@ -14,6 +14,8 @@ import sys
 import tempfile
 import time
 
+import stream_grammar
+
 # As Redis's documentation writes it; lower-case words are from WORDS, `...` is one to three times, `[]` may be left out.
 GRAMMAR = """
 SET string value [NX|XX] [EX ttl|PX ttl|EXAT far|PXAT far-ms|KEEPTTL] [GET]
@@ -191,12 +193,14 @@ WORDS = {  # how it is mostly, and now and then
     "pattern": (["*", "k*", "[h-l][1-3]", "?1", "[^k]*", "k\\1"], []),
     "type": (["string", "list", "hash", "set", "zset"], ["nosuch"]),
 }
+WORDS.update(stream_grammar.WORDS)
 # Redis promises no order.
 UNORDERED = {"smembers", "sinter", "sunion", "sdiff", "hkeys", "hvals", "keys", "spop", "srandmember", "scan", "sscan",
              "hrandfield", "zrandmember"}
 PAIRS = {"hgetall", "hscan", "zscan"}
 # With a word more or less these are left to chance, or 7.0 does otherwise.
 FIXED_SIZE = {"select", "zrank", "zrevrank", "hrandfield", "zrandmember", "srandmember", "spop", "lrem", "nosuch"}
+FIXED_SIZE |= stream_grammar.FIXED_SIZE
 
 
 class Grammar:
@@ -365,6 +369,8 @@ def same(command, ours, theirs):
     name = command[0].decode().lower()
     if excused(name, ours, theirs):
         return True
+    if name.startswith("x"):
+        return stream_grammar.comparable(command, ours) == stream_grammar.comparable(command, theirs)
     if ours[0] == "-" or theirs[0] == "-":
         return ours == theirs
     return in_order(command, plain(ours)) == in_order(command, plain(theirs))
@@ -443,12 +449,13 @@ def start_redis(folder):
 
 def main():
     port, first, count = (int(word) for word in (sys.argv[1:] + ["1", "50"][len(sys.argv) - 2:]))
-    grammar = Grammar(GRAMMAR)
+    grammars = [Grammar(GRAMMAR), Grammar(stream_grammar.GRAMMAR)]
     with tempfile.TemporaryDirectory() as folder:
         server, path = start_redis(folder)
         addresses = [("127.0.0.1", port), path]
         try:
-            differ = [seed for seed in range(first, first + count) if not compare(addresses, grammar, seed)]
+            differ = [seed for seed in range(first, first + count)
+                      if not all(compare(addresses, grammar, seed) for grammar in grammars)]
         finally:
             server.kill()
             server.wait()

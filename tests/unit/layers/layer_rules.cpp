@@ -57,8 +57,9 @@ const std::map<std::string, LayerNames> built_on = {
     {"keelkv/data", {"keelkv", "port"}},
     {"keelkv/resp", {"keelkv/data", "net/system", "tls"}},
     {"keelkv/commands", {"keelkv/resp"}},
+    {"keelkv/streams", {"keelkv/commands"}},
     {"keelkv/config", {"keelkv/data", "common", "transport"}},
-    {"keelkv/server", {"keelkv/config", "keelkv/commands", "sim", "replica"}},
+    {"keelkv/server", {"keelkv/config", "keelkv/streams", "sim", "replica"}},
 };
 
 bool may_reach(const std::string& from, const std::string& to) {

@@ -54,7 +54,7 @@ TEST(CommandTable, EveryRowFitsItsHandler) {
     constexpr std::string_view about_all[] = {"dbsize", "flushall", "flushdb", "keys", "randomkey", "scan"};
     const bool touches_keys = (command->is_write() || command->is_read() || command->name == "watch") &&
                               std::ranges::find(about_all, command->name) == std::end(about_all);
-    EXPECT_EQ(command->keys.first > 0 || command->keys.counted_by > 0, touches_keys) << command->name;
+    EXPECT_EQ(command->has_keys(), touches_keys) << command->name;
   }
 }
 
@@ -69,6 +69,9 @@ TEST(CommandTable, KnowsWhereTheKeysAre) {
   for (const std::string_view wrong : {"3", "0", "-1", "x", "9223372036854775807"}) {
     EXPECT_EQ(keys_in({"sintercard", wrong, "a", "b"}), Names{}) << wrong;
   }
+  EXPECT_EQ(keys_in({"xread", "count", "1", "streams", "a", "b", "0", "$"}), (Names{"a", "b"}));
+  EXPECT_EQ(keys_in({"xreadgroup", "group", "streams", "streams", "streams", "a", ">"}), Names{"a"});
+  EXPECT_EQ(keys_in({"xread", "streams", "a", "b", "0"}), Names{});
   EXPECT_EQ(keys_in({"ping"}), Names{});
 }
 
