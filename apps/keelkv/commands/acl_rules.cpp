@@ -29,12 +29,12 @@ constexpr std::string_view fast_commands =
     "keel|applied keel|get keel|read lastsave llen lpop lpush lpushx mget multi persist pexpire pexpireat pexpiretime "
     "ping pttl quit readonly readwrite renamenx reset rpop rpush rpushx sadd scard select setnx sismember smismember "
     "smove spop srem strlen touch ttl type unlink unwatch watch zadd zcard zcount zincrby zlexcount zmscore zpopmax "
-    "zpopmin zrank zrem zrevrank zscore xack xadd xautoclaim xclaim xdel xlen xsetid";
-constexpr std::string_view blocking_commands = "xread xreadgroup";
+    "zpopmin zrank zrem zrevrank zscore xack xadd xautoclaim xclaim xdel xlen xsetid bzpopmax bzpopmin publish "
+    "spublish";
 // A server command is for administrators unless it is listed here, so a new command cannot be open to all by mistake.
 constexpr std::string_view harmless_server_commands =
-    "acl|cat acl|genpass acl|help acl|whoami config|help info keel|applied keel|help keel|status";
-constexpr std::string_view other_admin_commands = "client|kill client|list client|no-evict";
+    "acl|cat acl|genpass acl|help acl|whoami config|help info keel|applied keel|help keel|status pubsub|help";
+constexpr std::string_view other_admin_commands = "client|kill client|list client|no-evict client|unblock";
 constexpr std::string_view other_dangerous_commands = "cluster|getkeysinslot flushall flushdb info keys";
 constexpr std::string_view other_connection_commands = "asking keel|read readonly readwrite";
 
@@ -43,21 +43,22 @@ constexpr std::string_view shows_no_value =
     "strlen touch type watch xlen zcard";
 constexpr std::string_view reads_what_it_writes =
     "decr decrby getdel getex getset hincrby hincrbyfloat incr incrby incrbyfloat lmove lpop rename renamenx rpop "
-    "rpoplpush setbit smove spop zincrby zpopmax zpopmin";
+    "rpoplpush setbit smove spop zincrby zpopmax zpopmin blmove brpoplpush";
+constexpr std::string_view takes_from_any_key = "blmpop blpop brpop bzmpop bzpopmax bzpopmin lmpop zmpop";
 
 constexpr std::string_view only_in_redis =
-    "bgrewriteaof bitfield bitfield_ro bitop bitpos blmove blmpop blpop brpop brpoplpush bzmpop bzpopmax bzpopmin "
-    "client|caching client|getredir client|pause client|reply client|tracking client|trackinginfo client|unblock "
+    "bgrewriteaof bitfield bitfield_ro bitop bitpos "
+    "client|caching client|getredir client|pause client|reply client|tracking client|trackinginfo "
     "client|unpause cluster|addslots cluster|addslotsrange cluster|bumpepoch cluster|count-failure-reports "
     "cluster|delslots cluster|delslotsrange cluster|failover cluster|flushslots cluster|forget cluster|links "
     "cluster|meet cluster|replicas cluster|replicate cluster|reset cluster|saveconfig cluster|set-config-epoch "
     "cluster|setslot cluster|slaves command|getkeysandflags config|rewrite debug dump eval eval_ro evalsha evalsha_ro "
     "failover fcall fcall_ro function geoadd geodist geohash geopos georadius georadius_ro georadiusbymember "
-    "georadiusbymember_ro geosearch geosearchstore latency lmpop lolwut memory migrate module monitor move pfadd "
-    "pfcount pfdebug pfmerge pfselftest psubscribe psync publish pubsub punsubscribe replconf replicaof restore "
-    "restore-asking role script shutdown slaveof slowlog sort sort_ro spublish ssubscribe subscribe sunsubscribe "
-    "swapdb sync time unsubscribe wait waitaof "
-    "zdiff zdiffstore zinter zintercard zinterstore zmpop zrangestore zunion zunionstore";
+    "georadiusbymember_ro geosearch geosearchstore latency lolwut memory migrate module monitor move pfadd "
+    "pfcount pfdebug pfmerge pfselftest psync replconf replicaof restore "
+    "restore-asking role script shutdown slaveof slowlog sort sort_ro "
+    "swapdb sync time wait waitaof "
+    "zdiff zdiffstore zinter zintercard zinterstore zrangestore zunion zunionstore";
 
 bool is_listed(std::string_view name, std::string_view list) {
   if (name.empty() || name.contains(' ')) return false;
@@ -87,9 +88,9 @@ Categories categories_of(const CommandSpec& command) {
   const auto add = [&](std::string_view name) { categories |= find_category(name).value_or(0); };
   add(subject);
   add(is_listed(command.name, fast_commands) ? "fast" : "slow");
-  if (command.is_read() || command.name == "keel|get") add("read");
-  if (command.is_write()) add("write");
-  if (is_listed(command.name, blocking_commands)) add("blocking");
+  if ((command.is_read() && subject != "pubsub") || command.name == "keel|get") add("read");
+  if (command.is_write() && subject != "pubsub") add("write");
+  if (command.blocking != nullptr) add("blocking");
   if (is_admin) add("admin");
   if (is_admin || is_listed(command.name, other_dangerous_commands)) add("dangerous");
   return categories;
@@ -130,7 +131,7 @@ std::span<const CategorizedCommand> categorized_commands() {
 bool is_open_to_all(const CommandSpec& command) { return is_listed(command.name, "auth hello quit reset"); }
 
 bool reads_or_administers(const CommandSpec& command) {
-  return (categories_of(command) & (*find_category("read") | *find_category("admin"))) != 0;
+  return (categories_of(command) & (*find_category("read") | *find_category("pubsub") | *find_category("admin"))) != 0;
 }
 
 bool is_only_in_redis(std::string_view name) {
@@ -140,6 +141,7 @@ bool is_only_in_redis(std::string_view name) {
 KeyUses key_uses_of(const CommandSpec& command, Args args) {
   using enum KeyUse;
   if (!command.is_write()) return is_listed(command.name, shows_no_value) ? KeyUses{any, any} : KeyUses{read, read};
+  if (is_listed(command.name, takes_from_any_key)) return {both, both};
   if (command.name == "xreadgroup") return {read, read};
   if (command.cost == Cost::copies) return {read, write};
   if (command.cost == Cost::stores_union || command.cost == Cost::stores_intersection) return {write, read};
@@ -249,6 +251,7 @@ Result<void> AclRules::apply(std::string_view rule, bool takes_any_command) {
     has_all_keys_ = false;
   } else if (is("resetchannels")) {
     channels_.clear();
+    has_all_channels_ = false;
   } else {
     return bad_rule();
   }
@@ -314,6 +317,7 @@ Result<void> AclRules::add_channels(std::string_view glob) {
     bytes += each.size() + bytes_around_pattern;
   if (bytes > max_pattern_bytes) return too_many_patterns();
   channels_.emplace_back(glob);
+  has_all_channels_ = glob == "*";
   return {};
 }
 
@@ -325,6 +329,7 @@ bool AclRules::allows(const CommandSpec& command) const {
 // refused.
 std::optional<AclRules::Denial> AclRules::denial(const CommandSpec& command, Args args) const {
   if (!allows(command)) return Denial();
+  if (command.group == "pubsub") return channel_denial(command, args);
   if (has_all_keys_ || !command.has_keys()) return std::nullopt;
   const KeyUses uses = key_uses_of(command, args);
   KeyUse needed = uses.first;
@@ -336,6 +341,24 @@ std::optional<AclRules::Denial> AclRules::denial(const CommandSpec& command, Arg
     };
     if (std::ranges::none_of(keys_, fits)) return Denial{key};
     needed = uses.others;
+  }
+  return std::nullopt;
+}
+
+// As in Redis, a pattern to subscribe to must itself be one of the user's patterns.
+std::optional<AclRules::Denial> AclRules::channel_denial(const CommandSpec& command, Args args) const {
+  const bool publishes = command.is_write();
+  if (has_all_channels_ || !(publishes || is_listed(command.name, "psubscribe ssubscribe subscribe")))
+    return std::nullopt;
+  const bool are_patterns = command.name == "psubscribe";
+  GlobSteps steps;
+  for (const std::string_view channel : args.subspan(1, publishes ? 1 : std::dynamic_extent)) {
+    steps.allow_for(channel);
+    const auto fits = [&](const std::string& glob) {
+      return steps.take(1) &&
+             (are_patterns ? glob == channel : matches_glob(glob, channel, LetterCase::matters, steps));
+    };
+    if (std::ranges::none_of(channels_, fits)) return Denial{.channel = channel};
   }
   return std::nullopt;
 }

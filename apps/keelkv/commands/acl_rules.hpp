@@ -34,7 +34,7 @@ struct CategorizedCommand {
 
 // True for AUTH, HELLO, QUIT and RESET: no rule forbids them, and they work before a client has signed in.
 [[nodiscard]] bool is_open_to_all(const CommandSpec& command);
-// Whether the command is in @read or @admin.
+// Whether the command is in @read, @pubsub or @admin.
 [[nodiscard]] bool reads_or_administers(const CommandSpec& command);
 // Whether Redis has this command, in lower case, and keelkv does not. Rules that were written for Redis may name it.
 [[nodiscard]] bool is_only_in_redis(std::string_view name);
@@ -61,7 +61,9 @@ class AclRules {
     reset,   // only for the default user: requirepass is not one of its passwords
   };
   struct Denial {
-    std::optional<std::string_view> key;  // none: the command itself is not allowed
+    // With neither, the command itself is not allowed.
+    std::optional<std::string_view> key = {};
+    std::optional<std::string_view> channel = {};
   };
 
   // The rules that a role implies for a user without explicit rules.
@@ -74,7 +76,7 @@ class AclRules {
   [[nodiscard]] Result<void> apply(std::string_view rule);
   void set_passwords(Passwords passwords) { passwords_ = passwords; }
 
-  [[nodiscard]] bool allows_everything() const { return has_all_keys_ && has_all_commands_; }
+  [[nodiscard]] bool allows_everything() const { return has_all_keys_ && has_all_commands_ && has_all_channels_; }
   [[nodiscard]] bool allows(const CommandSpec& command) const;
   // Why the command is denied; none if it is allowed. The number of `args` must be valid. The result may point into
   // `args`.
@@ -102,6 +104,7 @@ class AclRules {
   Result<void> add_commands(std::string_view rule, bool takes_any_command);
   Result<void> add_keys(std::string_view rule);
   Result<void> add_channels(std::string_view glob);
+  [[nodiscard]] std::optional<Denial> channel_denial(const CommandSpec& command, Args args) const;
 
   Passwords passwords_ = Passwords::usual;
   std::vector<std::string> command_rules_{"-@all"};  // in order, without those that later ones override
@@ -109,7 +112,8 @@ class AclRules {
   bool has_all_commands_ = false;
   std::vector<KeyPattern> keys_;
   bool has_all_keys_ = false;
-  std::vector<std::string> channels_;  // stored but not enforced: there is no publish/subscribe
+  std::vector<std::string> channels_;
+  bool has_all_channels_ = false;
 };
 
 }  // namespace keelkv

@@ -12,6 +12,7 @@
 
 namespace keelkv {
 
+struct BlockingForm;
 class KvConnection;
 class KvStore;
 class KvView;
@@ -52,6 +53,7 @@ inline constexpr KeyPositions all_keys{1, -1, 1};
 enum class Cost : std::uint8_t {
   arguments,            // none: a write adds at most the size of its arguments
   frees,                // a write that frees memory: accepted even beyond maxmemory
+  stores_nothing,       // also accepted beyond maxmemory, but not on a full disk
   searches,             // reads everything that its keys hold
   searches_and_frees,   // combines `searches` and `frees`
   renames,              // like `frees` once it is in the log: see AdmissionCost
@@ -88,7 +90,8 @@ struct CommandSpec {
   // The state machine version that introduced the command or its newest argument. Give a new command or argument the
   // next number: the command is then refused until every member has that version.
   std::uint32_t since = 1;
-  CostEstimator estimate = nullptr;  // if not null, it replaces the figures that `cost` would give
+  CostEstimator estimate = nullptr;        // if not null, it replaces the figures that `cost` would give
+  const BlockingForm* blocking = nullptr;  // if not null, the command can wait for its keys
 
   [[nodiscard]] bool takes(std::size_t args) const {
     const auto wanted = static_cast<std::size_t>(arity < 0 ? -arity : arity);

@@ -88,6 +88,8 @@ CommandTable::CommandTable() {
                               stream_pending_commands(), stream_info_commands()}) {
     add(commands);
   }
+  for (const auto commands : {pop_commands(), publish_commands(), subscribe_commands()})
+    add(commands);
   std::ranges::sort(ordered_, {}, &CommandSpec::name);
 }
 

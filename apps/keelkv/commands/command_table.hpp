@@ -72,6 +72,12 @@ std::span<const CommandSpec> stream_group_commands();
 std::span<const CommandSpec> stream_pending_commands();
 std::span<const CommandSpec> stream_info_commands();
 
+std::span<const CommandSpec> pop_commands();
+std::span<const CommandSpec> publish_commands();
+// Not in the table, because only nodes submit it: see messages/announcement.hpp.
+[[nodiscard]] const CommandSpec& announcement_command();
+
+std::span<const CommandSpec> subscribe_commands();
 std::span<const CommandSpec> transaction_commands();
 std::span<const CommandSpec> connection_commands();
 std::span<const CommandSpec> client_commands();

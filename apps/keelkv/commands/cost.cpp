@@ -100,6 +100,7 @@ std::uint64_t growth_of(const CommandSpec& command, Args args, const KvStore& st
   if (command.estimate != nullptr) return command.estimate(store, args).growth;
   switch (command.cost) {
     case Cost::frees:
+    case Cost::stores_nothing:
     case Cost::renames:
     case Cost::searches_and_frees: return 0;
     case Cost::fills_bytes: return bytes_in(args) + bytes_up_to(store, args, 1);
@@ -126,6 +127,7 @@ std::uint64_t steps_of(const CommandSpec& command, Args args, const KvStore& sto
   switch (command.cost) {
     case Cost::searches:
     case Cost::searches_and_frees: return made + sum(store, keys_of(command, args), steps_through<to_pass>);
+    case Cost::stores_nothing: return made + bytes_in(args) / bytes_in_a_step;
     case Cost::calculates: return made + digits_of_sum(store, args);
     case Cost::copies: return made + sum(store, args.subspan(1, 1), steps_through<to_add>);
     case Cost::unites: return made + sum(store, keys_of(command, args), steps_through<to_add>);
@@ -150,6 +152,7 @@ AdmissionCost admission_cost_of(const CommandSpec& command, Args args, const KvS
     return {.growth = growth, .steps = steps_of(command, args, store)};
   switch (command.cost) {
     case Cost::arguments:
+    case Cost::stores_nothing:
     case Cost::frees: return {.growth = growth};
     case Cost::renames: return {.name_growth = args[2].size() - std::min(args[1].size(), args[2].size())};
     case Cost::fills_bytes:

@@ -11,6 +11,7 @@ namespace {
 
 std::string_view flag_of(const CommandSpec& command) {
   if (command.keys.counted_by > 0 || command.keys.find != nullptr) return "movablekeys";
+  if (command.group == "pubsub") return "pubsub";
   if (command.is_write()) return "write";
   if (command.is_read()) return "readonly";
   return std::holds_alternative<TransactionStep>(command.handler) ? "fast" : "admin";

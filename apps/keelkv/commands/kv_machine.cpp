@@ -36,6 +36,11 @@ const CommandSpec* applicable(const DecodedEntry& entry, std::size_t i) {
   const auto resolved = CommandTable::get().resolve(entry.command(i));
   const auto* const spec = std::get_if<const CommandSpec*>(&resolved);
   const bool in_transaction = entry.kind() == DecodedEntry::Kind::transaction;
+  if (spec == nullptr && !in_transaction) {
+    const CommandSpec& announcement = announcement_command();
+    return entry.command(i)[0] == announcement.name && announcement.takes(entry.command(i).size()) ? &announcement
+                                                                                                   : nullptr;
+  }
   return spec != nullptr && (in_transaction ? (*spec)->fits_transaction() : (*spec)->is_write()) ? *spec : nullptr;
 }
 
@@ -137,7 +142,13 @@ Result<void> KvMachine::apply_one(const Command& command, const Decoded& decoded
   }
   if (writer.overflowed()) reply = Reply();
   if (target != nullptr) target->made(reply.size());
+  if (store_.outbox().is_used()) empty_outbox(target);
   return {};
+}
+
+void KvMachine::empty_outbox(const void* context) {
+  const Outbox outbox = std::exchange(store_.outbox(), {});
+  if (observer_ != nullptr) observer_->entry_applied(outbox, context);
 }
 
 // The log is not at fault: with more memory the node can continue.
@@ -291,6 +302,7 @@ Result<std::unique_ptr<SnapshotSource>> KvMachine::snapshot() {
     const snapshot_format::Record record(begin);
     store_.append_history(begin);
   }
+  store_.subscribers().append_records(begin);
   return std::make_unique<KvSnapshot>(store_, std::move(begin), executor_);
 }
 
@@ -311,6 +323,7 @@ KvMachine::~KvMachine() = default;
 void KvMachine::restore(std::unique_ptr<SnapshotSource> source, Index index, Completion<void> done) {
   is_whole_ = false;
   store_.clear();
+  store_.subscribers().clear();
   free_cleared_keys();
   applied_ = Index();
   restore_ = std::make_unique<Restore>(Restore{.source = std::move(source),
@@ -373,6 +386,7 @@ Result<void> KvMachine::finish_restore() {
   }
   applied_ = restore_->index;
   is_whole_ = true;
+  if (observer_ != nullptr) observer_->state_replaced();
   return {};
 }
 

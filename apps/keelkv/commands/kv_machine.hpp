@@ -32,6 +32,10 @@ class KvMachine final : public StateMachine {
   // the kernel kills it.
   void set_hard_memory_limit(std::uint64_t memory) { available_memory_ = memory; }
 
+  // There is at most one observer of each kind. Null: none.
+  void observe_entries(EntryObserver* observer) { observer_ = observer; }
+  void observe_keys(KeyObserver* observer) { store_.observe_keys(observer); }
+
   // Errors: `corrupt` or `wrong_version` for an entry that this build cannot read; `failed` if out of memory. The entry
   // cannot be skipped, because other nodes may have applied it.
   void apply(std::span<Command> commands, Index up_to, Completion<Replies> done) override;
@@ -87,6 +91,7 @@ class KvMachine final : public StateMachine {
                           RespWriter& reply);
   void write(const CommandSpec& spec, Args args, std::uint64_t max_memory, RespWriter& reply);
 
+  void empty_outbox(const void* context);
   void free_cleared_keys();
 
   struct Restore;  // a snapshot that is being restored
@@ -102,6 +107,7 @@ class KvMachine final : public StateMachine {
   std::unique_ptr<Restore> restore_;
   bool is_whole_ = true;
   Executor* executor_ = nullptr;
+  EntryObserver* observer_ = nullptr;
   std::uint64_t available_memory_ = std::numeric_limits<std::uint64_t>::max();
   mutable DecodedEntry submitted_;  // reused by `version_needed_for` to decode its entry
   std::array<Decoded, decoded_ahead> decoded_;

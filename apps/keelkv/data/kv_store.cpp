@@ -99,6 +99,7 @@ std::uint64_t KvStore::share(std::uint64_t key_hash, const KvEntry& entry) {
 // Subtracts an entry from the store's hash and memory count. Called before each change of an entry.
 void KvStore::subtract_from_totals(std::uint64_t key_hash, const Entry& entry) {
   keys_.before_change(entry);
+  if (key_observer_ != nullptr) key_observer_->key_changed(key_hash);
   hash_ -= share(key_hash, entry.second.value);
   contents_ -= entry.first.size() + memory_of(entry.second.value.value);
   if (const auto* stream = value_as<StreamValue>(entry.second.value.value))
@@ -106,6 +107,7 @@ void KvStore::subtract_from_totals(std::uint64_t key_hash, const Entry& entry) {
 }
 
 void KvStore::add_to_totals(std::uint64_t key_hash, const Entry& entry) {
+  if (key_observer_ != nullptr) key_observer_->key_changed(key_hash);
   hash_ += share(key_hash, entry.second.value);
   contents_ += entry.first.size() + memory_of(entry.second.value.value);
   if (const auto* stream = value_as<StreamValue>(entry.second.value.value))
@@ -193,6 +195,7 @@ void KvStore::drop(std::uint64_t key_hash, Entry& entry) {
 }
 
 void KvStore::clear() {
+  if (key_observer_ != nullptr) key_observer_->all_keys_changed();
   auto cleared = std::make_unique<ClearedKeys>();
   cleared->expiries.swap(expiries_);
   cleared->keys = keys_.clear();

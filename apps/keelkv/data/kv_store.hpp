@@ -16,6 +16,9 @@
 #include "keelkv/data/glob.hpp"
 #include "keelkv/data/kv_value.hpp"
 #include "keelkv/data/ordered_set.hpp"
+#include "keelkv/data/outbox.hpp"
+#include "keelkv/data/store_observer.hpp"
+#include "keelkv/data/subscriber_table.hpp"
 #include "keelkv/namespace.hpp"
 
 namespace keelkv {
@@ -104,7 +107,14 @@ class KvStore {
   // Adds a key from a snapshot. False if the key already exists.
   [[nodiscard]] bool restore(const HashedKey& key, KvValue value, std::int64_t expiry, Index changed);
 
-  [[nodiscard]] std::uint64_t hash() const { return hash_; }
+  // The subscribers are part of the state, but `clear` keeps them and `memory` does not count them.
+  [[nodiscard]] SubscriberTable& subscribers() { return subscribers_; }
+  [[nodiscard]] const SubscriberTable& subscribers() const { return subscribers_; }
+  [[nodiscard]] Outbox& outbox() { return outbox_; }
+  // Null: none.
+  void observe_keys(KeyObserver* observer) { key_observer_ = observer; }
+
+  [[nodiscard]] std::uint64_t hash() const { return hash_ + subscribers_.hash(); }
   // Estimated memory use in bytes. It depends only on the current contents, so it is the same on every node.
   [[nodiscard]] std::uint64_t memory() const;
   // The share of the streams' consumers and their pending entries in `memory`.
@@ -147,6 +157,9 @@ class KvStore {
   static constexpr std::size_t removal_places = 1u << 16;
   std::vector<Index> removed_;
   Index cleared_;
+  KeyObserver* key_observer_ = nullptr;
+  Outbox outbox_;
+  SubscriberTable subscribers_;
 };
 
 // A value that a command is changing. The destructor updates the store's hash and memory count, and removes a
@@ -217,6 +230,7 @@ class KvView {
   }
   // All keys, including expired ones.
   [[nodiscard]] const Keys& keys() const { return store_.keys(); }
+  [[nodiscard]] const SubscriberTable& subscribers() const { return store_.subscribers(); }
   [[nodiscard]] std::size_t size() {
     const std::size_t dead = store_.count_expired(store_.now());
     found_due_ = found_due_ || store_.count_expired(now_) > dead;

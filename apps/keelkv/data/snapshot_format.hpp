@@ -11,6 +11,7 @@ namespace keelkv::snapshot_format {
 //
 //   the head       "keelkv snapshot", and the format's version
 //   the history    see KvStore::append_history
+//   for each topic kind 32, a node, the kind of topic, its number of subscribers there, and its name: see SubscriberTable
 //   for each key   its kind, expiry (0: none), last change, and name; then, for a string, the value, and for a collection
 //                  the number of elements; for a list also its first element's place
 //     elements     a record for each: an element or member; a score (8 bytes, little-endian) and a member; a field's
@@ -23,7 +24,16 @@ inline constexpr std::string_view head = "keelkv snapshot";
 inline constexpr std::uint64_t version = 1;
 
 // What a record after the history is. A key's kind is its value's position in KvValue, plus 1.
-enum class Kind : std::uint8_t { end = 0, string = 1, list = 2, set = 3, sorted_set = 4, hash = 5, stream = 6 };
+enum class Kind : std::uint8_t {
+  end = 0,
+  string = 1,
+  list = 2,
+  set = 3,
+  sorted_set = 4,
+  hash = 5,
+  stream = 6,
+  subscribers = 32
+};
 
 inline constexpr std::size_t size_bytes = 4;
 // A larger record is damaged: names and values come from log entries, which are smaller.

@@ -95,6 +95,8 @@ Result<void> SnapshotLoader::take_history(std::string_view record) {
 Result<void> SnapshotLoader::take_key(std::string_view record) {
   const auto kind = take_number(record);
   if (kind == static_cast<std::uint64_t>(Kind::end)) return take_end(record);
+  if (kind == static_cast<std::uint64_t>(Kind::subscribers))
+    return store_.subscribers().restore(record) ? Result<void>() : damaged("a topic is invalid or repeated");
   const auto expiry = take_number(record);
   const auto changed = take_number(record);
   const auto name = take_text(record);

@@ -33,6 +33,8 @@ class RespWriter {
   void array(std::size_t size) { header('*', size); }
   void set(std::size_t size) { header(version_ == RespVersion::resp3 ? '~' : '*', size); }
   void map(std::size_t pairs);
+  // Something that the client has not asked for, such as a message.
+  void push(std::size_t size) { header(version_ == RespVersion::resp3 ? '>' : '*', size); }
 
   // Starts a pair of values: an array in RESP3; nothing in RESP2, where both are elements of the enclosing array.
   void pair() {

@@ -300,6 +300,10 @@ void acl_dryrun(KvConnection& connection, Args args, RespWriter& reply) {
     return reply.error(fmt::format("ERR wrong number of arguments for '{}' command", command->name));
   const auto denial = users.rules_of(*user)->denial(*command, asked);
   if (!denial) return reply.ok();
+  if (denial->channel) {
+    return reply.bulk(fmt::format("User {} has no permissions to access the '{}' channel", user->name,
+                                  denial->channel->substr(0, 128)));
+  }
   reply.bulk(
       denial->key
           ? fmt::format("User {} has no permissions to access the '{}' key", user->name, denial->key->substr(0, 128))

@@ -17,19 +17,28 @@ namespace keelkv {
 
 namespace {
 
+std::string flags_of_client(const KvConnection& connection) {
+  std::string flags = connection.subscriptions().empty() ? "" : "P";
+  if (connection.is_blocked()) flags += 'b';
+  return flags.empty() ? "N" : flags;
+}
+
 // A line of CLIENT LIST, without the fields that have no meaning here.
 std::string describe(const KvConnection& connection, const KvSession& session, Instant now) {
   const auto seconds_since = [&](Instant then) {
     return std::chrono::duration_cast<std::chrono::seconds>(now - then).count();
   };
+  const Subscriptions& topics = connection.subscriptions();
   return fmt::format(
-      "id={} addr={} laddr={} name={} age={} idle={} flags=N db=0 sub=0 psub=0 ssub=0 multi={} qbuf={} omem={} "
+      "id={} addr={} laddr={} name={} age={} idle={} flags={} db=0 sub={} psub={} ssub={} multi={} qbuf={} omem={} "
       "tot-mem={} "
       "cmd={} user={} lib-name={} lib-ver={} resp={}\n",
       session.id, session.peer, session.local, session.name, seconds_since(session.since),
-      seconds_since(session.last_active), connection.transaction().queued(), connection.input_bytes(),
-      connection.output_bytes(), connection.memory(), session.last_command, escape_controls(session.authorization.user),
-      session.library_name, session.library_version, static_cast<int>(session.version));
+      seconds_since(session.last_active), flags_of_client(connection), topics.count(TopicKind::channel),
+      topics.count(TopicKind::pattern), topics.count(TopicKind::shard_channel), connection.transaction().queued(),
+      connection.input_bytes(), connection.output_bytes(), connection.memory(), session.last_command,
+      escape_controls(session.authorization.user), session.library_name, session.library_version,
+      static_cast<int>(session.version));
 }
 
 void get_name(KvConnection& connection, Args, RespWriter& reply) {
@@ -64,13 +73,19 @@ void client_info(KvConnection& connection, Args, RespWriter& reply) {
   reply.text(describe(connection, connection.session(), connection.server().executor().now()));
 }
 
-// Whether clients of this type exist here: only normal ones do. None if Redis has no such type.
-std::optional<bool> is_normal(std::string_view type) {
-  if (equal_ignoring_case(type, "normal")) return true;
-  for (const std::string_view other : {"master", "pubsub", "replica", "slave"}) {
-    if (equal_ignoring_case(type, other)) return false;
+enum class ClientType : std::uint8_t { normal, pubsub, only_in_redis };
+
+// None if Redis has no such type.
+std::optional<ClientType> client_type_named(std::string_view type) {
+  if (equal_ignoring_case(type, "normal")) return ClientType::normal;
+  if (equal_ignoring_case(type, "pubsub")) return ClientType::pubsub;
+  for (const std::string_view other : {"master", "replica", "slave"}) {
+    if (equal_ignoring_case(type, other)) return ClientType::only_in_redis;
   }
   return std::nullopt;
+}
+ClientType type_of_client(const KvConnection& connection) {
+  return connection.subscriptions().empty() ? ClientType::normal : ClientType::pubsub;
 }
 std::string unknown_type(std::string_view type) {
   return fmt::format("ERR Unknown client type '{}'", type.substr(0, 128));
@@ -81,7 +96,7 @@ void list_matching_clients(const KvServer& server, Wanted wanted, RespWriter& re
   const Instant now = server.executor().now();
   std::string lines;
   for (const auto& [number, other] : server.connections()) {
-    if (wanted(number)) lines += describe(*other, other->session(), now);
+    if (wanted(*other)) lines += describe(*other, other->session(), now);
   }
   reply.text(lines);
 }
@@ -89,11 +104,11 @@ void list_matching_clients(const KvServer& server, Wanted wanted, RespWriter& re
 // CLIENT LIST [TYPE type] [ID id ...]
 void client_list(KvConnection& connection, Args args, RespWriter& reply) {
   const KvServer& server = connection.server();
-  if (args.size() == 2) return list_matching_clients(server, [](std::uint64_t) { return true; }, reply);
+  if (args.size() == 2) return list_matching_clients(server, [](const KvConnection&) { return true; }, reply);
   if (args.size() == 4 && equal_ignoring_case(args[2], "type")) {
-    const auto normal = is_normal(args[3]);
-    if (!normal) return reply.error(unknown_type(args[3]));
-    return list_matching_clients(server, [&](std::uint64_t) { return *normal; }, reply);
+    const auto type = client_type_named(args[3]);
+    if (!type) return reply.error(unknown_type(args[3]));
+    return list_matching_clients(server, [&](const KvConnection& each) { return type_of_client(each) == type; }, reply);
   }
   if (args.size() == 3 || !equal_ignoring_case(args[2], "id")) return reply.error(errors::syntax);
   std::set<std::uint64_t> wanted;  // each is listed once, even if it is named several times
@@ -102,7 +117,7 @@ void client_list(KvConnection& connection, Args args, RespWriter& reply) {
     if (!number) return reply.error("ERR Invalid client ID");
     wanted.insert(static_cast<std::uint64_t>(*number));
   }
-  list_matching_clients(server, [&](std::uint64_t number) { return wanted.contains(number); }, reply);
+  list_matching_clients(server, [&](const KvConnection& each) { return wanted.contains(each.id()); }, reply);
 }
 
 // Selects the connections that CLIENT KILL closes: those that match all given conditions.
@@ -111,12 +126,13 @@ struct KillFilter {
   std::optional<std::string_view> peer;
   std::optional<std::string_view> local;
   std::optional<std::string_view> user;
-  bool normal = true;
+  std::optional<ClientType> type;
   bool skip_self = true;
 
-  [[nodiscard]] bool fits(const KvSession& session) const {
-    return normal && id.value_or(session.id) == session.id && peer.value_or(session.peer) == session.peer &&
-           local.value_or(session.local) == session.local &&
+  [[nodiscard]] bool fits(KvConnection& connection) const {
+    const KvSession& session = connection.session();
+    return (!type || type == type_of_client(connection)) && id.value_or(session.id) == session.id &&
+           peer.value_or(session.peer) == session.peer && local.value_or(session.local) == session.local &&
            user.value_or(session.authorization.user) == session.authorization.user;
   }
 };
@@ -133,9 +149,8 @@ std::string read_filter(KillFilter& filter, std::string_view name, std::string_v
   } else if (is("laddr")) {
     filter.local = value;
   } else if (is("type")) {
-    const auto normal = is_normal(value);
-    if (!normal) return unknown_type(value);
-    filter.normal = *normal;
+    filter.type = client_type_named(value);
+    if (!filter.type) return unknown_type(value);
   } else if (is("user")) {
     filter.user = value;
   } else if (is("skipme") && (equal_ignoring_case(value, "yes") || equal_ignoring_case(value, "no"))) {
@@ -157,7 +172,7 @@ std::int64_t close_matching_clients(KvConnection& own, const KillFilter& filter)
   std::vector<boost::intrusive_ptr<KvConnection>> found;  // closing a connection removes it from the server's map
   for (const auto& [number, other] : own.server().connections()) {
     const bool spared = other.get() == &own && filter.skip_self;
-    if (!spared && filter.fits(other->session())) found.push_back(other);
+    if (!spared && filter.fits(*other)) found.push_back(other);
   }
   for (const auto& other : found)
     other.get() == &own ? own.close_after_reply() : other->close();
@@ -179,6 +194,27 @@ void kill(KvConnection& connection, Args args, RespWriter& reply) {
   if (filter.user && !is_known_user(connection.server(), *filter.user))
     return reply.error(fmt::format("ERR No such user '{}'", filter.user->substr(0, 128)));
   reply.integer(close_matching_clients(connection, filter));
+}
+
+// CLIENT UNBLOCK id [TIMEOUT | ERROR]. If the client's pop is in flight, the reply waits for its outcome.
+void unblock_client(KvConnection& connection, Args args, RespWriter& reply) {
+  if (args.size() > 4) {
+    return reply.error(
+        fmt::format("ERR unknown subcommand or wrong number of arguments for '{}'. Try CLIENT HELP.", args[1]));
+  }
+  const bool with_error = args.size() == 4 && equal_ignoring_case(args[3], "error");
+  if (args.size() == 4 && !with_error && !equal_ignoring_case(args[3], "timeout"))
+    return reply.error("ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR");
+  const auto number = parse_integer(args[2]);
+  if (!number) return reply.error(errors::not_an_integer);
+  const KvServer::Connections& all = connection.server().connections();
+  const auto found = all.find(static_cast<std::uint64_t>(*number));
+  if (found == all.end() || !found->second->is_blocked()) return reply.integer(0);
+  connection.hold_requests();
+  found->second->unblock(with_error ? "UNBLOCKED client unblocked via CLIENT UNBLOCK" : "",
+                         [self = boost::intrusive_ptr(&connection)](bool has_ended) {
+                           self->release_requests(has_ended ? ":1\r\n" : ":0\r\n");
+                         });
 }
 
 // Nothing is ever evicted, and key accesses are not tracked. Accepted for clients that expect these commands.
@@ -205,6 +241,7 @@ const CommandSpec client_subcommands[] = {
     {"client|no-touch", 3, no_touch, {}, "connection", "Accepted without effect: key accesses are not tracked."},
     {"client|setinfo", 4, set_info, {}, "connection", "Names the client's library: LIB-NAME or LIB-VER."},
     {"client|setname", 3, set_name, {}, "connection", "Names the connection."},
+    {"client|unblock", -3, unblock_client, {}, "connection", "Ends a client's blocking command: id [TIMEOUT | ERROR]."},
 };
 
 const CommandSpec client_table[] = {

@@ -119,6 +119,7 @@ void auth(KvConnection& connection, Args args, RespWriter& reply) {
 void reset(KvConnection& connection, Args, RespWriter& reply) {
   KvSession& session = connection.session();
   connection.forget_transaction();
+  connection.server().messages().leave(connection);
   session.name.clear();
   session.credentials = {.login = {.proof = session.credentials.login.proof, .from = session.credentials.login.from}};
   connection.reauthorize();

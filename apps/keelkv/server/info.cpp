@@ -37,8 +37,11 @@ void server_section(const KvServer& server, Text out) {
 }
 
 void clients_section(const KvServer& server, Text out) {
-  fmt::format_to(out, "connected_clients:{}\r\nmaxclients:{}\r\nblocked_clients:0\r\nclient_buffer_bytes:{}\r\n",
-                 server.connections().size(), server.settings().max_clients, server.memory());
+  const auto subscribes = [](const auto& each) { return !each.second->subscriptions().empty(); };
+  fmt::format_to(out, "connected_clients:{}\r\nmaxclients:{}\r\nblocked_clients:{}\r\nclient_buffer_bytes:{}\r\n",
+                 server.connections().size(), server.settings().max_clients, server.waiting_room().blocked(),
+                 server.memory());
+  fmt::format_to(out, "pubsub_clients:{}\r\n", std::ranges::count_if(server.connections(), subscribes));
   const WriteAdmissionQueue& line = server.write_line();
   fmt::format_to(out, "clients_waiting_to_write:{}\r\nwrite_bytes_under_way:{}\r\nwrite_bytes_allowed:{}\r\n",
                  line.waiting(), line.window().bytes(), line.window().allowed_bytes());
@@ -101,6 +104,11 @@ void stats_section(const KvServer& server, Text out) {
                  counters.denied_keys);
   fmt::format_to(out, "acl_access_denied_auth:{}\r\nrefused_for_memory:{}\r\n", counters.wrong_passwords,
                  counters.refused_for_memory);
+  fmt::format_to(out, "acl_access_denied_channel:{}\r\npops_put_back:{}\r\n", counters.denied_channels,
+                 server.attempts().returns());
+  const auto topics = [&](TopicKind kind) { return std::ranges::distance(server.messages().counts().of_kind(kind)); };
+  fmt::format_to(out, "pubsub_channels:{}\r\npubsub_patterns:{}\r\npubsubshard_channels:{}\r\n",
+                 topics(TopicKind::channel), topics(TopicKind::pattern), topics(TopicKind::shard_channel));
 }
 
 // Like Redis, this omits replicas that do not answer.
@@ -257,7 +265,7 @@ void add_metrics(const KvServer& server, MetricsText& out) {
   errors("out_of_memory", counters.refused_for_memory);
   errors("protocol", counters.protocol_errors);
   errors("wrong_password", counters.wrong_passwords);
-  errors("no_permission", counters.denied_commands + counters.denied_keys);
+  errors("no_permission", counters.denied_commands + counters.denied_keys + counters.denied_channels);
   errors("connection_refused", counters.refused_connections);
   errors("closed_for_output", counters.closed_for_output);
   errors("closed_for_memory", counters.closed_for_memory);

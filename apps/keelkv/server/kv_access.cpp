@@ -55,6 +55,8 @@ void KvConnection::become(Credentials given, Authorization authorization) {
 // A connection whose requests are held is authorized again only when they resume, because it may be changing its own
 // user.
 void KvConnection::reauthorize() {
+  if (!subscriptions_.empty()) reauthorize_subscriptions();
+  if (waiter_ != nullptr) waiter_->interrupt();
   if (held_ || expulsion_) return;
   const auto good = present(session_.credentials);
   if (good) return;
@@ -145,6 +147,11 @@ std::optional<KvConnection::Denial> KvConnection::denial_of(const CommandSpec& c
   }
   const auto denial = authorization.rules->denial(command, args);
   if (!denial) return std::nullopt;
+  if (denial->channel) {
+    return Denial{"NOPERM No permissions to access a channel",
+                  fmt::format("user {} may not use a channel with '{}'", authorization.user, command.name),
+                  &KvCounters::denied_channels};
+  }
   if (denial->key) {
     return Denial{"NOPERM No permissions to access a key",
                   fmt::format("user {} may not use a key with '{}'", authorization.user, command.name),

@@ -50,26 +50,39 @@ void KvConnection::close() {
   server_.add_memory(-static_cast<std::int64_t>(accounted_));
   server_.write_line().leave(write_turn);
   await_hash(nullptr);
+  waiter_.reset();
+  server_.messages().leave(*this);
   stream_.reset();
   server_.closed(*this);
 }
 
 void KvConnection::receive() {
-  if (receiving_ || closed_ || ending_ || input_ended_ || waiting_ != Waiting::no) return;
+  if (receiving_ || closed_ || ending_ || input_ended_ || (waiting_ != Waiting::no && !reads_while_waiting())) return;
   receiving_ = true;
-  input_.make_room();  // now, so that a large buffer is freed even if nothing more arrives
+  make_room();  // now, so that a large buffer is freed even if nothing more arrives
   stream_->when_readable([this] { on_readable(); });
+}
+
+// The arguments of a request that waits point into the input.
+void KvConnection::make_room() {
+  const char* const before = input_.readable().data();
+  input_.make_room();
+  if (parser_.args().empty() || input_.readable().data() == before) return;
+  parser_.next();
+  parser_.parse(input_.readable());
 }
 
 void KvConnection::on_readable() {
   receiving_ = false;
   server_.touched(*this);  // also keeps this object alive
+  make_room();
   const auto bytes = stream_->read(std::as_writable_bytes(input_.writable()));
   if (bytes && *bytes == 0) return;
   if (!bytes && !net::is_end_of_stream(bytes.error())) return close_after(bytes.error());
   if (!bytes) input_ended_ = true;  // a half-closed connection still gets its replies
   input_.commit(bytes.value_or(0));
   session_.last_active = server_.executor().now();
+  if (waiting_ != Waiting::no) return received_while_waiting();
   if (!has_begun_tls()) return process();
   audit_refusal("TLS on a port without it: start this node with --tls-dir, or connect in plain text");
   close();
@@ -91,6 +104,7 @@ void KvConnection::settle() {
                          waiting_ == Waiting::for_window || waiting_ == Waiting::for_settle ||
                          (waiting_ == Waiting::no && expulsion_);
   if (can_go_on && !server_.stopping()) process();
+  if (dismissed_) return close();
   send();
   if (closed_ || !within_bounds()) return;
   const bool nothing_left = replies_.empty() && output_bytes() == 0;

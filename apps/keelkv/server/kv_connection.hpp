@@ -8,8 +8,10 @@
 #include <boost/smart_ptr/intrusive_ref_counter.hpp>
 
 #include "keel/node/node.hpp"
+#include "keelkv/blocking/waiter.hpp"
 #include "keelkv/commands/command.hpp"
 #include "keelkv/commands/kv_transaction.hpp"
+#include "keelkv/messages/subscriber.hpp"
 #include "keelkv/namespace.hpp"
 #include "keelkv/resp/pending_replies.hpp"
 #include "keelkv/resp/resp_parser.hpp"
@@ -49,11 +51,13 @@ struct KvSession {
 
 // One client connection. Requests take effect in order: consecutive writes are in flight together; anything else waits
 // until they are answered, and a write waits for the reads before it. Replies that do not depend on the store, such as
-// those to commands queued by MULTI, wait for nothing. While a connection waits it does not read from its socket.
+// those to commands queued by MULTI, wait for nothing. While a connection waits it does not read from its socket,
+// except during a blocking command.
 // Requests that this node executes itself share their time with those of all other connections: see ClientTurns.
 //
 // Kept alive by the server until it is closed, and by its operations in flight.
-class KvConnection final : public boost::intrusive_ref_counter<KvConnection, boost::thread_unsafe_counter> {
+class KvConnection final : public Subscriber,
+                           public boost::intrusive_ref_counter<KvConnection, boost::thread_unsafe_counter> {
  public:
   KvConnection(KvServer& server, std::unique_ptr<net::Stream> stream, std::uint64_t id);
 
@@ -71,9 +75,8 @@ class KvConnection final : public boost::intrusive_ref_counter<KvConnection, boo
   [[nodiscard]] KvSession& session() { return session_; }
   [[nodiscard]] KvServer& server() { return server_; }
   [[nodiscard]] const KvTransaction& transaction() const { return transaction_; }
-  void close_after_reply() { ending_ = true; }
-  // For a command that is answered later: returns the function to call with its reply. The handler then writes none.
-  [[nodiscard]] std::move_only_function<void(std::string)> reply_later();
+  void close_after_reply() override { ending_ = true; }
+  [[nodiscard]] std::move_only_function<void(std::string)> reply_later() override;
   // Defers the reply to the current command. No further request is processed until `release_requests` has given the
   // reply.
   void hold_requests();
@@ -88,9 +91,22 @@ class KvConnection final : public boost::intrusive_ref_counter<KvConnection, boo
   void audit_refusal(std::string_view why);
   void audit_change(std::string_view what);
   void forget_transaction() { transaction_.clear(); }
+
+  // For messages and blocking commands.
+  [[nodiscard]] std::uint64_t id() const override { return session_.id; }
+  [[nodiscard]] RespVersion version() const override { return session_.version; }
+  [[nodiscard]] Subscriptions& subscriptions() override { return subscriptions_; }
+  [[nodiscard]] const Subscriptions& subscriptions() const { return subscriptions_; }
+  void push(std::initializer_list<std::string_view> words) override;
+  void dismiss(std::string_view why) override;
+  [[nodiscard]] bool is_blocked() const;
+  // As Waiter::end. The connection must be blocked.
+  void unblock(std::string error, std::move_only_function<void(bool)> told);
+  void end_sleep_and_close(std::string_view error);
+
   // True if nothing is in flight and only the client can cause progress.
   [[nodiscard]] bool is_idle() const {
-    return replies_.empty() && (waiting_ == Waiting::no || waiting_ == Waiting::for_output);
+    return replies_.empty() && subscriptions_.empty() && (waiting_ == Waiting::no || waiting_ == Waiting::for_output);
   }
 
   [[nodiscard]] std::size_t accounted() const { return accounted_; }  // memory that the server has counted
@@ -100,7 +116,7 @@ class KvConnection final : public boost::intrusive_ref_counter<KvConnection, boo
   [[nodiscard]] std::size_t output_bytes() const { return output_.size() - sent_; }
   [[nodiscard]] std::size_t memory() const {
     return sizeof(*this) + input_.capacity() + parser_.memory() + replies_.memory() + output_.capacity() +
-           transaction_.memory();
+           transaction_.memory() + subscriptions_.memory() + (waiter_ ? waiter_->memory() : 0);
   }
 
  private:
@@ -112,6 +128,8 @@ class KvConnection final : public boost::intrusive_ref_counter<KvConnection, boo
     for_read,
     for_output,
     for_turn,
+    for_key,
+    for_attempt,
     for_settle
   };
 
@@ -127,6 +145,7 @@ class KvConnection final : public boost::intrusive_ref_counter<KvConnection, boo
 
   // The stream, and the bounds on memory.
   void receive();
+  void make_room();
   void on_readable();
   [[nodiscard]] bool has_begun_tls() const;
   void send();
@@ -192,6 +211,19 @@ class KvConnection final : public boost::intrusive_ref_counter<KvConnection, boo
   bool run_transaction();
   bool run_watch();
 
+  // Blocking commands and subscriptions.
+  std::optional<bool> dispatch_blocking(const CommandSpec& command);
+  void resume();
+  bool abandon_wait();
+  bool confirm_for_waiter();
+  [[nodiscard]] bool may_retry(const Error& error, Instant began);
+  bool submit_attempt(std::size_t bytes, std::uint64_t steps);
+  bool attempt_done(const Result<Applied>& result, Instant began);
+  [[nodiscard]] bool reads_while_waiting() const;
+  void received_while_waiting();
+  std::optional<bool> dispatch_subscribed(const CommandSpec& command);
+  void reauthorize_subscriptions();
+
   KvServer& server_;
   std::unique_ptr<net::Stream> stream_;  // null after `close`
   KvSession session_;
@@ -202,7 +234,8 @@ class KvConnection final : public boost::intrusive_ref_counter<KvConnection, boo
   Waiting waiting_ = Waiting::no;
   bool receiving_ = false;
   bool input_ended_ = false;
-  bool ending_ = false;  // read nothing more; close when all output is sent
+  bool ending_ = false;     // read nothing more; close when all output is sent
+  bool dismissed_ = false;  // close at the end of this turn
   bool closed_ = false;
 
   std::optional<std::string> expulsion_;   // the error that says why the client must leave
@@ -217,6 +250,8 @@ class KvConnection final : public boost::intrusive_ref_counter<KvConnection, boo
   std::shared_ptr<ReplyTarget> target_;  // receives the replies of writes
   ReplyQueue replies_;                   // replies to writes in flight, and later replies that wait for them
   KvTransaction transaction_;
+  std::unique_ptr<Waiter> waiter_;  // set while the current request blocks
+  Subscriptions subscriptions_;
   // Requests that begin before this stream offset may read, unless `read_error_` is set.
   std::uint64_t reads_confirmed_ = 0;
   std::optional<Error> read_error_;  // set if the last confirmation of a read failed

@@ -322,7 +322,7 @@ void KvProcess::stop_gracefully() {
     if (!error) stop();
   });
   if (!replica_) return stop();
-  replica_->close([this](const Result<void>&) { stop(); });
+  server_->drain([this] { replica_->close([this](const Result<void>&) { stop(); }); });
 }
 
 void KvProcess::stop() {

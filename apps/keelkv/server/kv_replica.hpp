@@ -5,6 +5,7 @@
 
 #include "keel/node/node.hpp"
 #include "keel/port/executor.hpp"
+#include "keelkv/local/local_node.hpp"
 #include "keelkv/namespace.hpp"
 #include "keelkv/resp/pending_replies.hpp"
 #include "server/access/access_editor.hpp"
@@ -66,12 +67,9 @@ enum class ListState : std::uint8_t {
 };
 
 // The part of a replica that KvServer uses: a Node, or a scripted fake in tests.
-class KvReplica {
+class KvReplica : public KvLog {
  public:
-  virtual ~KvReplica() = default;
-  // Like Node::submit and Node::read. `target` becomes the command's context.
-  virtual void submit(ByteView command, std::shared_ptr<ReplyTarget> target, Instant deadline,
-                      Completion<Applied> done) = 0;
+  // Like Node::read.
   virtual void read(const ReadOptions& options, Completion<Index> done) = 0;
   // Like a linearizable `read`. The access list is then as new as the leader's was at the call.
   virtual void confirm_list(Instant deadline, Completion<Index> done) = 0;
@@ -85,9 +83,7 @@ class KvReplica {
   [[nodiscard]] virtual Guard& guard() = 0;
   [[nodiscard]] virtual ListState list_state() const = 0;
   [[nodiscard]] virtual KvSaves saves() const = 0;
-  [[nodiscard]] virtual NodeStatus status() const = 0;
-  // The leader that this node knows, or `nobody`. Cheaper than status(): called for each command if followers redirect.
-  [[nodiscard]] virtual NodeId leader() const { return status().raft.leader; }
+  [[nodiscard]] bool may_wait_for_leader() const final { return list_state() <= ListState::leaderless; }
 };
 
 // While no leader is known, commands and reads that need one wait for it, at most until their deadline.

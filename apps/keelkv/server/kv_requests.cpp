@@ -68,6 +68,12 @@ bool KvConnection::dispatch() {
   if (const auto refusal = server_.gate().refusal(command, parser_.args(), session_)) {
     return transaction_.is_open() ? break_transaction(*refusal) : refuse(*refusal);
   }
+  if (!subscriptions_.empty()) {
+    if (const auto may_go_on = dispatch_subscribed(command)) return *may_go_on;
+  }
+  if (command.blocking != nullptr && !transaction_.is_open()) {
+    if (const auto may_go_on = dispatch_blocking(command)) return *may_go_on;
+  }
   if (needs_newer_list(command)) return confirm_list(command);
   const AdmissionCost cost =
       command.is_write() ? admission_cost_of(command, parser_.args(), server_.machine().store()) : AdmissionCost();
@@ -79,7 +85,9 @@ bool KvConnection::dispatch() {
   if (step != nullptr && !(transaction_.is_open() && command.is_unwatch())) return run_step(*step);
   if (transaction_.is_open() && command.name != "quit" && command.name != "reset") return queue_command(command);
   if (command.is_write()) return run_write(cost.steps);
-  if (!replies_.empty()) return wait(Waiting::for_writes);
+  // Consecutive changes of subscriptions are in flight together, like writes.
+  if (!replies_.empty() && !subscriptions_.has_changes()) return wait(Waiting::for_writes);
+  if (!has_room_for_reply()) return false;
   if (!server_.turns().has_time()) return wait_for_turn();
   if (const auto* read = std::get_if<ReadHandler>(&command.handler)) return run_read(*read);
   RespWriter reply = bounded_reply();
@@ -115,6 +123,7 @@ bool KvConnection::close_for_http() {
 bool KvConnection::wait(Waiting what) {
   waiting_ = what;
   if (what != Waiting::for_window) server_.write_line().leave(write_turn);
+  if (what == Waiting::for_output && waiter_ != nullptr) waiter_->give_up_turn();
   return false;
 }
 
@@ -174,6 +183,7 @@ bool KvConnection::reply_done(const RespWriter& reply) {
 void KvConnection::request_done() {
   server_.write_line().leave(write_turn);  // a write that was refused at its turn must not block the others
   time_committed_.reset();
+  waiter_.reset();
   ++server_.counters().requests;
   consumed_ += parser_.consumed();
   input_.consume(parser_.consumed());
@@ -199,7 +209,7 @@ bool KvConnection::read(ReadHandler handler, RespWriter& reply) {
   const bool by_clock = store.depends_on_time() && !time_committed_ && session_.reads.level != ReadLevel::local;
   KvView view(store, by_clock ? server_.read_clock().now() : store.now(), server_.counters().requests);
   const std::size_t before = output_.size();
-  handler(view, parser_.args(), reply);
+  handler(view, waiter_ == nullptr ? parser_.args() : waiter_->args(), reply);
   if (!view.found_due()) return true;
   output_.resize(before);
   return advance_log_time();
@@ -295,6 +305,7 @@ bool KvConnection::may_submit(std::size_t bytes, std::uint64_t steps) {
 bool KvConnection::run_write(std::uint64_t steps) {
   const std::size_t bytes = parser_.consumed();
   if (!may_submit(bytes, steps)) return false;
+  if (waiter_ != nullptr) return submit_attempt(bytes, steps);
   encode_command(parser_.args(), server_.scratch(), server_.max_memory());
   return submit_scratch(bytes, steps);
 }

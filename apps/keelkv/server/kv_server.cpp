@@ -38,7 +38,7 @@ constexpr Duration idle_before_probes = std::chrono::minutes(5);  // as in Redis
 
 }  // namespace
 
-KvServer::KvServer(Executor& executor, KvSettings& settings, KvReplica& replica, const KvMachine& machine,
+KvServer::KvServer(Executor& executor, KvSettings& settings, KvReplica& replica, KvMachine& machine,
                    spdlog::logger& log)
     : executor_(executor),
       settings_(settings),
@@ -46,9 +46,15 @@ KvServer::KvServer(Executor& executor, KvSettings& settings, KvReplica& replica,
       machine_(machine),
       log_(log),
       started_(executor.now()),
-      write_line_(*this, make_window(settings)) {}
+      write_line_(*this, make_window(settings)) {
+  machine_.observe_entries(this);
+  messages_.watch_table();
+}
 
-KvServer::~KvServer() { stop(); }
+KvServer::~KvServer() {
+  stop();
+  machine_.observe_entries(nullptr);
+}
 
 Result<void> KvServer::listen(net::Network& network) {
   const HostPort& wanted = settings_.listen;
@@ -117,11 +123,18 @@ void KvServer::reauthorize_connections() {
     connection->reauthorize();
 }
 
+void KvServer::drain(std::function<void()> done) {
+  waiting_room_.close();
+  attempts_.drain(std::chrono::seconds(1), std::move(done));
+}
+
 void KvServer::stop() {
   stopping_ = true;
   executor_.cancel(idle_timer_);
   listener_.reset();
   read_clock_->stop();
+  waiting_room_.close();
+  messages_.stop();
   settle_touched();
   while (!connections_.empty())
     connections_.begin()->second->close();
@@ -184,6 +197,23 @@ void KvServer::settings_changed() {
   watch_idleness();
   reauthorize_connections();
   if (settings_changed_) settings_changed_();
+}
+
+bool KvServer::has_machine_version(std::uint32_t version) {
+  if (machine_version_ < version) machine_version_ = replica_.status().members->machine_version;
+  return machine_version_ >= version;
+}
+
+void KvServer::contact_lost() {
+  messages_.dismiss_all("it is a subscriber, and this node has lost contact with the cluster");
+  for (const auto& [id, connection] : connections_)
+    connection->end_sleep_and_close("CLUSTERDOWN this node has lost contact with the cluster; nothing was taken");
+}
+
+void KvServer::state_replaced() {
+  waiting_room_.all_keys_changed();
+  messages_.dismiss_all("it is a subscriber, and a snapshot has replaced entries that may have had messages");
+  messages_.watch_table();
 }
 
 Index KvServer::applied() const { return std::max(machine_.applied_index(), replica_.status().raft.applied); }

@@ -10,10 +10,14 @@
 #include <boost/smart_ptr/intrusive_ptr.hpp>
 #include <spdlog/logger.h>
 
+#include "keelkv/blocking/attempts.hpp"
+#include "keelkv/blocking/waiting_room.hpp"
 #include "keelkv/commands/kv_machine.hpp"
 #include "keelkv/config/settings.hpp"
+#include "keelkv/messages/message_hub.hpp"
 #include "keelkv/namespace.hpp"
 #include "keelkv/server/client_turns.hpp"
+#include "keelkv/server/contact_watch.hpp"
 #include "keelkv/server/gate.hpp"
 #include "keelkv/server/kv_replica.hpp"
 #include "keelkv/server/read_clock.hpp"
@@ -41,18 +45,19 @@ struct KvCounters {
   std::uint64_t wrong_passwords = 0;
   std::uint64_t denied_commands = 0;
   std::uint64_t denied_keys = 0;
+  std::uint64_t denied_channels = 0;
   std::uint64_t refused_for_memory = 0;  // writes refused for maxmemory, before they were submitted
 };
 
 // Serves Redis clients on the node's event loop: accepts connections and, once per turn, calls KvConnection::settle for
 // each connection that had activity.
-class KvServer {
+class KvServer final : private EntryObserver {
  public:
   using Connections = std::map<std::uint64_t, boost::intrusive_ptr<KvConnection>>;  // by id
 
   // All arguments must outlive the server; `settings` may change while it runs. The event loop must not run after the
   // server is destroyed.
-  KvServer(Executor& executor, KvSettings& settings, KvReplica& replica, const KvMachine& machine, spdlog::logger& log);
+  KvServer(Executor& executor, KvSettings& settings, KvReplica& replica, KvMachine& machine, spdlog::logger& log);
   ~KvServer();
   KvServer(const KvServer&) = delete;
   KvServer& operator=(const KvServer&) = delete;
@@ -62,6 +67,8 @@ class KvServer {
   Result<void> listen(net::Network& network);
   // Where clients can connect, with the actual port if --listen has port 0.
   [[nodiscard]] HostPort address() const;
+  // Lets no more blocking commands take elements. Calls `done` when those in flight are answered, or after a second.
+  void drain(std::function<void()> done);
   // Sends what can be sent immediately, closes all connections, and accepts no more.
   void stop();
 
@@ -104,6 +111,16 @@ class KvServer {
   [[nodiscard]] std::uint64_t max_memory() const { return keelkv::max_memory(settings_); }
   [[nodiscard]] WriteAdmissionQueue& write_line() { return write_line_; }
   [[nodiscard]] const WriteAdmissionQueue& write_line() const { return write_line_; }
+  [[nodiscard]] WaitingRoom& waiting_room() { return waiting_room_; }
+  [[nodiscard]] const WaitingRoom& waiting_room() const { return waiting_room_; }
+  [[nodiscard]] PopAttempts& attempts() { return attempts_; }
+  [[nodiscard]] const PopAttempts& attempts() const { return attempts_; }
+  [[nodiscard]] MessageHub& messages() { return messages_; }
+  [[nodiscard]] const MessageHub& messages() const { return messages_; }
+  // Call this when a client begins to depend on entries that it has not asked for.
+  void watch_contact() { contact_.start(); }
+  // Whether all members understand the commands of this version.
+  [[nodiscard]] bool has_machine_version(std::uint32_t version);
   // Reused buffer in which a write is encoded before it is submitted.
   [[nodiscard]] std::string& scratch() { return scratch_; }
   // `told` is called after CONFIG SET has changed a setting.
@@ -117,11 +134,14 @@ class KvServer {
   void settle_touched();
   void watch_idleness();
   void close_idle();
+  void contact_lost();
+  void entry_applied(const Outbox& outbox, const void* context) override { messages_.entry_applied(outbox, context); }
+  void state_replaced() override;
 
   Executor& executor_;
   KvSettings& settings_;
   KvReplica& replica_;
-  const KvMachine& machine_;
+  KvMachine& machine_;
   std::shared_ptr<ReadClock> read_clock_ = std::make_shared<ReadClock>(executor_, replica_, machine_);
   spdlog::logger& log_;
   net::SystemNetwork network_{executor_, net::Polling::together};
@@ -134,6 +154,13 @@ class KvServer {
   KvCounters counters_;
   WriteAdmissionQueue write_line_;
   ClientTurns turns_{executor_};
+  const LocalNode local_{executor_, settings_, replica_, machine_, log_};
+  WaitingRoom waiting_room_{executor_, machine_};
+  PopAttempts attempts_{local_};
+  MessageHub messages_{local_, [this] { bound_memory(); }};
+  ContactWatch contact_{*this, [this] { return waiting_room_.blocked() > 0 || !messages_.empty(); },
+                        [this] { contact_lost(); }};
+  std::uint32_t machine_version_ = 0;  // the cluster has at least this one
   Connections connections_;
   std::uint64_t next_id_ = 1;
   std::uint64_t memory_ = 0;

@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "keelkv/commands/blocking_form.hpp"
 #include "keelkv/commands/command_table.hpp"
 #include "keelkv/commands/typed_values.hpp"
 #include "keelkv/streams/consumer_groups.hpp"
@@ -223,20 +224,27 @@ std::vector<std::string_view> keys_of_read(Args args) {
   return request ? std::vector(request->keys.begin(), request->keys.end()) : std::vector<std::string_view>();
 }
 
+constexpr CommandSpec may_block(CommandSpec command) {
+  command.blocking = &stream_read_form;
+  return command;
+}
+
 const CommandSpec read_table[] = {
-    since_2({"xread",
-             -4,
-             xread,
-             {.find = keys_of_read},
-             "stream",
-             "Returns the entries after given ids: [COUNT count] [BLOCK milliseconds] STREAMS key ... id ..."}),
-    since_2({"xreadgroup",
-             -7,
-             xreadgroup,
-             {.find = keys_of_read},
-             "stream",
-             "As XREAD, for a consumer of a group: GROUP group consumer [NOACK] ...; the id > reads new entries."},
-            estimate_group_read),
+    may_block(
+        since_2({"xread",
+                 -4,
+                 xread,
+                 {.find = keys_of_read},
+                 "stream",
+                 "Returns the entries after given ids: [COUNT count] [BLOCK milliseconds] STREAMS key ... id ..."})),
+    may_block(
+        since_2({"xreadgroup",
+                 -7,
+                 xreadgroup,
+                 {.find = keys_of_read},
+                 "stream",
+                 "As XREAD, for a consumer of a group: GROUP group consumer [NOACK] ...; the id > reads new entries."},
+                estimate_group_read)),
 };
 
 }  // namespace

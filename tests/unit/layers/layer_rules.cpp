@@ -59,7 +59,10 @@ const std::map<std::string, LayerNames> built_on = {
     {"keelkv/commands", {"keelkv/resp"}},
     {"keelkv/streams", {"keelkv/commands"}},
     {"keelkv/config", {"keelkv/data", "common", "transport"}},
-    {"keelkv/server", {"keelkv/config", "keelkv/streams", "sim", "replica"}},
+    {"keelkv/local", {"keelkv/config", "keelkv/commands", "node"}},
+    {"keelkv/blocking", {"keelkv/local", "keelkv/streams"}},
+    {"keelkv/messages", {"keelkv/local"}},
+    {"keelkv/server", {"keelkv/blocking", "keelkv/messages", "sim", "replica"}},
 };
 
 bool may_reach(const std::string& from, const std::string& to) {

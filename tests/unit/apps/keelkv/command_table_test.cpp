@@ -53,6 +53,7 @@ TEST(CommandTable, EveryRowFitsItsHandler) {
     // Reads and writes must declare their keys, unless they are about all keys.
     constexpr std::string_view about_all[] = {"dbsize", "flushall", "flushdb", "keys", "randomkey", "scan"};
     const bool touches_keys = (command->is_write() || command->is_read() || command->name == "watch") &&
+                              command->group != "pubsub" &&
                               std::ranges::find(about_all, command->name) == std::end(about_all);
     EXPECT_EQ(command->has_keys(), touches_keys) << command->name;
   }

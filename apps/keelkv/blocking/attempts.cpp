@@ -1,0 +1,107 @@
+#include "keelkv/blocking/attempts.hpp"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "keelkv/resp/command_bytes.hpp"
+
+namespace keelkv {
+namespace {
+
+constexpr Duration longest_pursuit = std::chrono::minutes(10);
+constexpr Duration pause_after_failed_return = std::chrono::milliseconds(100);
+
+// The strings and numbers in a reply of a pop, in their order, whatever arrays contain them.
+std::vector<std::string_view> values_in_reply(std::string_view reply) {
+  std::vector<std::string_view> values;
+  while (!reply.empty()) {
+    const char type = reply.front();
+    const std::string_view line = reply.substr(1, reply.find('\r') - 1);
+    reply.remove_prefix(line.size() + 3);
+    if (type == ',') values.push_back(line);
+    if (type != '$') continue;
+    values.push_back(reply.substr(0, static_cast<std::size_t>(parse_integer(line).value_or(0))));
+    reply.remove_prefix(values.back().size() + 2);
+  }
+  return values;
+}
+
+// The entry has no memory limit, because it adds only what was just removed. A member that was added again meanwhile
+// keeps its new score.
+std::string entry_that_puts_back(PutBack how, std::string_view reply) {
+  const std::vector<std::string_view> values = values_in_reply(reply);
+  std::vector<std::string_view> args{how == PutBack::list_front ? "lpush" : "rpush", values.front()};
+  if (how == PutBack::sorted_set) args = {"zadd", values.front(), "nx"};
+  args.insert(args.end(), values.rbegin(), values.rend() - 1);  // reversed, each score comes before its member
+  std::string entry;
+  encode_command(args, entry);
+  return entry;
+}
+
+}  // namespace
+
+bool is_null_reply(std::string_view reply) { return reply == "_\r\n" || reply == "*-1\r\n" || reply == "$-1\r\n"; }
+
+PopAttempts::PopAttempts(const LocalNode& node) : node_(node), drain_timer_(node.executor) {}
+
+Instant PopAttempts::distant_deadline() const {
+  return node_.deadline() + (node_.log.may_wait_for_leader() ? Duration() : longest_pursuit);
+}
+
+void PopAttempts::submit(std::string_view entry, PutBack put_back, std::shared_ptr<ReplyTarget> target,
+                         Deliver deliver) {
+  const auto flight = flights_.emplace(flights_.end(), node_.executor);
+  flight->put_back = put_back;
+  flight->target = target;
+  flight->deliver = std::move(deliver);
+  flight->timer.at(node_.deadline(), [flight] {
+    std::exchange(flight->deliver, nullptr)(fail(ErrorCode::timed_out, "no result within command-timeout"));
+  });
+  const Instant deadline = put_back == PutBack::not_needed ? node_.deadline() : distant_deadline();
+  node_.log.submit(std::as_bytes(std::span(entry)), std::move(target), deadline,
+                   [this, flight](const Result<Applied>& result) { completed(flight, result); });
+}
+
+void PopAttempts::completed(Flights::iterator flight, const Result<Applied>& result) {
+  flight->timer.cancel();
+  if (result) flight->target->taken(result->reply.size());
+  const bool is_delivered = flight->deliver && std::exchange(flight->deliver, nullptr)(result);
+  const bool has_taken = result && result->reply.starts_with('*') && !is_null_reply(result->reply);
+  if (is_delivered || !has_taken || flight->put_back == PutBack::not_needed) return forget(flight);
+  flight->returning = entry_that_puts_back(flight->put_back, result->reply);
+  flight->gives_up = node_.executor.now() + longest_pursuit;
+  put_back(flight);
+}
+
+void PopAttempts::put_back(Flights::iterator flight) {
+  const auto on_result = [this, flight](const Result<Applied>& result) {
+    if (result) {
+      ++returns_;
+      return forget(flight);
+    }
+    const ErrorCode code = result.error().code;
+    const bool may_retry = outcome_of(code) != Outcome::unknown && code != ErrorCode::too_large &&
+                           code != ErrorCode::stopping && node_.executor.now() < flight->gives_up;
+    if (may_retry) return flight->timer.after(pause_after_failed_return, [this, flight] { put_back(flight); });
+    node_.logger.warn("elements that were taken for a client that has left may be lost: {}", result.error().message);
+    forget(flight);
+  };
+  node_.log.submit(std::as_bytes(std::span(flight->returning)), nullptr, distant_deadline(), on_result);
+}
+
+void PopAttempts::forget(Flights::iterator flight) {
+  flights_.erase(flight);
+  if (flights_.empty() && drained_) drained_after({});
+}
+
+void PopAttempts::drain(Duration longest, std::function<void()> done) {
+  drained_ = std::move(done);
+  drained_after(flights_.empty() ? Duration() : longest);
+}
+
+void PopAttempts::drained_after(Duration pause) {
+  drain_timer_.after(pause, [this] { std::exchange(drained_, nullptr)(); });
+}
+
+}  // namespace keelkv

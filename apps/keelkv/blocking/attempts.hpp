@@ -1,0 +1,64 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <list>
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "keelkv/commands/blocking_form.hpp"
+#include "keelkv/local/local_node.hpp"
+#include "runtime/port/scoped_timer.hpp"
+
+namespace keelkv {
+
+// Whether a blocking command's handler has found nothing.
+[[nodiscard]] bool is_null_reply(std::string_view reply);
+
+// The commands of waiters that are on their way through the log. If one takes elements that its client cannot get any
+// more, another entry puts them back. That is safe because no byte of the reply was sent.
+//
+// A client gets TIMEOUT after command-timeout, as for any write. But its pop is followed for much longer, so that the
+// node learns whether it has taken anything. Nothing is ever submitted again while its outcome is unknown.
+class PopAttempts {
+ public:
+  // Called once, with the result or with `timed_out`. Returns whether the client will get the reply.
+  using Deliver = std::move_only_function<bool(const Result<Applied>&)>;
+
+  explicit PopAttempts(const LocalNode& node);
+
+  void submit(std::string_view entry, PutBack put_back, std::shared_ptr<ReplyTarget> target, Deliver deliver);
+  // Calls `done` once, in a later task: when nothing is in flight, or after `longest`.
+  void drain(Duration longest, std::function<void()> done);
+  // How many replies were put back.
+  [[nodiscard]] std::uint64_t returns() const { return returns_; }
+
+ private:
+  struct Flight {
+    explicit Flight(Executor& executor) : timer(executor) {}
+
+    PutBack put_back = PutBack::not_needed;
+    std::shared_ptr<ReplyTarget> target;
+    Deliver deliver;        // empty once it was called
+    std::string returning;  // the entry that puts the elements back
+    Instant gives_up;       // when that entry is not submitted again
+    ScopedTimer timer;
+  };
+  using Flights = std::list<Flight>;
+
+  [[nodiscard]] Instant distant_deadline() const;
+  void completed(Flights::iterator flight, const Result<Applied>& result);
+  void put_back(Flights::iterator flight);
+  void forget(Flights::iterator flight);
+  void drained_after(Duration pause);
+
+  const LocalNode node_;
+  Flights flights_;
+  std::uint64_t returns_ = 0;
+  std::function<void()> drained_;
+  ScopedTimer drain_timer_;
+};
+
+}  // namespace keelkv

@@ -1,0 +1,64 @@
+#pragma once
+
+#include <cstddef>
+#include <span>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "keelkv/data/glob.hpp"
+#include "keelkv/data/topic.hpp"
+
+namespace keelkv {
+
+// The messages of the entry that is being applied. They are delivered after the whole entry, and are not part of the
+// state. The limits are the same on every replica, and must never change.
+class Outbox {
+ public:
+  static constexpr std::size_t max_memory = 32u << 20;
+
+  struct Letter {
+    Topic channel;
+    std::string text;
+  };
+
+  // False if the entry's messages would take more than `max_memory`.
+  [[nodiscard]] bool add(Topic channel, std::string_view text) {
+    const std::size_t memory = channel.memory() + text.size();
+    if (memory > max_memory - memory_) return false;
+    is_used_ = true;
+    memory_ += memory;
+    letters_.push_back({std::move(channel), std::string(text)});
+    return true;
+  }
+  [[nodiscard]] std::size_t size() const { return letters_.size(); }
+  // Keeps only the first `size` messages, to undo the commands that added the others.
+  void cut_back(std::size_t size) {
+    for (; letters_.size() > size; letters_.pop_back())
+      memory_ -= letters_.back().channel.memory() + letters_.back().text.size();
+  }
+  [[nodiscard]] std::span<const Letter> letters() const { return letters_; }
+
+  // Shared by all messages of the entry, to match the subscribers' patterns.
+  [[nodiscard]] GlobSteps& pattern_steps() {
+    is_used_ = true;
+    return pattern_steps_;
+  }
+
+  // The entry has changed the SubscriberTable.
+  void note_announcement() { is_used_ = has_announcement_ = true; }
+  [[nodiscard]] bool has_announcement() const { return has_announcement_; }
+
+  // False while this object is as it was constructed.
+  [[nodiscard]] bool is_used() const { return is_used_; }
+
+ private:
+  bool is_used_ = false;
+  bool has_announcement_ = false;
+  std::size_t memory_ = 0;
+  std::vector<Letter> letters_;
+  GlobSteps pattern_steps_;
+};
+
+}  // namespace keelkv

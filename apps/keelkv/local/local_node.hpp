@@ -1,0 +1,41 @@
+#pragma once
+
+#include <memory>
+
+#include <spdlog/logger.h>
+
+#include "keel/node/node.hpp"
+#include "keel/port/executor.hpp"
+#include "keelkv/commands/kv_machine.hpp"
+#include "keelkv/config/settings.hpp"
+#include "keelkv/namespace.hpp"
+#include "keelkv/resp/pending_replies.hpp"
+
+namespace keelkv {
+
+// The way into the log.
+class KvLog {
+ public:
+  virtual ~KvLog() = default;
+  // Like Node::submit. `target` becomes the command's context.
+  virtual void submit(ByteView command, std::shared_ptr<ReplyTarget> target, Instant deadline,
+                      Completion<Applied> done) = 0;
+  // Whether `submit` may have to wait for a leader. The deadline must then be command-timeout from now.
+  [[nodiscard]] virtual bool may_wait_for_leader() const = 0;
+  [[nodiscard]] virtual NodeStatus status() const = 0;
+  // The leader that this node knows, or `nobody`. Cheaper than status(): called for each command if followers redirect.
+  [[nodiscard]] virtual NodeId leader() const { return status().raft.leader; }
+};
+
+// What a part of the server uses of this node to submit entries of its own.
+struct LocalNode {
+  Executor& executor;
+  const KvSettings& settings;
+  KvLog& log;
+  const KvMachine& machine;
+  spdlog::logger& logger;
+
+  [[nodiscard]] Instant deadline() const { return executor.now() + settings.command_timeout; }
+};
+
+}  // namespace keelkv

@@ -1,0 +1,204 @@
+// A connection's blocking requests and subscriptions. Waiter and MessageHub decide; this file acts.
+//
+// A blocking request stays at the front of the input until it is answered, and is dispatched again for each step. So
+// each attempt passes the checks of any other command: rights, redirects, memory and the write window.
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "keelkv/blocking/waiter.hpp"
+#include "keelkv/resp/command_bytes.hpp"
+#include "keelkv/server/kv_connection.hpp"
+#include "keelkv/server/kv_server.hpp"
+#include "keelkv/server/outcome.hpp"
+
+namespace keelkv {
+namespace {
+
+// Whether a step has failed without effect, and only because the leader was changing.
+bool is_caused_by_election(ErrorCode code) {
+  return code == ErrorCode::no_leader || code == ErrorCode::not_leader || code == ErrorCode::wrong_term ||
+         code == ErrorCode::discarded;
+}
+
+}  // namespace
+
+// None: the command runs now. Otherwise the result of `dispatch`.
+std::optional<bool> KvConnection::dispatch_blocking(const CommandSpec& command) {
+  if (waiter_ == nullptr) {
+    auto plan = command.blocking->plan(parser_.args());
+    // A write that the cluster does not have yet is submitted at once, and gets the error that says so.
+    if (!plan || (command.is_write() && !server_.has_machine_version(command.since))) return std::nullopt;
+    if (!replies_.empty()) return wait(Waiting::for_writes);
+    if (plan->keys > Waiter::max_keys)
+      return refuse(fmt::format("ERR a command may wait for at most {} keys", Waiter::max_keys));
+    waiter_ = std::make_unique<Waiter>(server_.waiting_room(), command, parser_.args(), std::move(*plan),
+                                       [this] { resume(); });
+  }
+  const Waiter::Step step = waiter_->next();
+  if (input_ended_ && (waiter_->takes() || step == Waiter::Step::sleep)) return abandon_wait();
+  switch (step) {
+    case Waiter::Step::run: return std::nullopt;
+    case Waiter::Step::confirm: return confirm_for_waiter();
+    case Waiter::Step::fail: return refuse(waiter_->error());
+    case Waiter::Step::time_out: return answer(session_.version == RespVersion::resp3 ? "_\r\n" : "*-1\r\n");
+    case Waiter::Step::sleep: break;
+  }
+  // What was confirmed before the sleep says nothing about the time after it.
+  list_asked_until_ = 0;
+  time_committed_.reset();
+  server_.watch_contact();
+  return wait(Waiting::for_key);
+}
+
+void KvConnection::resume() {
+  waiting_ = Waiting::for_settle;
+  server_.touched(*this);
+}
+
+// A client that has ended its input cannot be told from one that has left, and must not be given an element.
+bool KvConnection::abandon_wait() {
+  waiter_.reset();
+  ending_ = true;
+  return wait(Waiting::no);
+}
+
+// The confirmation also serves as that of the access list, and of a blocking read.
+bool KvConnection::confirm_for_waiter() {
+  const auto on_result = [self = boost::intrusive_ptr(this), until = consumed_ + input_bytes(),
+                          began = server_.executor().now()](const Result<Index>& result) {
+    if (self->closed_) return;
+    if (result) {
+      self->list_asked_until_ = self->reads_confirmed_ = until;
+      self->list_error_ = self->read_error_ = std::nullopt;
+      self->waiter_->confirmed();
+    } else if (!self->may_retry(result.error(), began)) {
+      self->refuse(read_failure(result.error()));
+    }
+    self->resume();
+  };
+  server_.replica().confirm_list(server_.deadline(), on_result);
+  return wait(Waiting::for_read);
+}
+
+bool KvConnection::may_retry(const Error& error, Instant began) {
+  return is_caused_by_election(error.code) && waiter_->may_retry(began, server_.settings().command_timeout);
+}
+
+// No other write of this connection is in flight, so any id will do.
+bool KvConnection::submit_attempt(std::size_t bytes, std::uint64_t steps) {
+  const Instant began = server_.executor().now();
+  target_->update(session_.version, server_.settings().max_client_output);
+  server_.write_line().submitted(write_id(0), bytes, steps, began);
+  std::string entry;
+  encode_command(waiter_->args(), entry, server_.max_memory());
+  server_.attempts().submit(entry, waiter_->plan().put_back, target_,
+                            [self = boost::intrusive_ptr(this), bytes, began](const Result<Applied>& result) {
+                              self->server_.write_line().answered(self->write_id(0), bytes, result.has_value());
+                              return !self->closed_ && self->attempt_done(result, began);
+                            });
+  return wait(Waiting::for_attempt);
+}
+
+// Returns whether the client will get the reply. A result is answered here, because the checks of `dispatch` could
+// replace it by an error that says that nothing has happened.
+bool KvConnection::attempt_done(const Result<Applied>& result, Instant began) {
+  KvCounters& counters = server_.counters();
+  resume();
+  if (!result) {
+    if (may_retry(result.error(), began)) return false;
+    ++(outcome_of(result.error().code) == Outcome::unknown ? counters.unknown : counters.not_appended);
+    refuse(write_failure(result.error()));
+  } else if (result->reply.empty()) {
+    close_for_output();
+  } else if (is_null_reply(result->reply)) {
+    waiter_->found_nothing();
+  } else if (dismissed_ || (input_ended_ && waiter_->plan().put_back != PutBack::not_needed)) {
+    abandon_wait();
+  } else {
+    if (!result->reply.starts_with('-')) ++counters.acknowledged;
+    return answer(result->reply);
+  }
+  return false;
+}
+
+// Reading is the only way to notice that the client has left. While the waiter is not asleep its next step is near, so
+// a long pipeline is left in the socket.
+bool KvConnection::reads_while_waiting() const {
+  return waiter_ != nullptr && (waiter_->is_asleep() || input_bytes() < parser_.consumed() + InputBuffer::usual_size);
+}
+
+void KvConnection::received_while_waiting() {
+  if (waiter_ == nullptr) return;
+  if (input_ended_) waiter_->interrupt();
+  if (input_bytes() - parser_.consumed() > server_.settings().max_request)
+    dismiss("it has sent more than max-request bytes after a command that blocks");
+}
+
+bool KvConnection::is_blocked() const {
+  return waiter_ != nullptr && waiter_->is_blocked() && waiting_ != Waiting::for_output;
+}
+
+void KvConnection::unblock(std::string error, std::move_only_function<void(bool)> told) {
+  waiter_->end(std::move(error), std::move(told));
+}
+
+// A waiter that is not asleep gets an error from its own step.
+void KvConnection::end_sleep_and_close(std::string_view error) {
+  if (waiting_ != Waiting::for_key) return;
+  refuse(error);
+  ending_ = true;
+  resume();
+}
+
+// Subscriptions.
+
+// None: the command runs as on any connection. Otherwise the result of `dispatch`.
+std::optional<bool> KvConnection::dispatch_subscribed(const CommandSpec& command) {
+  if (changes_subscriptions(command)) return std::nullopt;
+  if (subscriptions_.has_changes()) return wait(Waiting::for_writes);
+  if (session_.version == RespVersion::resp3 || command.name == "quit" || command.name == "reset") return std::nullopt;
+  if (command.name != "ping") {
+    return refuse(
+        fmt::format("ERR Can't execute '{}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed "
+                    "in this context",
+                    command.name));
+  }
+  const Args args = parser_.args();
+  if (args.size() > 2) return std::nullopt;
+  RespWriter reply = bounded_reply();
+  reply.array(2);
+  reply.bulk("pong");
+  reply.bulk(args.size() == 2 ? args[1] : "");
+  return reply_done(reply);
+}
+
+// The output holds only whole replies, so a message can be appended at any time.
+void KvConnection::push(std::initializer_list<std::string_view> words) {
+  if (ending_) return;
+  RespWriter message = bounded_reply();
+  message.push(words.size());
+  for (const std::string_view word : words)
+    message.bulk(word);
+  account();
+  server_.touched(*this);
+  if (!message.overflowed()) return;
+  ++server_.counters().closed_for_output;
+  dismiss("it reads its messages too slowly for max-client-output or max-client-memory");
+}
+
+void KvConnection::dismiss(std::string_view why) {
+  if (std::exchange(dismissed_, true)) return;
+  server_.log().warn("client {} at {}: connection closed: {}", session_.id, session_.peer, why);
+  ending_ = true;
+  server_.touched(*this);
+}
+
+void KvConnection::reauthorize_subscriptions() {
+  const auto authorization = server_.users().judge(session_.credentials);
+  if (authorization && authorization->rules && allows_subscriptions(*authorization->rules, subscriptions_)) return;
+  audit_refusal("closing its connection: its user may not have its subscriptions any more");
+  dismiss("its user may not have its subscriptions any more");
+}
+
+}  // namespace keelkv

@@ -1,0 +1,378 @@
+// Blocking commands on a whole cluster, with failovers and clients that leave.
+#include <map>
+#include <optional>
+#include <set>
+#include <vector>
+
+#include "keelkv_servers.hpp"
+#include "seeds.hpp"
+
+namespace keelkv {
+namespace {
+
+using testing::AllOf;
+using testing::EndsWith;
+using testing::HasSubstr;
+using testing::StartsWith;
+
+class KeelkvBlocking : public testing::Test, public VirtualKeelkv {
+ protected:
+  // A client that is blocked by `command`.
+  Client blocked(std::size_t node, std::string_view command) {
+    const std::size_t before = server(node).waiting_room().blocked();
+    Client client = connect(node);
+    EXPECT_EQ(client(command), "");
+    EXPECT_EQ(server(node).waiting_room().blocked(), before + 1);
+    return client;
+  }
+  // The follower hears of the push, but its pop does not reach the leader until `heal`.
+  void push_and_hold_pop(std::string_view push) {
+    cut(follower_, leader_);
+    EXPECT_THAT(writer_(push), StartsWith(":"));
+    EXPECT_EQ(status(follower_).commands_waiting, 1u);
+  }
+
+  const std::size_t leader_ = leader();
+  const std::size_t follower_ = follower();
+  Client writer_ = connect(leader_);
+};
+
+TEST_F(KeelkvBlocking, EachCommandWaitsOnAFollower) {
+  writer_("XGROUP CREATE g workers $ MKSTREAM\r\nXADD x 1 old 0");
+  const std::vector<std::array<std::string_view, 3>> cases = {
+      {"BLPOP none a 0", "RPUSH a 1 2", "*2 a 1"},
+      {"BRPOP b 0", "RPUSH b 1 2", "*2 b 2"},
+      {"BLMOVE c to RIGHT LEFT 0", "RPUSH c 1 2", "2"},
+      {"BRPOPLPUSH d to 0", "LMOVE to d LEFT LEFT", "2"},
+      {"BLMPOP 0 2 none e RIGHT COUNT 2", "RPUSH e 1 2 3", "*2 e *2 3 2"},
+      {"BZPOPMIN y 0", "ZADD y 1 a 2 b", "*3 y a 1"},
+      {"BZPOPMAX z 0", "RENAME y z", "*3 z b 2"},
+      {"BZMPOP 0 1 z MAX COUNT 5", "ZADD z 1 a 2 b", "*2 z *2 *2 b 2 *2 a 1"},
+      {"XREAD BLOCK 0 STREAMS x $", "XADD x 2 new 1", "*1 *2 x *1 *2 2-0 *2 new 1"},
+      {"XREADGROUP GROUP workers me BLOCK 0 STREAMS g >", "XADD g 1 f v", "*1 *2 g *1 *2 1-0 *2 f v"}};
+  for (const auto& [command, write, reply] : cases) {
+    Client client = blocked(follower_, command);
+    writer_(write);
+    EXPECT_EQ(client.take(), reply) << command;
+  }
+  EXPECT_THAT(connect(follower_)("INFO clients"), HasSubstr("blocked_clients:0"));
+}
+
+TEST_F(KeelkvBlocking, IdleWorkersWriteNothingAndOutliveAllOtherTimeouts) {
+  Client worker = connect(follower_);
+  writer_("XGROUP CREATE g workers $ MKSTREAM\r\nXGROUP CREATECONSUMER g workers me");
+  worker("CONFIG SET timeout 1");
+  const Index before = last_index();
+  worker.send("BLPOP q 20\r\nBLMOVE q r LEFT LEFT 0.5\r\nXREADGROUP GROUP workers me BLOCK 500 STREAMS g >");
+  EXPECT_EQ(worker.after(19'990ms), "");
+  EXPECT_EQ(worker.after(20ms), "*-1");
+  EXPECT_EQ(worker.after(1100ms), "*-1 *-1");
+  EXPECT_EQ(last_index(), before);
+}
+
+TEST_F(KeelkvBlocking, OneElementWakesOnlyTheOldestWaiterOfEachNode) {
+  std::vector<Client> clients;
+  for (std::size_t i = 0; i < 4 * nodes; ++i)
+    clients.push_back(blocked((follower_ + i) % nodes, "BLPOP q 0"));
+  const Index before = last_index();
+  writer_("RPUSH q only");
+  EXPECT_LE(last_index() - before, 1 + nodes);
+  std::string replies;
+  for (std::size_t i = 0; i < nodes; ++i)
+    replies += clients[i].take();
+  EXPECT_EQ(replies, "*2 q only");
+  writer_("RPUSH q 1 2 3 4 5 6 7 8 9 10 11 12");
+  EXPECT_EQ(writer_("LRANGE q 0 -1"), "*1 12");
+}
+
+TEST_F(KeelkvBlocking, AWaiterWhosePopFindsNothingKeepsItsPlace) {
+  Client first = blocked(follower_, "BLPOP q 0");
+  Client second = blocked(follower_, "BLPOP q 0");
+  push_and_hold_pop("RPUSH q a");
+  EXPECT_EQ(writer_("LPOP q"), "a");
+  heal();
+  EXPECT_EQ(first.after(200ms), "");
+  writer_("RPUSH q b");
+  EXPECT_EQ(first.take(), "*2 q b");
+  EXPECT_EQ(second.take(), "");
+}
+
+TEST_F(KeelkvBlocking, TransactionsNeverBlockAndWakeOnlyAtTheirEnd) {
+  Client client = blocked(leader_, "BLPOP q 0");
+  EXPECT_THAT(writer_("MULTI\r\nRPUSH q a\r\nBLPOP q 0\r\nBLPOP q 0\r\nBLMOVE q r LEFT LEFT 0\r\nEXEC"),
+              EndsWith("*4 :1 *2 q a *-1 $-1"));
+  EXPECT_EQ(client.take(), "");
+}
+
+TEST_F(KeelkvBlocking, AnotherTypeIsAnErrorOnlyForANewRequest) {
+  Client client = blocked(follower_, "BLPOP q 0");
+  writer_("SET q text");
+  EXPECT_THAT(connect(follower_)("BLPOP q 0"), StartsWith("-WRONGTYPE"));
+  writer_("DEL q\r\nRPUSH q a");
+  EXPECT_EQ(client.take(), "*2 q a");
+}
+
+TEST_F(KeelkvBlocking, AGroupReadEndsWhenItsGroupIsGone) {
+  for (const std::string_view removal : {"XGROUP DESTROY s g", "DEL s", "FLUSHALL"}) {
+    writer_("XGROUP CREATE s g $ MKSTREAM");
+    Client client = blocked(follower_, "XREADGROUP GROUP g me BLOCK 0 STREAMS s >");
+    EXPECT_THAT(writer_("XINFO CONSUMERS s g"), HasSubstr("name me"));
+    writer_(removal);
+    EXPECT_THAT(client.take(), StartsWith("-NOGROUP")) << removal;
+  }
+}
+
+TEST_F(KeelkvBlocking, RequestsAfterABlockedOneWaitAndKeepTheirOrder) {
+  Client client = blocked(follower_, "BLPOP q 0\r\nSET k early");
+  const std::string value(30'000, 'v');
+  EXPECT_EQ(client("GET k\r\nECHO " + value + "\r\nECHO " + value), "");
+  EXPECT_EQ(writer_("GET k\r\nRPUSH q a"), "$-1 :1");
+  EXPECT_EQ(client.take(), "*2 q a +OK early " + value + ' ' + value);
+}
+
+TEST_F(KeelkvBlocking, NoTimeoutIsAnsweredWhileThePopIsInFlight) {
+  Client client = blocked(follower_, "BLPOP q 0.5");
+  push_and_hold_pop("RPUSH q a");
+  EXPECT_EQ(client.after(400ms), "");
+  heal();
+  EXPECT_EQ(client.after(200ms), "*2 q a");
+}
+
+TEST_F(KeelkvBlocking, NoTimeoutIsAnsweredFromAStaleStore) {
+  Client client = blocked(follower_, "BLPOP q 0.5");
+  cut(leader_, follower_);
+  writer_("RPUSH q a");
+  EXPECT_EQ(client.after(400ms), "");
+  heal();
+  EXPECT_EQ(client.after(200ms), "*2 q a");
+}
+
+TEST_F(KeelkvBlocking, AFailoverIsOnlyADelay) {
+  Client idle = blocked(follower_, "BLPOP other 0.6");
+  Client client = blocked(follower_, "BLPOP q 0");
+  push_and_hold_pop("RPUSH q a b");
+  kill(leader_);
+  EXPECT_EQ(client.after(4s), "*2 q a");
+  EXPECT_EQ(idle.take(), "*-1");
+  EXPECT_EQ(client("LRANGE q 0 -1"), "*1 b");
+}
+
+TEST_F(KeelkvBlocking, AClientThatLeavesWhileItWaitsTakesNothing) {
+  blocked(follower_, "BLMOVE q r LEFT LEFT 0").close();
+  run_for(10ms);
+  writer_("RPUSH q a");
+  EXPECT_EQ(writer_("LLEN q"), ":1");
+  EXPECT_EQ(server(follower_).waiting_room().blocked(), 0u);
+}
+
+TEST_F(KeelkvBlocking, ElementsForAClientThatHasLeftArePutBack) {
+  const std::vector<std::array<std::string_view, 4>> cases = {
+      {"BLPOP a 0", "RPUSH a 1 2", "LRANGE a 0 -1", "*2 1 2"},
+      {"BLMPOP 0 1 b RIGHT COUNT 2", "RPUSH b 1 2 3", "LRANGE b 0 -1", "*3 1 2 3"},
+      {"BZPOPMAX y 0", "ZADD y 0.1 m", "ZRANGE y 0 -1 WITHSCORES", "*2 m 0.1"},
+      {"BZMPOP 0 1 z MIN COUNT 2", "ZADD z -inf m 2 n", "ZRANGE z 0 -1 WITHSCORES", "*4 m -inf n 2"}};
+  std::uint64_t returns = 0;
+  for (const std::string_view version : {"2", "3"}) {
+    writer_("FLUSHALL");
+    for (const auto& [command, push, read, contents] : cases) {
+      Client client = connect(follower_);
+      client(fmt::format("HELLO {}\r\n{}", version, command));
+      push_and_hold_pop(push);
+      client.close();
+      run_for(10ms);
+      heal();
+      run_for(200ms);
+      EXPECT_EQ(writer_(read), contents) << command;
+      EXPECT_EQ(server(follower_).attempts().returns(), ++returns);
+    }
+  }
+}
+
+TEST_F(KeelkvBlocking, APopThatIsAppliedAfterItsTimeoutErrorIsPutBack) {
+  Client client = connect(follower_);
+  client("CONFIG SET command-timeout 300ms\r\nBLPOP q 0");
+  push_and_hold_pop("RPUSH q a");
+  EXPECT_THAT(client.after(200ms), StartsWith("-TIMEOUT"));
+  heal();
+  EXPECT_EQ(client.after(200ms), "");
+  EXPECT_EQ(writer_("LRANGE q 0 -1"), "*1 a");
+  EXPECT_EQ(server(follower_).attempts().returns(), 1u);
+}
+
+TEST_F(KeelkvBlocking, ASnapshotWakesTheWaiters) {
+  Client client = blocked(follower_, "BLPOP q 0");
+  isolate(follower_);
+  run_for(1500ms);
+  writer_("RPUSH q a");
+  compact_log();
+  heal();
+  EXPECT_EQ(client.after(3s), "*2 q a");
+  EXPECT_GT(status(follower_).snapshot, Index());
+}
+
+TEST_F(KeelkvBlocking, ANodeThatIsCutOffClosesItsWaiters) {
+  Client client = blocked(leader_, "BLPOP q 0");
+  isolate(leader_);
+  EXPECT_EQ(client.after(4s), "");
+  EXPECT_THAT(client.after(8s), AllOf(StartsWith("-CLUSTERDOWN"), EndsWith(closed)));
+}
+
+TEST_F(KeelkvBlocking, RightsThatAreTakenAwayEndTheWait) {
+  ASSERT_EQ(writer_("ACL SETUSER worker on nopass ~q +@all"), "+OK");
+  Client client = connect(follower_);
+  EXPECT_EQ(client("AUTH worker x\r\nBLPOP q 0"), "+OK");
+  writer_("ACL SETUSER worker ~more");
+  EXPECT_EQ(client.take(), "");
+  writer_("ACL SETUSER worker resetkeys ~r");
+  EXPECT_THAT(client.take(), StartsWith("-NOPERM"));
+  EXPECT_EQ(client("BLPOP r 0"), "");
+  writer_("ACL DELUSER worker");
+  EXPECT_THAT(client.take(), AllOf(StartsWith("-NOAUTH"), EndsWith(closed)));
+}
+
+// The follower has the element, but does not hear that the user was removed.
+TEST_F(KeelkvBlocking, APopAfterALongWaitNeedsACurrentAccessList) {
+  writer_("ACL SETUSER worker on nopass ~* +@all");
+  Client client = connect(follower_);
+  client("AUTH worker x\r\nBLMOVE q r LEFT LEFT 0");
+  cut(follower_, leader_);
+  writer_("RPUSH q a");
+  cut(leader_, follower_);
+  EXPECT_EQ(writer_("ACL DELUSER worker"), ":1");
+  heal();
+  EXPECT_THAT(client.after(200ms), StartsWith("-NOAUTH"));
+  EXPECT_EQ(writer_("LLEN q"), ":1");
+}
+
+TEST_F(KeelkvBlocking, UnblockEndsAWaitUnlessAnElementWasTaken) {
+  Client admin = connect(follower_);
+  Client client = connect(follower_);
+  const std::string unblock = "CLIENT UNBLOCK " + client("CLIENT ID").substr(1);
+  EXPECT_EQ(admin(unblock), ":0");
+  client("BLPOP q 0\r\nBLPOP q 0\r\nBLPOP q 0");
+  EXPECT_THAT(admin("CLIENT LIST"), HasSubstr("flags=b"));
+  EXPECT_EQ(admin(unblock), ":1");
+  EXPECT_EQ(admin(unblock + " ERROR"), ":1");
+  EXPECT_EQ(client.take(), "*-1 -UNBLOCKED client unblocked via CLIENT UNBLOCK");
+  push_and_hold_pop("RPUSH q a");
+  EXPECT_EQ(admin(unblock), "");
+  heal();
+  EXPECT_EQ(admin.after(200ms), ":0");
+  EXPECT_EQ(client.take(), "*2 q a");
+}
+
+TEST_F(KeelkvBlocking, ANodeThatStopsFinishesItsPopsAndBeginsNoMore) {
+  Client first = blocked(follower_, "BLPOP q 0");
+  Client second = blocked(follower_, "BLPOP q 0");
+  push_and_hold_pop("RPUSH q a");
+  bool is_drained = false;
+  server(follower_).drain([&] { is_drained = true; });
+  writer_("RPUSH q b");
+  EXPECT_FALSE(is_drained);
+  heal();
+  EXPECT_EQ(first.after(200ms), "*2 q a");
+  EXPECT_EQ(second.take(), "");
+  EXPECT_TRUE(is_drained);
+}
+
+TEST_F(KeelkvBlocking, WorkersEmptyAQueueAboveMaxmemory) {
+  writer_("RPUSH q a b\r\nCONFIG SET maxmemory 1");
+  EXPECT_THAT(writer_("BLPOP q 0\r\nBLMOVE q r LEFT LEFT 0"), StartsWith("*2 q a -OOM"));
+}
+
+TEST(KeelkvBlockingUpgrade, NewCommandsAreRefusedUntilAllMembersHaveThem) {
+  VirtualKeelkv cluster(1, 2);
+  for (const std::string_view command : {"BLPOP q 0", "PUBLISH c m", "SUBSCRIBE c"})
+    EXPECT_THAT(cluster.connect(0)(command), AllOf(StartsWith("-ERR"), HasSubstr("version 2"))) << command;
+  const Index before = cluster.last_index();
+  cluster.run_for(3s);
+  EXPECT_EQ(cluster.last_index(), before);
+}
+
+// Workers on all nodes take numbered jobs with short timeouts, while nodes are cut off and killed.
+class BlockingRun {
+ public:
+  explicit BlockingRun(std::uint64_t seed) : cluster_(seed), random_(seed) {}
+
+  void run() {
+    for (int step = 0; step < 1000; ++step) {
+      steps_since_fault_ = step % 125;
+      if (steps_since_fault_ == 0) change_faults();
+      for (std::size_t i = 0; i < workers_.size(); ++i)
+        work(workers_[i], i % VirtualKeelkv::nodes);
+      if (random_.chance(0.3)) push();
+      cluster_.run_for(random_.between(1ms, 40ms));
+    }
+    repair();
+    is_ending_ = true;
+    cluster_.run_for(15s);
+    for (std::size_t i = 0; i < workers_.size(); ++i)
+      work(workers_[i], i % VirtualKeelkv::nodes);
+    VirtualKeelkv::Client reader = cluster_.connect(0);
+    for (std::string job; (job = reader("LPOP q")) != "$-1";)
+      ASSERT_TRUE(taken_.insert(std::stoi(job)).second) << job;
+    for (auto& [job, client] : pushes_)
+      EXPECT_TRUE(!client.take().starts_with(':') || taken_.contains(job)) << "job " << job << " is lost";
+    EXPECT_GT(taken_.size(), 100u);
+  }
+
+ private:
+  struct Worker {
+    std::optional<VirtualKeelkv::Client> client;
+    bool waits = false;
+  };
+
+  void repair() {
+    cluster_.heal();
+    for (std::size_t node = 0; node < VirtualKeelkv::nodes; ++node) {
+      if (!cluster_.runs(node)) cluster_.start(node);
+    }
+  }
+  // A node that dies with a pop in flight loses that element, so it first finishes its pops.
+  void change_faults() {
+    repair();
+    const std::size_t node = random_.below(VirtualKeelkv::nodes);
+    isolated_ = random_.chance(0.6) ? std::optional(node) : std::nullopt;
+    if (isolated_) return cluster_.isolate(node);
+    cluster_.run_for(6s);
+    cluster_.kill(node);
+  }
+  void push() {
+    const std::size_t node = random_.below(VirtualKeelkv::nodes);
+    const int job = static_cast<int>(pushes_.size());
+    pushes_.emplace(job, cluster_.connect(node)).first->second.send(fmt::format("RPUSH q {}", job));
+  }
+  void work(Worker& worker, std::size_t node) {
+    if (!worker.client) worker = {cluster_.connect(node)};
+    const std::string reply = worker.client->take();
+    if (reply.starts_with("*2 q ")) {
+      EXPECT_TRUE(taken_.insert(std::stoi(reply.substr(5))).second) << reply << " was handed out twice";
+    }
+    worker.waits = worker.waits && reply.empty();
+    // A reply that is sent before the node learns that the client has left would be lost, as with Redis.
+    const bool leaves = node == isolated_ && steps_since_fault_ > 1 && steps_since_fault_ < 100 && random_.chance(0.02);
+    if (reply.ends_with(VirtualKeelkv::closed) || leaves) return worker.client.reset();
+    if (is_ending_ || std::exchange(worker.waits, true)) return;
+    worker.client->send(random_.chance(0.5) ? "BLPOP q 0.1" : "BRPOP other q 1");
+  }
+
+  VirtualKeelkv cluster_;
+  sim::Random random_;
+  std::array<Worker, 9> workers_;
+  std::map<int, VirtualKeelkv::Client> pushes_;
+  std::set<int> taken_;
+  std::optional<std::size_t> isolated_;
+  int steps_since_fault_ = 0;
+  bool is_ending_ = false;
+};
+
+TEST(KeelkvBlockingRuns, NoJobIsLostOrHandedOutTwice) {
+  const std::uint64_t first = number_in_environment("KEEL_SEED_BASE", 1);
+  for (std::uint64_t seed = first; seed < first + number_in_environment("KEEL_KV_SEEDS", seed_count(4)); ++seed) {
+    SCOPED_TRACE(seed);
+    BlockingRun(seed).run();
+  }
+}
+
+}  // namespace
+}  // namespace keelkv

@@ -1,0 +1,185 @@
+#pragma once
+
+#include <array>
+#include <deque>
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include <fmt/format.h>
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+#include <spdlog/sinks/null_sink.h>
+
+#include "keelkv/server/kv_connection.hpp"
+#include "keelkv/server/kv_server.hpp"
+#include "server/process/host_core.hpp"
+#include "sim/operator/sim_platform.hpp"
+
+namespace keelkv {
+
+using namespace std::chrono_literals;
+
+// Three whole keelkv servers and their Redis clients, on virtual time. Nodes are numbered from 0.
+class VirtualKeelkv : public sim::SimCluster {
+ public:
+  static constexpr std::size_t nodes = 3;
+  static constexpr std::string_view closed = "(closed)";
+
+  // Shows replies without their sizes, and with blanks between their lines: "*2 key value :1".
+  class Client {
+   public:
+    Client(VirtualKeelkv& cluster, std::unique_ptr<net::Stream> stream)
+        : cluster_(&cluster), stream_(std::move(stream)) {}
+
+    // Sends inline commands. They must fit into the stream's window.
+    void send(std::string_view commands) {
+      const std::string lines = std::string(commands) + "\r\n";
+      const ByteView bytes = std::as_bytes(std::span(lines));
+      (void)stream_->write(std::span(&bytes, 1));
+    }
+    // All that has arrived. Ends with `closed` if the connection has ended.
+    std::string take() {
+      std::array<char, 4096> space{};
+      Result<std::size_t> bytes;
+      while ((bytes = stream_->read(std::as_writable_bytes(std::span(space)))).value_or(0) > 0)
+        received_.append(space.data(), *bytes);
+      std::string text;
+      for (std::size_t end = 0; (end = received_.find("\r\n")) != std::string::npos; received_.erase(0, end + 2)) {
+        if (!received_.starts_with('$') || received_.starts_with("$-1")) text += received_.substr(0, end) + ' ';
+      }
+      return bytes ? text.substr(0, text.size() - (text.empty() ? 0 : 1)) : text + std::string(closed);
+    }
+    std::string after(Duration time) {
+      cluster_->run_for(time);
+      return take();
+    }
+    std::string operator()(std::string_view commands) {
+      send(commands);
+      return after(200ms);
+    }
+    void close() { stream_.reset(); }
+
+   private:
+    VirtualKeelkv* cluster_;
+    std::unique_ptr<net::Stream> stream_;
+    std::string received_;
+  };
+
+  // With `old_node`, that node reports machine version 1.
+  explicit VirtualKeelkv(std::uint64_t seed = 1, std::size_t old_node = nodes) : old_node_(old_node) {
+    for (std::size_t node = 0; node < nodes; ++node)
+      computers_.emplace_back(environment_, host_of_node(node), sim::Random(seed * nodes + node));
+    for (std::size_t node = 0; node < nodes; ++node)
+      start(node, Start::new_cluster);
+    run_for(5s);
+  }
+
+  void start(std::size_t node, Start how = Start::automatic) {
+    auto process = std::make_unique<Process>(computers_[node], node == old_node_);
+    ReplicaOptions options{.cluster = "keelkv", .id = node + 1, .members = {}, .directory = "data"};
+    for (std::size_t each = 0; each < nodes; ++each)
+      options.members[each + 1] = host_of_node(each) + ":7101";
+    options.start = how;
+    options.log = [](const LogLine&) {};
+    options.tune = [](ReplicaSettings& settings) {
+      settings.log.segment_bytes = settings.log.first_segment_bytes = 64u << 10;
+      settings.node.raft.absent_member_wait = 100ms;
+    };
+    process->host.open(options, process->versioned).value();
+    process->listen(NodeId(node + 1));
+    processes_[node] = std::move(process);
+  }
+  void kill(std::size_t node) { processes_[node].reset(); }
+  [[nodiscard]] bool runs(std::size_t node) const { return processes_[node] != nullptr; }
+
+  // Bytes on a route that is cut wait until `heal`. Clients reach every node.
+  void cut(std::size_t from, std::size_t to) { fabric_.cut(host_of_node(from), host_of_node(to)); }
+  void isolate(std::size_t node) {
+    for (const std::size_t other : {(node + 1) % nodes, (node + 2) % nodes}) {
+      cut(node, other);
+      cut(other, node);
+    }
+  }
+  void heal() {
+    for (std::size_t route = 0; route < nodes * nodes; ++route)
+      fabric_.heal(host_of_node(route / nodes), host_of_node(route % nodes));
+  }
+
+  Client connect(std::size_t node) {
+    Client client(*this, clients_.network().connect({{host_of_node(node), 6401}}));
+    run_for(1ms);
+    return client;
+  }
+
+  [[nodiscard]] KvServer& server(std::size_t node) const { return *processes_[node]->server; }
+  [[nodiscard]] NodeStatus status(std::size_t node) const { return processes_[node]->replica->status(); }
+  // The leader of the highest term.
+  [[nodiscard]] std::size_t leader() const {
+    std::size_t found = nodes;
+    for (std::size_t node = 0; node < nodes; ++node) {
+      if (!runs(node) || status(node).raft.role != RoleName::leader) continue;
+      if (found == nodes || status(node).raft.term > status(found).raft.term) found = node;
+    }
+    return found;
+  }
+  [[nodiscard]] std::size_t follower(std::size_t which = 0) const { return (leader() + 1 + which) % nodes; }
+  [[nodiscard]] Index last_index() const { return status(leader()).raft.last; }
+
+  // Makes the log of the leader start after everything that an isolated node has.
+  void compact_log() {
+    Client writer = connect(leader());
+    for (int i = 0; i < 8; ++i)
+      writer("SET filler " + std::string(50'000, 'x') + "\r\nSAVE");
+  }
+
+ private:
+  class VersionedMachine final : public ForwardingMachine {
+   public:
+    VersionedMachine(StateMachine& machine, bool is_old) : ForwardingMachine(machine), is_old_(is_old) {}
+    [[nodiscard]] std::uint32_t machine_version() const override { return is_old_ ? 1 : inner().machine_version(); }
+
+   private:
+    bool is_old_;
+  };
+
+  struct Process {
+    Process(sim::Computer& computer, bool is_old) : platform(computer), versioned(machine, is_old) {}
+    ~Process() {
+      if (server) server->stop();  // first, so that clients get no more replies, as after a crash
+      host.stop();
+      platform.executor().drop();
+    }
+    void listen(NodeId id) {
+      settings.id = id;
+      settings.listen = {"0.0.0.0", 6401};
+      settings.protected_mode = false;
+      settings.maxmemory = 0;
+      replica.emplace(host.group().node(), host.guard(), host.editor(), platform.executor());
+      server.emplace(platform.executor(), settings, *replica, machine, log);
+      server->listen(platform.network()).value();
+    }
+
+    sim::SimPlatform platform;
+    KvSettings settings;
+    KvMachine machine;
+    VersionedMachine versioned;
+    spdlog::logger log{"test", std::make_shared<spdlog::sinks::null_sink_st>()};
+    HostCore host{{.platform = platform, .open_peers = [this](TcpOptions options) {
+                     const auto hub = std::make_shared<TcpHub>(platform.network(), std::move(options));
+                     return HostCore::Peers{hub, hub.get()};
+                   }}};
+    std::optional<NodeReplica> replica;
+    std::optional<KvServer> server;
+  };
+
+  static std::string host_of_node(std::size_t node) { return fmt::format("10.0.0.{}", node + 1); }
+
+  std::size_t old_node_;
+  std::deque<sim::Computer> computers_;
+  sim::Computer clients_computer_{environment_, "10.1.0.1", sim::Random(0)};
+  sim::SimPlatform clients_{clients_computer_};
+  std::array<std::unique_ptr<Process>, nodes> processes_;
+};
+
+}  // namespace keelkv
