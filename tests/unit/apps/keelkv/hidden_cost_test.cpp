@@ -95,6 +95,16 @@ TEST_F(AllocatedMemory, ACollectionShrinksWithItsElements) {
   expect_counted({"copy sorted KEY", "zremrangebyrank KEY 1 -1"});
 }
 
+TEST_F(AllocatedMemory, AStreamCountsAllItsParts) {
+  std::vector<std::string> lines{"xadd KEY * f LARGE", "xtrim KEY maxlen 0"};
+  lines.insert(lines.end(), 100, "xadd KEY * field value-of-some-length");
+  for (int i = 0; i < 20; ++i) {
+    lines.push_back(fmt::format("xgroup create KEY a-group-with-a-long-name-{} 0", i));
+    lines.push_back(fmt::format("xreadgroup group a-group-with-a-long-name-{} c count 10 streams KEY >", i));
+  }
+  expect_counted(lines);
+}
+
 // While it exists, reading the whole of a long string crashes the test.
 class Unreadable {
  public:
