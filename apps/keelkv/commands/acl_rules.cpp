@@ -30,12 +30,12 @@ constexpr std::string_view fast_commands =
     "ping pttl quit readonly readwrite renamenx reset rpop rpush rpushx sadd scard select setnx sismember smismember "
     "smove spop srem strlen touch ttl type unlink unwatch watch zadd zcard zcount zincrby zlexcount zmscore zpopmax "
     "zpopmin zrank zrem zrevrank zscore xack xadd xautoclaim xclaim xdel xlen xsetid bzpopmax bzpopmin publish "
-    "spublish";
+    "spublish bitfield_ro";
 // A server command is for administrators unless it is listed here, so a new command cannot be open to all by mistake.
 constexpr std::string_view harmless_server_commands =
     "acl|cat acl|genpass acl|help acl|whoami config|help info keel|applied keel|help keel|status pubsub|help";
 constexpr std::string_view other_admin_commands = "client|kill client|list client|no-evict client|unblock";
-constexpr std::string_view other_dangerous_commands = "cluster|getkeysinslot flushall flushdb info keys";
+constexpr std::string_view other_dangerous_commands = "cluster|getkeysinslot flushall flushdb info keys sort sort_ro";
 constexpr std::string_view other_connection_commands = "asking keel|read readonly readwrite";
 
 constexpr std::string_view shows_no_value =
@@ -43,12 +43,11 @@ constexpr std::string_view shows_no_value =
     "strlen touch type watch xlen zcard";
 constexpr std::string_view reads_what_it_writes =
     "decr decrby getdel getex getset hincrby hincrbyfloat incr incrby incrbyfloat lmove lpop rename renamenx rpop "
-    "rpoplpush setbit smove spop zincrby zpopmax zpopmin blmove brpoplpush";
+    "rpoplpush setbit smove spop zincrby zpopmax zpopmin blmove brpoplpush bitfield";
 constexpr std::string_view takes_from_any_key = "blmpop blpop brpop bzmpop bzpopmax bzpopmin lmpop zmpop";
 
 constexpr std::string_view only_in_redis =
-    "bgrewriteaof bitfield bitfield_ro bitop bitpos "
-    "client|caching client|getredir client|pause client|reply client|tracking client|trackinginfo "
+    "bgrewriteaof client|caching client|getredir client|pause client|reply client|tracking client|trackinginfo "
     "client|unpause cluster|addslots cluster|addslotsrange cluster|bumpepoch cluster|count-failure-reports "
     "cluster|delslots cluster|delslotsrange cluster|failover cluster|flushslots cluster|forget cluster|links "
     "cluster|meet cluster|replicas cluster|replicate cluster|reset cluster|saveconfig cluster|set-config-epoch "
@@ -56,9 +55,8 @@ constexpr std::string_view only_in_redis =
     "failover fcall fcall_ro function geoadd geodist geohash geopos georadius georadius_ro georadiusbymember "
     "georadiusbymember_ro geosearch geosearchstore latency lolwut memory migrate module monitor move pfadd "
     "pfcount pfdebug pfmerge pfselftest psync replconf replicaof restore "
-    "restore-asking role script shutdown slaveof slowlog sort sort_ro "
-    "swapdb sync time wait waitaof "
-    "zdiff zdiffstore zinter zintercard zinterstore zrangestore zunion zunionstore";
+    "restore-asking role script shutdown slaveof slowlog "
+    "swapdb sync time waitaof";
 
 bool is_listed(std::string_view name, std::string_view list) {
   if (name.empty() || name.contains(' ')) return false;
@@ -86,7 +84,11 @@ Categories categories_of(const CommandSpec& command) {
                                         : is_listed(command.name, other_admin_commands);
   Categories categories = 0;
   const auto add = [&](std::string_view name) { categories |= find_category(name).value_or(0); };
-  add(subject);
+  if (command.name == "sort" || command.name == "sort_ro") {
+    std::ranges::for_each(std::array{"list", "set", "sortedset"}, add);
+  } else {
+    add(subject);
+  }
   add(is_listed(command.name, fast_commands) ? "fast" : "slow");
   if ((command.is_read() && subject != "pubsub") || command.name == "keel|get") add("read");
   if (command.is_write() && subject != "pubsub") add("write");
@@ -331,6 +333,10 @@ std::optional<AclRules::Denial> AclRules::denial(const CommandSpec& command, Arg
   if (!allows(command)) return Denial();
   if (command.group == "pubsub") return channel_denial(command, args);
   if (has_all_keys_ || !command.has_keys()) return std::nullopt;
+  if (const auto pattern = key_pattern_of(command, args)) {
+    const auto reads_all = [](const KeyPattern& each) { return each.glob == "*" && includes(each.use, KeyUse::read); };
+    if (std::ranges::none_of(keys_, reads_all)) return Denial{pattern};
+  }
   const KeyUses uses = key_uses_of(command, args);
   KeyUse needed = uses.first;
   GlobSteps steps;

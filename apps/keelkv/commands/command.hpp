@@ -75,6 +75,8 @@ struct CostEstimate {
   std::uint64_t growth = 0;
   std::uint64_t steps = 0;  // besides those for the growth
 };
+// At least the memory of a key and an empty collection, without the key's name.
+inline constexpr std::uint64_t new_key_overhead = 600;
 using CostEstimator = CostEstimate (*)(const KvStore& store, Args args);
 
 // One row of the command table. A container such as CLIENT has subcommands, and its handler is never called.

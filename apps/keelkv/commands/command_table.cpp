@@ -84,8 +84,9 @@ CommandTable::CommandTable() {
         server_commands(),     persistence_commands(), introspection_commands(), keel_commands()}) {
     add(commands);
   }
-  for (const auto commands : {stream_entry_commands(), stream_read_commands(), stream_group_commands(),
-                              stream_pending_commands(), stream_info_commands()}) {
+  for (const auto commands :
+       {stream_entry_commands(), stream_read_commands(), stream_group_commands(), stream_pending_commands(),
+        stream_info_commands(), bitfield_commands(), sorted_algebra_commands(), sort_commands(), wait_commands()}) {
     add(commands);
   }
   for (const auto commands : {pop_commands(), publish_commands(), subscribe_commands()})

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -48,6 +49,9 @@ class CommandTable {
 // keys.
 [[nodiscard]] std::vector<std::string_view> keys_of(const CommandSpec& command, Args args);
 
+// A pattern among the arguments from which the command forms the names of further keys to read, as SORT does.
+[[nodiscard]] std::optional<std::string_view> key_pattern_of(const CommandSpec& command, Args args);
+
 // CLIENT HELP and similar: lists the subcommands of the container in `args`.
 void list_subcommands(KvConnection& connection, Args args, RespWriter& reply);
 
@@ -56,6 +60,7 @@ void list_subcommands(KvConnection& connection, Args args, RespWriter& reply);
 std::span<const CommandSpec> string_commands();
 std::span<const CommandSpec> bit_commands();
 std::span<const CommandSpec> lcs_commands();
+std::span<const CommandSpec> bitfield_commands();
 std::span<const CommandSpec> key_commands();
 std::span<const CommandSpec> expiry_commands();
 std::span<const CommandSpec> scan_commands();
@@ -64,6 +69,8 @@ std::span<const CommandSpec> set_commands();
 std::span<const CommandSpec> list_commands();
 std::span<const CommandSpec> sorted_set_commands();
 std::span<const CommandSpec> sorted_range_commands();
+std::span<const CommandSpec> sorted_algebra_commands();
+std::span<const CommandSpec> sort_commands();
 std::span<const CommandSpec> introspection_commands();
 
 std::span<const CommandSpec> stream_entry_commands();
@@ -85,6 +92,7 @@ std::span<const CommandSpec> acl_commands();
 std::span<const CommandSpec> cluster_commands();
 std::span<const CommandSpec> server_commands();
 std::span<const CommandSpec> persistence_commands();
+std::span<const CommandSpec> wait_commands();
 std::span<const CommandSpec> keel_commands();
 
 }  // namespace keelkv

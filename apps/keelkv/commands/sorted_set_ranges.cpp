@@ -123,12 +123,40 @@ Slice SortedRange::in(const SortedSetValue& set) const {
   return slice;
 }
 
+// An existing sorted set is changed in place, so that a ZSCAN in progress misses no member that stays.
+void store_sorted_set(KvStore& store, std::string_view key, std::unique_ptr<SortedSetValue> set, RespWriter& reply) {
+  reply.integer(as_integer(set->size()));
+  const HashedKey to(key);
+  KvStore::Entry* const old = store.find(to);
+  if (set->empty()) {
+    if (old != nullptr) store.erase(*old);
+  } else if (value_of<SortedSetValue>(old) == nullptr) {
+    store.put(to, std::move(set), never);
+  } else {
+    store.set_expiry(*old, never);
+    Edit<SortedSetValue> target(store, *old);
+    for (std::size_t i = target->size(); i > 0; --i) {
+      const HashedKey member(target->members().at(i - 1).first);
+      if (!set->score(member)) target->remove(member);
+    }
+    for (std::size_t i = 0; i < set->size(); ++i)
+      target->set(set->members().at(i).first, set->members().at(i).second.value);
+    target.changed();
+  }
+}
+
+// These numbers must never change: see cost.hpp.
+CostEstimate cost_of_sorted_set(std::size_t members, std::size_t bytes) {
+  return {.growth = 208 * members + bytes, .steps = 64 * members + bytes / 64};
+}
+
 namespace {
 
 // A range command, as given by its name and its options.
 struct RangeRequest {
   SortedRange range;
   bool names_kind = false;  // ZRANGE: BYSCORE or BYLEX, and REV, may each be given once
+  bool stores = false;
   bool with_scores = false;
   bool limited = false;
   std::int64_t skip = 0;
@@ -139,7 +167,7 @@ struct RangeRequest {
 bool take_option(Args& rest, RangeRequest& request, RespWriter& reply) {
   const auto is = [&](std::string_view word) { return equal_ignoring_case(rest[0], word); };
   std::size_t taken = 1;
-  if (is("withscores")) {
+  if (!request.stores && is("withscores")) {
     request.with_scores = true;
   } else if (is("limit") && rest.size() >= 3) {
     const auto skip = parse_integer(rest[1]);
@@ -225,6 +253,40 @@ void zrange_by(KvView& view, Args args, RespWriter& reply) {
   reply_range(view, args, request, reply);
 }
 
+// Visits the members that ZRANGESTORE selects in `source`, which may be null. False if an error was replied.
+template <class Visit>
+bool walk_stored_range(const KvStore::Entry* source, Args args, RespWriter& reply, Visit visit) {
+  RangeRequest request;
+  request.names_kind = true;
+  request.stores = true;
+  if (!read_request(args.subspan(1), request, reply) || !fits<SortedSetValue>(source, reply)) return false;
+  if (const SortedSetValue* const set = value_of<SortedSetValue>(source)) {
+    const Slice ranks = limited(request.range.in(*set), request);
+    set->walk(ranks.first, ranks.count, false, visit);
+  }
+  return true;
+}
+
+// ZRANGESTORE destination source min max [BYSCORE | BYLEX] [REV] [LIMIT skip count]
+void zrangestore(KvStore& store, Args args, RespWriter& reply) {
+  auto result = std::make_unique<SortedSetValue>();
+  const auto add_member = [&](const auto& ranked) { result->set(ranked.second, ranked.first); };
+  if (walk_stored_range(store.find(args[2]), args, reply, add_member))
+    store_sorted_set(store, args[1], std::move(result), reply);
+}
+
+CostEstimate estimate_stored_range(const KvStore& store, Args args) {
+  std::string nothing;
+  RespWriter discarded(nothing, RespVersion::resp3, 0);
+  std::size_t members = 0;
+  std::size_t bytes = args[1].size() + new_key_overhead;
+  walk_stored_range(store.look(args[2]), args, discarded, [&](const auto& ranked) {
+    ++members;
+    bytes += ranked.second.size();
+  });
+  return cost_of_sorted_set(members, bytes);
+}
+
 // ZCOUNT key min max
 template <RangeBy by>
 void zcount(KvView& view, Args args, RespWriter& reply) {
@@ -262,6 +324,14 @@ const CommandSpec sorted_set_ranges_table[] = {
      "Returns a range of members: [LIMIT skip count]."},
     {"zrangebyscore", -4, zrange_by<RangeBy::score, false>, one_key, "sorted-set",
      "Returns a range of scores: [WITHSCORES] [LIMIT skip count]."},
+    since_2({"zrangestore",
+             -5,
+             zrangestore,
+             {1, 2, 1},
+             "sorted-set",
+             "Like ZRANGE, but stores the result in a key.",
+             Cost::stores_union},
+            estimate_stored_range),
     {"zremrangebylex", 4, zremrange<RangeBy::member>, one_key, "sorted-set", "Removes a range of members.",
      Cost::frees},
     {"zremrangebyrank", 4, zremrange<RangeBy::rank>, one_key, "sorted-set", "Removes a range of ranks.", Cost::frees},

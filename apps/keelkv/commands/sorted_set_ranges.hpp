@@ -1,5 +1,6 @@
 #pragma once
 
+#include <memory>
 #include <optional>
 #include <string_view>
 
@@ -48,5 +49,11 @@ struct SortedRange {
   // The ranks, counted from the lowest score.
   [[nodiscard]] Slice in(const SortedSetValue& set) const;
 };
+
+// Stores the result of ZRANGESTORE, ZUNIONSTORE and similar commands, and replies with its size. The key's old value
+// and expiry are lost.
+void store_sorted_set(KvStore& store, std::string_view key, std::unique_ptr<SortedSetValue> set, RespWriter& reply);
+// The cost of building a sorted set from members that take at most `bytes` together.
+[[nodiscard]] CostEstimate cost_of_sorted_set(std::size_t members, std::size_t bytes);
 
 }  // namespace keelkv

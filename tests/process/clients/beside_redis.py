@@ -37,6 +37,11 @@ SETRANGE string offset value
 SETBIT string offset bit
 GETBIT string offset
 BITCOUNT string [integer integer [BYTE|BIT|NIBBLE]]
+BITPOS string bit [integer [integer [BYTE|BIT|NIBBLE]]]
+BITOP AND|OR|XOR|NOT|NAND string string...
+BITFIELD string (GET width place|SET width place large|INCRBY width place large|OVERFLOW WRAP|OVERFLOW SAT)...
+BITFIELD string OVERFLOW WRAP|SAT|FAIL|NOSUCH (SET width place large|INCRBY width place large)...
+BITFIELD_RO string (GET width place)... [SET width place large]
 INCR string
 INCRBY string integer
 DECR string
@@ -146,6 +151,16 @@ ZREMRANGEBYLEX even lex lex
 ZREMRANGEBYLEX sorted lex lex
 ZRANDMEMBER sorted everything [WITHSCORES|NOSUCH]
 ZSCAN sorted 0 COUNT 1000
+ZRANGESTORE sorted sorted integer integer [REV] [WITHSCORES] [LIMIT integer integer]
+ZRANGESTORE sorted sorted score score BYSCORE [REV] [LIMIT integer integer]
+ZRANGESTORE even even lex lex BYLEX [REV] [LIMIT integer integer]
+(ZUNION|ZINTER|ZDIFF) two operand operand [WEIGHTS weight weight] [AGGREGATE aggregate] [WITHSCORES]
+(ZUNION|ZINTER|ZDIFF) 3 operand operand operand WITHSCORES
+(ZUNIONSTORE|ZINTERSTORE|ZDIFFSTORE) sorted two operand operand [WEIGHTS weight weight] [AGGREGATE aggregate]
+ZINTERCARD two operand operand [LIMIT integer]
+(SORT|SORT_RO) sortable [ALPHA] [ASC|DESC] [LIMIT integer integer] [(GET lookup)...] [STORE list]
+SORT sortable BY lookup [DESC] [LIMIT integer integer] STORE list
+SORT_RO even BY nosort [DESC] [LIMIT integer integer]
 SCAN 0 COUNT 1000 [MATCH pattern] [TYPE type]
 MULTI
 MULTI
@@ -175,11 +190,20 @@ WORDS = {  # how it is mostly, and now and then
     "even": (["e0", "e1"], []),  # sorted sets with one score: their members are in order
     "value": (["", "a", "abc", "10", "-5", "1.5", "hello world", "ohmytext", "mynewtext", "\u00fc\x01\xff"],
               ["9223372036854775807", "-9223372036854775808", "nan", "inf", " 12", "012", "+5", "3.0e3", "1e400", "x" * 60]),
-    "field": (["f1", "f2", "f3", "a", "b", "c", "5", "10"], ["", "x" * 70]),
+    "field": (["f1", "f2", "f3", "a", "b", "c", "0", "1", "5", "10"], ["", "x" * 70]),
     "integer": ([str(i) for i in range(-4, 12)], ODD_INTEGERS),
     "count": ([str(i) for i in range(-4, 5)], ["abc", "", "1.5", "9223372036854775807"]),
     "offset": ([str(i) for i in range(40)], ODD_INTEGERS),
     "bit": (["0", "1"], ["2", "x"]),
+    "width": (["u1", "u4", "u8", "i5", "i8", "u16", "i32", "u63", "i64"], ["u64", "i65", "i0", "x8", "u", ""]),
+    "place": (["0", "3", "8", "13", "#0", "#1", "#2"], ["-1", "#", "#-1", "abc"]),
+    "large": (["0", "1", "-1", "7", "100", "-100", "255", "70000"], ["abc", "4611686018427387904", "-4611686018427387904"]),
+    "operand": (["z0", "z1", "s0", "s1"], ["k0", "l0", "nothing"]),
+    "two": (["2"], ["0", "-1", "1", "3", "abc"]),
+    "weight": (["1", "2", "0.5", "3"], ["inf", "-inf", "nan", "abc"]),
+    "aggregate": (["SUM", "MIN", "max"], ["nosuch"]),
+    "sortable": (["l0", "l1", "s0", "z0"], ["k0", "h0", "nothing"]),
+    "lookup": (["#", "k*", "h*->f1", "*"], ["k", "h*->", "l*"]),
     "float": (["1", "0.1", "-2.5", "3.0e-3", "5.0"], ["nan", "inf", "abc", "", " 1", "1e308", "123456789012345678"]),
     "score": ([str(i) for i in range(-3, 9)], ["-inf", "+inf", "(1", "(5", "1.5", "nan", "abc", "", "(", "1e-5", "0.1"]),
     "lex": (["-", "+", "[a", "(b", "[c", "(f1", "[f3"], ["a", "", "[", "(", "[z"]),
