@@ -13,6 +13,7 @@ option(KEEL_WITH_SQLITE "Build keel::sqlite, the log in an application's SQLite 
 option(KEEL_WITH_ROCKSDB "Build keel::rocksdb, the log in an application's RocksDB database" ${KEEL_BUILD_TESTS})
 option(KEEL_WITH_LMDB "Build keel::lmdb, the log in an LMDB file" ${KEEL_BUILD_TESTS})
 set(KEEL_WITH_TLS AUTO CACHE STRING "TLS and passwords for users (requires OpenSSL 3): ON, OFF, or AUTO if it is found")
+set(KEEL_WITH_LUA AUTO CACHE STRING "Scripts in keelkv (requires Lua 5.1 and Lua BitOp): ON, OFF, or AUTO if they are found")
 option(KEEL_WERROR "Treat warnings as errors" ${PROJECT_IS_TOP_LEVEL})
 option(KEEL_QUICK_BUILD "For tests: compile quickly, and optimize only what the simulator runs" OFF)
 set(KEEL_SANITIZE "" CACHE STRING "Value for -fsanitize, for all targets")

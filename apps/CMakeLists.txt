@@ -6,6 +6,24 @@ find_path(KEEL_TOML_INCLUDE toml++/toml.h REQUIRED)
 find_package(Boost 1.81 REQUIRED COMPONENTS json)
 get_property(layers GLOBAL PROPERTY KEEL_LAYERS)
 
+# Lua as compiled for C, where an error is a longjmp. The build for C++ would let scripts catch keelkv's exceptions.
+set(keel_has_lua OFF)
+if(KEEL_WITH_LUA)
+  find_package(Lua 5.1.5 EXACT)
+  find_library(KEEL_LUA_BITOP lua5.1-bitop)
+  set(keel_has_lua ${LUA_FOUND})
+  if(NOT KEEL_LUA_BITOP)
+    set(keel_has_lua OFF)
+  endif()
+endif()
+if(NOT keel_has_lua AND (KEEL_BUILD_TESTS OR (KEEL_WITH_LUA AND NOT KEEL_WITH_LUA STREQUAL "AUTO")))
+  message(FATAL_ERROR "Scripts and the tests require Lua 5.1.5 and Lua BitOp (Debian: liblua5.1-0-dev lua-bitop-dev). "
+                      "Install them, or build without: -DKEEL_WITH_LUA=OFF -DKEEL_BUILD_TESTS=OFF")
+elseif(NOT keel_has_lua AND KEEL_WITH_LUA)
+  message(WARNING "Lua 5.1.5 or Lua BitOp was not found (Debian: liblua5.1-0-dev lua-bitop-dev). keelkv will have no "
+                  "scripts or streams, and cannot join a cluster that has them.")
+endif()
+
 # What several programs share. They may also use the private headers of src/core/base.
 file(GLOB sources CONFIGURE_DEPENDS "common/*.cpp")
 add_library(app_common STATIC ${sources})
@@ -31,6 +49,11 @@ foreach(main IN LISTS mains)
   file(GLOB sources CONFIGURE_DEPENDS "${folder}/*.cpp" "${folder}/*/*.cpp")
   list(REMOVE_ITEM sources "${main}" ${client_sources})
   list(FILTER sources EXCLUDE REGEX "/keel-bench/(etcd|preload)/")  # separate libraries
+  if(keel_has_lua)
+    list(FILTER sources EXCLUDE REGEX "/keelkv/scripts/no_lua")
+  else()
+    list(FILTER sources EXCLUDE REGEX "/keelkv/scripts/lua_")
+  endif()
   set(links ${layers})
   if(NOT name MATCHES "^keel-(sim|bench)$")
     list(REMOVE_ITEM links keel_sim)  # the other programs build without the simulator
@@ -84,6 +107,11 @@ foreach(main IN LISTS mains)
   install(TARGETS ${name} COMPONENT apps)
   set_property(GLOBAL APPEND PROPERTY KEEL_APPS ${name})
 endforeach()
+
+if(keel_has_lua)
+  target_include_directories(app_keelkv SYSTEM PRIVATE ${LUA_INCLUDE_DIR})
+  target_link_libraries(app_keelkv PRIVATE "${KEEL_LUA_BITOP}" ${LUA_LIBRARIES})
+endif()
 
 # keelctl mostly waits for servers and disks, so it is not worth optimizing fully.
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND NOT KEEL_QUICK_BUILD)

@@ -247,10 +247,13 @@ if(sources AND apps)
   set(clients "${CMAKE_CURRENT_SOURCE_DIR}/process/clients")
   set(node_clients "${CMAKE_CURRENT_BINARY_DIR}/node-clients")
   keel_npm(node_clients "${clients}" "${node_clients}")
-  add_dependencies(process_tests node_clients)
+  set(node_libraries "${CMAKE_CURRENT_BINARY_DIR}/node-libraries")
+  keel_npm(node_libraries "${CMAKE_CURRENT_SOURCE_DIR}/process/libraries" "${node_libraries}")
+  add_dependencies(process_tests node_clients node_libraries)
   target_include_directories(process_tests SYSTEM PRIVATE "${KEEL_HIREDIS_INCLUDE}")
   target_link_libraries(process_tests PRIVATE "${KEEL_HIREDIS}")
   target_compile_definitions(process_tests PRIVATE KEEL_NODE="${KEEL_NODE}"
+                                                   KEEL_NODE_LIBRARIES="${node_libraries}/node_modules"
                                                    KEEL_NODE_MODULES="${node_clients}/node_modules")
 endif()
 

@@ -36,6 +36,7 @@ std::string encoded_again(const keelkv::DecodedEntry& entry) {
       break;
     case keelkv::DecodedEntry::Kind::time: keelkv::encode_time(bytes); break;
   }
+  if (entry.script_terms()) keelkv::prepend_script_terms(*entry.script_terms(), bytes);
   return bytes;
 }
 

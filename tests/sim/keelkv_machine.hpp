@@ -93,8 +93,28 @@ inline std::string transaction_of(const std::vector<std::vector<std::string>>& c
   return entry;
 }
 
+// A random write to a stream or its consumer groups.
+inline std::vector<std::string> some_stream_write(Random& random) {
+  const std::string key = "x" + std::to_string(random.below(2));
+  const std::string group = "g" + std::to_string(random.below(2));
+  const std::string consumer = "c" + std::to_string(random.below(3));
+  switch (random.below(12)) {
+    case 0: return {"xgroup", "create", key, group, "0", "mkstream"};
+    case 1:
+      if (random.chance(0.5)) return {"xgroup", "destroy", key, group};
+      return {"xgroup", "setid", key, group, "0"};
+    case 2: return {"xgroup", "delconsumer", key, group, consumer};
+    case 3: return {"xautoclaim", key, group, consumer, "0", "0", "count", "2"};
+    case 4: return {"xtrim", key, "maxlen", std::to_string(random.below(40))};
+    case 5:
+    case 6: return {"xreadgroup", "group", group, consumer, "count", "2", "streams", key, ">"};
+    default: return {"xadd", key, "*", "f", std::string(random.below(random.chance(0.2) ? 20'000 : 9), 'x')};
+  }
+}
+
 // A random write to one of a few keys, which may have another type.
 inline std::vector<std::string> some_write(Random& random) {
+  if (random.chance(0.15)) return some_stream_write(random);
   const auto number = [&](std::uint64_t below) { return std::to_string(random.below(below)); };
   // One draw per statement: compilers evaluate the operands of + in different orders.
   const auto key = [&](const char* type) {
@@ -133,6 +153,52 @@ inline std::vector<std::string> some_write(Random& random) {
   }
 }
 
+// Calls the commands in its arguments, each of which follows its number of words.
+inline constexpr std::string_view calling_script = R"(
+  local replies, i = {}, 1
+  while ARGV[i] do
+    replies[#replies + 1] = redis.pcall(unpack(ARGV, i + 1, i + ARGV[i]))
+    i = i + ARGV[i] + 1
+  end
+)";
+
+inline void add_call(std::vector<std::string>& eval, const std::vector<std::string>& command) {
+  eval.push_back(std::to_string(command.size()));
+  eval.insert(eval.end(), command.begin(), command.end());
+}
+
+// A command about scripts. The scripts store what would differ between replicas if anything did.
+inline std::vector<std::string> some_script(Random& random) {
+  static const std::vector<std::string> endings = {
+      "return replies",
+      "while true do end",
+      "redis.call('set', 's1', cjson.encode(replies)) error('after the writes')",
+      "redis.call('set', 's2', math.random() .. redis.call('time')[2] .. tostring(redis.call('randomkey')))",
+      "redis.setresp(3) redis.call('set', 's3', cmsgpack.pack(redis.pcall('hgetall', 'h1'), redis.pcall('pttl', "
+      "'s0')))",
+      "local t = {} for i = 1, 9 do t[{}] = i end for k, i in pairs(t) do redis.call('append', 's4', tostring(k) .. i) "
+      "end",
+      "local t = setmetatable({}, {__mode = 'v'}) for i = 1, 9 do t[i] = {('x'):rep(5e4) .. i} end return #t",
+      "local t = {} for i = 1, math.random(20) do t[i] = ('x'):rep(3e4 + i) end",
+  };
+  const std::string script = std::string(calling_script) + random.pick(endings);
+  if (random.chance(0.02)) return {"script", "flush"};
+  if (random.chance(0.1)) return {"script", "load", script};
+  std::vector<std::string> eval = {"eval", script, "0"};
+  if (random.chance(0.5)) eval = {"evalsha", std::string(sha1_of(script).text()), "0"};
+  for (std::uint64_t i = random.below(5); i > 0; --i)
+    add_call(eval, some_write(random));
+  return eval;
+}
+
+// Small limits, so that scripts are stopped at all kinds of points.
+inline std::string with_some_terms(std::string entry, Random& random) {
+  const std::uint64_t steps = random.between(100, random.chance(0.2) ? 50'000 : 5000);
+  const std::uint64_t heap_bytes = random.between(20'000, 800'000);
+  prepend_script_terms({steps, heap_bytes, "app", random.chance(0.2) ? "~s* %R~h* +@all -append" : ""}, entry);
+  return entry;
+}
+
 // An entry of any form.
 inline std::string some_entry(Random& random) {
   if (random.chance(0.05)) {
@@ -141,13 +207,17 @@ inline std::string some_entry(Random& random) {
     return time;
   }
   const std::uint64_t max_memory = random.chance(0.3) ? random.between(1, 100'000) : 0;
+  if (random.chance(0.1)) return with_some_terms(entry_of(some_script(random), 3 * max_memory), random);
   if (!random.chance(0.2)) return entry_of(some_write(random), max_memory);
   std::vector<std::vector<std::string>> commands;
   for (std::uint64_t i = random.below(5); i > 0; --i)
     commands.push_back(random.chance(0.3) ? std::vector<std::string>{"hgetall", "h1"} : some_write(random));
+  const bool has_script = random.chance(0.2);
+  if (has_script) commands.insert(commands.end(), {{"randomkey"}, some_script(random), {"incr", "n0"}});
   const Index since(random.below(2000));
-  return transaction_of(commands,
-                        random.chance(0.5) ? std::vector<WatchedKey>{{"s1", since}} : std::vector<WatchedKey>{});
+  const std::string entry =
+      transaction_of(commands, random.chance(0.5) ? std::vector<WatchedKey>{{"s1", since}} : std::vector<WatchedKey>{});
+  return has_script ? with_some_terms(entry, random) : entry;
 }
 
 }  // namespace keelkv

@@ -124,6 +124,54 @@ TEST_P(KvSnapshots, ContainTheStateAtTheirBeginning) {
   EXPECT_EQ(restored->store().memory(), original->store().memory());
   EXPECT_TRUE(snapshot_of(*restored) == snapshot_of(*original));
 }
+
+// Random writes in a script that never ends.
+std::string stopped_script(Random& random, const std::string& name) {
+  std::vector<std::string> eval = {"evalsha", name, "0"};
+  for (std::uint64_t left = random.below(25); left > 0; --left)
+    add_call(eval, random.chance(0.1) ? some_large_write(random) : some_write(random));
+  if (random.chance(0.1)) add_call(eval, {"setbit", "s1", std::to_string(random.below(99'999)), "1"});
+  if (random.chance(0.2))
+    add_call(eval, {"bitfield", "s2", "set", "i64", std::to_string(random.below(300)), "-2", "incrby", "u4", "7", "1"});
+  if (random.chance(0.05)) add_call(eval, {"flushall"});
+  std::string entry = entry_of(eval);
+  prepend_script_terms({.max_steps = random.between(200, 100'000), .max_heap_bytes = 1u << 20}, entry);
+  return entry;
+}
+
+// A machine that gets stopped scripts stays equal to one that gets empty entries instead, down to the order of its keys
+// and elements. A snapshot that is being read meanwhile, and so observes the same values, is not disturbed.
+TEST_P(KvSnapshots, ShowNoTraceOfStoppedScripts) {
+  Random random(GetParam());
+  LoggedMachine with;
+  LoggedMachine without;
+  WallTime now{std::chrono::milliseconds(1'000'000)};
+  const auto apply_to_both = [&](const std::string& entry) {
+    ASSERT_EQ(with.apply({entry, now}), without.apply({entry, now}));
+  };
+  const std::string script = std::string(calling_script) + "local _ = ('x'):rep(2^30)";
+  apply_to_both(entry_of({"script", "load", script}));
+  for (int i = 0; i < 300; ++i)
+    apply_to_both(entry_of(random.chance(0.05) ? some_large_write(random) : some_write(random)));
+
+  const SnapshotBytes expected = snapshot_of(*with);
+  auto source = with->snapshot().value();
+  SnapshotBytes bytes;
+  std::string nothing;
+  encode_time(nothing);
+  while (read_some(*source, 1 + expected.size() / 20, bytes)) {
+    now += std::chrono::milliseconds(random.below(200));
+    apply_to_both(entry_of(some_write(random)));
+    const Reply reply = with.apply({stopped_script(random, std::string(sha1_of(script).text())), now});
+    ASSERT_TRUE(reply.starts_with("-ERR the script was stopped")) << reply;
+    without.apply({nothing, now});
+    ASSERT_EQ(with->store().hash(), without->store().hash());
+    ASSERT_EQ(with->store().memory(), without->store().memory());
+  }
+  EXPECT_TRUE(bytes == expected);
+  source.reset();
+  EXPECT_TRUE(snapshot_of(*with) == snapshot_of(*without));
+}
 INSTANTIATE_TEST_SUITE_P(Seeds, KvSnapshots, testing::Range<std::uint64_t>(0, keel::seed_count(20)));
 
 }  // namespace

@@ -28,7 +28,7 @@ constexpr std::uint64_t usual_seeds = seed_count(5);
 
 class KeelkvProfiles : public testing::TestWithParam<Profile> {};
 
-// Random commands of all types, with expiry and transactions: equal replies, and equal hashes at equal indices.
+// Random commands of all types, with expiry, transactions and scripts: equal replies, and equal hashes at equal indices.
 // hazard: H60
 // mission: 3
 TEST_P(KeelkvProfiles, ReplicasAgreeAtEveryIndex) {

@@ -28,12 +28,12 @@ constexpr std::string_view fast_commands =
     "getset hdel hello hexists hget hincrby hincrbyfloat hlen hmget hmset hset hsetnx hstrlen incr incrby incrbyfloat "
     "keel|applied keel|get keel|read lastsave llen lpop lpush lpushx mget multi persist pexpire pexpireat pexpiretime "
     "ping pttl quit readonly readwrite renamenx reset rpop rpush rpushx sadd scard select setnx sismember smismember "
-    "smove spop srem strlen touch ttl type unlink unwatch watch zadd zcard zcount zincrby zlexcount zmscore zpopmax "
-    "zpopmin zrank zrem zrevrank zscore xack xadd xautoclaim xclaim xdel xlen xsetid bzpopmax bzpopmin publish "
+    "smove spop srem strlen time touch ttl type unlink unwatch watch zadd zcard zcount zincrby zlexcount zmscore "
+    "zpopmax zpopmin zrank zrem zrevrank zscore xack xadd xautoclaim xclaim xdel xlen xsetid bzpopmax bzpopmin publish "
     "spublish bitfield_ro";
 // A server command is for administrators unless it is listed here, so a new command cannot be open to all by mistake.
 constexpr std::string_view harmless_server_commands =
-    "acl|cat acl|genpass acl|help acl|whoami config|help info keel|applied keel|help keel|status pubsub|help";
+    "acl|cat acl|genpass acl|help acl|whoami config|help info keel|applied keel|help keel|status pubsub|help time";
 constexpr std::string_view other_admin_commands = "client|kill client|list client|no-evict client|unblock";
 constexpr std::string_view other_dangerous_commands = "cluster|getkeysinslot flushall flushdb info keys sort sort_ro";
 constexpr std::string_view other_connection_commands = "asking keel|read readonly readwrite";
@@ -51,12 +51,11 @@ constexpr std::string_view only_in_redis =
     "client|unpause cluster|addslots cluster|addslotsrange cluster|bumpepoch cluster|count-failure-reports "
     "cluster|delslots cluster|delslotsrange cluster|failover cluster|flushslots cluster|forget cluster|links "
     "cluster|meet cluster|replicas cluster|replicate cluster|reset cluster|saveconfig cluster|set-config-epoch "
-    "cluster|setslot cluster|slaves command|getkeysandflags config|rewrite debug dump eval eval_ro evalsha evalsha_ro "
+    "cluster|setslot cluster|slaves command|getkeysandflags config|rewrite debug dump "
     "failover fcall fcall_ro function geoadd geodist geohash geopos georadius georadius_ro georadiusbymember "
     "georadiusbymember_ro geosearch geosearchstore latency lolwut memory migrate module monitor move pfadd "
     "pfcount pfdebug pfmerge pfselftest psync replconf replicaof restore "
-    "restore-asking role script shutdown slaveof slowlog "
-    "swapdb sync time waitaof";
+    "restore-asking role shutdown slaveof slowlog swapdb sync waitaof";
 
 bool is_listed(std::string_view name, std::string_view list) {
   if (name.empty() || name.contains(' ')) return false;
@@ -90,8 +89,9 @@ Categories categories_of(const CommandSpec& command) {
     add(subject);
   }
   add(is_listed(command.name, fast_commands) ? "fast" : "slow");
-  if ((command.is_read() && subject != "pubsub") || command.name == "keel|get") add("read");
-  if (command.is_write() && subject != "pubsub") add("write");
+  const bool is_about_data = subject != "pubsub" && subject != "scripting";
+  if ((command.is_read() && is_about_data) || command.name == "keel|get") add("read");
+  if (command.is_write() && is_about_data) add("write");
   if (command.blocking != nullptr) add("blocking");
   if (is_admin) add("admin");
   if (is_admin || is_listed(command.name, other_dangerous_commands)) add("dangerous");
@@ -143,6 +143,7 @@ bool is_only_in_redis(std::string_view name) {
 KeyUses key_uses_of(const CommandSpec& command, Args args) {
   using enum KeyUse;
   if (!command.is_write()) return is_listed(command.name, shows_no_value) ? KeyUses{any, any} : KeyUses{read, read};
+  if (command.is_script()) return command.name.ends_with("_ro") ? KeyUses{read, read} : KeyUses{both, both};
   if (is_listed(command.name, takes_from_any_key)) return {both, both};
   if (command.name == "xreadgroup") return {read, read};
   if (command.cost == Cost::copies) return {read, write};

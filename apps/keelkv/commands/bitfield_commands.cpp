@@ -136,6 +136,8 @@ void run_field_operation(const FieldOperation& operation, Edit<StringValue>& val
   if (!result) return reply.null();
   reply.integer(operation.kind == FieldOperation::Kind::add ? *result : old);
   if (*result == old) return;
+  constexpr std::size_t widest = 9;  // bytes that a field can touch
+  value.will_write({std::max(operation.field.end_byte(), widest) - widest, widest});
   operation.field.write(*value, *result);
   value.changed();
 }
@@ -147,7 +149,7 @@ void bitfield(KvStore& store, Args args, RespWriter& reply) {
   const auto found = find_value<StringValue>(store, args[1], reply);
   if (!found) return;
   if (request->written_size == 0) return reply_fields(*request, value_of<StringValue>(found.entry), reply);
-  Edit<StringValue> value(store, found.entry == nullptr ? store.make<StringValue>(args[1]) : *found.entry);
+  Edit<StringValue> value(store, found.entry == nullptr ? store.make<StringValue>(args[1]) : *found.entry, {.size = 0});
   if (value->bytes() < request->written_size) {
     value->write(request->written_size - 1, std::string_view("\0", 1));
     value.changed();

@@ -17,6 +17,7 @@ class KvConnection;
 class KvStore;
 class KvView;
 class RespWriter;
+struct ScriptContext;
 
 // A command's arguments, its name first.
 using Args = std::span<const std::string_view>;
@@ -24,16 +25,19 @@ using Args = std::span<const std::string_view>;
 // The handler's type says what a command may access. Each handler appends exactly one reply.
 // - WriteHandler: runs when the log entry is applied, on every node. It may depend only on the store and the arguments.
 //   Where no client waits for the reply the writer discards it, so a handler must not read back what it wrote.
+// - ScriptHandler: a write that also gets the limits and the user's rules from its log entry.
 // - ReadHandler: runs on the node that the client asked.
 // - TransactionStep: controls the transaction that the connection has queued.
 // - PlainHandler: the reply depends only on the arguments.
 // - SessionHandler: about the connection or the server, which only server/ knows.
 using WriteHandler = void (*)(KvStore& store, Args args, RespWriter& reply);
+using ScriptHandler = void (*)(ScriptContext& context, Args args, RespWriter& reply);
 using ReadHandler = void (*)(KvView& view, Args args, RespWriter& reply);
 using PlainHandler = void (*)(Args args, RespWriter& reply);
 using SessionHandler = void (*)(KvConnection& connection, Args args, RespWriter& reply);
 enum class TransactionStep : std::uint8_t { multi, exec, discard, watch, unwatch };
-using CommandHandler = std::variant<SessionHandler, PlainHandler, ReadHandler, WriteHandler, TransactionStep>;
+using CommandHandler =
+    std::variant<SessionHandler, PlainHandler, ReadHandler, WriteHandler, ScriptHandler, TransactionStep>;
 
 // Where a command's keys are among its arguments, in the form that COMMAND reports; `last` counts from the end if
 // negative.
@@ -68,6 +72,7 @@ enum class Cost : std::uint8_t {
   looks_at_all_keys,
   skips_expired_keys,  // may have to skip all expired keys that are not removed yet
   aligns,              // LCS
+  runs_script,         // unknown; each command of the script is checked when it is called
 };
 
 // The costs of a command that works them out itself, by the rules of `growth_of` and `steps_of` in cost.hpp.
@@ -100,7 +105,8 @@ struct CommandSpec {
     return arity < 0 ? args >= wanted : args == wanted;
   }
   [[nodiscard]] bool has_keys() const { return keys.first > 0 || keys.counted_by > 0 || keys.find != nullptr; }
-  [[nodiscard]] bool is_write() const { return std::holds_alternative<WriteHandler>(handler); }
+  [[nodiscard]] bool is_write() const { return std::holds_alternative<WriteHandler>(handler) || is_script(); }
+  [[nodiscard]] bool is_script() const { return std::holds_alternative<ScriptHandler>(handler); }
   [[nodiscard]] bool is_read() const { return std::holds_alternative<ReadHandler>(handler); }
   [[nodiscard]] bool is_plain() const { return std::holds_alternative<PlainHandler>(handler); }
   // UNWATCH has no effect in a transaction, because EXEC unwatches anyway.
@@ -138,6 +144,8 @@ inline constexpr std::size_t max_value_bytes = 8u << 20;
 
 // Whether `number` is the number of the only database; if not, replies with the error.
 [[nodiscard]] bool is_our_database(std::string_view number, RespWriter& reply);
+// Appends the reply of TIME.
+void reply_time(std::int64_t milliseconds, RespWriter& reply);
 // Why `name` is not a valid name for a connection or a library, as text to append to "ERR <what> "; empty if it is
 // valid. Names must fit into a line of CLIENT LIST.
 [[nodiscard]] std::string_view client_name_error(std::string_view name);

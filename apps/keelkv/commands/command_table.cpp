@@ -56,6 +56,12 @@ bool is_our_database(std::string_view number, RespWriter& reply) {
   return false;
 }
 
+void reply_time(std::int64_t milliseconds, RespWriter& reply) {
+  reply.array(2);
+  reply.bulk(std::to_string(milliseconds / 1000));
+  reply.bulk(std::to_string(milliseconds % 1000 * 1000));
+}
+
 std::string_view client_name_error(std::string_view name) {
   constexpr std::size_t max_name_size = 128;
   if (name.size() > max_name_size) return "cannot be longer than 128 bytes.";
@@ -91,6 +97,7 @@ CommandTable::CommandTable() {
   }
   for (const auto commands : {pop_commands(), publish_commands(), subscribe_commands()})
     add(commands);
+  add(script_commands());
   std::ranges::sort(ordered_, {}, &CommandSpec::name);
 }
 

@@ -85,6 +85,8 @@ std::span<const CommandSpec> publish_commands();
 [[nodiscard]] const CommandSpec& announcement_command();
 
 std::span<const CommandSpec> subscribe_commands();
+std::span<const CommandSpec> script_commands();
+
 std::span<const CommandSpec> transaction_commands();
 std::span<const CommandSpec> connection_commands();
 std::span<const CommandSpec> client_commands();

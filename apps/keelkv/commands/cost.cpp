@@ -102,6 +102,7 @@ std::uint64_t growth_of(const CommandSpec& command, Args args, const KvStore& st
     case Cost::frees:
     case Cost::stores_nothing:
     case Cost::renames:
+    case Cost::runs_script:
     case Cost::searches_and_frees: return 0;
     case Cost::fills_bytes: return bytes_in(args) + bytes_up_to(store, args, 1);
     case Cost::fills_bits: return bytes_in(args) + bytes_up_to(store, args, 8);
@@ -154,6 +155,7 @@ AdmissionCost admission_cost_of(const CommandSpec& command, Args args, const KvS
     case Cost::arguments:
     case Cost::stores_nothing:
     case Cost::frees: return {.growth = growth};
+    case Cost::runs_script: return {.steps = least_steps / 8};  // most scripts take less, and many run at once
     case Cost::renames: return {.name_growth = args[2].size() - std::min(args[1].size(), args[2].size())};
     case Cost::fills_bytes:
     case Cost::fills_bits:

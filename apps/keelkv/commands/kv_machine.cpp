@@ -24,6 +24,7 @@ namespace {
 // refuse the same transactions.
 constexpr std::uint64_t max_transaction_steps = 1u << 24;
 constexpr std::string_view too_much_work = "ERR not executed: the transaction takes too much work; split it";
+constexpr std::string_view script_was_stopped = "ERR not executed: a script before it in the transaction was stopped";
 constexpr std::string_view transaction_too_much_work =
     "EXECABORT Transaction discarded because of: its commands would take too much work together; split it";
 constexpr std::string_view transaction_out_of_memory =
@@ -85,6 +86,7 @@ bool KvMachine::frees_space(ByteView command) const {
 }
 
 std::uint32_t KvMachine::machine_version() const {
+  if (!can_run_scripts()) return 1;
   return (*std::ranges::max_element(CommandTable::get().all(), {}, &CommandSpec::since))->since;
 }
 
@@ -132,7 +134,7 @@ Result<void> KvMachine::apply_one(const Command& command, const Decoded& decoded
   RespWriter writer(reply, target == nullptr ? RespVersion::resp3 : target->version(),
                     target == nullptr ? 0 : target->free_bytes());
   try {
-    run(entry, writer);
+    run(command, entry, writer);
   } catch (const std::bad_alloc&) {
     return out_of_memory(command.index, "no more can be allocated");
   }
@@ -175,15 +177,23 @@ Result<void> KvMachine::resolve(Index index, const DecodedEntry& entry) {
   return {};
 }
 
-void KvMachine::run(const DecodedEntry& entry, RespWriter& reply) {
-  switch (entry.kind()) {
-    case DecodedEntry::Kind::time: return reply.ok();
-    case DecodedEntry::Kind::command: return write(*specs_[0], entry.command(0), entry.max_memory(), reply);
-    case DecodedEntry::Kind::transaction: return run_transaction(entry, reply);
-  }
+void KvMachine::run(const Command& command, const DecodedEntry& entry, RespWriter& reply) {
+  if (entry.kind() == DecodedEntry::Kind::time) return reply.ok();
+  const bool is_transaction = entry.kind() == DecodedEntry::Kind::transaction;
+  if (!is_transaction && !specs_[0]->is_script()) return write(*specs_[0], entry.command(0), entry.max_memory(), reply);
+  KvView view(store_, store_.now(), ~applied_.value(), GlobSteps::for_transaction());
+  const ScriptTerms terms = entry.script_terms().value_or(ScriptTerms());
+  ScriptContext context{.store = store_,
+                        .view = view,
+                        .terms = terms,
+                        .max_memory = entry.max_memory(),
+                        .version = command.version,
+                        .log = command.context != nullptr && script_log_ ? &script_log_ : nullptr};
+  if (is_transaction) return run_transaction(entry, context, reply);
+  std::get<ScriptHandler>(specs_[0]->handler)(context, entry.command(0), reply);
 }
 
-void KvMachine::run_transaction(const DecodedEntry& entry, RespWriter& reply) {
+void KvMachine::run_transaction(const DecodedEntry& entry, ScriptContext& context, RespWriter& reply) {
   for (const WatchedKey& watched : entry.watched()) {
     if (store_.changed_since(watched.key, watched.unchanged_since)) return reply.null_array();
   }
@@ -191,16 +201,15 @@ void KvMachine::run_transaction(const DecodedEntry& entry, RespWriter& reply) {
   if (const auto wrong = is_limited ? transaction_limit_error(entry) : ""; !wrong.empty()) return reply.error(wrong);
   reply.array(specs_.size());
   KvView view(store_, store_.now(), applied_.value(), GlobSteps::for_transaction());
-  std::uint64_t steps = 0;
   for (std::size_t i = 0; i < specs_.size(); ++i) {
     // The transaction can still exceed the limit here, if its earlier commands have enlarged the values that later ones
     // read.
-    if (is_limited && steps > max_transaction_steps) {
-      reply.error(too_much_work);
+    if (context.has_reached_limit || (is_limited && context.steps > max_transaction_steps)) {
+      reply.error(context.has_reached_limit ? script_was_stopped : too_much_work);
       continue;
     }
-    steps += steps_of(*specs_[i], entry.command(i), store_);
-    run_in_transaction(*specs_[i], entry.command(i), entry.max_memory(), view, reply);
+    context.steps += steps_of(*specs_[i], entry.command(i), store_);
+    run_in_transaction(*specs_[i], entry.command(i), context, view, reply);
   }
 }
 
@@ -221,9 +230,10 @@ std::string_view KvMachine::transaction_limit_error(const DecodedEntry& entry) {
 }
 
 // A read changes nothing, so without a client that waits for the reply it is skipped.
-void KvMachine::run_in_transaction(const CommandSpec& spec, Args args, std::uint64_t max_memory, KvView& view,
+void KvMachine::run_in_transaction(const CommandSpec& spec, Args args, ScriptContext& context, KvView& view,
                                    RespWriter& reply) {
-  if (spec.is_write()) return write(spec, args, max_memory, reply);
+  if (const auto* script = std::get_if<ScriptHandler>(&spec.handler)) return (*script)(context, args, reply);
+  if (spec.is_write()) return write(spec, args, context.max_memory, reply);
   if (reply.overflowed()) return;
   if (spec.is_unwatch()) return reply.ok();
   if (const auto* plain = std::get_if<PlainHandler>(&spec.handler)) return (*plain)(args, reply);
@@ -303,6 +313,7 @@ Result<std::unique_ptr<SnapshotSource>> KvMachine::snapshot() {
     store_.append_history(begin);
   }
   store_.subscribers().append_records(begin);
+  store_.scripts().append_records(begin);
   return std::make_unique<KvSnapshot>(store_, std::move(begin), executor_);
 }
 
@@ -323,6 +334,7 @@ KvMachine::~KvMachine() = default;
 void KvMachine::restore(std::unique_ptr<SnapshotSource> source, Index index, Completion<void> done) {
   is_whole_ = false;
   store_.clear();
+  store_.scripts().clear();
   store_.subscribers().clear();
   free_cleared_keys();
   applied_ = Index();

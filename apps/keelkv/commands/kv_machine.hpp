@@ -10,6 +10,7 @@
 #include "keel/port/executor.hpp"
 #include "keel/port/state_machine.hpp"
 #include "keelkv/commands/command.hpp"
+#include "keelkv/commands/script_context.hpp"
 #include "keelkv/data/kv_store.hpp"
 #include "keelkv/namespace.hpp"
 #include "keelkv/resp/command_bytes.hpp"
@@ -31,6 +32,7 @@ class KvMachine final : public StateMachine {
   // The memory limit of this process, whatever limit the entries carry: beyond it this node stops with an error, before
   // the kernel kills it.
   void set_hard_memory_limit(std::uint64_t memory) { available_memory_ = memory; }
+  void set_script_log(ScriptLog log) { script_log_ = std::move(log); }
 
   // There is at most one observer of each kind. Null: none.
   void observe_entries(EntryObserver* observer) { observer_ = observer; }
@@ -50,7 +52,8 @@ class KvMachine final : public StateMachine {
   // True for the commands that are also allowed above the memory limit because they remove data.
   [[nodiscard]] bool frees_space(ByteView command) const override;
   // `machine_version` is the highest CommandSpec::since of all commands, and `version_needed_for` the highest in one
-  // entry. An entry that this build could not apply needs a version that it does not have.
+  // entry. An entry that this build could not apply needs a version that it does not have. A build without Lua
+  // has version 1, because it could not follow a cluster whose other members run scripts.
   [[nodiscard]] std::uint32_t machine_version() const override;
   [[nodiscard]] std::uint32_t version_needed_for(ByteView command) const override;
   [[nodiscard]] std::optional<StateDigest> quick_digest() const override { return StateDigest{.value = store_.hash()}; }
@@ -84,11 +87,10 @@ class KvMachine final : public StateMachine {
   Result<void> apply_one(const Command& command, const Decoded& decoded, Reply& reply);
   [[nodiscard]] std::unexpected<Error> out_of_memory(Index index, std::string_view why) const;
   Result<void> resolve(Index index, const DecodedEntry& entry);
-  void run(const DecodedEntry& entry, RespWriter& reply);
-  void run_transaction(const DecodedEntry& entry, RespWriter& reply);
+  void run(const Command& command, const DecodedEntry& entry, RespWriter& reply);
+  void run_transaction(const DecodedEntry& entry, ScriptContext& context, RespWriter& reply);
   [[nodiscard]] std::string_view transaction_limit_error(const DecodedEntry& entry);
-  void run_in_transaction(const CommandSpec& spec, Args args, std::uint64_t max_memory, KvView& view,
-                          RespWriter& reply);
+  void run_in_transaction(const CommandSpec& spec, Args args, ScriptContext& context, KvView& view, RespWriter& reply);
   void write(const CommandSpec& spec, Args args, std::uint64_t max_memory, RespWriter& reply);
 
   void empty_outbox(const void* context);
@@ -107,6 +109,7 @@ class KvMachine final : public StateMachine {
   std::unique_ptr<Restore> restore_;
   bool is_whole_ = true;
   Executor* executor_ = nullptr;
+  ScriptLog script_log_;
   EntryObserver* observer_ = nullptr;
   std::uint64_t available_memory_ = std::numeric_limits<std::uint64_t>::max();
   mutable DecodedEntry submitted_;  // reused by `version_needed_for` to decode its entry

@@ -29,6 +29,8 @@ class KvTransaction {
     cost_.add(cost);
     ++count_;
   }
+  void mark_script() { has_script_ = true; }
+  [[nodiscard]] bool has_script() const { return has_script_; }
   // Watches the key as of `index`. A key that is already watched keeps its earlier index.
   void watch(std::string_view key, Index index) {
     if (watched_.try_emplace(std::string(key), index).second) watched_bytes_ += key.size() + watch_overhead;
@@ -38,7 +40,7 @@ class KvTransaction {
     watched_bytes_ = 0;
   }
   void clear() {
-    open_ = broken_ = false;
+    open_ = broken_ = has_script_ = false;
     count_ = 0;
     cost_ = {};
     release(commands_);
@@ -64,6 +66,7 @@ class KvTransaction {
 
   bool open_ = false;
   bool broken_ = false;
+  bool has_script_ = false;
   std::size_t count_ = 0;
   AdmissionCost cost_;
   std::string commands_;

@@ -198,7 +198,7 @@ void append(KvStore& store, Args args, RespWriter& reply) {
   if (!fits<StringValue>(entry, reply)) return;
   const std::size_t size = (entry == nullptr ? 0 : value_of<StringValue>(entry)->bytes()) + args[2].size();
   if (size > max_value_bytes) return reply.error(errors::too_long);
-  Edit<StringValue> value(store, entry == nullptr ? store.make<StringValue>(key) : *entry);
+  Edit<StringValue> value(store, entry == nullptr ? store.make<StringValue>(key) : *entry, {size - args[2].size()});
   value->append(args[2]);
   value.changed();
   reply.integer(as_integer(size));
@@ -216,7 +216,7 @@ void setrange(KvStore& store, Args args, RespWriter& reply) {
   if (args[3].empty()) return reply.integer(as_integer(size));
   const auto at = static_cast<std::size_t>(*offset);
   if (at > max_value_bytes || at + args[3].size() > max_value_bytes) return reply.error(errors::too_long);
-  Edit<StringValue> value(store, entry == nullptr ? store.make<StringValue>(key) : *entry);
+  Edit<StringValue> value(store, entry == nullptr ? store.make<StringValue>(key) : *entry, {at, args[3].size()});
   value->write(at, args[3]);
   value.changed();
   reply.integer(as_integer(value->bytes()));
@@ -335,7 +335,7 @@ void setbit(KvStore& store, Args args, RespWriter& reply) {
   const HashedKey key(args[1]);
   auto* const entry = store.find(key);
   if (!fits<StringValue>(entry, reply)) return;
-  Edit<StringValue> value(store, entry == nullptr ? store.make<StringValue>(key) : *entry);
+  Edit<StringValue> value(store, entry == nullptr ? store.make<StringValue>(key) : *entry, {*offset / 8, 1});
   const unsigned old = byte_at(&*value, *offset / 8);
   const unsigned mask = mask_of(*offset);
   const char byte = static_cast<char>(args[3] == "1" ? old | mask : old & ~mask);

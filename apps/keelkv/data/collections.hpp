@@ -62,7 +62,8 @@ class ListValue {
   std::size_t remove(std::string_view element, std::size_t count, bool from_the_end);
 
   // The observer is told the place of each element that will be changed, moved or removed.
-  void observe(ChangeObserver<std::deque<Element>>* observer) const { observer_.set(observer); }
+  void observe(ChangeObserver<std::deque<Element>>* observer) const { observer_.add(observer); }
+  void forget(ChangeObserver<std::deque<Element>>* observer) const { observer_.remove(observer); }
 
  private:
   [[nodiscard]] std::uint64_t hash_at(std::size_t position) const;

@@ -4,6 +4,7 @@
 #include <tuple>
 
 #include "keelkv/data/fields.hpp"
+#include "keelkv/data/undo_log.hpp"
 
 namespace keelkv {
 
@@ -114,14 +115,16 @@ void KvStore::add_to_totals(std::uint64_t key_hash, const Entry& entry) {
     consumer_memory_ += stream->consumer_memory();
 }
 
+void KvStore::record_made(const Entry& entry) { undo_->made(entry); }
+void KvStore::record_edit(const Entry& entry, ByteRange written) { undo_->editing(entry, written); }
+
 // Finds or creates the key's entry, leaves it out of the store's hash and memory count, and marks it as changed now.
-// The entry still has its old value, if any.
+// The entry may still have its old value.
 KvStore::Entry& KvStore::replace(const HashedKey& key) {
   const auto [entry, is_new] = keys_.make(key);
-  if (!is_new) {
-    subtract_from_totals(key.hash, *entry);
-    forget_expiry(*entry);
-  }
+  if (!is_new) subtract_from_totals(key.hash, *entry);
+  if (undo_ != nullptr) is_new ? undo_->made(*entry) : undo_->replacing(*entry);
+  if (!is_new) forget_expiry(*entry);
   entry->second.value.changed = index_;
   return *entry;
 }
@@ -149,6 +152,7 @@ void KvStore::set_expiry(Entry& entry, std::int64_t expiry) {
   const std::uint64_t key_hash = hash_bytes(entry.first);
   if (expiry <= now_) return remove(key_hash, entry);
   subtract_from_totals(key_hash, entry);
+  if (undo_ != nullptr) undo_->changing_expiry(entry);
   forget_expiry(entry);
   entry.second.value.expiry = expiry;
   if (expiry != never) expiries_.insert(Expiry(expiry, entry.first));
@@ -169,6 +173,7 @@ void KvStore::rename(Entry& from, const HashedKey& to) {
   const std::int64_t expiry = from.second.value.expiry;
   KvValue value = std::move(from.second.value.value);
   drop(key_hash, from);
+  if (undo_ != nullptr) undo_->renaming();
   put(to, std::move(value), expiry);
 }
 
@@ -187,14 +192,20 @@ Index KvStore::index_at(std::int64_t expiry) const {
 // expired, not now.
 void KvStore::drop(std::uint64_t key_hash, Entry& entry) {
   const Index gone = is_expired_key(entry) ? index_at(entry.second.value.expiry) : index_;
-  forget_expiry(entry);
   if (removed_.empty()) removed_.resize(removal_places);
   Index& last_gone = removed_[key_hash % removal_places];
+  if (undo_ != nullptr) undo_->erasing(entry, last_gone);
+  forget_expiry(entry);
   last_gone = std::max(last_gone, gone);
   keys_.erase(entry);
 }
 
 void KvStore::clear() {
+  if (undo_ != nullptr) {
+    while (!keys_.empty())
+      erase(keys_.at(keys_.size() - 1));
+    return;
+  }
   if (key_observer_ != nullptr) key_observer_->all_keys_changed();
   auto cleared = std::make_unique<ClearedKeys>();
   cleared->expiries.swap(expiries_);
@@ -208,7 +219,7 @@ void KvStore::clear() {
 }
 
 std::uint64_t KvStore::memory() const {
-  return contents_ + keys_.size() * key_overhead + expiries_.size() * expiry_overhead;
+  return contents_ + keys_.size() * key_overhead + expiries_.size() * expiry_overhead + scripts_.memory();
 }
 
 bool KvStore::changed_since(const HashedKey& key, Index index) const {

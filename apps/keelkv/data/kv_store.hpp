@@ -17,11 +17,20 @@
 #include "keelkv/data/kv_value.hpp"
 #include "keelkv/data/ordered_set.hpp"
 #include "keelkv/data/outbox.hpp"
+#include "keelkv/data/script_cache.hpp"
 #include "keelkv/data/store_observer.hpp"
 #include "keelkv/data/subscriber_table.hpp"
 #include "keelkv/namespace.hpp"
 
 namespace keelkv {
+
+class UndoLog;
+
+// The part of a string that an Edit may change. It may reach beyond the end. In a script, that part is copied first.
+struct ByteRange {
+  std::size_t first = 0;
+  std::size_t size = std::string::npos;
+};
 
 // What a cleared store contained. Freeing millions of keys takes seconds, so it is done in steps.
 struct ClearedKeys {
@@ -110,11 +119,14 @@ class KvStore {
   // The subscribers are part of the state, but `clear` keeps them and `memory` does not count them.
   [[nodiscard]] SubscriberTable& subscribers() { return subscribers_; }
   [[nodiscard]] const SubscriberTable& subscribers() const { return subscribers_; }
+  // Likewise the cached scripts, but `memory` counts them.
+  [[nodiscard]] ScriptCache& scripts() { return scripts_; }
+  [[nodiscard]] const ScriptCache& scripts() const { return scripts_; }
   [[nodiscard]] Outbox& outbox() { return outbox_; }
   // Null: none.
   void observe_keys(KeyObserver* observer) { key_observer_ = observer; }
 
-  [[nodiscard]] std::uint64_t hash() const { return hash_ + subscribers_.hash(); }
+  [[nodiscard]] std::uint64_t hash() const { return hash_ + subscribers_.hash() + scripts_.hash(); }
   // Estimated memory use in bytes. It depends only on the current contents, so it is the same on every node.
   [[nodiscard]] std::uint64_t memory() const;
   // The share of the streams' consumers and their pending entries in `memory`.
@@ -125,6 +137,7 @@ class KvStore {
  private:
   template <class T>
   friend class Edit;
+  friend class UndoLog;
   using Expiry = std::pair<std::int64_t, std::string_view>;  // the string belongs to `keys_`
 
   // The first log entry whose time is not before `expiry`, which has passed; or a later entry.
@@ -132,6 +145,8 @@ class KvStore {
   static std::uint64_t share(std::uint64_t key_hash, const KvEntry& entry);
   void subtract_from_totals(std::uint64_t key_hash, const Entry& entry);
   void add_to_totals(std::uint64_t key_hash, const Entry& entry);
+  void record_made(const Entry& entry);
+  void record_edit(const Entry& entry, ByteRange written);
   Entry& replace(const HashedKey& key);
   void forget_expiry(Entry& entry);
   void remove(std::uint64_t key_hash, Entry& entry);
@@ -160,6 +175,8 @@ class KvStore {
   KeyObserver* key_observer_ = nullptr;
   Outbox outbox_;
   SubscriberTable subscribers_;
+  ScriptCache scripts_;
+  UndoLog* undo_ = nullptr;  // set while a script runs
 };
 
 // A value that a command is changing. The destructor updates the store's hash and memory count, and removes a
@@ -167,12 +184,13 @@ class KvStore {
 template <class T>
 class Edit {
  public:
-  Edit(KvStore& store, KvStore::Entry& entry)
+  Edit(KvStore& store, KvStore::Entry& entry, ByteRange written = {})
       : store_(store),
         entry_(entry),
         value_(*value_as<T>(entry.second.value.value)),
         key_hash_(hash_bytes(entry.first)) {
     store_.subtract_from_totals(key_hash_, entry_);
+    will_write(written);
   }
   ~Edit() {
     if (changed_) entry_.second.value.changed = store_.index_;
@@ -184,6 +202,10 @@ class Edit {
 
   T* operator->() { return &value_; }
   T& operator*() { return value_; }
+  // Must be called before a string is changed outside the range that the constructor was given.
+  void will_write(ByteRange written) {
+    if (store_.undo_ != nullptr) store_.record_edit(entry_, written);
+  }
   // Must be called if the value was changed.
   void changed() { changed_ = true; }
 
@@ -199,6 +221,7 @@ template <class T>
 KvStore::Entry& KvStore::make(const HashedKey& key) {
   const auto [entry, is_new] = keys_.make(key);
   if (is_new) {
+    if (undo_ != nullptr) record_made(*entry);
     entry->second.value.value = empty_value<T>();
     add_to_totals(key.hash, *entry);
   }
@@ -231,6 +254,7 @@ class KvView {
   // All keys, including expired ones.
   [[nodiscard]] const Keys& keys() const { return store_.keys(); }
   [[nodiscard]] const SubscriberTable& subscribers() const { return store_.subscribers(); }
+  [[nodiscard]] const ScriptCache& scripts() const { return store_.scripts(); }
   [[nodiscard]] std::size_t size() {
     const std::size_t dead = store_.count_expired(store_.now());
     found_due_ = found_due_ || store_.count_expired(now_) > dead;

@@ -52,6 +52,14 @@ void StringValue::write(std::size_t at, std::string_view bytes) {
   hash_ += hash_of_blocks(text_, first, behind);
 }
 
+void StringValue::truncate(std::size_t size) {
+  const std::size_t first = size / block_bytes;
+  hash_ -= hash_of_blocks(text_, first, blocks_in(text_.size()));
+  text_.resize(size);
+  if (text_.capacity() > size + size / 4 + 64) text_.shrink_to_fit();
+  hash_ += hash_of_blocks(text_, first, blocks_in(size));
+}
+
 namespace {
 
 // Calls `act` with the StringValue, ListValue, ... itself.

@@ -28,6 +28,8 @@ class StringValue {
   void append(std::string_view tail) { write(text_.size(), tail); }
   // Overwrites the string from `at` on. A gap between its end and `at` is filled with zeros.
   void write(std::size_t at, std::string_view bytes);
+  // `size` must not be more than the present size.
+  void truncate(std::size_t size);
 
  private:
   std::string text_;

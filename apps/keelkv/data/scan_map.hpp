@@ -210,6 +210,14 @@ class ScanMap {
     if (row_.capacity() > smallest_shrunk && 4 * row_.size() < row_.capacity()) row_.shrink_to_fit();
   }
 
+  // After `make`, this restores the order from before the element at `position` was erased.
+  void swap_with_last(std::size_t position) {
+    observer_.before_change(position);
+    observer_.before_change(row_.size() - 1);
+    std::swap(row_[position]->second.position, row_.back()->second.position);
+    std::swap(row_[position], row_.back());
+  }
+
   // Returns the elements instead of freeing them, which can take long. If there is an observer, it gets the elements
   // instead.
   Row clear() {
@@ -219,7 +227,8 @@ class ScanMap {
   }
 
   // The observer is told the position of each element whose value will change or that will be moved or erased.
-  void observe(ChangeObserver<Row>* observer) const { observer_.set(observer); }
+  void observe(ChangeObserver<Row>* observer) const { observer_.add(observer); }
+  void forget(ChangeObserver<Row>* observer) const { observer_.remove(observer); }
 
   // Visits up to `steps` positions downwards from `cursor` (0: from the end). Returns the next cursor, or 0 at the end
   // of the scan. Elements may be inserted and erased between calls: new ones are added at the end, which the scan has

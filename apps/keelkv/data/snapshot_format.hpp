@@ -12,6 +12,7 @@ namespace keelkv::snapshot_format {
 //   the head       "keelkv snapshot", and the format's version
 //   the history    see KvStore::append_history
 //   for each topic kind 32, a node, the kind of topic, its number of subscribers there, and its name: see SubscriberTable
+//   each script    kind 7, whether it was loaded, its memory, and its source: see ScriptCache
 //   for each key   its kind, expiry (0: none), last change, and name; then, for a string, the value, and for a collection
 //                  the number of elements; for a list also its first element's place
 //     elements     a record for each: an element or member; a score (8 bytes, little-endian) and a member; a field's
@@ -32,6 +33,7 @@ enum class Kind : std::uint8_t {
   sorted_set = 4,
   hash = 5,
   stream = 6,
+  script = 7,
   subscribers = 32
 };
 

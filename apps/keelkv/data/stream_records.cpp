@@ -36,7 +36,7 @@ class OrderedReader final : public RecordReader, Map::Observer {
     map.observe(this);
   }
   ~OrderedReader() override {
-    if (map_ != nullptr) map_->observe(nullptr);
+    if (map_ != nullptr) map_->forget(this);
   }
 
   bool next(std::string& out) override {

@@ -15,6 +15,7 @@ using LoggedKind = DecodedEntry::Kind;
 constexpr std::size_t kept_words = 1u << 12;  // a larger buffer is freed when the next entry arrives
 
 constexpr unsigned char bounded = 4;  // a memory limit, followed by a kind
+constexpr char with_terms = 5;
 
 void begin(std::string& out, LoggedKind kind, std::uint64_t max_memory = 0) {
   out.clear();
@@ -52,6 +53,15 @@ void append_queued(std::span<const std::string_view> args, std::string& commands
     append_text(commands, arg);
 }
 
+void prepend_script_terms(const ScriptTerms& terms, std::string& entry) {
+  std::string front(1, with_terms);
+  append_number(front, terms.max_steps);
+  append_number(front, terms.max_heap_bytes);
+  append_text(front, terms.user);
+  append_text(front, terms.rules);
+  entry.insert(0, front);
+}
+
 Result<void> DecodedEntry::decode(ByteView entry) {
   if (words_.capacity() > kept_words) {
     words_ = std::vector<std::string_view>();
@@ -62,6 +72,10 @@ Result<void> DecodedEntry::decode(ByteView entry) {
   ends_.clear();
   watched_.clear();
   std::string_view bytes(reinterpret_cast<const char*>(entry.data()), entry.size());
+  script_terms_.reset();
+  if (bytes.starts_with(with_terms)) {
+    if (auto taken = take_script_terms(bytes); !taken) return taken;
+  }
   if (auto taken = take_kind(bytes); !taken) return taken;
   std::optional<std::size_t> count = kind_ == Kind::time ? 0 : 1;
   if (kind_ == Kind::transaction) {
@@ -73,6 +87,20 @@ Result<void> DecodedEntry::decode(ByteView entry) {
     if (auto taken = take_command(bytes); !taken) return taken;
   }
   if (!bytes.empty()) return fail(ErrorCode::corrupt, fmt::format("{} unexpected bytes after a command", bytes.size()));
+  return {};
+}
+
+Result<void> DecodedEntry::take_script_terms(std::string_view& bytes) {
+  bytes.remove_prefix(1);
+  const auto steps = take_number(bytes);
+  const auto heap_bytes = steps ? take_number(bytes) : std::nullopt;
+  const auto user = heap_bytes ? take_text(bytes) : std::nullopt;
+  const auto rules = user ? take_text(bytes) : std::nullopt;
+  if (!rules || bytes.starts_with(static_cast<char>(Kind::time)) || bytes.starts_with(with_terms))
+    return fail(ErrorCode::corrupt, "invalid terms for scripts");
+  if (*steps > ScriptTerms().max_steps || *heap_bytes > ScriptTerms().max_heap_bytes)
+    return fail(ErrorCode::wrong_version, "the limits for scripts are higher than this version supports");
+  script_terms_ = {*steps, *heap_bytes, *user, *rules};
   return {};
 }
 
@@ -91,7 +119,7 @@ Result<void> DecodedEntry::take_kind(std::string_view& bytes) {
     return fail(ErrorCode::corrupt, fmt::format("unexpected memory limit before a command of kind {}", kind));
   if (kind < static_cast<unsigned>(Kind::command) || kind > static_cast<unsigned>(Kind::time)) {
     return fail(ErrorCode::wrong_version,
-                fmt::format("unknown command kind {}; this version supports kinds 1 to 4", kind));
+                fmt::format("unknown command kind {}; this version supports kinds 1 to 5", kind));
   }
   kind_ = static_cast<Kind>(kind);
   bytes.remove_prefix(1);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cctype>
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -24,12 +25,23 @@ namespace keelkv {
 //   3  nothing: the entry only advances the log's time
 //   4  a memory limit in bytes, followed by a command or transaction that starts with its 1 or 2. It is the limit of
 //      the node that submitted the entry, and all replicas use it when they apply the entry
+//   5  the terms for scripts, followed by a command or transaction that starts with its 4, 1 or 2: the limits for steps
+//      and for a script's memory, then the user's name and rules, each as its size and bytes
 //
 // Numbers are LEB128 in the shortest form. Part of the disk format.
 
 struct WatchedKey {
   std::string_view key;
   Index unchanged_since;
+};
+
+// What the scripts of an entry may do. The node that submits the entry decides that, because only it knows the user,
+// and all replicas follow it. The default limits are also the highest that this version accepts.
+struct ScriptTerms {
+  std::uint64_t max_steps = 1u << 24;  // for all commands of the entry together
+  std::uint64_t max_heap_bytes = 64u << 20;
+  std::string_view user = {};
+  std::string_view rules = {};  // as AclRules::text writes them; empty: the user may do everything
 };
 
 // Each `encode_` function overwrites `out`. `max_memory` is the limit for the state, 0 if there is none.
@@ -39,6 +51,8 @@ void encode_transaction(std::span<const WatchedKey> watched, std::size_t count, 
                         std::string& out, std::uint64_t max_memory = 0);
 void encode_time(std::string& out);
 void append_queued(std::span<const std::string_view> args, std::string& commands);
+// Puts the terms before an encoded command or transaction.
+void prepend_script_terms(const ScriptTerms& terms, std::string& entry);
 
 // A decoded entry. Reuse the object for the next entry to avoid allocations.
 class DecodedEntry {
@@ -51,6 +65,7 @@ class DecodedEntry {
   [[nodiscard]] Kind kind() const { return kind_; }
   // The memory limit for the state in bytes; 0: none.
   [[nodiscard]] std::uint64_t max_memory() const { return max_memory_; }
+  [[nodiscard]] const std::optional<ScriptTerms>& script_terms() const { return script_terms_; }
   // The number of commands: 1 for a command, any for a transaction, 0 for a time entry. Each has at least one argument.
   [[nodiscard]] std::size_t size() const { return ends_.size(); }
   [[nodiscard]] std::span<const std::string_view> command(std::size_t i) const {
@@ -60,12 +75,14 @@ class DecodedEntry {
   [[nodiscard]] std::span<const WatchedKey> watched() const { return watched_; }
 
  private:
+  Result<void> take_script_terms(std::string_view& bytes);
   Result<void> take_kind(std::string_view& bytes);
   Result<void> take_watched(std::string_view& bytes);
   Result<void> take_command(std::string_view& bytes);
 
   Kind kind_ = Kind::time;
   std::uint64_t max_memory_ = 0;
+  std::optional<ScriptTerms> script_terms_;
   std::vector<std::string_view> words_;  // the arguments of all commands
   std::vector<std::size_t> ends_;        // where each command's words end
   std::vector<WatchedKey> watched_;

@@ -27,6 +27,10 @@ class RespWriter {
   void bulk(std::string_view bytes);
   void text(std::string_view lines);  // human-readable text: a verbatim string in RESP3
   void number(double value);
+  // A complete reply that is already encoded in this writer's version.
+  void append(std::string_view encoded) {
+    if (fits(encoded.size())) out_.append(encoded);
+  }
   void null();
   void null_array();
   // Must be followed by `size` values.

@@ -189,7 +189,8 @@ class KvConnection final : public Subscriber,
   [[nodiscard]] bool expiry_may_free_memory() const;
   [[nodiscard]] std::string_view out_of_memory();
   bool may_submit(std::size_t bytes, std::uint64_t steps);
-  bool run_write(std::uint64_t steps);
+  bool run_write(const CommandSpec& command, std::uint64_t steps);
+  void add_script_terms();
   bool submit_scratch(std::size_t bytes, std::uint64_t steps);
   void write_done(ReplyQueue::Place place, std::uint32_t bytes, Result<Applied> result);
   [[nodiscard]] std::uint64_t write_id(ReplyQueue::Place place) const { return session_.id << 32 | place; }

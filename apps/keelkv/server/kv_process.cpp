@@ -50,6 +50,10 @@ KvProcess::KvProcess(KvSettings settings, LineWriter& errors)
       failures_([this](const Error& error) { failed(error); }) {
   machine_.enable_yielding(executor_);
   machine_.set_hard_memory_limit(data_memory(settings_).most);
+  machine_.set_script_log([this](int level, std::string_view text) {
+    const auto shown = level < 2 ? spdlog::level::debug : level == 2 ? spdlog::level::info : spdlog::level::warn;
+    logs_.of(LogSubject::client).log(shown, "script: {}", text);
+  });
 }
 
 KvProcess::~KvProcess() { stop(); }

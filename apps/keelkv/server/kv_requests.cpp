@@ -84,7 +84,7 @@ bool KvConnection::dispatch() {
   const auto* const step = std::get_if<TransactionStep>(&command.handler);
   if (step != nullptr && !(transaction_.is_open() && command.is_unwatch())) return run_step(*step);
   if (transaction_.is_open() && command.name != "quit" && command.name != "reset") return queue_command(command);
-  if (command.is_write()) return run_write(cost.steps);
+  if (command.is_write()) return run_write(command, cost.steps);
   // Consecutive changes of subscriptions are in flight together, like writes.
   if (!replies_.empty() && !subscriptions_.has_changes()) return wait(Waiting::for_writes);
   if (!has_room_for_reply()) return false;
@@ -302,11 +302,12 @@ bool KvConnection::may_submit(std::size_t bytes, std::uint64_t steps) {
   return has_room_for_reply() && (server_.write_line().admits(*this, bytes, steps) || wait(Waiting::for_window));
 }
 
-bool KvConnection::run_write(std::uint64_t steps) {
+bool KvConnection::run_write(const CommandSpec& command, std::uint64_t steps) {
   const std::size_t bytes = parser_.consumed();
   if (!may_submit(bytes, steps)) return false;
   if (waiter_ != nullptr) return submit_attempt(bytes, steps);
   encode_command(parser_.args(), server_.scratch(), server_.max_memory());
+  if (command.is_script()) add_script_terms();
   return submit_scratch(bytes, steps);
 }
 

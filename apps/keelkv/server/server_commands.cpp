@@ -186,9 +186,15 @@ const CommandSpec config_subcommands[] = {
     {"config|set", -4, config_set, {}, "server", "Changes settings of this node until it is restarted."},
 };
 
+// In a script, TIME gives the time of the log entry instead: see ScriptCall.
+void tell_time(KvConnection& connection, Args, RespWriter& reply) {
+  reply_time(connection.server().read_clock().now(), reply);
+}
+
 const CommandSpec server_table[] = {
     {"config", -2, SessionHandler{nullptr}, {}, "server", "This node's settings.", Cost::arguments, config_subcommands},
     {"info", -1, info, {}, "server", "Describes this node: INFO [section ...]."},
+    {"time", 1, tell_time, {}, "server", "Returns the time in seconds since 1970, and microseconds."},
 };
 
 }  // namespace

@@ -93,6 +93,7 @@ bool KvConnection::queue_command(const CommandSpec& command) {
   const Args args = parser_.args();
   if (!has_room_for_reply()) return false;
   transaction_.queue(args, admission_cost_of(command, args, server_.machine().store()));
+  if (command.is_script()) transaction_.mark_script();
   return answer("+QUEUED\r\n");
 }
 
@@ -114,6 +115,7 @@ bool KvConnection::run_transaction() {
     release(server_.scratch());
     return deny(*denial, true);
   }
+  if (transaction_.has_script()) add_script_terms();
   transaction_.clear();
   return submit_scratch(bytes, steps);
 }

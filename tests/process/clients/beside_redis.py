@@ -14,6 +14,7 @@ import sys
 import tempfile
 import time
 
+import script_grammar
 import stream_grammar
 
 # As Redis's documentation writes it; lower-case words are from WORDS, `...` is one to three times, `[]` may be left out.
@@ -339,7 +340,7 @@ class Connection:
         size = int(rest)
         if size < 0:
             return kind, None
-        if kind == "$":
+        if kind in "$=":
             return kind, self.file.read(size + 2)[:-2]
         return kind, [self.read() for _ in range(2 * size if kind == "%" else size)]
 
@@ -406,7 +407,7 @@ def first_difference(addresses, commands, resp3):
     for address in addresses:
         with Connection(address) as connection:
             start = [[b"HELLO", b"3"]] if resp3 else []
-            answers.append(connection.call_all(start + [[b"FLUSHALL"]] + commands)[len(start) + 1:])
+            answers.append(connection.call_all(start + [[b"FLUSHALL"], [b"SCRIPT", b"FLUSH"]] + commands)[len(start) + 2:])
     queued = []
     for command, ours, theirs in zip(commands, *answers):
         name = command[0].lower()
@@ -473,7 +474,7 @@ def start_redis(folder):
 
 def main():
     port, first, count = (int(word) for word in (sys.argv[1:] + ["1", "50"][len(sys.argv) - 2:]))
-    grammars = [Grammar(GRAMMAR), Grammar(stream_grammar.GRAMMAR)]
+    grammars = [Grammar(GRAMMAR), Grammar(stream_grammar.GRAMMAR), script_grammar.Scripts()]
     with tempfile.TemporaryDirectory() as folder:
         server, path = start_redis(folder)
         addresses = [("127.0.0.1", port), path]

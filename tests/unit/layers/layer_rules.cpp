@@ -57,6 +57,7 @@ const std::map<std::string, LayerNames> built_on = {
     {"keelkv/data", {"keelkv", "port"}},
     {"keelkv/resp", {"keelkv/data", "net/system", "tls"}},
     {"keelkv/commands", {"keelkv/resp"}},
+    {"keelkv/scripts", {"keelkv/commands"}},
     {"keelkv/streams", {"keelkv/commands"}},
     {"keelkv/config", {"keelkv/data", "common", "transport"}},
     {"keelkv/local", {"keelkv/config", "keelkv/commands", "node"}},

@@ -69,7 +69,8 @@ TEST(AclRules, TheRoleReadAllowsEveryReadAndNoWrite) {
   const AclRules reader = AclRules::from_text(AclRules::text_for(UserRole::read));
   for (const auto& [command, categories] : categorized_commands()) {
     const bool is_admin = (categories & find_category("admin").value_or(0)) != 0;
-    if (command->group == "pubsub" || (!command->is_read() && !command->is_write() && !is_admin)) continue;
+    if (command->group == "pubsub" || command->group == "scripting") continue;
+    if (!command->is_read() && !command->is_write() && !is_admin) continue;
     EXPECT_EQ(reader.allows(*command), command->is_read()) << command->name;
   }
 }

@@ -1,0 +1,35 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <string_view>
+
+#include "keelkv/resp/command_bytes.hpp"
+
+namespace keelkv {
+
+class KvStore;
+class KvView;
+
+// Receives what scripts pass to redis.log, with a level from 0 (redis.LOG_DEBUG) to 3 (redis.LOG_WARNING).
+using ScriptLog = std::function<void(int level, std::string_view text)>;
+
+// What a ScriptHandler gets from the log entry that is being applied. All of it is the same on every replica, except
+// for `log`, which a script cannot observe.
+struct ScriptContext {
+  KvStore& store;
+  // For the reads of all scripts in the entry. Not the view of a transaction's own reads, which use up random numbers
+  // and pattern steps only where a client waits.
+  KvView& view;
+  const ScriptTerms& terms;
+  std::uint64_t max_memory = 0;    // the limit for the state; 0: none
+  std::uint32_t version = 1;       // Command::version
+  const ScriptLog* log = nullptr;  // null where no client waits, so that a line appears once and is not replayed
+  std::uint64_t steps = 0;         // taken by the entry so far; the handler adds its own
+  bool has_reached_limit = false;  // set by the handler; the rest of a transaction must not run then
+};
+
+// False in a build without Lua. Defined in scripts/.
+[[nodiscard]] bool can_run_scripts();
+
+}  // namespace keelkv

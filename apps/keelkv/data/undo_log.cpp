@@ -1,0 +1,119 @@
+#include "keelkv/data/undo_log.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "keel/base/assert.hpp"
+#include "keelkv/data/row_reader.hpp"
+#include "keelkv/data/snapshot_loader.hpp"
+
+namespace keelkv {
+
+namespace {
+
+const void* address_of(const StringValue& value) { return &value; }
+template <class T>
+const void* address_of(const std::unique_ptr<T>& collection) {
+  return collection.get();
+}
+
+}  // namespace
+
+UndoLog::UndoLog(KvStore& store) : store_(store), letters_(store.outbox().size()) {
+  KEEL_ASSERT(store_.undo_ == nullptr, "a store has one UndoLog at a time");
+  store_.undo_ = this;
+}
+
+// The readers go first. A collection that is freed gives its elements to its reader, and a snapshot may need them.
+UndoLog::~UndoLog() {
+  store_.undo_ = nullptr;
+  for (Change& change : changes_)
+    change.elements.reset();
+}
+
+UndoLog::Change& UndoLog::add(Kind kind, const KvStore::Entry& entry) {
+  const KvEntry& old = entry.second.value;
+  changes_.push_back({.kind = kind, .key = entry.first, .expiry = old.expiry, .changed = old.changed});
+  return changes_.back();
+}
+
+void UndoLog::made(const KvStore::Entry& entry) { add(Kind::made, entry); }
+
+void UndoLog::changing_expiry(const KvStore::Entry& entry) { add(Kind::expiry, entry); }
+
+// An empty collection has just been made, and undoing that is enough.
+void UndoLog::editing(const KvStore::Entry& entry, ByteRange written) {
+  const KvValue& value = entry.second.value.value;
+  if (const auto* const string = value_as<StringValue>(value)) {
+    Change& change = add(Kind::string_edit, entry);
+    change.size = string->bytes();
+    change.position = std::min(written.first, change.size);
+    change.bytes = string->text().substr(change.position, written.size);
+    return;
+  }
+  const bool is_first = edited_.insert(std::visit([](const auto& held) { return address_of(held); }, value)).second;
+  if (!is_first || is_empty(value)) return;
+  Change& change = add(Kind::collection_edit, entry);
+  change.elements = read_collection(entry, change.bytes);
+}
+
+void UndoLog::replacing(KvStore::Entry& entry) {
+  add(Kind::replaced, entry).value = std::move(entry.second.value.value);
+}
+
+void UndoLog::erasing(KvStore::Entry& entry, Index last_removal) {
+  Change& change = add(Kind::erased, entry);
+  change.position = entry.second.position;
+  change.last_removal = last_removal;
+  change.value = std::move(entry.second.value.value);
+}
+
+void UndoLog::renaming() { changes_.back().kind = Kind::renamed; }
+
+void UndoLog::undo() {
+  for (; !changes_.empty(); changes_.pop_back()) {
+    Change& change = changes_.back();
+    change.kind == Kind::erased || change.kind == Kind::renamed ? bring_back(change) : change_back(change);
+  }
+  edited_.clear();
+  store_.outbox().cut_back(letters_);
+}
+
+// The key returns to its position, or a scan that is in progress could miss it.
+void UndoLog::bring_back(Change& change) {
+  const HashedKey key(change.key);
+  KvValue& value = change.kind == Kind::renamed ? displaced_ : change.value;
+  const bool is_new = store_.restore(key, std::move(value), change.expiry, change.changed);
+  KEEL_ASSERT(is_new, "changes are undone in reverse order");
+  store_.keys_.swap_with_last(change.position);
+  store_.removed_[key.hash % KvStore::removal_places] = change.last_removal;
+}
+
+void UndoLog::change_back(Change& change) {
+  const HashedKey key(change.key);
+  KvStore::Entry& entry = *store_.keys_.find(key);
+  KvEntry& now = entry.second.value;
+  store_.subtract_from_totals(key.hash, entry);
+  store_.forget_expiry(entry);
+  if (change.kind == Kind::made) {
+    displaced_ = std::move(now.value);
+    return store_.keys_.erase(entry);
+  }
+  if (change.kind == Kind::replaced) {
+    displaced_ = std::exchange(now.value, std::move(change.value));
+  } else if (change.kind == Kind::string_edit) {
+    auto& string = std::get<StringValue>(now.value);
+    string.write(change.position, change.bytes);
+    string.truncate(change.size);
+  } else if (change.kind == Kind::collection_edit) {
+    KvValue old = SnapshotLoader::load_collection(change.bytes, *change.elements);
+    change.elements.reset();
+    now.value = std::move(old);
+  }
+  now.expiry = change.expiry;
+  now.changed = change.changed;
+  if (now.expiry != never) store_.expiries_.insert(KvStore::Expiry(now.expiry, entry.first));
+  store_.add_to_totals(key.hash, entry);
+}
+
+}  // namespace keelkv

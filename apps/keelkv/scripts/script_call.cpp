@@ -1,0 +1,137 @@
+#include "keelkv/scripts/script_call.hpp"
+
+#include <algorithm>
+#include <functional>
+#include <map>
+
+#include <fmt/format.h>
+
+#include "core/base/text.hpp"
+#include "keelkv/commands/acl_rules.hpp"
+#include "keelkv/commands/command_table.hpp"
+#include "keelkv/commands/cost.hpp"
+#include "keelkv/data/kv_store.hpp"
+
+namespace keelkv {
+
+namespace {
+
+constexpr std::uint64_t steps_to_call = 12;
+constexpr std::uint64_t steps_to_record_a_change = 40;
+constexpr std::uint32_t first_version_with_scripts = 2;
+
+// Parsing takes longer than most scripts, and a cluster has few different rules.
+std::shared_ptr<const AclRules> parsed_rules(std::string_view text) {
+  constexpr std::size_t most_kept = 64;
+  thread_local std::map<std::string, std::shared_ptr<const AclRules>, std::less<>> kept;
+  if (const auto found = kept.find(text); found != kept.end()) return found->second;
+  if (kept.size() == most_kept) kept.clear();
+  return kept.emplace(text, std::make_shared<const AclRules>(AclRules::from_text(text))).first->second;
+}
+
+std::uint64_t size_of_arguments(Args args) {
+  std::uint64_t bytes = 0;
+  for (const std::string_view arg : args)
+    bytes += arg.size();
+  return bytes;
+}
+
+// The node that submits a plain RENAME checks that the longer name fits. Nobody could for a script.
+std::uint64_t growth_with_names(const CommandSpec& command, Args args, const KvStore& store) {
+  if (command.cost != Cost::renames) return growth_of(command, args, store);
+  return args[2].size() - std::min(args[1].size(), args[2].size());
+}
+
+}  // namespace
+
+ScriptCall::ScriptCall(ScriptContext& context, StepBudget& budget, const Request& request)
+    : context_(context),
+      budget_(budget),
+      request_(request),
+      rules_(context.terms.rules.empty() ? nullptr : parsed_rules(context.terms.rules)) {}
+
+std::uint64_t ScriptCall::random_seed() const { return context_.store.random(); }
+
+// The reply is made even where no client waits, and in the script's own protocol version, because the script reads it.
+std::string_view ScriptCall::execute(Args args, RespVersion version) {
+  budget_.charge(steps_to_call + args.size() + size_of_arguments(args) / bytes_copied_in_a_step);
+  reply_.clear();
+  RespWriter reply(reply_, version, max_script_reply_bytes);
+  dispatch(args, reply);
+  if (reply.overflowed()) throw ScriptLimitReached{ScriptLimit::reply};
+  budget_.charge(reply_.size() / bytes_copied_in_a_step);
+  return reply_;
+}
+
+// A command of a later version is unknown until every member has it.
+const CommandSpec* ScriptCall::find(Args args) const {
+  const CommandSpec* const command = args[0].size() <= 64 ? CommandTable::get().find_in(args) : nullptr;
+  const std::uint32_t version = std::max(context_.version, first_version_with_scripts);
+  return command != nullptr && command->since <= version ? command : nullptr;
+}
+
+void ScriptCall::dispatch(Args args, RespWriter& reply) {
+  const CommandSpec* const command = find(args);
+  if (command == nullptr) return reply.error("ERR Unknown Redis command called from script");
+  if (!command->takes(args.size())) return reply.error("ERR Wrong number of args calling Redis command from script");
+  const bool is_time = command->name == "time";
+  const bool is_about_data = command->is_write() || command->is_read() || command->is_plain();
+  if ((!is_about_data && !is_time) || command->group == "scripting")
+    return reply.error("ERR This Redis command is not allowed from script");
+  if (const auto why = denial(*command, args)) return reply.error("ERR ACL failure in script: " + *why);
+  if (is_time) return reply_time(context_.store.now(), reply);
+  if (command->is_write()) return write(*command, args, reply);
+  budget_.charge(steps_of(*command, args, context_.store));
+  if (const auto* const plain = std::get_if<PlainHandler>(&command->handler)) return (*plain)(args, reply);
+  std::get<ReadHandler>(command->handler)(context_.view, args, reply);
+}
+
+// Redis lets a script that has begun to write exceed maxmemory, because it cannot undo the writes.
+void ScriptCall::write(const CommandSpec& command, Args args, RespWriter& reply) {
+  if (request_.is_read_only) return reply.error("ERR Write commands are not allowed from read-only scripts.");
+  KvStore& store = context_.store;
+  std::uint64_t growth = 0;
+  while (!fits_memory(growth = growth_with_names(command, args, store), store, request_.max_memory)) {
+    if (store.remove_more_expired()) continue;
+    if (has_written_) throw ScriptLimitReached{ScriptLimit::max_memory};
+    return reply.error(errors::out_of_memory);
+  }
+  growth_ += std::max(growth, size_of_arguments(args));
+  if (growth_ > max_script_growth) throw ScriptLimitReached{ScriptLimit::writes};
+  const std::uint64_t changes = command.name.starts_with("flush") ? store.keys().size() : 1;
+  budget_.charge(steps_of(command, args, store) + changes * steps_to_record_a_change);
+  std::get<WriteHandler>(command.handler)(store, args, reply);
+  has_written_ = has_written_ || !reply_.starts_with('-');
+}
+
+std::optional<std::string> ScriptCall::denial(const CommandSpec& command, Args args) {
+  if (rules_ == nullptr) return std::nullopt;
+  const std::uint64_t patterns = context_.terms.rules.size();
+  const bool has_channels = command.group == "pubsub";
+  for (const std::string_view name : has_channels ? std::vector(args.begin(), args.end()) : keys_of(command, args))
+    budget_.charge(4 + patterns / bytes_copied_in_a_step + patterns * name.size() / 1024);
+  const auto denial = rules_->denial(command, args);
+  if (!denial) return std::nullopt;
+  if (denial->key) return "No permissions to access a key";
+  if (denial->channel) return "No permissions to access a channel";
+  return fmt::format("User {} has no permissions to run the '{}' command", keel::escape_controls(context_.terms.user),
+                     command.name);
+}
+
+std::optional<bool> ScriptCall::is_allowed(Args args) {
+  budget_.charge(steps_to_call);
+  const CommandSpec* const command = find(args);
+  if (command == nullptr || !command->takes(args.size())) return std::nullopt;
+  return !denial(*command, args);
+}
+
+void ScriptCall::log(int level, std::string_view text) {
+  constexpr unsigned most_lines = 16;
+  constexpr std::size_t longest_line = 1024;
+  if (lines_logged_ == most_lines) return;
+  ++lines_logged_;
+  budget_.charge(256);
+  if (context_.log != nullptr) (*context_.log)(level, keel::escape_controls(text.substr(0, longest_line)));
+}
+
+}  // namespace keelkv

@@ -1,0 +1,59 @@
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "keelkv/commands/command.hpp"
+#include "keelkv/commands/script_context.hpp"
+#include "keelkv/resp/resp_writer.hpp"
+#include "keelkv/scripts/script_limits.hpp"
+
+namespace keelkv {
+
+class AclRules;
+
+// One execution of a script: its input, and the commands that it calls.
+class ScriptCall {
+ public:
+  struct Request {
+    std::string_view name;  // the script's SHA-1
+    Args keys;
+    Args arguments;
+    bool is_read_only = false;
+    std::uint64_t max_memory = 0;  // the limit for the state; 0: none
+  };
+
+  // `context` and `budget` must outlive this object.
+  ScriptCall(ScriptContext& context, StepBudget& budget, const Request& request);
+
+  [[nodiscard]] const Request& request() const { return request_; }
+  [[nodiscard]] StepBudget& budget() const { return budget_; }
+  [[nodiscard]] std::uint64_t max_heap_bytes() const { return context_.terms.max_heap_bytes; }
+  [[nodiscard]] std::uint64_t random_seed() const;
+
+  // Executes a command, or refuses it. The reply is valid until the next call. Throws ScriptLimitReached.
+  [[nodiscard]] std::string_view execute(Args args, RespVersion version);
+  // Whether the user's rules allow the command. None if it is not a valid command.
+  [[nodiscard]] std::optional<bool> is_allowed(Args args);
+  void log(int level, std::string_view text);
+
+ private:
+  [[nodiscard]] const CommandSpec* find(Args args) const;
+  [[nodiscard]] std::optional<std::string> denial(const CommandSpec& command, Args args);
+  void dispatch(Args args, RespWriter& reply);
+  void write(const CommandSpec& command, Args args, RespWriter& reply);
+
+  ScriptContext& context_;
+  StepBudget& budget_;
+  Request request_;
+  std::shared_ptr<const AclRules> rules_;  // null: the user may do everything
+  std::string reply_;
+  std::uint64_t growth_ = 0;
+  bool has_written_ = false;
+  unsigned lines_logged_ = 0;
+};
+
+}  // namespace keelkv

@@ -1,0 +1,220 @@
+// EVAL and SCRIPT. The log has the script, not its effects: every replica runs it.
+#include <algorithm>
+#include <optional>
+
+#include <fmt/format.h>
+
+#include "keelkv/commands/command_table.hpp"
+#include "keelkv/commands/cost.hpp"
+#include "keelkv/data/kv_store.hpp"
+#include "keelkv/data/undo_log.hpp"
+#include "keelkv/scripts/interpreter.hpp"
+#include "keelkv/scripts/script_call.hpp"
+#include "keelkv/scripts/shebang.hpp"
+
+namespace keelkv {
+
+namespace {
+
+constexpr std::string_view no_script = "NOSCRIPT No matching script. Please use EVAL.";
+constexpr std::uint64_t steps_to_start = 100;
+
+std::string limit_error(ScriptLimit limit, const ScriptTerms& terms) {
+  const auto stopped = [](const std::string& why) {
+    return fmt::format("ERR the script was stopped and has changed nothing: {}", why);
+  };
+  switch (limit) {
+    case ScriptLimit::steps: return stopped(fmt::format("it takes more than {} steps", terms.max_steps));
+    case ScriptLimit::memory:
+      return stopped(fmt::format("it needs more than {} bytes of memory", terms.max_heap_bytes));
+    case ScriptLimit::reply:
+      return stopped(
+          fmt::format("a reply has more than {} bytes or {} levels", max_script_reply_bytes, max_script_nesting));
+    case ScriptLimit::writes: return stopped(fmt::format("it writes more than {} bytes", max_script_growth));
+    case ScriptLimit::max_memory: break;
+  }
+  return fmt::format("{} The script has changed nothing.", errors::out_of_memory);
+}
+
+// Runs `work` with the steps that the entry has left.
+template <class Work>
+void within_limits(ScriptContext& context, RespWriter& reply, Work work) {
+  const std::uint64_t allowed = context.terms.max_steps - std::min(context.steps, context.terms.max_steps);
+  StepBudget budget(allowed);
+  UndoLog changes(context.store);
+  try {
+    budget.charge(steps_to_start);
+    work(budget);
+  } catch (const ScriptLimitReached& reached) {
+    changes.undo();
+    context.has_reached_limit = true;
+    reply.error(limit_error(reached.limit, context.terms));
+  }
+  context.steps += allowed - budget.left();
+}
+
+// Lua's parser cannot be interrupted, so its worst case is charged in advance. That is quadratic in the number of
+// constants, whose hashes may collide, and in the number of jumps to one place.
+std::uint64_t steps_to_compile(std::string_view code) {
+  const auto is_letter = [&](std::size_t at) { return at < code.size() && code[at] >= 'a' && code[at] <= 'z'; };
+  std::uint64_t jumps = 0;
+  for (const std::string_view word : {"and", "or", "elseif", "break"}) {
+    for (std::size_t at = 0; (at = code.find(word, at)) != std::string_view::npos; at += word.size())
+      jumps += is_letter(at - 1) || is_letter(at + word.size()) ? 0 : 1;
+  }
+  return 1000 + 2 * code.size() + code.size() * code.size() / 16384 + jumps * jumps / 8;
+}
+
+// A script is never refused for lack of memory, because it may be the one that frees some. If the data leaves no room,
+// it displaces other scripts.
+std::uint64_t room_for_scripts(const ScriptContext& context, std::uint64_t needed) {
+  constexpr std::uint64_t always = 1u << 20;
+  if (fits_memory(needed, context.store, context.max_memory)) return ScriptCache::max_memory;
+  return std::max(context.store.scripts().memory(), always);
+}
+
+// Finds the script in the cache, or adds it. Null if an error was replied.
+const CachedScript* cache_script(ScriptContext& context, std::string_view source, bool loads, StepBudget& budget,
+                                 RespWriter& reply) {
+  if (source.size() > ScriptCache::max_source_bytes) {
+    reply.error(fmt::format("ERR the script has {} bytes, and at most {} are allowed", source.size(),
+                            ScriptCache::max_source_bytes));
+    return nullptr;
+  }
+  budget.charge(source.size() / bytes_examined_in_a_step);
+  const Sha1 name = sha1_of(source);
+  if (const CachedScript* const known = context.store.scripts().use(name.text(), loads)) return known;
+  const auto shebang = read_shebang(source);
+  if (!shebang) return reply.error(shebang.error()), nullptr;
+  budget.charge(steps_to_compile(shebang->code));
+  auto compiled = compile_script(shebang->code);
+  if (!compiled) return reply.error("ERR Error compiling script (new function): " + compiled.error()), nullptr;
+  const std::uint64_t memory = source.size() + compiled->memory;
+  return &context.store.scripts().add({name, std::string(source), memory, loads, std::move(compiled->image)},
+                                      room_for_scripts(context, memory));
+}
+
+// None if no script can have this name.
+std::optional<Sha1> script_name(std::string_view given) {
+  Sha1 name;
+  if (given.size() != name.digits.size()) return std::nullopt;
+  std::ranges::transform(given, name.digits.begin(), lower_case);
+  return name;
+}
+
+// The error if the script's flags forbid this call. A script without a shebang is only stopped when it writes.
+std::string_view flags_error(const Shebang& shebang, bool is_read_only, const ScriptContext& context) {
+  if (!shebang.is_there || shebang.has_no_writes) return "";
+  if (is_read_only) return "ERR Can not execute a script with write flag using *_ro command.";
+  while (!shebang.allows_oom && !fits_memory(1, context.store, context.max_memory)) {
+    if (!context.store.remove_more_expired())
+      return "OOM allow-oom flag is not set on the script, can not run it when used memory > 'maxmemory'";
+  }
+  return "";
+}
+
+void call_script(ScriptContext& context, const CachedScript& script, ScriptCall::Request request, StepBudget& budget,
+                 RespWriter& reply) {
+  const auto shebang = read_shebang(script.source);
+  if (!shebang) return reply.error(shebang.error());
+  budget.charge(script.source.size() - shebang->code.size());
+  if (const auto error = flags_error(*shebang, request.is_read_only, context); !error.empty())
+    return reply.error(error);
+  if (script.image == nullptr) {  // not charged, because other replicas have it
+    auto compiled = compile_script(shebang->code);
+    if (!compiled) return reply.error("ERR Error compiling script (new function): " + compiled.error());
+    script.image = std::move(compiled->image);
+  }
+  request.name = script.name.text();
+  request.is_read_only = request.is_read_only || shebang->has_no_writes;
+  // Without any limit, such scripts could make all nodes run out of memory at the same entry.
+  request.max_memory = context.max_memory + (shebang->allows_oom ? context.max_memory / 16 : 0);
+  ScriptCall call(context, budget, request);
+  run_script(*script.image, call, reply);
+}
+
+// EVAL script numkeys [key ...] [argument ...]
+template <bool by_name, bool is_read_only>
+void eval(ScriptContext& context, Args args, RespWriter& reply) {
+  const auto name = by_name ? script_name(args[1]) : std::nullopt;
+  if (by_name && !name) return reply.error(no_script);
+  const auto keys = parse_integer(args[2]);
+  const Args rest = args.subspan(3);
+  if (!keys) return reply.error(errors::not_an_integer);
+  if (*keys > std::ssize(rest)) return reply.error("ERR Number of keys can't be greater than number of args");
+  if (*keys < 0) return reply.error("ERR Number of keys can't be negative");
+  within_limits(context, reply, [&](StepBudget& budget) {
+    const CachedScript* const script = by_name ? context.store.scripts().use(name->text(), false)
+                                               : cache_script(context, args[1], false, budget, reply);
+    if (script == nullptr) return by_name ? reply.error(no_script) : void();
+    call_script(context, *script, {{}, rest.first(*keys), rest.subspan(*keys), is_read_only}, budget, reply);
+  });
+}
+
+void script_load(ScriptContext& context, Args args, RespWriter& reply) {
+  within_limits(context, reply, [&](StepBudget& budget) {
+    if (const CachedScript* const script = cache_script(context, args[2], true, budget, reply))
+      reply.bulk(script->name.text());
+  });
+}
+
+void script_exists(KvView& view, Args args, RespWriter& reply) {
+  reply.array(args.size() - 2);
+  for (const std::string_view given : args.subspan(2)) {
+    const auto name = script_name(given);
+    reply.integer(name && view.scripts().find(name->text()) != nullptr ? 1 : 0);
+  }
+}
+
+void script_flush(KvStore& store, Args args, RespWriter& reply) {
+  const bool has_mode =
+      args.size() == 3 && (equal_ignoring_case(args[2], "sync") || equal_ignoring_case(args[2], "async"));
+  if (args.size() != 2 && !has_mode) return reply.error("ERR SCRIPT FLUSH only support SYNC|ASYNC option");
+  store.scripts().clear();
+  reply.ok();
+}
+
+// No command is served while a script runs, and every script ends by itself.
+void script_kill(Args, RespWriter& reply) { reply.error("NOTBUSY No scripts in execution right now."); }
+
+constexpr CommandSpec script_command(std::string_view name, int arity, CommandHandler handler, std::string_view summary,
+                                     Cost cost = Cost::runs_script) {
+  return {.name = name,
+          .arity = arity,
+          .handler = handler,
+          .keys = {.counted_by = name.starts_with("eval") ? 2 : 0},
+          .group = "scripting",
+          .summary = summary,
+          .cost = cost,
+          .since = 2};
+}
+
+const CommandSpec script_subcommands[] = {
+    script_command("script|exists", -3, script_exists, "Returns whether each script is in the cache.", Cost::arguments),
+    script_command("script|flush", -2, script_flush, "Removes all scripts from the cache.", Cost::frees),
+    script_command("script|help", 2, list_subcommands, "Lists the subcommands.", Cost::arguments),
+    script_command("script|kill", 2, script_kill, "Scripts are stopped by their limits, so none is ever busy.",
+                   Cost::arguments),
+    script_command("script|load", 3, script_load, "Adds a script to the cache, and returns its SHA-1."),
+};
+
+const CommandSpec script_table[] = {
+    script_command("eval", -3, eval<false, false>, "Runs a Lua script: EVAL script numkeys [key ...] [argument ...]."),
+    script_command("eval_ro", -3, eval<false, true>, "As EVAL, for a script that does not write."),
+    script_command("evalsha", -3, eval<true, false>, "As EVAL, for the cached script with this SHA-1."),
+    script_command("evalsha_ro", -3, eval<true, true>, "As EVALSHA, for a script that does not write."),
+    {"script",
+     -2,
+     SessionHandler{nullptr},
+     {},
+     "scripting",
+     "About the script cache.",
+     Cost::arguments,
+     script_subcommands},
+};
+
+}  // namespace
+
+std::span<const CommandSpec> script_commands() { return script_table; }
+
+}  // namespace keelkv

@@ -1,0 +1,242 @@
+// Hostile scripts: none leaves the sandbox, outlasts its limits, or leaves anything behind.
+#include <algorithm>
+#include <ranges>
+
+#include <fmt/format.h>
+
+#include "keelkv/scripts/lua_heap.hpp"
+#include "script_fixture.hpp"
+
+namespace keelkv {
+namespace {
+
+using testing::HasSubstr;
+using testing::StartsWith;
+
+using ScriptSandbox = ScriptTest;
+
+TEST_F(ScriptSandbox, HasOnlyTheseGlobals) {
+  EXPECT_EQ(
+      eval("local all = {} for name in pairs(_G) do all[#all + 1] = name end "
+           "table.sort(all) return table.concat(all, ' ')"),
+      "\"ARGV KEYS _G _VERSION assert bit cjson cmsgpack error getmetatable ipairs math next pairs pcall rawequal "
+      "rawget rawset redis select setmetatable string struct table tonumber tostring type unpack xpcall\"");
+  EXPECT_EQ(eval("return {string.dump == nil, ('').dump == nil, ('').find == string.find}"), "[1 1 1]");
+}
+
+TEST_F(ScriptSandbox, TakesNoBytecode) {
+  EXPECT_THAT(eval("\x1bLuaQ"), HasSubstr("unexpected symbol near 'char(27)'"));
+  EXPECT_THAT(eval("#!lua\n\x1bLuaQ"), HasSubstr("unexpected symbol near 'char(27)'"));
+}
+
+TEST_F(ScriptSandbox, NothingSurvivesACall) {
+  const std::string_view script = R"(
+    local seen = {rawget(_G, 'left') or 0, ('a'):len(), cjson.encode(1 / 3), redis.call('hgetall', 'h').map or 0}
+    rawset(_G, 'left', 1)
+    getmetatable('').__index.len = nil
+    cjson.encode_number_precision(2)
+    redis.setresp(3)
+    redis.call = nil
+    return seen)";
+  for (int call = 0; call < 2; ++call)
+    EXPECT_EQ(eval(script), R"([0 1 "0.33333333333333" 0])");
+}
+
+TEST_F(ScriptSandbox, RefusesCommandsThatAreNotAboutData) {
+  for (const char* const command : {"'multi'", "'config', 'get', '*'", "'eval', '', 0", "'script', 'flush'",
+                                    "'keel', 'status'", "'subscribe', 'c'", "'acl', 'whoami'"}) {
+    EXPECT_EQ(eval(fmt::format("return redis.pcall({})", command)),
+              "-ERR This Redis command is not allowed from script");
+  }
+  EXPECT_EQ(eval("return redis.call('blpop', 'empty', 0)"), "nil");
+}
+
+TEST_F(ScriptSandbox, SurvivesWhatCrashesTheStockLibraries) {
+  EXPECT_THAT(eval("return unpack({1}, -2^31, 2^31 - 1)"), HasSubstr("too many results to unpack"));
+  EXPECT_EQ(eval("return bit.tohex(65535, -2^31)"), "\"0000FFFF\"");
+  EXPECT_THAT(eval("return (('a'):rep(3e5)):find(('a?'):rep(3e5))"), HasSubstr("pattern too complex"));
+  EXPECT_THAT(eval("return cjson.decode(('['):rep(1e5))"), HasSubstr("too many nested"));
+  EXPECT_THAT(eval("return cmsgpack.unpack(('\\145'):rep(1e5))"), HasSubstr("stack overflow"));
+  EXPECT_THAT(eval("return cmsgpack.unpack('\\221\\255\\255\\255\\255')"), HasSubstr("Missing bytes"));
+  EXPECT_THAT(eval("return struct.unpack('bc0', '\\255')"), HasSubstr("data string too short"));
+  EXPECT_THAT(eval("local function f() return 1 + f() end f()"), HasSubstr("stack overflow"));
+  EXPECT_THAT(eval("local function f() ('a'):gsub('a', f) end f()"), HasSubstr("C stack overflow"));
+  EXPECT_THAT(eval("return " + std::string(1000, '(')), HasSubstr("too many syntax levels"));
+}
+
+// Logs depend on all of this. If it changes, entries of earlier releases do something else when they are replayed.
+TEST_F(ScriptSandbox, IsTheSameInEveryProcessAndRelease) {
+  EXPECT_EQ(eval(R"(
+    local keys, order, base = {}, '', 1.1
+    for i = 1, 9 do keys[i % 2 == 0 and {} or function() end] = i end
+    for _, i in pairs(keys) do order = order .. i end
+    return {order, tostring({}), 0 / 0 .. tostring(-(0 / 0)), ('%.17g %.17g'):format(base ^ 100.5, math.sin(1e22))})"),
+            R"(["745369128" "table: 0x00007e08" "nannan" "14453.22815520849 -0.85220084976718879"])");
+  EXPECT_EQ(machine_->store().memory(), 30826u);
+
+  const std::string name = load(R"(
+    for i = 1, 20 do
+      redis.call('hset', 'h', i, cjson.encode({i, ('x'):rep(100 * i):match('x+'), cmsgpack.unpack(cmsgpack.pack(i))}))
+    end
+    return redis.call('hgetall', 'h'))");
+  const auto is_too_few = [&](std::uint64_t steps) {
+    terms_.max_steps = steps;
+    return run_on(machine_, {"evalsha", name, "0"}).starts_with(script_stopped);
+  };
+  EXPECT_EQ(*std::ranges::partition_point(std::views::iota(0u, 100'000u), is_too_few), 18836u);
+}
+
+using ScriptLimits = ScriptTest;
+
+TEST_F(ScriptLimits, CannotBeCaught) {
+  for (const char* const body : {"while true do end", "local s = 'x' while true do s = s .. s end"}) {
+    for (const char* const guard : {"pcall(f)", "xpcall(f, f)", "xpcall(error, f)", "table.sort({1, 2}, f)"}) {
+      const std::string script = fmt::format("local function f() {} end {} return 'caught'", body, guard);
+      EXPECT_THAT(eval(script), StartsWith(script_stopped)) << script;
+    }
+  }
+}
+
+// Each of these executes few instructions, and would end well within the budget if only they were counted.
+TEST_F(ScriptLimits, CountTheWorkInsideInstructionsAndFunctions) {
+  const std::string_view setup = R"(
+    local s, digits, list, emptied = ('a'):rep(1e5), ('0'):rep(1e5), {}, {}
+    local longer = s .. 'b'
+    for i = 1, 2^14 do list[i], emptied[i] = i, i end
+    for i = 1, 2^14 do emptied[i] = nil end
+    local function repeated(...) for i = 1, 3000 do )";
+  const auto script = [&](std::string_view body) {
+    return fmt::format("{} {} end end repeated(unpack(list, 1, 7000))", setup, body);
+  };
+  ASSERT_EQ(eval(script("local _ = #s + #list + s:byte(i) + #s:sub(i, i) + #type(s)")), "nil");
+  for (const char* const body : {
+           "local _ = s < longer",
+           "local _ = s .. 'b'",
+           "local _ = digits + 1",
+           "for _ = digits, 0 do end",
+           "local _ = ...",
+           "next(emptied)",
+           "list[-i], list[0.5 - i] = 1, 1 list[-i], list[0.5 - i] = nil",
+           "local _ = s:sub(1, 500) .. 1e4 + i .. s:sub(1, 1500) emptied[_] = 1",
+           "tonumber(digits)",
+           "s:upper()",
+           "s:sub(1)",
+           "s:find('b', 1, true)",
+           "s:find('%d')",
+           "('a'):rep(30):find(('a*'):rep(30) .. 'b')",
+           "('a'):rep(1e5)",
+           "table.insert(list, 1, 1)",
+           "table.remove(list, 1)",
+           "table.maxn(emptied)",
+           "table.sort({s, longer})",
+           "table.concat({s, 'b'})",
+           "unpack(list, 1, 7000)",
+           "pcall(error, s)",
+           "cjson.encode(emptied)",
+           "cjson.decode(digits)",
+           "cmsgpack.pack(s)",
+           "struct.size(digits:gsub('0', ' '))",
+           "redis.sha1hex(s)",
+           "redis.call('exists', s)",
+       }) {
+    EXPECT_EQ(eval(script(fmt::format("do {} end", body))),
+              fmt::format("{}it takes more than 1000000 steps", script_stopped))
+        << body;
+  }
+}
+
+TEST_F(ScriptLimits, StopWhatGrowsExponentially) {
+  const std::string doubled = "local t = {} for i = 1, 15 do t = {t, t, t, t} end ";
+  for (const char* const use : {"return t", "cjson.encode(t)", "cmsgpack.pack(t)"})
+    EXPECT_THAT(eval(doubled + use), StartsWith(script_stopped)) << use;
+  EXPECT_THAT(eval("local t = {} t[1] = t return t"), HasSubstr("1000 levels"));
+  EXPECT_THAT(eval("return ('x'):rep(2^31 - 1)"), HasSubstr("bytes of memory"));
+  EXPECT_EQ(eval("return (''):rep(2^31 - 1)"), "\"\"");
+}
+
+TEST_F(ScriptLimits, ApplyToCompiling) {
+  EXPECT_THAT(eval(std::string(ScriptCache::max_source_bytes + 1, ' ')),
+              StartsWith("-ERR the script has 262145 bytes"));
+  std::string jumps = "local a return a";
+  for (int i = 0; i < 4000; ++i)
+    jumps += " or a";
+  EXPECT_THAT(eval(jumps), StartsWith(script_stopped));
+}
+
+TEST_F(ScriptLimits, CountMemoryThatIsInUseAndNotGarbage) {
+  terms_.max_heap_bytes = 1u << 20;
+  EXPECT_EQ(eval("for i = 1, 300 do local _ = ('x'):rep(2e4 + i) end return 1"), "1");
+  EXPECT_EQ(eval("local t = {} for i = 1, 300 do t[i] = ('x'):rep(2e4 + i) end"),
+            fmt::format("{}it needs more than 1048576 bytes of memory", script_stopped));
+}
+
+TEST_F(ScriptLimits, AReplyThatIsTooLargeUndoesTheWritesAlsoWhereNoClientWaits) {
+  terms_ = {};
+  const std::string_view script = "redis.call('set', 'k', 1) local s = ('x'):rep(2^22) return {s, s, s, s, s, s, s, s}";
+  EXPECT_THAT(eval(script), HasSubstr("a reply has more than"));
+  machine_.nobody_waits();
+  eval(script);
+  EXPECT_EQ(machine_.run("exists k"), "0");
+}
+
+TEST_F(ScriptLimits, AreSharedByTheScriptsOfATransaction) {
+  const std::string name = load("redis.call('incr', 'n') for i = 1, 4e5 do end return 1");
+  std::string commands;
+  for (int i = 0; i < 3; ++i)
+    append_queued(Words{"evalsha", name, "0"}, commands);
+  append_queued(Words{"incr", "n"}, commands);
+  std::string entry;
+  encode_transaction({}, 4, commands, entry);
+  prepend_script_terms(terms_, entry);
+  const std::string reply = machine_.apply_entries({entry}).value().at(0);
+  EXPECT_THAT(reply, StartsWith(fmt::format("*4\r\n:1\r\n:1\r\n{}", script_stopped)));
+  EXPECT_THAT(reply, HasSubstr("-ERR not executed"));
+  EXPECT_EQ(machine_.run("get n"), "\"2\"");
+}
+
+// tests/sim/keelkv_snapshot_test.cpp undoes random writes of all kinds.
+TEST_F(ScriptLimits, AStoppedScriptPublishesNothingAndDisturbsNoWatcher) {
+  struct Listener final : EntryObserver {
+    std::size_t letters = 0;
+    void entry_applied(const Outbox& outbox, const void*) override { letters += outbox.size(); }
+    void state_replaced() override {}
+  } listener;
+  machine_->observe_entries(&listener);
+  machine_.run("set k old");
+  const Index watched = machine_.last();
+  const std::string writes = "redis.call('publish', 'c', 'm') redis.call('flushall') redis.call('set', 'new', 1) ";
+  EXPECT_THAT(eval(writes + "while true do end"), StartsWith(script_stopped));
+  EXPECT_EQ(listener.letters, 0u);
+  EXPECT_EQ(machine_.apply_transaction({"get k"}, {{"k", watched}, {"new", watched}}), "[\"old\"]");
+  eval(writes);
+  EXPECT_EQ(listener.letters, 1u);
+  EXPECT_EQ(machine_.apply_transaction({"get k"}, {{"k", watched}}), "nil");
+}
+
+TEST(ScriptHeap, KeepsBlocksApartAndMergesThemWhenTheyAreFreed) {
+  lua::Heap heap;
+  const std::size_t empty = heap.used();
+  keel::Random random(1);
+  std::vector<std::span<char>> blocks;
+  const auto free_one = [&] {
+    std::swap(blocks[random.next() % blocks.size()], blocks.back());
+    const std::span<char> block = blocks.back();
+    ASSERT_EQ(std::string_view(block.data(), block.size()), std::string(block.size(), static_cast<char>(block.size())));
+    heap.free(block.data());
+    blocks.pop_back();
+  };
+  for (int i = 0; i < 20'000; ++i) {
+    const std::size_t size = 1 + random.next() % (i % 10 == 0 ? 5000 : 100);
+    auto* const block = static_cast<char*>(heap.allocate(size, 1u << 18));
+    ASSERT_NE(block, nullptr);
+    std::ranges::fill(blocks.emplace_back(block, size), static_cast<char>(size));
+    if (blocks.size() > 300) free_one();
+  }
+  EXPECT_EQ(heap.allocate(1u << 18, 1u << 18), nullptr);
+  while (!blocks.empty() && !testing::Test::HasFailure())
+    free_one();
+  EXPECT_EQ(heap.used(), empty);
+}
+
+}  // namespace
+}  // namespace keelkv
