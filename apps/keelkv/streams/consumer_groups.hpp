@@ -15,9 +15,9 @@ namespace keelkv::streams {
 inline constexpr std::size_t max_name_bytes = 1024;  // of a group or a consumer
 inline constexpr std::string_view name_too_long = "ERR the name of a group or consumer must have at most 1024 bytes";
 
-// The most entries that one XREADGROUP delivers, or one XAUTOCLAIM examines. This takes about 50 ms.
+// The most entries that one XREADGROUP delivers, or one XAUTOCLAIM examines, so that it blocks a node briefly.
 inline constexpr std::size_t max_deliveries = 100'000;
-inline constexpr std::uint64_t steps_per_delivery = 32;  // see steps_of
+inline constexpr std::uint64_t steps_per_delivery = 64;  // see steps_of
 
 // Null if the key does not exist, is not a stream, or has no such group.
 [[nodiscard]] const StreamGroup* find_group(const KvStore::Entry* key, std::string_view group);

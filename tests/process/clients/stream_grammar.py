@@ -104,7 +104,7 @@ def comparable(command: list[bytes], reply: Reply) -> Any:
     if words == [b"xinfo", b"groups"]:
         return [comparable_group(group) for group in value]
     if words == [b"xinfo", b"stream"]:
-        fields = pairs_of(reply) | {b"radix-tree-keys": None, b"radix-tree-nodes": None}
+        fields = {name: field for name, field in pairs_of(reply).items() if not name.startswith(b"radix-tree")}
         if b"entries" in fields:
             fields[b"groups"] = [comparable_group(group) for group in fields[b"groups"][1]]
         return kind, list(fields.items())
