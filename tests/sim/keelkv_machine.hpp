@@ -125,7 +125,7 @@ inline std::vector<std::string> some_write(Random& random) {
     const std::string filler(random.below(random.chance(0.05) ? 9000 : 20), 'x');
     return filler + number(100);
   };
-  switch (random.below(24)) {
+  switch (random.below(29)) {
     case 0: return {"set", key("s"), text(), "px", std::to_string(random.between(1, 3000))};
     case 1: return {"append", key("s"), text()};
     case 2: return {"setrange", key("s"), number(9000), text()};
@@ -149,6 +149,11 @@ inline std::vector<std::string> some_write(Random& random) {
     case 20: return {"getex", key("s"), random.chance(0.5) ? "persist" : "px", "900"};
     case 21: return {random.chance(0.02) ? "flushall" : "persist", key("s")};
     case 22: return {"zpopmin", key("z"), "2"};
+    case 23: return {random.chance(0.5) ? "zunionstore" : "zinterstore", key("z"), "2", key("z"), key("m")};
+    case 24: return {"zrangestore", key("z"), key("z"), number(5), "-1"};
+    case 25: return {"sort", key("m"), "by", "n*", "get", "s*", "store", key("l")};
+    case 26: return {"bitfield", key("s"), "incrby", "i13", number(200), "77", "set", "u63", number(70'000), "5"};
+    case 27: return {"bitop", "xor", key("s"), key("s"), key("s")};
     default: return {"set", key("s"), text()};
   }
 }

@@ -1,12 +1,14 @@
-// Random commands on streams, beside a simple model, while snapshots are read.
+// Random commands on streams, beside a simple model, while snapshots are read and scripts are undone.
 #include <map>
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include "keel/raft/random.hpp"
@@ -50,6 +52,23 @@ class StreamRun {
     below(2) == 0 ? read(key, group) : change_pending(key, group);
   }
 
+  // Runs some steps in a script that is then stopped, so the model forgets them.
+  void step_in_stopped_script() {
+    const auto before = model_;
+    script_ = "";
+    for (std::uint64_t left = 1 + below(30); left > 0; --left)
+      step();
+    const std::string script = *std::exchange(script_, std::nullopt) + "local _ = ('x'):rep(2^30)";
+    model_ = before;
+    machine_.apply({"script", "load", script});  // the cache is part of the state
+    const std::uint64_t hash = machine_->store().hash();
+    const std::uint64_t memory = machine_->store().memory();
+    EXPECT_THAT(machine_.apply({"eval", script, "0"}), testing::StartsWith("-ERR the script was stopped"));
+    EXPECT_EQ(machine_->store().hash(), hash);
+    EXPECT_EQ(machine_->store().memory(), memory);
+    machine_.run("script flush");
+  }
+
   void expect_model() {
     machine_.tell_time();
     for (const auto& [key, stream] : model_) {
@@ -79,6 +98,10 @@ class StreamRun {
   void run(const std::string& line) {
     const std::vector<std::string> words = words_of(line);
     const Words args(words.begin(), words.end());
+    if (script_) {
+      *script_ += fmt::format("redis.call('{}')\n", fmt::join(words, "', '"));
+      return;
+    }
     const KvStore& store = machine_->store();
     const std::uint64_t most =
         store.memory() - store.consumer_memory() + growth_of(*CommandTable::get().find_in(args), args, store);
@@ -168,6 +191,7 @@ class StreamRun {
   Machine machine_;
   std::map<std::string, ModelStream> model_;
   std::uint64_t last_id_ = 0;
+  std::optional<std::string> script_;  // while it is set, commands are added to it instead of being run
 };
 
 // A restored store has computed its totals from nothing, and the original from changes.
@@ -189,7 +213,7 @@ void read_snapshot_among_commands(StreamRun& run) {
   if (run.below(2) == 0)
     read_some(*source, expected.size() - run.below(std::min<std::size_t>(expected.size(), 500)), bytes);
   for (int i = 0; i < 60; ++i) {
-    run.step();
+    run.below(25) == 0 ? run.step_in_stopped_script() : run.step();
     read_some(*source, 1 + run.below(15), bytes);
   }
   while (read_some(*source, 1u << 20, bytes)) {
