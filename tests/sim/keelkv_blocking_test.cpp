@@ -157,6 +157,37 @@ TEST_F(KeelkvBlocking, AFailoverIsOnlyADelay) {
   EXPECT_EQ(client("LRANGE q 0 -1"), "*1 b");
 }
 
+// What a worker does with its job must not fail either.
+TEST_F(KeelkvBlocking, AFailoverRepeatsReadsAndWritesThatAreAloneInFlight) {
+  Client reader = connect(follower_);
+  Client sole = connect(follower_);
+  Client pipeline = connect(follower_);
+  pipeline("SET n 0");
+  cut(follower_, leader_);
+  reader("GET k");
+  sole("MULTI\r\nINCR n\r\nEXEC");
+  pipeline("SET p 1\r\nSET p 2");
+  kill(leader_);
+  EXPECT_EQ(reader.after(4s), "$-1");
+  EXPECT_EQ(sole.take(), "*1 :1");
+  EXPECT_THAT(pipeline.take(), testing::MatchesRegex("-TRYAGAIN .* -TRYAGAIN .*"));
+  EXPECT_EQ(reader("MGET n p"), "*2 1 $-1");
+}
+
+TEST_F(KeelkvBlocking, AWriteIsNotRepeatedAfterItsUserWasRemoved) {
+  writer_("ACL SETUSER worker on nopass ~* +@all");
+  Client client = connect(leader_);
+  client("AUTH worker x");
+  isolate(leader_);
+  client.send("SET k late");
+  run_for(3s);
+  Client admin = connect(follower_);
+  EXPECT_EQ(admin("ACL DELUSER worker"), ":1");
+  heal();
+  EXPECT_THAT(client.after(2s), StartsWith("-TRYAGAIN"));
+  EXPECT_EQ(admin("GET k"), "$-1");
+}
+
 TEST_F(KeelkvBlocking, AClientThatLeavesWhileItWaitsTakesNothing) {
   blocked(follower_, "BLMOVE q r LEFT LEFT 0").close();
   run_for(10ms);

@@ -70,7 +70,20 @@ void NodeReplica::submit(ByteView command, std::shared_ptr<ReplyTarget> target, 
   });
 }
 
+bool NodeReplica::may_read_again(ErrorCode code, Instant deadline) const {
+  const bool is_election = code == ErrorCode::leadership_lost || (code == ErrorCode::no_leader && must_wait());
+  return is_election && may_find_leader_ && executor_.now() < deadline;
+}
+
 void NodeReplica::read(const ReadOptions& options, Completion<Index> done) {
+  read_once(options, [this, options, done = std::move(done)](Result<Index> result) mutable {
+    if (!result && options.deadline && may_read_again(result.error().code, *options.deadline))
+      return read(options, std::move(done));
+    done(std::move(result));
+  });
+}
+
+void NodeReplica::read_once(const ReadOptions& options, Completion<Index> done) {
   const bool needs_leader = options.level == ReadLevel::linearizable || options.level == ReadLevel::lease;
   if (!needs_leader || !options.deadline || !must_wait()) return node_.read(options, std::move(done));
   line_.wait(*options.deadline, [this, options, done = std::move(done)](bool leader_known) mutable {
@@ -81,20 +94,18 @@ void NodeReplica::read(const ReadOptions& options, Completion<Index> done) {
 
 // The waiting command has not been submitted, so every error is mapped to a code whose outcome is `not_appended`.
 void NodeReplica::confirm_list(Instant deadline, Completion<Index> done) {
-  read({.deadline = deadline},
-       [this, deadline, term = node_.raft().term(), done = std::move(done)](Result<Index> result) mutable {
-         if (result) {
-           confirmed_term_ = term;
-           return done(std::move(result));
-         }
-         const ErrorCode code = result.error().code;
-         const bool is_election = code == ErrorCode::leadership_lost || (code == ErrorCode::no_leader && must_wait());
-         if (is_election && may_find_leader_ && executor_.now() < deadline)
-           return confirm_list(deadline, std::move(done));
-         if (code == ErrorCode::failed) result.error() = node_.status().not_ready.value_or(result.error());
-         if (outcome_of(result.error().code) != Outcome::not_appended) result.error().code = ErrorCode::no_leader;
-         done(std::move(result));
-       });
+  read_once({.deadline = deadline},
+            [this, deadline, term = node_.raft().term(), done = std::move(done)](Result<Index> result) mutable {
+              if (result) {
+                confirmed_term_ = term;
+                return done(std::move(result));
+              }
+              const ErrorCode code = result.error().code;
+              if (may_read_again(code, deadline)) return confirm_list(deadline, std::move(done));
+              if (code == ErrorCode::failed) result.error() = node_.status().not_ready.value_or(result.error());
+              if (outcome_of(result.error().code) != Outcome::not_appended) result.error().code = ErrorCode::no_leader;
+              done(std::move(result));
+            });
 }
 
 ListState NodeReplica::list_state() const {

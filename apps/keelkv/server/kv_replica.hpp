@@ -86,7 +86,8 @@ class KvReplica : public KvLog {
   [[nodiscard]] bool may_wait_for_leader() const final { return list_state() <= ListState::leaderless; }
 };
 
-// While no leader is known, commands and reads that need one wait for it, at most until their deadline.
+// While no leader is known, commands and reads that need one wait for it, at most until their deadline. A read that
+// an election interrupts is made again.
 class NodeReplica final : public KvReplica, Observer {
  public:
   // All arguments must outlive this object.
@@ -115,6 +116,8 @@ class NodeReplica final : public KvReplica, Observer {
  private:
   [[nodiscard]] EventMask wants() const override { return bit_of<LeaderChanged>(); }
   void on_event(const Event& event) override;
+  void read_once(const ReadOptions& options, Completion<Index> done);
+  [[nodiscard]] bool may_read_again(ErrorCode code, Instant deadline) const;
   [[nodiscard]] bool must_wait() const { return may_find_leader_ && (!line_.empty() || leader() == nobody); }
 
   Node& node_;

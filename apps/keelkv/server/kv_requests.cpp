@@ -318,6 +318,7 @@ bool KvConnection::submit_scratch(std::size_t bytes, std::uint64_t steps) {
   const Instant now = server_.executor().now();
   server_.write_line().submitted(write_id(place), bytes, steps, now);
   const Instant deadline = now + server_.settings().command_timeout;
+  replies_.size() == 1 ? sole_write_.keep(server_.scratch(), deadline, list_version_) : sole_write_.forget();
   // A larger capture would make the completion allocate memory.
   server_.replica().submit(std::as_bytes(std::span(server_.scratch())), target_, deadline,
                            [self = boost::intrusive_ptr(this), place, bytes = static_cast<std::uint32_t>(bytes)](
@@ -340,7 +341,30 @@ void KvConnection::refuse_late_write() {
   server_.touched(*this);
 }
 
+bool KvConnection::may_repeat_write(const Error& error) const {
+  return !closed_ &&
+         sole_write_.may_repeat(error.code, server_.executor().now(), server_.users().guard().list_version());
+}
+
+// The write was authorized under an earlier leader, so the new one must confirm that the access list is the same.
+void KvConnection::repeat_write(ReplyQueue::Place place, std::uint32_t bytes, Error error) {
+  const auto on_confirmed = [self = boost::intrusive_ptr(this), place, bytes,
+                             error = std::move(error)](const Result<Index>& confirmed) {
+    KvServer& server = self->server_;
+    if (!confirmed || !self->may_repeat_write(error) || server.replica().may_wait_for_leader()) {
+      self->sole_write_.forget();
+      return self->write_done(place, bytes, std::unexpected(error));
+    }
+    server.replica().submit(
+        std::as_bytes(std::span(self->sole_write_.entry())), self->target_, server.deadline(),
+        [self, place, bytes](Result<Applied> result) { self->write_done(place, bytes, std::move(result)); });
+  };
+  server_.replica().confirm_list(sole_write_.deadline(), on_confirmed);
+}
+
 void KvConnection::write_done(ReplyQueue::Place place, std::uint32_t bytes, Result<Applied> result) {
+  if (!result && may_repeat_write(result.error())) return repeat_write(place, bytes, std::move(result).error());
+  sole_write_.forget();
   server_.write_line().answered(write_id(place), bytes, result.has_value());
   KvCounters& counters = server_.counters();
   std::string reply;

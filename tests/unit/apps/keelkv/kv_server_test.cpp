@@ -108,6 +108,7 @@ TEST_F(KvServerTest, OutcomesAreToldByTheirFirstWord) {
     client->send("INCR n\r\n");
     await_writes(1);
     replica_.refuse({code, "why\r\nnot"});
+    if (!replica_.reads.empty()) replica_.end_read(fail(ErrorCode::no_leader, ""));  // so that it is not repeated
     std::string reply;
     while (!reply.ends_with("\r\n"))
       reply += client->receive(1);
