@@ -15,7 +15,7 @@ using testing::EndsWith;
 using testing::HasSubstr;
 using testing::StartsWith;
 
-class KeelkvBlocking : public testing::Test, public VirtualKeelkv {
+class KeelkvBlocking : public VirtualKeelkvTest, public VirtualKeelkv {
  protected:
   // A client that is blocked by `command`.
   Client blocked(std::size_t node, std::string_view command) {
@@ -174,6 +174,25 @@ TEST_F(KeelkvBlocking, AFailoverRepeatsReadsAndWritesThatAreAloneInFlight) {
   EXPECT_EQ(reader("MGET n p"), "*2 1 $-1");
 }
 
+TEST_F(KeelkvBlocking, AReadOfAnExpiredKeySurvivesAFailover) {
+  Client reader = connect(follower_);
+  writer_("SET k v PX 100");
+  reader.send("GET k");
+  ASSERT_TRUE(run_until([&] { return status(follower_).commands_waiting == 1; }));
+  isolate(leader_);
+  kill(leader_);
+  EXPECT_EQ(reader.after(4s), "$-1");
+}
+
+TEST_F(KeelkvBlocking, AWriteWaitsForALeaderThatHandsOver) {
+  cut(leader_, follower_);
+  node_of(leader_).transfer_leadership(NodeId(follower_ + 1), {});
+  EXPECT_EQ(writer_("INCR n"), "");
+  heal();
+  EXPECT_EQ(writer_.after(500ms), ":1");
+  EXPECT_EQ(leader(), follower_);
+}
+
 TEST_F(KeelkvBlocking, AWriteIsNotRepeatedAfterItsUserWasRemoved) {
   writer_("ACL SETUSER worker on nopass ~* +@all");
   Client client = connect(leader_);
@@ -311,7 +330,9 @@ TEST_F(KeelkvBlocking, WorkersEmptyAQueueAboveMaxmemory) {
   EXPECT_THAT(writer_("BLPOP q 0\r\nBLMOVE q r LEFT LEFT 0"), StartsWith("*2 q a -OOM"));
 }
 
-TEST(KeelkvBlockingUpgrade, NewCommandsAreRefusedUntilAllMembersHaveThem) {
+class KeelkvBlockingUpgrade : public VirtualKeelkvTest {};
+
+TEST_F(KeelkvBlockingUpgrade, NewCommandsAreRefusedUntilAllMembersHaveThem) {
   VirtualKeelkv cluster(1, 2);
   for (const std::string_view command : {"BLPOP q 0", "PUBLISH c m", "SUBSCRIBE c"})
     EXPECT_THAT(cluster.connect(0)(command), AllOf(StartsWith("-ERR"), HasSubstr("version 2"))) << command;
@@ -397,7 +418,9 @@ class BlockingRun {
   bool is_ending_ = false;
 };
 
-TEST(KeelkvBlockingRuns, NoJobIsLostOrHandedOutTwice) {
+class KeelkvBlockingRuns : public VirtualKeelkvTest {};
+
+TEST_F(KeelkvBlockingRuns, NoJobIsLostOrHandedOutTwice) {
   const std::uint64_t first = number_in_environment("KEEL_SEED_BASE", 1);
   for (std::uint64_t seed = first; seed < first + number_in_environment("KEEL_KV_SEEDS", seed_count(4)); ++seed) {
     SCOPED_TRACE(seed);

@@ -12,7 +12,7 @@ using testing::HasSubstr;
 using testing::Not;
 using testing::StartsWith;
 
-class KeelkvMessages : public testing::Test, public VirtualKeelkv {
+class KeelkvMessages : public VirtualKeelkvTest, public VirtualKeelkv {
  protected:
   Client subscriber(std::size_t node, std::string_view command = "SUBSCRIBE c") {
     Client client = connect(node);
@@ -62,6 +62,18 @@ TEST_F(KeelkvMessages, AResp3SubscriberGetsMessagesWhileItBlocksAndIsNeverIdle) 
   EXPECT_THAT(connect(follower_)("CLIENT LIST TYPE pubsub"), HasSubstr("flags=Pb db=0 sub=1"));
   publisher_("MULTI\r\nRPUSH q a\r\nPUBLISH c m\r\nEXEC");
   EXPECT_EQ(client.take(), ">3 message c m *2 q a");
+}
+
+TEST_F(KeelkvMessages, AScriptCountsAllSubscribersAndPublishesNothingIfItIsUndone) {
+  Client client = subscriber(follower_);
+  const std::string count =
+      publisher_(R"lua(EVAL "return redis.call('incrby', 'n', redis.call('publish', 'c', 'm'))" 0)lua");
+  EXPECT_EQ(count, ":1");
+  EXPECT_THAT(publisher_(R"lua(EVAL "redis.call('publish', 'c', 'undone') return string.rep('x', 2^30)" 0)lua"),
+              StartsWith("-"));
+  EXPECT_EQ(client.take(), "*3 message c m");
+  for (std::size_t node = 0; node < nodes; ++node)
+    EXPECT_EQ(connect(node)("GET n"), "1");
 }
 
 // The follower applies all of these entries in one batch.

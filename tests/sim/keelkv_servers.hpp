@@ -11,6 +11,7 @@
 #include <gtest/gtest.h>
 #include <spdlog/sinks/null_sink.h>
 
+#include "keelkv/commands/script_context.hpp"
 #include "keelkv/server/kv_connection.hpp"
 #include "keelkv/server/kv_server.hpp"
 #include "server/process/host_core.hpp"
@@ -113,6 +114,7 @@ class VirtualKeelkv : public sim::SimCluster {
   }
 
   [[nodiscard]] KvServer& server(std::size_t node) const { return *processes_[node]->server; }
+  [[nodiscard]] Node& node_of(std::size_t node) const { return processes_[node]->host.group().node(); }
   [[nodiscard]] NodeStatus status(std::size_t node) const { return processes_[node]->replica->status(); }
   // The leader of the highest term.
   [[nodiscard]] std::size_t leader() const {
@@ -180,6 +182,13 @@ class VirtualKeelkv : public sim::SimCluster {
   sim::Computer clients_computer_{environment_, "10.1.0.1", sim::Random(0)};
   sim::SimPlatform clients_{clients_computer_};
   std::array<std::unique_ptr<Process>, nodes> processes_;
+};
+
+class VirtualKeelkvTest : public testing::Test {
+ protected:
+  void SetUp() override {
+    if (!can_run_scripts()) GTEST_SKIP() << "a build without Lua has version 1 of the state machine";
+  }
 };
 
 }  // namespace keelkv

@@ -70,14 +70,15 @@ void NodeReplica::submit(ByteView command, std::shared_ptr<ReplyTarget> target, 
   });
 }
 
-bool NodeReplica::may_read_again(ErrorCode code, Instant deadline) const {
-  const bool is_election = code == ErrorCode::leadership_lost || (code == ErrorCode::no_leader && must_wait());
+bool NodeReplica::may_read_again(ErrorCode code, Term began, Instant deadline) const {
+  const bool is_election = code == ErrorCode::leadership_lost ||
+                           (code == ErrorCode::no_leader && (must_wait() || node_.raft().term() != began));
   return is_election && may_find_leader_ && executor_.now() < deadline;
 }
 
 void NodeReplica::read(const ReadOptions& options, Completion<Index> done) {
-  read_once(options, [this, options, done = std::move(done)](Result<Index> result) mutable {
-    if (!result && options.deadline && may_read_again(result.error().code, *options.deadline))
+  read_once(options, [this, options, term = node_.raft().term(), done = std::move(done)](Result<Index> result) mutable {
+    if (!result && options.deadline && may_read_again(result.error().code, term, *options.deadline))
       return read(options, std::move(done));
     done(std::move(result));
   });
@@ -101,7 +102,7 @@ void NodeReplica::confirm_list(Instant deadline, Completion<Index> done) {
                 return done(std::move(result));
               }
               const ErrorCode code = result.error().code;
-              if (may_read_again(code, deadline)) return confirm_list(deadline, std::move(done));
+              if (may_read_again(code, term, deadline)) return confirm_list(deadline, std::move(done));
               if (code == ErrorCode::failed) result.error() = node_.status().not_ready.value_or(result.error());
               if (outcome_of(result.error().code) != Outcome::not_appended) result.error().code = ErrorCode::no_leader;
               done(std::move(result));

@@ -117,7 +117,7 @@ class NodeReplica final : public KvReplica, Observer {
   [[nodiscard]] EventMask wants() const override { return bit_of<LeaderChanged>(); }
   void on_event(const Event& event) override;
   void read_once(const ReadOptions& options, Completion<Index> done);
-  [[nodiscard]] bool may_read_again(ErrorCode code, Instant deadline) const;
+  [[nodiscard]] bool may_read_again(ErrorCode code, Term began, Instant deadline) const;
   [[nodiscard]] bool must_wait() const { return may_find_leader_ && (!line_.empty() || leader() == nobody); }
 
   Node& node_;

@@ -348,18 +348,23 @@ bool KvConnection::may_repeat_write(const Error& error) const {
 
 // The write was authorized under an earlier leader, so the new one must confirm that the access list is the same.
 void KvConnection::repeat_write(ReplyQueue::Place place, std::uint32_t bytes, Error error) {
-  const auto on_confirmed = [self = boost::intrusive_ptr(this), place, bytes,
-                             error = std::move(error)](const Result<Index>& confirmed) {
+  auto on_confirmed = [self = boost::intrusive_ptr(this), place, bytes,
+                       error = std::move(error)](const Result<Index>& confirmed) {
     KvServer& server = self->server_;
-    if (!confirmed || !self->may_repeat_write(error) || server.replica().may_wait_for_leader()) {
-      self->sole_write_.forget();
+    if (!confirmed || !self->may_repeat_write(error)) self->sole_write_.forget();
+    if (self->sole_write_.entry().empty() || server.replica().may_wait_for_leader())
       return self->write_done(place, bytes, std::unexpected(error));
-    }
     server.replica().submit(
         std::as_bytes(std::span(self->sole_write_.entry())), self->target_, server.deadline(),
         [self, place, bytes](Result<Applied> result) { self->write_done(place, bytes, std::move(result)); });
   };
-  server_.replica().confirm_list(sole_write_.deadline(), on_confirmed);
+  auto confirm = [&replica = server_.replica(), deadline = sole_write_.deadline(),
+                  on_confirmed = std::move(on_confirmed)]() mutable {
+    replica.confirm_list(deadline, std::move(on_confirmed));
+  };
+  const Duration pause = sole_write_.next_pause();
+  if (pause == Duration()) return confirm();
+  server_.executor().at(server_.executor().now() + pause, std::move(confirm));
 }
 
 void KvConnection::write_done(ReplyQueue::Place place, std::uint32_t bytes, Result<Applied> result) {

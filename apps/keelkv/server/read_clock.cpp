@@ -1,6 +1,7 @@
 #include "keelkv/server/read_clock.hpp"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "keelkv/resp/command_bytes.hpp"
@@ -48,6 +49,11 @@ void ReadClock::submit() {
 
 void ReadClock::submitted(std::int64_t when, Result<Applied> result) {
   if (stopped_) return;
+  if (!result && result.error().code == ErrorCode::discarded && executor_.now() < deadline_) {
+    std::ranges::move(waiting_, std::back_inserter(in_flight_));
+    waiting_ = std::exchange(in_flight_, {});
+    return submit();
+  }
   // The leader timestamps the entry after it was submitted, so an earlier timestamp means that this clock is ahead.
   if (result) {
     ahead_ = std::max<std::int64_t>(0, when - machine_.store().now());
