@@ -22,7 +22,15 @@ constexpr auto library_programs = std::to_array<std::string_view>({
     "redlock.cjs",
     "rate_limiter_flexible.cjs",
     "bullmq.cjs",
+    "rq_jobs.py",
+    "celery_jobs.py",
+    "sidekiq_jobs.rb",
+    "socket_io.cjs",
 });
+
+// The node of their first port is never killed. A worker with plain pops loses a job if its own node dies before the
+// reply, and a subscriber misses messages until it has connected again.
+bool needs_surviving_node(std::string_view program) { return program.contains("_jobs.") || program == "socket_io.cjs"; }
 
 // With KEEL_SEED_BASE, as in CI, a third of the libraries run.
 bool is_turn_of_library(std::string_view program) {
@@ -36,6 +44,7 @@ bool is_turn_of_library(std::string_view program) {
 std::vector<std::string> library_command(std::string_view program) {
   const std::string path = KEEL_SOURCE_DIR "/tests/process/libraries/" + std::string(program);
   if (program.ends_with(".py")) return {"/usr/bin/python3", "-B", path};
+  if (program.ends_with(".rb")) return {"/usr/bin/ruby", path};
   return {"env", std::string("NODE_PATH=") + KEEL_NODE_LIBRARIES, KEEL_NODE, path};
 }
 
@@ -46,6 +55,15 @@ testing::AssertionResult library_makes_progress(ChildProcess& library) {
   if (library.out().wait_for([&](std::string_view text) { return lines(text) >= before + 2; }, in(patience)))
     return testing::AssertionSuccess();
   return testing::AssertionFailure() << "the library makes no progress\n" << library.err().text();
+}
+
+// Pauses a leader until another node leads, and returns that one.
+std::optional<std::size_t> depose_by_pause(KeelkvCluster& cluster, std::size_t leader) {
+  const std::uint64_t term = cluster.led_term(leader);
+  cluster.process(leader).kill(SIGSTOP);
+  const auto next = cluster.await_leader(term);
+  cluster.process(leader).kill(SIGCONT);
+  return next;
 }
 
 class KeelkvLibraries : public testing::TestWithParam<std::string_view> {};
@@ -62,7 +80,8 @@ TEST_P(KeelkvLibraries, KeepsItsPromiseWhileLeadersAreKilled) {
 
   ASSERT_TRUE(library_makes_progress(library));
   for (int round = 0; round < 2; ++round) {
-    const auto leader = cluster.await_leader();
+    auto leader = cluster.await_leader();
+    if (leader == 0u && needs_surviving_node(GetParam())) leader = depose_by_pause(cluster, 0);
     ASSERT_TRUE(leader);
     const std::uint64_t term = cluster.led_term(*leader);
     cluster.kill(*leader);
