@@ -148,7 +148,7 @@ double power(double base, double exponent) {
     charge(4);
     if (std::abs(product) < 0x1p53) return product;  // so no step was rounded
   }
-  charge(2 * quad_steps);
+  charge(std::uint64_t{2} * quad_steps);
   return static_cast<double>(quad_pow(base, exponent));
 }
 

@@ -44,17 +44,20 @@ local t = {} t[1] = t return {cmsgpack.pack(t), pcall(cjson.encode, t)}
 return cmsgpack.pack(0, 127, 128, 256, 2^16, 2^32, -32, -33, -129, -2^15 - 1, -2^31 - 1, 0.5, 0.1, 1/0, ('x'):rep(32), {a = {}})
 local packed = cmsgpack.pack(1, 'a', {2}) return {{cmsgpack.unpack_one(packed, 1)}, {cmsgpack.unpack_limit(packed, 5)}}
 return {struct.unpack('Bc0s', struct.pack('Bc0s', 3, 'abc', 'de') .. 'f')}
-""".strip().split("\n")
+""".strip().split("\n")  # noqa: E501
 
-SHEBANGS = ["#!lua", "#!lua flags=no-writes", "#!lua flags=allow-oom,allow-stale flags=", "#!lua flags=x", "#!lua x", "#!x"]
+SHEBANGS = ["#!lua", "#!lua flags=no-writes", "#!lua flags=allow-oom,allow-stale flags=", "#!lua flags=x", "#!lua x",
+            "#!x"]
 
 MATCH = """local s, p, all = ARGV[1], ARGV[2], {}
 for a, b in s:gmatch(p) do all[#all + 1] = {a, b} end
 return {all, {s:find(p)}, {s:match(p, ARGV[3])}, {s:gsub(p, '<%0%1%%>')}, {s:find(p, ARGV[3], true)}}"""
-PATTERN_PARTS = r"a b . %a %d %S %. [ab] [^a] [a-c%d] []] [a-] * + - ? * + - ( ) (a) (.-) () ^ $ %1 %b() %f[%a] % [ %z".split()
+PATTERN_PARTS = """a b . %a %d %S %. [ab] [^a] [a-c%d] []] [a-] * + - ? * + - ( ) (a) (.-) () ^ $ %1 %b() %f[%a] % [
+%z""".split()
 
 # An object has one member, because the order of a table differs between releases of Redis.
-JSON = "local v = cjson.decode(ARGV[1]) return {cjson.encode(v), cmsgpack.pack(v), cjson.encode(cmsgpack.unpack(cmsgpack.pack(v)))}"
+JSON = """local v = cjson.decode(ARGV[1])
+return {cjson.encode(v), cmsgpack.pack(v), cjson.encode(cmsgpack.unpack(cmsgpack.pack(v)))}"""
 UNPACK = "return cmsgpack.pack(1, cmsgpack.unpack(ARGV[1]))"
 STRUCT = """local packed = struct.pack(ARGV[1], 3, -2, 70000, 4.5, 5, 6)
 return {packed, cmsgpack.pack(struct.unpack(ARGV[1], packed .. 'rest')), pcall(struct.size, ARGV[1])}"""
@@ -67,7 +70,9 @@ def some_json(rng, depth=0):
         return rng.choice([0, -1, 1.5, 1e100, 123456789012345678, -300, 70000, True, False, None])
     if kind < 3:
         return "".join(rng.choices('a"\\/\n\x01\u00fc\u20ac\U0001f600', k=rng.randrange(5)))
-    return [some_json(rng, depth + 1) for _ in range(rng.randrange(4))] if kind == 3 else {"k": some_json(rng, depth + 1)}
+    if kind == 3:
+        return [some_json(rng, depth + 1) for _ in range(rng.randrange(4))]
+    return {"k": some_json(rng, depth + 1)}
 
 
 def some_input(rng):
@@ -79,9 +84,11 @@ def some_input(rng):
     if kind == 3:
         text = json.dumps(some_json(rng))
         at = rng.randrange(len(text))
-        return [JSON, text if rng.random() < 0.5 else text[:at] + rng.choice(["", ",", "]", "x", "\\", "0", "+"]) + text[at + 1:]]
+        damaged = text[:at] + rng.choice(["", ",", "]", "x", "\\", "0", "+"]) + text[at + 1:]
+        return [JSON, rng.choice([text, damaged])]
     if kind == 4:
-        return [UNPACK, "".join(rng.choices("\x00\x01\x02\x91\x92\xa1\xc0\xc1\xc3\xcc\xcd\xd0\xd1\xd9\xdc\xff", k=rng.randrange(7)))]
+        some_bytes = "\x00\x01\x02\x91\x92\xa1\xc0\xc1\xc3\xcc\xcd\xd0\xd1\xd9\xdc\xff"
+        return [UNPACK, "".join(rng.choices(some_bytes, k=rng.randrange(7)))]
     return [STRUCT, "".join(rng.choices(STRUCT_PARTS, k=rng.randint(1, 5)))]
 
 

@@ -213,6 +213,13 @@ TEST_F(ScriptLimits, AStoppedScriptPublishesNothingAndDisturbsNoWatcher) {
   EXPECT_EQ(machine_.apply_transaction({"get k"}, {{"k", watched}}), "nil");
 }
 
+TEST_F(ScriptLimits, AScanFindsAKeyThatAStoppedScriptHasDeleted) {
+  machine_.run("mset a 1 b 2 c 3");
+  ASSERT_EQ(machine_.run("scan 0 count 2"), R"(["1" ["c" "b"]])");
+  EXPECT_THAT(eval("redis.call('del', 'a') while true do end"), StartsWith(script_stopped));
+  EXPECT_EQ(machine_.run("scan 1"), R"(["0" ["a"]])");
+}
+
 TEST(ScriptHeap, KeepsBlocksApartAndMergesThemWhenTheyAreFreed) {
   lua::Heap heap;
   const std::size_t empty = heap.used();
