@@ -19,7 +19,7 @@ Waiter::Waiter(WaitingRoom& room, const CommandSpec& command, Args args, WaitPla
       words_(args.begin(), args.end()),
       args_(words_.begin(), words_.end()) {
   for (const std::string_view arg : args)
-    memory_ += sizeof(std::string) + sizeof(arg) + arg.size();
+    memory_ += sizeof(std::string) + sizeof(std::string_view) + arg.size();
   for (const std::string_view key : args.subspan(plan_.first_key, plan_.keys)) {
     places_.push_back(room_.join(key, plan_.line));
     memory_ += memory_of_place + key.size() + plan_.line.size();

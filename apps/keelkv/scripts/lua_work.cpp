@@ -153,7 +153,7 @@ constexpr std::size_t links_in_a_step = 2;
 // From 1; 0 if the key does not belong to the table's array.
 std::size_t place_in_array(const Table& table, const Value& key) {
   const double number = key.type == LUA_TNUMBER ? key.number() : 0;
-  if (!(number >= 1 && number <= table.array_size)) return 0;
+  if (std::isnan(number) || number < 1 || number > table.array_size) return 0;
   const auto place = static_cast<std::size_t>(number);
   return static_cast<double>(place) == number ? place : 0;
 }
@@ -318,7 +318,7 @@ void finish_instruction(const State& state, AfterInstruction& after) {
 }
 
 bool is_valid_key(const Value& key) {
-  return key.type != LUA_TNIL && !(key.type == LUA_TNUMBER && std::isnan(key.number()));
+  return key.type != LUA_TNIL && (key.type != LUA_TNUMBER || !std::isnan(key.number()));
 }
 
 void before_instruction(lua_State* lua, lua_Debug*) {
