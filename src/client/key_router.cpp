@@ -10,6 +10,13 @@ bool has_key(const FoundRange& range, std::string_view key) {
   return key >= range.begin && (range.end.empty() || key < range.end);
 }
 
+Result<FoundRanges> ranges_in(const Result<Answer>& answer, const RangeQuestion& question) {
+  auto found = answer ? decode_found_ranges(answer->body) : std::unexpected(answer.error());
+  if (found && (found->empty() || !has_key(found->front(), question.key)))
+    return fail(ErrorCode::corrupt, "a server has named a range that does not have the key");
+  return found;
+}
+
 // No bound of a range is longer than 4 KiB, so the beginning of a longer key is in the same range.
 constexpr std::size_t routed_key_bytes = 4u << 10;
 
@@ -41,6 +48,12 @@ void KeyRouter::learn(const FoundRange& range) {
   ranges_.emplace(range.begin, range);
 }
 
+void KeyRouter::learn_all(const FoundRanges& found) {
+  if (ranges_.size() >= max_ranges) ranges_.clear();
+  for (const FoundRange& range : found)
+    learn(range);
+}
+
 void KeyRouter::send(Call& call, GroupId group) {
   const std::uint64_t id = call.request.id;
   waiting_.erase(id);
@@ -54,6 +67,7 @@ void KeyRouter::answered(std::uint64_t id, GroupId group, Result<Answer> answer)
   Call& call = calls_.at(id);
   const bool may_have_moved =
       !answer && (answer.error().code == ErrorCode::wrong_range || answer.error().code == ErrorCode::not_found);
+  if (!answer && is_temporary(answer.error().code)) verify_route(call.key);
   if (!may_have_moved || is_closed_) return finish(id, std::move(answer));
   if (executor_.now() >= call.deadline)
     return finish(id, fail(ErrorCode::no_leader, "timed out; last error: " + answer.error().message));
@@ -63,6 +77,18 @@ void KeyRouter::answered(std::uint64_t id, GroupId group, Result<Answer> answer)
   call.needs_fresh = false;
   waiting_.insert(id);
   look_up();
+}
+
+// The known route stays if the catalogue has no majority.
+void KeyRouter::verify_route(const std::string& key) {
+  if (is_closed_ || std::exchange(is_verifying_, true)) return;
+  next_verification_ = executor_.at(executor_.now(), [this, question = RangeQuestion{true, key}] {
+    groups_.call({.kind = RequestKind::read, .body = encode_body(question), .group = range_directory}, longest_attempt,
+                 [this, question](const Result<Answer>& answer) {
+                   is_verifying_ = false;
+                   if (const auto found = ranges_in(answer, question); found && !is_closed_) learn_all(*found);
+                 });
+  });
 }
 
 // One lookup at a time, for the oldest call. After a failure the next call gets its turn, because hosts without a majority
@@ -87,14 +113,10 @@ void KeyRouter::look_up() {
 }
 
 void KeyRouter::looked_up(const RangeQuestion& question, const Result<Answer>& answer) {
-  auto found = answer ? decode_found_ranges(answer->body) : std::unexpected(answer.error());
-  if (found && (found->empty() || !has_key(found->front(), question.key)))
-    found = fail(ErrorCode::corrupt, "a server has named a range that does not have the key");
+  const Result<FoundRanges> found = ranges_in(answer, question);
   if (!found) trouble_ = found.error().message;
   if (found) asked_for_ = 0;
-  if (ranges_.size() >= max_ranges) ranges_.clear();
-  for (const FoundRange& range : found.value_or(FoundRanges()))
-    learn(range);
+  if (found) learn_all(*found);
   for (const std::uint64_t id : std::set(waiting_)) {
     if (waiting_.contains(id)) resume(calls_.at(id), question, found);
   }
@@ -134,6 +156,7 @@ void KeyRouter::finish(std::uint64_t id, Result<Answer> result) {
 void KeyRouter::close() {
   is_closed_ = true;
   executor_.cancel(next_lookup_);
+  executor_.cancel(next_verification_);
   while (!waiting_.empty())
     finish(*waiting_.begin(), fail(ErrorCode::stopping, "this client was closed"));
 }

@@ -11,7 +11,8 @@
 namespace keel::client {
 
 // Sends calls to the range that has their key. It asks the hosts for ranges that it does not know, and asks again when a
-// group refuses a key.
+// group refuses a key. A group that cannot serve refuses nothing, although the key may long belong to its healthy child. So
+// after any other temporary failure, the key is looked up in the background for later calls.
 //
 // A command moves to another group only after `wrong_range` or `not_found`, which say that no attempt was applied. The
 // parent of a split keeps its sessions, so it still recognizes a command that it has applied before the split.
@@ -40,8 +41,10 @@ class KeyRouter {
 
   [[nodiscard]] GroupId group_of(std::string_view key) const;
   void learn(const FoundRange& range);
+  void learn_all(const FoundRanges& found);
   void send(Call& call, GroupId group);
   void answered(std::uint64_t id, GroupId group, Result<Answer> answer);
+  void verify_route(const std::string& key);
   void look_up();
   void looked_up(const RangeQuestion& question, const Result<Answer>& answer);
   void resume(Call& call, const RangeQuestion& question, const Result<FoundRanges>& found);
@@ -57,7 +60,9 @@ class KeyRouter {
   std::uint64_t asked_for_ = 0;  // the call of the last lookup, unless that lookup has succeeded
   std::string trouble_ = "no server has answered yet";
   TimerId next_lookup_;
+  TimerId next_verification_;
   bool is_looking_up_ = false;
+  bool is_verifying_ = false;
   bool is_closed_ = false;
 };
 
