@@ -83,8 +83,8 @@ struct RangeOptions {
   std::function<bool(ByteView command)> frees_space = {};
   StoreVersions versions = {};
   // Returns how many bytes at the beginning of a key name what belongs together, such as "ann/" in "ann/balance". Splits
-  // never part keys with the same such prefix, so one command can use them all: a split by hand inside a prefix fails with
-  // `invalid`. Called on several threads.
+  // never part keys with the same such prefix, so one command can use them all: a bound that you choose inside a prefix
+  // fails with `invalid`. Return 0 for a key that belongs with no other. Called on several threads.
   std::function<std::size_t(std::string_view key)> prefix_bytes = {};
 };
 

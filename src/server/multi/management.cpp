@@ -63,7 +63,7 @@ Result<void> check_keeps_prefix(const std::string& key, const HostOptions& optio
   KEEL_TRY(catching([&] { bytes = options.ranges->prefix_bytes(key); }));
   if (bytes == 0 || bytes >= key.size()) return {};
   return fail(ErrorCode::invalid,
-              fmt::format("a split at {} would part keys that belong together (ranges.prefix_bytes): split at {}",
+              fmt::format("the bound {} would part keys that belong together (ranges.prefix_bytes): choose {}",
                           excerpt(key), excerpt(key.substr(0, bytes))));
 }
 
@@ -94,7 +94,10 @@ Result<void> Management::check_kind(const NewGroup& group) const {
     return fail(
         ErrorCode::invalid,
         "this host has only ranges: give the group its keys (NewGroup::range), or set HostOptions::make_machine");
-  return group.range ? check_range(*group.range) : Result<void>();
+  if (!group.range) return {};
+  KEEL_TRY(check_range(*group.range));
+  KEEL_TRY(check_keeps_prefix(group.range->begin, needs_.options));
+  return check_keeps_prefix(group.range->end, needs_.options);
 }
 
 void Management::create(NewGroup group, Duration timeout, Completion<void> done, bool is_planned) {

@@ -128,7 +128,8 @@ Result<std::optional<StateDigest>> RangeDigest::step() {
 void RangeMeasure::add(std::string_view key, std::size_t bytes) {
   const std::uint64_t before = std::exchange(bytes_, bytes_ + std::max<std::size_t>(bytes, 1));
   const bool is_due = before >= (samples_.empty() ? 1 : samples_.back().bytes + distance_);
-  const std::string_view boundary = is_due && prefix_bytes_ ? key.substr(0, prefix_bytes_(key)) : key;
+  const std::size_t prefix = is_due && prefix_bytes_ ? prefix_bytes_(key) : 0;
+  const std::string_view boundary = prefix == 0 ? key : key.substr(0, prefix);
   const bool is_boundary = is_due && boundary > last_key_;
   if (prefix_bytes_) last_key_ = key;
   if (!is_boundary) return;

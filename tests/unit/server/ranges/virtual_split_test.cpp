@@ -339,6 +339,37 @@ TEST_P(RangeSplits, SplitByHandInsideAPrefixIsRefused) {
   EXPECT_EQ(code_of(split(1, {.child = 2, .key = "ann/m"})), ErrorCode::invalid);
   EXPECT_TRUE(split(1, {.child = 2, .key = "bob"}));
   EXPECT_TRUE(split(1, {.child = 3, .key = "ann/"}));
+  ASSERT_TRUE(remove(2));
+  EXPECT_EQ(code_of(create(new_range(4, {"bob/m", ""}))), ErrorCode::invalid);
+  EXPECT_EQ(code_of(create(new_range(4, {"bob", "bob/m"}))), ErrorCode::invalid);
+}
+
+TEST_P(RangeSplits, PartKeysThatHaveNoPrefix) {
+  found(3, [](HostOptions& options) {
+    with_ranges(20'000)(options);
+    options.ranges->prefix_bytes = [](std::string_view key) { return key.find('/') + 1; };
+  });
+  ASSERT_TRUE(create(new_range(1)));
+  Remote& client = add_client(false);
+  for (char key = 'a'; key <= 'z'; ++key)
+    ASSERT_EQ(run(client, {key}, fmt::format("set {} {}", key, std::string(3000, 'v'))), "");
+  EXPECT_TRUE(poll_until([this] { return host(1).parts().catalogue.state().groups.size() >= 4; }));
+}
+
+// The parent has lost its majority, so it cannot tell the client that the key has left.
+TEST_P(RangeSplits, ClientFindsTheChildOfAParentThatCannotServe) {
+  found_range(5);
+  Remote& client = add_client(true);
+  ASSERT_EQ(run(client, "x", "add x"), "1");
+  ASSERT_TRUE(split(1, {.child = 2, .key = "m"}));
+  ASSERT_TRUE(move(2, {1, 4}));
+  ASSERT_TRUE(move(2, {2, 5}));
+  kill(1);
+  kill(2);
+  run_for(10s);
+  ASSERT_EQ(read(client, "x"), "no_leader");
+  run_for(1s);
+  EXPECT_EQ(run(client, "x", "add x"), "2");
 }
 
 }  // namespace
