@@ -169,7 +169,15 @@ void SnapshotReceiver::continue_transfer() {
     transfer->overtaken = true;
     return end_transfer({ErrorCode::stopping, "the log has come further than this snapshot"});
   }
-  for (const auto& [offset, bytes] : transfer->window.take_requests(node.now())) {
+  std::vector<SnapshotWindow::Request> requests = transfer->window.take_requests(node.now());
+  // A slow store needs long for the bytes that have arrived. The sender would think that nobody wants the snapshot, and
+  // drop the log after it. So a request for the first byte shows that this node makes progress.
+  const bool is_storing = !transfer->window.next_deadline() && transfer->offset > transfer->offset_at_request;
+  if (is_storing && node.now() >= transfer->requested_at + (2 * raft.options().election_timeout))
+    requests.push_back({0, 1});
+  for (const auto& [offset, bytes] : requests) {
+    transfer->requested_at = node.now();
+    transfer->offset_at_request = transfer->offset;
     messenger.send(transfer->from, SnapshotRequest{.id = transfer->offer.id, .offset = offset, .max_bytes = bytes});
   }
 }

@@ -35,7 +35,9 @@ struct SnapshotTransfer {
   std::size_t wanted_bytes = 0;         // the most that the store takes
   Completion<Bytes> waiting = nullptr;  // the store's pending read; empty while it writes the previous piece
   std::optional<Error> given_up = {};   // the store's next read gets this error
-  bool overtaken = false;               // the commit index has reached the snapshot during the transfer
+  Instant requested_at{};               // the last request
+  std::uint64_t offset_at_request = 0;
+  bool overtaken = false;  // the commit index has reached the snapshot during the transfer
 };
 
 struct SnapshotReceiverNeeds {

@@ -33,24 +33,22 @@ void DiskReplicas::Replica::flush(Completion<Index> done) {
 }
 
 bool DiskReplicas::Replica::admit_snapshot() {
-  return all_.slots_.admit(group_.id(), serves_only_full_hosts(), all_.executor_.now());
+  return all_.slots_.admit(group_.id(), receivers(), all_.executor_.now());
 }
 
-// A peer that has lost its state asks for a snapshot itself, and is not among those that lag.
-bool DiskReplicas::Replica::serves_only_full_hosts() const {
-  if (!group_.leads() || !all_.links_.has_full_peer()) return false;
-  bool has_full_one = false;
+// A peer that has lost its state asks for a snapshot itself, and is not among these.
+SnapshotSlots::Receivers DiskReplicas::Replica::receivers() const {
+  SnapshotSlots::Receivers hosts;
+  if (!group_.leads()) return hosts;
   for (const Progress& peer : std::get<Leader>(group_.raft()->role_state()).peers) {
-    if (peer.state != ReplicationState::snapshot || !all_.links_.is_up(peer.id)) continue;
-    if (all_.links_.peers().at(peer.id).capacity < Capacity::only_deletions) return false;
-    has_full_one = true;
+    if (peer.state == ReplicationState::snapshot && all_.links_.is_up(peer.id)) hosts.push_back(peer.id);
   }
-  return has_full_one;
+  return hosts;
 }
 
 SnapshotSlots::Use DiskReplicas::Replica::use_of_slot() const {
   if (node() == nullptr) return {.bytes = 0};
-  return {.bytes = node()->snapshot_bytes(), .reads = group_.machine().snapshot_reads()};
+  return {node()->snapshot_bytes(), group_.machine().snapshot_reads(), receivers()};
 }
 
 bool DiskReplicas::Replica::is_receiving() const {

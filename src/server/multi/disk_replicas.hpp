@@ -67,7 +67,7 @@ class DiskReplicas {
     [[nodiscard]] bool admit_snapshot() override;
 
    private:
-    [[nodiscard]] bool serves_only_full_hosts() const;
+    [[nodiscard]] SnapshotSlots::Receivers receivers() const;
 
     DiskReplicas& all_;
     HostedGroup& group_;

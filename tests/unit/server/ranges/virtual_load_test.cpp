@@ -89,6 +89,23 @@ TEST_P(RangesUnderLoad, GroupDoesNotWaitForASlowOrHungTarget) {
   }
 }
 
+// The target has all bytes of the snapshot at once, and needs longer to store them than the leader keeps an unread one.
+TEST_P(RangesUnderLoad, LeaderKeepsItsLogWhileTheTargetStoresTheSnapshot) {
+  found_range(4);
+  fill_range(1, 1, "a", 10);
+  outlast_log(1, 1, "b");
+  keep_busy(1);
+  disk(4).slow_down(200ms);
+  begin_move(1, {3, 4});
+  const auto leader = replica(leader_of(1), 1);
+  ASSERT_TRUE(poll_until([&] { return !leader->node()->snapshots().empty(); }));
+  const Index snapshot = leader->node()->snapshots().front().base.position.index;
+  const sim::SimTime began = now();
+  ASSERT_TRUE(poll_until([&] { return replica(4, 1)->raft()->commit() >= snapshot; }, 5min));
+  ASSERT_GT(now(), began + 40s);
+  EXPECT_LE(leader->raft()->log().base().index, snapshot);
+}
+
 TEST_P(RangesUnderLoad, TimersChecksAndBackupsGetTheirTurn) {
   found_range();
   ASSERT_EQ(run(1, 1, "timer t 5"), "");
