@@ -70,6 +70,18 @@ TEST_F(KeelkvUpgrade, ContinuesAClusterOfTheFirstRelease) {
   expect_answers(2);
 }
 
+// Release 0.3 has version 1 of the state machine, and does not start in a cluster with a later one.
+TEST_F(KeelkvUpgrade, KeepsTheWayBackOpenUntilAClientUsesANewCommand) {
+  unpack_golden("0.3.0", "keelkv", file(""));
+  ASSERT_NO_FATAL_FAILURE(start_and_expect_answers());
+  const auto follower = cluster_.client((cluster_.await_leader().value() + 1) % 3);
+  ASSERT_TRUE(keelctl_says({"verify", "--admin", admin(0)}, 0, ""));  // so all members have reported
+  EXPECT_EQ(follower->call({"SET", "new", "1"}).value().text, "OK");
+  EXPECT_THAT(follower->call({"INFO"}).value().text, testing::HasSubstr("state_version:1\r"));
+  EXPECT_EQ(follower->call({"EVAL", "return redis.call('GET', 'new')", "0"}).value().text, "1");
+  EXPECT_THAT(follower->call({"INFO"}).value().text, testing::Not(testing::HasSubstr("state_version:1\r")));
+}
+
 class KeelkvReleasedData : public KeelkvUpgrade, public testing::WithParamInterface<std::string_view> {};
 
 TEST_P(KeelkvReleasedData, ContinuesFromSnapshotsAndLogs) {

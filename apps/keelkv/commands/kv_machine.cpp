@@ -15,6 +15,7 @@
 #include "keelkv/data/snapshot_loader.hpp"
 #include "keelkv/resp/command_bytes.hpp"
 #include "keelkv/resp/resp_writer.hpp"
+#include "runtime/machine/stack.hpp"
 
 namespace keelkv {
 
@@ -50,6 +51,11 @@ const CommandSpec* applicable(const DecodedEntry& entry, std::size_t i) {
 void KvMachine::apply(std::span<Command> commands, Index up_to, Completion<Replies> done) {
   batch_ = {.commands = commands, .up_to = up_to, .done = std::move(done), .replies = Replies(commands.size())};
   apply_batch();
+}
+
+Index KvMachine::applied() {
+  StackSurvey::report_late_version();
+  return applied_;
 }
 
 void KvMachine::apply_batch() {

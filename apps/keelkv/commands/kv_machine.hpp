@@ -41,7 +41,7 @@ class KvMachine final : public StateMachine {
   // Errors: `corrupt` or `wrong_version` for an entry that this build cannot read; `failed` if out of memory. The entry
   // cannot be skipped, because other nodes may have applied it.
   void apply(std::span<Command> commands, Index up_to, Completion<Replies> done) override;
-  Index applied() override { return applied_; }
+  Index applied() override;
 
   // The format is described in data/snapshot_format.hpp. Equal states give equal bytes.
   Result<std::unique_ptr<SnapshotSource>> snapshot() override;

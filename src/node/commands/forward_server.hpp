@@ -15,7 +15,7 @@ struct ForwardServerNeeds {
   Runtime& node;
   Messenger& messenger;
   LogSpace& space;
-  const Versions& versions;
+  Versions& versions;
   DataGate& gate;
   Proposer& proposer;
   const Submitter& submitter;

@@ -22,7 +22,7 @@ struct SubmitterNeeds {
   const MetadataStore& metadata;
   Messenger& messenger;
   LogSpace& space;
-  const Versions& versions;
+  Versions& versions;
   DataGate& gate;
   const Health& health;
   Proposer& proposer;

@@ -39,7 +39,7 @@ const Configuration& Versions::committed_configuration() const {
 // The cluster can rise to the lowest version of all members, once each has reported its version.
 std::uint32_t Versions::version_to_record() const {
   const Configuration& current = *raft.configurations().current();
-  if (own_ <= current.machine_version) return 0;
+  if (own_ <= current.machine_version || (waits_for_command() && !is_needed_)) return 0;
   std::uint32_t lowest = own_;
   for (const Member& member : current.members) {
     const MachineFacts* facts = reports.of(member);
@@ -49,7 +49,7 @@ std::uint32_t Versions::version_to_record() const {
 }
 
 // A leader's own configuration counts at once: a command after it is committed only together with it.
-std::optional<Error> Versions::check_command(EntryKind kind, ByteView command) const {
+std::optional<Error> Versions::check_command(EntryKind kind, ByteView command) {
   if (kind == EntryKind::session || kind == EntryKind::hold || kind == EntryKind::split) return std::nullopt;
   if (has_recipe_mark(as_text(command))) return check_recipes();
   const auto needed = call_machine<std::uint32_t>([&] { return machine.version_needed_for(command); });
@@ -69,8 +69,10 @@ std::optional<Error> Versions::check_command(EntryKind kind, ByteView command) c
   if (founding.is_in_progress() || (!leads && !catch_up.is_caught_up())) return wait();
   if (!has_level_two(raft))
     return refuse(ErrorCode::wrong_version, "it can rise after `keelctl settings format_level=2`");
+  bool all_have_it = true;
   for (const Member& member : raft.configurations().current()->members) {
     const MachineFacts* facts = reports.of(member);
+    all_have_it = all_have_it && (facts != nullptr || member.id == options.raft.id);
     if (facts != nullptr && facts->version < *needed && member.id != options.raft.id) {
       return refuse(ErrorCode::wrong_version,
                     fmt::format("upgrade member {}, which has version {}", member.id.value(), facts->version));
@@ -80,7 +82,16 @@ std::optional<Error> Versions::check_command(EntryKind kind, ByteView command) c
                     fmt::format("member {} has not reported its version; start it or remove it", member.id.value()));
     }
   }
+  if (!all_have_it || !waits_for_command()) return wait();
+  if (!leads) return std::nullopt;  // the leader must learn of the command, and checks it again
+  is_needed_ = true;
+  node.steady().end();
+  node.wake();
   return wait();
+}
+
+bool Versions::waits_for_command() const {
+  return stack.has_late_version && raft.configurations().current()->format_level < format_with_histories;
 }
 
 std::optional<Error> Versions::check_recipes() const {

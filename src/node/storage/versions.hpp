@@ -40,8 +40,8 @@ class Versions : private VersionsNeeds {
 
   // The version of this node's state machine.
   [[nodiscard]] std::uint32_t own() const { return own_; }
-  // Why this command must not be appended yet.
-  [[nodiscard]] std::optional<Error> check_command(EntryKind kind, ByteView command) const;
+  // Why this command must not be appended yet. A version that waits for its first command rises after this call.
+  [[nodiscard]] std::optional<Error> check_command(EntryKind kind, ByteView command);
   // For a leader: the version that the cluster can rise to, and the entry to skip. 0: none.
   [[nodiscard]] std::uint32_t version_to_record() const;
   [[nodiscard]] Index entry_to_skip() const;
@@ -57,10 +57,12 @@ class Versions : private VersionsNeeds {
  private:
   [[nodiscard]] const Configuration& committed_configuration() const;
   [[nodiscard]] std::optional<Error> check_recipes() const;
+  [[nodiscard]] bool waits_for_command() const;
   [[nodiscard]] bool must_hold(Index index) const;
 
   const std::uint32_t own_;
   Index held_at_;
+  bool is_needed_ = false;  // a command has asked for a version that all members have
 };
 
 }  // namespace keel

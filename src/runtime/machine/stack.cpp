@@ -35,6 +35,11 @@ void StackSurvey::report_recipes() {
     survey->found_recipes_ = true;
 }
 
+void StackSurvey::report_late_version() {
+  for (StackSurvey* survey = current_survey(); survey != nullptr; survey = survey->outer_)
+    survey->found_late_version_ = true;
+}
+
 void StackSurvey::report_database(DurableMachine& database) {
   if (StackSurvey* const survey = current_survey()) survey->database_ = &database;
 }

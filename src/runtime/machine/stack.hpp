@@ -20,6 +20,7 @@ struct MachineStack {
   bool lacks_sessions =
       false;  // neither is set if a wrapper may hide them, or the program may have sessions of its own
   bool has_recipes = false;
+  bool has_late_version = false;  // see StackSurvey::report_late_version
   bool offers_timers = false;
   bool may_be_on_disk = false;
   bool has_database =
@@ -40,6 +41,9 @@ class StackSurvey {
 
   static void report_sessions();
   static void report_recipes();
+  // For a machine that comes with Keel, and whose version has risen with format level 3. The release before no longer
+  // starts once the cluster has that version, so at a lower level the version rises only when a command needs it.
+  static void report_late_version();
   static void report_database(DurableMachine& database);
   static void report_thread(OutdatedFlag flag);
   // The database that has reported to the current survey; null if none has so far.
@@ -47,6 +51,7 @@ class StackSurvey {
 
   [[nodiscard]] bool found_sessions() const { return found_sessions_; }
   [[nodiscard]] bool found_recipes() const { return found_recipes_; }
+  [[nodiscard]] bool found_late_version() const { return found_late_version_; }
   // One for each ThreadedMachine that has reported.
   [[nodiscard]] const std::vector<OutdatedFlag>& threads() const { return threads_; }
 
@@ -54,6 +59,7 @@ class StackSurvey {
   StackSurvey* const outer_;
   bool found_sessions_ = false;
   bool found_recipes_ = false;
+  bool found_late_version_ = false;
   std::vector<OutdatedFlag> threads_;
   DurableMachine* database_ = nullptr;
 };

@@ -56,7 +56,7 @@ const std::map<std::string, LayerNames> built_on = {
     {"keelkv", {}},
     {"keelkv/data", {"keelkv", "port"}},
     {"keelkv/resp", {"keelkv/data", "net/system", "tls"}},
-    {"keelkv/commands", {"keelkv/resp"}},
+    {"keelkv/commands", {"keelkv/resp", "machine"}},
     {"keelkv/scripts", {"keelkv/commands"}},
     {"keelkv/streams", {"keelkv/commands"}},
     {"keelkv/config", {"keelkv/data", "common", "transport"}},
