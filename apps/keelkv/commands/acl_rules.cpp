@@ -210,8 +210,8 @@ std::string_view AclRules::text_for(UserRole role) {
   switch (role) {
     case UserRole::none: break;
     case UserRole::read:
-      return "~* &* -@all +@read +@connection +@transaction -@admin +acl|whoami +cluster +info +keel|applied "
-             "+keel|status";
+      return "~* &* -@all +@read +@connection +@transaction +@pubsub -publish -spublish -@admin +acl|whoami "
+             "+cluster +info +keel|applied +keel|status";
     case UserRole::write: return "~* &* +@all -@admin";
     case UserRole::admin: return "~* &* +@all";
   }

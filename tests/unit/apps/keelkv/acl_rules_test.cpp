@@ -69,10 +69,12 @@ TEST(AclRules, TheRoleReadAllowsEveryReadAndNoWrite) {
   const AclRules reader = AclRules::from_text(AclRules::text_for(UserRole::read));
   for (const auto& [command, categories] : categorized_commands()) {
     const bool is_admin = (categories & find_category("admin").value_or(0)) != 0;
-    if (command->group == "pubsub" || command->group == "scripting") continue;
+    if (command->group == "scripting") continue;
     if (!command->is_read() && !command->is_write() && !is_admin) continue;
     EXPECT_EQ(reader.allows(*command), command->is_read()) << command->name;
   }
+  for (const char* line : {"subscribe c", "psubscribe *", "ssubscribe c", "unsubscribe"})
+    EXPECT_TRUE(may_run(reader, line)) << line;
 }
 
 TEST(AclRules, StoredTextThatIsNotUnderstoodAllowsNothing) {
