@@ -66,16 +66,29 @@ std::optional<std::size_t> depose_by_pause(KeelkvCluster& cluster, std::size_t l
   return next;
 }
 
+// A new cluster refuses scripts and messages until its members have reported their versions.
+bool has_commands_for_libraries(const KeelkvCluster& cluster, std::size_t node) {
+  const auto client = cluster.client(node);
+  for (const SteadyTime deadline = in(patience); std::chrono::steady_clock::now() < deadline;) {
+    const auto reply = client->call({"PUBLISH", "ready", ""});
+    if (!reply || !reply->is_error()) return reply.has_value();
+  }
+  return false;
+}
+
 class KeelkvLibraries : public testing::TestWithParam<std::string_view> {};
 
 TEST_P(KeelkvLibraries, KeepsItsPromiseWhileLeadersAreKilled) {
   if (!is_turn_of_library(GetParam())) GTEST_SKIP() << "KEEL_SEED_BASE selects other libraries";
-  KeelkvCluster cluster(3, {"--election-timeout", "300ms", "--heartbeat", "30ms"});
+  // Some workers end at their first TIMEOUT, so a slow election on a busy machine must not cause one.
+  KeelkvCluster cluster(3, {"--election-timeout", "300ms", "--heartbeat", "30ms", "--command-timeout", "30s"});
   ASSERT_TRUE(cluster.start_all());
   ASSERT_TRUE(cluster.await_leader());
   std::vector<std::string> command = library_command(GetParam());
-  for (std::size_t node = 0; node < cluster.size(); ++node)
+  for (std::size_t node = 0; node < cluster.size(); ++node) {
+    ASSERT_TRUE(has_commands_for_libraries(cluster, node));
     command.push_back(std::to_string(cluster.port(node)));
+  }
   ChildProcess library(std::move(command));
 
   ASSERT_TRUE(library_makes_progress(library));
