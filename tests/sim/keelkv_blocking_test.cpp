@@ -174,6 +174,27 @@ TEST_F(KeelkvBlocking, AFailoverRepeatsReadsAndWritesThatAreAloneInFlight) {
   EXPECT_EQ(reader("MGET n p"), "*2 1 $-1");
 }
 
+TEST_F(KeelkvBlocking, AReadThatDoesNotWaitForALeaderIsNotRepeated) {
+  Client reader = connect(follower_);
+  EXPECT_EQ(reader("KEEL READ 100ms"), "+OK");
+  isolate(follower_);
+  ASSERT_TRUE(run_until([&] { return status(follower_).raft.leader == nobody; }));
+  EXPECT_THAT(reader("GET k"), StartsWith("-CLUSTERDOWN"));
+}
+
+TEST_F(KeelkvBlocking, ACommandThatWaitsIsNotRedirected) {
+  writer_("CONFIG SET on-follower moved");
+  server(leader_).roster().heard(NodeId(follower_ + 1), "new:1");
+  Client reader = blocked(leader_, "XREAD BLOCK 0 STREAMS s $");
+  Client worker = blocked(leader_, "BLPOP q 0");
+  node_of(leader_).transfer_leadership(NodeId(follower_ + 1), {});
+  run_for(500ms);
+  connect(follower_)("XADD s 1 f v\r\nRPUSH q a");
+  EXPECT_EQ(reader.take(), "*1 *2 s *1 *2 1-0 *2 f v");
+  EXPECT_EQ(worker.take(), "*2 q a");
+  EXPECT_THAT(worker("BLPOP q 0"), AllOf(StartsWith("-MOVED"), EndsWith("new:1")));
+}
+
 TEST_F(KeelkvBlocking, AReadOfAnExpiredKeySurvivesAFailover) {
   Client reader = connect(follower_);
   writer_("SET k v PX 100");
@@ -236,6 +257,27 @@ TEST_F(KeelkvBlocking, ElementsForAClientThatHasLeftArePutBack) {
       EXPECT_EQ(server(follower_).attempts().returns(), ++returns);
     }
   }
+}
+
+TEST_F(KeelkvBlocking, MoreThanFitsIntoOneEntryIsPutBack) {
+  const std::vector<std::array<std::string_view, 3>> cases = {
+      {"BLMPOP 0 1 a LEFT COUNT 150", "'rpush', 'a'", "'lrange', 'a'"},
+      {"BZMPOP 0 1 z MAX COUNT 150", "'zadd', 'z', i", "'zrange', 'z'"}};
+  for (const auto& [command, add, range] : cases) {
+    Client client = blocked(follower_, command);
+    push_and_hold_pop(fmt::format(
+        R"lua(EVAL "for i = 1, 160 do redis.call({}, i .. string.rep(' ', 60000)) end return 0" 0)lua", add));
+    client.close();
+    run_for(10ms);
+    heal();
+    run_for(3s);
+    const std::string count_in_order =
+        fmt::format(R"lua(EVAL "local n = 0 for i, v in ipairs(redis.call({}, 0, -1)) do )lua"
+                    R"lua(if tonumber(v:sub(1, 3)) == i then n = n + 1 end end return n" 0)lua",
+                    range);
+    EXPECT_EQ(writer_(count_in_order), ":160") << command;
+  }
+  EXPECT_EQ(server(follower_).attempts().returns(), 2u);
 }
 
 TEST_F(KeelkvBlocking, APopThatIsAppliedAfterItsTimeoutErrorIsPutBack) {
@@ -339,6 +381,18 @@ TEST_F(KeelkvBlockingUpgrade, NewCommandsAreRefusedUntilAllMembersHaveThem) {
   const Index before = cluster.last_index();
   cluster.run_for(3s);
   EXPECT_EQ(cluster.last_index(), before);
+}
+
+TEST_F(KeelkvBlockingUpgrade, APopThatArrivesBeforeTheVersionHasRisenWaits) {
+  VirtualKeelkv cluster(1, VirtualKeelkv::nodes, {});
+  std::vector<VirtualKeelkv::Client> workers;
+  for (std::size_t node = 0; node < VirtualKeelkv::nodes; ++node)
+    workers.emplace_back(cluster.connect(node)).send(fmt::format("BLPOP q{} 0", node));
+  cluster.run_for(5s);
+  for (std::size_t node = 0; node < VirtualKeelkv::nodes; ++node) {
+    cluster.connect(0)(fmt::format("RPUSH q{} a", node));
+    EXPECT_EQ(workers[node].take(), fmt::format("*2 q{} a", node));
+  }
 }
 
 // Workers on all nodes take numbered jobs with short timeouts, while nodes are cut off and killed.

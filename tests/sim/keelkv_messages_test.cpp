@@ -93,6 +93,30 @@ TEST_F(KeelkvMessages, ASubscriberGetsExactlyTheMessagesThatHaveCountedIt) {
   EXPECT_EQ(client.after(200ms), "*3 message c last *3 unsubscribe c :0");
 }
 
+// redis-py does not wait for the reply to SUBSCRIBE.
+TEST_F(KeelkvMessages, AWriteDoesNotOvertakeAnEarlierSubscriptionOnItsNode) {
+  Client client = connect(other_);
+  publisher_("PUBLISH b first");
+  cut(other_, leader_);
+  client("SUBSCRIBE a");
+  client("SUBSCRIBE b");
+  publisher_("PUBLISH b m");
+  heal();
+  EXPECT_EQ(publisher_.after(200ms), ":1");
+  EXPECT_EQ(client.take(), "*3 subscribe a :1 *3 subscribe b :2 *3 message b m");
+}
+
+TEST_F(KeelkvMessages, ARepeatedWriteDoesNotOvertakeARepeatedSubscription) {
+  Client client = connect(other_);
+  publisher_("PUBLISH c first");
+  cut(other_, leader_);
+  client("SUBSCRIBE c");
+  publisher_("PUBLISH c m");
+  kill(leader_);
+  EXPECT_EQ(publisher_.after(4s), ":1");
+  EXPECT_EQ(client.take(), "*3 subscribe c :1 *3 message c m");
+}
+
 TEST_F(KeelkvMessages, ReplayDeliversNothingAndARestartCorrectsTheCounts) {
   Client old = subscriber(follower_, "SUBSCRIBE c gone");
   publisher_("PUBLISH c old");

@@ -67,13 +67,14 @@ class VirtualKeelkv : public sim::SimCluster {
     std::string received_;
   };
 
-  // With `old_node`, that node reports machine version 1.
-  explicit VirtualKeelkv(std::uint64_t seed = 1, std::size_t old_node = nodes) : old_node_(old_node) {
+  // With `old_node`, that node reports machine version 1. The cluster runs for `founding` before this returns.
+  explicit VirtualKeelkv(std::uint64_t seed = 1, std::size_t old_node = nodes, Duration founding = 5s)
+      : old_node_(old_node) {
     for (std::size_t node = 0; node < nodes; ++node)
       computers_.emplace_back(environment_, host_of_node(node), sim::Random(seed * nodes + node));
     for (std::size_t node = 0; node < nodes; ++node)
       start(node, Start::new_cluster);
-    run_for(5s);
+    run_for(founding);
   }
 
   void start(std::size_t node, Start how = Start::automatic) {

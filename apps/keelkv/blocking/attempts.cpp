@@ -11,6 +11,8 @@ namespace {
 
 constexpr Duration longest_pursuit = std::chrono::minutes(10);
 constexpr Duration pause_after_failed_return = std::chrono::milliseconds(100);
+constexpr std::size_t returned_at_once = 256u << 10;  // bytes in one entry, unless a single element has more
+constexpr std::size_t bytes_around_value = 8;
 
 // The strings and numbers in a reply of a pop, in their order, whatever arrays contain them.
 std::vector<std::string_view> values_in_reply(std::string_view reply) {
@@ -27,16 +29,29 @@ std::vector<std::string_view> values_in_reply(std::string_view reply) {
   return values;
 }
 
-// The entry has no memory limit, because it adds only what was just removed. A member that was added again meanwhile
-// keeps its new score.
-std::string entry_that_puts_back(PutBack how, std::string_view reply) {
+// A pop can take more than fits into one entry. The entries have no memory limit, because they add only what was just
+// removed. A member that was added again meanwhile keeps its new score.
+std::list<std::string> entries_that_put_back(PutBack how, std::string_view reply) {
   const std::vector<std::string_view> values = values_in_reply(reply);
   std::vector<std::string_view> args{how == PutBack::list_front ? "lpush" : "rpush", values.front()};
   if (how == PutBack::sorted_set) args = {"zadd", values.front(), "nx"};
-  args.insert(args.end(), values.rbegin(), values.rend() - 1);  // reversed, each score comes before its member
-  std::string entry;
-  encode_command(args, entry);
-  return entry;
+  const std::size_t head = args.size();
+  const std::ptrdiff_t width = how == PutBack::sorted_set ? 2 : 1;
+  std::list<std::string> entries;
+  std::size_t bytes = 0;
+  // Reversed, each score comes before its member.
+  for (auto element = values.rbegin(); element != values.rend() - 1; element += width) {
+    const std::size_t size = element[width - 1].size() + bytes_around_value;
+    if (bytes > 0 && bytes + size > returned_at_once) {
+      encode_command(args, entries.emplace_back());
+      args.resize(head);
+      bytes = 0;
+    }
+    args.insert(args.end(), element, element + width);
+    bytes += size;
+  }
+  encode_command(args, entries.emplace_back());
+  return entries;
 }
 
 }  // namespace
@@ -69,7 +84,7 @@ void PopAttempts::completed(Flights::iterator flight, const Result<Applied>& res
   const bool is_delivered = flight->deliver && std::exchange(flight->deliver, nullptr)(result);
   const bool has_taken = result && result->reply.starts_with('*') && !is_null_reply(result->reply);
   if (is_delivered || !has_taken || flight->put_back == PutBack::not_needed) return forget(flight);
-  flight->returning = entry_that_puts_back(flight->put_back, result->reply);
+  flight->returning = entries_that_put_back(flight->put_back, result->reply);
   flight->gives_up = node_.executor.now() + longest_pursuit;
   put_back(flight);
 }
@@ -77,17 +92,22 @@ void PopAttempts::completed(Flights::iterator flight, const Result<Applied>& res
 void PopAttempts::put_back(Flights::iterator flight) {
   const auto on_result = [this, flight](const Result<Applied>& result) {
     if (result) {
-      ++returns_;
-      return forget(flight);
+      if (flight->returning.size() == 1) ++returns_;
+      return put_back_more(flight);
     }
     const ErrorCode code = result.error().code;
     const bool may_retry = outcome_of(code) != Outcome::unknown && code != ErrorCode::too_large &&
                            code != ErrorCode::stopping && node_.executor.now() < flight->gives_up;
     if (may_retry) return flight->timer.after(pause_after_failed_return, [this, flight] { put_back(flight); });
     node_.logger.warn("elements that were taken for a client that has left may be lost: {}", result.error().message);
-    forget(flight);
+    put_back_more(flight);
   };
-  node_.log.submit(std::as_bytes(std::span(flight->returning)), nullptr, distant_deadline(), on_result);
+  node_.log.submit(std::as_bytes(std::span(flight->returning.front())), nullptr, distant_deadline(), on_result);
+}
+
+void PopAttempts::put_back_more(Flights::iterator flight) {
+  flight->returning.pop_front();
+  flight->returning.empty() ? forget(flight) : put_back(flight);
 }
 
 void PopAttempts::forget(Flights::iterator flight) {

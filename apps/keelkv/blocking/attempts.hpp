@@ -18,7 +18,7 @@ namespace keelkv {
 [[nodiscard]] bool is_null_reply(std::string_view reply);
 
 // The commands of waiters that are on their way through the log. If one takes elements that its client cannot get any
-// more, another entry puts them back. That is safe because no byte of the reply was sent.
+// more, further entries put them back. That is safe because no byte of the reply was sent.
 //
 // A client gets TIMEOUT after command-timeout, as for any write. But its pop is followed for much longer, so that the
 // node learns whether it has taken anything. Nothing is ever submitted again while its outcome is unknown.
@@ -41,9 +41,9 @@ class PopAttempts {
 
     PutBack put_back = PutBack::not_needed;
     std::shared_ptr<ReplyTarget> target;
-    Deliver deliver;        // empty once it was called
-    std::string returning;  // the entry that puts the elements back
-    Instant gives_up;       // when that entry is not submitted again
+    Deliver deliver;                   // empty once it was called
+    std::list<std::string> returning;  // the entries that have yet to put elements back
+    Instant gives_up;                  // when they are not submitted again
     ScopedTimer timer;
   };
   using Flights = std::list<Flight>;
@@ -51,6 +51,7 @@ class PopAttempts {
   [[nodiscard]] Instant distant_deadline() const;
   void completed(Flights::iterator flight, const Result<Applied>& result);
   void put_back(Flights::iterator flight);
+  void put_back_more(Flights::iterator flight);
   void forget(Flights::iterator flight);
   void drained_after(Duration pause);
 

@@ -28,8 +28,8 @@ void SubscriberAnnouncer::remove(const Topic& topic) {
 }
 
 SubscriberAnnouncer::Round SubscriberAnnouncer::announce() {
-  is_wanted_ = true;
-  submit_soon({});
+  is_wanted_ = has_news_ = true;
+  submit_soon();
   watch_table();
   return next_round_;
 }
@@ -40,52 +40,60 @@ void SubscriberAnnouncer::stop() {
   compare_timer_.cancel();
 }
 
-void SubscriberAnnouncer::submit_soon(Duration pause) {
-  if (!is_stopped_ && !is_in_flight_ && !submit_timer_.is_set()) submit_timer_.after(pause, [this] { submit(); });
+void SubscriberAnnouncer::submit_soon() {
+  if (!is_stopped_ && flights_.empty() && !submit_timer_.is_set()) submit_after({});
+}
+
+void SubscriberAnnouncer::submit_after(Duration pause) {
+  submit_timer_.after(pause, [this] {
+    if (is_wanted_) submit();
+  });
 }
 
 void SubscriberAnnouncer::submit() {
+  const auto flight =
+      flights_.insert(flights_.end(), Flight{std::make_shared<ReplyTarget>(RespVersion::resp2, 0, no_budget_)});
   for (std::size_t memory = 0; !unsent_.empty() && memory < announced_at_once;) {
     Topic topic = std::move(unsent_.extract(unsent_.begin()).value());
     memory += topic.memory();
     const std::uint64_t count = counts_.count(topic);
-    sent_.emplace_back(std::move(topic), count);
+    flight->sent.emplace_back(std::move(topic), count);
   }
   is_wanted_ = !unsent_.empty();
-  round_in_flight_ = is_wanted_ ? 0 : next_round_++;
-  is_in_flight_ = true;
-  const std::string entry = encode_announcement(node_.settings.id, sent_);
-  node_.log.submit(std::as_bytes(std::span(entry)), context_, node_.deadline(),
-                   [this](const Result<Applied>& result) { submitted(result); });
+  has_news_ = false;
+  flight->round = is_wanted_ ? 0 : next_round_++;
+  const std::string entry = encode_announcement(node_.settings.id, flight->sent);
+  node_.log.submit(std::as_bytes(std::span(entry)), flight->context, node_.deadline(),
+                   [this, flight](const Result<Applied>& result) { submitted(flight, result); });
 }
 
+// If an earlier announcement has failed, its subscribers begin to receive now, and are counted a moment later.
 SubscriberAnnouncer::Round SubscriberAnnouncer::applied(const void* context) {
   watch_table();
-  return context == context_.get() ? round_in_flight_ : 0;
+  const auto own = std::ranges::find_if(flights_, [&](const Flight& each) { return each.context.get() == context; });
+  return own == flights_.end() ? 0 : own->round;
 }
 
 // After a failure, `on_failure_` calls `announce` if a client still waits. Otherwise the next comparison finds what is
 // missing.
-void SubscriberAnnouncer::submitted(const Result<Applied>& result) {
-  is_in_flight_ = false;
-  std::vector<TopicCount> sent = std::exchange(sent_, {});
+void SubscriberAnnouncer::submitted(Flights::iterator flight, const Result<Applied>& result) {
+  std::vector<TopicCount> sent = std::move(flight->sent);
+  flights_.erase(flight);
   if (is_stopped_) return;
   if (result) {
-    if (is_wanted_) submit_soon({});
+    if (is_wanted_) submit_soon();
     return;
   }
   for (auto& [topic, count] : sent)
     unsent_.insert(std::move(topic));
-  is_wanted_ = false;
-  submit_timer_.after(pause_after_failed_announcement, [this] {
-    if (is_wanted_) submit();
-  });
+  is_wanted_ = has_news_ = false;
+  submit_after(result.error().code == ErrorCode::discarded ? Duration() : pause_after_failed_announcement);
   on_failure_(result.error());
 }
 
 void SubscriberAnnouncer::watch_table() {
   if (is_stopped_ || compare_timer_.is_set()) return;
-  if (table().nodes().empty() && counts_.empty() && unsent_.empty() && !is_in_flight_) return;
+  if (table().nodes().empty() && counts_.empty() && unsent_.empty() && flights_.empty()) return;
   compare_timer_.after(between_comparisons, [this] {
     if (node_.machine.is_whole()) {
       repair_own_row();
@@ -96,7 +104,7 @@ void SubscriberAnnouncer::watch_table() {
 }
 
 void SubscriberAnnouncer::repair_own_row() {
-  if (is_in_flight_ || is_wanted_) return;
+  if (!flights_.empty() || is_wanted_) return;
   unsent_.clear();
   const TopicCounts& row = table().of(node_.settings.id);
   if (row.hash() == counts_.hash()) return;

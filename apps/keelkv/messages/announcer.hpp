@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <list>
 #include <map>
 #include <memory>
 #include <set>
@@ -16,9 +17,9 @@ namespace keelkv {
 
 // Keeps the replicated SubscriberTable equal to the subscriptions that exist.
 //
-// Each node announces its own changes, one entry at a time. It also compares its row of the table with its own counts
-// twice per second, and announces any difference. That repairs the row after a restart, after an entry that was applied
-// late, and after the leader has removed it. The leader removes the rows of nodes that have not answered for
+// Each node announces its own changes, usually one entry at a time. It also compares its row of the table with its own
+// counts twice per second, and announces any difference. That repairs the row after a restart, after an entry that was
+// applied late, and after the leader has removed it. The leader removes the rows of nodes that have not answered for
 // command-timeout, or are not members. While the table is right, nothing is written.
 class SubscriberAnnouncer {
  public:
@@ -33,6 +34,10 @@ class SubscriberAnnouncer {
   [[nodiscard]] const TopicCounts& counts() const { return counts_; }
   // Announces the changes so far. Returns the round that will contain them.
   Round announce();
+  // Submits what `announce` has left waiting, even while earlier announcements are in flight.
+  void announce_now() {
+    if (has_news_ && !is_stopped_ && flights_.size() < max_flights) submit();
+  }
 
   // Call this for each applied announcement of any node. Returns the round that it has completed here; 0: none.
   [[nodiscard]] Round applied(const void* context);
@@ -42,25 +47,33 @@ class SubscriberAnnouncer {
   void stop();
 
  private:
-  void submit_soon(Duration pause);
+  static constexpr std::size_t max_flights = 256;
+
+  // An announcement on its way through the log.
+  struct Flight {
+    std::shared_ptr<ReplyTarget> context;  // by which `applied` recognizes it; takes no reply
+    std::vector<TopicCount> sent = {};
+    Round round = 0;  // 0 if it had no space for all changes
+  };
+  using Flights = std::list<Flight>;
+
+  void submit_soon();
+  void submit_after(Duration pause);
   void submit();
-  void submitted(const Result<Applied>& result);
+  void submitted(Flights::iterator flight, const Result<Applied>& result);
   void repair_own_row();
   void remove_absent_nodes();
   [[nodiscard]] const SubscriberTable& table() const;
 
   const LocalNode node_;
   std::function<void(const Error&)> on_failure_;
-  // The context of this node's announcements, by which `applied` recognizes them. It takes no reply.
-  const std::shared_ptr<ReplyTarget> context_ =
-      std::make_shared<ReplyTarget>(RespVersion::resp2, 0, std::make_shared<ReplyBudget>());
+  const std::shared_ptr<ReplyBudget> no_budget_ = std::make_shared<ReplyBudget>();
   TopicCounts counts_;
   std::set<Topic> unsent_;
-  std::vector<TopicCount> sent_;  // in the announcement in flight
+  Flights flights_;
   Round next_round_ = 1;
-  Round round_in_flight_ = 0;  // 0 if the announcement had no space for all changes
-  bool is_wanted_ = false;     // `announce` has promised `next_round_`
-  bool is_in_flight_ = false;
+  bool is_wanted_ = false;    // `announce` has promised `next_round_`
+  bool has_news_ = false;     // `announce` was called since the last submission
   bool is_removing_ = false;  // a departure is in flight
   bool is_stopped_ = false;
   std::map<NodeId, Instant> unheard_since_;  // on a leader: nodes that it has never heard from

@@ -39,6 +39,9 @@ class MessageHub {
   void unsubscribe(Subscriber& connection, TopicKind kind, Args names);
   // Ends all subscriptions of a connection at once, without replies.
   void leave(Subscriber& connection);
+  // Call this before a client's write is submitted, so that it follows the subscriptions that have arrived before it.
+  // Many libraries do not wait for the reply to SUBSCRIBE before they cause a message on another connection.
+  void announce_now() { announcer_.announce_now(); }
 
   void entry_applied(const Outbox& outbox, const void* context);
   // Disconnects all subscribers, because they have missed messages or cannot get any.

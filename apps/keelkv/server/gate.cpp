@@ -15,14 +15,15 @@ constexpr std::uint64_t replayed_in_time = 1u << 16;  // entries; replaying them
 
 }  // namespace
 
-std::optional<std::string> KvGate::refusal(const CommandSpec& command, Args args, const KvSession& session) const {
+std::optional<std::string> KvGate::refusal(const CommandSpec& command, Args args, const KvSession& session,
+                                           bool is_waiting) const {
   const bool touches_data = command.is_write() || command.is_read();
   if (touches_data && loading())
     return "LOADING this node is replaying its log; nothing was done, try again later or use another node";
   if (touches_data && !server_.machine().is_whole())
     return "LOADING this node is loading a snapshot; nothing was done, try again later or use another node";
   const bool redirects = server_.settings().on_follower == OnFollower::moved;
-  if (!redirects || std::holds_alternative<SessionHandler>(command.handler)) return std::nullopt;
+  if (!redirects || is_waiting || std::holds_alternative<SessionHandler>(command.handler)) return std::nullopt;
   const bool may_be_old = session.reads.level == ReadLevel::bounded || session.reads.level == ReadLevel::local;
   if (command.is_read() && (session.read_only || may_be_old)) return std::nullopt;
   return redirection(command, args);

@@ -16,9 +16,10 @@ class KvGate {
  public:
   explicit KvGate(const KvServer& server) : server_(server) {}
 
-  // The error to reply with instead of executing the command; none: execute it.
-  [[nodiscard]] std::optional<std::string> refusal(const CommandSpec& command, Args args,
-                                                   const KvSession& session) const;
+  // The error to reply with instead of executing the command; none: execute it. A command that `is_waiting` here
+  // is not redirected: XREAD with `$` would start again on the leader, and miss the entry that has woken it.
+  [[nodiscard]] std::optional<std::string> refusal(const CommandSpec& command, Args args, const KvSession& session,
+                                                   bool is_waiting) const;
 
   // True after a start while so much of the log is left to replay that commands would probably time out. Never true
   // again once that is done.

@@ -76,17 +76,18 @@ bool NodeReplica::may_read_again(ErrorCode code, Term began, Instant deadline) c
   return is_election && may_find_leader_ && executor_.now() < deadline;
 }
 
+// Only a read that waits for a leader is repeated. Another one would fail again at once, in a busy loop.
 void NodeReplica::read(const ReadOptions& options, Completion<Index> done) {
+  const bool needs_leader = options.level == ReadLevel::linearizable || options.level == ReadLevel::lease;
+  if (!needs_leader || !options.deadline) return node_.read(options, std::move(done));
   read_once(options, [this, options, term = node_.raft().term(), done = std::move(done)](Result<Index> result) mutable {
-    if (!result && options.deadline && may_read_again(result.error().code, term, *options.deadline))
-      return read(options, std::move(done));
+    if (!result && may_read_again(result.error().code, term, *options.deadline)) return read(options, std::move(done));
     done(std::move(result));
   });
 }
 
 void NodeReplica::read_once(const ReadOptions& options, Completion<Index> done) {
-  const bool needs_leader = options.level == ReadLevel::linearizable || options.level == ReadLevel::lease;
-  if (!needs_leader || !options.deadline || !must_wait()) return node_.read(options, std::move(done));
+  if (!must_wait()) return node_.read(options, std::move(done));
   line_.wait(*options.deadline, [this, options, done = std::move(done)](bool leader_known) mutable {
     if (!leader_known) return done(no_leader(node_));
     node_.read(options, std::move(done));

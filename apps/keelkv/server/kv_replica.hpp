@@ -86,8 +86,8 @@ class KvReplica : public KvLog {
   [[nodiscard]] bool may_wait_for_leader() const final { return list_state() <= ListState::leaderless; }
 };
 
-// While no leader is known, commands and reads that need one wait for it, at most until their deadline. A read that
-// an election interrupts is made again.
+// While no leader is known, commands and reads that need one wait for it, at most until their deadline. Such a read
+// is made again if an election interrupts it.
 class NodeReplica final : public KvReplica, Observer {
  public:
   // All arguments must outlive this object.

@@ -65,7 +65,7 @@ bool KvConnection::dispatch() {
   if (!may_do_everything()) {
     if (const auto denial = denial_of(command, parser_.args())) return deny(*denial, command.name == "exec");
   }
-  if (const auto refusal = server_.gate().refusal(command, parser_.args(), session_)) {
+  if (const auto refusal = server_.gate().refusal(command, parser_.args(), session_, waiter_ != nullptr)) {
     return transaction_.is_open() ? break_transaction(*refusal) : refuse(*refusal);
   }
   if (!subscriptions_.empty()) {
@@ -319,6 +319,7 @@ bool KvConnection::submit_scratch(std::size_t bytes, std::uint64_t steps) {
   server_.write_line().submitted(write_id(place), bytes, steps, now);
   const Instant deadline = now + server_.settings().command_timeout;
   replies_.size() == 1 ? sole_write_.keep(server_.scratch(), deadline, list_version_) : sole_write_.forget();
+  server_.messages().announce_now();
   // A larger capture would make the completion allocate memory.
   server_.replica().submit(std::as_bytes(std::span(server_.scratch())), target_, deadline,
                            [self = boost::intrusive_ptr(this), place, bytes = static_cast<std::uint32_t>(bytes)](
@@ -354,6 +355,7 @@ void KvConnection::repeat_write(ReplyQueue::Place place, std::uint32_t bytes, Er
     if (!confirmed || !self->may_repeat_write(error)) self->sole_write_.forget();
     if (self->sole_write_.entry().empty() || server.replica().may_wait_for_leader())
       return self->write_done(place, bytes, std::unexpected(error));
+    server.messages().announce_now();
     server.replica().submit(
         std::as_bytes(std::span(self->sole_write_.entry())), self->target_, server.deadline(),
         [self, place, bytes](Result<Applied> result) { self->write_done(place, bytes, std::move(result)); });

@@ -1,7 +1,7 @@
 // A connection's blocking requests and subscriptions. Waiter and MessageHub decide; this file acts.
 //
 // A blocking request stays at the front of the input until it is answered, and is dispatched again for each step. So
-// each attempt passes the checks of any other command: rights, redirects, memory and the write window.
+// each attempt passes the checks of any other command: rights, memory and the write window.
 #include <utility>
 
 #include <fmt/format.h>
@@ -27,8 +27,7 @@ bool is_caused_by_election(ErrorCode code) {
 std::optional<bool> KvConnection::dispatch_blocking(const CommandSpec& command) {
   if (waiter_ == nullptr) {
     auto plan = command.blocking->plan(parser_.args());
-    // A write that the cluster does not have yet is submitted at once, and gets the error that says so.
-    if (!plan || (command.is_write() && !server_.has_machine_version(command.since))) return std::nullopt;
+    if (!plan) return std::nullopt;
     if (!replies_.empty()) return wait(Waiting::for_writes);
     if (plan->keys > Waiter::max_keys)
       return refuse(fmt::format("ERR a command may wait for at most {} keys", Waiter::max_keys));
@@ -39,7 +38,11 @@ std::optional<bool> KvConnection::dispatch_blocking(const CommandSpec& command) 
   if (input_ended_ && (waiter_->takes() || step == Waiter::Step::sleep)) return abandon_wait();
   switch (step) {
     case Waiter::Step::run: return std::nullopt;
-    case Waiter::Step::confirm: return confirm_for_waiter();
+    case Waiter::Step::confirm:
+      // A write that the cluster does not have yet is attempted. It gets the error that says so, unless the version is
+      // just rising.
+      if (command.is_write() && !server_.has_machine_version(command.since)) return std::nullopt;
+      return confirm_for_waiter();
     case Waiter::Step::fail: return refuse(waiter_->error());
     case Waiter::Step::time_out: return answer(session_.version == RespVersion::resp3 ? "_\r\n" : "*-1\r\n");
     case Waiter::Step::sleep: break;
