@@ -21,7 +21,7 @@ if(NOT keel_has_lua AND (KEEL_BUILD_TESTS OR (KEEL_WITH_LUA AND NOT KEEL_WITH_LU
                       "Install them, or build without: -DKEEL_WITH_LUA=OFF -DKEEL_BUILD_TESTS=OFF")
 elseif(NOT keel_has_lua AND KEEL_WITH_LUA)
   message(WARNING "Lua 5.1.5 or Lua BitOp was not found (Debian: liblua5.1-0-dev lua-bitop-dev). keelkv will have no "
-                  "scripts, streams, blocking commands or messages, and cannot join a cluster that has them.")
+                  "scripts, and cannot join a cluster that has them.")
 endif()
 
 # What several programs share. They may also use the private headers of src/core/base.

@@ -11,7 +11,6 @@
 #include <gtest/gtest.h>
 #include <spdlog/sinks/null_sink.h>
 
-#include "keelkv/commands/script_context.hpp"
 #include "keelkv/server/kv_connection.hpp"
 #include "keelkv/server/kv_server.hpp"
 #include "server/process/host_core.hpp"
@@ -67,9 +66,11 @@ class VirtualKeelkv : public sim::SimCluster {
     std::string received_;
   };
 
-  // With `old_node`, that node reports machine version 1. The cluster runs for `founding` before this returns.
-  explicit VirtualKeelkv(std::uint64_t seed = 1, std::size_t old_node = nodes, Duration founding = 5s)
-      : old_node_(old_node) {
+  // With `old_node`, that node reports machine version `old_version`. The cluster runs for `founding` before this
+  // returns.
+  explicit VirtualKeelkv(std::uint64_t seed = 1, std::size_t old_node = nodes, Duration founding = 5s,
+                         std::uint32_t old_version = 1)
+      : old_node_(old_node), old_version_(old_version) {
     for (std::size_t node = 0; node < nodes; ++node)
       computers_.emplace_back(environment_, host_of_node(node), sim::Random(seed * nodes + node));
     for (std::size_t node = 0; node < nodes; ++node)
@@ -78,7 +79,7 @@ class VirtualKeelkv : public sim::SimCluster {
   }
 
   void start(std::size_t node, Start how = Start::automatic) {
-    auto process = std::make_unique<Process>(computers_[node], node == old_node_);
+    auto process = std::make_unique<Process>(computers_[node], node == old_node_ ? old_version_ : 0);
     ReplicaOptions options{.cluster = "keelkv", .id = node + 1, .members = {}, .directory = "data"};
     for (std::size_t each = 0; each < nodes; ++each)
       options.members[each + 1] = host_of_node(each) + ":7101";
@@ -139,15 +140,17 @@ class VirtualKeelkv : public sim::SimCluster {
  private:
   class VersionedMachine final : public ForwardingMachine {
    public:
-    VersionedMachine(StateMachine& machine, bool is_old) : ForwardingMachine(machine), is_old_(is_old) {}
-    [[nodiscard]] std::uint32_t machine_version() const override { return is_old_ ? 1 : inner().machine_version(); }
+    VersionedMachine(StateMachine& machine, std::uint32_t version) : ForwardingMachine(machine), version_(version) {}
+    [[nodiscard]] std::uint32_t machine_version() const override {
+      return version_ > 0 ? version_ : inner().machine_version();
+    }
 
    private:
-    bool is_old_;
+    std::uint32_t version_;  // 0: that of the machine
   };
 
   struct Process {
-    Process(sim::Computer& computer, bool is_old) : platform(computer), versioned(machine, is_old) {}
+    Process(sim::Computer& computer, std::uint32_t version) : platform(computer), versioned(machine, version) {}
     ~Process() {
       if (server) server->stop();  // first, so that clients get no more replies, as after a crash
       host.stop();
@@ -179,17 +182,13 @@ class VirtualKeelkv : public sim::SimCluster {
   static std::string host_of_node(std::size_t node) { return fmt::format("10.0.0.{}", node + 1); }
 
   std::size_t old_node_;
+  std::uint32_t old_version_;
   std::deque<sim::Computer> computers_;
   sim::Computer clients_computer_{environment_, "10.1.0.1", sim::Random(0)};
   sim::SimPlatform clients_{clients_computer_};
   std::array<std::unique_ptr<Process>, nodes> processes_;
 };
 
-class VirtualKeelkvTest : public testing::Test {
- protected:
-  void SetUp() override {
-    if (!can_run_scripts()) GTEST_SKIP() << "a build without Lua has version 1 of the state machine";
-  }
-};
+using VirtualKeelkvTest = testing::Test;
 
 }  // namespace keelkv

@@ -125,6 +125,18 @@ TEST_P(KvSnapshots, ContainTheStateAtTheirBeginning) {
   EXPECT_TRUE(snapshot_of(*restored) == snapshot_of(*original));
 }
 
+// The changes of a list that `some_write` lacks. The pushes give LREM and LINSERT something to find.
+void add_list_calls(Random& random, std::vector<std::string>& eval) {
+  const std::string key = "l" + std::to_string(random.below(3));
+  const auto position = [&] { return std::to_string(static_cast<int>(random.below(7)) - 3); };
+  add_call(eval, {"lpush", key, "a", "b", "a"});
+  add_call(eval, {"rpush", key, "a", "a", "c"});
+  add_call(eval, {"lset", key, position(), "a"});
+  add_call(eval, {"linsert", key, "after", "b", "a"});
+  add_call(eval, {"lrem", key, position(), "a"});
+  add_call(eval, {"ltrim", key, position(), position()});
+}
+
 // Random writes in a script that never ends.
 std::string stopped_script(Random& random, const std::string& name) {
   std::vector<std::string> eval = {"evalsha", name, "0"};
@@ -133,6 +145,7 @@ std::string stopped_script(Random& random, const std::string& name) {
   if (random.chance(0.1)) add_call(eval, {"setbit", "s1", std::to_string(random.below(99'999)), "1"});
   if (random.chance(0.2))
     add_call(eval, {"bitfield", "s2", "set", "i64", std::to_string(random.below(300)), "-2", "incrby", "u4", "7", "1"});
+  if (random.chance(0.5)) add_list_calls(random, eval);
   if (random.chance(0.05)) add_call(eval, {"flushall"});
   std::string entry = entry_of(eval);
   prepend_script_terms({.max_steps = random.between(200, 100'000), .max_heap_bytes = 1u << 20}, entry);

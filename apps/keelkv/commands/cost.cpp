@@ -148,6 +148,10 @@ AdmissionCost admission_cost_of(const CommandSpec& command, Args args, const KvS
   // The minimum for commands that read whole values: writes in flight may put a large value in a key that is still
   // empty.
   constexpr std::uint64_t least_steps = 1u << 15;
+  // The estimate of SORT reads all that SORT does. That is too slow for a command that is only queued or has to wait,
+  // so its growth is left to the replicas.
+  if (command.estimate != nullptr && command.name.starts_with("sort"))
+    return {.steps = std::max(least_steps, sum(store, args.subspan(1, 1), steps_through<to_add>))};
   const std::uint64_t growth = command.is_write() ? growth_of(command, args, store) : 0;
   if (command.estimate != nullptr && command.cost == Cost::arguments)
     return {.growth = growth, .steps = steps_of(command, args, store)};

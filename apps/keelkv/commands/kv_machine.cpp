@@ -92,7 +92,7 @@ bool KvMachine::frees_space(ByteView command) const {
 }
 
 std::uint32_t KvMachine::machine_version() const {
-  if (!can_run_scripts()) return 1;
+  if (!can_run_scripts()) return first_version_with_scripts - 1;
   return (*std::ranges::max_element(CommandTable::get().all(), {}, &CommandSpec::since))->since;
 }
 

@@ -53,7 +53,7 @@ class KvMachine final : public StateMachine {
   [[nodiscard]] bool frees_space(ByteView command) const override;
   // `machine_version` is the highest CommandSpec::since of all commands, and `version_needed_for` the highest in one
   // entry. An entry that this build could not apply needs a version that it does not have. A build without Lua
-  // has version 1, because it could not follow a cluster whose other members run scripts.
+  // has version 2, because it could not follow a cluster whose other members run scripts.
   [[nodiscard]] std::uint32_t machine_version() const override;
   [[nodiscard]] std::uint32_t version_needed_for(ByteView command) const override;
   [[nodiscard]] std::optional<StateDigest> quick_digest() const override { return StateDigest{.value = store_.hash()}; }

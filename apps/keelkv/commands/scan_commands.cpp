@@ -1,6 +1,7 @@
 // KEYS and SCAN.
 #include "keelkv/commands/scan_commands.hpp"
 
+#include <algorithm>
 #include <charconv>
 #include <string>
 
@@ -36,6 +37,15 @@ bool read_scan_options(Args rest, ScanOptions& options, RespWriter& reply) {
   if (rest.empty()) return true;
   reply.error(errors::syntax);
   return false;
+}
+
+// A scan with an invalid option visits nothing.
+std::uint64_t scan_count_in(Args rest) {
+  std::uint64_t count = ScanOptions::usual_count;
+  for (; rest.size() >= 2; rest = rest.subspan(2)) {
+    if (equal_ignoring_case(rest[0], "count")) count = std::max<std::int64_t>(parse_integer(rest[1]).value_or(0), 0);
+  }
+  return count;
 }
 
 namespace {

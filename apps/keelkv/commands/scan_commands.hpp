@@ -14,9 +14,11 @@ namespace keelkv {
 struct ScanOptions {
   explicit ScanOptions(KvView& view) : steps(view.pattern_steps()) {}
 
+  static constexpr std::uint64_t usual_count = 10;
+
   bool of_keys = false;  // accept TYPE
   std::uint64_t cursor = 0;
-  std::uint64_t count = 10;
+  std::uint64_t count = usual_count;
   std::optional<std::string_view> pattern;
   std::optional<std::string_view> type;
 
@@ -33,6 +35,8 @@ struct ScanOptions {
 // False if an error was replied.
 [[nodiscard]] bool read_cursor(std::string_view text, ScanOptions& options, RespWriter& reply);
 [[nodiscard]] bool read_scan_options(Args rest, ScanOptions& options, RespWriter& reply);
+// The most elements that a scan with these options visits.
+[[nodiscard]] std::uint64_t scan_count_in(Args rest);
 
 // Writes the next cursor and the number of strings that follow.
 inline void begin_scan_reply(std::uint64_t cursor, std::size_t texts, RespWriter& reply) {

@@ -29,6 +29,9 @@ struct ScriptContext {
   bool has_reached_limit = false;  // set by the handler; the rest of a transaction must not run then
 };
 
+// The version of the state machine that scripts need. It adds nothing else, so a build without Lua has the one before.
+inline constexpr std::uint32_t first_version_with_scripts = 3;
+
 // False in a build without Lua. Defined in scripts/.
 [[nodiscard]] bool can_run_scripts();
 

@@ -6,6 +6,7 @@
 #include <iterator>
 #include <limits>
 #include <utility>
+#include <vector>
 
 namespace keelkv {
 
@@ -38,6 +39,7 @@ void ListValue::shrink_after_removing(std::size_t count) {
 }
 
 void ListValue::push_front(Element element) {
+  if (journal() != nullptr) journal()->add([this] { pop_front(); });
   bytes_ += element.text.size();
   elements_.push_front(std::move(element));
   --first_;
@@ -45,12 +47,14 @@ void ListValue::push_front(Element element) {
 }
 
 void ListValue::push_back(Element element) {
+  if (journal() != nullptr) journal()->add([this] { pop_back(); });
   bytes_ += element.text.size();
   elements_.push_back(std::move(element));
   hash_ += hash_at(elements_.size() - 1);
 }
 
 ListValue::Element ListValue::pop_front() {
+  if (journal() != nullptr) journal()->add([this, old = elements_.front()]() mutable { push_front(std::move(old)); });
   observer_.before_change(first_);
   hash_ -= hash_at(0);
   Element element = std::move(elements_.front());
@@ -62,6 +66,7 @@ ListValue::Element ListValue::pop_front() {
 }
 
 ListValue::Element ListValue::pop_back() {
+  if (journal() != nullptr) journal()->add([this, old = elements_.back()]() mutable { push_back(std::move(old)); });
   observer_.before_change(first_ + size() - 1);
   hash_ -= hash_at(elements_.size() - 1);
   Element element = std::move(elements_.back());
@@ -72,6 +77,7 @@ ListValue::Element ListValue::pop_back() {
 }
 
 void ListValue::set(std::size_t position, std::string_view element) {
+  if (journal() != nullptr) journal()->add([this, position, old = elements_[position].text] { set(position, old); });
   observer_.before_change(first_ + position);
   hash_ -= hash_at(position);
   bytes_ += element.size() - elements_[position].text.size();
@@ -80,8 +86,29 @@ void ListValue::set(std::size_t position, std::string_view element) {
 }
 
 void ListValue::insert(std::size_t position, std::string_view element) {
+  if (journal() != nullptr) journal()->add([this, position] { erase(position); });
   before_moving();
   elements_.emplace(elements_.begin() + static_cast<std::ptrdiff_t>(position), element);
+  rehash();
+}
+
+void ListValue::erase(std::size_t position) {
+  before_moving();
+  elements_.erase(elements_.begin() + static_cast<std::ptrdiff_t>(position));
+  rehash();
+}
+
+// The copies are appended, and move towards the front as one block, which leaves one behind at each position.
+void ListValue::put_back(const Element& element, std::span<const std::size_t> positions) {
+  before_moving();
+  elements_.insert(elements_.end(), positions.size(), element);
+  for (std::size_t at = size() - 1; !positions.empty(); --at) {
+    if (at == positions.back()) {
+      positions = positions.first(positions.size() - 1);
+    } else {
+      std::swap(elements_[at - positions.size()], elements_[at]);
+    }
+  }
   rehash();
 }
 
@@ -96,8 +123,12 @@ std::size_t ListValue::remove(std::string_view element, std::size_t count, bool 
   before_moving();
   std::size_t left = count;
   const std::uint64_t hash = hash_bytes(element);
+  std::size_t seen = 0;
+  std::vector<std::size_t> positions;  // for the journal
   const auto goes = [&](const Element& candidate) {
+    ++seen;
     if (left == 0 || candidate.hash != hash || candidate.text != element) return false;
+    if (journal() != nullptr) positions.push_back(from_the_end ? size() - seen : seen - 1);
     --left;
     return true;
   };
@@ -107,10 +138,37 @@ std::size_t ListValue::remove(std::string_view element, std::size_t count, bool 
   } else {
     elements_.erase(std::remove_if(elements_.begin(), elements_.end(), goes), elements_.end());
   }
+  if (!positions.empty()) {
+    if (from_the_end) std::ranges::reverse(positions);
+    journal()->add([this, old = Element(element), from = std::move(positions)] { put_back(old, from); });
+  }
   const std::size_t removed = count - left;
   if (removed > 0) rehash();
   shrink_after_removing(removed);
   return removed;
+}
+
+void SetValue::record_added(std::string_view member) {
+  journal()->add([this, name = std::string(member)] { remove(name); });
+}
+
+void SetValue::record_removal(const Members::Element& member) {
+  journal()->add([this, name = member.first, position = member.second.position] {
+    add(name);
+    members_.swap_with_last(position);
+  });
+}
+
+void HashValue::record_setting(const Fields::Element& field, bool is_new) {
+  journal()->add(
+      [this, is_new, name = field.first, old = field.second.value] { is_new ? remove(name) : set(name, old); });
+}
+
+void HashValue::record_removal(const Fields::Element& field) {
+  journal()->add([this, name = field.first, old = field.second.value, position = field.second.position] {
+    set(name, old);
+    fields_.swap_with_last(position);
+  });
 }
 
 std::uint64_t SortedSetValue::hash_of(const HashedKey& member, double score) {
@@ -126,6 +184,8 @@ std::size_t SortedSetValue::count_below(double score, bool with) const {
 bool SortedSetValue::set(const HashedKey& member, double score) {
   const auto [element, is_new] = members_.make(member);
   double& old = element->second.value;
+  if (journal() != nullptr)
+    journal()->add([this, was_new = is_new, name = element->first, old] { was_new ? remove(name) : set(name, old); });
   if (is_new) {
     bytes_ += member.bytes.size() + sizeof(score);
   } else {
@@ -142,6 +202,12 @@ bool SortedSetValue::set(const HashedKey& member, double score) {
 bool SortedSetValue::remove(const HashedKey& member) {
   auto* const found = members_.find(member);
   if (found == nullptr) return false;
+  if (journal() != nullptr) {
+    journal()->add([this, name = found->first, old = found->second.value, position = found->second.position] {
+      set(name, old);
+      members_.swap_with_last(position);
+    });
+  }
   order_.erase(Ranked(found->second.value, found->first));
   hash_ -= hash_of(member, found->second.value);
   bytes_ -= member.bytes.size() + sizeof(double);

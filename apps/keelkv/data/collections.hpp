@@ -4,11 +4,13 @@
 #include <cstdint>
 #include <deque>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
 
 #include "keelkv/data/change_observer.hpp"
+#include "keelkv/data/journal.hpp"
 #include "keelkv/data/ordered_set.hpp"
 #include "keelkv/data/release.hpp"
 #include "keelkv/data/scan_map.hpp"
@@ -17,7 +19,7 @@
 namespace keelkv {
 
 // A list. Access to both ends takes constant time; changes in the middle take time in proportion to the list.
-class ListValue {
+class ListValue : public Journaled {
  public:
   struct Element {
     explicit Element(std::string_view bytes) : text(bytes), hash(hash_bytes(bytes)) {}
@@ -62,11 +64,13 @@ class ListValue {
   std::size_t remove(std::string_view element, std::size_t count, bool from_the_end);
 
   // The observer is told the place of each element that will be changed, moved or removed.
-  void observe(ChangeObserver<std::deque<Element>>* observer) const { observer_.add(observer); }
-  void forget(ChangeObserver<std::deque<Element>>* observer) const { observer_.remove(observer); }
+  void observe(ChangeObserver<std::deque<Element>>* observer) const { observer_.set(observer); }
 
  private:
   [[nodiscard]] std::uint64_t hash_at(std::size_t position) const;
+  void erase(std::size_t position);
+  // The positions ascend, and are those that the copies of `element` will have.
+  void put_back(const Element& element, std::span<const std::size_t> positions);
   void before_moving();
   void rehash();
   void shrink_after_removing(std::size_t count);
@@ -81,7 +85,7 @@ class ListValue {
 
 struct Nothing {};
 
-class SetValue {
+class SetValue : public Journaled {
  public:
   using Members = ScanMap<Nothing>;
 
@@ -95,6 +99,7 @@ class SetValue {
   // True if the member is new.
   bool add(const HashedKey& member) {
     if (!members_.make(member).second) return false;
+    if (journal() != nullptr) record_added(member.bytes);
     hash_ += mix(member.hash);
     bytes_ += member.bytes.size();
     return true;
@@ -103,6 +108,7 @@ class SetValue {
   bool remove(const HashedKey& member) {
     auto* const found = members_.find(member);
     if (found == nullptr) return false;
+    if (journal() != nullptr) record_removal(*found);
     hash_ -= mix(member.hash);
     bytes_ -= member.bytes.size();
     members_.erase(*found);
@@ -110,13 +116,16 @@ class SetValue {
   }
 
  private:
+  void record_added(std::string_view member);
+  void record_removal(const Members::Element& member);
+
   Members members_;
   std::uint64_t hash_ = 0;
   std::size_t bytes_ = 0;
 };
 
 // A hash: fields and their values.
-class HashValue {
+class HashValue : public Journaled {
  public:
   using Fields = ScanMap<std::string>;
 
@@ -133,6 +142,7 @@ class HashValue {
   // True if the field is new.
   bool set(const HashedKey& field, std::string_view value) {
     const auto [element, is_new] = fields_.make(field);
+    if (journal() != nullptr) record_setting(*element, is_new);
     std::string& old = element->second.value;
     if (!is_new) {
       fields_.before_change(*element);
@@ -147,6 +157,7 @@ class HashValue {
   bool remove(const HashedKey& field) {
     auto* const found = fields_.find(field);
     if (found == nullptr) return false;
+    if (journal() != nullptr) record_removal(*found);
     hash_ -= hash_of(field, found->second.value);
     bytes_ -= field.bytes.size() + found->second.value.size();
     fields_.erase(*found);
@@ -157,6 +168,8 @@ class HashValue {
   static std::uint64_t hash_of(const HashedKey& field, std::string_view value) {
     return hash_bytes(value, mix(field.hash));
   }
+  void record_setting(const Fields::Element& field, bool is_new);
+  void record_removal(const Fields::Element& field);
 
   Fields fields_;
   std::uint64_t hash_ = 0;
@@ -164,7 +177,7 @@ class HashValue {
 };
 
 // A sorted set: members and their scores, by member and by (score, member).
-class SortedSetValue {
+class SortedSetValue : public Journaled {
  public:
   using Members = ScanMap<double>;
   using Ranked = std::pair<double, std::string_view>;  // score and member; scores are never NaN

@@ -116,7 +116,8 @@ void KvStore::add_to_totals(std::uint64_t key_hash, const Entry& entry) {
 }
 
 void KvStore::record_made(const Entry& entry) { undo_->made(entry); }
-void KvStore::record_edit(const Entry& entry, ByteRange written) { undo_->editing(entry, written); }
+void KvStore::record_edit(const Entry& entry, ByteRange written) { undo_->editing_string(entry, written); }
+Journal* KvStore::journal_for(const Entry& entry) { return undo_->editing_collection(entry); }
 
 // Finds or creates the key's entry, leaves it out of the store's hash and memory count, and marks it as changed now.
 // The entry may still have its old value.

@@ -8,6 +8,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <type_traits>
 #include <utility>
 #include <vector>
 
@@ -147,6 +148,7 @@ class KvStore {
   void add_to_totals(std::uint64_t key_hash, const Entry& entry);
   void record_made(const Entry& entry);
   void record_edit(const Entry& entry, ByteRange written);
+  [[nodiscard]] Journal* journal_for(const Entry& entry);
   Entry& replace(const HashedKey& key);
   void forget_expiry(Entry& entry);
   void remove(std::uint64_t key_hash, Entry& entry);
@@ -184,15 +186,20 @@ class KvStore {
 template <class T>
 class Edit {
  public:
-  Edit(KvStore& store, KvStore::Entry& entry, ByteRange written = {})
+  Edit(KvStore& store, KvStore::Entry& entry, [[maybe_unused]] ByteRange written = {})
       : store_(store),
         entry_(entry),
         value_(*value_as<T>(entry.second.value.value)),
         key_hash_(hash_bytes(entry.first)) {
     store_.subtract_from_totals(key_hash_, entry_);
-    will_write(written);
+    if constexpr (is_collection) {
+      if (store_.undo_ != nullptr) value_.record_in(store_.journal_for(entry_));
+    } else {
+      will_write(written);
+    }
   }
   ~Edit() {
+    if constexpr (is_collection) value_.record_in(nullptr);
     if (changed_) entry_.second.value.changed = store_.index_;
     store_.add_to_totals(key_hash_, entry_);
     if (is_empty(entry_.second.value.value)) store_.remove(key_hash_, entry_);
@@ -210,6 +217,8 @@ class Edit {
   void changed() { changed_ = true; }
 
  private:
+  static constexpr bool is_collection = !std::is_same_v<T, StringValue>;
+
   KvStore& store_;
   KvStore::Entry& entry_;
   T& value_;

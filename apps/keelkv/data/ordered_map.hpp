@@ -4,8 +4,6 @@
 #include <map>
 #include <utility>
 
-#include "keelkv/data/change_observer.hpp"
-
 namespace keelkv {
 
 // A search tree that tells an observer about each change beforehand, so that the observer can read the tree as it was.
@@ -31,15 +29,8 @@ class OrderedMap {
   OrderedMap() = default;
   OrderedMap(const OrderedMap&) = delete;
   OrderedMap& operator=(const OrderedMap&) = delete;
-  // Only one observer can have the elements. To the other, they are all erased.
   ~OrderedMap() {
-    if (observers_.second != nullptr) {
-      for (const auto& element : tree_)
-        observers_.second->before_change(element.first);
-      Tree none;
-      observers_.second->take(none);
-    }
-    if (observers_.first != nullptr) observers_.first->take(tree_);
+    if (observer_ != nullptr) observer_->take(tree_);
   }
 
   const Tree& operator*() const { return tree_; }
@@ -72,14 +63,16 @@ class OrderedMap {
     tree_.erase(found);
   }
 
-  void observe(Observer* observer) const { observers_.add(observer); }
-  void forget(Observer* observer) const { observers_.remove(observer); }
+  void observe(Observer* observer) const { observer_ = observer; }
 
  private:
-  void before_change(const Key& key) const { observers_.before_change(key); }
+  void before_change(const Key& key) const {
+    if (observer_ != nullptr) [[unlikely]]
+      observer_->before_change(key);
+  }
 
   Tree tree_;
-  mutable ObserverPair<Observer> observers_;  // observing does not change the map
+  mutable Observer* observer_ = nullptr;  // observing does not change the map
 };
 
 }  // namespace keelkv

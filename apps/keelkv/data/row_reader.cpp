@@ -73,7 +73,7 @@ class MapReader final : public RowReader, ChangeObserver<typename Map::Row> {
     map.observe(this);
   }
   ~MapReader() override {
-    if (map_ != nullptr) map_->forget(this);
+    if (map_ != nullptr) map_->observe(nullptr);
   }
 
  private:
@@ -97,7 +97,7 @@ class ListReader final : public RowReader, ChangeObserver<std::deque<ListValue::
     list.observe(this);
   }
   ~ListReader() override {
-    if (list_ != nullptr) list_->forget(this);
+    if (list_ != nullptr) list_->observe(nullptr);
   }
 
  private:
@@ -153,8 +153,11 @@ void write_key(const Keys::Element& key, std::string& out) {
 }
 
 std::unique_ptr<RecordReader> write_record(const Keys::Element& key, std::string& out) {
-  auto elements = read_collection(key, out);
-  if (elements == nullptr || memory_of(key.second.value.value) > RowReader::copied_at_once) return elements;
+  write_key(key, out);
+  const KvValue& value = key.second.value.value;
+  if (std::holds_alternative<StringValue>(value)) return nullptr;
+  auto elements = std::visit([](const auto& held) { return reader_of(held); }, value);
+  if (memory_of(value) > RowReader::copied_at_once) return elements;
   while (elements->next(out)) {
   }
   return nullptr;
@@ -164,11 +167,6 @@ std::unique_ptr<RecordReader> write_record(const Keys::Element& key, std::string
 
 std::unique_ptr<RowReader> read_keys(const Keys& keys, Keys::Row& cleared) {
   return std::make_unique<MapReader<Keys>>(keys, &cleared);
-}
-
-std::unique_ptr<RecordReader> read_collection(const Keys::Element& key, std::string& out) {
-  write_key(key, out);
-  return std::visit([](const auto& held) { return reader_of(held); }, key.second.value.value);
 }
 
 }  // namespace keelkv

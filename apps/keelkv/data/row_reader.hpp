@@ -48,7 +48,5 @@ class RowReader : public RecordReader {
 
 // If `keys` is cleared meanwhile, its elements are moved to `cleared`. `keys` and `cleared` must outlive the reader.
 [[nodiscard]] std::unique_ptr<RowReader> read_keys(const Keys& keys, Keys::Row& cleared);
-// Appends the key's record, and returns a reader for the records after it. Null for a string, which has none.
-[[nodiscard]] std::unique_ptr<RecordReader> read_collection(const Keys::Element& key, std::string& out);
 
 }  // namespace keelkv

@@ -227,8 +227,7 @@ class ScanMap {
   }
 
   // The observer is told the position of each element whose value will change or that will be moved or erased.
-  void observe(ChangeObserver<Row>* observer) const { observer_.add(observer); }
-  void forget(ChangeObserver<Row>* observer) const { observer_.remove(observer); }
+  void observe(ChangeObserver<Row>* observer) const { observer_.set(observer); }
 
   // Visits up to `steps` positions downwards from `cursor` (0: from the end). Returns the next cursor, or 0 at the end
   // of the scan. Elements may be inserted and erased between calls: new ones are added at the end, which the scan has

@@ -72,17 +72,6 @@ Result<void> SnapshotLoader::end() const {
   return damaged(fmt::format("the snapshot is incomplete: it ends after {} bytes", offset_ + buffer_.size()));
 }
 
-KvValue SnapshotLoader::load_collection(std::string records, RecordReader& rest) {
-  KvStore unused;
-  SnapshotLoader loader(unused);
-  loader.step_ = &SnapshotLoader::take_key;
-  do {
-    KEEL_ASSERT(loader.take(std::as_bytes(std::span(records))).has_value(), "a reader's records are valid");
-    records.clear();
-  } while (rest.next(records));
-  return std::move(loader.keys_.front().value);
-}
-
 Result<void> SnapshotLoader::take_head(std::string_view record) {
   if (!record.starts_with(snapshot_format::head)) return damaged("these bytes are not a snapshot of keelkv");
   record.remove_prefix(snapshot_format::head.size());

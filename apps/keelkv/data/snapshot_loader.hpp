@@ -10,7 +10,6 @@
 #include "keel/base/error.hpp"
 #include "keel/base/payload.hpp"
 #include "keelkv/data/kv_store.hpp"
-#include "keelkv/data/record_reader.hpp"
 #include "keelkv/data/stream_records.hpp"
 #include "keelkv/namespace.hpp"
 
@@ -27,9 +26,6 @@ class SnapshotLoader {
   [[nodiscard]] Result<void> take(ByteView bytes);
   // To be called after the last byte. Error: `corrupt` if something is missing.
   [[nodiscard]] Result<void> end() const;
-
-  // Builds a value from what `read_collection` has given.
-  [[nodiscard]] static KvValue load_collection(std::string records, RecordReader& rest);
 
  private:
   using Step = Result<void> (SnapshotLoader::*)(std::string_view record);

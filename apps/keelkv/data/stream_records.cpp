@@ -36,7 +36,7 @@ class OrderedReader final : public RecordReader, Map::Observer {
     map.observe(this);
   }
   ~OrderedReader() override {
-    if (map_ != nullptr) map_->forget(this);
+    if (map_ != nullptr) map_->observe(nullptr);
   }
 
   bool next(std::string& out) override {

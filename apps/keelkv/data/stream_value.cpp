@@ -87,9 +87,13 @@ std::unique_ptr<StreamValue> StreamValue::copy() const {
   return copy;
 }
 
-void StreamValue::set_history(const StreamHistory& history) { history_ = history; }
+void StreamValue::set_history(const StreamHistory& history) {
+  if (journal() != nullptr) journal()->add([this, old = history_] { set_history(old); });
+  history_ = history;
+}
 
 void StreamValue::add_entry(StreamId id, std::string fields) {
+  if (journal() != nullptr) journal()->add([this, id] { remove_entry(id); });
   hash_ += hash_of_entry(id, fields);
   memory_ += entry_overhead + fields.size();
   ++parts_;
@@ -99,6 +103,7 @@ void StreamValue::add_entry(StreamId id, std::string fields) {
 bool StreamValue::remove_entry(StreamId id) {
   const std::string* const fields = entries_.find(id);
   if (fields == nullptr) return false;
+  if (journal() != nullptr) journal()->add([this, id, old = *fields]() mutable { add_entry(id, std::move(old)); });
   hash_ -= hash_of_entry(id, *fields);
   memory_ -= entry_overhead + fields->size();
   --parts_;
@@ -109,6 +114,11 @@ bool StreamValue::remove_entry(StreamId id) {
 void StreamValue::set_group(std::string_view group, const GroupProgress& progress) {
   const bool is_new = groups_.find(group) == nullptr;
   StreamGroup& changed = is_new ? groups_.add(std::string(group)) : groups_.change(group).second;
+  if (journal() != nullptr) {
+    journal()->add([this, is_new, name = journal()->shared(group), old = changed.progress] {
+      is_new ? remove_group(name) : set_group(name, old);
+    });
+  }
   if (is_new) {
     changed.name_hash = hash_bytes(group);
     memory_ += group_overhead + group.size();
@@ -122,6 +132,11 @@ void StreamValue::set_group(std::string_view group, const GroupProgress& progres
 
 void StreamValue::remove_group(std::string_view group) {
   const StreamGroup& removed = *groups_.find(group);
+  if (journal() != nullptr) {
+    while (!removed.consumers->empty())
+      remove_consumer(group, removed.consumers->begin()->first);
+    journal()->add([this, name = journal()->shared(group), old = removed.progress] { set_group(name, old); });
+  }
   for (const auto& consumer : *removed.consumers)
     subtract_consumer(consumer);
   hash_ -= hash_of_group(removed);
@@ -135,6 +150,10 @@ void StreamValue::set_consumer(std::string_view group, std::string_view consumer
   StreamGroup::Consumers& consumers = parent.consumers;
   const bool is_new = consumers.find(consumer) == nullptr;
   StreamConsumer& changed = is_new ? consumers.add(std::string(consumer)) : consumers.change(consumer).second;
+  if (journal() != nullptr) {
+    journal()->add([this, is_new, in = journal()->shared(group), name = journal()->shared(consumer),
+                    old = changed.times] { is_new ? remove_consumer(in, name) : set_consumer(in, name, old); });
+  }
   if (is_new) {
     changed.name_hash = hash_bytes(consumer, parent.name_hash);
     consumer_memory_ += consumer_overhead + consumer.size();
@@ -149,6 +168,12 @@ void StreamValue::set_consumer(std::string_view group, std::string_view consumer
 void StreamValue::remove_consumer(std::string_view group, std::string_view consumer) {
   StreamGroup& parent = groups_.change(group).second;
   const auto& removed = *parent.consumers->find(consumer);
+  if (journal() != nullptr) {
+    while (!removed.second.pending->empty())
+      remove_pending(group, removed.second.pending->begin()->first);
+    journal()->add([this, in = journal()->shared(group), name = journal()->shared(consumer),
+                    old = removed.second.times] { set_consumer(in, name, old); });
+  }
   for (const auto& pending : *removed.second.pending)
     parent.owners.erase(pending.first);
   subtract_consumer(removed);
@@ -170,6 +195,7 @@ void StreamValue::set_pending(std::string_view group, std::string_view consumer,
   remove_pending(group, id);
   StreamGroup& parent = groups_.change(group).second;
   auto& owner = parent.consumers.change(consumer);
+  if (journal() != nullptr) journal()->add([this, in = journal()->shared(group), id] { remove_pending(in, id); });
   owner.second.pending.add(id) = delivery;
   parent.owners.emplace(id, &owner);
   hash_ += hash_of_pending(owner.second, id, delivery);
@@ -182,6 +208,10 @@ bool StreamValue::remove_pending(std::string_view group, StreamId id) {
   const auto found = parent.owners.find(id);
   if (found == parent.owners.end()) return false;
   StreamConsumer& owner = parent.consumers.change(found->second->first).second;
+  if (journal() != nullptr) {
+    journal()->add([this, in = journal()->shared(group), name = journal()->shared(found->second->first), id,
+                    old = *owner.pending.find(id)] { set_pending(in, name, id, old); });
+  }
   hash_ -= hash_of_pending(owner, id, *owner.pending.find(id));
   consumer_memory_ -= pending_overhead;
   --parts_;

@@ -9,6 +9,7 @@
 #include <string>
 #include <string_view>
 
+#include "keelkv/data/journal.hpp"
 #include "keelkv/data/ordered_map.hpp"
 #include "keelkv/data/ordered_set.hpp"
 #include "keelkv/data/stream_id.hpp"
@@ -66,7 +67,7 @@ struct StreamGroup {
 // A stream: entries in the order of their ids, and consumer groups. Unlike other collections, it stays when it is
 // empty. Everything in it is sorted, so nothing depends on the order in which it was built. This class only stores; the
 // rules are in streams/.
-class StreamValue {
+class StreamValue : public Journaled {
  public:
   using Entries = OrderedMap<StreamId, std::string, RankedMap<StreamId, std::string>>;  // see `pack_fields`
   using Groups = OrderedMap<std::string, StreamGroup>;

@@ -4,32 +4,15 @@
 #include <utility>
 
 #include "keel/base/assert.hpp"
-#include "keelkv/data/row_reader.hpp"
-#include "keelkv/data/snapshot_loader.hpp"
 
 namespace keelkv {
-
-namespace {
-
-const void* address_of(const StringValue& value) { return &value; }
-template <class T>
-const void* address_of(const std::unique_ptr<T>& collection) {
-  return collection.get();
-}
-
-}  // namespace
 
 UndoLog::UndoLog(KvStore& store) : store_(store), letters_(store.outbox().size()) {
   KEEL_ASSERT(store_.undo_ == nullptr, "a store has one UndoLog at a time");
   store_.undo_ = this;
 }
 
-// The readers go first. A collection that is freed gives its elements to its reader, and a snapshot may need them.
-UndoLog::~UndoLog() {
-  store_.undo_ = nullptr;
-  for (Change& change : changes_)
-    change.elements.reset();
-}
+UndoLog::~UndoLog() { store_.undo_ = nullptr; }
 
 UndoLog::Change& UndoLog::add(Kind kind, const KvStore::Entry& entry) {
   const KvEntry& old = entry.second.value;
@@ -41,20 +24,17 @@ void UndoLog::made(const KvStore::Entry& entry) { add(Kind::made, entry); }
 
 void UndoLog::changing_expiry(const KvStore::Entry& entry) { add(Kind::expiry, entry); }
 
+void UndoLog::editing_string(const KvStore::Entry& entry, ByteRange written) {
+  const auto& string = std::get<StringValue>(entry.second.value.value);
+  Change& change = add(Kind::string_edit, entry);
+  change.size = string.bytes();
+  change.position = std::min(written.first, change.size);
+  change.bytes = string.text().substr(change.position, written.size);
+}
+
 // An empty collection has just been made, and undoing that is enough.
-void UndoLog::editing(const KvStore::Entry& entry, ByteRange written) {
-  const KvValue& value = entry.second.value.value;
-  if (const auto* const string = value_as<StringValue>(value)) {
-    Change& change = add(Kind::string_edit, entry);
-    change.size = string->bytes();
-    change.position = std::min(written.first, change.size);
-    change.bytes = string->text().substr(change.position, written.size);
-    return;
-  }
-  const bool is_first = edited_.insert(std::visit([](const auto& held) { return address_of(held); }, value)).second;
-  if (!is_first || is_empty(value)) return;
-  Change& change = add(Kind::collection_edit, entry);
-  change.elements = read_collection(entry, change.bytes);
+Journal* UndoLog::editing_collection(const KvStore::Entry& entry) {
+  return is_empty(entry.second.value.value) ? nullptr : &add(Kind::collection_edit, entry).journal;
 }
 
 void UndoLog::replacing(KvStore::Entry& entry) {
@@ -75,7 +55,6 @@ void UndoLog::undo() {
     Change& change = changes_.back();
     change.kind == Kind::erased || change.kind == Kind::renamed ? bring_back(change) : change_back(change);
   }
-  edited_.clear();
   store_.outbox().cut_back(letters_);
 }
 
@@ -106,9 +85,7 @@ void UndoLog::change_back(Change& change) {
     string.write(change.position, change.bytes);
     string.truncate(change.size);
   } else if (change.kind == Kind::collection_edit) {
-    KvValue old = SnapshotLoader::load_collection(change.bytes, *change.elements);
-    change.elements.reset();
-    now.value = std::move(old);
+    change.journal.undo();
   }
   now.expiry = change.expiry;
   now.changed = change.changed;

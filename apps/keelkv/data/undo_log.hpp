@@ -2,21 +2,19 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <memory>
+#include <deque>
 #include <string>
-#include <unordered_set>
-#include <vector>
 
+#include "keelkv/data/journal.hpp"
 #include "keelkv/data/kv_store.hpp"
-#include "keelkv/data/record_reader.hpp"
 
 namespace keelkv {
 
 // Records the changes of a store while it lives, so that they can be taken back. A store has at most one.
 //
-// Recording costs in proportion to the changes. A value that is replaced or removed is moved here. A collection that is
-// changed in place gets the reader that a snapshot would use, which keeps the elements that change. Only undoing, which
-// is rare, builds the old collection from that reader. So this class knows no type of collection.
+// Recording and undoing cost in proportion to the changes, whatever the size of the values, because ordinary scripts
+// are undone all the time at the memory limit. A value that is replaced or removed is moved here, so a collection stays
+// at its address for its journals.
 class UndoLog {
  public:
   explicit UndoLog(KvStore& store);
@@ -31,7 +29,9 @@ class UndoLog {
   // The store calls the following functions once the entry has been subtracted from its totals, and before it changes.
   void made(const KvStore::Entry& entry);
   void changing_expiry(const KvStore::Entry& entry);
-  void editing(const KvStore::Entry& entry, ByteRange written);
+  void editing_string(const KvStore::Entry& entry, ByteRange written);
+  // The journal for the changes of one Edit. Null if none is needed.
+  [[nodiscard]] Journal* editing_collection(const KvStore::Entry& entry);
   // These take the entry's value.
   void replacing(KvStore::Entry& entry);
   void erasing(KvStore::Entry& entry, Index last_removal);
@@ -47,10 +47,10 @@ class UndoLog {
     Index changed;
     std::size_t position = 0;  // of an erased key, or of `bytes` in a string
     std::size_t size = 0;      // of the string
-    std::string bytes = {};    // of a string, or the record that begins a collection
+    std::string bytes = {};    // of the string
     Index last_removal = {};
     KvValue value = {};
-    std::unique_ptr<RecordReader> elements = {};
+    Journal journal = {};
   };
 
   Change& add(Kind kind, const KvStore::Entry& entry);
@@ -58,10 +58,9 @@ class UndoLog {
   void change_back(Change& change);
 
   KvStore& store_;
-  std::size_t letters_;  // in the store's outbox at the start
-  std::vector<Change> changes_;
-  std::unordered_set<const void*> edited_;  // collections; none is freed while changes are recorded
-  KvValue displaced_;                       // by the change that was undone last
+  std::size_t letters_;         // in the store's outbox at the start
+  std::deque<Change> changes_;  // they do not move, because a command may have two Edits at once
+  KvValue displaced_;           // by the change that was undone last
 };
 
 }  // namespace keelkv

@@ -10,7 +10,9 @@
 #include "keelkv/commands/acl_rules.hpp"
 #include "keelkv/commands/command_table.hpp"
 #include "keelkv/commands/cost.hpp"
+#include "keelkv/commands/scan_commands.hpp"
 #include "keelkv/data/kv_store.hpp"
+#include "keelkv/data/snapshot_format.hpp"
 
 namespace keelkv {
 
@@ -18,7 +20,6 @@ namespace {
 
 constexpr std::uint64_t steps_to_call = 12;
 constexpr std::uint64_t steps_to_record_a_change = 40;
-constexpr std::uint32_t first_version_with_scripts = 2;
 
 // Parsing takes longer than most scripts, and a cluster has few different rules.
 std::shared_ptr<const AclRules> parsed_rules(std::string_view text) {
@@ -34,6 +35,24 @@ std::uint64_t size_of_arguments(Args args) {
   for (const std::string_view arg : args)
     bytes += arg.size();
   return bytes;
+}
+
+// Only the size of its log entry limits a plain write. A script could store more than fits into a record of a snapshot,
+// which holds a name with its value, or a whole entry of a stream.
+bool is_too_large_to_store(Args args) {
+  static_assert(2 * max_value_bytes <= max_script_write_bytes &&
+                2 * max_script_write_bytes <= snapshot_format::max_record);
+  return size_of_arguments(args) > max_script_write_bytes ||
+         std::ranges::any_of(args, [](std::string_view arg) { return arg.size() > max_value_bytes; });
+}
+
+// For a scan, `steps_of` counts all elements whatever its COUNT is. A loop of scans would pay their square.
+std::uint64_t steps_to_read(const CommandSpec& command, Args args, const KvStore& store) {
+  constexpr std::uint64_t steps_to_visit = 4;
+  const std::uint64_t for_all = steps_of(command, args, store);
+  if (!command.name.ends_with("scan")) return for_all;
+  const std::uint64_t count = scan_count_in(args.subspan(command.has_keys() ? 3 : 2));
+  return std::min(for_all, steps_to_visit * std::min(count, for_all));
 }
 
 // The node that submits a plain RENAME checks that the longer name fits. Nobody could for a script.
@@ -81,7 +100,7 @@ void ScriptCall::dispatch(Args args, RespWriter& reply) {
   if (const auto why = denial(*command, args)) return reply.error("ERR ACL failure in script: " + *why);
   if (is_time) return reply_time(context_.store.now(), reply);
   if (command->is_write()) return write(*command, args, reply);
-  budget_.charge(steps_of(*command, args, context_.store));
+  budget_.charge(steps_to_read(*command, args, context_.store));
   if (const auto* const plain = std::get_if<PlainHandler>(&command->handler)) return (*plain)(args, reply);
   std::get<ReadHandler>(command->handler)(context_.view, args, reply);
 }
@@ -89,7 +108,11 @@ void ScriptCall::dispatch(Args args, RespWriter& reply) {
 // Redis lets a script that has begun to write exceed maxmemory, because it cannot undo the writes.
 void ScriptCall::write(const CommandSpec& command, Args args, RespWriter& reply) {
   if (request_.is_read_only) return reply.error("ERR Write commands are not allowed from read-only scripts.");
+  if (is_too_large_to_store(args)) throw ScriptLimitReached{ScriptLimit::arguments};
   KvStore& store = context_.store;
+  // A write that is refused below pays too, because working out its growth may take as long as executing it.
+  const std::uint64_t changes = command.name.starts_with("flush") ? store.keys().size() : 1;
+  budget_.charge(steps_of(command, args, store) + changes * steps_to_record_a_change);
   std::uint64_t growth = 0;
   while (!fits_memory(growth = growth_with_names(command, args, store), store, request_.max_memory)) {
     if (store.remove_more_expired()) continue;
@@ -98,8 +121,6 @@ void ScriptCall::write(const CommandSpec& command, Args args, RespWriter& reply)
   }
   growth_ += std::max(growth, size_of_arguments(args));
   if (growth_ > max_script_growth) throw ScriptLimitReached{ScriptLimit::writes};
-  const std::uint64_t changes = command.name.starts_with("flush") ? store.keys().size() : 1;
-  budget_.charge(steps_of(command, args, store) + changes * steps_to_record_a_change);
   std::get<WriteHandler>(command.handler)(store, args, reply);
   has_written_ = has_written_ || !reply_.starts_with('-');
 }

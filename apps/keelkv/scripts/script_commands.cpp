@@ -30,6 +30,9 @@ std::string limit_error(ScriptLimit limit, const ScriptTerms& terms) {
     case ScriptLimit::reply:
       return stopped(
           fmt::format("a reply has more than {} bytes or {} levels", max_script_reply_bytes, max_script_nesting));
+    case ScriptLimit::arguments:
+      return stopped(fmt::format("a write has an argument of more than {} bytes, or more than {} bytes in all",
+                                 max_value_bytes, max_script_write_bytes));
     case ScriptLimit::writes: return stopped(fmt::format("it writes more than {} bytes", max_script_growth));
     case ScriptLimit::max_memory: break;
   }
@@ -186,7 +189,7 @@ constexpr CommandSpec script_command(std::string_view name, int arity, CommandHa
           .group = "scripting",
           .summary = summary,
           .cost = cost,
-          .since = 2};
+          .since = first_version_with_scripts};
 }
 
 const CommandSpec script_subcommands[] = {

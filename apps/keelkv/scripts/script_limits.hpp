@@ -8,7 +8,7 @@ namespace keelkv {
 // Ends a script that has reached a limit; its writes are then undone. This is an exception so that no script can catch
 // it: Lua's pcall uses setjmp, and an exception passes it by. That leaves the Lua state broken, but no state is used
 // twice.
-enum class ScriptLimit : std::uint8_t { steps, memory, reply, writes, max_memory };
+enum class ScriptLimit : std::uint8_t { steps, memory, reply, arguments, writes, max_memory };
 struct ScriptLimitReached {
   ScriptLimit limit;
 };
@@ -16,6 +16,7 @@ struct ScriptLimitReached {
 // These limits, and every price in steps in this folder, decide what a log entry does. A change to any of them needs a
 // new machine version, and must leave entries of the earlier versions as they were.
 inline constexpr std::size_t max_script_reply_bytes = 32u << 20;  // for a script, and for each command that it calls
+inline constexpr std::size_t max_script_write_bytes = 32u << 20;  // of all arguments of one write
 inline constexpr int max_script_nesting = 1000;                   // of tables in a reply, in JSON and in MessagePack
 inline constexpr std::uint64_t max_script_growth = 256u << 20;    // the sum of `growth_of` over a script's writes
 

@@ -75,6 +75,18 @@ TEST_F(Combining, Bits) {
           {"exists x", "0"}});
 }
 
+// A transaction queues its commands without a pause.
+TEST_F(Combining, AdmittingSortLooksOnlyAtTheSizeOfItsKey) {
+  const Words args = {"sort", "l", "get", "w*", "store", "r"};
+  const auto cost = [&] { return admission_cost_of(*CommandTable::get().find("sort"), args, machine_->store()); };
+  const AdmissionCost before = cost();
+  machine_.run("setrange w1 2000000 x");
+  EXPECT_EQ(cost().steps, before.steps);
+  EXPECT_EQ(cost().growth, before.growth);
+  machine_.max_memory = 3'000'000;
+  expect({{"sort l get w* store r", "-OOM command not allowed when used memory > 'maxmemory'."}});
+}
+
 TEST_F(Combining, NoResultIsLargerThanEstimated) {
   machine_.apply({"sadd", "m", std::string(5000, 'x')});
   machine_.apply({"set", "w1", std::string(5000, 'x')});

@@ -2,6 +2,7 @@
 // libraries with those of Redis.
 #include <fmt/format.h>
 
+#include "keelkv/commands/acl_rules.hpp"
 #include "keelkv/data/sha1.hpp"
 #include "script_fixture.hpp"
 #include "users_fixture.hpp"
@@ -68,13 +69,18 @@ TEST_F(Scripts, ReadTheSameWhetherOrNotAClientWaits) {
   EXPECT_EQ(alone->store().hash(), machine_->store().hash());
 }
 
-TEST_F(Scripts, NeedMachineVersionTwo) {
+TEST_F(Scripts, NeedMachineVersionThree) {
   for (const Words& args :
        {Words{"eval", "", "0"}, Words{"evalsha_ro", "", "0"}, Words{"script", "load", ""}, Words{"script", "flush"}}) {
     std::string entry;
     encode_command(args, entry);
-    EXPECT_EQ(machine_->version_needed_for(std::as_bytes(std::span(entry))), 2u) << args[0];
+    EXPECT_EQ(machine_->version_needed_for(std::as_bytes(std::span(entry))), 3u) << args[0];
   }
+}
+
+TEST_F(Scripts, AreAllThatABuildWithoutLuaLacks) {
+  for (const auto& [command, categories] : categorized_commands())
+    EXPECT_TRUE(command->since < first_version_with_scripts || command->group == "scripting") << command->name;
 }
 
 TEST_F(Scripts, LimitsAboveThoseOfThisVersionAreRefused) {

@@ -179,6 +179,66 @@ TEST_F(ScriptLimits, AReplyThatIsTooLargeUndoesTheWritesAlsoWhereNoClientWaits) 
   EXPECT_EQ(machine_.run("exists k"), "0");
 }
 
+TEST_F(ScriptLimits, RefuseWritesThatASnapshotCouldNotHold) {
+  terms_ = {};
+  const auto write = [&](std::string_view words) {
+    return eval(fmt::format("local s = ('x'):rep(2^23) redis.call('incr', 'n') return redis.pcall({})", words));
+  };
+  for (const char* const words : {"'set', 'k', s .. 'x'", "'rename', 'n', s .. 'x'", "'xadd', 'k', 1, s, s, s, s"})
+    EXPECT_THAT(write(words), StartsWith(fmt::format("{}a write has", script_stopped))) << words;
+  EXPECT_EQ(machine_.run("dbsize"), "0");
+  EXPECT_EQ(write("'xadd', 'k', 1, s, s, s, ''"), "\"1-0\"");
+  Machine copy;
+  restore_from(machine_, copy);
+  EXPECT_EQ(copy->store().hash(), machine_->store().hash());
+}
+
+TEST_F(ScriptLimits, CountOnlyWhatAScanVisits) {
+  eval("for i = 1, 5000 do redis.call('set', i, 1) end");
+  eval("for i = 1, 5000 do redis.call('hset', 'h', i, 1) end");
+  terms_.max_steps = 500'000;
+  for (const char* const scan : {"'scan'", "'hscan', 'h'"}) {
+    const std::string loop =
+        "local at, calls = '0', 0 repeat at = redis.call({}, at, 'match', 'x')[1] calls = calls + 1 until at == '0' "
+        "return calls >= 500";
+    EXPECT_EQ(eval(fmt::format(fmt::runtime(loop), scan)), "1") << scan;
+    EXPECT_THAT(eval(fmt::format(
+                    "for i = 1, 200 do redis.call({}, 0, 'count', 1, 'match', 'x', 'COUNT', 2^62 - 2^60) end", scan)),
+                StartsWith(script_stopped))
+        << scan;
+  }
+}
+
+TEST_F(ScriptLimits, CountWritesThatAreRefusedForLackOfMemory) {
+  eval("for i = 1, 1000 do redis.call('rpush', 'l', i) end");
+  machine_.max_memory = 1;
+  EXPECT_THAT(eval("return redis.pcall('sort', 'l', 'store', 'd')"), StartsWith("-OOM"));
+  EXPECT_THAT(eval("for i = 1, 100 do redis.pcall('sort', 'l', 'store', 'd') end"), StartsWith(script_stopped));
+}
+
+// Building a large collection again would stall all nodes, each time that a script meets the memory limit.
+TEST_F(ScriptLimits, UndoingLeavesACollectionInPlace) {
+  for (const char* const line : {"rpush l a b a c a", "sadd s a b", "hset h a 1 b 2", "zadd z 1 a 2 b", "xadd x 1 f v"})
+    machine_.run(line);
+  const auto addresses = [&] {
+    const auto value = [&](std::string_view key) -> const KvValue& {
+      return machine_->store().look(key)->second.value.value;
+    };
+    return std::vector<const void*>{value_as<ListValue>(value("l")), value_as<SetValue>(value("s")),
+                                    value_as<HashValue>(value("h")), value_as<SortedSetValue>(value("z")),
+                                    value_as<StreamValue>(value("x"))};
+  };
+  const auto before = addresses();
+  EXPECT_THAT(eval(R"(
+    redis.call('lrem', 'l', -2, 'a') redis.call('linsert', 'l', 'after', 'b', 'd') redis.call('srem', 's', 'a')
+    redis.call('hdel', 'h', 'a') redis.call('zrem', 'z', 'a') redis.call('xdel', 'x', 1)
+    while true do end)"),
+              StartsWith(script_stopped));
+  EXPECT_EQ(addresses(), before);
+  EXPECT_EQ(machine_.run("lrange l 0 -1"), R"(["a" "b" "a" "c" "a"])");
+  EXPECT_EQ(machine_.run("smembers s"), R"({"a" "b"})");
+}
+
 TEST_F(ScriptLimits, AreSharedByTheScriptsOfATransaction) {
   const std::string name = load("redis.call('incr', 'n') for i = 1, 4e5 do end return 1");
   std::string commands;

@@ -1,0 +1,51 @@
+#pragma once
+
+#include <functional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+namespace keelkv {
+
+// Changes of one collection, each as the function that takes it back.
+class Journal {
+ public:
+  void add(std::move_only_function<void()> inverse) { inverses_.push_back(std::move(inverse)); }
+  // A copy that lives as long as the journal, for a name that many changes share.
+  [[nodiscard]] std::string_view shared(std::string_view name) {
+    const auto found = names_.find(name);
+    return found != names_.end() ? *found : *names_.emplace(name).first;
+  }
+  // The collection must be as the last change has left it, and must not be recording.
+  void undo() {
+    for (; !inverses_.empty(); inverses_.pop_back())
+      inverses_.back()();
+  }
+
+ private:
+  std::vector<std::move_only_function<void()>> inverses_;
+  std::set<std::string, std::less<>> names_;
+};
+
+// A collection whose changes can be undone, down to the positions of its elements. While it has a journal, each of its
+// functions that changes it must add the inverse. A copy has no journal.
+class Journaled {
+ public:
+  Journaled() = default;
+  Journaled(const Journaled&) {}
+  Journaled& operator=(const Journaled&) = delete;
+
+  // Null: in none.
+  void record_in(Journal* journal) { journal_ = journal; }
+
+ protected:
+  ~Journaled() = default;
+  [[nodiscard]] Journal* journal() const { return journal_; }
+
+ private:
+  Journal* journal_ = nullptr;
+};
+
+}  // namespace keelkv
