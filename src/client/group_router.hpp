@@ -64,6 +64,7 @@ class GroupRouter {
   // Like Dispatcher::call, with a reserve on top of its limits for pending calls. The request names its group.
   void call(Request request, Duration timeout, Completion<Answer> done);
   void close();
+  [[nodiscard]] std::size_t pending_bytes() const { return calls_.bytes(); }
 
  private:
   using Call = PendingCall;

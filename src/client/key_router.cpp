@@ -24,13 +24,18 @@ constexpr std::size_t routed_key_bytes = 4u << 10;
 
 void KeyRouter::call(std::string key, Request request, Duration timeout, Completion<Answer> done) {
   if (is_closed_) return done(fail(ErrorCode::stopping, "this client is closed"));
-  if (auto room = calls_.check_room(request); !room) return done(std::unexpected(std::move(room).error()));
+  key.resize(std::min(key.size(), routed_key_bytes));
+  const GroupId group = group_of(key);
+  // The GroupRouter limits the calls that it has, so that those for one range cannot shut out the others.
+  const std::size_t waiting_bytes = calls_.bytes() - std::min(calls_.bytes(), groups_.pending_bytes());
+  if (auto room = check_room_for_call(waiting_.size(), waiting_bytes, request.body.size()); !room && group == GroupId())
+    return done(std::unexpected(std::move(room).error()));
   Call& call = calls_.add(std::move(request), timeout, std::move(done), [this](std::uint64_t id) {
     if (waiting_.contains(id))
       finish(id, fail(ErrorCode::no_leader, "the range of the key was not found in time: " + trouble_));
   });
-  call.key = key.size() > routed_key_bytes ? key.substr(0, routed_key_bytes) : std::move(key);
-  if (const GroupId group = group_of(call.key); group != GroupId()) return send(call, group);
+  call.key = key;  // a copy, without the capacity of a long key
+  if (group != GroupId()) return send(call, group);
   waiting_.insert(call.request.id);
   look_up();
 }
@@ -67,7 +72,10 @@ void KeyRouter::answered(std::uint64_t id, GroupId group, Result<Answer> answer)
   Call& call = calls_.at(id);
   const bool may_have_moved =
       !answer && (answer.error().code == ErrorCode::wrong_range || answer.error().code == ErrorCode::not_found);
-  if (!answer && is_temporary(answer.error().code)) verify_route(call.key);
+  if (!answer && is_temporary(answer.error().code) && doubted_.size() < max_ranges) {
+    doubted_.try_emplace(group, call.key);
+    verify_routes();
+  }
   if (!may_have_moved || is_closed_) return finish(id, std::move(answer));
   if (executor_.now() >= call.deadline)
     return finish(id, fail(ErrorCode::no_leader, "timed out; last error: " + answer.error().message));
@@ -79,16 +87,36 @@ void KeyRouter::answered(std::uint64_t id, GroupId group, Result<Answer> answer)
   look_up();
 }
 
-// The known route stays if the catalogue has no majority.
-void KeyRouter::verify_route(const std::string& key) {
-  if (is_closed_ || std::exchange(is_verifying_, true)) return;
-  next_verification_ = executor_.at(executor_.now(), [this, question = RangeQuestion{true, key}] {
-    groups_.call({.kind = RequestKind::read, .body = encode_body(question), .group = range_directory}, longest_attempt,
-                 [this, question](const Result<Answer>& answer) {
-                   is_verifying_ = false;
-                   if (const auto found = ranges_in(answer, question); found && !is_closed_) learn_all(*found);
-                 });
+// The groups take turns.
+void KeyRouter::verify_routes() {
+  if (doubted_.empty() || is_closed_ || std::exchange(is_verifying_, true)) return;
+  const auto next = doubted_.upper_bound(last_verified_);
+  auto doubt = doubted_.extract(next == doubted_.end() ? doubted_.begin() : next);
+  last_verified_ = doubt.key();
+  verify_route({true, std::move(doubt.mapped())});
+}
+
+// Without a majority for the catalogue, any host's copy is asked. It may be older than the known route.
+void KeyRouter::verify_route(RangeQuestion question) {
+  auto on_answer = [this, question](const Result<Answer>& answer) {
+    if (is_closed_) return;
+    const Result<FoundRanges> found = ranges_in(answer, question);
+    if (!found && question.needs_fresh) return verify_route({false, question.key});
+    if (found && question.needs_fresh) learn_all(*found);
+    if (found && !question.needs_fresh && narrows_route(found->front(), question.key)) learn(found->front());
+    is_verifying_ = false;
+    verify_routes();
+  };
+  next_verification_ = executor_.at(executor_.now(), [this, body = encode_body(question), on_answer]() mutable {
+    groups_.call({.kind = RequestKind::read, .body = std::move(body), .group = range_directory}, longest_attempt,
+                 std::move(on_answer));
   });
+}
+
+bool KeyRouter::narrows_route(const FoundRange& range, std::string_view key) const {
+  if (group_of(key) == GroupId()) return false;
+  const FoundRange& known = std::prev(ranges_.upper_bound(key))->second;
+  return range.begin >= known.begin && (known.end.empty() || (!range.end.empty() && range.end <= known.end));
 }
 
 // One lookup at a time, for the oldest call. After a failure the next call gets its turn, because hosts without a majority

@@ -44,7 +44,9 @@ class KeyRouter {
   void learn_all(const FoundRanges& found);
   void send(Call& call, GroupId group);
   void answered(std::uint64_t id, GroupId group, Result<Answer> answer);
-  void verify_route(const std::string& key);
+  void verify_routes();
+  void verify_route(RangeQuestion question);
+  [[nodiscard]] bool narrows_route(const FoundRange& range, std::string_view key) const;
   void look_up();
   void looked_up(const RangeQuestion& question, const Result<Answer>& answer);
   void resume(Call& call, const RangeQuestion& question, const Result<FoundRanges>& found);
@@ -54,7 +56,9 @@ class KeyRouter {
   Executor& executor_;
   std::map<std::string, FoundRange, std::less<>> ranges_;  // by their first key; no two overlap
   PendingCalls<Call> calls_{executor_};
-  std::set<std::uint64_t> waiting_;  // the calls that wait for a lookup
+  std::set<std::uint64_t> waiting_;         // the calls that wait for a lookup
+  std::map<GroupId, std::string> doubted_;  // the groups that have failed a call, each with its key
+  GroupId last_verified_;
   ClientSession no_session_{false};
   std::uint64_t lookups_ = 0;
   std::uint64_t asked_for_ = 0;  // the call of the last lookup, unless that lookup has succeeded
