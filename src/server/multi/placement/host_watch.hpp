@@ -14,7 +14,7 @@ class HostWatch {
   // Sets Site::is_dead. Call it regularly.
   void judge(Sites& sites, Instant now, Duration dead_after);
   // Set while so many hosts are missing that a partition is more likely than their death. No further host dies then, and
-  // afterwards the others get their whole time to return.
+  // that time counts for nobody. The time before does, or brief absences of other hosts could keep a dead one alive.
   [[nodiscard]] const std::optional<Error>& alarm() const { return alarm_; }
 
  private:

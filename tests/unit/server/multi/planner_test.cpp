@@ -244,6 +244,20 @@ TEST_F(PlannerTest, HostsThatVanishTogetherDoNotDieAndLaterGetTheirWholeTime) {
   EXPECT_EQ(dead_at(122), 2);
 }
 
+TEST_F(PlannerTest, BriefAbsencesOfAnotherHostKeepNoDeadHostAlive) {
+  add_hosts("-----");
+  add_group({1, 2, 3});
+  count_replicas(catalogue(), sites());
+  HostWatch watch;
+  stop(1, false);
+  for (int time = 0; time < 20; ++time) {
+    site(2).is_up = time % 6 != 5;
+    watch.judge(sites(), Instant(std::chrono::seconds(time)), std::chrono::seconds(10));
+    EXPECT_EQ(watch.alarm().has_value(), time == 5 || time == 11) << time;
+  }
+  EXPECT_TRUE(site(1).is_dead);
+}
+
 TEST_F(PlannerTest, AHostThatIsMostlyDownDiesAndOneThatIsMostlyUpDoesNot) {
   add_hosts("---");
   for (const int down_of_ten : {8, 4}) {
