@@ -94,14 +94,16 @@ Result<void> Management::check_kind(const NewGroup& group) const {
     return fail(
         ErrorCode::invalid,
         "this host has only ranges: give the group its keys (NewGroup::range), or set HostOptions::make_machine");
-  if (!group.range) return {};
-  KEEL_TRY(check_range(*group.range));
-  KEEL_TRY(check_keeps_prefix(group.range->begin, needs_.options));
-  return check_keeps_prefix(group.range->end, needs_.options);
+  return group.range ? check_range(*group.range) : Result<void>();
 }
 
 void Management::create(NewGroup group, Duration timeout, Completion<void> done, bool is_planned) {
-  if (auto possible = check_kind(group); !possible) return done(std::move(possible));
+  Result<void> possible = check_kind(group);
+  // A repetition or an import keeps its bounds, which may be older than `prefix_bytes`.
+  const bool has_new_bounds = group.range && needs_.catalogue.find(GroupId(group.id)) == nullptr;
+  if (possible && has_new_bounds) possible = check_keeps_prefix(group.range->begin, needs_.options);
+  if (possible && has_new_bounds) possible = check_keeps_prefix(group.range->end, needs_.options);
+  if (!possible) return done(std::move(possible));
   Request request = request_for(std::move(group));
   request.is_planned = is_planned;
   Call call{std::move(request), deadline_after(timeout), std::move(done)};

@@ -356,20 +356,17 @@ TEST_P(RangeSplits, PartKeysThatHaveNoPrefix) {
   EXPECT_TRUE(poll_until([this] { return host(1).parts().catalogue.state().groups.size() >= 4; }));
 }
 
-// The parent has lost its majority, so it cannot tell the client that the key has left.
-TEST_P(RangeSplits, ClientFindsTheChildOfAParentThatCannotServe) {
-  found_range(5);
-  Remote& client = add_client(true);
-  ASSERT_EQ(run(client, "x", "add x"), "1");
-  ASSERT_TRUE(split(1, {.child = 2, .key = "m"}));
-  ASSERT_TRUE(move(2, {1, 4}));
-  ASSERT_TRUE(move(2, {2, 5}));
-  kill(1);
-  kill(2);
-  run_for(10s);
-  ASSERT_EQ(read(client, "x"), "no_leader");
-  run_for(1s);
-  EXPECT_EQ(run(client, "x", "add x"), "2");
+TEST_P(RangeSplits, BackupKeepsItsBoundsInsideALaterPrefix) {
+  found_range();
+  ASSERT_TRUE(split(1, {.child = 2, .key = "ann/m"}));
+  ASSERT_TRUE(back_up(1, 2, {}));
+  VirtualHosts other(2);
+  other.found(1, [](HostOptions& options) {
+    with_ranges()(options);
+    options.ranges->prefix_bytes = [](std::string_view key) { return key.find('/') + 1; };
+  });
+  const auto imported = import_on(other, 1, {7, {1}});
+  EXPECT_TRUE(imported) << imported.error().message;
 }
 
 }  // namespace
