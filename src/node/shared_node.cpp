@@ -41,8 +41,8 @@ void SharedNode::trim_log(bool is_short_of_space) { impl_.jobs().trimmer.trim(is
 
 bool SharedNode::is_restoring() const { return !impl_.jobs().restorer.has_state(); }
 
-bool SharedNode::owes_snapshot() const {
-  return impl_.jobs().snapshot_set.is_on_demand() && impl_.jobs().trimmer.is_needed_by_peer();
+std::vector<NodeId> SharedNode::snapshot_receivers() const {
+  return impl_.jobs().snapshot_set.is_on_demand() ? impl_.jobs().trimmer.receivers() : std::vector<NodeId>();
 }
 
 bool SharedNode::lacks_space_for_snapshot() const { return impl_.jobs().snapshotter.lacks_space(); }

@@ -31,8 +31,9 @@ class SharedNode {
   void trim_log(bool is_short_of_space);
   // As NodeStatus::restoring.
   [[nodiscard]] bool is_restoring() const;
-  // Whether a peer waits for a snapshot of a state on disk, and whether this node has just failed to find space for one.
-  [[nodiscard]] bool owes_snapshot() const;
+  // The peers that wait for a snapshot of a state on disk, and whether this node has just failed to find space for one.
+  [[nodiscard]] std::vector<NodeId> snapshot_receivers() const;
+  [[nodiscard]] bool owes_snapshot() const { return !snapshot_receivers().empty(); }
   [[nodiscard]] bool lacks_space_for_snapshot() const;
   // The size of the node's stored snapshots; empty while it is saving one.
   [[nodiscard]] std::optional<std::uint64_t> snapshot_bytes() const;

@@ -37,6 +37,7 @@ void LogTrimmer::run() {
   if (std::exchange(newest_, snapshot_set.newest()) != newest_) newest_since_ = node.now();
   if (!restorer.has_state() || state.is_broken()) {
     earlier_.reset();
+    held_back_.reset();
     durable_ = {};
     ++restores_;
     return;
@@ -115,6 +116,7 @@ void LogTrimmer::flushed(const LogBase& base, bool is_round, const Result<Index>
 void LogTrimmer::compact(const LogBase& wanted) {
   const std::vector<SnapshotInfo>& stored = snapshot_set.stored();
   const bool is_held = !stored.empty() && stored.front().base.position.index < wanted.position.index;
+  held_back_ = is_held ? std::optional(wanted) : std::nullopt;
   const LogBase& base = is_held ? stored.front().base : wanted;
   if (base.position.index <= raft.log().base().index || base.position.index > state.reported()) return;
   raft.compact(is_short_of_space_ ? base : retention.limit(base, need_of_receivers(base.position.index)));
@@ -135,13 +137,21 @@ Retention::Need LogTrimmer::need_of_receivers(Index wanted) {
   return {first, node.options().max_held_log_bytes};
 }
 
-bool LogTrimmer::is_needed_by_peer() const {
-  if (node.now() < asked_until_) return true;
+void LogTrimmer::peer_asks(NodeId peer) {
+  asker_ = peer;
+  asked_until_ = node.now() + raft.options().election_timeout;
+}
+
+std::vector<NodeId> LogTrimmer::receivers() const {
+  std::vector<NodeId> peers;
+  if (node.now() < asked_until_) peers.push_back(asker_);
   const auto* leader = std::get_if<Leader>(&raft.role_state());
-  return leader != nullptr && !raft.is_asleep() && std::ranges::any_of(leader->peers, [this](const Progress& peer) {
-           return peer.state == ReplicationState::snapshot &&
-                  node.now() < peer.last_heard + raft.options().election_timeout;
-         });
+  if (leader == nullptr || raft.is_asleep()) return peers;
+  for (const Progress& peer : leader->peers) {
+    if (peer.state == ReplicationState::snapshot && node.now() < peer.last_heard + raft.options().election_timeout)
+      peers.push_back(peer.id);
+  }
+  return peers;
 }
 
 bool LogTrimmer::admit_snapshot() { return node.now() >= next_snapshot_ && disk_->admit_snapshot(); }
@@ -155,15 +165,24 @@ Instant LogTrimmer::expiry_of(Index snapshot) const {
 
 bool LogTrimmer::has_expired(Index snapshot) const { return snapshot <= newest_ && node.now() >= expiry_of(snapshot); }
 
+// A slow reader must not fill this disk. It would be served faster by a new snapshot than by a log of more than that size.
+bool LogTrimmer::holds_too_much(const SnapshotInfo& snapshot) const {
+  const NodeOptions& options = node.options();
+  const std::uint64_t allowed = is_short_of_space_ ? options.min_free_bytes : options.max_held_log_bytes;
+  return held_back_ && state.log_bytes() > std::max(allowed, 2 * snapshot.bytes);
+}
+
 // A start that finds the machine at or below `distrusted_index` loads the snapshot again.
 void LogTrimmer::drop_unused_snapshots() {
   if (durable_ <= metadata.notes().recovery_state.distrusted_index) return;
   while (!snapshot_set.stored().empty()) {
     const Index oldest = snapshot_set.stored().front().base.position.index;
-    if (oldest > durable_ || !has_expired(oldest)) return;
+    if (oldest > durable_ || (!has_expired(oldest) && !holds_too_much(snapshot_set.stored().front()))) return;
     unread_snapshots_ = is_needed_by_peer() ? std::min(unread_snapshots_ + 1, most_unread_doublings) : 0;
     next_snapshot_ = node.now() + timeouts_after_use * ((1 << unread_snapshots_) - 1) * raft.options().election_timeout;
     snapshot_set.drop(oldest);
+    // A host that the log has filled applies nothing more, and so begins no further round.
+    if (const auto wanted = std::exchange(held_back_, std::nullopt)) compact(*wanted);
   }
 }
 

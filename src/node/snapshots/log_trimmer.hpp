@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <vector>
 
 #include "node/identity/founding.hpp"
 #include "node/state/applier.hpp"
@@ -33,7 +34,8 @@ struct LogTrimmerNeeds {
 //   round 1   the machine has entry 100, and flushes    the log stays
 //   round 2   the machine has entry 250, and flushes    the log starts after entry 100
 //
-// A snapshot is then only a vehicle. It is dropped when nobody reads it and the machine has flushed its entries.
+// A snapshot is then only a vehicle. It is dropped when the machine has flushed its entries, and nobody reads it or it holds
+// back too much of the log.
 class LogTrimmer : private LogTrimmerNeeds {
  public:
   explicit LogTrimmer(const LogTrimmerNeeds& needs) : LogTrimmerNeeds(needs) {}
@@ -48,8 +50,10 @@ class LogTrimmer : private LogTrimmerNeeds {
   [[nodiscard]] std::optional<Instant> next_deadline() const;
 
   // A peer that has lost its state has asked for a snapshot.
-  void peer_asks() { asked_until_ = node.now() + raft.options().election_timeout; }
-  [[nodiscard]] bool is_needed_by_peer() const;
+  void peer_asks(NodeId peer);
+  // The peers that wait for a snapshot.
+  [[nodiscard]] std::vector<NodeId> receivers() const;
+  [[nodiscard]] bool is_needed_by_peer() const { return !receivers().empty(); }
   // Whether a snapshot for a peer may begin now. After true, the caller must begin one.
   [[nodiscard]] bool admit_snapshot();
   // Whether nobody wants this snapshot any more. It stays nevertheless if the machine has failed, or cannot flush.
@@ -65,6 +69,7 @@ class LogTrimmer : private LogTrimmerNeeds {
   void compact(const LogBase& wanted);
   [[nodiscard]] Retention::Need need_of_receivers(Index wanted);
   [[nodiscard]] Instant expiry_of(Index snapshot) const;
+  [[nodiscard]] bool holds_too_much(const SnapshotInfo& snapshot) const;
   void drop_unused_snapshots();
 
   StateOnDisk* disk_ = nullptr;
@@ -73,7 +78,9 @@ class LogTrimmer : private LogTrimmerNeeds {
   std::uint64_t restores_ = 0;      // a flush that began before a restore proves nothing
   Index newest_;                    // the newest snapshot at the last look
   Instant newest_since_{};
-  Index caught_up_after_;  // every peer that has received this snapshot or an older one has caught up
+  Index caught_up_after_;             // every peer that has received this snapshot or an older one has caught up
+  std::optional<LogBase> held_back_;  // what the last round would have compacted without a snapshot
+  NodeId asker_;
   Instant asked_until_{};
   Instant next_flush_{};     // the earliest retry after a failure
   Instant flush_late_at_{};  // set while a flush runs that has caused no warning yet

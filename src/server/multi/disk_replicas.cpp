@@ -33,22 +33,12 @@ void DiskReplicas::Replica::flush(Completion<Index> done) {
 }
 
 bool DiskReplicas::Replica::admit_snapshot() {
-  return all_.slots_.admit(group_.id(), receivers(), all_.executor_.now());
-}
-
-// A peer that has lost its state asks for a snapshot itself, and is not among these.
-SnapshotSlots::Receivers DiskReplicas::Replica::receivers() const {
-  SnapshotSlots::Receivers hosts;
-  if (!group_.leads()) return hosts;
-  for (const Progress& peer : std::get<Leader>(group_.raft()->role_state()).peers) {
-    if (peer.state == ReplicationState::snapshot && all_.links_.is_up(peer.id)) hosts.push_back(peer.id);
-  }
-  return hosts;
+  return node() != nullptr && all_.slots_.admit(group_.id(), node()->snapshot_receivers(), all_.executor_.now());
 }
 
 SnapshotSlots::Use DiskReplicas::Replica::use_of_slot() const {
   if (node() == nullptr) return {.bytes = 0};
-  return {node()->snapshot_bytes(), group_.machine().snapshot_reads(), receivers()};
+  return {node()->snapshot_bytes(), group_.machine().snapshot_reads(), node()->snapshot_receivers()};
 }
 
 bool DiskReplicas::Replica::is_receiving() const {

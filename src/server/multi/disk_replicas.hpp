@@ -33,9 +33,8 @@ class TrimRounds {
 // snapshots, and claims the disk space that their machines will need. Lives on that loop.
 class DiskReplicas {
  public:
-  DiskReplicas(const HostOptions& options, Executor& executor, const LoopLinks& links, TrimRounds& rounds,
-               DiskBudget& budget)
-      : options_(options), executor_(executor), links_(links), rounds_(rounds), budget_(budget) {}
+  DiskReplicas(const HostOptions& options, Executor& executor, TrimRounds& rounds, DiskBudget& budget)
+      : options_(options), executor_(executor), rounds_(rounds), budget_(budget) {}
 
   [[nodiscard]] bool empty() const { return replicas_.empty(); }
   // `group` has just started, and its machine is Flushable.
@@ -67,8 +66,6 @@ class DiskReplicas {
     [[nodiscard]] bool admit_snapshot() override;
 
    private:
-    [[nodiscard]] SnapshotSlots::Receivers receivers() const;
-
     DiskReplicas& all_;
     HostedGroup& group_;
     Completion<Index> flushed_;
@@ -89,7 +86,6 @@ class DiskReplicas {
 
   const HostOptions& options_;
   Executor& executor_;
-  const LoopLinks& links_;
   TrimRounds& rounds_;
   DiskBudget& budget_;
   std::map<GroupId, Incoming> incoming_;  // the snapshots that were accepted, and are not yet loaded and dropped

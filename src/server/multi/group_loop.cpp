@@ -28,7 +28,7 @@ GroupLoop::GroupLoop(const Common& common, Executor& executor, Bridge& bridge, s
               bridge,   common.gauge, peer_space_,
               log_,     turns_,       common.ranges == nullptr ? nullptr : &common.ranges->lane_of(executor)},
       notices_(links_, common.crowd),
-      disk_replicas_(options_, executor, links_, common.trim_rounds, common.disk_budget) {}
+      disk_replicas_(options_, executor, common.trim_rounds, common.disk_budget) {}
 
 void GroupLoop::add(std::shared_ptr<HostedGroup> group) {
   const GroupId id = group->id();

@@ -22,13 +22,13 @@ class RangesUnderLoad : public LargeRangesTest {
     }
     run_for(10s);
   }
-  // One small command at each interval, whatever the answers are.
-  void keep_busy(std::uint64_t group) {
+  // One command at each interval, whatever the answers are.
+  void keep_busy(std::uint64_t group, std::size_t bytes = 100) {
     if (!is_loading_) return;
-    const std::string command = fmt::format("set {} {}", key_of(group), std::string(100, 'v'));
+    const std::string command = fmt::format("set {} {}", key_of(group), std::string(bytes, 'v'));
     if (const std::uint64_t leader = leader_of(group); leader != 0)
       begin_add(leader, group, command, 5s, [](const Result<std::string>&) {});
-    later(90ms, [this, group] { keep_busy(group); });
+    later(90ms, [this, group, bytes] { keep_busy(group, bytes); });
   }
   std::uint64_t commands_within(Duration time) {
     const std::uint64_t before = written_;
@@ -104,6 +104,21 @@ TEST_P(RangesUnderLoad, LeaderKeepsItsLogWhileTheTargetStoresTheSnapshot) {
   ASSERT_TRUE(poll_until([&] { return replica(4, 1)->raft()->commit() >= snapshot; }, 5min));
   ASSERT_GT(now(), began + 40s);
   EXPECT_LE(leader->raft()->log().base().index, snapshot);
+}
+
+// The range is written faster than host 4 receives its snapshot.
+TEST_P(RangesUnderLoad, SlowReceiverDoesNotFillTheDiskOfItsSender) {
+  found_range(4);
+  fill_range(1, 1, "a", 12);
+  outlast_log(1, 1, "b");
+  for (const std::uint64_t id : {1, 2, 3})
+    leave_free(id, 8'000'000);
+  keep_busy(1, 12'000);
+  disk(4).slow_down(900ms);
+  begin_move(1, {3, 4});
+  run_for(90s);
+  EXPECT_THAT(log, testing::Not(testing::HasSubstr("StorageFull")));
+  EXPECT_EQ(run(add_client(true), "x", "add x"), "1");
 }
 
 TEST_P(RangesUnderLoad, TimersChecksAndBackupsGetTheirTurn) {
