@@ -55,6 +55,7 @@ void KvMachine::apply(std::span<Command> commands, Index up_to, Completion<Repli
 
 Index KvMachine::applied() {
   StackSurvey::report_late_version();
+  StackSurvey::report_need_for_order();
   return applied_;
 }
 

@@ -11,6 +11,8 @@ namespace keel {
 void ForwardServer::handle_request(NodeId from, ForwardRequest request, const Route* route) {
   if (!raft.cluster().is_member(from)) return node.reject(from, "ForwardRequest", RejectReason::non_member);
   if (!seen_.first_time(from, request.tag)) return node.reject(from, "ForwardRequest", RejectReason::stale);
+  if (stack.needs_order && seen_.is_overtaken(from, request.tag))
+    return append(from, request, fail(ErrorCode::wrong_term, "later commands have overtaken this one"), route);
   if (!proposer.must_await_founding()) return take(from, std::move(request), route);
   const std::size_t bytes = request.command.size();
   proposer.await_founding(bytes, [this, from, request = std::move(request)] {

@@ -20,6 +20,7 @@ struct ForwardServerNeeds {
   Proposer& proposer;
   const Submitter& submitter;
   const MemberChanges& member_changes;
+  const MachineStack& stack;
   const Raft& raft = node.raft();
 };
 

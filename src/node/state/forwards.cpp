@@ -144,6 +144,13 @@ bool SeenForwards::first_time(NodeId origin, std::uint64_t tag) {
   return true;
 }
 
+bool SeenForwards::is_overtaken(NodeId origin, std::uint64_t tag) const {
+  const std::uint64_t number = tag & ((std::uint64_t{1} << forward_count_bits) - 1);
+  return std::ranges::any_of(runs_, [&](const Run& each) {
+    return each.origin == origin && each.run == tag >> forward_count_bits && each.highest > number;
+  });
+}
+
 SeenForwards::Run& SeenForwards::run_of(NodeId origin, std::uint64_t run) {
   const auto known = std::ranges::find_if(runs_, [&](const Run& r) { return r.origin == origin && r.run == run; });
   if (known != runs_.end()) return *known;

@@ -119,6 +119,8 @@ class SeenForwards {
  public:
   // Returns whether the tag is new, and remembers it.
   bool first_time(NodeId origin, std::uint64_t tag);
+  // Whether a later tag of the same run has been seen.
+  [[nodiscard]] bool is_overtaken(NodeId origin, std::uint64_t tag) const;
 
   static constexpr std::size_t window = 1u << 16;  // must cover a request that is repeated a second later
   static constexpr std::size_t max_runs = 64;

@@ -40,6 +40,11 @@ void StackSurvey::report_late_version() {
     survey->found_late_version_ = true;
 }
 
+void StackSurvey::report_need_for_order() {
+  for (StackSurvey* survey = current_survey(); survey != nullptr; survey = survey->outer_)
+    survey->found_need_for_order_ = true;
+}
+
 void StackSurvey::report_database(DurableMachine& database) {
   if (StackSurvey* const survey = current_survey()) survey->database_ = &database;
 }

@@ -21,6 +21,7 @@ struct MachineStack {
       false;  // neither is set if a wrapper may hide them, or the program may have sessions of its own
   bool has_recipes = false;
   bool has_late_version = false;  // see StackSurvey::report_late_version
+  bool needs_order = false;       // see StackSurvey::report_need_for_order
   bool offers_timers = false;
   bool may_be_on_disk = false;
   bool has_database =
@@ -44,6 +45,9 @@ class StackSurvey {
   // For a machine that comes with Keel, and whose version has risen with format level 3. The release before no longer
   // starts once the cluster has that version, so at a lower level the version rises only when a command needs it.
   static void report_late_version();
+  // For a machine whose callers rely on the order of their commands. A forwarded command that later ones of its node have
+  // overtaken, because it was lost and sent again, is then refused with `wrong_term`.
+  static void report_need_for_order();
   static void report_database(DurableMachine& database);
   static void report_thread(OutdatedFlag flag);
   // The database that has reported to the current survey; null if none has so far.
@@ -52,6 +56,7 @@ class StackSurvey {
   [[nodiscard]] bool found_sessions() const { return found_sessions_; }
   [[nodiscard]] bool found_recipes() const { return found_recipes_; }
   [[nodiscard]] bool found_late_version() const { return found_late_version_; }
+  [[nodiscard]] bool found_need_for_order() const { return found_need_for_order_; }
   // One for each ThreadedMachine that has reported.
   [[nodiscard]] const std::vector<OutdatedFlag>& threads() const { return threads_; }
 
@@ -60,6 +65,7 @@ class StackSurvey {
   bool found_sessions_ = false;
   bool found_recipes_ = false;
   bool found_late_version_ = false;
+  bool found_need_for_order_ = false;
   std::vector<OutdatedFlag> threads_;
   DurableMachine* database_ = nullptr;
 };

@@ -29,6 +29,7 @@ Index TimerMachine::applied() {
   stack_.has_sessions = survey.found_sessions() || has_sessions(inner());
   stack_.has_recipes = survey.found_recipes();
   stack_.has_late_version = survey.found_late_version();
+  stack_.needs_order = survey.found_need_for_order();
   stack_.has_database = StackSurvey::database() != nullptr;
   stack_.lacks_sessions = !stack_.has_sessions && (passes_hooks || stack_.has_database);
   stack_.offers_timers = passes_hooks && !inner().wants_appended();

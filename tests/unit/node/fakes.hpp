@@ -12,6 +12,7 @@
 #include "keel/node/node.hpp"
 #include "keel/wire/codec.hpp"
 #include "keel/wire/frame.hpp"
+#include "runtime/machine/stack.hpp"
 #include "test_executor.hpp"
 
 namespace keel::test {
@@ -256,7 +257,11 @@ class FakeMachine final : public StateMachine {
   std::vector<IndexRange> gone;
   Index up_to;
 
-  Index applied() override { return applied_at_start; }
+  bool needs_order = false;
+  Index applied() override {
+    if (needs_order) StackSurvey::report_need_for_order();
+    return applied_at_start;
+  }
 
   void apply(std::span<Command> commands, Index end, Completion<Replies> done) override {
     Replies replies;

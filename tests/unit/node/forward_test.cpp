@@ -90,6 +90,24 @@ TEST(Forward, LostRequestIsSentAgain) {  // hazard: H59
   EXPECT_EQ(cluster.machine(1).commands(), std::vector<std::string>{"x"});
 }
 
+TEST(Forward, OvertakenRequestIsRefusedOnlyIfTheMachineNeedsTheOrder) {
+  for (const bool needs_order : {false, true}) {
+    TestCluster cluster(3);
+    cluster.crash(1);
+    cluster.machine(1).needs_order = needs_order;
+    cluster.start(1);
+    cluster.elect(1);
+    int requests = 0;
+    cluster.network.lose = [&](const PeerMessage& m) { return is_forward(m) && ++requests == 1; };
+    const auto first = cluster.submit(2, "x");
+    const auto second = cluster.submit(2, "y");
+    cluster.executor.advance(4s);
+    EXPECT_TRUE(second->ok()) << second->text();
+    EXPECT_TRUE(needs_order ? first->code() == ErrorCode::wrong_term : first->ok()) << first->text();
+    EXPECT_EQ(cluster.machine(1).commands().size(), needs_order ? 1u : 2u);
+  }
+}
+
 TEST(Forward, ConfirmedRequestIsNotSentAgain) {
   TestCluster cluster(3);
   cluster.elect(1);
