@@ -81,6 +81,9 @@ def compare_messages(addresses: list[Any], seed: int) -> None:
                 first = clients[sender].call_all([command])
                 sent = [first + all_sent(clients[sender])] + [all_sent(each) for each in clients]
                 results.append([comparable(command, sent[0])] + [sorted(each, key=repr) for each in sent[1:]])
+                if command[0].lower() == b"reset":  # keelkv's counts have fallen once a later change is answered
+                    for word in (b"SUBSCRIBE", b"UNSUBSCRIBE"):
+                        clients[sender].call_all([[word, b"later"]])
             assert results[0] == results[1], (seed, command, results)
         for client in sides[0] + sides[1]:
             for word in (b"UNSUBSCRIBE", b"PUNSUBSCRIBE", b"SUNSUBSCRIBE"):
