@@ -90,7 +90,7 @@ bool show(const Report& report, const Machine& machine, const PeerOptions& optio
   return true;
 }
 
-enum class Which { kv, redis, etcd, reads, failover, snapshot, start, tls, aims, all };
+enum class Which { kv, redis, etcd, reads, locks, failover, snapshot, start, tls, aims, all };
 
 keel::Result<void> fail_over(const fs::path& parent, const PeerOptions& options, Report& report) {
   for (const bool ours : {true, false}) {
@@ -118,6 +118,24 @@ keel::Result<void> measure_reads(const fs::path& folder, const PeerOptions& opti
   report.rows.insert(report.rows.end(), reads.rows.begin(), reads.rows.end());
   report.ratios.insert(report.ratios.end(), ratios.begin(), ratios.end());
   report.notes.insert(report.notes.end(), reads.notes.begin(), reads.notes.end());
+  return {};
+}
+
+keel::Result<void> measure_locks(const fs::path& folder, const PeerOptions& options, Report& report) {
+  auto loads = resp_loads(options, {64});
+  for (auto& [name, load] : loads) {
+    name += ", locks";
+    load.calls = Calls::lock;
+  }
+  std::vector<Plan> plans{{keelkv_contender("keelkv", built_program("keelkv")), loads}};
+  add_plan(plans, redis_contender(RedisSync::always), "Redis's locks", loads, report);
+  if (auto ran = run_rounds(plans, options.runs, folder, report); !ran) return ran;
+  const std::string& peer = plans.back().contender.name;
+  for (std::size_t i = 0; plans.size() > 1 && i < loads.size(); ++i) {
+    add_rate_ratio(report.ratios, fmt::format("keelkv / {}, {}", peer, loads[i].name),
+                   find(report, "keelkv", loads[i].name), find(report, peer, loads[i].name),
+                   loads[i].load.pipeline == 1 ? "aim: at least 0.7" : "");
+  }
   return {};
 }
 
@@ -187,6 +205,9 @@ keel::Result<void> measure_all(Which which, const PeerOptions& options, Report& 
   }
   if (all || which == Which::reads) {
     if (auto measured = measure_reads(folder, options, report); !measured) return measured;
+  }
+  if (all || which == Which::locks) {
+    if (auto measured = measure_locks(folder, options, report); !measured) return measured;
   }
   if (has_aims || which == Which::failover) {
     if (auto failed_over = fail_over(folder, options, report); !failed_over) return failed_over;
@@ -262,6 +283,7 @@ void add_peer_benches(CLI::App& app) {
   add(app, Which::kv, "kv", "Three keelkv processes");
   add(app, Which::etcd, "etcd", "Three etcd processes under the same load");
   add(app, Which::reads, "reads", "Reads at each level, of keelkv and etcd, from the leader");
+  add(app, Which::locks, "locks", "Taking and releasing locks by script, in keelkv and in one redis-server that syncs");
   add(app, Which::redis, "redis", "One redis-server under the same load, with and without an append-only file");
   add(app, Which::failover, "failover",
       "Time without acknowledged writes after the leader is killed, for keelkv and etcd");

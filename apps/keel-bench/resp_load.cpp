@@ -17,6 +17,7 @@
 #include <utility>
 
 #include "keel-bench/interrupt.hpp"
+#include "keel-bench/resp_batches.hpp"
 #include "runtime/tls/blocking.hpp"
 
 namespace bench {
@@ -69,18 +70,8 @@ using LoadStream = keel::tls::Blocking<LoadSocket>;
 // A connection that sends `pipeline` commands at a time and counts the replies.
 class Connection {
  public:
-  explicit Connection(const Load& load) : calls_(load.calls), waiting_(0), pipeline_(load.pipeline) {
-    const std::string key = "key:" + std::string(key_digits, '0');
-    const bool writes = calls_ == Calls::write;
-    std::string command = writes ? "*3\r\n$3\r\nSET\r\n$" : "*2\r\n$3\r\nGET\r\n$";
-    command += std::to_string(key.size()) + "\r\n";
-    digits_ = command.size() + 4;
-    command += key + "\r\n";
-    if (writes) command += "$" + std::to_string(load.value) + "\r\n" + std::string(load.value, 'x') + "\r\n";
-    command_ = command.size();
-    for (std::size_t i = 0; i < pipeline_; ++i)
-      out_ += command;
-  }
+  Connection(const Load& load, const LockScripts& scripts)
+      : calls_(load.calls), batches_(load, scripts), pipeline_(load.pipeline) {}
   Connection(const Connection&) = delete;
   Connection& operator=(const Connection&) = delete;
   ~Connection() {
@@ -107,15 +98,14 @@ class Connection {
   }
 
   Result<void> send_batch(Keys& keys) {
-    for (std::size_t i = 0; i < pipeline_; ++i)
-      write_digits(out_.data() + i * command_ + digits_, keys.next());
+    const std::string_view batch = batches_.next(keys);
     sent_ = now_ns();
     waiting_ = pipeline_;
-    return stream_->write_all(std::as_bytes(std::span(out_)), {});
+    return stream_->write_all(std::as_bytes(std::span(batch)), {});
   }
 
-  // Returns the number of successful commands. Their replies are a line that begins with '+', or the length of a value and
-  // the value, which has no line ends; anything else is an error.
+  // Returns the number of successful commands. Their replies are a line that begins with '+', the number 1, or the length
+  // of a value and the value, which has no line ends; anything else is an error.
   Result<std::size_t> receive(LoadResult& result) {
     const auto n = stream_->read_some(std::as_writable_bytes(std::span(in_)).subspan(kept_), {.waits = false});
     if (!n) return n.error().code == ErrorCode::timed_out ? std::size_t{0} : n;
@@ -130,7 +120,7 @@ class Connection {
         at = next;
         continue;
       }
-      if (was_value || *at == '+') {
+      if (was_value || *at == '+' || std::string_view(at, next) == ":1\r\n") {
         ++done;
       } else {
         note_failure(result, std::string(at, next));
@@ -154,7 +144,7 @@ class Connection {
 
  private:
   Result<void> choose_level() {
-    if (calls_ == Calls::write) return {};
+    if (calls_ == Calls::write || calls_ == Calls::lock) return {};
     const std::string command = calls_ == Calls::read_local   ? "KEEL READ local\r\n"
                                 : calls_ == Calls::read_lease ? "KEEL READ lease\r\n"
                                                               : "KEEL READ linearizable\r\n";
@@ -175,11 +165,9 @@ class Connection {
   const Calls calls_;
   int fd_ = -1;
   std::optional<LoadStream> stream_;
-  std::string out_;
-  std::size_t command_ = 0;  // bytes per command
-  std::size_t digits_ = 0;   // offset of the key's digits in a command
+  Batches batches_;
   std::int64_t sent_ = 0;
-  std::size_t waiting_;
+  std::size_t waiting_ = 0;
   std::size_t pipeline_;
   std::size_t kept_ = 0;
   bool in_value_ = false;  // the next line is a value
@@ -188,7 +176,8 @@ class Connection {
 
 class Run {
  public:
-  explicit Run(const Load& load) : load_(load), keys_(load.keys, load.in_order) {}
+  explicit Run(const Load& load)
+      : load_(load), keys_(load.calls == Calls::lock ? Keys::unused() : Keys(load.keys, load.in_order)) {}
   Run(const Run&) = delete;
   Run& operator=(const Run&) = delete;
   ~Run() {
@@ -196,9 +185,11 @@ class Run {
   }
 
   Result<void> connect(int port, const keel::tls::Context* tls) {
+    const auto scripts = load_.calls == Calls::lock ? load_lock_scripts(port, tls) : LockScripts();
+    if (!scripts) return std::unexpected(scripts.error());
     epoll_ = epoll_create1(EPOLL_CLOEXEC);
     for (std::size_t i = 0; i < load_.clients; ++i) {
-      Connection& connection = connections_.emplace_back(load_);
+      Connection& connection = connections_.emplace_back(load_, *scripts);
       if (auto connected = connection.connect(port, tls); !connected) return connected;
       epoll_event event{.events = EPOLLIN, .data = {.ptr = &connection}};
       if (epoll_ctl(epoll_, EPOLL_CTL_ADD, connection.fd(), &event) != 0) return system_error("epoll");
@@ -261,6 +252,12 @@ class Run {
 };
 
 }  // namespace
+
+Keys Keys::unused() {
+  Keys keys(1'000'000'000'000, true);
+  keys.last_ = static_cast<std::uint64_t>(now_ns() / 1000);
+  return keys;
+}
 
 Result<LoadResult> run_resp_load(int port, const Load& load, const Edge& begin, const Edge& end, const Over& over,
                                  const keel::tls::Context* tls) {

@@ -11,8 +11,9 @@
 
 namespace bench {
 
-// What the clients do. For etcd `local` is a serializable read, and there are no leases.
-enum class Calls : std::uint8_t { write, read_linearizable, read_lease, read_local };
+// What the clients do. For etcd `local` is a serializable read, and there are no leases or locks. With `lock`, a client
+// takes a lock of its own by one script and releases it by another, which counts as two commands.
+enum class Calls : std::uint8_t { write, read_linearizable, read_lease, read_local, lock };
 
 // A load on random keys, the same for all servers.
 struct Load {
@@ -44,6 +45,8 @@ struct LoadResult {
 class Keys {
  public:
   explicit Keys(std::size_t count, bool in_order = false) : count_(count), in_order_(in_order) {}
+  // Keys that no earlier load has used, at less than one key per microsecond. A load leaves some locks taken.
+  [[nodiscard]] static Keys unused();
   std::uint64_t next() {
     if (in_order_) return last_++ % count_;
     state_ ^= state_ << 13;
@@ -62,8 +65,8 @@ constexpr std::size_t key_digits = 12;
 // Writes a key number to `at` with `key_digits` digits. A key is "key:" followed by these digits.
 void write_digits(char* at, std::uint64_t number);
 
-// Sends SET or GET commands to a server on 127.0.0.1 that speaks the Redis protocol. Uses one thread with epoll, because it
-// shares the cores with the servers. Errors: `io` if a connection fails, `timed_out` after 10 s without a reply.
+// Sends commands to a server on 127.0.0.1 that speaks the Redis protocol. Uses one thread with epoll, because it shares
+// the cores with the servers. Errors: `io` if a connection fails, `timed_out` after 10 s without a reply.
 [[nodiscard]] keel::Result<LoadResult> run_resp_load(int port, const Load& load, const Edge& begin, const Edge& end,
                                                      const Over& over = {}, const keel::tls::Context* tls = nullptr);
 

@@ -105,6 +105,16 @@ TEST_F(KeelBench, MeasuresKeelkvAndWritesTableJsonAndPicture) {
   EXPECT_TRUE(std::filesystem::is_empty(data()));
 }
 
+TEST_F(KeelBench, TakesAndReleasesLocks) {
+  ChildProcess bench(command("locks"));
+  EXPECT_EQ(bench.wait(soon()), std::optional(0)) << bench.err().text();
+  const std::string table = all_of(bench.out());
+  EXPECT_THAT(table, ContainsRegex("keelkv +64 clients, locks +[1-9]"));
+  EXPECT_THAT(table, ContainsRegex("keelkv +64 clients, -P 16, locks +[1-9]"));
+  EXPECT_THAT(table, Not(HasSubstr(":0"))) << "a lock was not taken, or not released";
+  EXPECT_TRUE(std::filesystem::is_empty(data()));
+}
+
 TEST_F(KeelBench, MeasuresSnapshotsOfKeelkv) {
   ChildProcess bench({KEEL_APP_KEEL_BENCH, "snapshot", "--runs", "1", "--seconds", "0.2", "--size", "2", "--commands",
                       "2000", "--folder", data().string()});
