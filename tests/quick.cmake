@@ -43,12 +43,6 @@ else()
        "process/(host|store)_power_" "${unit}(rocksdb|sqlite)/[a-z]+_crash_"
        # A flipped bit at every byte; the fuzzers and the random runs damage files too.
        "sim/damage_")
-  # CI runs half of the rest, by turns. The variable counts when the tree is configured.
-  if("$ENV{KEEL_ASAN_TURN}" STREQUAL "0")
-    list(APPEND left_out_sources "${unit}(backup|jobs|keelkv|lmdb|node|ranges|recipes|rocksdb|sqlite|timers|typed|wire)/" "sim/" "fuzz/[l-z]")
-  elseif("$ENV{KEEL_ASAN_TURN}" STREQUAL "1")
-    list(APPEND left_out_sources "${unit}(access|asio|background|client|follow|guarantees|history|multi|net|replica|shared|storage)/" "process/" "fuzz/[a-k]")
-  endif()
   set(left_out_tests
       # They repeat a few lines up to a limit or for a long time.
       "GlobSteps.*" "TransactionWork.GoesBy*" "*.ExpiredCommandsLeakNothing" "*.WhatItPromisesToHoldFits" "*.Benchmark*"
