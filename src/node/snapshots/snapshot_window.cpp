@@ -53,6 +53,7 @@ void SnapshotWindow::receive(std::uint64_t offset, ByteView bytes, Instant now) 
   const bool is_too_early = first.is_repeated && round_trip < shortest_round_trip_.value_or(Duration());
   if (first.state == State::requested && bytes.size() <= first.size && !is_too_early) {
     adapt(round_trip, bytes.size());
+    safe_piece_ = now - timeout_from_ < limits_.timeout / 4 ? 2 * bytes.size() : 0;
     repeat_before(first.number);
   }
   for (; at != pieces_.end() && !bytes.empty(); ++at) {
@@ -86,6 +87,7 @@ void SnapshotWindow::change_sender() {
   repeat_before(last_number_ + 1);
   window_ = first_window;
   window_before_break_ = 0;
+  has_queued_ = false;
   shortest_round_trip_.reset();
   silent_since_.reset();
 }
@@ -94,8 +96,11 @@ std::optional<Instant> SnapshotWindow::next_deadline() const {
   return in_flight_ == 0 ? std::nullopt : std::optional(timeout_from_ + limits_.timeout);
 }
 
+// If the sender's disk takes its time for each request, small pieces queue as long as large ones, and carry less.
 std::uint32_t SnapshotWindow::piece_bytes() const {
-  return static_cast<std::uint32_t>(std::clamp<std::uint64_t>(window_ / pieces_per_window, least_piece, most_piece));
+  const std::uint64_t bytes =
+      std::max(window_ / pieces_per_window, has_queued_ ? std::min(safe_piece_, window_ / 2) : 0);
+  return static_cast<std::uint32_t>(std::clamp<std::uint64_t>(bytes, least_piece, most_piece));
 }
 
 // False at the end of the snapshot, and while the buffer is full.
@@ -132,6 +137,7 @@ void SnapshotWindow::repeat_before(std::uint64_t number) {
 // The connection is broken, or so slow that a piece takes longer than the timeout.
 void SnapshotWindow::time_out() {
   repeat_before(last_number_ + 1);
+  safe_piece_ = 0;
   if (window_before_break_ == 0) window_before_break_ = window_;
   window_ = std::max<std::uint64_t>(std::min(window_, first_window) / 2, least_piece);
 }
@@ -140,6 +146,7 @@ void SnapshotWindow::adapt(Duration round_trip, std::uint64_t bytes) {
   const bool is_first = !shortest_round_trip_;
   shortest_round_trip_ = std::min(round_trip, shortest_round_trip_.value_or(round_trip));
   const Duration queued = round_trip - *shortest_round_trip_;
+  has_queued_ = has_queued_ || queued >= limits_.timeout / 4;
   const std::uint64_t before_break = std::exchange(window_before_break_, 0);
   if (queued < limits_.timeout / 4) {
     window_ = std::min(std::max(window_ + bytes, is_first ? 0 : before_break / 2), limits_.buffered_bytes);

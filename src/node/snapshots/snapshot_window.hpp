@@ -79,6 +79,8 @@ class SnapshotWindow {
   std::size_t front_taken_ = 0;  // bytes of the first piece that `take_bytes` has returned
   std::uint64_t window_;
   std::uint64_t window_before_break_ = 0;  // 0: the sender answers
+  std::uint64_t safe_piece_ = 0;           // takes at most half a timeout, judging by the last answer; 0: not known
+  bool has_queued_ = false;
   std::uint64_t in_flight_ = 0;
   std::uint64_t last_number_ = 0;
   std::optional<Duration> shortest_round_trip_;

@@ -87,6 +87,20 @@ TEST_F(SnapshotWindowTest, DoesNotFloodASlowLink) {
   EXPECT_LT(sent_bytes(), 1'100'000u);
 }
 
+TEST_F(SnapshotWindowTest, AsksASlowDiskForLargePieces) {
+  for (const Duration each_read : {40ms, 70ms, 150ms, 220ms}) {
+    const Duration began = elapsed();
+    Duration busy_until{};
+    const Duration end = transfer(20'000'000, [&](const std::vector<Request>& requests) {
+      for (const Request& request : requests) {
+        busy_until = std::max(busy_until, elapsed()) + each_read;
+        answer(request, busy_until - elapsed() + 1ms);
+      }
+    });
+    EXPECT_LT((end - began) / each_read, 80) << "reads of " << each_read / 1ms << " ms";
+  }
+}
+
 // Version 0.2 with a limit on bytes per second: it keeps only the last request, and sends at most an eighth of the limit.
 TEST_F(SnapshotWindowTest, UsesTheWholeLimitOfASenderThatKeepsOneRequest) {
   constexpr std::uint32_t bytes_per_second = 1'000'000;
