@@ -42,6 +42,7 @@ void LogTrimmer::run() {
     ++restores_;
     return;
   }
+  resume_compaction();
   drop_unused_snapshots();
   if (!has_base()) return;
   if (!earlier_) earlier_ = current_base();
@@ -116,10 +117,17 @@ void LogTrimmer::flushed(const LogBase& base, bool is_round, const Result<Index>
 void LogTrimmer::compact(const LogBase& wanted) {
   const std::vector<SnapshotInfo>& stored = snapshot_set.stored();
   const bool is_held = !stored.empty() && stored.front().base.position.index < wanted.position.index;
-  held_back_ = is_held ? std::optional(wanted) : std::nullopt;
   const LogBase& base = is_held ? stored.front().base : wanted;
+  held_back_ = is_held ? std::optional(HeldBack{wanted, base.position.index}) : std::nullopt;
   if (base.position.index <= raft.log().base().index || base.position.index > state.reported()) return;
   raft.compact(is_short_of_space_ ? base : retention.limit(base, need_of_receivers(base.position.index)));
+}
+
+// Whoever has dropped the snapshot: a host that the log has filled applies nothing more, and so begins no further round.
+void LogTrimmer::resume_compaction() {
+  if (!held_back_) return;
+  const std::vector<SnapshotInfo>& stored = snapshot_set.stored();
+  if (stored.empty() || stored.front().base.position.index != held_back_->by) compact(LogBase(held_back_->wanted));
 }
 
 // A long transfer leaves its receiver more than one round behind.
@@ -181,8 +189,7 @@ void LogTrimmer::drop_unused_snapshots() {
     unread_snapshots_ = is_needed_by_peer() ? std::min(unread_snapshots_ + 1, most_unread_doublings) : 0;
     next_snapshot_ = node.now() + timeouts_after_use * ((1 << unread_snapshots_) - 1) * raft.options().election_timeout;
     snapshot_set.drop(oldest);
-    // A host that the log has filled applies nothing more, and so begins no further round.
-    if (const auto wanted = std::exchange(held_back_, std::nullopt)) compact(*wanted);
+    resume_compaction();
   }
 }
 

@@ -60,6 +60,11 @@ class LogTrimmer : private LogTrimmerNeeds {
   [[nodiscard]] bool has_expired(Index snapshot) const;
 
  private:
+  struct HeldBack {
+    LogBase wanted;  // what the last round would have compacted without a snapshot
+    Index by;        // that snapshot
+  };
+
   [[nodiscard]] bool has_base() const;
   [[nodiscard]] LogBase current_base() const;
   [[nodiscard]] bool wants_flush() const { return is_round_due_ || snapshot_set.newest() > durable_; }
@@ -67,6 +72,7 @@ class LogTrimmer : private LogTrimmerNeeds {
   void warn_of_late_flush();
   void flushed(const LogBase& base, bool is_round, const Result<Index>& durable);
   void compact(const LogBase& wanted);
+  void resume_compaction();
   [[nodiscard]] Retention::Need need_of_receivers(Index wanted);
   [[nodiscard]] Instant expiry_of(Index snapshot) const;
   [[nodiscard]] bool holds_too_much(const SnapshotInfo& snapshot) const;
@@ -78,8 +84,8 @@ class LogTrimmer : private LogTrimmerNeeds {
   std::uint64_t restores_ = 0;      // a flush that began before a restore proves nothing
   Index newest_;                    // the newest snapshot at the last look
   Instant newest_since_{};
-  Index caught_up_after_;             // every peer that has received this snapshot or an older one has caught up
-  std::optional<LogBase> held_back_;  // what the last round would have compacted without a snapshot
+  Index caught_up_after_;  // every peer that has received this snapshot or an older one has caught up
+  std::optional<HeldBack> held_back_;
   NodeId asker_;
   Instant asked_until_{};
   Instant next_flush_{};     // the earliest retry after a failure

@@ -106,6 +106,25 @@ TEST_P(RangesUnderLoad, LeaderKeepsItsLogWhileTheTargetStoresTheSnapshot) {
   EXPECT_LE(leader->raft()->log().base().index, snapshot);
 }
 
+// Nothing is written after the target has died, so no further round of trimming begins.
+TEST_P(RangesUnderLoad, LogIsTrimmedWhenTheSnapshotThatHeldItGoes) {
+  found_range(4);
+  fill_range(1, 1, "a", 12);
+  outlast_log(1, 1, "b");
+  disk(4).slow_down(900ms);
+  begin_move(1, {3, 4});
+  const auto leader = replica(leader_of(1), 1);
+  ASSERT_TRUE(poll_until([&] { return !leader->node()->snapshots().empty(); }));
+  const Index snapshot = leader->node()->snapshots().front().base.position.index;
+  fill_range(1, 1, "a", 12);
+  fill_range(1, 1, "a", 12);
+  run_for(5s);
+  ASSERT_EQ(leader->raft()->log().base().index, snapshot);
+  kill(4);
+  ASSERT_TRUE(poll_until([&] { return leader->node()->snapshots().empty(); }, 5min));
+  EXPECT_GT(leader->raft()->log().base().index, snapshot);
+}
+
 // The range is written faster than host 4 receives its snapshot.
 TEST_P(RangesUnderLoad, SlowReceiverDoesNotFillTheDiskOfItsSender) {
   found_range(4);
