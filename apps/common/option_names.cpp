@@ -26,7 +26,10 @@ std::string with_keelkv_flags(std::string message) {
                                          {"TlsMode::off", "--tls-mode off"},
                                          {"TlsMode::optional", "--tls-mode optional"},
                                          {"TlsOptions::directory", "--tls-dir"},
-                                         {"WriteAheadLogOptions::max_log_bytes", "--max-log-bytes"}});
+                                         {"WriteAheadLogOptions::max_log_bytes", "--max-log-bytes"},
+                                         {"wrap the machine in a keel::ThreadedMachine, or set machine_thread in C "
+                                          "(docs/guide/background-work.md)",
+                                          "use smaller commands or scripts, or raise --election-timeout"}});
 }
 
 std::string with_keelctl_flags(std::string message) {

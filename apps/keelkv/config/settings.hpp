@@ -18,6 +18,7 @@
 #include "keel/transport/tls_options.hpp"
 #include "keelkv/config/addresses.hpp"
 #include "keelkv/namespace.hpp"
+#include "keelkv/resp/command_bytes.hpp"
 
 namespace keelkv {
 
@@ -78,6 +79,7 @@ struct KvSettings {
   std::optional<std::uint64_t> maxmemory;  // for the data; none: chosen by max_memory(). 0: no limit
   std::uint64_t max_bulk = 64u << 20;
   std::uint64_t max_request = 128u << 20;
+  std::uint64_t max_script_steps = ScriptTerms().max_steps;
   std::uint64_t max_client_output = 64u << 20;
   std::uint64_t max_client_memory = 1u << 30;
   LogLevels log_level = *LogLevels::parse("warn,audit=info");

@@ -36,10 +36,12 @@ struct WatchedKey {
 };
 
 // What the scripts of an entry may do. The node that submits the entry decides that, because only it knows the user,
-// and all replicas follow it. The default limits are also the highest that this version accepts.
+// and all replicas follow it.
 struct ScriptTerms {
-  std::uint64_t max_steps = 1u << 24;  // for all commands of the entry together
-  std::uint64_t max_heap_bytes = 64u << 20;
+  static constexpr std::uint64_t most_steps = 1'000'000'000;
+
+  std::uint64_t max_steps = 8'000'000;       // for all commands of the entry together; at most `most_steps`
+  std::uint64_t max_heap_bytes = 64u << 20;  // at most this default
   std::string_view user = {};
   std::string_view rules = {};  // as AclRules::text writes them; empty: the user may do everything
 };

@@ -130,7 +130,7 @@ constexpr Function base_functions[] = {
     {"rawset", base_rawset, Function::all},
     {"select", nullptr, Function::all << 1},
     {"setmetatable"},
-    {"tonumber", nullptr, 0, 4},
+    {"tonumber", nullptr, 0, 12},
     {"tostring", base_tostring, Function::all},
     {"type", nullptr, Function::all},
     {"unpack", base_unpack},

@@ -43,7 +43,7 @@ void push_aggregate(lua_State* lua, char type, int count, std::string_view& repl
 
 // Removes the reply from `replies`. No command that a script can call gives a verbatim string.
 void push_first_reply(lua_State* lua, std::string_view& replies) {
-  charge(2);
+  charge(6);  // also pays for finding and formatting the element
   const char type = replies.front();
   const std::string_view line = replies.substr(1, replies.find('\r') - 1);
   replies.remove_prefix(line.size() + 3);

@@ -24,7 +24,8 @@ std::string limit_error(ScriptLimit limit, const ScriptTerms& terms) {
     return fmt::format("ERR the script was stopped and has changed nothing: {}", why);
   };
   switch (limit) {
-    case ScriptLimit::steps: return stopped(fmt::format("it takes more than {} steps", terms.max_steps));
+    case ScriptLimit::steps:
+      return stopped(fmt::format("it takes more than {} steps (max-script-steps)", terms.max_steps));
     case ScriptLimit::memory:
       return stopped(fmt::format("it needs more than {} bytes of memory", terms.max_heap_bytes));
     case ScriptLimit::reply:

@@ -200,6 +200,18 @@ TEST_F(ScriptUsers, AQueuedScriptGetsTheRulesThatHoldAtExec) {
   EXPECT_EQ(machine_.store().keys().size(), 0u);
 }
 
+TEST_F(ScriptUsers, HaveTheStepsThatTheirNodeAllows) {
+  start();
+  ASSERT_EQ(plain()("ACL SETUSER app on nopass ~* +@all -@admin"), "+OK\r\n");
+  auto app = plain();
+  ASSERT_EQ(app("AUTH app x"), "+OK\r\n");
+  const std::string count = "EVAL \"for i = 1, 20000 do end return 1\" 0";
+  EXPECT_EQ(app(count), ":1\r\n");
+  ASSERT_EQ(plain()("CONFIG SET max-script-steps 10000"), "+OK\r\n");
+  EXPECT_THAT(app(count), HasSubstr("more than 10000 steps (max-script-steps)"));
+  EXPECT_THAT(plain()(count), HasSubstr("more than 10000 steps (max-script-steps)"));
+}
+
 TEST_F(ScriptUsers, ReadingAndWritingDoNotIncludeScripts) {
   start();
   ASSERT_EQ(plain()("ACL SETUSER app on nopass ~* +@read +@write +@keyspace"), "+OK\r\n");

@@ -83,7 +83,7 @@ TEST_F(ScriptSandbox, IsTheSameInEveryProcessAndRelease) {
     terms_.max_steps = steps;
     return run_on(machine_, {"evalsha", name, "0"}).starts_with(script_stopped);
   };
-  EXPECT_EQ(*std::ranges::partition_point(std::views::iota(0u, 100'000u), is_too_few), 18836u);
+  EXPECT_EQ(*std::ranges::partition_point(std::views::iota(0u, 100'000u), is_too_few), 19080u);
 }
 
 using ScriptLimits = ScriptTest;
@@ -140,7 +140,7 @@ TEST_F(ScriptLimits, CountTheWorkInsideInstructionsAndFunctions) {
            "redis.call('exists', s)",
        }) {
     EXPECT_EQ(eval(script(fmt::format("do {} end", body))),
-              fmt::format("{}it takes more than 1000000 steps", script_stopped))
+              fmt::format("{}it takes more than 1000000 steps (max-script-steps)", script_stopped))
         << body;
   }
 }
