@@ -111,7 +111,11 @@ struct CommandSpec {
   [[nodiscard]] bool is_plain() const { return std::holds_alternative<PlainHandler>(handler); }
   // UNWATCH has no effect in a transaction, because EXEC unwatches anyway.
   [[nodiscard]] bool is_unwatch() const { return handler == CommandHandler(TransactionStep::unwatch); }
-  [[nodiscard]] bool fits_transaction() const { return is_write() || is_read() || is_plain() || is_unwatch(); }
+  // In a transaction or script, TIME is answered from the log.
+  [[nodiscard]] bool is_time() const { return name == "time"; }
+  [[nodiscard]] bool fits_transaction() const {
+    return is_write() || is_read() || is_plain() || is_unwatch() || is_time();
+  }
 };
 
 // The row of a command that came with version 2 of the state machine.

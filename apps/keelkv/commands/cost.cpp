@@ -144,6 +144,11 @@ std::uint64_t steps_of(const CommandSpec& command, Args args, const KvStore& sto
   }
 }
 
+std::uint64_t steps_to_record(const CommandSpec& command, const KvStore& store) {
+  constexpr std::uint64_t for_a_change = 40;
+  return for_a_change * (command.name.starts_with("flush") ? store.keys().size() : 1);
+}
+
 AdmissionCost admission_cost_of(const CommandSpec& command, Args args, const KvStore& store) {
   // The minimum for commands that read whole values: writes in flight may put a large value in a key that is still
   // empty.

@@ -8,11 +8,8 @@
 
 #include "keelkv/commands/command_table.hpp"
 #include "keelkv/commands/cost.hpp"
-#include "keelkv/data/fields.hpp"
 #include "keelkv/data/kv_store.hpp"
-#include "keelkv/data/row_reader.hpp"
-#include "keelkv/data/snapshot_format.hpp"
-#include "keelkv/data/snapshot_loader.hpp"
+#include "keelkv/data/undo_log.hpp"
 #include "keelkv/resp/command_bytes.hpp"
 #include "keelkv/resp/resp_writer.hpp"
 #include "runtime/machine/stack.hpp"
@@ -25,7 +22,6 @@ namespace {
 // refuse the same transactions.
 constexpr std::uint64_t max_transaction_steps = 1u << 24;
 constexpr std::string_view too_much_work = "ERR not executed: the transaction takes too much work; split it";
-constexpr std::string_view script_was_stopped = "ERR not executed: a script before it in the transaction was stopped";
 constexpr std::string_view transaction_too_much_work =
     "EXECABORT Transaction discarded because of: its commands would take too much work together; split it";
 constexpr std::string_view transaction_out_of_memory =
@@ -195,28 +191,64 @@ void KvMachine::run(const Command& command, const DecodedEntry& entry, RespWrite
                         .terms = terms,
                         .max_memory = entry.max_memory(),
                         .version = command.version,
-                        .log = command.context != nullptr && script_log_ ? &script_log_ : nullptr};
-  if (is_transaction) return run_transaction(entry, context, reply);
-  std::get<ScriptHandler>(specs_[0]->handler)(context, entry.command(0), reply);
+                        .log = command.context != nullptr && script_log_ ? &script_log_ : nullptr,
+                        .is_transaction = is_transaction};
+  if (is_transaction && !begin_transaction(entry, reply)) return;
+  std::ranges::any_of(specs_, &CommandSpec::is_script) ? run_scripts(entry, context, reply)
+                                                       : run_transaction(entry, context, reply);
+}
+
+// A limit undoes a whole transaction, because libraries that send many scripts in one ignore their single errors.
+void KvMachine::run_scripts(const DecodedEntry& entry, ScriptContext& context, RespWriter& reply) {
+  UndoLog changes(store_);
+  context.is_transaction ? run_transaction_with_scripts(entry, context, reply)
+                         : std::get<ScriptHandler>(specs_[0]->handler)(context, entry.command(0), reply);
+  if (context.limit_error.empty()) return;
+  changes.undo();
+  reply.start_over();
+  if (!context.is_transaction) return reply.error(context.limit_error);
+  const std::string_view why = context.limit_error;
+  reply.error(
+      fmt::format("EXECABORT Transaction discarded because of: {}", why.substr(why.starts_with("ERR ") ? 4 : 0)));
+}
+
+// False if the transaction is not executed, and has its reply.
+bool KvMachine::begin_transaction(const DecodedEntry& entry, RespWriter& reply) {
+  for (const WatchedKey& watched : entry.watched()) {
+    if (store_.changed_since(watched.key, watched.unchanged_since)) return reply.null_array(), false;
+  }
+  const auto wrong = store_.uses_rules_of_0_1() ? "" : transaction_limit_error(entry);
+  wrong.empty() ? reply.array(specs_.size()) : reply.error(wrong);
+  return wrong.empty();
 }
 
 void KvMachine::run_transaction(const DecodedEntry& entry, ScriptContext& context, RespWriter& reply) {
-  for (const WatchedKey& watched : entry.watched()) {
-    if (store_.changed_since(watched.key, watched.unchanged_since)) return reply.null_array();
-  }
-  const bool is_limited = !store_.uses_rules_of_0_1();
-  if (const auto wrong = is_limited ? transaction_limit_error(entry) : ""; !wrong.empty()) return reply.error(wrong);
-  reply.array(specs_.size());
   KvView view(store_, store_.now(), applied_.value(), GlobSteps::for_transaction());
   for (std::size_t i = 0; i < specs_.size(); ++i) {
     // The transaction can still exceed the limit here, if its earlier commands have enlarged the values that later ones
     // read.
-    if (context.has_reached_limit || (is_limited && context.steps > max_transaction_steps)) {
-      reply.error(context.has_reached_limit ? script_was_stopped : too_much_work);
+    if (!store_.uses_rules_of_0_1() && context.steps > max_transaction_steps) {
+      reply.error(too_much_work);
       continue;
     }
     context.steps += steps_of(*specs_[i], entry.command(i), store_);
     run_in_transaction(*specs_[i], entry.command(i), context, view, reply);
+  }
+}
+
+void KvMachine::run_transaction_with_scripts(const DecodedEntry& entry, ScriptContext& context, RespWriter& reply) {
+  KvView view(store_, store_.now(), applied_.value(), GlobSteps::for_transaction());
+  for (std::size_t i = 0; i < specs_.size() && context.limit_error.empty(); ++i) {
+    const CommandSpec& spec = *specs_[i];
+    const bool is_plain_write = spec.is_write() && !spec.is_script();
+    context.steps += steps_of(spec, entry.command(i), store_) + (is_plain_write ? steps_to_record(spec, store_) : 0);
+    if (context.steps > context.max_entry_steps()) {
+      context.limit_error = entry_steps_error(context);
+    } else if (is_plain_write && !make_room(spec, entry.command(i), context.max_memory)) {
+      context.limit_error = errors::out_of_memory;
+    } else {
+      run_in_transaction(spec, entry.command(i), context, view, reply);
+    }
   }
 }
 
@@ -243,177 +275,22 @@ void KvMachine::run_in_transaction(const CommandSpec& spec, Args args, ScriptCon
   if (spec.is_write()) return write(spec, args, context.max_memory, reply);
   if (reply.overflowed()) return;
   if (spec.is_unwatch()) return reply.ok();
+  if (spec.is_time()) return reply_time(store_.now(), reply);
   if (const auto* plain = std::get_if<PlainHandler>(&spec.handler)) return (*plain)(args, reply);
   std::get<ReadHandler>(spec.handler)(view, args, reply);
 }
 
 // Expired keys are removed first to free memory. The command's own keys may be among them, so the check is repeated.
-void KvMachine::write(const CommandSpec& spec, Args args, std::uint64_t max_memory, RespWriter& reply) {
+bool KvMachine::make_room(const CommandSpec& spec, Args args, std::uint64_t max_memory) {
   while (!fits_memory(growth_of(spec, args, store_), store_, max_memory)) {
-    if (!store_.remove_more_expired()) return reply.error(errors::out_of_memory);
-  }
-  std::get<WriteHandler>(spec.handler)(store_, args, reply);
-}
-
-// Snapshots of KvMachine.
-
-namespace {
-
-constexpr std::size_t piece_bytes = 1u << 18;   // read at once
-constexpr std::size_t loaded_bytes = 1u << 14;  // loaded between two checks of the clock
-
-class KvSnapshot final : public SnapshotSource {
- public:
-  KvSnapshot(const KvStore& store, std::string begin, Executor* executor)
-      : executor_(executor),
-        keys_(read_keys(store.keys(), cleared_->keys)),
-        count_(store.keys().size()),
-        ready_(std::move(begin)) {}
-  ~KvSnapshot() override {
-    keys_.reset();
-    if (executor_ != nullptr && !cleared_->keys.empty()) free_in_steps(std::move(cleared_), *executor_);
-  }
-
-  void read(std::size_t max_bytes, Completion<std::vector<std::byte>> done) override {
-    while (keys_ != nullptr && ready_.size() - given_ < max_bytes)
-      write_more();
-    const auto bytes =
-        std::as_bytes(std::span(ready_)).subspan(given_).first(std::min(max_bytes, ready_.size() - given_));
-    std::vector<std::byte> piece(bytes.begin(), bytes.end());
-    given_ += piece.size();
-    if (2 * given_ > ready_.size()) {
-      ready_.erase(0, given_);
-      given_ = 0;
-    }
-    done(std::move(piece));
-  }
-
- private:
-  void write_more() {
-    if (keys_->next(ready_)) return;
-    keys_.reset();
-    const snapshot_format::Record record(ready_);
-    append_number(ready_, static_cast<std::uint64_t>(snapshot_format::Kind::end));
-    append_number(ready_, count_);
-  }
-
-  Executor* executor_;  // may be null
-  std::unique_ptr<ClearedKeys> cleared_ =
-      std::make_unique<ClearedKeys>();  // the store's keys, if it was cleared meanwhile
-  std::unique_ptr<RowReader> keys_;     // null after the last key
-  std::uint64_t count_;
-  std::string ready_;
-  std::size_t given_ = 0;  // bytes at the front of `ready_` that were returned
-};
-
-}  // namespace
-
-Result<std::unique_ptr<SnapshotSource>> KvMachine::snapshot() {
-  std::string begin;
-  {
-    const snapshot_format::Record record(begin);
-    begin += snapshot_format::head;
-    append_number(begin, snapshot_format::version);
-  }
-  {
-    const snapshot_format::Record record(begin);
-    store_.append_history(begin);
-  }
-  store_.subscribers().append_records(begin);
-  store_.scripts().append_records(begin);
-  return std::make_unique<KvSnapshot>(store_, std::move(begin), executor_);
-}
-
-struct KvMachine::Restore {
-  std::unique_ptr<SnapshotSource> source;
-  Index index;
-  Completion<void> done;
-  SnapshotLoader loader;
-  Result<std::vector<std::byte>> piece;
-  std::size_t used = 0;       // bytes of `piece` that are loaded
-  bool is_asking = false;     // the source's `read` has not returned
-  bool was_answered = false;  // the source completed before its `read` returned
-};
-
-KvMachine::KvMachine() = default;
-KvMachine::~KvMachine() = default;
-
-void KvMachine::restore(std::unique_ptr<SnapshotSource> source, Index index, Completion<void> done) {
-  is_whole_ = false;
-  store_.clear();
-  store_.scripts().clear();
-  store_.subscribers().clear();
-  free_cleared_keys();
-  applied_ = Index();
-  restore_ = std::make_unique<Restore>(Restore{.source = std::move(source),
-                                               .index = index,
-                                               .done = std::move(done),
-                                               .loader = SnapshotLoader(store_),
-                                               .piece = {}});
-  read_pieces();
-}
-
-void KvMachine::continue_restore() {
-  if (load_piece()) read_pieces();
-}
-
-// Many sources answer before `read` returns. Then the next piece is read here and not in the completion, which would
-// need more stack for each piece.
-void KvMachine::read_pieces() {
-  do {
-    restore_->is_asking = true;
-    restore_->was_answered = false;
-    restore_->source->read(piece_bytes, [this](Result<std::vector<std::byte>> piece) {
-      restore_->piece = std::move(piece);
-      restore_->used = 0;
-      if (executor_ != nullptr) return executor_->post([this] { continue_restore(); });
-      restore_->was_answered = restore_->is_asking;
-      if (!restore_->is_asking) continue_restore();
-    });
-    restore_->is_asking = false;
-  } while (restore_->was_answered && load_piece());
-}
-
-// True if the next piece is needed. False at the end, or if the rest of the piece is loaded in another task.
-bool KvMachine::load_piece() {
-  Restore& restore = *restore_;
-  if (!restore.piece || restore.piece->empty()) {
-    end_restore(restore.piece ? finish_restore() : std::unexpected(std::move(restore.piece).error()));
-    return false;
-  }
-  const Instant break_at = executor_ == nullptr ? Instant::max() : executor_->now() + longest_turn;
-  while (restore.used < restore.piece->size()) {
-    if (executor_ != nullptr && executor_->now() >= break_at) {
-      executor_->post([this] { continue_restore(); });
-      return false;
-    }
-    const std::size_t size = std::min(loaded_bytes, restore.piece->size() - restore.used);
-    if (auto loaded = restore.loader.take(std::span(*restore.piece).subspan(restore.used, size)); !loaded) {
-      end_restore(std::move(loaded));
-      return false;
-    }
-    restore.used += size;
+    if (!store_.remove_more_expired()) return false;
   }
   return true;
 }
 
-Result<void> KvMachine::finish_restore() {
-  if (auto complete = restore_->loader.end(); !complete) return complete;
-  if (store_.index() > restore_->index) {
-    return fail(ErrorCode::corrupt, fmt::format("the snapshot contains the state at entry {}, not at {}",
-                                                store_.index().value(), restore_->index.value()));
-  }
-  applied_ = restore_->index;
-  is_whole_ = true;
-  if (observer_ != nullptr) observer_->state_replaced();
-  return {};
-}
-
-// The completion may call `apply` or `restore` immediately.
-void KvMachine::end_restore(Result<void> result) {
-  const std::unique_ptr<Restore> ended = std::exchange(restore_, nullptr);
-  ended->source.reset();
-  ended->done(std::move(result));
+void KvMachine::write(const CommandSpec& spec, Args args, std::uint64_t max_memory, RespWriter& reply) {
+  if (!make_room(spec, args, max_memory)) return reply.error(errors::out_of_memory);
+  std::get<WriteHandler>(spec.handler)(store_, args, reply);
 }
 
 }  // namespace keelkv

@@ -88,9 +88,13 @@ class KvMachine final : public StateMachine {
   [[nodiscard]] std::unexpected<Error> out_of_memory(Index index, std::string_view why) const;
   Result<void> resolve(Index index, const DecodedEntry& entry);
   void run(const Command& command, const DecodedEntry& entry, RespWriter& reply);
+  void run_scripts(const DecodedEntry& entry, ScriptContext& context, RespWriter& reply);
+  [[nodiscard]] bool begin_transaction(const DecodedEntry& entry, RespWriter& reply);
   void run_transaction(const DecodedEntry& entry, ScriptContext& context, RespWriter& reply);
+  void run_transaction_with_scripts(const DecodedEntry& entry, ScriptContext& context, RespWriter& reply);
   [[nodiscard]] std::string_view transaction_limit_error(const DecodedEntry& entry);
   void run_in_transaction(const CommandSpec& spec, Args args, ScriptContext& context, KvView& view, RespWriter& reply);
+  [[nodiscard]] bool make_room(const CommandSpec& spec, Args args, std::uint64_t max_memory);
   void write(const CommandSpec& spec, Args args, std::uint64_t max_memory, RespWriter& reply);
 
   void empty_outbox(const void* context);

@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <string>
 #include <string_view>
 
 #include "keelkv/resp/command_bytes.hpp"
@@ -25,9 +26,17 @@ struct ScriptContext {
   std::uint64_t max_memory = 0;    // the limit for the state; 0: none
   std::uint32_t version = 1;       // Command::version
   const ScriptLog* log = nullptr;  // null where no client waits, so that a line appears once and is not replayed
-  std::uint64_t steps = 0;         // taken by the entry so far; the handler adds its own
-  bool has_reached_limit = false;  // set by the handler; the rest of a transaction must not run then
+  bool is_transaction = false;
+  std::uint64_t steps = 0;  // taken by the entry so far; the handler adds its own
+  // The error of a limit that was reached. The handler sets it instead of a reply, and the whole entry is then undone.
+  std::string limit_error = {};
+
+  // For all commands of the entry together.
+  [[nodiscard]] std::uint64_t max_entry_steps() const { return 2 * terms.max_steps; }
 };
+
+// The `limit_error` of a transaction that has used up `max_entry_steps`.
+[[nodiscard]] std::string entry_steps_error(const ScriptContext& context);
 
 // The version of the state machine that scripts need. It adds nothing else, so a build without Lua has the one before.
 inline constexpr std::uint32_t first_version_with_scripts = 3;

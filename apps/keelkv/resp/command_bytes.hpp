@@ -40,7 +40,7 @@ struct WatchedKey {
 struct ScriptTerms {
   static constexpr std::uint64_t most_steps = 1'000'000'000;
 
-  std::uint64_t max_steps = 8'000'000;       // for all commands of the entry together; at most `most_steps`
+  std::uint64_t max_steps = 8'000'000;       // for each script; at most `most_steps`
   std::uint64_t max_heap_bytes = 64u << 20;  // at most this default
   std::string_view user = {};
   std::string_view rules = {};  // as AclRules::text writes them; empty: the user may do everything

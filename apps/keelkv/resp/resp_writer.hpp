@@ -17,7 +17,7 @@ enum class RespVersion : std::uint8_t { resp2 = 2, resp3 = 3 };
 class RespWriter {
  public:
   RespWriter(std::string& out, RespVersion version, std::size_t max_bytes = std::numeric_limits<std::size_t>::max())
-      : out_(out), max_bytes_(max_bytes), version_(version) {}
+      : out_(out), begin_(out.size()), max_bytes_(max_bytes), version_(version) {}
 
   void ok() { status("OK"); }
   void status(std::string_view text);  // must not contain line ends
@@ -47,6 +47,12 @@ class RespWriter {
   // Starts an array of `pairs` pairs.
   void array_of_pairs(std::size_t pairs) { array(version_ == RespVersion::resp3 ? pairs : 2 * pairs); }
 
+  // Takes back all that this writer has written.
+  void start_over() {
+    out_.resize(begin_);
+    overflowed_ = false;
+  }
+
   [[nodiscard]] RespVersion version() const { return version_; }
   void use(RespVersion version) { version_ = version; }
   [[nodiscard]] bool overflowed() const { return overflowed_; }
@@ -57,6 +63,7 @@ class RespWriter {
   void blob(char type, std::string_view prefix, std::string_view bytes);
 
   std::string& out_;
+  std::size_t begin_;
   std::size_t max_bytes_;
   RespVersion version_;
   bool overflowed_ = false;

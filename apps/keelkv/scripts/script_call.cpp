@@ -19,7 +19,6 @@ namespace keelkv {
 namespace {
 
 constexpr std::uint64_t steps_to_call = 12;
-constexpr std::uint64_t steps_to_record_a_change = 40;
 
 // Parsing takes longer than most scripts, and a cluster has few different rules.
 std::shared_ptr<const AclRules> parsed_rules(std::string_view text) {
@@ -93,12 +92,11 @@ void ScriptCall::dispatch(Args args, RespWriter& reply) {
   const CommandSpec* const command = find(args);
   if (command == nullptr) return reply.error("ERR Unknown Redis command called from script");
   if (!command->takes(args.size())) return reply.error("ERR Wrong number of args calling Redis command from script");
-  const bool is_time = command->name == "time";
   const bool is_about_data = command->is_write() || command->is_read() || command->is_plain();
-  if ((!is_about_data && !is_time) || command->group == "scripting")
+  if ((!is_about_data && !command->is_time()) || command->group == "scripting")
     return reply.error("ERR This Redis command is not allowed from script");
   if (const auto why = denial(*command, args)) return reply.error("ERR ACL failure in script: " + *why);
-  if (is_time) return reply_time(context_.store.now(), reply);
+  if (command->is_time()) return reply_time(context_.store.now(), reply);
   if (command->is_write()) return write(*command, args, reply);
   budget_.charge(steps_to_read(*command, args, context_.store));
   if (const auto* const plain = std::get_if<PlainHandler>(&command->handler)) return (*plain)(args, reply);
@@ -111,12 +109,11 @@ void ScriptCall::write(const CommandSpec& command, Args args, RespWriter& reply)
   if (is_too_large_to_store(args)) throw ScriptLimitReached{ScriptLimit::arguments};
   KvStore& store = context_.store;
   // A write that is refused below pays too, because working out its growth may take as long as executing it.
-  const std::uint64_t changes = command.name.starts_with("flush") ? store.keys().size() : 1;
-  budget_.charge(steps_of(command, args, store) + changes * steps_to_record_a_change);
+  budget_.charge(steps_of(command, args, store) + steps_to_record(command, store));
   std::uint64_t growth = 0;
   while (!fits_memory(growth = growth_with_names(command, args, store), store, request_.max_memory)) {
     if (store.remove_more_expired()) continue;
-    if (has_written_) throw ScriptLimitReached{ScriptLimit::max_memory};
+    if (has_written_ || context_.is_transaction) throw ScriptLimitReached{ScriptLimit::max_memory};
     return reply.error(errors::out_of_memory);
   }
   growth_ += std::max(growth, size_of_arguments(args));

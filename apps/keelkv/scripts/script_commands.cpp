@@ -7,7 +7,6 @@
 #include "keelkv/commands/command_table.hpp"
 #include "keelkv/commands/cost.hpp"
 #include "keelkv/data/kv_store.hpp"
-#include "keelkv/data/undo_log.hpp"
 #include "keelkv/scripts/interpreter.hpp"
 #include "keelkv/scripts/script_call.hpp"
 #include "keelkv/scripts/shebang.hpp"
@@ -40,19 +39,18 @@ std::string limit_error(ScriptLimit limit, const ScriptTerms& terms) {
   return fmt::format("{} The script has changed nothing.", errors::out_of_memory);
 }
 
-// Runs `work` with the steps that the entry has left.
+// Runs `work` with the steps of one script, or with those that the entry has left.
 template <class Work>
-void within_limits(ScriptContext& context, RespWriter& reply, Work work) {
-  const std::uint64_t allowed = context.terms.max_steps - std::min(context.steps, context.terms.max_steps);
+void within_limits(ScriptContext& context, Work work) {
+  const std::uint64_t left = context.max_entry_steps() - std::min(context.steps, context.max_entry_steps());
+  const std::uint64_t allowed = std::min(left, context.terms.max_steps);
   StepBudget budget(allowed);
-  UndoLog changes(context.store);
   try {
     budget.charge(steps_to_start);
     work(budget);
   } catch (const ScriptLimitReached& reached) {
-    changes.undo();
-    context.has_reached_limit = true;
-    reply.error(limit_error(reached.limit, context.terms));
+    const bool is_entry_at_fault = reached.limit == ScriptLimit::steps && allowed < context.terms.max_steps;
+    context.limit_error = is_entry_at_fault ? entry_steps_error(context) : limit_error(reached.limit, context.terms);
   }
   context.steps += allowed - budget.left();
 }
@@ -147,7 +145,7 @@ void eval(ScriptContext& context, Args args, RespWriter& reply) {
   if (!keys) return reply.error(errors::not_an_integer);
   if (*keys > std::ssize(rest)) return reply.error("ERR Number of keys can't be greater than number of args");
   if (*keys < 0) return reply.error("ERR Number of keys can't be negative");
-  within_limits(context, reply, [&](StepBudget& budget) {
+  within_limits(context, [&](StepBudget& budget) {
     const CachedScript* const script = by_name ? context.store.scripts().use(name->text(), false)
                                                : cache_script(context, args[1], false, budget, reply);
     if (script == nullptr) return by_name ? reply.error(no_script) : void();
@@ -156,7 +154,7 @@ void eval(ScriptContext& context, Args args, RespWriter& reply) {
 }
 
 void script_load(ScriptContext& context, Args args, RespWriter& reply) {
-  within_limits(context, reply, [&](StepBudget& budget) {
+  within_limits(context, [&](StepBudget& budget) {
     if (const CachedScript* const script = cache_script(context, args[2], true, budget, reply))
       reply.bulk(script->name.text());
   });
@@ -218,6 +216,11 @@ const CommandSpec script_table[] = {
 };
 
 }  // namespace
+
+std::string entry_steps_error(const ScriptContext& context) {
+  return fmt::format("ERR its commands and scripts take more than {} steps together (twice max-script-steps); split it",
+                     context.max_entry_steps());
+}
 
 std::span<const CommandSpec> script_commands() { return script_table; }
 

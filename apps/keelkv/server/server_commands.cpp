@@ -194,7 +194,7 @@ void tell_time(KvConnection& connection, Args, RespWriter& reply) {
 const CommandSpec server_table[] = {
     {"config", -2, SessionHandler{nullptr}, {}, "server", "This node's settings.", Cost::arguments, config_subcommands},
     {"info", -1, info, {}, "server", "Describes this node: INFO [section ...]."},
-    {"time", 1, tell_time, {}, "server", "Returns the time in seconds since 1970, and microseconds."},
+    since_2({"time", 1, tell_time, {}, "server", "Returns the time in seconds since 1970, and microseconds."}),
 };
 
 }  // namespace

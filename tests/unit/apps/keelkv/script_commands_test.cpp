@@ -43,6 +43,17 @@ TEST_F(Scripts, SeeTheTimeOfTheirEntry) {
             R"([["1700000000" "123000"] 900])");
 }
 
+TEST_F(Scripts, AreNotNeededForTheTimeInATransaction) {
+  machine_.now = 1'700'000'000'123;
+  machine_.wall = machine_.now + 5000;
+  EXPECT_EQ(machine_.apply_transaction({"time"}, {}), R"([["1700000000" "123000"]])");
+  std::string queued;
+  append_queued(Words{"time"}, queued);
+  std::string entry;
+  encode_transaction({}, 1, queued, entry);
+  EXPECT_EQ(machine_->version_needed_for(std::as_bytes(std::span(entry))), 2u);
+}
+
 TEST_F(Scripts, GetOtherRandomNumbersInEachEntryAndTheSameOnEachReplica) {
   const Words draw = {"eval", "return math.random(1e9)", "0"};
   Machine other;

@@ -239,19 +239,50 @@ TEST_F(ScriptLimits, UndoingLeavesACollectionInPlace) {
   EXPECT_EQ(machine_.run("smembers s"), R"({"a" "b"})");
 }
 
-TEST_F(ScriptLimits, AreSharedByTheScriptsOfATransaction) {
-  const std::string name = load("redis.call('incr', 'n') for i = 1, 4e5 do end return 1");
-  std::string commands;
-  for (int i = 0; i < 3; ++i)
-    append_queued(Words{"evalsha", name, "0"}, commands);
-  append_queued(Words{"incr", "n"}, commands);
-  std::string entry;
-  encode_transaction({}, 4, commands, entry);
-  prepend_script_terms(terms_, entry);
-  const std::string reply = machine_.apply_entries({entry}).value().at(0);
-  EXPECT_THAT(reply, StartsWith(fmt::format("*4\r\n:1\r\n:1\r\n{}", script_stopped)));
-  EXPECT_THAT(reply, HasSubstr("-ERR not executed"));
-  EXPECT_EQ(machine_.run("get n"), "\"2\"");
+class ScriptTransactions : public ScriptTest {
+ protected:
+  std::string exec(const std::vector<Words>& commands, std::uint64_t max_memory = 0) {
+    std::string queued;
+    for (const Words& command : commands)
+      append_queued(command, queued);
+    std::string entry;
+    encode_transaction({}, commands.size(), queued, entry, max_memory);
+    prepend_script_terms(terms_, entry);
+    return machine_.apply_entries({entry}).value().at(0);
+  }
+
+  static constexpr const char* discarded = "-EXECABORT Transaction discarded because of: ";
+};
+
+TEST_F(ScriptTransactions, HaveTheStepsOfTwoScriptsAndAreUndoneBeyondThem) {
+  const std::string name = load("redis.call('incr', 'n') for i = 1, 9e5 do end return 1");
+  const Words script = {"evalsha", name, "0"};
+  EXPECT_EQ(exec({script, {"incr", "n"}, script}), "*3\r\n:1\r\n:2\r\n:1\r\n");
+  const std::uint64_t before = machine_->store().hash();
+  EXPECT_THAT(exec({{"del", "n"}, script, script, script, {"set", "k", "v"}}),
+              StartsWith(fmt::format("{}its commands and scripts take more than 2000000 steps", discarded)));
+  EXPECT_EQ(machine_->store().hash(), before);
+}
+
+TEST_F(ScriptTransactions, AreUndoneWithAScriptThatIsStopped) {
+  machine_.run("set k old");
+  EXPECT_THAT(exec({{"flushall"}, {"eval", "while true do end", "0"}, {"set", "other", "v"}}),
+              StartsWith(fmt::format("{}the script was stopped", discarded)));
+  EXPECT_EQ(machine_.run("keys *"), R"(["k"])");
+}
+
+TEST_F(ScriptTransactions, AreUndoneAtTheMemoryLimit) {
+  const std::string name = load("redis.call('set', KEYS[1], ('x'):rep(6000))");
+  const std::uint64_t limit = machine_->store().memory() + 10'000;
+  const std::string value(6000, 'x');
+  for (const Words& second : {Words{"evalsha", name, "1", "b"}, Words{"set", "b", value}}) {
+    EXPECT_THAT(exec({{"evalsha", name, "1", "a"}, second}, limit), StartsWith(fmt::format("{}OOM", discarded)));
+    EXPECT_EQ(machine_.run("dbsize"), "0");
+  }
+}
+
+TEST_F(ScriptTransactions, KeepTheirOtherCommandsAfterAnOrdinaryError) {
+  EXPECT_THAT(exec({{"incr", "n"}, {"eval", "error('no')", "0"}, {"incr", "n"}}), testing::EndsWith(":2\r\n"));
 }
 
 // tests/sim/keelkv_snapshot_test.cpp undoes random writes of all kinds.
