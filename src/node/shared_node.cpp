@@ -24,6 +24,10 @@ void SharedNode::defer_commit_notices(bool defers) {
 
 bool SharedNode::take_consumer_activity() { return impl_.jobs().applied_reader.take_activity(); }
 
+void SharedNode::confirm_leadership(Duration timeout, Completion<Index> done) {
+  impl_.jobs().reader.confirm_leadership(impl_.executor().now() + timeout, std::move(done));
+}
+
 std::optional<Error> SharedNode::check_space_for_split(ByteView entry) {
   std::optional<Error> refusal;
   impl_.feed([&] { refusal = impl_.jobs().space.check_command(EntryKind::split, entry); });
@@ -37,7 +41,7 @@ void SharedNode::keep_state_in(StateOnDisk& disk) {
   jobs.trimmer.use(disk);
 }
 
-void SharedNode::trim_log(bool is_short_of_space) { impl_.jobs().trimmer.trim(is_short_of_space); }
+void SharedNode::trim_log() { impl_.jobs().trimmer.trim(); }
 
 bool SharedNode::is_restoring() const { return !impl_.jobs().restorer.has_state(); }
 

@@ -22,13 +22,16 @@ class SharedNode {
   // Whether a consumer waits for entries here, or has asked for some since the last call.
   [[nodiscard]] bool take_consumer_activity();
 
+  // As Reader::confirm_leadership. The node must run.
+  void confirm_leadership(Duration timeout, Completion<Index> done);
+
   // Why this leader has no space for the entry of a split.
   [[nodiscard]] std::optional<Error> check_space_for_split(ByteView entry);
 
   // Replaces the node's regular snapshots by flushes of its machine. Call it before the node's first turn.
   void keep_state_in(StateOnDisk& disk);
   // As LogTrimmer::trim.
-  void trim_log(bool is_short_of_space);
+  void trim_log();
   // As NodeStatus::restoring.
   [[nodiscard]] bool is_restoring() const;
   // The peers that wait for a snapshot of a state on disk, and whether this node has just failed to find space for one.

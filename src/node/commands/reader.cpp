@@ -45,6 +45,13 @@ void Reads::confirmed(ReadId id, Index index) {
   confirmed_.insert(std::move(batch));
 }
 
+void Reads::end_if_stateless(ReadId id, CompletionQueue& completions) {
+  const auto found = confirmed_.find(id.value());
+  if (found == confirmed_.end() || found->second.needs_state) return;
+  auto batch = confirmed_.extract(found);
+  end(batch.mapped(), batch.mapped().index, completions);
+}
+
 void Reads::refused(ReadId id, const Error& why, CompletionQueue& completions) {
   auto batch = asked_.extract(id.value());
   if (!batch.empty()) end(batch.mapped(), std::unexpected(why), completions);
@@ -112,23 +119,30 @@ void Reads::end_all(const Error& why, CompletionQueue& completions) {
   deadlines_.clear();
 }
 
+std::optional<Error> Reader::refusal_of(ReadLevel level) const {
+  if (!node.runs()) return node.failed_error();
+  if (state.is_broken()) return state.why_stopped();
+  if (progress.is_hung() && (level != ReadLevel::local || progress.blocks_queries())) return health.why_hung();
+  if (const char* why = health.why_not_applying(); why != nullptr && level != ReadLevel::local)
+    return Error{ErrorCode::failed, why};
+  if (reads_.size() < options.max_waiting_reads) return std::nullopt;
+  return Error{ErrorCode::overloaded, fmt::format("{} reads are already waiting (max_waiting_reads); try again later",
+                                                  options.max_waiting_reads)};
+}
+
+// The call gets a batch of its own.
+void Reader::confirm_leadership(Instant deadline, Completion<Index> done) {
+  node.request_turn();
+  if (auto refused = refusal_of(ReadLevel::linearizable)) return node.refuse(std::move(done), std::move(*refused));
+  ask_raft();
+  reads_.add(std::move(done), deadline);
+  reads_.skip_state();
+  ask_raft();
+}
+
 void Reader::read(const ReadOptions& wanted, Completion<Index> done) {
   node.request_turn();
-  std::optional<Error> refused;
-  if (!node.runs()) {
-    refused = node.failed_error();
-  } else if (state.is_broken()) {
-    refused = state.why_stopped();
-  } else if (progress.is_hung() && (wanted.level != ReadLevel::local || progress.blocks_queries())) {
-    refused = health.why_hung();
-  } else if (const char* why = health.why_not_applying(); why != nullptr && wanted.level != ReadLevel::local) {
-    refused = Error{ErrorCode::failed, why};
-  } else if (reads_.size() >= options.max_waiting_reads) {
-    refused = Error{
-        ErrorCode::overloaded,
-        fmt::format("{} reads are already waiting (max_waiting_reads); try again later", options.max_waiting_reads)};
-  }
-  if (refused) return node.refuse(std::move(done), std::move(*refused));
+  if (auto refused = refusal_of(wanted.level)) return node.refuse(std::move(done), std::move(*refused));
   progress.query_may_follow();
   const std::optional<Index> index = known_index(wanted);
   if (!index) return reads_.add(std::move(done), wanted.deadline);
@@ -156,7 +170,10 @@ void Reader::ask_raft() {
 }
 
 void Reader::handle_ready(const ReadReady& ready) {
-  if (ready.index) return reads_.confirmed(ready.id, *ready.index);
+  if (ready.index) {
+    reads_.confirmed(ready.id, *ready.index);
+    return reads_.end_if_stateless(ready.id, node.completions());
+  }
   const bool leaderless = raft.leader() == nobody;
   reads_.refused(ready.id,
                  node.with_cause({leaderless ? ErrorCode::no_leader : ErrorCode::leadership_lost,

@@ -31,11 +31,15 @@ class Reads {
   [[nodiscard]] ReadId start_batch(Instant now);
   // Adds a read whose index is already known. Requires that `has_new` is false.
   void add_confirmed(Index index, Completion<Index> done, std::optional<Instant> deadline);
+  // The new reads will not wait for the state machine.
+  void skip_state() { new_.needs_state = false; }
   // An index that has every write that was acknowledged before `oldest`, if one is known.
   [[nodiscard]] std::optional<Index> known_since(Instant oldest) const;
 
   // Raft's answer for a batch.
   void confirmed(ReadId id, Index index);
+  // Answers a confirmed batch if it does not wait for the state machine.
+  void end_if_stateless(ReadId id, CompletionQueue& completions);
   void refused(ReadId id, const Error& why, CompletionQueue& completions);
   // The state machine has applied all entries up to `index`.
   void applied(Index index, CompletionQueue& completions);
@@ -57,6 +61,7 @@ class Reads {
     Instant asked{};  // when Raft was asked
     std::vector<Waiting> waiting;
     std::size_t live = 0;  // reads that still wait; a batch without any is removed
+    bool needs_state = true;
   };
   // By the number of a batch's first read; its reads are numbered consecutively.
   using Batches = std::map<std::uint64_t, Batch>;
@@ -99,6 +104,8 @@ class Reader : private ReaderNeeds {
   explicit Reader(const ReaderNeeds& needs) : ReaderNeeds(needs) {}
 
   void read(const ReadOptions& wanted, Completion<Index> done);
+  // Like a linearizable read, but `done` gets the index at once, however far the state machine lags behind it.
+  void confirm_leadership(Instant deadline, Completion<Index> done);
   // Asks Raft for an index for the new reads. Call this after the turn's other inputs.
   void ask_raft();
   [[nodiscard]] bool has_new() const { return reads_.has_new(); }
@@ -109,6 +116,7 @@ class Reader : private ReaderNeeds {
   [[nodiscard]] std::size_t waiting() const { return reads_.size(); }
 
  private:
+  [[nodiscard]] std::optional<Error> refusal_of(ReadLevel level) const;
   [[nodiscard]] std::optional<Index> known_index(const ReadOptions& wanted) const;
 
   Reads reads_;

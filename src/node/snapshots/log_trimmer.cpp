@@ -13,8 +13,6 @@ constexpr int timeouts_for_a_peer = 30;
 constexpr int timeouts_after_failure = 10;
 constexpr int timeouts_for_a_flush = 60;  // before a warning
 constexpr int most_unread_doublings = 4;
-// A backup or a consumer reads at its own pace, and would have to begin again.
-constexpr Duration patience_with_callers = std::chrono::seconds(30);
 
 }  // namespace
 
@@ -24,10 +22,9 @@ void LogTrimmer::use(StateOnDisk& disk) {
   node.wake();
 }
 
-void LogTrimmer::trim(bool is_short_of_space) {
+void LogTrimmer::trim() {
   if (applier.applied() <= raft.log().base().index) return;
   is_round_due_ = true;
-  is_short_of_space_ = is_short_of_space;
   node.wake();
 }
 
@@ -120,7 +117,7 @@ void LogTrimmer::compact(const LogBase& wanted) {
   const LogBase& base = is_held ? stored.front().base : wanted;
   held_back_ = is_held ? std::optional(HeldBack{wanted, base.position.index}) : std::nullopt;
   if (base.position.index <= raft.log().base().index || base.position.index > state.reported()) return;
-  raft.compact(is_short_of_space_ ? base : retention.limit(base, need_of_receivers(base.position.index)));
+  raft.compact(disk_->is_short_of_space() ? base : retention.limit(base, need_of_receivers(base.position.index)));
 }
 
 // Whoever has dropped the snapshot: a host that the log has filled applies nothing more, and so begins no further round.
@@ -130,7 +127,8 @@ void LogTrimmer::resume_compaction() {
   if (stored.empty() || stored.front().base.position.index != held_back_->by) compact(LogBase(held_back_->wanted));
 }
 
-// A long transfer leaves its receiver more than one round behind.
+// A long transfer leaves its receiver many rounds behind. As in SnapshotSet::follow_receivers, it gets all that it lacks
+// unless it falls twice as far behind.
 Retention::Need LogTrimmer::need_of_receivers(Index wanted) {
   const auto* leader = std::get_if<Leader>(&raft.role_state());
   const Index sent = snapshot_set.newest_sent();
@@ -142,7 +140,10 @@ Retention::Need LogTrimmer::need_of_receivers(Index wanted) {
       first = std::min(peer.match.next(), first.value_or(peer.match.next()));
   }
   if (!first && snapshot_set.stored().empty()) caught_up_after_ = sent;
-  return {first, node.options().max_held_log_bytes};
+  const std::uint64_t lag = first ? raft.log().last().index - *first : 0;
+  if (!first || first_lag_ == 0) first_lag_ = lag;
+  const bool may_catch_up = lag <= 2 * first_lag_ && !snapshot_set.is_disk_half_full();
+  return {first, may_catch_up ? ~std::uint64_t{0} : node.options().max_held_log_bytes};
 }
 
 void LogTrimmer::peer_asks(NodeId peer) {
@@ -168,16 +169,16 @@ Instant LogTrimmer::expiry_of(Index snapshot) const {
   const Instant used = std::max(newest_since_, snapshot_set.last_read_of(snapshot));
   const bool is_offered = snapshot == newest_ && is_needed_by_peer();
   const Duration time = (is_offered ? timeouts_for_a_peer : timeouts_after_use) * raft.options().election_timeout;
-  return std::max(used + time, snapshot_set.awaited_since(snapshot) + patience_with_callers);
+  return std::max(used + time, snapshot_set.awaited_until(snapshot));
 }
 
 bool LogTrimmer::has_expired(Index snapshot) const { return snapshot <= newest_ && node.now() >= expiry_of(snapshot); }
 
-// A slow reader must not fill this disk. It would be served faster by a new snapshot than by a log of more than that size.
+// A slow reader must not fill this disk. Only space sets the limit: under a steady load, each transfer of a large state
+// would exceed a fixed one.
 bool LogTrimmer::holds_too_much(const SnapshotInfo& snapshot) const {
-  const NodeOptions& options = node.options();
-  const std::uint64_t allowed = is_short_of_space_ ? options.min_free_bytes : options.max_held_log_bytes;
-  return held_back_ && state.log_bytes() > std::max(allowed, 2 * snapshot.bytes);
+  if (!held_back_ || state.log_bytes() <= std::max(node.options().min_free_bytes, 2 * snapshot.bytes)) return false;
+  return disk_->is_short_of_space() || snapshot_set.is_disk_half_full();
 }
 
 // A start that finds the machine at or below `distrusted_index` loads the snapshot again.

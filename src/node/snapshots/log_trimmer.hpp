@@ -35,7 +35,7 @@ struct LogTrimmerNeeds {
 //   round 2   the machine has entry 250, and flushes    the log starts after entry 100
 //
 // A snapshot is then only a vehicle. It is dropped when the machine has flushed its entries, and nobody reads it or it holds
-// back too much of the log.
+// back more of the log than the disk can spare.
 class LogTrimmer : private LogTrimmerNeeds {
  public:
   explicit LogTrimmer(const LogTrimmerNeeds& needs) : LogTrimmerNeeds(needs) {}
@@ -43,7 +43,7 @@ class LogTrimmer : private LogTrimmerNeeds {
   // Without this call the job does nothing. `disk` must outlive the node's last turn.
   void use(StateOnDisk& disk);
   // Begins a round. If space is short, the log keeps nothing for named consumers or for peers that catch up.
-  void trim(bool is_short_of_space);
+  void trim();
 
   void run();
   [[nodiscard]] bool is_steady() const;
@@ -84,7 +84,8 @@ class LogTrimmer : private LogTrimmerNeeds {
   std::uint64_t restores_ = 0;      // a flush that began before a restore proves nothing
   Index newest_;                    // the newest snapshot at the last look
   Instant newest_since_{};
-  Index caught_up_after_;  // every peer that has received this snapshot or an older one has caught up
+  Index caught_up_after_;        // every peer that has received this snapshot or an older one has caught up
+  std::uint64_t first_lag_ = 0;  // in entries, of the peers that began to catch up after a snapshot; 0: none does
   std::optional<HeldBack> held_back_;
   NodeId asker_;
   Instant asked_until_{};
@@ -93,7 +94,6 @@ class LogTrimmer : private LogTrimmerNeeds {
   Instant next_snapshot_{};  // the earliest snapshot after one that no peer has read
   int unread_snapshots_ = 0;
   bool is_round_due_ = false;
-  bool is_short_of_space_ = false;
   bool is_flushing_ = false;
 };
 

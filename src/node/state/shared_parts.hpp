@@ -37,6 +37,7 @@ class StateOnDisk {
   virtual void flush(Completion<Index> done) = 0;
   // Whether the node may now begin a snapshot for a peer. The host limits how many there are.
   [[nodiscard]] virtual bool admit_snapshot() = 0;
+  [[nodiscard]] virtual bool is_short_of_space() const = 0;
 };
 
 }  // namespace keel

@@ -11,6 +11,8 @@ namespace {
 
 // If the newest snapshot is damaged, the one before and the log give the same state.
 constexpr std::size_t kept_snapshots = 2;
+// A backup or a consumer reads at its own pace, and would have to begin again.
+constexpr Duration patience_with_callers = std::chrono::seconds(30);
 
 }  // namespace
 
@@ -109,6 +111,8 @@ void SnapshotSet::end_all(const Error& why) {
     node.completions().add<Bytes>(std::move(done), std::unexpected(why));
 }
 
+bool SnapshotSet::is_disk_half_full() const { return is_half_full(stats_of(log)); }
+
 // The node no longer uses this snapshot. It stays in the store until `remove_obsolete`.
 void SnapshotSet::drop(Index index) {
   served_.erase(index);
@@ -122,7 +126,7 @@ void SnapshotSet::drop(Index index) {
 // Keeps the newest two snapshots, and those that are in use unless space is short. The log keeps everything after the
 // oldest that stays, so a peer that receives any of them can continue from the log.
 void SnapshotSet::drop_old() {
-  const bool is_short = is_half_full(stats_of(log));
+  const bool is_short = is_disk_half_full();
   while (!is_short && stored_.size() > kept_snapshots && !unreadable_.empty())
     drop(*unreadable_.begin());  // drop an unreadable snapshot rather than an older one that can be read
   follow_receivers();
@@ -138,7 +142,7 @@ void SnapshotSet::drop_old() {
 
 void SnapshotSet::compact_unheld() {
   const LogBase& oldest = stored_.front().base;
-  raft.compact(is_half_full(stats_of(log)) ? oldest : retention.limit(oldest, need_of_receivers_));
+  raft.compact(is_disk_half_full() ? oldest : retention.limit(oldest, need_of_receivers_));
   has_held_entries_ = raft.log().base().index < oldest.position.index;
 }
 
@@ -161,13 +165,14 @@ Instant SnapshotSet::last_read_of(Index index) const {
   return served == served_.end() ? Instant::min() : served->second;
 }
 
-Instant SnapshotSet::awaited_since(Index index) const {
+Instant SnapshotSet::awaited_until(Index index) const {
   const auto awaited = awaited_.find(index);
-  return awaited == awaited_.end() ? Instant::min() : awaited->second;
+  return awaited == awaited_.end() ? Instant::min() : awaited->second + patience_with_callers;
 }
 
 bool SnapshotSet::is_in_use(Index index) const {
-  return node.now() < last_read_of(index) + 4 * raft.options().election_timeout;
+  return node.now() < last_read_of(index) + 4 * raft.options().election_timeout ||
+         (is_on_demand_ && node.now() < awaited_until(index));
 }
 
 // A peer that has received an older snapshot continues from the log. Under full load it may lag for long, so the log

@@ -89,12 +89,14 @@ class SnapshotSet : private SnapshotSetNeeds {
   [[nodiscard]] Instant last_read_of(Index index) const;
   // A caller has been given this snapshot, or a piece of it, and will ask for more.
   void mark_awaited(Index index) { awaited_[index] = node.now(); }
-  // When that last happened; Instant::min() if never, or if the end was read since.
-  [[nodiscard]] Instant awaited_since(Index index) const;
+  // Until when it may take for that; Instant::min() if there is no such caller, or if the end was read since.
+  [[nodiscard]] Instant awaited_until(Index index) const;
   // The newest snapshot that a peer has read; 0: none.
   [[nodiscard]] Index newest_sent() const { return newest_sent_; }
   void end_all(const Error& why);
 
+  // Whether the log takes more space than is left for it.
+  [[nodiscard]] bool is_disk_half_full() const;
   void drop(Index index);
   void drop_old();
   // Compacts the entries that were kept for named consumers and are no longer needed. If space is short, the needed

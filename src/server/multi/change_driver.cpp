@@ -250,12 +250,13 @@ void ChangeDriver::report(const Goal& goal, const Request& request) {
 
 // This copy of the catalogue may lag, and this leader may be deposed. Either could undo a later move, or report members
 // that the group no longer has, and so have a voter deleted. So both are confirmed first, in this order: any later
-// leader then reads the same goal.
+// leader then reads the same goal. The group's machine may lag far behind under load, and is not waited for.
 void ChangeDriver::check_members(const Goal& goal, Term term) {
   needs_.catalogue_calls.read({}, [this, goal, term](const Result<ReadPoint>& fresh) {
     if (!fresh) return end(goal, false);
     const auto confirm = [term](HostedGroup& group, Completion<Index> done) {
-      leads_in(group, term) ? group.node()->read({.timeout = CallOptions().timeout}, std::move(done)) : done(not_now());
+      leads_in(group, term) ? group.shared_node()->confirm_leadership(CallOptions().timeout, std::move(done))
+                            : done(not_now());
     };
     needs_.loops.ask<Index>(goal.group, confirm, [this, goal, term](const Result<Index>& confirmed) {
       const Listing* const listing = needs_.catalogue.find(goal.group);

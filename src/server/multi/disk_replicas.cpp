@@ -143,6 +143,7 @@ void DiskReplicas::end_loaded_snapshots() {
 }
 
 void DiskReplicas::tick(bool is_short_of_space) {
+  is_short_of_space_ = is_short_of_space;
   budget_.note_use();
   slots_.tick(executor_.now(), [this](GroupId id) { return replicas_.at(id)->use_of_slot(); });
   end_loaded_snapshots();
@@ -150,16 +151,16 @@ void DiskReplicas::tick(bool is_short_of_space) {
   if (++ticks_ % ticks_between_flushes != 0) return;
   for (const GroupId id : std::exchange(to_flush_, {}))
     replicas_.at(id)->begin_flush();
-  trim_if_due(is_short_of_space);
+  trim_if_due();
 }
 
-void DiskReplicas::trim_if_due(bool is_short_of_space) {
+void DiskReplicas::trim_if_due() {
   if (grown_bytes_ > 0) rounds_to_empty_ = 2;
   const std::uint64_t round = rounds_.add(std::exchange(grown_bytes_, 0));
-  if (std::exchange(round_, round) == round && (!is_short_of_space || rounds_to_empty_ == 0)) return;
+  if (std::exchange(round_, round) == round && (!is_short_of_space_ || rounds_to_empty_ == 0)) return;
   rounds_to_empty_ = std::max(rounds_to_empty_ - 1, 0);
   for (const auto& [id, replica] : replicas_) {
-    if (SharedNode* const node = replica->node()) node->trim_log(is_short_of_space);
+    if (SharedNode* const node = replica->node()) node->trim_log();
   }
 }
 

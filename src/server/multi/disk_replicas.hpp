@@ -64,6 +64,7 @@ class DiskReplicas {
 
     void flush(Completion<Index> done) override;
     [[nodiscard]] bool admit_snapshot() override;
+    [[nodiscard]] bool is_short_of_space() const override { return all_.is_short_of_space_; }
 
    private:
     DiskReplicas& all_;
@@ -82,7 +83,7 @@ class DiskReplicas {
 
   [[nodiscard]] Incoming& incoming_of(GroupId group);
   void end_loaded_snapshots();
-  void trim_if_due(bool is_short_of_space);
+  void trim_if_due();
 
   const HostOptions& options_;
   Executor& executor_;
@@ -97,6 +98,7 @@ class DiskReplicas {
   std::uint64_t round_ = 0;
   int rounds_to_empty_ = 0;  // after so many more, the logs have nothing that was applied so far
   std::uint64_t ticks_ = 0;
+  bool is_short_of_space_ = false;  // at the last tick
 };
 
 }  // namespace keel::multi

@@ -98,12 +98,7 @@ Result<void> Management::check_kind(const NewGroup& group) const {
 }
 
 void Management::create(NewGroup group, Duration timeout, Completion<void> done, bool is_planned) {
-  Result<void> possible = check_kind(group);
-  // A repetition or an import keeps its bounds, which may be older than `prefix_bytes`.
-  const bool has_new_bounds = group.range && needs_.catalogue.find(GroupId(group.id)) == nullptr;
-  if (possible && has_new_bounds) possible = check_keeps_prefix(group.range->begin, needs_.options);
-  if (possible && has_new_bounds) possible = check_keeps_prefix(group.range->end, needs_.options);
-  if (!possible) return done(std::move(possible));
+  if (auto possible = check_kind(group); !possible) return done(std::move(possible));
   Request request = request_for(std::move(group));
   request.is_planned = is_planned;
   Call call{std::move(request), deadline_after(timeout), std::move(done)};
@@ -321,6 +316,11 @@ Result<void> Management::check(const Request& request) const {
   }
   KEEL_TRY(needs_.catalogue.check_not_retired(request));
   KEEL_TRY(check_zones(request));
+  // A repetition or an import keeps its bounds, which may be older than `prefix_bytes`.
+  if (request.kind == Request::Kind::create && request.range && needs_.catalogue.find(request.group) == nullptr) {
+    KEEL_TRY(check_keeps_prefix(request.range->begin, needs_.options));
+    KEEL_TRY(check_keeps_prefix(request.range->end, needs_.options));
+  }
   const Label* const unknown = is_move ? nullptr : needs_.reconciler.find_unknown(request.group);
   if (unknown == nullptr || (request.kind == Request::Kind::create && unknown->birth == Birth())) return {};
   return fail(

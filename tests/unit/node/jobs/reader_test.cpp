@@ -40,6 +40,19 @@ TEST_F(ReaderTest, AMachineThatIsAheadOfTheReplayAnswersWithItsOwnIndex) {
   EXPECT_EQ(answers(), (Numbers{8, 8, 8}));
 }
 
+TEST_F(ReaderTest, AConfirmationOfTheLeaderWaitsNeitherForTheMachineNorForOtherReads) {
+  start({.last = 9, .applied = 4});
+  apply(4);
+  read(ReadLevel::linearizable);
+  confirm(6);
+  reader().confirm_leadership(Instant::max(), caller.take());
+  settle();
+  EXPECT_TRUE(caller.none());
+  confirm(7);
+  EXPECT_EQ(answers(), Numbers{7});
+  EXPECT_EQ(reader().waiting(), 1u);
+}
+
 TEST_F(ReaderTest, NoReadSeesAStateThatIsBeingRestored) {
   start({.last = 9, .applied = 8, .snapshots = {9}});
   jobs().restorer.install(snapshot(9));

@@ -30,6 +30,13 @@ class RangesUnderLoad : public LargeRangesTest {
       begin_add(leader, group, command, 5s, [](const Result<std::string>&) {});
     later(90ms, [this, group, bytes] { keep_busy(group, bytes); });
   }
+  // One large command after the other, on host 1.
+  void keep_loading() {
+    if (!is_loading_) return;
+    begin_add(1, 1, std::string(100'000, 'v'), 1min, [this](const Result<std::string>&) {
+      if (is_loading_) later(1ms, [this] { keep_loading(); });
+    });
+  }
   std::uint64_t commands_within(Duration time) {
     const std::uint64_t before = written_;
     run_for(time);
@@ -138,6 +145,62 @@ TEST_P(RangesUnderLoad, SlowReceiverDoesNotFillTheDiskOfItsSender) {
   run_for(90s);
   EXPECT_THAT(log, testing::Not(testing::HasSubstr("StorageFull")));
   EXPECT_EQ(run(add_client(true), "x", "add x"), "1");
+}
+
+// Meanwhile the range writes many times its size.
+TEST_P(RangesUnderLoad, SlowReceiverKeepsItsSnapshotWhileThereIsSpace) {
+  found_range(4);
+  fill_range(1, 1, "a", 6);
+  outlast_log(1, 1, "b");
+  keep_busy(1, 12'000);
+  disk(4).slow_down(300ms);
+  begin_move(1, {3, 4});
+  const auto leader = replica(leader_of(1), 1);
+  ASSERT_TRUE(poll_until([&] { return !leader->node()->snapshots().empty(); }));
+  const SnapshotInfo snapshot = leader->node()->snapshots().front();
+  ASSERT_TRUE(poll_until([&] { return leader->log_bytes() > 3 * snapshot.bytes; }, 2min));
+  disk(4).slow_down(0ms);
+  EXPECT_TRUE(poll_until([&] {
+    for (const SnapshotInfo& each : leader->node()->snapshots())
+      EXPECT_EQ(each.base.position, snapshot.base.position);
+    return !is_changing();
+  }));
+}
+
+// A bulk load that the leader's machine follows at a distance of more than the timeout of a read.
+TEST_P(RangesUnderLoad, MoveBeginsBehindALongBacklog) {
+  found(4, [](HostOptions& options) {
+    with_ranges()(options);
+    options.ranges->execute = [](RangeBatch&, const Command&) -> Result<Reply> { return Reply(); };
+    options.segment_bytes = 32u << 20;
+    options.log_bytes = 16u << 20;
+  });
+  ASSERT_TRUE(create(new_range(1)));
+  make_leader(1, 1);
+  for (std::uint64_t id = 1; id <= size(); ++id)
+    disk(id).slow_down(200ms);
+  for (int writers = 0; writers < 300; ++writers, run_for(10ms))
+    keep_loading();
+  run_for(20s);
+  const Raft& leader = *replica(1, 1)->raft();
+  const Index committed = leader.commit();
+  begin_move(1, {3, 4});
+  ASSERT_TRUE(poll_until([&] { return leader.cluster().is_member(NodeId(4)); }, 10s));
+  EXPECT_LT(leader.last_applied(), committed);
+}
+
+TEST_P(RangesUnderLoad, OtherBackupsDoNotEndASlowOne) {
+  found_range();
+  fill_range(1, 1, "a", 2);
+  VirtualBackup slow(*this, 1, 1, {});
+  const auto info = slow.begin();
+  ASSERT_TRUE(info);
+  run_for(5s);
+  for (int others = 0; others < 2; ++others) {
+    ASSERT_NE(run(1, 1, "add b"), "");
+    ASSERT_TRUE(VirtualBackup(*this, 1, 1, {}).begin());
+  }
+  EXPECT_TRUE(slow.read(info->snapshot.base.position.index, 0));
 }
 
 TEST_P(RangesUnderLoad, TimersChecksAndBackupsGetTheirTurn) {

@@ -356,6 +356,15 @@ TEST_P(RangeSplits, PartKeysThatHaveNoPrefix) {
   EXPECT_TRUE(poll_until([this] { return host(1).parts().catalogue.state().groups.size() >= 4; }));
 }
 
+TEST_P(RangeSplits, CreationCanBeRepeatedRightAfterAStartWithANewPrefix) {
+  found(3, with_ranges());
+  ASSERT_TRUE(create(new_range(1, {"", "m/5"})));
+  kill(1);
+  server(1).options.ranges->prefix_bytes = [](std::string_view key) { return key.find('/') + 1; };
+  start(1);
+  EXPECT_TRUE(create(new_range(1, {"", "m/5"})));
+}
+
 TEST_P(RangeSplits, BackupKeepsItsBoundsInsideALaterPrefix) {
   found_range();
   ASSERT_TRUE(split(1, {.child = 2, .key = "ann/m"}));
