@@ -89,9 +89,10 @@ TEST_F(SnapshotWindowTest, GrowsWithAPromptAnswerKeepsItsSizeWithASlowOneAndShri
     return requested(queued);
   };
   EXPECT_EQ(requested_after(249ms), 16 * piece);
-  EXPECT_EQ(requested_after(250ms), 9 * piece);
-  EXPECT_EQ(requested_after(500ms), 9 * piece);
-  EXPECT_EQ(requested_after(501ms), 9 * piece - 7 * piece / 2);
+  // Once answers queue, the pieces are twice as large. The windows of 9 and 5.5 pieces are rounded up to whole ones.
+  EXPECT_EQ(requested_after(250ms), 10 * piece);
+  EXPECT_EQ(requested_after(500ms), 10 * piece);
+  EXPECT_EQ(requested_after(501ms), 6 * piece);
 }
 
 TEST_F(SnapshotWindowTest, ALateAnswerToARequestThatWasGivenUpDoesNotRestoreTheWindow) {
