@@ -28,6 +28,9 @@ std::string not_appended(const Error& error) {
     case ErrorCode::wrong_version:
     case ErrorCode::denied:
     case ErrorCode::invalid: return fmt::format("ERR {}; nothing was written", error.message);
+    case ErrorCode::wrong_term:  // a leader's refusal has only this code for both causes
+      return "TRYAGAIN the write was delayed on its way to the leader, and later writes or an election came first; "
+             "nothing was written";
     default: return fmt::format("TRYAGAIN leadership is changing ({}); nothing was written", to_string(error.code));
   }
 }

@@ -144,10 +144,12 @@ bool SeenForwards::first_time(NodeId origin, std::uint64_t tag) {
   return true;
 }
 
+// Tags of one start share their count, whatever their AccessRestrictions are.
 bool SeenForwards::is_overtaken(NodeId origin, std::uint64_t tag) const {
   const std::uint64_t number = tag & ((std::uint64_t{1} << forward_count_bits) - 1);
+  const auto start_of = [](std::uint64_t any) { return AccessRestrictions().put_into(any) >> forward_count_bits; };
   return std::ranges::any_of(runs_, [&](const Run& each) {
-    return each.origin == origin && each.run == tag >> forward_count_bits && each.highest > number;
+    return each.origin == origin && start_of(each.run << forward_count_bits) == start_of(tag) && each.highest > number;
   });
 }
 

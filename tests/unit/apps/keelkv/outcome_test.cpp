@@ -63,6 +63,11 @@ TEST(Outcome, TheClassOfEachCodeThatACommandEndsWithIsDocumentedInItsWordsRow) {
   }
 }
 
+TEST(Outcome, AnOvertakenWriteIsNotBlamedOnTheLeadership) {
+  EXPECT_THAT(write_failure({ErrorCode::wrong_term, "why"}),
+              testing::AllOf(HasSubstr("later writes"), Not(HasSubstr("leadership"))));
+}
+
 // A read changes nothing, so its outcome is never unknown.
 TEST(Outcome, AReadsErrorIsAlwaysSafeToTryAgain) {
   const std::set<std::string> again = {"CLUSTERDOWN", "TRYAGAIN", "BUSY"};

@@ -22,6 +22,17 @@ TEST_F(SeenForwardsTest, AFullTableForgetsTheRunThatWasUsedLeastRecently) {
   EXPECT_TRUE(is_new(2, 1, 1));
 }
 
+TEST_F(SeenForwardsTest, ATagIsOvertakenAlsoIfTheLastUserWasRemovedMeanwhile) {
+  AccessList with_users;
+  with_users.users.emplace_back();
+  constexpr std::uint64_t start = std::uint64_t{7} << forward_count_bits;
+  const std::uint64_t lost = AccessRestrictions(with_users).put_into(start | 1);
+  ASSERT_TRUE(is_new(2, 8, 2));
+  EXPECT_FALSE(seen.is_overtaken(NodeId(2), lost));
+  ASSERT_TRUE(is_new(2, 7, 2));
+  EXPECT_TRUE(seen.is_overtaken(NodeId(2), lost));
+}
+
 TEST_F(SeenForwardsTest, AnOvertakenTagIsNewOnceAndMovesNothingBack) {
   ASSERT_TRUE(is_new(2, 0, 5));
   EXPECT_TRUE(is_new(2, 0, 3));
