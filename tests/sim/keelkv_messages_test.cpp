@@ -128,6 +128,50 @@ TEST_F(KeelkvMessages, ReplayDeliversNothingAndARestartCorrectsTheCounts) {
   EXPECT_EQ(publisher_("PUBSUB NUMSUB c gone"), "*4 c :1 gone :0");
 }
 
+TEST_F(KeelkvMessages, ARestartCorrectsTheCountsAlsoWhileSubscriptionsKeepChanging) {
+  Client old = subscriber(follower_, "SUBSCRIBE gone");
+  kill(follower_);
+  start(follower_);
+  Client client = connect(follower_);
+  for (std::size_t node = 0; node < nodes; ++node)
+    disk(node).slow_down(30ms);  // so that an announcement is always in flight
+  for (int i = 0; i < 150; ++i) {
+    client.send(fmt::format("SUBSCRIBE c{}", i));
+    run_for(20ms);
+  }
+  EXPECT_THAT(client.take(), HasSubstr("subscribe c100 :101"));
+  EXPECT_EQ(server(leader_).machine().store().subscribers().count({TopicKind::channel, "gone"}), 0u);
+}
+
+TEST_F(KeelkvMessages, ChannelsThatWereTriedAndLeftDuringAnOutageAreForgotten) {
+  connect(follower_)("CONFIG SET command-timeout 300ms");
+  isolate(follower_);
+  std::deque<Client> clients;
+  for (int i = 0; i < 100; ++i) {
+    clients.emplace_back(connect(follower_)).send(fmt::format("SUBSCRIBE c{}", i));
+    run_for(100ms);
+  }
+  EXPECT_LT(server(follower_).messages().unannounced(), 30u);
+}
+
+TEST_F(KeelkvMessages, AFullDiskRefusesASubscriptionLikeAnyWrite) {
+  Client leaving = subscriber(follower_);
+  for (std::size_t node = 0; node < nodes; ++node)
+    disk(node).set_capacity(disk(node).used_bytes() + (1u << 20));
+  for (const std::size_t size : {50'000, 1000, 10}) {
+    const std::string write = "APPEND k " + std::string(size, 'x');
+    for (int i = 0; i < 100 && publisher_(write).starts_with(':');)
+      ++i;
+  }
+  for (const std::size_t node : {leader_, follower_}) {
+    Client client = connect(node);
+    ASSERT_THAT(client("SET k v"), StartsWith("-BUSY"));
+    client.send("SUBSCRIBE d");
+    EXPECT_THAT(client.after(1s), AllOf(StartsWith("-BUSY"), EndsWith(closed)));
+  }
+  EXPECT_EQ(leaving("UNSUBSCRIBE"), "*3 unsubscribe c :0");
+}
+
 TEST_F(KeelkvMessages, SubscribersSurviveAFailoverAndThoseOfTheDeadNodeAreForgotten) {
   Client dead = subscriber(leader_);
   Client client = subscriber(follower_);

@@ -95,6 +95,7 @@ class VirtualKeelkv : public sim::SimCluster {
   }
   void kill(std::size_t node) { processes_[node].reset(); }
   [[nodiscard]] bool runs(std::size_t node) const { return processes_[node] != nullptr; }
+  [[nodiscard]] sim::SimMedia& disk(std::size_t node) { return computers_[node].media; }
 
   // Bytes on a route that is cut wait until `heal`. Clients reach every node.
   void cut(std::size_t from, std::size_t to) { fabric_.cut(host_of_node(from), host_of_node(to)); }

@@ -10,12 +10,23 @@ constexpr Duration between_comparisons = std::chrono::milliseconds(500);
 constexpr Duration pause_after_failed_announcement = std::chrono::milliseconds(50);
 constexpr std::size_t announced_at_once = 1u << 20;  // in Topic::memory
 
+std::uint64_t hash_without(const TopicCounts& counts, const std::set<Topic>& topics) {
+  TopicCounts left_out;
+  for (const Topic& topic : topics)
+    left_out.set(topic, counts.count(topic));
+  return counts.hash() - left_out.hash();
+}
+
 }  // namespace
 
 SubscriberAnnouncer::SubscriberAnnouncer(const LocalNode& node, std::function<void(const Error&)> on_failure)
     : node_(node), on_failure_(std::move(on_failure)), submit_timer_(node.executor), compare_timer_(node.executor) {}
 
 const SubscriberTable& SubscriberAnnouncer::table() const { return node_.machine.store().subscribers(); }
+
+bool SubscriberAnnouncer::is_recorded(const Topic& topic) const {
+  return table().of(node_.settings.id).count(topic) == counts_.count(topic);
+}
 
 void SubscriberAnnouncer::add(const Topic& topic) {
   counts_.set(topic, counts_.count(topic) + 1);
@@ -25,6 +36,13 @@ void SubscriberAnnouncer::add(const Topic& topic) {
 void SubscriberAnnouncer::remove(const Topic& topic) {
   counts_.set(topic, counts_.count(topic) - 1);
   unsent_.insert(topic);
+}
+
+std::size_t SubscriberAnnouncer::unannounced() const {
+  std::size_t topics = unsent_.size();
+  for (const Flight& flight : flights_)
+    topics += flight.sent.size();
+  return topics;
 }
 
 SubscriberAnnouncer::Round SubscriberAnnouncer::announce() {
@@ -84,8 +102,9 @@ void SubscriberAnnouncer::submitted(Flights::iterator flight, const Result<Appli
     if (is_wanted_) submit_soon();
     return;
   }
-  for (auto& [topic, count] : sent)
-    unsent_.insert(std::move(topic));
+  for (auto& [topic, count] : sent) {
+    if (!is_recorded(topic)) unsent_.insert(std::move(topic));
+  }
   is_wanted_ = has_news_ = false;
   submit_after(result.error().code == ErrorCode::discarded ? Duration() : pause_after_failed_announcement);
   on_failure_(result.error());
@@ -103,14 +122,21 @@ void SubscriberAnnouncer::watch_table() {
   });
 }
 
+// Under load some changes are always on their way, so the comparison leaves them out instead of waiting for them.
 void SubscriberAnnouncer::repair_own_row() {
-  if (!flights_.empty() || is_wanted_) return;
-  unsent_.clear();
   const TopicCounts& row = table().of(node_.settings.id);
-  if (row.hash() == counts_.hash()) return;
+  std::set<Topic> on_their_way;
+  for (const Flight& flight : flights_) {
+    for (const auto& [topic, count] : flight.sent)
+      on_their_way.insert(topic);
+  }
+  // While announcements fail, each channel that a client has tried and left would stay here.
+  std::erase_if(unsent_, [&](const Topic& topic) { return is_recorded(topic) && !on_their_way.contains(topic); });
+  if (is_wanted_) on_their_way.insert(unsent_.begin(), unsent_.end());
+  if (hash_without(row, on_their_way) == hash_without(counts_, on_their_way)) return;
   for (const TopicCounts* const side : {&row, &std::as_const(counts_)}) {
     for (const auto& [topic, count] : side->all()) {
-      if (row.count(topic) != counts_.count(topic)) unsent_.insert(topic);
+      if (!is_recorded(topic)) unsent_.insert(topic);
     }
   }
   announce();

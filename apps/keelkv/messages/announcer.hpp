@@ -32,6 +32,8 @@ class SubscriberAnnouncer {
   void add(const Topic& topic);
   void remove(const Topic& topic);
   [[nodiscard]] const TopicCounts& counts() const { return counts_; }
+  // The number of topics whose changes are waiting or in flight.
+  [[nodiscard]] std::size_t unannounced() const;
   // Announces the changes so far. Returns the round that will contain them.
   Round announce();
   // Submits what `announce` has left waiting, even while earlier announcements are in flight.
@@ -64,6 +66,7 @@ class SubscriberAnnouncer {
   void repair_own_row();
   void remove_absent_nodes();
   [[nodiscard]] const SubscriberTable& table() const;
+  [[nodiscard]] bool is_recorded(const Topic& topic) const;
 
   const LocalNode node_;
   std::function<void(const Error&)> on_failure_;

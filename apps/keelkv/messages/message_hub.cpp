@@ -115,6 +115,7 @@ void MessageHub::begin(Change change) {
     change.memory += topic.memory();
   own.change_begun(change.memory);
   change.round = announcer_.announce();
+  change.began = node_.executor.now();
   change.deadline = node_.deadline();
   changes_.push_back(std::move(change));
   watch_deadline();
@@ -149,9 +150,16 @@ void MessageHub::fail_first(std::string_view error) {
   connection.close_after_reply();
 }
 
+// A full disk lasts. Other limits give `overloaded` only for a moment, which should not cost a client its connection.
 void MessageHub::announcement_failed(const Error& error) {
-  while (!changes_.empty() && (!changes_.front().subscribes || error.code == ErrorCode::wrong_version))
-    fail_first("ERR " + error.message);
+  constexpr Duration patience_with_limits = std::chrono::milliseconds(500);
+  const bool is_busy = error.code == ErrorCode::overloaded;
+  const auto ends = [&](const Change& change) {
+    return !change.subscribes || error.code == ErrorCode::wrong_version ||
+           (is_busy && node_.executor.now() - change.began >= patience_with_limits);
+  };
+  while (!changes_.empty() && ends(changes_.front()))
+    fail_first(is_busy ? "BUSY " + error.message + "; nothing was written, try again later" : "ERR " + error.message);
   if (!changes_.empty()) announcer_.announce();
 }
 

@@ -52,6 +52,7 @@ class MessageHub {
 
   // The subscriptions on this node.
   [[nodiscard]] const TopicCounts& counts() const { return announcer_.counts(); }
+  [[nodiscard]] std::size_t unannounced() const { return announcer_.unannounced(); }
   [[nodiscard]] bool empty() const { return counts().empty() && changes_.empty(); }
 
  private:
@@ -64,6 +65,7 @@ class MessageHub {
     std::size_t memory = 0;
     std::move_only_function<void(std::string)> answer = {};
     SubscriberAnnouncer::Round round = 0;
+    Instant began = {};
     Instant deadline = {};
   };
   // Orders connections by their ids, so that runs on virtual time repeat.
