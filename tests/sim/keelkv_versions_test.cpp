@@ -13,5 +13,15 @@ TEST(KeelkvVersions, AMemberWithoutLuaKeepsOnlyScriptsFromTheCluster) {
     EXPECT_THAT(client(command), testing::HasSubstr("version 3")) << command;
 }
 
+TEST(KeelkvVersions, APipelineThatArrivesBeforeTheVersionHasRisenWaits) {
+  VirtualKeelkv cluster(1, VirtualKeelkv::nodes, {});
+  auto plain = cluster.connect(0);
+  auto queued = cluster.connect(1);
+  plain.send("SET a 1\r\nXADD s 1 f v\r\nXADD s 2 f v\r\nINCR a");
+  queued.send("SET b 1\r\nMULTI\r\nXADD t 1 f v\r\nEXEC\r\nINCR b");
+  EXPECT_EQ(plain.after(5s), "+OK 1-0 2-0 :2");
+  EXPECT_EQ(queued.take(), "+OK +OK +QUEUED *1 1-0 :2");
+}
+
 }  // namespace
 }  // namespace keelkv

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -31,6 +32,9 @@ class KvTransaction {
   }
   void mark_script() { has_script_ = true; }
   [[nodiscard]] bool has_script() const { return has_script_; }
+  // The version of the state machine that the queued commands need.
+  void need_version(std::uint32_t version) { version_ = std::max(version_, version); }
+  [[nodiscard]] std::uint32_t version() const { return version_; }
   // Watches the key as of `index`. A key that is already watched keeps its earlier index.
   void watch(std::string_view key, Index index) {
     if (watched_.try_emplace(std::string(key), index).second) watched_bytes_ += key.size() + watch_overhead;
@@ -41,6 +45,7 @@ class KvTransaction {
   }
   void clear() {
     open_ = broken_ = has_script_ = false;
+    version_ = 1;
     count_ = 0;
     cost_ = {};
     release(commands_);
@@ -67,6 +72,7 @@ class KvTransaction {
   bool open_ = false;
   bool broken_ = false;
   bool has_script_ = false;
+  std::uint32_t version_ = 1;
   std::size_t count_ = 0;
   AdmissionCost cost_;
   std::string commands_;

@@ -1,6 +1,9 @@
 #pragma once
 
+#include <compare>
 #include <cstddef>
+#include <cstdint>
+#include <map>
 #include <span>
 #include <string>
 #include <string_view>
@@ -12,8 +15,17 @@
 
 namespace keelkv {
 
-// The messages of the entry that is being applied. They are delivered after the whole entry, and are not part of the
-// state. The limits are the same on every replica, and must never change.
+// A call of a script that its user's rules have refused.
+struct ScriptDenial {
+  enum class Of : std::uint8_t { command, key, channel };
+
+  Of of = Of::command;
+  std::string_view command;  // CommandSpec::name
+  std::strong_ordering operator<=>(const ScriptDenial&) const = default;
+};
+
+// The messages of the entry that is being applied, and what else the server must learn from it. They are delivered
+// after the whole entry, and are not state. The limits are the same on every replica, and must never change.
 class Outbox {
  public:
   static constexpr std::size_t max_memory = 32u << 20;
@@ -50,6 +62,15 @@ class Outbox {
   void note_announcement() { is_used_ = has_announcement_ = true; }
   [[nodiscard]] bool has_announcement() const { return has_announcement_; }
 
+  // All scripts of an entry have one user. Undoing a script keeps its denials.
+  void note_denial(std::string_view user, ScriptDenial denial) {
+    is_used_ = true;
+    denied_user_ = user;
+    ++denials_[denial];
+  }
+  [[nodiscard]] const std::map<ScriptDenial, std::uint64_t>& denials() const { return denials_; }
+  [[nodiscard]] std::string_view denied_user() const { return denied_user_; }
+
   // False while this object is as it was constructed.
   [[nodiscard]] bool is_used() const { return is_used_; }
 
@@ -59,6 +80,8 @@ class Outbox {
   std::size_t memory_ = 0;
   std::vector<Letter> letters_;
   GlobSteps pattern_steps_;
+  std::map<ScriptDenial, std::uint64_t> denials_;  // with the number of each
+  std::string denied_user_;
 };
 
 }  // namespace keelkv

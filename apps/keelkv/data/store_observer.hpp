@@ -17,7 +17,7 @@ class KeyObserver {
   ~KeyObserver() = default;
 };
 
-// Learns what this node's subscribers and waiting clients must know about the log. It never changes the state.
+// Learns what this node's subscribers, waiters and audit log must know about the log. It never changes the state.
 class EntryObserver {
  public:
   // Called after each entry that has used its outbox. `context` is the entry's, so it is null unless a caller on this

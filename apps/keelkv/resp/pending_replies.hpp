@@ -9,7 +9,9 @@
 #include <string>
 #include <utility>
 
+#include "keelkv/namespace.hpp"
 #include "keelkv/resp/resp_writer.hpp"
+#include "runtime/net/address.hpp"
 
 namespace keelkv {
 
@@ -24,13 +26,15 @@ struct ReplyBudget {
 // waits and no reply is created. There is one for each client; `all` is shared by all clients of a node.
 class ReplyTarget {
  public:
-  ReplyTarget(RespVersion version, std::size_t limit, std::shared_ptr<ReplyBudget> all)
-      : version_(version), own_{.limit = limit}, all_(std::move(all)) {}
+  ReplyTarget(RespVersion version, std::size_t limit, std::shared_ptr<ReplyBudget> all, net::Address client = {})
+      : version_(version), own_{.limit = limit}, all_(std::move(all)), client_(std::move(client)) {}
   ~ReplyTarget() { all_->used -= own_.used; }
   ReplyTarget(const ReplyTarget&) = delete;
   ReplyTarget& operator=(const ReplyTarget&) = delete;
 
   [[nodiscard]] RespVersion version() const { return version_; }
+  // For the audit log, also after the client has left.
+  [[nodiscard]] const net::Address& client() const { return client_; }
   // The maximum size of the next reply. A larger reply is left empty.
   [[nodiscard]] std::size_t free_bytes() const { return std::min(own_.left(), all_->left()); }
   void made(std::size_t bytes) {
@@ -52,6 +56,7 @@ class ReplyTarget {
   RespVersion version_;
   ReplyBudget own_;
   std::shared_ptr<ReplyBudget> all_;
+  net::Address client_;
 };
 
 // Puts replies, which become ready in any order, into the order of their requests.

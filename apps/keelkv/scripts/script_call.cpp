@@ -95,7 +95,7 @@ void ScriptCall::dispatch(Args args, RespWriter& reply) {
   const bool is_about_data = command->is_write() || command->is_read() || command->is_plain();
   if ((!is_about_data && !command->is_time()) || command->group == "scripting")
     return reply.error("ERR This Redis command is not allowed from script");
-  if (const auto why = denial(*command, args)) return reply.error("ERR ACL failure in script: " + *why);
+  if (const auto of = denial(*command, args)) return deny({*of, command->name}, reply);
   if (command->is_time()) return reply_time(context_.store.now(), reply);
   if (command->is_write()) return write(*command, args, reply);
   budget_.charge(steps_to_read(*command, args, context_.store));
@@ -122,7 +122,7 @@ void ScriptCall::write(const CommandSpec& command, Args args, RespWriter& reply)
   has_written_ = has_written_ || !reply_.starts_with('-');
 }
 
-std::optional<std::string> ScriptCall::denial(const CommandSpec& command, Args args) {
+std::optional<ScriptDenial::Of> ScriptCall::denial(const CommandSpec& command, Args args) {
   if (rules_ == nullptr) return std::nullopt;
   const std::uint64_t patterns = context_.terms.rules.size();
   const bool has_channels = command.group == "pubsub";
@@ -130,10 +130,18 @@ std::optional<std::string> ScriptCall::denial(const CommandSpec& command, Args a
     budget_.charge(4 + patterns / bytes_copied_in_a_step + patterns * name.size() / 1024);
   const auto denial = rules_->denial(command, args);
   if (!denial) return std::nullopt;
-  if (denial->key) return "No permissions to access a key";
-  if (denial->channel) return "No permissions to access a channel";
-  return fmt::format("User {} has no permissions to run the '{}' command", keel::escape_controls(context_.terms.user),
-                     command.name);
+  if (denial->key) return ScriptDenial::Of::key;
+  return denial->channel ? ScriptDenial::Of::channel : ScriptDenial::Of::command;
+}
+
+void ScriptCall::deny(ScriptDenial refused, RespWriter& reply) {
+  context_.store.outbox().note_denial(context_.terms.user, refused);
+  if (refused.of != ScriptDenial::Of::command) {
+    return reply.error(fmt::format("ERR ACL failure in script: No permissions to access a {}",
+                                   refused.of == ScriptDenial::Of::key ? "key" : "channel"));
+  }
+  reply.error(fmt::format("ERR ACL failure in script: User {} has no permissions to run the '{}' command",
+                          keel::escape_controls(context_.terms.user), refused.command));
 }
 
 std::optional<bool> ScriptCall::is_allowed(Args args) {

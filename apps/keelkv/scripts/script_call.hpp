@@ -8,6 +8,7 @@
 
 #include "keelkv/commands/command.hpp"
 #include "keelkv/commands/script_context.hpp"
+#include "keelkv/data/outbox.hpp"
 #include "keelkv/resp/resp_writer.hpp"
 #include "keelkv/scripts/script_limits.hpp"
 
@@ -42,7 +43,8 @@ class ScriptCall {
 
  private:
   [[nodiscard]] const CommandSpec* find(Args args) const;
-  [[nodiscard]] std::optional<std::string> denial(const CommandSpec& command, Args args);
+  [[nodiscard]] std::optional<ScriptDenial::Of> denial(const CommandSpec& command, Args args);
+  void deny(ScriptDenial refused, RespWriter& reply);
   void dispatch(Args args, RespWriter& reply);
   void write(const CommandSpec& command, Args args, RespWriter& reply);
 

@@ -30,7 +30,7 @@ KvConnection::KvConnection(KvServer& server, std::unique_ptr<net::Stream> stream
       stream_(std::move(stream)),
       parser_(limits_of(server.settings())),
       target_(std::make_shared<ReplyTarget>(RespVersion::resp2, server.settings().max_client_output,
-                                            server.reply_budget())) {
+                                            server.reply_budget(), stream_->remote())) {
   session_.id = id;
   session_.peer = stream_->remote().text();
   session_.local = stream_->local().text();

@@ -191,6 +191,7 @@ class KvConnection final : public Subscriber,
   [[nodiscard]] std::string_view out_of_memory();
   bool may_submit(std::size_t bytes, std::uint64_t steps);
   bool run_write(const CommandSpec& command, std::uint64_t steps);
+  [[nodiscard]] bool must_go_alone(std::uint32_t version);
   void add_script_terms();
   bool submit_scratch(std::size_t bytes, std::uint64_t steps);
   void write_done(ReplyQueue::Place place, std::uint32_t bytes, Result<Applied> result);

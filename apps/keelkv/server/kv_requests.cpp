@@ -304,12 +304,18 @@ bool KvConnection::may_submit(std::size_t bytes, std::uint64_t steps) {
 
 bool KvConnection::run_write(const CommandSpec& command, std::uint64_t steps) {
   const std::size_t bytes = parser_.consumed();
+  const bool goes_alone = must_go_alone(command.since);
+  if (goes_alone && !replies_.empty()) return wait(Waiting::for_writes);
   if (!may_submit(bytes, steps)) return false;
   if (waiter_ != nullptr) return submit_attempt(bytes, steps);
   encode_command(parser_.args(), server_.scratch(), server_.max_memory());
   if (command.is_script()) add_script_terms();
-  return submit_scratch(bytes, steps);
+  return submit_scratch(bytes, steps) && (!goes_alone || wait(Waiting::for_writes));
 }
+
+// The first write that needs a new version of the state machine is refused while it makes the version rise. Only a
+// connection's sole write in flight can be repeated.
+bool KvConnection::must_go_alone(std::uint32_t version) { return version > 1 && !server_.has_machine_version(version); }
 
 // Submits the entry in the server's scratch buffer. `bytes` and `steps` are the amounts that `may_submit` admitted.
 bool KvConnection::submit_scratch(std::size_t bytes, std::uint64_t steps) {

@@ -199,8 +199,13 @@ void KvServer::settings_changed() {
   if (settings_changed_) settings_changed_();
 }
 
+// The status shows a version before it is committed, and until then a follower refuses its commands.
 bool KvServer::has_machine_version(std::uint32_t version) {
-  if (machine_version_ < version) machine_version_ = replica_.status().members->machine_version;
+  if (machine_version_ >= version) return true;
+  const NodeStatus status = replica_.status();
+  const std::uint32_t shown = status.members->machine_version;
+  if (shown != shown_version_.number) shown_version_ = {shown, status.raft.last};
+  if (status.raft.commit >= shown_version_.log_end) machine_version_ = shown;
   return machine_version_ >= version;
 }
 
@@ -208,6 +213,35 @@ void KvServer::contact_lost() {
   messages_.dismiss_all("it is a subscriber, and this node has lost contact with the cluster");
   for (const auto& [id, connection] : connections_)
     connection->end_sleep_and_close("CLUSTERDOWN this node has lost contact with the cluster; nothing was taken");
+}
+
+// Only the node that the client has asked reports a script's denials, so each appears once and is not replayed.
+void KvServer::entry_applied(const Outbox& outbox, const void* context) {
+  if (context != nullptr) report_denials(outbox, static_cast<const ReplyTarget*>(context)->client());
+  messages_.entry_applied(outbox, context);
+}
+
+void KvServer::report_denials(const Outbox& outbox, const net::Address& client) {
+  for (const auto& [denial, count] : outbox.denials()) {
+    std::string_view action;
+    switch (denial.of) {
+      case ScriptDenial::Of::command:
+        counters_.denied_commands += count;
+        action = "run";
+        break;
+      case ScriptDenial::Of::key:
+        counters_.denied_keys += count;
+        action = "use a key with";
+        break;
+      case ScriptDenial::Of::channel:
+        counters_.denied_channels += count;
+        action = "use a channel with";
+        break;
+    }
+    replica_.guard().audit().refusal(
+        redis_port_name, client,
+        fmt::format("user {} may not {} '{}' in a script", outbox.denied_user(), action, denial.command));
+  }
 }
 
 void KvServer::state_replaced() {

@@ -135,7 +135,8 @@ class KvServer final : private EntryObserver {
   void watch_idleness();
   void close_idle();
   void contact_lost();
-  void entry_applied(const Outbox& outbox, const void* context) override { messages_.entry_applied(outbox, context); }
+  void entry_applied(const Outbox& outbox, const void* context) override;
+  void report_denials(const Outbox& outbox, const net::Address& client);
   void state_replaced() override;
 
   Executor& executor_;
@@ -161,6 +162,10 @@ class KvServer final : private EntryObserver {
   ContactWatch contact_{*this, [this] { return waiting_room_.blocked() > 0 || !messages_.empty(); },
                         [this] { contact_lost(); }};
   std::uint32_t machine_version_ = 0;  // the cluster has at least this one
+  struct {
+    std::uint32_t number = 0;
+    Index log_end;  // when the status first showed it
+  } shown_version_;
   Connections connections_;
   std::uint64_t next_id_ = 1;
   std::uint64_t memory_ = 0;

@@ -93,6 +93,7 @@ bool KvConnection::queue_command(const CommandSpec& command) {
   const Args args = parser_.args();
   if (!has_room_for_reply()) return false;
   transaction_.queue(args, admission_cost_of(command, args, server_.machine().store()));
+  transaction_.need_version(command.since);
   if (command.is_script()) transaction_.mark_script();
   return answer("+QUEUED\r\n");
 }
@@ -107,6 +108,8 @@ bool KvConnection::run_transaction() {
   if (!fits_memory(transaction_.cost())) {
     return expiry_may_free_memory() ? advance_log_time() : abort_transaction(out_of_memory());
   }
+  const bool goes_alone = must_go_alone(transaction_.version());
+  if (goes_alone && !replies_.empty()) return wait(Waiting::for_writes);
   const std::size_t bytes = transaction_.queued_bytes() + parser_.consumed();
   const std::uint64_t steps = transaction_.cost().steps;
   if (!may_submit(bytes, steps)) return false;
@@ -117,7 +120,7 @@ bool KvConnection::run_transaction() {
   }
   if (transaction_.has_script()) add_script_terms();
   transaction_.clear();
-  return submit_scratch(bytes, steps);
+  return submit_scratch(bytes, steps) && (!goes_alone || wait(Waiting::for_writes));
 }
 
 // Any later change to these keys has a higher index than the one at which they were read.

@@ -201,6 +201,22 @@ TEST_F(ScriptUsers, RulesHoldForEveryCommandThatAScriptCalls) {
   EXPECT_EQ(machine_.store().keys().size(), 1u);
 }
 
+TEST_F(ScriptUsers, DenialsAreCountedAndAuditedEvenIfTheScriptHidesThem) {
+  start();
+  ASSERT_EQ(plain()("ACL SETUSER app on nopass ~app:* +@all -del"), "+OK\r\n");
+  auto app = plain();
+  ASSERT_EQ(app("AUTH app x"), "+OK\r\n");
+  EXPECT_EQ(app(R"lua(EVAL "redis.pcall('get', 'a') redis.pcall('get', 'b') redis.pcall('del', 'app:a')" 0)lua"),
+            "$-1\r\n");
+  EXPECT_THAT(app(R"lua(EVAL "redis.pcall('publish', 'c', 'm') string.rep('x', 2^30)" 0)lua"), HasSubstr("stopped"));
+  EXPECT_EQ(app(R"lua(EVAL "return redis.acl_check_cmd('set', 'a', 1)" 0)lua"), "$-1\r\n");
+  const std::string stats = plain()("INFO stats");
+  for (const char* const count : {"denied_cmd:1\r", "denied_key:2\r", "denied_channel:1\r"})
+    EXPECT_THAT(stats, HasSubstr(count));
+  for (const char* const what : {"use a key with 'get'", "run 'del'", "use a channel with 'publish'"})
+    EXPECT_THAT(replica_->audit, HasSubstr(fmt::format("user app may not {} in a script", what)));
+}
+
 TEST_F(ScriptUsers, AQueuedScriptGetsTheRulesThatHoldAtExec) {
   start();
   ASSERT_EQ(plain()("ACL SETUSER app on nopass ~* &* +@all"), "+OK\r\n");
