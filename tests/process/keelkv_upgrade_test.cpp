@@ -82,6 +82,17 @@ TEST_F(KeelkvUpgrade, KeepsTheWayBackOpenUntilAClientUsesANewCommand) {
   EXPECT_THAT(follower->call({"INFO"}).value().text, testing::Not(testing::HasSubstr("state_version:1\r")));
 }
 
+// Node 3 withdraws its old subscribers when it starts.
+TEST_F(KeelkvUpgrade, ContinuesWithStreamsScriptsAndSubscribers) {
+  unpack_golden("keelkv", "version-3", file(""));
+  ASSERT_TRUE(start(0) && start(1));
+  ASSERT_TRUE(cluster_.await_leader());
+  expect_answers(0, "subscriber-answers", "subscriber-queries");
+  ASSERT_TRUE(start(2));
+  for (const std::size_t node : {0, 1, 2})
+    expect_answers(node);
+}
+
 class KeelkvReleasedData : public KeelkvUpgrade, public testing::WithParamInterface<std::string_view> {};
 
 TEST_P(KeelkvReleasedData, ContinuesFromSnapshotsAndLogs) {

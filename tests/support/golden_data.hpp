@@ -17,7 +17,8 @@ namespace keel::test {
 // Those whose data opens as it is. That of 0.1.0 is converted first.
 inline constexpr std::array<std::string_view, 2> releases{"0.2.0", "0.3.0"};
 
-// `archive`: "keelkv" or "library"; from 0.3.0 on also "features" or "host".
+// `archive`: "keelkv" or "library"; from 0.3.0 on also "features" or "host". The folders "host" and "keelkv" hold data
+// by its format instead of its release.
 inline void unpack_golden(std::string_view release, const std::string& archive, const std::filesystem::path& into) {
   const auto file = std::filesystem::path(KEEL_SOURCE_DIR) / "tests/golden" / release / (archive + ".tar.gz");
   const Ended tar = run_to_end({"tar", "--extract", "--no-same-owner", "--file", file, "--directory", into},
