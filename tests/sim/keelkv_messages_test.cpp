@@ -167,7 +167,7 @@ TEST_F(KeelkvMessages, AFullDiskRefusesASubscriptionLikeAnyWrite) {
     Client client = connect(node);
     ASSERT_THAT(client("SET k v"), StartsWith("-BUSY"));
     client.send("SUBSCRIBE d");
-    EXPECT_THAT(client.after(1s), AllOf(StartsWith("-BUSY"), EndsWith(closed)));
+    EXPECT_EQ(client.after(1s), closed);
   }
   EXPECT_EQ(leaving("UNSUBSCRIBE"), "*3 unsubscribe c :0");
 }
@@ -205,7 +205,7 @@ TEST_F(KeelkvMessages, ANodeThatIsCutOffDisconnectsItsSubscribers) {
   leaving.send("UNSUBSCRIBE");
   EXPECT_EQ(client.after(4s), "");
   EXPECT_EQ(client.after(8s), closed);
-  EXPECT_THAT(late.take(), AllOf(StartsWith("-CLUSTERDOWN"), EndsWith(closed)));
+  EXPECT_EQ(late.take(), closed);
   EXPECT_EQ(leaving.take(), "*3 unsubscribe c :0");
   heal();
   run_for(8s);

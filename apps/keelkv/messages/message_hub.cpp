@@ -136,15 +136,19 @@ void MessageHub::confirm_first() {
   change.answer(std::move(change.reply));
 }
 
-// Unsubscribing works without the log. A client that cannot subscribe is disconnected after the error: its library then
-// connects and subscribes again, while most would not retry after an error alone.
-void MessageHub::fail_first(std::string_view error) {
+// Unsubscribing works without the log. A client that cannot subscribe is disconnected, so that its library connects and
+// subscribes again. ioredis would give up after an error, so there is one only if trying again cannot help.
+void MessageHub::fail_first(const Error& error) {
   Change& change = changes_.front();
   if (!change.subscribes || change.topics.empty()) return confirm_first();
   Subscriber& connection = *change.connection;
+  if (error.code != ErrorCode::wrong_version) {
+    connection.dismiss("its subscription was not recorded: " + error.message);
+    return leave(connection);
+  }
   change.reply.clear();
   change.topics.clear();
-  RespWriter(change.reply, connection.version()).error(error);
+  RespWriter(change.reply, connection.version()).error("ERR " + error.message);
   confirm_first();
   leave(connection);
   connection.close_after_reply();
@@ -159,7 +163,7 @@ void MessageHub::announcement_failed(const Error& error) {
            (is_busy && node_.executor.now() - change.began >= patience_with_limits);
   };
   while (!changes_.empty() && ends(changes_.front()))
-    fail_first(is_busy ? "BUSY " + error.message + "; nothing was written, try again later" : "ERR " + error.message);
+    fail_first(error);
   if (!changes_.empty()) announcer_.announce();
 }
 
@@ -167,7 +171,7 @@ void MessageHub::watch_deadline() {
   if (changes_.empty() || deadline_timer_.is_set()) return;
   deadline_timer_.at(changes_.front().deadline, [this] {
     while (!changes_.empty() && changes_.front().deadline <= node_.executor.now())
-      fail_first("CLUSTERDOWN the cluster has not recorded the subscription in time; try again, or use another node");
+      fail_first({ErrorCode::timed_out, "no leader has confirmed it within command-timeout"});
     watch_deadline();
   });
 }

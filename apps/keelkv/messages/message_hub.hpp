@@ -74,7 +74,7 @@ class MessageHub {
   [[nodiscard]] std::string_view limit_error(TopicKind kind, Args names) const;
   void begin(Change change);
   void confirm_first();
-  void fail_first(std::string_view error);
+  void fail_first(const Error& error);
   void announcement_failed(const Error& error);
   void watch_deadline();
   void stop_receiving(Subscriber& connection, const Topic& topic);
