@@ -30,6 +30,8 @@ std::vector<Forwards::Resend> Forwards::unconfirmed(Instant now) {
   });
   for (const Repetition& repetition : next)
     repetitions_.add(now + repetition.after, repetition);
+  // A leader may refuse a command that a later one has overtaken.
+  std::ranges::sort(requests, {}, [](const Resend& each) { return each.request.tag << (64 - forward_count_bits); });
   return requests;
 }
 

@@ -86,6 +86,14 @@ TEST_F(ForwardsTest, RepetitionsDoNotPileUpEvenIfCommandsAreConfirmedTwice) {
   EXPECT_TRUE(forwards.next_deadline() > Instant(200s));
 }
 
+TEST_F(ForwardsTest, CommandsOfOneMomentAreRepeatedInTheirOrder) {
+  for (int count = 0; count < 20; ++count)
+    add(1);
+  const std::vector<Forwards::Resend> again = forwards.unconfirmed(Instant(1s));
+  EXPECT_EQ(again.size(), 20u);
+  EXPECT_TRUE(std::ranges::is_sorted(again, {}, [](const Forwards::Resend& each) { return each.request.tag; }));
+}
+
 TEST_F(ForwardsTest, ACommandMayTimeOutBeforeItsFirstRepetition) {
   add(2, 300ms);
   forwards.expire(Instant(300ms), completions);
