@@ -110,7 +110,7 @@ endforeach()
 
 if(keel_has_lua)
   target_include_directories(app_keelkv SYSTEM PRIVATE ${LUA_INCLUDE_DIR})
-  target_link_libraries(app_keelkv PRIVATE "${KEEL_LUA_BITOP}" ${LUA_LIBRARIES})
+  target_link_libraries(app_keelkv PRIVATE "${KEEL_LUA_BITOP}" ${LUA_LIBRARIES} ${CMAKE_DL_LIBS})
 endif()
 
 # keelctl mostly waits for servers and disks, so it is not worth optimizing fully.

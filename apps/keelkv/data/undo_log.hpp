@@ -2,7 +2,7 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <deque>
+#include <list>
 #include <string>
 
 #include "keelkv/data/journal.hpp"
@@ -58,9 +58,9 @@ class UndoLog {
   void change_back(Change& change);
 
   KvStore& store_;
-  std::size_t letters_;         // in the store's outbox at the start
-  std::deque<Change> changes_;  // they do not move, because a command may have two Edits at once
-  KvValue displaced_;           // by the change that was undone last
+  std::size_t letters_;        // in the store's outbox at the start
+  std::list<Change> changes_;  // they do not move, because a command may have two Edits at once
+  KvValue displaced_;          // by the change that was undone last
 };
 
 }  // namespace keelkv

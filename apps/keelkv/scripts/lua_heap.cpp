@@ -38,16 +38,17 @@ std::byte* map_near(std::uintptr_t address) {
   return static_cast<std::byte*>(got);
 }
 
-// Asks for aligned addresses below the kernel's own choice. Mapping 4 GiB and trimming them would fail under a limit on
-// the address space.
+// Asks for aligned addresses on both sides of the kernel's own choice, which under Valgrind is below the first of them.
+// Mapping 4 GiB and trimming them would fail under a limit on the address space.
 std::byte* map_aligned() {
   constexpr std::uintptr_t alignment = std::uintptr_t{1} << 32;
+  constexpr std::uintptr_t most_tries = 1u << 16;
   std::byte* got = map_near(0);
-  std::uintptr_t wanted = reinterpret_cast<std::uintptr_t>(got) / alignment * alignment;
-  for (; reinterpret_cast<std::uintptr_t>(got) % alignment != 0; wanted -= alignment) {
+  const std::uintptr_t first = reinterpret_cast<std::uintptr_t>(got) / alignment;
+  for (std::uintptr_t tries = 0; reinterpret_cast<std::uintptr_t>(got) % alignment != 0; ++tries) {
     munmap(got, Heap::capacity);
-    if (wanted == 0) throw std::bad_alloc();
-    got = map_near(wanted);
+    if (tries == most_tries) throw std::bad_alloc();
+    got = map_near((tries < first ? first - tries : tries + 1) * alignment);
   }
   return got;
 }

@@ -8,7 +8,7 @@
 namespace keelkv::lua {
 
 // The memory of a Lua state, in one range of addresses. Not malloc, for three reasons:
-// - A state is reset by copying some 30 KiB back, which is much faster than making a new one.
+// - A state is reset by copying some 16 KiB back, which is much faster than making a new one.
 // - The same requests give the same addresses and fail at the same point, on every node.
 // - Lua hashes a table or function by the low 32 bits of its address. The range starts at a multiple of 4 GiB, so
 //   `pairs` has one order on every node, even with such keys.

@@ -13,6 +13,7 @@
 
 #include "keel/base/assert.hpp"
 #include "keelkv/scripts/interpreter.hpp"
+#include "keelkv/scripts/lua_pow.hpp"
 #include "keelkv/scripts/lua_replies.hpp"
 #include "keelkv/scripts/lua_run.hpp"
 #include "keelkv/scripts/lua_work.hpp"
@@ -73,12 +74,14 @@ int note_error_place(lua_State* lua) {
   return 1;
 }
 
+struct Library {
+  const char* name;
+  void (*open)(lua_State*);
+};
+
 void make_globals(lua_State* lua) {
-  static constexpr std::pair<const char*, void (*)(lua_State*)> libraries[] = {
-      {"bit", open_bit},     {"cjson", open_json},    {"cmsgpack", open_msgpack}, {"math", open_math},
-      {"redis", open_redis}, {"string", open_string}, {"struct", open_struct},    {"table", open_table}};
   open_base(lua);
-  for (const auto& [name, open] : libraries) {
+  for (const auto& [name, open] : {Library{"redis", open_redis}, Library{"string", open_string}}) {
     open(lua);
     lua_setfield(lua, -2, name);
   }
@@ -95,6 +98,19 @@ void make_globals(lua_State* lua) {
   lua_setfield(lua, -2, "__newindex");
   lua_setmetatable(lua, -2);
   lua_replace(lua, LUA_GLOBALSINDEX);
+}
+
+// Each call copies its script's image, so that has only the libraries that the script can reach: by name, or through _G.
+void add_libraries_for(std::string_view code, lua_State* lua) {
+  static constexpr Library libraries[] = {{"bit", open_bit},   {"cjson", open_json},    {"cmsgpack", open_msgpack},
+                                          {"math", open_math}, {"struct", open_struct}, {"table", open_table}};
+  const bool reaches_all = code.contains("_G");
+  for (const auto& [name, open] : libraries) {
+    if (!reaches_all && !code.contains(name)) continue;
+    lua_pushstring(lua, name);
+    open(lua);
+    lua_rawset(lua, LUA_GLOBALSINDEX);
+  }
 }
 
 void set_array(lua_State* lua, const char* name, Args words) {
@@ -141,7 +157,9 @@ class Interpreter {
     StepBudget unlimited(std::numeric_limits<std::uint64_t>::max());
     Run run{.budget = unlimited, .heap = heap_};
     const RunScope scope(run);
+    const PortablePowScope powers;
     heap_.restore(sandbox_);
+    add_libraries_for(code, lua_);
     if (luaL_loadbuffer(lua_, code.data(), code.size(), "@user_script") != 0)
       return std::unexpected(std::string(string_at(lua_, -1).substr(0, 1024)));
     return CompiledScript{std::make_shared<ScriptImage>(heap_.save()), heap_.used()};

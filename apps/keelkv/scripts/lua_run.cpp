@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <cmath>
 #include <cstdarg>
-#include <deque>
 #include <limits>
+#include <map>
 #include <memory>
 #include <new>
 #include <utility>
@@ -34,6 +34,27 @@ struct BoundFunction {
   Function function;
   lua_CFunction stock;
 };
+
+// The stock library is opened in a state of its own, so what scripts must not have is never in theirs. A stock function
+// runs in the frame of `call_charged`, and must not need upvalues.
+std::vector<BoundFunction> bind_functions(std::span<const Function> functions, lua_CFunction open_stock) {
+  const std::unique_ptr<lua_State, void (*)(lua_State*)> stock(luaL_newstate(), lua_close);
+  if (stock == nullptr) throw std::bad_alloc();
+  lua_newtable(stock.get());
+  if (open_stock != nullptr) {
+    lua_pushcfunction(stock.get(), open_stock);
+    lua_call(stock.get(), 0, 1);
+  }
+  std::vector<BoundFunction> bound;
+  bound.reserve(functions.size());
+  for (const Function& function : functions) {
+    lua_getfield(stock.get(), -1, function.name);
+    bound.push_back({function, lua_tocfunction(stock.get(), -1)});
+    lua_pop(stock.get(), 1);
+    KEEL_ASSERT(function.own != nullptr || bound.back().stock != nullptr, "Lua has each stock function");
+  }
+  return bound;
+}
 
 const BoundFunction& called_function(lua_State* lua) {
   return *static_cast<const BoundFunction*>(lua_touserdata(lua, lua_upvalueindex(1)));
@@ -115,26 +136,15 @@ std::uint64_t number_in(std::string_view bytes, bool is_big_endian) {
   return number;
 }
 
-// The stock library is opened in a state of its own, so what scripts must not have is never in theirs. A stock function
-// runs in the frame of `call_charged`, and must not need upvalues.
 void push_library(lua_State* lua, std::span<const Function> functions, lua_CFunction open_stock) {
-  static std::deque<BoundFunction> all;
-  const std::unique_ptr<lua_State, void (*)(lua_State*)> stock(luaL_newstate(), lua_close);
-  if (stock == nullptr) throw std::bad_alloc();
-  lua_newtable(stock.get());
-  if (open_stock != nullptr) {
-    lua_pushcfunction(stock.get(), open_stock);
-    lua_call(stock.get(), 0, 1);
-  }
-  lua_createtable(lua, 0, static_cast<int>(functions.size()));
-  for (const Function& function : functions) {
-    lua_getfield(stock.get(), -1, function.name);
-    all.push_back({function, lua_tocfunction(stock.get(), -1)});
-    lua_pop(stock.get(), 1);
-    KEEL_ASSERT(function.own != nullptr || all.back().stock != nullptr, "Lua has each stock function");
-    lua_pushlightuserdata(lua, &all.back());
+  static std::map<const Function*, std::vector<BoundFunction>> libraries;
+  std::vector<BoundFunction>& bound = libraries[functions.data()];
+  if (bound.empty()) bound = bind_functions(functions, open_stock);
+  lua_createtable(lua, 0, static_cast<int>(bound.size()));
+  for (BoundFunction& each : bound) {
+    lua_pushlightuserdata(lua, &each);
     lua_pushcclosure(lua, call_charged, 1);
-    lua_setfield(lua, -2, function.name);
+    lua_setfield(lua, -2, each.function.name);
   }
 }
 

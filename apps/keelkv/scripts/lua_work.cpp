@@ -296,7 +296,7 @@ bool read_number(lua_State* lua, Value value, double& number) {
 }
 
 // `^` calls the C library, whose last bit depends on its version and on the processor. So the result is replaced.
-// A power of two literals is beyond reach: Lua computes that when it compiles the script.
+// For a power of two literals, see PortablePowScope.
 void replace_power(lua_State* lua, unsigned target, unsigned left, unsigned right) {
   double base = 0;
   double exponent = 0;

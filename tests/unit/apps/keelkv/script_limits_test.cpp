@@ -71,8 +71,8 @@ TEST_F(ScriptSandbox, IsTheSameInEveryProcessAndRelease) {
     for i = 1, 9 do keys[i % 2 == 0 and {} or function() end] = i end
     for _, i in pairs(keys) do order = order .. i end
     return {order, tostring({}), 0 / 0 .. tostring(-(0 / 0)), ('%.17g %.17g'):format(base ^ 100.5, math.sin(1e22))})"),
-            R"(["745369128" "table: 0x00007e08" "nannan" "14453.22815520849 -0.85220084976718879"])");
-  EXPECT_EQ(machine_->store().memory(), 30826u);
+            R"(["415739628" "table: 0x00006788" "nannan" "14453.22815520849 -0.85220084976718879"])");
+  EXPECT_EQ(machine_->store().memory(), 24842u);
 
   const std::string name = load(R"(
     for i = 1, 20 do
@@ -83,7 +83,31 @@ TEST_F(ScriptSandbox, IsTheSameInEveryProcessAndRelease) {
     terms_.max_steps = steps;
     return run_on(machine_, {"evalsha", name, "0"}).starts_with(script_stopped);
   };
-  EXPECT_EQ(*std::ranges::partition_point(std::views::iota(0u, 100'000u), is_too_few), 19080u);
+  EXPECT_EQ(*std::ranges::partition_point(std::views::iota(0u, 100'000u), is_too_few), 19069u);
+}
+
+// The C library rounds a few of these the other way, and which ones depends on the processor.
+TEST_F(ScriptSandbox, ComputesPowersOfConstantsLikeAllOthers) {
+  terms_ = {};
+  std::string literals;
+  for (int base = 2; base < 62; ++base) {
+    for (int hundredths = 10; hundredths < 100; ++hundredths)
+      literals += fmt::format("{}^0.{},", base, hundredths);
+  }
+  EXPECT_EQ(eval("local folded, at, differ = {" + literals + R"(}, 0, 0
+    for base = 2, 61 do
+      for hundredths = 10, 99 do
+        at = at + 1
+        if folded[at] ~= math.pow(base, hundredths / 100) then differ = differ + 1 end
+      end
+    end
+    return {at, differ})"),
+            "[5400 0]");
+}
+
+TEST_F(ScriptSandbox, HasEveryLibraryThatAScriptCanReach) {
+  EXPECT_EQ(eval("return _G['cj' .. 'son'].encode({_G['ma' .. 'th'].floor(1.5)})"), R"("[1]")");
+  EXPECT_EQ(eval("return table.concat({bit.bor(1, 2), struct.size('i4'), #cmsgpack.pack(1)})"), R"("341")");
 }
 
 using ScriptLimits = ScriptTest;
