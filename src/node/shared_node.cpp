@@ -51,6 +51,8 @@ std::vector<NodeId> SharedNode::snapshot_receivers() const {
 
 bool SharedNode::lacks_space_for_snapshot() const { return impl_.jobs().snapshotter.lacks_space(); }
 
+bool SharedNode::keeps_log_for_receiver() const { return impl_.jobs().trimmer.keeps_log_for_receiver(); }
+
 // A snapshot that the node cannot drop must not keep the other groups from taking theirs.
 std::optional<std::uint64_t> SharedNode::snapshot_bytes() const {
   const Jobs& jobs = impl_.jobs();

@@ -38,6 +38,8 @@ class SharedNode {
   [[nodiscard]] std::vector<NodeId> snapshot_receivers() const;
   [[nodiscard]] bool owes_snapshot() const { return !snapshot_receivers().empty(); }
   [[nodiscard]] bool lacks_space_for_snapshot() const;
+  // As LogTrimmer::keeps_log_for_receiver.
+  [[nodiscard]] bool keeps_log_for_receiver() const;
   // The size of the node's stored snapshots; empty while it is saving one.
   [[nodiscard]] std::optional<std::uint64_t> snapshot_bytes() const;
 

@@ -127,23 +127,33 @@ void LogTrimmer::resume_compaction() {
   if (stored.empty() || stored.front().base.position.index != held_back_->by) compact(LogBase(held_back_->wanted));
 }
 
-// A long transfer leaves its receiver many rounds behind. As in SnapshotSet::follow_receivers, it gets all that it lacks
-// unless it falls twice as far behind.
-Retention::Need LogTrimmer::need_of_receivers(Index wanted) {
+// The first entry up to `wanted` that a peer lacks, if a snapshot was sent and not all peers have caught up since.
+std::optional<Index> LogTrimmer::first_needed_by_receivers(Index wanted) const {
   const auto* leader = std::get_if<Leader>(&raft.role_state());
-  const Index sent = snapshot_set.newest_sent();
-  if (leader == nullptr || sent <= caught_up_after_) return {};
+  if (leader == nullptr || snapshot_set.newest_sent() <= caught_up_after_) return std::nullopt;
   std::optional<Index> first;
   for (const Progress& peer : leader->peers) {
-    const bool is_alive = node.now() < peer.last_heard + raft.options().election_timeout;
+    const bool is_alive = node.now() < peer.last_heard + timeouts_for_a_peer * raft.options().election_timeout;
     if (is_alive && peer.match >= raft.log().base().index && peer.match < wanted)
       first = std::min(peer.match.next(), first.value_or(peer.match.next()));
   }
-  if (!first && snapshot_set.stored().empty()) caught_up_after_ = sent;
+  return first;
+}
+
+// A long transfer leaves its receiver many rounds behind. As in SnapshotSet::follow_receivers, it gets all that it
+// lacks unless it falls twice as far behind.
+Retention::Need LogTrimmer::need_of_receivers(Index wanted) {
+  const std::optional<Index> first = first_needed_by_receivers(wanted);
+  if (!first && snapshot_set.stored().empty()) caught_up_after_ = snapshot_set.newest_sent();
   const std::uint64_t lag = first ? raft.log().last().index - *first : 0;
   if (!first || first_lag_ == 0) first_lag_ = lag;
   const bool may_catch_up = lag <= 2 * first_lag_ && !snapshot_set.is_disk_half_full();
   return {first, may_catch_up ? ~std::uint64_t{0} : node.options().max_held_log_bytes};
+}
+
+// The other voters may have trimmed their logs up to the last round.
+bool LogTrimmer::keeps_log_for_receiver() const {
+  return earlier_ && !raft.is_asleep() && first_needed_by_receivers(earlier_->position.index).has_value();
 }
 
 void LogTrimmer::peer_asks(NodeId peer) {

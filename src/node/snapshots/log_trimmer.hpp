@@ -54,6 +54,8 @@ class LogTrimmer : private LogTrimmerNeeds {
   // The peers that wait for a snapshot.
   [[nodiscard]] std::vector<NodeId> receivers() const;
   [[nodiscard]] bool is_needed_by_peer() const { return !receivers().empty(); }
+  // Whether a peer is catching up after a snapshot, and would need another one from a new leader.
+  [[nodiscard]] bool keeps_log_for_receiver() const;
   // Whether a snapshot for a peer may begin now. After true, the caller must begin one.
   [[nodiscard]] bool admit_snapshot();
   // Whether nobody wants this snapshot any more. It stays nevertheless if the machine has failed, or cannot flush.
@@ -73,6 +75,7 @@ class LogTrimmer : private LogTrimmerNeeds {
   void flushed(const LogBase& base, bool is_round, const Result<Index>& durable);
   void compact(const LogBase& wanted);
   void resume_compaction();
+  [[nodiscard]] std::optional<Index> first_needed_by_receivers(Index wanted) const;
   [[nodiscard]] Retention::Need need_of_receivers(Index wanted);
   [[nodiscard]] Instant expiry_of(Index snapshot) const;
   [[nodiscard]] bool holds_too_much(const SnapshotInfo& snapshot) const;

@@ -100,10 +100,20 @@ void SnapshotSet::read_for_caller(Index index, std::uint64_t offset, std::size_t
   readers_.emplace(reader, std::move(done));
   read(index, offset, max_bytes, [this, reader, index, offset](Result<Bytes> bytes) {
     const auto info = std::ranges::find(stored_, index, [](const auto& each) { return each.base.position.index; });
-    if (info != stored_.end() && bytes && !bytes->empty())
-      offset + bytes->size() < info->bytes ? mark_awaited(index) : void(awaited_.erase(index));
+    if (info != stored_.end() && bytes && !bytes->empty()) piece_was_read(index, offset + bytes->size() >= info->bytes);
     node.completions().add<Bytes>(std::move(readers_.extract(reader).mapped()), std::move(bytes));
   });
+}
+
+void SnapshotSet::mark_awaited(Index index) {
+  Awaited& awaited = awaited_[index];
+  awaited = {node.now(), awaited.callers + 1};
+}
+
+void SnapshotSet::piece_was_read(Index index, bool is_last) {
+  Awaited& awaited = awaited_[index];
+  if (!is_last) return void(awaited.since = node.now());
+  awaited.callers > 1 ? void(--awaited.callers) : void(awaited_.erase(index));
 }
 
 void SnapshotSet::end_all(const Error& why) {
@@ -140,7 +150,9 @@ void SnapshotSet::drop_old() {
   if (stored_.size() >= kept_snapshots) compact_unheld();
 }
 
+// With snapshots on demand, the LogTrimmer knows what the log must keep.
 void SnapshotSet::compact_unheld() {
+  if (is_on_demand_) return void(has_held_entries_ = false);
   const LogBase& oldest = stored_.front().base;
   raft.compact(is_disk_half_full() ? oldest : retention.limit(oldest, need_of_receivers_));
   has_held_entries_ = raft.log().base().index < oldest.position.index;
@@ -167,7 +179,7 @@ Instant SnapshotSet::last_read_of(Index index) const {
 
 Instant SnapshotSet::awaited_until(Index index) const {
   const auto awaited = awaited_.find(index);
-  return awaited == awaited_.end() ? Instant::min() : awaited->second + patience_with_callers;
+  return awaited == awaited_.end() ? Instant::min() : awaited->second.since + patience_with_callers;
 }
 
 bool SnapshotSet::is_in_use(Index index) const {

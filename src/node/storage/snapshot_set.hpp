@@ -87,9 +87,9 @@ class SnapshotSet : private SnapshotSetNeeds {
   void mark_served(Index index);
   // When a peer or a caller has last read this snapshot; Instant::min() if none has.
   [[nodiscard]] Instant last_read_of(Index index) const;
-  // A caller has been given this snapshot, or a piece of it, and will ask for more.
-  void mark_awaited(Index index) { awaited_[index] = node.now(); }
-  // Until when it may take for that; Instant::min() if there is no such caller, or if the end was read since.
+  // A caller has been given this snapshot, and will ask for its pieces.
+  void mark_awaited(Index index);
+  // Until when such a caller may take to ask for the next piece; Instant::min() if all have read the end.
   [[nodiscard]] Instant awaited_until(Index index) const;
   // The newest snapshot that a peer has read; 0: none.
   [[nodiscard]] Index newest_sent() const { return newest_sent_; }
@@ -117,7 +117,13 @@ class SnapshotSet : private SnapshotSetNeeds {
   [[nodiscard]] std::optional<Instant> next_removal() const;
 
  private:
+  struct Awaited {
+    Instant since;
+    std::size_t callers = 0;  // who have not read the end
+  };
+
   void compact_unheld();
+  void piece_was_read(Index index, bool is_last);
   void read_failed(Index index, const Error& why);
   [[nodiscard]] bool is_in_use(Index index) const;
   [[nodiscard]] std::optional<Index> first_needed_by_receivers() const;
@@ -126,7 +132,7 @@ class SnapshotSet : private SnapshotSetNeeds {
   RemovalFailed removal_failed_;
   std::vector<SnapshotInfo> stored_;
   std::map<Index, Instant> served_;  // when each snapshot was last read, by a peer or a caller
-  std::map<Index, Instant> awaited_;
+  std::map<Index, Awaited> awaited_;
   Index newest_sent_;
   Retention::Need need_of_receivers_;  // as it was when the last snapshot was saved
   std::uint64_t first_lag_ = 0;        // the receivers' lag in entries when `need_of_receivers_` began

@@ -82,8 +82,9 @@ void Balancer::tick(std::uint64_t on_other_loops, bool is_draining) {
     scan_cursor_ = next == led_.end() ? *led_.begin() : *next;
     HostedGroup* const group = find_in(groups_, scan_cursor_);
     if (group == nullptr || !group->leads()) continue;
-    // A new leader would begin the snapshot again, and may be the one that had no space for it.
-    if (!is_draining_ && group->shared_node()->owes_snapshot()) continue;
+    // A new leader would begin the transfer again, and may be the one that had no space for it.
+    const SharedNode& node = *group->shared_node();
+    if (!is_draining_ && (node.owes_snapshot() || node.keeps_log_for_receiver())) continue;
     const NodeId successor = successor_in(*group->raft(), own);
     if (successor == nobody) continue;
     group->node()->transfer_leadership(successor, {});

@@ -94,21 +94,26 @@ void Quiescence::tick(bool is_crowded) {
 }
 
 // Among thousands of elections some votes split, and Raft would wait a whole timeout for the hosts that are down. The
-// candidates take turns instead, two ticks apart.
+// candidates take turns instead, two ticks apart. A host that seems down may only be slow to vote, so the pauses grow
+// until Raft's own timeout comes first.
 void Quiescence::break_tie(HostedGroup& group, Awake& seen) {
   const Raft& raft = *group.raft();
+  if (raft.leader() != nobody) seen.tie_pause = 0;
   const auto* candidate = std::get_if<Candidate>(&raft.role_state());
-  const auto is_awaited = [&](NodeId voter) {
-    return links_.is_up(voter) &&
-           std::ranges::find(candidate->ballots, voter, &Ballot::voter) == candidate->ballots.end();
+  const auto is_up_voter = [&](NodeId member) { return raft.cluster().is_voter(member) && links_.is_up(member); };
+  const auto is_awaited = [&](NodeId member) {
+    return is_up_voter(member) &&
+           std::ranges::find(candidate->ballots, member, &Ballot::voter) == candidate->ballots.end();
   };
-  const std::span<const NodeId> voters = raft.cluster().incoming();
-  if (candidate == nullptr || candidate->pre_vote || std::ranges::any_of(voters, is_awaited)) {
+  const std::span<const NodeId> members = raft.cluster().members();
+  if (candidate == nullptr || candidate->pre_vote || std::ranges::any_of(members, is_awaited)) {
     seen.tied_ticks = 0;
     return;
   }
-  const auto goes_first = [&](NodeId voter) { return voter < links_.self() && links_.is_up(voter); };
-  if (seen.tied_ticks++ >= 2 * std::ranges::count_if(voters, goes_first)) group.node()->expire(Timer::election);
+  const auto goes_first = [&](NodeId member) { return member < links_.self() && is_up_voter(member); };
+  if (seen.tied_ticks++ < seen.tie_pause + 2 * std::ranges::count_if(members, goes_first)) return;
+  ++seen.tie_pause;
+  group.node()->expire(Timer::election);
 }
 
 // A follower's pre-vote wakes a leader that sleeps without it. But a learner sends none, and a follower that lags may

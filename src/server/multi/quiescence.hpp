@@ -118,6 +118,7 @@ class Quiescence {
     Index last;               // the replica's last log index at the previous tick
     NodeId leader;            // the leader that it knew then
     int tied_ticks = 0;       // ticks since the group's election has ended without a winner
+    int tie_pause = 0;        // ticks to wait in addition: one for each tie since the last leader
     int idle_ticks = 0;       // ticks since the log has last grown
     int ticks_to_settle = 0;  // remaining ticks for which the group counts towards `max_settling`
     std::size_t load = load_of_election;

@@ -254,6 +254,7 @@ void GroupSnapshots::close() {
   *is_open_ = false;
   release_claim(claimed_);
   save_.reset();
+  rest_.reset();
 }
 
 void GroupSnapshots::release_claim(std::uint64_t bytes) {
@@ -269,6 +270,7 @@ void GroupSnapshots::save(LogBase base, std::unique_ptr<SnapshotSource> source, 
     source.reset();
     return done(snapshot_exists(index));
   }
+  rest_.reset();
   save_ = std::make_unique<Save>(Save{{.base = std::move(base)}, std::move(source), std::move(done)});
   const std::uint64_t last = group_.snapshots().empty() ? 0 : group_.snapshots().back().bytes;
   const std::uint64_t expected = std::exchange(measured_, std::nullopt).value_or(last);
@@ -363,21 +365,33 @@ void GroupSnapshots::read(Index index, std::uint64_t offset, std::size_t max_byt
     return answer(
         fail(ErrorCode::corrupt, fmt::format("the snapshot at {} is damaged at byte {}", index.value(), offset)));
 
-  log_.read(piece->place, [=, this, is_open = is_open_, skipped = offset - piece->offset,
+  if (rest_ && rest_->snapshot == index && rest_->offset == piece->offset)
+    return answer(take_from(*rest_, offset, max_bytes));
+
+  log_.read(piece->place, [=, this, is_open = is_open_, begin = piece->offset,
                            done = std::move(done)](const Result<std::vector<Entry>>& carrier) mutable {
     if (!*is_open) return;
     if (!carrier && carrier.error().code == ErrorCode::compacted)
       return read(index, offset, max_bytes, std::move(done));
     if (!carrier) return done(std::unexpected(carrier.error()));
-    ByteView bytes = carrier->front().payload.bytes();
-    if (skipped >= bytes.size()) return done(fail(ErrorCode::corrupt, "a piece of a snapshot is too short"));
-    bytes = bytes.subspan(skipped, std::min(max_bytes, bytes.size() - skipped));
-    done(std::vector(bytes.begin(), bytes.end()));
+    done(take_from({index, begin, carrier->front().payload}, offset, max_bytes));
   });
+}
+
+Result<std::vector<std::byte>> GroupSnapshots::take_from(Rest rest, std::uint64_t offset, std::size_t max_bytes) {
+  const ByteView piece = rest.piece.bytes();
+  const std::uint64_t skipped = offset - rest.offset;
+  if (skipped >= piece.size()) return fail(ErrorCode::corrupt, "a piece of a snapshot is too short");
+  const ByteView wanted = piece.subspan(skipped, std::min(max_bytes, piece.size() - skipped));
+  std::vector bytes(wanted.begin(), wanted.end());
+  const bool is_needed = skipped + wanted.size() < piece.size() && group_.snapshot_at(rest.snapshot) != nullptr;
+  rest_ = is_needed ? std::optional(std::move(rest)) : std::nullopt;
+  return bytes;
 }
 
 void GroupSnapshots::drop(Index index, Completion<void> done) {
   if (group_.snapshot_at(index) == nullptr) return done(no_snapshot(index));
+  rest_.reset();
   log_.change({.group = id_, .dropped_snapshot = index}, std::move(done), is_open_);
 }
 

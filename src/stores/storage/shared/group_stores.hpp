@@ -79,6 +79,11 @@ class GroupSnapshots final : public SnapshotStore {
 
  private:
   struct Save;
+  struct Rest {
+    Index snapshot;
+    std::uint64_t offset = 0;  // of the piece
+    Payload piece;
+  };
 
   void read_source();
   void took(const Result<std::vector<std::byte>>& bytes);
@@ -86,12 +91,15 @@ class GroupSnapshots final : public SnapshotStore {
   void release_claim(std::uint64_t bytes);
   void write_piece(bool is_last);
   void end_save(const Result<void>& result);
+  [[nodiscard]] Result<std::vector<std::byte>> take_from(Rest rest, std::uint64_t offset, std::size_t max_bytes);
 
   SharedLog& log_;
   const GroupId id_;
   const StoredGroup& group_;
   const IfFull if_full_;
   std::unique_ptr<Save> save_;
+  std::optional<Rest>
+      rest_;  // the piece in which the last read has ended, so that small reads do not each wait for the disk
   // The size that the last save measured, if its snapshot did not fit; max() if that save did not reach the end.
   std::optional<std::uint64_t> measured_;
   std::uint64_t claimed_ = 0;  // bytes claimed from the SpaceBudget

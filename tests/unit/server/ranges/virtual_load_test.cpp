@@ -189,6 +189,41 @@ TEST_P(RangesUnderLoad, MoveBeginsBehindALongBacklog) {
   EXPECT_LT(leader.last_applied(), committed);
 }
 
+// Only the leader keeps the log that host 4 needs after its snapshot.
+TEST_P(RangesUnderLoad, ReceiverCatchesUpInSpiteOfPrioritiesBackupsAndABriefSilence) {
+  found_range(4);
+  make_leader(1, 1);
+  fill_range(1, 1, "a", 6);
+  outlast_log(1, 1, "b");
+  keep_busy(1, 12'000);
+  disk(4).slow_down(300ms);
+  begin_move(1, {3, 4});
+  const auto leader = replica(1, 1);
+  ASSERT_TRUE(poll_until([&] { return !leader->node()->snapshots().empty(); }));
+  ASSERT_THAT(ask(1, "/members", R"({"changes": "2 priority=200"})"), testing::StartsWith("200"));
+  ASSERT_TRUE(poll_until([&] { return leader->node()->snapshots().empty(); }, 2min));
+  for (int backups = 0; backups < 2; ++backups, run_for(200ms))
+    ASSERT_TRUE(VirtualBackup(*this, 1, 1, {}).begin());
+  set_isolated(4, true);
+  run_for(6s);
+  set_isolated(4, false);
+  run_for(6s);
+  EXPECT_EQ(leader_of(1), 1u);
+  EXPECT_LE(leader->raft()->log().base().index, replica(4, 1)->raft()->log().last().index);
+  disk(4).slow_down(0ms);
+  EXPECT_TRUE(poll_until([&] { return !is_changing() && leader_of(1) == 2; }, 2min));
+}
+
+TEST_P(RangesUnderLoad, BackupThatHasEndedDoesNotEndAnotherOfItsSnapshot) {
+  found_range();
+  fill_range(1, 1, "a", 2);
+  VirtualBackup slow(*this, 1, 1, {});
+  const auto info = slow.begin();
+  ASSERT_TRUE(info && back_up(1, 1));
+  run_for(10s);
+  EXPECT_TRUE(slow.read(info->snapshot.base.position.index, 0));
+}
+
 TEST_P(RangesUnderLoad, OtherBackupsDoNotEndASlowOne) {
   found_range();
   fill_range(1, 1, "a", 2);

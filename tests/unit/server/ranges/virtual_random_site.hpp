@@ -19,7 +19,8 @@ class RangeSite : public VirtualHosts {
   static constexpr std::string_view key_in_memory = "M";
   static constexpr std::string_view key_on_disk = "D";
 
-  explicit RangeSite(std::uint64_t seed) : VirtualHosts(seed, 1 + (seed % 5 % 3)), random_(sim::Random(seed).fork(1)) {
+  explicit RangeSite(std::uint64_t seed)
+      : VirtualHosts(seed, 1 + (seed % 5 % 3), network_of(seed)), random_(sim::Random(seed).fork(1)) {
     for (const char key : std::string_view("abcdefghijklMD"))
       ledgers_[{key}];
   }
@@ -182,6 +183,7 @@ class RangeSite : public VirtualHosts {
   void heal_disk(std::uint64_t id) {
     sim::SimMedia& media = disk(id);
     media.heal();
+    if (id == sluggish_host_) media.slow_down(150ms);
     if (!runs(id) || now() < started_at_[id] + 1s) return;
     media.set_capacity(std::max(catalogue_bytes(id) + disk_bytes_, media.used_bytes() + 400'000));
   }
@@ -217,6 +219,9 @@ class RangeSite : public VirtualHosts {
   const std::uint64_t split_bytes_ = random_.pick(std::array<std::uint64_t, 4>{0, 6000, 10'000, 16'000});
   // On a small disk, a host must neither stop nor get stuck, whatever else happens.
   std::uint64_t disk_bytes_ = random_.chance(0.6) ? sim::SimMedia::ample : random_.between(1'500'000u, 2'200'000u);
+  // Its disk is always slow. On a small one, it could lag for as long as the users write.
+  const std::uint64_t sluggish_host_ =
+      disk_bytes_ == sim::SimMedia::ample && random_.chance(0.4) ? random_.between(1u, 4u) : 0;
   Ids alive_;  // the hosts that have neither died for good nor been removed
   std::map<std::string, ListLedger> ledgers_;
   std::map<std::string, std::uint64_t> group_of_;                             // for the keys outside the ranges
@@ -225,6 +230,10 @@ class RangeSite : public VirtualHosts {
   bool is_stopped_ = false;                          // the users begin no more calls
 
  private:
+  // In some runs the hosts are far apart.
+  static net::MemoryFabric::Options network_of(std::uint64_t seed) {
+    return seed % 7 == 0 ? net::MemoryFabric::Options{.delay = 70ms} : net::MemoryFabric::Options();
+  }
   Completion<std::string> checked(const ListAppend& append, Completion<std::string> done) {
     ListLedger& ledger = ledgers_.at(append.key);
     ledger.will_send(append);

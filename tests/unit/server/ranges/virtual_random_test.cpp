@@ -48,6 +48,8 @@ class RangeRun : public RangeSite {
   void found_with_groups() {
     const std::uint64_t hosts = random_.pick(std::array<std::uint64_t, 4>{3, 4, 4, 5});
     found(hosts, [this](HostOptions& options) { equip(options); });
+    await_no([this] { return why_unsettled(1); });
+    pass(2s);  // the hosts report their zones
     for (const std::string_view key : {std::string_view(), key_in_memory, key_on_disk}) {
       NewGroup group{++last_group_, has_placement_ ? Ids() : Ids{1, 2, 3}, std::string(key)};
       key.empty() ? void(group.range.emplace()) : void(group_of_[group.data] = group.id);
