@@ -164,7 +164,7 @@ AdmissionCost admission_cost_of(const CommandSpec& command, Args args, const KvS
     case Cost::arguments:
     case Cost::stores_nothing:
     case Cost::frees: return {.growth = growth};
-    case Cost::runs_script: return {.steps = least_steps / 8};  // most scripts take less, and many run at once
+    case Cost::runs_script: return {.steps = expected_script_steps(command, args, store)};
     case Cost::renames: return {.name_growth = args[2].size() - std::min(args[1].size(), args[2].size())};
     case Cost::fills_bytes:
     case Cost::fills_bits:

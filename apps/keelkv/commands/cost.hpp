@@ -37,6 +37,8 @@ struct AdmissionCost {
     steps += other.steps;
   }
 };
+// For Cost::runs_script. Defined in scripts/.
+[[nodiscard]] std::uint64_t expected_script_steps(const CommandSpec& command, Args args, const KvStore& store);
 [[nodiscard]] AdmissionCost admission_cost_of(const CommandSpec& command, Args args, const KvStore& store);
 
 }  // namespace keelkv

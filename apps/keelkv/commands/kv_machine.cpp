@@ -203,13 +203,25 @@ void KvMachine::run_scripts(const DecodedEntry& entry, ScriptContext& context, R
   UndoLog changes(store_);
   context.is_transaction ? run_transaction_with_scripts(entry, context, reply)
                          : std::get<ScriptHandler>(specs_[0]->handler)(context, entry.command(0), reply);
+  count_script_work(context.steps);
   if (context.limit_error.empty()) return;
   changes.undo();
   reply.start_over();
-  if (!context.is_transaction) return reply.error(context.limit_error);
+  if (!context.is_transaction || context.limit_error == transaction_lacks_script)
+    return reply.error(context.limit_error);
   const std::string_view why = context.limit_error;
   reply.error(
       fmt::format("EXECABORT Transaction discarded because of: {}", why.substr(why.starts_with("ERR ") ? 4 : 0)));
+}
+
+// Regular snapshots go by the size of the log, which accounts for light scripts only. Saving a byte takes less than a
+// step, so these snapshots cost less than the scripts do.
+void KvMachine::count_script_work(std::uint64_t steps) {
+  constexpr std::uint64_t of_light_entry = 1u << 12;
+  script_steps_ += steps - std::min(steps, of_light_entry);
+  if (script_steps_ < std::max(steps_between_snapshots_, store_.memory()) || !on_long_replay_) return;
+  script_steps_ = 0;
+  on_long_replay_();
 }
 
 // False if the transaction is not executed, and has its reply.
@@ -242,8 +254,11 @@ void KvMachine::run_transaction_with_scripts(const DecodedEntry& entry, ScriptCo
     const CommandSpec& spec = *specs_[i];
     const bool is_plain_write = spec.is_write() && !spec.is_script();
     context.steps += steps_of(spec, entry.command(i), store_) + (is_plain_write ? steps_to_record(spec, store_) : 0);
+    context.written_bytes += is_plain_write ? growth_of(spec, entry.command(i), store_) : 0;
     if (context.steps > context.max_entry_steps()) {
       context.limit_error = entry_steps_error(context);
+    } else if (context.written_bytes > context.max_written_bytes()) {
+      context.limit_error = entry_writes_error(context);
     } else if (is_plain_write && !make_room(spec, entry.command(i), context.max_memory)) {
       context.limit_error = errors::out_of_memory;
     } else {

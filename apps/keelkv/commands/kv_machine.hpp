@@ -2,6 +2,7 @@
 
 #include <array>
 #include <cstdint>
+#include <functional>
 #include <limits>
 #include <memory>
 #include <optional>
@@ -33,6 +34,12 @@ class KvMachine final : public StateMachine {
   // the kernel kills it.
   void set_hard_memory_limit(std::uint64_t memory) { available_memory_ = memory; }
   void set_script_log(ScriptLog log) { script_log_ = std::move(log); }
+  // `told` is called inside `apply` whenever scripts have taken `steps` more steps, or more for a large state. A restart
+  // would repeat that work, unless a snapshot is taken.
+  void on_long_replay(std::uint64_t steps, std::function<void()> told) {
+    steps_between_snapshots_ = steps;
+    on_long_replay_ = std::move(told);
+  }
 
   // There is at most one observer of each kind. Null: none.
   void observe_entries(EntryObserver* observer) { observer_ = observer; }
@@ -89,6 +96,7 @@ class KvMachine final : public StateMachine {
   Result<void> resolve(Index index, const DecodedEntry& entry);
   void run(const Command& command, const DecodedEntry& entry, RespWriter& reply);
   void run_scripts(const DecodedEntry& entry, ScriptContext& context, RespWriter& reply);
+  void count_script_work(std::uint64_t steps);
   [[nodiscard]] bool begin_transaction(const DecodedEntry& entry, RespWriter& reply);
   void run_transaction(const DecodedEntry& entry, ScriptContext& context, RespWriter& reply);
   void run_transaction_with_scripts(const DecodedEntry& entry, ScriptContext& context, RespWriter& reply);
@@ -114,6 +122,9 @@ class KvMachine final : public StateMachine {
   bool is_whole_ = true;
   Executor* executor_ = nullptr;
   ScriptLog script_log_;
+  std::function<void()> on_long_replay_;
+  std::uint64_t steps_between_snapshots_ = 0;
+  std::uint64_t script_steps_ = 0;  // since `on_long_replay_` was last called
   EntryObserver* observer_ = nullptr;
   std::uint64_t available_memory_ = std::numeric_limits<std::uint64_t>::max();
   mutable DecodedEntry submitted_;  // reused by `version_needed_for` to decode its entry

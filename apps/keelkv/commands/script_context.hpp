@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <string>
@@ -27,16 +28,29 @@ struct ScriptContext {
   std::uint32_t version = 1;       // Command::version
   const ScriptLog* log = nullptr;  // null where no client waits, so that a line appears once and is not replayed
   bool is_transaction = false;
-  std::uint64_t steps = 0;  // taken by the entry so far; the handler adds its own
-  // The error of a limit that was reached. The handler sets it instead of a reply, and the whole entry is then undone.
+  std::uint64_t steps = 0;          // taken by the entry so far; the handler adds its own
+  std::uint64_t written_bytes = 0;  // likewise
+  // The error of a limit that was reached, or `transaction_lacks_script`. The handler sets it instead of a reply, and the
+  // whole entry is then undone.
   std::string limit_error = {};
 
   // For all commands of the entry together.
   [[nodiscard]] std::uint64_t max_entry_steps() const { return 2 * terms.max_steps; }
+  // The undo log keeps what was written and removed again, beside the data.
+  [[nodiscard]] std::uint64_t max_written_bytes() const {
+    constexpr std::uint64_t least = 64u << 20;
+    constexpr std::uint64_t most = 256u << 20;
+    return max_memory == 0 ? most : std::clamp(max_memory / 2, least, most);
+  }
 };
 
-// The `limit_error` of a transaction that has used up `max_entry_steps`.
+// The `limit_error` of a transaction that has used up `max_entry_steps`, or `max_written_bytes`.
 [[nodiscard]] std::string entry_steps_error(const ScriptContext& context);
+[[nodiscard]] std::string entry_writes_error(const ScriptContext& context);
+
+// The whole reply of EXEC. Redis puts its error among the other replies, where Bull overlooks it and reports success.
+inline constexpr std::string_view transaction_lacks_script =
+    "NOSCRIPT No matching script. Please use EVAL. The transaction has changed nothing.";
 
 // The version of the state machine that scripts need. It adds nothing else, so a build without Lua has the one before.
 inline constexpr std::uint32_t first_version_with_scripts = 3;

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <list>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <unordered_map>
@@ -21,6 +22,8 @@ struct CachedScript {
   bool is_loaded = false;    // by SCRIPT LOAD, and not only by EVAL
   // The compiled script, which depends only on the source. Null until its first use after a snapshot was loaded.
   mutable std::shared_ptr<const ScriptImage> image = {};
+  // Of its last calls on this node, to decide how many may be in flight. This is not state.
+  mutable std::optional<std::uint64_t> recent_steps = {};
 };
 
 // The scripts that EVALSHA finds. They are replicated state, and so is their order of use, which decides what is

@@ -116,8 +116,8 @@ void ScriptCall::write(const CommandSpec& command, Args args, RespWriter& reply)
     if (has_written_ || context_.is_transaction) throw ScriptLimitReached{ScriptLimit::max_memory};
     return reply.error(errors::out_of_memory);
   }
-  growth_ += std::max(growth, size_of_arguments(args));
-  if (growth_ > max_script_growth) throw ScriptLimitReached{ScriptLimit::writes};
+  context_.written_bytes += std::max(growth, size_of_arguments(args));
+  if (context_.written_bytes > context_.max_written_bytes()) throw ScriptLimitReached{ScriptLimit::writes};
   std::get<WriteHandler>(command.handler)(store, args, reply);
   has_written_ = has_written_ || !reply_.starts_with('-');
 }

@@ -53,7 +53,6 @@ class ScriptCall {
   Request request_;
   std::shared_ptr<const AclRules> rules_;  // null: the user may do everything
   std::string reply_;
-  std::uint64_t growth_ = 0;
   bool has_written_ = false;
   unsigned lines_logged_ = 0;
 };

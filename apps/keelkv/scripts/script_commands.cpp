@@ -18,7 +18,8 @@ namespace {
 constexpr std::string_view no_script = "NOSCRIPT No matching script. Please use EVAL.";
 constexpr std::uint64_t steps_to_start = 100;
 
-std::string limit_error(ScriptLimit limit, const ScriptTerms& terms) {
+std::string limit_error(ScriptLimit limit, const ScriptContext& context) {
+  const ScriptTerms& terms = context.terms;
   const auto stopped = [](const std::string& why) {
     return fmt::format("ERR the script was stopped and has changed nothing: {}", why);
   };
@@ -33,7 +34,9 @@ std::string limit_error(ScriptLimit limit, const ScriptTerms& terms) {
     case ScriptLimit::arguments:
       return stopped(fmt::format("a write has an argument of more than {} bytes, or more than {} bytes in all",
                                  max_value_bytes, max_script_write_bytes));
-    case ScriptLimit::writes: return stopped(fmt::format("it writes more than {} bytes", max_script_growth));
+    case ScriptLimit::writes:
+      return context.is_transaction ? entry_writes_error(context)
+                                    : stopped(fmt::format("it writes more than {} bytes", context.max_written_bytes()));
     case ScriptLimit::max_memory: break;
   }
   return fmt::format("{} The script has changed nothing.", errors::out_of_memory);
@@ -50,7 +53,7 @@ void within_limits(ScriptContext& context, Work work) {
     work(budget);
   } catch (const ScriptLimitReached& reached) {
     const bool is_entry_at_fault = reached.limit == ScriptLimit::steps && allowed < context.terms.max_steps;
-    context.limit_error = is_entry_at_fault ? entry_steps_error(context) : limit_error(reached.limit, context.terms);
+    context.limit_error = is_entry_at_fault ? entry_steps_error(context) : limit_error(reached.limit, context);
   }
   context.steps += allowed - budget.left();
 }
@@ -135,6 +138,24 @@ void call_script(ScriptContext& context, const CachedScript& script, ScriptCall:
   run_script(*script.image, call, reply);
 }
 
+// Notes how many steps a call takes, also if it is stopped. A script whose work varies is remembered for its worst calls.
+class StepMeter {
+ public:
+  StepMeter(const CachedScript& script, const StepBudget& budget)
+      : script_(script), budget_(budget), before_(budget.left()) {}
+  ~StepMeter() {
+    const std::uint64_t earlier = script_.recent_steps.value_or(0);
+    script_.recent_steps = std::max(before_ - budget_.left(), earlier - earlier / 16);
+  }
+  StepMeter(const StepMeter&) = delete;
+  StepMeter& operator=(const StepMeter&) = delete;
+
+ private:
+  const CachedScript& script_;
+  const StepBudget& budget_;
+  std::uint64_t before_;
+};
+
 // EVAL script numkeys [key ...] [argument ...]
 template <bool by_name, bool is_read_only>
 void eval(ScriptContext& context, Args args, RespWriter& reply) {
@@ -148,7 +169,10 @@ void eval(ScriptContext& context, Args args, RespWriter& reply) {
   within_limits(context, [&](StepBudget& budget) {
     const CachedScript* const script = by_name ? context.store.scripts().use(name->text(), false)
                                                : cache_script(context, args[1], false, budget, reply);
+    if (script == nullptr && by_name && context.is_transaction)
+      return void(context.limit_error = transaction_lacks_script);
     if (script == nullptr) return by_name ? reply.error(no_script) : void();
+    const StepMeter meter(*script, budget);
     call_script(context, *script, {{}, rest.first(*keys), rest.subspan(*keys), is_read_only}, budget, reply);
   });
 }
@@ -220,6 +244,21 @@ const CommandSpec script_table[] = {
 std::string entry_steps_error(const ScriptContext& context) {
   return fmt::format("ERR its commands and scripts take more than {} steps together (twice max-script-steps); split it",
                      context.max_entry_steps());
+}
+
+std::string entry_writes_error(const ScriptContext& context) {
+  return fmt::format("ERR its commands and scripts write more than {} bytes together; split it",
+                     context.max_written_bytes());
+}
+
+// Several calls of a new script may be in flight, but too few to hold up others for long if it turns out to be slow.
+std::uint64_t expected_script_steps(const CommandSpec& command, Args args, const KvStore& store) {
+  constexpr std::uint64_t least = 1u << 12;
+  constexpr std::uint64_t of_unknown = 1u << 20;
+  if (!command.name.starts_with("eval") || args[1].size() > ScriptCache::max_source_bytes) return least;
+  const auto name = command.name.starts_with("evalsha") ? script_name(args[1]) : sha1_of(args[1]);
+  const CachedScript* const script = name ? store.scripts().find(name->text()) : nullptr;
+  return std::max(least, script != nullptr ? script->recent_steps.value_or(of_unknown) : of_unknown);
 }
 
 std::span<const CommandSpec> script_commands() { return script_table; }

@@ -18,7 +18,6 @@ struct ScriptLimitReached {
 inline constexpr std::size_t max_script_reply_bytes = 32u << 20;  // for a script, and for each command that it calls
 inline constexpr std::size_t max_script_write_bytes = 32u << 20;  // of all arguments of one write
 inline constexpr int max_script_nesting = 1000;                   // of tables in a reply, in JSON and in MessagePack
-inline constexpr std::uint64_t max_script_growth = 256u << 20;    // the sum of `growth_of` over a script's writes
 
 // A step takes about 20 ns, like those of cost.hpp.
 inline constexpr std::size_t bytes_copied_in_a_step = 64;

@@ -391,6 +391,9 @@ void KvConnection::write_done(ReplyQueue::Place place, std::uint32_t bytes, Resu
   }
   if (closed_) return;
   if (reply.empty()) return close_for_output();
+  // ioredis sends a script's source only once on each connection.
+  if (reply.starts_with('-') && std::string_view(reply).substr(1).starts_with(transaction_lacks_script))
+    close_after_reply();
   replies_.finish(place, std::move(reply), output_);
   server_.touched(*this);
 }

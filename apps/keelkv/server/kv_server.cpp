@@ -47,13 +47,18 @@ KvServer::KvServer(Executor& executor, KvSettings& settings, KvReplica& replica,
       log_(log),
       started_(executor.now()),
       write_line_(*this, make_window(settings)) {
+  constexpr std::uint64_t longest_replay = 400'000'000;  // steps of scripts; about 10 s
   machine_.observe_entries(this);
+  machine_.on_long_replay(longest_replay, [this] {
+    if (!stopping_) snapshot_timer_.after({}, [this] { replica_.save([](const Result<Index>&) {}); });
+  });
   messages_.watch_table();
 }
 
 KvServer::~KvServer() {
   stop();
   machine_.observe_entries(nullptr);
+  machine_.on_long_replay(0, {});
 }
 
 Result<void> KvServer::listen(net::Network& network) {
@@ -131,6 +136,7 @@ void KvServer::drain(std::function<void()> done) {
 void KvServer::stop() {
   stopping_ = true;
   executor_.cancel(idle_timer_);
+  snapshot_timer_.cancel();
   listener_.reset();
   read_clock_->stop();
   waiting_room_.close();

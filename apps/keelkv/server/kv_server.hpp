@@ -26,6 +26,7 @@
 #include "keelkv/server/users.hpp"
 #include "keelkv/server/write_admission.hpp"
 #include "runtime/net/system/system_network.hpp"
+#include "runtime/port/scoped_timer.hpp"
 
 namespace keelkv {
 
@@ -171,6 +172,7 @@ class KvServer final : private EntryObserver {
   std::uint64_t memory_ = 0;
   bool stopping_ = false;
   TimerId idle_timer_{};
+  ScopedTimer snapshot_timer_{executor_};
   std::vector<boost::intrusive_ptr<KvConnection>> touched_;
   std::vector<boost::intrusive_ptr<KvConnection>> settling_;
   std::string scratch_;

@@ -95,8 +95,15 @@ def some_input(rng):
 class Scripts:
     """Has the interface of beside_redis.Grammar."""
 
+    is_in_transaction = False
+
     def draw(self, rng):
-        return [word.encode("latin-1") for word in self.words(rng)]
+        words = self.words(rng)
+        if words[0] in ("MULTI", "EXEC"):
+            self.is_in_transaction = words[0] == "MULTI"
+        if self.is_in_transaction and words[0].startswith("EVALSHA"):  # a missing script is a listed difference there
+            return self.draw(rng)
+        return [word.encode("latin-1") for word in words]
 
     def words(self, rng):
         if rng.random() < 0.5:

@@ -227,6 +227,15 @@ TEST_F(ScriptUsers, AQueuedScriptGetsTheRulesThatHoldAtExec) {
   EXPECT_EQ(machine_.store().keys().size(), 0u);
 }
 
+TEST_F(ScriptUsers, AreDisconnectedOnlyIfATransactionLacksItsScript) {
+  start();
+  auto app = plain();
+  const std::string call = fmt::format("EVALSHA {} 0", std::string(40, '0'));
+  EXPECT_THAT(app(call), StartsWith("-NOSCRIPT"));
+  EXPECT_EQ(app("MULTI\r\n" + call), "+OK\r\n+QUEUED\r\n");
+  EXPECT_EQ(app("EXEC"), fmt::format("-{}\r\n{}", transaction_lacks_script, closed));
+}
+
 TEST_F(ScriptUsers, HaveTheStepsThatTheirNodeAllows) {
   start();
   ASSERT_EQ(plain()("ACL SETUSER app on nopass ~* +@all -@admin"), "+OK\r\n");

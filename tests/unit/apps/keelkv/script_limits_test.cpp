@@ -4,6 +4,9 @@
 
 #include <fmt/format.h>
 
+#include "keelkv/commands/command_table.hpp"
+#include "keelkv/commands/cost.hpp"
+#include "keelkv/data/sha1.hpp"
 #include "keelkv/scripts/lua_heap.hpp"
 #include "script_fixture.hpp"
 
@@ -303,6 +306,51 @@ TEST_F(ScriptTransactions, AreUndoneAtTheMemoryLimit) {
     EXPECT_THAT(exec({{"evalsha", name, "1", "a"}, second}, limit), StartsWith(fmt::format("{}OOM", discarded)));
     EXPECT_EQ(machine_.run("dbsize"), "0");
   }
+}
+
+TEST_F(ScriptTransactions, ShareOneLimitForWhatTheyWrite) {
+  terms_ = {};
+  const std::string name = load("for i = 1, 5 do redis.call('setrange', 'k', 8e6, 'x') redis.call('del', 'k') end");
+  const Words script = {"evalsha", name, "0"};
+  constexpr std::uint64_t max_memory = 100u << 20;
+  EXPECT_THAT(exec({script}, max_memory), StartsWith("*1"));
+  EXPECT_THAT(exec({script, script}, max_memory),
+              StartsWith(fmt::format("{}its commands and scripts write more than 67108864 bytes", discarded)));
+}
+
+TEST_F(ScriptTransactions, FailAsAWholeForAScriptThatIsNotCached) {
+  EXPECT_EQ(exec({{"incr", "n"}, {"evalsha", std::string(40, '0'), "0"}}),
+            fmt::format("-{}\r\n", transaction_lacks_script));
+  EXPECT_EQ(machine_.run("dbsize"), "0");
+}
+
+TEST_F(ScriptLimits, AdmitAScriptAtTheStepsOfItsWorstRecentCalls) {
+  const std::string source = "for i = 1, ARGV[1] do end";
+  const std::string name(sha1_of(source).text());
+  const auto price = [&](const Words& words) {
+    return admission_cost_of(*CommandTable::get().find(words[0]), words, machine_->store()).steps;
+  };
+  EXPECT_EQ(price({"eval", source, "0"}), 1u << 20);
+  run_on(machine_, {"eval", source, "0", "1"});
+  EXPECT_EQ(price({"evalsha", name, "0"}), 1u << 12);
+  run_on(machine_, {"evalsha", name, "0", "9e9"});
+  run_on(machine_, {"evalsha", name, "0", "1"});
+  EXPECT_GT(price({"eval", source, "0"}), 900'000u);
+  for (int calls = 0; calls < 100; ++calls)
+    run_on(machine_, {"evalsha", name, "0", "1"});
+  EXPECT_EQ(price({"evalsha", name, "0"}), 1u << 12);
+}
+
+TEST_F(ScriptLimits, AskForASnapshotOnlyAfterSlowScripts) {
+  int asked = 0;
+  machine_->on_long_replay(100'000, [&] { ++asked; });
+  const std::string name = load("for i = 1, ARGV[1] do end");
+  for (int calls = 0; calls < 100; ++calls)
+    run_on(machine_, {"evalsha", name, "0", "3000"});
+  EXPECT_EQ(asked, 0);
+  for (int calls = 0; calls < 4; ++calls)
+    run_on(machine_, {"evalsha", name, "0", "60000"});
+  EXPECT_EQ(asked, 2);
 }
 
 TEST_F(ScriptTransactions, KeepTheirOtherCommandsAfterAnOrdinaryError) {
