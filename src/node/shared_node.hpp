@@ -38,7 +38,7 @@ class SharedNode {
   [[nodiscard]] std::vector<NodeId> snapshot_receivers() const;
   [[nodiscard]] bool owes_snapshot() const { return !snapshot_receivers().empty(); }
   [[nodiscard]] bool lacks_space_for_snapshot() const;
-  // As LogTrimmer::keeps_log_for_receiver.
+  // Whether a peer is catching up after a snapshot of a state on disk. The other voters may have trimmed what it needs.
   [[nodiscard]] bool keeps_log_for_receiver() const;
   // The size of the node's stored snapshots; empty while it is saving one.
   [[nodiscard]] std::optional<std::uint64_t> snapshot_bytes() const;

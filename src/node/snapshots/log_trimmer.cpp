@@ -9,7 +9,7 @@ namespace {
 // In election timeouts: how long a snapshot stays after its last use, and how long while a peer needs it but does not
 // read it. Such a snapshot holds the log, and space that the snapshots of other groups wait for.
 constexpr int timeouts_after_use = 4;
-constexpr int timeouts_for_a_peer = 30;
+constexpr int timeouts_for_a_peer = SnapshotSet::timeouts_for_a_receiver;
 constexpr int timeouts_after_failure = 10;
 constexpr int timeouts_for_a_flush = 60;  // before a warning
 constexpr int most_unread_doublings = 4;
@@ -149,11 +149,6 @@ Retention::Need LogTrimmer::need_of_receivers(Index wanted) {
   if (!first || first_lag_ == 0) first_lag_ = lag;
   const bool may_catch_up = lag <= 2 * first_lag_ && !snapshot_set.is_disk_half_full();
   return {first, may_catch_up ? ~std::uint64_t{0} : node.options().max_held_log_bytes};
-}
-
-// The other voters may have trimmed their logs up to the last round.
-bool LogTrimmer::keeps_log_for_receiver() const {
-  return earlier_ && !raft.is_asleep() && first_needed_by_receivers(earlier_->position.index).has_value();
 }
 
 void LogTrimmer::peer_asks(NodeId peer) {

@@ -54,8 +54,6 @@ class LogTrimmer : private LogTrimmerNeeds {
   // The peers that wait for a snapshot.
   [[nodiscard]] std::vector<NodeId> receivers() const;
   [[nodiscard]] bool is_needed_by_peer() const { return !receivers().empty(); }
-  // Whether a peer is catching up after a snapshot, and would need another one from a new leader.
-  [[nodiscard]] bool keeps_log_for_receiver() const;
   // Whether a snapshot for a peer may begin now. After true, the caller must begin one.
   [[nodiscard]] bool admit_snapshot();
   // Whether nobody wants this snapshot any more. It stays nevertheless if the machine has failed, or cannot flush.

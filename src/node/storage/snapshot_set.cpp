@@ -150,9 +150,10 @@ void SnapshotSet::drop_old() {
   if (stored_.size() >= kept_snapshots) compact_unheld();
 }
 
-// With snapshots on demand, the LogTrimmer knows what the log must keep.
+// With snapshots on demand, only the LogTrimmer knows what a receiver needs. It waits while one is being saved, so a row
+// of backups must compact the log itself.
 void SnapshotSet::compact_unheld() {
-  if (is_on_demand_) return void(has_held_entries_ = false);
+  if (is_on_demand_ && has_receiver_behind()) return void(has_held_entries_ = false);
   const LogBase& oldest = stored_.front().base;
   raft.compact(is_disk_half_full() ? oldest : retention.limit(oldest, need_of_receivers_));
   has_held_entries_ = raft.log().base().index < oldest.position.index;
@@ -170,6 +171,17 @@ void SnapshotSet::compact_held() {
 void SnapshotSet::mark_served(Index index) {
   served_[index] = node.now();
   newest_sent_ = std::max(newest_sent_, index);
+}
+
+bool SnapshotSet::has_receiver_behind() const {
+  const auto* leader = std::get_if<Leader>(&raft.role_state());
+  if (leader == nullptr || newest_sent_ == Index() || raft.is_asleep()) return false;
+  const Duration timeout = raft.options().election_timeout;
+  return std::ranges::any_of(leader->peers, [&](const Progress& peer) {
+    const bool is_alive = node.now() < peer.last_heard + timeouts_for_a_receiver * timeout;
+    const bool keeps_up = peer.match >= raft.commit() || (peer.synced_at && node.now() < *peer.synced_at + timeout);
+    return is_alive && !keeps_up;
+  });
 }
 
 Instant SnapshotSet::last_read_of(Index index) const {

@@ -43,6 +43,8 @@ struct SnapshotSetNeeds {
 // The snapshots in this node's store: which ones can be read, which are in use, and when one may be removed.
 class SnapshotSet : private SnapshotSetNeeds {
  public:
+  // In election timeouts: how long a silent peer is expected to go on with its snapshot, and with the log after it.
+  static constexpr int timeouts_for_a_receiver = 30;
   // Called when the store cannot remove a snapshot. Returns whether the callback has reported the error.
   using RemovalFailed = std::function<bool(Index index, const Error& why)>;
   SnapshotSet(const SnapshotSetNeeds& needs, std::vector<SnapshotInfo> found, RemovalFailed removal_failed);
@@ -93,6 +95,8 @@ class SnapshotSet : private SnapshotSetNeeds {
   [[nodiscard]] Instant awaited_until(Index index) const;
   // The newest snapshot that a peer has read; 0: none.
   [[nodiscard]] Index newest_sent() const { return newest_sent_; }
+  // Whether this leader has sent a snapshot, and a peer lags by more than an election timeout.
+  [[nodiscard]] bool has_receiver_behind() const;
   void end_all(const Error& why);
 
   // Whether the log takes more space than is left for it.

@@ -214,6 +214,27 @@ TEST_P(RangesUnderLoad, ReceiverCatchesUpInSpiteOfPrioritiesBackupsAndABriefSile
   EXPECT_TRUE(poll_until([&] { return !is_changing() && leader_of(1) == 2; }, 2min));
 }
 
+// Host 1 has had no round of trimming since the snapshot, so the receiver is not behind its last one.
+TEST_P(RangesUnderLoad, LeadStaysWhileAReceiverIsSilentOrLacksEntries) {
+  found_range(4);
+  make_leader(1, 1);
+  fill_range(1, 1, "a", 6);
+  outlast_log(1, 1, "b");
+  keep_busy(1);
+  disk(4).slow_down(300ms);
+  begin_move(1, {3, 4});
+  ASSERT_TRUE(poll_until([&] {
+    return replica(4, 1) && replica(4, 1)->node() && replica(4, 1)->node()->status().snapshot_bytes_received > 0;
+  }));
+  ASSERT_THAT(ask(1, "/members", R"({"changes": "2 priority=200"})"), testing::StartsWith("200"));
+  const Index sent = replica(1, 1)->raft()->commit();
+  set_isolated(4, true);
+  run_for(3s);
+  set_isolated(4, false);
+  ASSERT_TRUE(poll_until([&] { return leader_of(1) != 1; }, 2min));
+  EXPECT_GT(replica(4, 1)->raft()->log().last().index, sent + 30);
+}
+
 TEST_P(RangesUnderLoad, BackupThatHasEndedDoesNotEndAnotherOfItsSnapshot) {
   found_range();
   fill_range(1, 1, "a", 2);
