@@ -19,8 +19,10 @@ namespace keelkv {
 // logs to replay: a transaction that was executed must not be refused during replay.
 [[nodiscard]] std::uint64_t steps_of(const CommandSpec& command, Args args, const KvStore& store);
 
-// The additional steps of a write that an UndoLog records. This must never change either.
-[[nodiscard]] std::uint64_t steps_to_record(const CommandSpec& command, const KvStore& store);
+// The additional steps of a write that an UndoLog records, and the bytes by which the write may enlarge the state and
+// that log together. These must never change either.
+[[nodiscard]] std::uint64_t steps_to_record(const CommandSpec& command, Args args, const KvStore& store);
+[[nodiscard]] std::uint64_t bytes_to_record(const CommandSpec& command, Args args, const KvStore& store);
 
 // What a node estimates before it submits a command. Replicas never use it, so it may differ between nodes and
 // versions.

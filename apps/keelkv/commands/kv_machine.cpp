@@ -65,6 +65,7 @@ void KvMachine::apply_batch() {
     if (auto applied = apply_one(commands[i], decoded_[i % decoded_ahead], batch_.replies[i]); !applied)
       return end_batch(std::move(applied));
     applied_ = std::max(applied_, commands[i].index);
+    ++commands_applied_;
   }
   applied_ = std::max(applied_, batch_.up_to);
   end_batch({});
@@ -253,8 +254,9 @@ void KvMachine::run_transaction_with_scripts(const DecodedEntry& entry, ScriptCo
   for (std::size_t i = 0; i < specs_.size() && context.limit_error.empty(); ++i) {
     const CommandSpec& spec = *specs_[i];
     const bool is_plain_write = spec.is_write() && !spec.is_script();
-    context.steps += steps_of(spec, entry.command(i), store_) + (is_plain_write ? steps_to_record(spec, store_) : 0);
-    context.written_bytes += is_plain_write ? growth_of(spec, entry.command(i), store_) : 0;
+    context.steps += steps_of(spec, entry.command(i), store_) +
+                     (is_plain_write ? steps_to_record(spec, entry.command(i), store_) : 0);
+    context.written_bytes += is_plain_write ? bytes_to_record(spec, entry.command(i), store_) : 0;
     if (context.steps > context.max_entry_steps()) {
       context.limit_error = entry_steps_error(context);
     } else if (context.written_bytes > context.max_written_bytes()) {

@@ -49,6 +49,8 @@ class KvMachine final : public StateMachine {
   // cannot be skipped, because other nodes may have applied it.
   void apply(std::span<Command> commands, Index up_to, Completion<Replies> done) override;
   Index applied() override;
+  // A batch of slow scripts is not a machine that hangs.
+  [[nodiscard]] std::uint64_t steps_finished() const override { return commands_applied_; }
 
   // The format is described in data/snapshot_format.hpp. Equal states give equal bytes.
   Result<std::unique_ptr<SnapshotSource>> snapshot() override;
@@ -117,6 +119,7 @@ class KvMachine final : public StateMachine {
 
   KvStore store_;
   Index applied_;
+  std::uint64_t commands_applied_ = 0;
   Batch batch_;  // the batch being applied
   std::unique_ptr<Restore> restore_;
   bool is_whole_ = true;

@@ -109,14 +109,13 @@ void ScriptCall::write(const CommandSpec& command, Args args, RespWriter& reply)
   if (is_too_large_to_store(args)) throw ScriptLimitReached{ScriptLimit::arguments};
   KvStore& store = context_.store;
   // A write that is refused below pays too, because working out its growth may take as long as executing it.
-  budget_.charge(steps_of(command, args, store) + steps_to_record(command, store));
-  std::uint64_t growth = 0;
-  while (!fits_memory(growth = growth_with_names(command, args, store), store, request_.max_memory)) {
+  budget_.charge(steps_of(command, args, store) + steps_to_record(command, args, store));
+  while (!fits_memory(growth_with_names(command, args, store), store, request_.max_memory)) {
     if (store.remove_more_expired()) continue;
     if (has_written_ || context_.is_transaction) throw ScriptLimitReached{ScriptLimit::max_memory};
     return reply.error(errors::out_of_memory);
   }
-  context_.written_bytes += std::max(growth, size_of_arguments(args));
+  context_.written_bytes += std::max(bytes_to_record(command, args, store), size_of_arguments(args));
   if (context_.written_bytes > context_.max_written_bytes()) throw ScriptLimitReached{ScriptLimit::writes};
   std::get<WriteHandler>(command.handler)(store, args, reply);
   has_written_ = has_written_ || !reply_.starts_with('-');

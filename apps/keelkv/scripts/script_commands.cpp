@@ -138,6 +138,10 @@ void call_script(ScriptContext& context, const CachedScript& script, ScriptCall:
   run_script(*script.image, call, reply);
 }
 
+void report_missing(ScriptContext& context, RespWriter& reply) {
+  context.is_transaction ? void(context.limit_error = transaction_lacks_script) : reply.error(no_script);
+}
+
 // Notes how many steps a call takes, also if it is stopped. A script whose work varies is remembered for its worst calls.
 class StepMeter {
  public:
@@ -160,7 +164,7 @@ class StepMeter {
 template <bool by_name, bool is_read_only>
 void eval(ScriptContext& context, Args args, RespWriter& reply) {
   const auto name = by_name ? script_name(args[1]) : std::nullopt;
-  if (by_name && !name) return reply.error(no_script);
+  if (by_name && !name) return report_missing(context, reply);
   const auto keys = parse_integer(args[2]);
   const Args rest = args.subspan(3);
   if (!keys) return reply.error(errors::not_an_integer);
@@ -169,9 +173,7 @@ void eval(ScriptContext& context, Args args, RespWriter& reply) {
   within_limits(context, [&](StepBudget& budget) {
     const CachedScript* const script = by_name ? context.store.scripts().use(name->text(), false)
                                                : cache_script(context, args[1], false, budget, reply);
-    if (script == nullptr && by_name && context.is_transaction)
-      return void(context.limit_error = transaction_lacks_script);
-    if (script == nullptr) return by_name ? reply.error(no_script) : void();
+    if (script == nullptr) return by_name ? report_missing(context, reply) : void();
     const StepMeter meter(*script, budget);
     call_script(context, *script, {{}, rest.first(*keys), rest.subspan(*keys), is_read_only}, budget, reply);
   });
@@ -253,7 +255,7 @@ std::string entry_writes_error(const ScriptContext& context) {
 
 // Several calls of a new script may be in flight, but too few to hold up others for long if it turns out to be slow.
 std::uint64_t expected_script_steps(const CommandSpec& command, Args args, const KvStore& store) {
-  constexpr std::uint64_t least = 1u << 12;
+  constexpr std::uint64_t least = 1u << 15;  // a light script may become slow with other data
   constexpr std::uint64_t of_unknown = 1u << 20;
   if (!command.name.starts_with("eval") || args[1].size() > ScriptCache::max_source_bytes) return least;
   const auto name = command.name.starts_with("evalsha") ? script_name(args[1]) : sha1_of(args[1]);

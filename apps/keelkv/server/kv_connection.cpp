@@ -109,10 +109,25 @@ void KvConnection::settle() {
   if (closed_ || !within_bounds()) return;
   const bool nothing_left = replies_.empty() && output_bytes() == 0;
   if (nothing_left && waiting_ == Waiting::no && (ending_ || input_ended_)) {
+    if (linger_ != Linger::no) return linger();
     end_after_reply(*stream_);
     return close();
   }
   receive();
+}
+
+// Closing at once would reset the connection of a client that is still sending. It would drop the replies that it has
+// not read, and repeat those writes. So its input is discarded until it has seen the end.
+void KvConnection::linger() {
+  constexpr Duration longest = std::chrono::seconds(10);
+  if (input_ended_) return close();
+  if (std::exchange(linger_, Linger::begun) != Linger::begun) {
+    stream_->end_writing();
+    server_.executor().at(server_.executor().now() + longest, [self = boost::intrusive_ptr(this)] { self->close(); });
+  }
+  parser_.next();
+  input_.consume(input_.readable().size());
+  if (!std::exchange(receiving_, true)) stream_->when_readable([this] { on_readable(); });
 }
 
 void KvConnection::send() {

@@ -146,6 +146,7 @@ class KvConnection final : public Subscriber,
 
   // The stream, and the bounds on memory.
   void receive();
+  void linger();
   void make_room();
   void on_readable();
   [[nodiscard]] bool has_begun_tls() const;
@@ -239,8 +240,10 @@ class KvConnection final : public Subscriber,
   Waiting waiting_ = Waiting::no;
   bool receiving_ = false;
   bool input_ended_ = false;
-  bool ending_ = false;     // read nothing more; close when all output is sent
-  bool dismissed_ = false;  // close at the end of this turn
+  bool ending_ = false;  // read nothing more; close when all output is sent
+  enum class Linger : std::uint8_t { no, wanted, begun } linger_ = Linger::no;
+  bool has_sent_source_ = false;  // of a script, with EVAL
+  bool dismissed_ = false;        // close at the end of this turn
   bool closed_ = false;
 
   std::optional<std::string> expulsion_;   // the error that says why the client must leave

@@ -75,6 +75,7 @@ bool KvConnection::dispatch() {
     if (const auto may_go_on = dispatch_blocking(command)) return *may_go_on;
   }
   if (needs_newer_list(command)) return confirm_list(command);
+  if (command.is_script() && (command.name == "eval" || command.name == "eval_ro")) has_sent_source_ = true;
   const AdmissionCost cost =
       command.is_write() ? admission_cost_of(command, parser_.args(), server_.machine().store()) : AdmissionCost();
   if (command.is_write() && !fits_memory(cost)) {
@@ -392,8 +393,10 @@ void KvConnection::write_done(ReplyQueue::Place place, std::uint32_t bytes, Resu
   if (closed_) return;
   if (reply.empty()) return close_for_output();
   // ioredis sends a script's source only once on each connection.
-  if (reply.starts_with('-') && std::string_view(reply).substr(1).starts_with(transaction_lacks_script))
-    close_after_reply();
+  if (has_sent_source_ && std::string_view(reply).substr(1).starts_with(transaction_lacks_script)) {
+    ending_ = true;
+    linger_ = std::max(linger_, Linger::wanted);
+  }
   replies_.finish(place, std::move(reply), output_);
   server_.touched(*this);
 }

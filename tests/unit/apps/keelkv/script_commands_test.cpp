@@ -227,13 +227,20 @@ TEST_F(ScriptUsers, AQueuedScriptGetsTheRulesThatHoldAtExec) {
   EXPECT_EQ(machine_.store().keys().size(), 0u);
 }
 
-TEST_F(ScriptUsers, AreDisconnectedOnlyIfATransactionLacksItsScript) {
+TEST_F(ScriptUsers, AreDisconnectedIfATransactionLacksAScriptThatTheyMayHaveSent) {
   start();
   auto app = plain();
   const std::string call = fmt::format("EVALSHA {} 0", std::string(40, '0'));
-  EXPECT_THAT(app(call), StartsWith("-NOSCRIPT"));
-  EXPECT_EQ(app("MULTI\r\n" + call), "+OK\r\n+QUEUED\r\n");
-  EXPECT_EQ(app("EXEC"), fmt::format("-{}\r\n{}", transaction_lacks_script, closed));
+  const std::string replies = fmt::format("+OK\r\n+QUEUED\r\n-{}\r\n", transaction_lacks_script);
+  EXPECT_EQ(app("MULTI\r\nEVALSHA short 0\r\nEXEC"), replies);
+  EXPECT_EQ(app("EVAL \"return 1\" 0"), ":1\r\n");
+  EXPECT_THAT(app(call), testing::EndsWith("use EVAL.\r\n"));
+  EXPECT_EQ(app("MULTI\r\n" + call + "\r\nEXEC"), replies + std::string(closed));
+
+  // The node goes on reading, so that the client loses no reply, and executes nothing more.
+  EXPECT_EQ(app("SET k v"), closed);
+  EXPECT_THAT(plain()("CLIENT LIST"), HasSubstr("cmd=exec"));
+  EXPECT_EQ(machine_.store().keys().size(), 0u);
 }
 
 TEST_F(ScriptUsers, HaveTheStepsThatTheirNodeAllows) {

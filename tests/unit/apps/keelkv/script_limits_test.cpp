@@ -318,6 +318,17 @@ TEST_F(ScriptTransactions, ShareOneLimitForWhatTheyWrite) {
               StartsWith(fmt::format("{}its commands and scripts write more than 67108864 bytes", discarded)));
 }
 
+TEST_F(ScriptTransactions, CountTheElementsThatTheyMove) {
+  terms_ = {};
+  run_on(machine_, {"rpush", "l", std::string(1'000'000, 'x')});
+  for (const Words& move : {Words{"rpoplpush", "l", "l"}, Words{"blmove", "l", "l", "left", "right", "0"}}) {
+    std::vector<Words> commands(70, move);
+    commands.push_back({"eval", "return 1", "0"});
+    EXPECT_THAT(exec(commands, 100u << 20),
+                StartsWith(fmt::format("{}its commands and scripts write more", discarded)));
+  }
+}
+
 TEST_F(ScriptTransactions, FailAsAWholeForAScriptThatIsNotCached) {
   EXPECT_EQ(exec({{"incr", "n"}, {"evalsha", std::string(40, '0'), "0"}}),
             fmt::format("-{}\r\n", transaction_lacks_script));
@@ -332,13 +343,13 @@ TEST_F(ScriptLimits, AdmitAScriptAtTheStepsOfItsWorstRecentCalls) {
   };
   EXPECT_EQ(price({"eval", source, "0"}), 1u << 20);
   run_on(machine_, {"eval", source, "0", "1"});
-  EXPECT_EQ(price({"evalsha", name, "0"}), 1u << 12);
+  EXPECT_EQ(price({"evalsha", name, "0"}), 1u << 15);
   run_on(machine_, {"evalsha", name, "0", "9e9"});
   run_on(machine_, {"evalsha", name, "0", "1"});
   EXPECT_GT(price({"eval", source, "0"}), 900'000u);
   for (int calls = 0; calls < 100; ++calls)
     run_on(machine_, {"evalsha", name, "0", "1"});
-  EXPECT_EQ(price({"evalsha", name, "0"}), 1u << 12);
+  EXPECT_EQ(price({"evalsha", name, "0"}), 1u << 15);
 }
 
 TEST_F(ScriptLimits, AskForASnapshotOnlyAfterSlowScripts) {
@@ -351,6 +362,7 @@ TEST_F(ScriptLimits, AskForASnapshotOnlyAfterSlowScripts) {
   for (int calls = 0; calls < 4; ++calls)
     run_on(machine_, {"evalsha", name, "0", "60000"});
   EXPECT_EQ(asked, 2);
+  EXPECT_EQ(machine_->steps_finished(), 105u);
 }
 
 TEST_F(ScriptTransactions, KeepTheirOtherCommandsAfterAnOrdinaryError) {
