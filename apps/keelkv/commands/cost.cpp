@@ -94,13 +94,17 @@ std::uint64_t least(const KvStore& store, std::span<const std::string_view> keys
   return keys.empty() ? 0 : found;
 }
 
-// An element that moves between lists is in no argument, and an UndoLog copies it each time.
-std::uint64_t moved_bytes(const CommandSpec& command, Args args, const KvStore& store) {
-  if (!command.name.ends_with("lmove") && !command.name.ends_with("poplpush")) return 0;
+// What an UndoLog copies besides the arguments: an element that moves between lists, and the key for each operation of
+// BITFIELD, which has at least three arguments.
+std::uint64_t copied_bytes(const CommandSpec& command, Args args, const KvStore& store) {
+  if (command.name == "bitfield") return args.size() / 3 * args[1].size();
+  const bool names_its_end = command.name.ends_with("lmove");
+  if (!names_its_end && !command.name.ends_with("poplpush")) return 0;
   const KvValue* const value = value_at(store, args[1]);
   const auto* const list = value == nullptr ? nullptr : value_as<ListValue>(*value);
   if (list == nullptr || list->empty()) return 0;
-  return std::max(list->elements().front().text.size(), list->elements().back().text.size());
+  const bool takes_first = names_its_end && equal_ignoring_case(args[3], "left");
+  return (takes_first ? list->elements().front() : list->elements().back()).text.size();
 }
 
 }  // namespace
@@ -156,11 +160,11 @@ std::uint64_t steps_of(const CommandSpec& command, Args args, const KvStore& sto
 std::uint64_t steps_to_record(const CommandSpec& command, Args args, const KvStore& store) {
   constexpr std::uint64_t for_a_change = 40;
   const std::uint64_t changes = command.name.starts_with("flush") ? store.keys().size() : 1;
-  return changes * for_a_change + moved_bytes(command, args, store) / bytes_in_a_step;
+  return changes * for_a_change + copied_bytes(command, args, store) / bytes_in_a_step;
 }
 
 std::uint64_t bytes_to_record(const CommandSpec& command, Args args, const KvStore& store) {
-  return growth_of(command, args, store) + moved_bytes(command, args, store);
+  return growth_of(command, args, store) + copied_bytes(command, args, store);
 }
 
 AdmissionCost admission_cost_of(const CommandSpec& command, Args args, const KvStore& store) {

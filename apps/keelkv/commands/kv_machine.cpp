@@ -185,7 +185,7 @@ void KvMachine::run(const Command& command, const DecodedEntry& entry, RespWrite
   if (entry.kind() == DecodedEntry::Kind::time) return reply.ok();
   const bool is_transaction = entry.kind() == DecodedEntry::Kind::transaction;
   if (!is_transaction && !specs_[0]->is_script()) return write(*specs_[0], entry.command(0), entry.max_memory(), reply);
-  KvView view(store_, store_.now(), ~applied_.value(), GlobSteps::for_transaction());
+  KvView view(store_, store_.now(), ~applied_.value());
   const ScriptTerms terms = entry.script_terms().value_or(ScriptTerms());
   ScriptContext context{.store = store_,
                         .view = view,

@@ -21,7 +21,7 @@ using ScriptLog = std::function<void(int level, std::string_view text)>;
 struct ScriptContext {
   KvStore& store;
   // For the reads of all scripts in the entry. Not the view of a transaction's own reads, which use up random numbers
-  // and pattern steps only where a client waits.
+  // only where a client waits.
   KvView& view;
   const ScriptTerms& terms;
   std::uint64_t max_memory = 0;    // the limit for the state; 0: none

@@ -15,9 +15,10 @@ class GlobSteps {
   GlobSteps() = default;
   // The limit for all commands of a transaction together. `allow_for` adds nothing to it, because each command may go
   // through all keys again.
-  static GlobSteps for_transaction() {
+  static GlobSteps for_transaction() { return exactly(8 * for_all); }
+  static GlobSteps exactly(std::uint64_t count) {
     GlobSteps steps;
-    steps.left_ = 8 * for_all;
+    steps.left_ = count;
     steps.grow_ = false;
     return steps;
   }
@@ -29,6 +30,7 @@ class GlobSteps {
     left_ -= steps < left_ ? steps : left_;
     return left_ > 0;
   }
+  [[nodiscard]] std::uint64_t left() const { return left_; }
   [[nodiscard]] bool spent() const { return left_ == 0; }
 
   static constexpr std::uint64_t for_all = std::uint64_t{16} << 20;

@@ -57,6 +57,7 @@ class Outbox {
     is_used_ = true;
     return pattern_steps_;
   }
+  [[nodiscard]] std::uint64_t pattern_steps_left() const { return pattern_steps_.left(); }
 
   // The entry has changed the SubscriberTable.
   void note_announcement() { is_used_ = has_announcement_ = true; }

@@ -19,6 +19,7 @@ namespace keelkv {
 namespace {
 
 constexpr std::uint64_t steps_to_call = 12;
+constexpr std::uint64_t pattern_steps_in_a_step = 4;
 
 // Parsing takes longer than most scripts, and a cluster has few different rules.
 std::shared_ptr<const AclRules> parsed_rules(std::string_view text) {
@@ -75,7 +76,12 @@ std::string_view ScriptCall::execute(Args args, RespVersion version) {
   budget_.charge(steps_to_call + args.size() + size_of_arguments(args) / bytes_copied_in_a_step);
   reply_.clear();
   RespWriter reply(reply_, version, max_script_reply_bytes);
+  GlobSteps& for_reads = context_.view.pattern_steps();
+  for_reads = GlobSteps::exactly(pattern_steps_in_a_step * (budget_.left() + 1));
+  const auto pattern_steps_left = [&] { return for_reads.left() + context_.store.outbox().pattern_steps_left(); };
+  const std::uint64_t before = pattern_steps_left();
   dispatch(args, reply);
+  budget_.charge((before - std::min(before, pattern_steps_left())) / pattern_steps_in_a_step);
   if (reply.overflowed()) throw ScriptLimitReached{ScriptLimit::reply};
   budget_.charge(reply_.size() / bytes_copied_in_a_step);
   return reply_;

@@ -117,13 +117,13 @@ void KvConnection::settle() {
 }
 
 // Closing at once would reset the connection of a client that is still sending. It would drop the replies that it has
-// not read, and repeat those writes. So its input is discarded until it has seen the end.
+// not read, and repeat those writes. So its input is discarded until it closes, or is closed like any
+// idle client.
 void KvConnection::linger() {
-  constexpr Duration longest = std::chrono::seconds(10);
   if (input_ended_) return close();
   if (std::exchange(linger_, Linger::begun) != Linger::begun) {
     stream_->end_writing();
-    server_.executor().at(server_.executor().now() + longest, [self = boost::intrusive_ptr(this)] { self->close(); });
+    server_.messages().leave(*this);
   }
   parser_.next();
   input_.consume(input_.readable().size());

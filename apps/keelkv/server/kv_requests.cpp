@@ -62,6 +62,7 @@ bool KvConnection::dispatch() {
   }
   const CommandSpec& command = *std::get<const CommandSpec*>(resolved);
   session_.last_command = command.name;
+  if (command.is_script() && (command.name == "eval" || command.name == "eval_ro")) has_sent_source_ = true;
   if (!may_do_everything()) {
     if (const auto denial = denial_of(command, parser_.args())) return deny(*denial, command.name == "exec");
   }
@@ -75,7 +76,6 @@ bool KvConnection::dispatch() {
     if (const auto may_go_on = dispatch_blocking(command)) return *may_go_on;
   }
   if (needs_newer_list(command)) return confirm_list(command);
-  if (command.is_script() && (command.name == "eval" || command.name == "eval_ro")) has_sent_source_ = true;
   const AdmissionCost cost =
       command.is_write() ? admission_cost_of(command, parser_.args(), server_.machine().store()) : AdmissionCost();
   if (command.is_write() && !fits_memory(cost)) {
@@ -396,6 +396,7 @@ void KvConnection::write_done(ReplyQueue::Place place, std::uint32_t bytes, Resu
   if (has_sent_source_ && std::string_view(reply).substr(1).starts_with(transaction_lacks_script)) {
     ending_ = true;
     linger_ = std::max(linger_, Linger::wanted);
+    if (waiting_ == Waiting::for_window) wait(Waiting::no);  // that write will not be submitted
   }
   replies_.finish(place, std::move(reply), output_);
   server_.touched(*this);

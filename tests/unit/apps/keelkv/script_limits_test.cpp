@@ -335,6 +335,28 @@ TEST_F(ScriptTransactions, FailAsAWholeForAScriptThatIsNotCached) {
   EXPECT_EQ(machine_.run("dbsize"), "0");
 }
 
+TEST_F(ScriptTransactions, CountOnlyTheEndThatMovesAndTheKeyForEachOperationOnBits) {
+  terms_ = {};
+  const std::string large(1'000'000, 'x');
+  const Words script = {"eval", "return 1", "0"};
+  run_on(machine_, {"rpush", "l", large, "small"});
+  std::vector<Words> moves(70, {"lmove", "l", "l", "right", "right"});
+  moves.push_back(script);
+  EXPECT_THAT(exec(moves, 100u << 20), StartsWith("*71"));
+  Words bitfield = {"bitfield", large};
+  for (int operations = 0; operations < 70; ++operations)
+    bitfield.insert(bitfield.end(), {"incrby", "u8", "0", "1"});
+  EXPECT_THAT(exec({bitfield, script}, 100u << 20), StartsWith(discarded));
+}
+
+// One match takes about a million steps of the pattern.
+TEST_F(ScriptLimits, CountTheMatchingOfPatterns) {
+  run_on(machine_, {"set", std::string(2000, 'a'), "v"});
+  const std::string keys = "redis.pcall('keys', '*' .. ('a'):rep(1000) .. 'b')";
+  EXPECT_EQ(eval("return " + keys), "[]");
+  EXPECT_THAT(eval("for i = 1, 10 do " + keys + " end"), StartsWith(script_stopped));
+}
+
 TEST_F(ScriptLimits, AdmitAScriptAtTheStepsOfItsWorstRecentCalls) {
   const std::string source = "for i = 1, ARGV[1] do end";
   const std::string name(sha1_of(source).text());
