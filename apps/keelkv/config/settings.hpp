@@ -18,7 +18,6 @@
 #include "keel/transport/tls_options.hpp"
 #include "keelkv/config/addresses.hpp"
 #include "keelkv/namespace.hpp"
-#include "keelkv/resp/command_bytes.hpp"
 
 namespace keelkv {
 
@@ -79,7 +78,8 @@ struct KvSettings {
   std::optional<std::uint64_t> maxmemory;  // for the data; none: chosen by max_memory(). 0: no limit
   std::uint64_t max_bulk = 64u << 20;
   std::uint64_t max_request = 128u << 20;
-  std::uint64_t max_script_steps = ScriptTerms().max_steps;
+  static constexpr std::uint64_t most_script_steps = 1'000'000'000;
+  std::uint64_t max_script_steps = 8'000'000;
   std::uint64_t max_client_output = 64u << 20;
   std::uint64_t max_client_memory = 1u << 30;
   LogLevels log_level = *LogLevels::parse("warn,audit=info");

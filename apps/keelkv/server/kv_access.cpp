@@ -179,6 +179,7 @@ std::optional<KvConnection::Denial> KvConnection::denial_of_transaction(std::str
 // Puts the user's rules into the entry in the scratch buffer, because only the replicas learn which commands its
 // scripts call.
 void KvConnection::add_script_terms() {
+  static_assert(KvSettings::most_script_steps <= ScriptTerms::most_steps);
   const std::uint64_t steps = server_.settings().max_script_steps;
   if (may_do_everything()) return prepend_script_terms({.max_steps = steps}, server_.scratch());
   const std::string rules = session_.authorization.rules->permissions_text();
