@@ -79,8 +79,17 @@ class RangeSite : public VirtualHosts {
     const sim::SimTime begin = now();
     for (std::string wrong = complaint(); !wrong.empty(); wrong = complaint()) {
       if (now() >= begin + longest) throw std::runtime_error(fmt::format("{} after {} s", wrong, longest / 1s));
+      if (now() >= begin + 45s) relieve_sluggish_host();
       pass(50ms + (now() - begin) / 8);
     }
+  }
+  // It may lag for as long as the users write. But it must not keep a group from electing a leader.
+  void relieve_sluggish_host() {
+    if (sluggish_host_ == 0 || std::ranges::count(running(), sluggish_host_) == 0) return;
+    for (const auto& [group, listing] : catalogue(sluggish_host_).groups) {
+      if (leader_of(group.value()) == 0) return;
+    }
+    heal_disk(std::exchange(sluggish_host_, 0));
   }
 
   sim::SimMedia& disk(std::uint64_t id) { return server(id).computer.media; }
@@ -219,8 +228,8 @@ class RangeSite : public VirtualHosts {
   const std::uint64_t split_bytes_ = random_.pick(std::array<std::uint64_t, 4>{0, 6000, 10'000, 16'000});
   // On a small disk, a host must neither stop nor get stuck, whatever else happens.
   std::uint64_t disk_bytes_ = random_.chance(0.6) ? sim::SimMedia::ample : random_.between(1'500'000u, 2'200'000u);
-  // Its disk is always slow. On a small one, it could lag for as long as the users write.
-  const std::uint64_t sluggish_host_ =
+  // Its disk stays slow when the faults end.
+  std::uint64_t sluggish_host_ =
       disk_bytes_ == sim::SimMedia::ample && random_.chance(0.4) ? random_.between(1u, 4u) : 0;
   Ids alive_;  // the hosts that have neither died for good nor been removed
   std::map<std::string, ListLedger> ledgers_;
