@@ -286,7 +286,7 @@ TEST_F(ScriptTransactions, HaveTheStepsOfTwoScriptsAndAreUndoneBeyondThem) {
   const Words script = {"evalsha", name, "0"};
   EXPECT_EQ(exec({script, {"incr", "n"}, script}), "*3\r\n:1\r\n:2\r\n:1\r\n");
   const std::uint64_t before = machine_->store().hash();
-  EXPECT_THAT(exec({{"del", "n"}, script, script, script, {"set", "k", "v"}}),
+  EXPECT_THAT(exec({{"incr", "n"}, script, script, script, {"set", "k", "v"}}),
               StartsWith(fmt::format("{}its commands and scripts take more than 2000000 steps", discarded)));
   EXPECT_EQ(machine_->store().hash(), before);
 }
