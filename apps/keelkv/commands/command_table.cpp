@@ -69,11 +69,15 @@ std::string_view client_name_error(std::string_view name) {
   return shows ? "" : "cannot contain spaces, newlines or special characters.";
 }
 
-std::size_t CommandTable::NameHash::operator()(std::string_view name) const {
-  std::size_t hash = 14695981039346656037u;  // FNV-1a: names are short
+std::size_t CommandTable::slot_for(std::string_view name) const {
+  constexpr unsigned case_bit = 'a' - 'A';
+  std::size_t slot = 0;
   for (const char c : name)
-    hash = (hash ^ static_cast<unsigned char>(lower_case(c))) * 1099511628211u;
-  return hash;
+    slot = 31 * slot + (static_cast<unsigned char>(c) | case_bit);
+  for (;; ++slot) {
+    const CommandSpec* const command = by_name_[slot %= by_name_.size()];
+    if (command == nullptr || std::ranges::equal(name, command->name, {}, lower_case)) return slot;
+  }
 }
 
 const CommandTable& CommandTable::get() {
@@ -103,16 +107,14 @@ CommandTable::CommandTable() {
 
 void CommandTable::add(std::span<const CommandSpec> commands) {
   for (const CommandSpec& command : commands) {
-    const bool added = by_name_.emplace(command.name, &command).second;
-    KEEL_ASSERT(added, "a command is in the table once");
+    KEEL_ASSERT(find(command.name) == nullptr, "a command is in the table once");
+    KEEL_ASSERT(2 * ordered_.size() < by_name_.size(), "the table of commands is at most half full");
+    by_name_[slot_for(command.name)] = &command;
     ordered_.push_back(&command);
   }
 }
 
-const CommandSpec* CommandTable::find(std::string_view name) const {
-  const auto found = by_name_.find(name);
-  return found == by_name_.end() ? nullptr : found->second;
-}
+const CommandSpec* CommandTable::find(std::string_view name) const { return by_name_[slot_for(name)]; }
 
 const CommandSpec* CommandTable::find_in_full(std::string_view name) const {
   const std::size_t bar = name.find('|');

@@ -1,10 +1,10 @@
 #pragma once
 
+#include <array>
 #include <optional>
 #include <span>
 #include <string>
 #include <string_view>
-#include <unordered_map>
 #include <variant>
 #include <vector>
 
@@ -34,15 +34,12 @@ class CommandTable {
  private:
   CommandTable();
   void add(std::span<const CommandSpec> commands);
+  // The slot that has the command of this name, or the empty one that would get it.
+  [[nodiscard]] std::size_t slot_for(std::string_view name) const;
 
-  struct NameHash {
-    std::size_t operator()(std::string_view name) const;
-  };
-  struct SameName {
-    bool operator()(std::string_view a, std::string_view b) const { return equal_ignoring_case(a, b); }
-  };
   std::vector<const CommandSpec*> ordered_;
-  std::unordered_map<std::string_view, const CommandSpec*, NameHash, SameName> by_name_;
+  // A hash table with linear probing. A write is looked up at least five times in a cluster, and a script's calls too.
+  std::array<const CommandSpec*, 1024> by_name_{};
 };
 
 // The keys among a command's arguments, whose number must be valid. Empty if the arguments give an invalid number of

@@ -119,7 +119,8 @@ void KvMachine::decode(std::span<const Command> commands) {
     decoded_[i].result = entry.decode(commands[i].bytes);
     if (!decoded_[i].result || entry.kind() != DecodedEntry::Kind::command) continue;
     const Args args = entry.command(0);
-    if (args.size() > 1) hashes[hashed++] = table_hash(args[1]);  // nearly always the key
+    const std::size_t likely_key = entry.script_terms() ? 3 : 1;
+    if (args.size() > likely_key) hashes[hashed++] = table_hash(args[likely_key]);
   }
   store_.prefetch(std::span(hashes).first(hashed));
 }

@@ -22,10 +22,11 @@ inline void append_text(std::string& out, std::string_view text) {
   out.append(text);
 }
 
-// Each `take_` function removes the value that it reads from the front of `bytes`.
+// Each `take_` function removes the value that it reads from the front of `bytes`. They are always inlined, because a
+// call passes `bytes` and the result through memory.
 
 // None if the number is incomplete, not in its shortest form, or does not fit into 64 bits.
-[[nodiscard]] inline std::optional<std::uint64_t> take_number(std::string_view& bytes) {
+[[nodiscard, gnu::always_inline]] inline std::optional<std::uint64_t> take_number(std::string_view& bytes) {
   std::uint64_t value = 0;
   for (unsigned shift = 0; shift < 64 && !bytes.empty(); shift += 7) {
     const auto byte = static_cast<unsigned char>(bytes.front());
@@ -39,14 +40,14 @@ inline void append_text(std::string& out, std::string_view text) {
 }
 
 // A count of items of at least one byte each, so it cannot exceed the number of remaining bytes.
-[[nodiscard]] inline std::optional<std::size_t> take_count(std::string_view& bytes) {
+[[nodiscard, gnu::always_inline]] inline std::optional<std::size_t> take_count(std::string_view& bytes) {
   const auto count = take_number(bytes);
   if (!count || *count > bytes.size()) return std::nullopt;
   const std::size_t value = *count;  // GCC would copy the whole optional through memory, which is slow
   return value;
 }
 
-[[nodiscard]] inline std::optional<std::string_view> take_text(std::string_view& bytes) {
+[[nodiscard, gnu::always_inline]] inline std::optional<std::string_view> take_text(std::string_view& bytes) {
   const auto size = take_count(bytes);
   if (!size) return std::nullopt;
   const std::string_view text = bytes.substr(0, *size);

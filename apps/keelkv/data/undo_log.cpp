@@ -15,9 +15,7 @@ UndoLog::UndoLog(KvStore& store) : store_(store), letters_(store.outbox().size()
 UndoLog::~UndoLog() { store_.undo_ = nullptr; }
 
 UndoLog::Change& UndoLog::add(Kind kind, const KvStore::Entry& entry) {
-  const KvEntry& old = entry.second.value;
-  changes_.push_back({.kind = kind, .key = entry.first, .expiry = old.expiry, .changed = old.changed});
-  return changes_.back();
+  return changes_.emplace_back(kind, entry, &memory_);
 }
 
 void UndoLog::made(const KvStore::Entry& entry) { add(Kind::made, entry); }
@@ -60,7 +58,7 @@ void UndoLog::undo() {
 
 // The key returns to its position, or a scan that is in progress could miss it.
 void UndoLog::bring_back(Change& change) {
-  const HashedKey key(change.key);
+  const HashedKey key{std::string_view(change.key)};
   KvValue& value = change.kind == Kind::renamed ? displaced_ : change.value;
   const bool is_new = store_.restore(key, std::move(value), change.expiry, change.changed);
   KEEL_ASSERT(is_new, "changes are undone in reverse order");
@@ -69,7 +67,7 @@ void UndoLog::bring_back(Change& change) {
 }
 
 void UndoLog::change_back(Change& change) {
-  const HashedKey key(change.key);
+  const HashedKey key{std::string_view(change.key)};
   KvStore::Entry& entry = *store_.keys_.find(key);
   KvEntry& now = entry.second.value;
   store_.subtract_from_totals(key.hash, entry);

@@ -1,8 +1,10 @@
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <list>
+#include <memory_resource>
 #include <string>
 
 #include "keelkv/data/journal.hpp"
@@ -41,16 +43,22 @@ class UndoLog {
  private:
   enum class Kind : std::uint8_t { made, expiry, string_edit, collection_edit, replaced, erased, renamed };
   struct Change {
+    Change(Kind kind, const KvStore::Entry& entry, std::pmr::memory_resource* memory)
+        : kind(kind),
+          key(entry.first, memory),
+          expiry(entry.second.value.expiry),
+          changed(entry.second.value.changed) {}
+
     Kind kind;
-    std::string key;
+    std::pmr::string key;
     std::int64_t expiry;
     Index changed;
     std::size_t position = 0;  // of an erased key, or of `bytes` in a string
     std::size_t size = 0;      // of the string
-    std::string bytes = {};    // of the string
-    Index last_removal = {};
-    KvValue value = {};
-    Journal journal = {};
+    std::string bytes;         // of the string
+    Index last_removal;
+    KvValue value;
+    Journal journal;
   };
 
   Change& add(Kind kind, const KvStore::Entry& entry);
@@ -58,9 +66,11 @@ class UndoLog {
   void change_back(Change& change);
 
   KvStore& store_;
-  std::size_t letters_;        // in the store's outbox at the start
-  std::list<Change> changes_;  // they do not move, because a command may have two Edits at once
-  KvValue displaced_;          // by the change that was undone last
+  std::size_t letters_;                       // in the store's outbox at the start
+  std::array<std::byte, 2048> first_memory_;  // enough for the changes of a short script
+  std::pmr::monotonic_buffer_resource memory_{first_memory_.data(), first_memory_.size()};
+  std::pmr::list<Change> changes_{&memory_};  // they do not move, because a command may have two Edits at once
+  KvValue displaced_;                         // by the change that was undone last
 };
 
 }  // namespace keelkv

@@ -197,7 +197,7 @@ class Interpreter {
     sandbox_ = heap_.save();
   }
 
-  static void* allocate(void* interpreter, void* old, std::size_t old_size, std::size_t size) {
+  [[gnu::flatten]] static void* allocate(void* interpreter, void* old, std::size_t old_size, std::size_t size) {
     Run& run = *current_run;
     void* block = nullptr;
     if (size > 0) {

@@ -26,17 +26,23 @@ std::string_view read_command(lua_State* lua) {
   if (count == 0) return "ERR Please specify at least one argument for this redis lib call";
   current_run->arguments.clear();
   for (int i = 1; i <= count; ++i) {
-    if (lua_type(lua, i) == LUA_TNUMBER) {
+    const int type = lua_type(lua, i);
+    if (type == LUA_TNUMBER) {
       const double number = lua_tonumber(lua, i);
       charge(number == std::trunc(number) ? 2 : steps_to_format_a_number);
       push_string(lua, std::isnan(number) ? "nan" : to_text(number));
       lua_replace(lua, i);
+    } else if (type != LUA_TSTRING) {
+      return "ERR Lua redis lib command arguments must be strings or integers";
     }
-    if (lua_type(lua, i) != LUA_TSTRING) return "ERR Lua redis lib command arguments must be strings or integers";
-    current_run->arguments.push_back(string_at(lua, i));
+    std::size_t size = 0;
+    const char* const text = lua_tolstring(lua, i, &size);
+    current_run->arguments.emplace_back(text, size);
   }
   return "";
 }
+
+Args arguments_read() { return {current_run->arguments.data(), current_run->arguments.size()}; }
 
 template <bool raises>
 int redis_call(lua_State* lua) {
@@ -44,7 +50,7 @@ int redis_call(lua_State* lua) {
   if (const std::string_view error = read_command(lua); !error.empty()) {
     push_wrapped(lua, "err", error);
   } else {
-    const std::string_view reply = current_run->call->execute(current_run->arguments, current_run->version);
+    const std::string_view reply = current_run->call->execute(arguments_read(), current_run->version);
     lua_settop(lua, 0);
     push_reply(lua, reply);
     has_failed = reply.starts_with('-');
@@ -54,7 +60,7 @@ int redis_call(lua_State* lua) {
 
 int redis_acl_check_cmd(lua_State* lua) {
   if (const std::string_view error = read_command(lua); !error.empty()) return raise_reply(lua, error);
-  const std::optional<bool> is_allowed = current_run->call->is_allowed(current_run->arguments);
+  const std::optional<bool> is_allowed = current_run->call->is_allowed(arguments_read());
   if (!is_allowed) return raise_reply(lua, "ERR Invalid command passed to redis.acl_check_cmd()");
   lua_pushboolean(lua, *is_allowed ? 1 : 0);
   return 1;

@@ -8,6 +8,7 @@
 #include <memory>
 #include <new>
 #include <utility>
+#include <vector>
 
 #include "keel/base/assert.hpp"
 #include "keelkv/scripts/lua_work.hpp"

@@ -6,7 +6,8 @@
 #include <span>
 #include <string>
 #include <string_view>
-#include <vector>
+
+#include <boost/container/small_vector.hpp>
 
 #include "keelkv/resp/resp_writer.hpp"
 #include "keelkv/scripts/lua_heap.hpp"
@@ -57,9 +58,9 @@ struct Run {
   std::uint64_t random = 0;
   JsonSettings json = {};
 
-  std::string text = {};                         // see Text
-  std::vector<std::string_view> arguments = {};  // of the command that is being called
-  std::string error_place = {};                  // of the error that has ended the script
+  std::string text = {};                                               // see Text
+  boost::container::small_vector<std::string_view, 8> arguments = {};  // of the command that is being called
+  std::string error_place = {};                                        // of the error that has ended the script
 };
 
 // There is one heap, so there is one run at a time. Only the interpreter sets this.

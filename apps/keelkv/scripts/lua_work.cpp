@@ -321,7 +321,7 @@ bool is_valid_key(const Value& key) {
   return key.type != LUA_TNIL && (key.type != LUA_TNUMBER || !std::isnan(key.number()));
 }
 
-void before_instruction(lua_State* lua, lua_Debug*) {
+[[gnu::flatten]] void before_instruction(lua_State* lua, lua_Debug*) {
   const State& state = state_of(lua);
   finish_instruction(state, current_run->after);
   charge(1);

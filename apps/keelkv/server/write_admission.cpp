@@ -30,8 +30,9 @@ void WriteWindow::submitted(std::uint64_t write, std::size_t bytes, Instant now,
 void WriteWindow::answered(std::uint64_t write, std::size_t bytes, Instant now, bool succeeded) {
   bytes_.used -= bytes;
   writes_.used -= 1;
-  if (steps_ > 0) {
-    if (const auto found = steps_by_write_.extract(write)) steps_ -= found.mapped();
+  if (const auto found = steps_by_write_.find(write); found != steps_by_write_.end()) {
+    steps_ -= found->second;
+    steps_by_write_.erase(found);
   }
   if (!timed_ || timed_->write != write) return;
   const Timed timed = *std::exchange(timed_, std::nullopt);

@@ -5,9 +5,9 @@
 #include <cstdint>
 #include <map>
 #include <optional>
-#include <unordered_map>
 
 #include <boost/smart_ptr/intrusive_ptr.hpp>
+#include <boost/unordered/unordered_flat_map.hpp>
 
 #include "keel/base/time.hpp"
 #include "keel/port/executor.hpp"
@@ -72,8 +72,8 @@ class WriteWindow {
 
   Measure bytes_;
   Measure writes_;
-  std::unordered_map<std::uint64_t, std::uint64_t> steps_by_write_;  // only writes that have steps
-  std::uint64_t steps_ = 0;                                          // the sum of `steps_by_write_`
+  boost::unordered_flat_map<std::uint64_t, std::uint64_t> steps_by_write_;  // only writes that have steps
+  std::uint64_t steps_ = 0;                                                 // the sum of `steps_by_write_`
   // The write whose latency is being measured. The window changes once for each such write.
   std::optional<Timed> timed_;
   Duration alone_takes_{};
