@@ -15,11 +15,11 @@ void SharedNode::before_input() { impl_.before_input_among(turns_); }
 
 void SharedNode::receive(PeerMessage&& message) { impl_.jobs().inbox.receive(std::move(message), {}); }
 
-void SharedNode::defer_commit_notices(bool defers) {
-  Raft& raft = impl_.raft();
+void SharedNode::defer_commit_notices(Node::Impl& impl, bool defers) {
+  Raft& raft = impl.raft();
   const auto* leader = std::get_if<Leader>(&raft.role_state());
-  if (leader != nullptr && leader->defers_notices != defers)
-    impl_.feed_routine([&] { raft.defer_commit_notices(defers); });
+  if (impl.runs() && leader != nullptr && leader->defers_notices != defers)
+    impl.feed_routine([&] { raft.defer_commit_notices(defers); });
 }
 
 bool SharedNode::take_consumer_activity() { return impl_.jobs().applied_reader.take_activity(); }

@@ -18,7 +18,9 @@ class SharedNode {
   // As Node::receive.
   void receive(PeerMessage&& message);
   // As Raft::defer_commit_notices.
-  void defer_commit_notices(bool defers);
+  void defer_commit_notices(bool defers) { defer_commit_notices(impl_, defers); }
+  // The same for a node that shares nothing.
+  static void defer_commit_notices(Node& node, bool defers) { defer_commit_notices(*node.impl_, defers); }
   // Whether a consumer waits for entries here, or has asked for some since the last call.
   [[nodiscard]] bool take_consumer_activity();
 
@@ -44,6 +46,8 @@ class SharedNode {
   [[nodiscard]] std::optional<std::uint64_t> snapshot_bytes() const;
 
  private:
+  static void defer_commit_notices(Node::Impl& impl, bool defers);
+
   Node::Impl& impl_;
   TurnQueue& turns_;
 };

@@ -165,6 +165,9 @@ class KvConnection final : public Subscriber,
   bool close_for_http();
   bool wait(Waiting what);
   bool wait_for_turn();
+  [[nodiscard]] bool must_wait_for_batch(const CommandSpec& command) const;
+  bool wait_for_batch();
+  [[nodiscard]] Task next_turn() const;
   void take_turn();
   bool has_room_for_reply();
   bool answer(std::string_view reply);

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "keelkv/server/user_edit.hpp"
+#include "node/shared_node.hpp"
 
 namespace keelkv {
 
@@ -109,6 +110,8 @@ void NodeReplica::confirm_list(Instant deadline, Completion<Index> done) {
               done(std::move(result));
             });
 }
+
+void NodeReplica::defer_commit_notices(bool defers) { SharedNode::defer_commit_notices(node_, defers); }
 
 ListState NodeReplica::list_state() const {
   if (has_incomplete_list(node_)) return ListState::incomplete;

@@ -80,6 +80,8 @@ class KvReplica : public KvLog {
                              Completion<std::vector<std::byte>> done) = 0;
   // Like AccessEditor::edit.
   virtual void edit_access(AccessEdit edit, Duration timeout, Completion<bool> done) = 0;
+  // Like Raft::defer_commit_notices.
+  virtual void defer_commit_notices(bool defers) = 0;
   [[nodiscard]] virtual Guard& guard() = 0;
   [[nodiscard]] virtual ListState list_state() const = 0;
   [[nodiscard]] virtual KvSaves saves() const = 0;
@@ -107,6 +109,7 @@ class NodeReplica final : public KvReplica, Observer {
   void edit_access(AccessEdit edit, Duration timeout, Completion<bool> done) override {
     editor_.edit(std::move(edit), timeout, std::move(done));
   }
+  void defer_commit_notices(bool defers) override;
   [[nodiscard]] Guard& guard() override { return guard_; }
   [[nodiscard]] ListState list_state() const override;
   [[nodiscard]] KvSaves saves() const override { return saves_; }

@@ -61,6 +61,7 @@ bool KvConnection::dispatch() {
     return transaction_.is_open() ? break_transaction(unknown->error) : refuse(unknown->error);
   }
   const CommandSpec& command = *std::get<const CommandSpec*>(resolved);
+  if (must_wait_for_batch(command)) return wait_for_batch();
   session_.last_command = command.name;
   if (command.is_script() && (command.name == "eval" || command.name == "eval_ro")) has_sent_source_ = true;
   if (!may_do_everything()) {
@@ -130,11 +131,28 @@ bool KvConnection::wait(Waiting what) {
 
 // Reads are executed here, and delay other clients and the node's heartbeats; writes are only forwarded to the log.
 bool KvConnection::wait_for_turn() {
-  server_.turns().wait([&server = server_, id = session_.id] {
-    const auto found = server.connections().find(id);  // a closed connection must not keep its buffers until its turn
-    if (found != server.connections().end()) found->second->take_turn();
-  });
+  server_.turns().wait(next_turn());
   return wait(Waiting::for_turn);
+}
+
+// A connection that waits reads nothing, which would split a pipeline. It would also lose its place among the waiters
+// of a key, or in the WriteAdmissionQueue.
+bool KvConnection::must_wait_for_batch(const CommandSpec& command) const {
+  return server_.batcher().is_holding() && replies_.empty() && enters_log(command) && command.blocking == nullptr &&
+         write_turn.place == 0;
+}
+
+bool KvConnection::wait_for_batch() {
+  server_.batcher().wait(next_turn());
+  return wait(Waiting::for_turn);
+}
+
+// The task does not keep the connection alive, because a closed one must not keep its buffers until its turn.
+Task KvConnection::next_turn() const {
+  return [&server = server_, id = session_.id] {
+    const auto found = server.connections().find(id);
+    if (found != server.connections().end()) found->second->take_turn();
+  };
 }
 
 void KvConnection::take_turn() {
@@ -324,6 +342,8 @@ bool KvConnection::submit_scratch(std::size_t bytes, std::uint64_t steps) {
   const ReplyQueue::Place place = replies_.open();
   const Instant now = server_.executor().now();
   server_.write_line().submitted(write_id(place), bytes, steps, now);
+  // A follower's writes join the batches of its leader.
+  server_.batcher().submitted(replies_.size() == 1 && server_.replica().leader() == server_.settings().id);
   const Instant deadline = now + server_.settings().command_timeout;
   replies_.size() == 1 ? sole_write_.keep(server_.scratch(), deadline, list_version_) : sole_write_.forget();
   server_.messages().announce_now();
@@ -380,6 +400,7 @@ void KvConnection::write_done(ReplyQueue::Place place, std::uint32_t bytes, Resu
   if (!result && may_repeat_write(result.error())) return repeat_write(place, bytes, std::move(result).error());
   sole_write_.forget();
   server_.write_line().answered(write_id(place), bytes, result.has_value());
+  server_.batcher().answered();
   KvCounters& counters = server_.counters();
   std::string reply;
   if (result) {

@@ -25,6 +25,7 @@
 #include "keelkv/server/roster.hpp"
 #include "keelkv/server/users.hpp"
 #include "keelkv/server/write_admission.hpp"
+#include "keelkv/server/write_batcher.hpp"
 #include "runtime/net/system/system_network.hpp"
 #include "runtime/port/scoped_timer.hpp"
 
@@ -82,6 +83,7 @@ class KvServer final : private EntryObserver {
   [[nodiscard]] bool stopping() const { return stopping_; }
   [[nodiscard]] Executor& executor() const { return executor_; }
   [[nodiscard]] ClientTurns& turns() { return turns_; }
+  [[nodiscard]] WriteBatcher& batcher() { return batcher_; }
   [[nodiscard]] KvSettings& settings() const { return settings_; }
   [[nodiscard]] KvReplica& replica() const { return replica_; }
   [[nodiscard]] const KvMachine& machine() const { return machine_; }
@@ -156,6 +158,9 @@ class KvServer final : private EntryObserver {
   KvCounters counters_;
   WriteAdmissionQueue write_line_;
   ClientTurns turns_{executor_};
+  // The next batch tells the followers of the commit, so they apply one batch while their disks write the other.
+  WriteBatcher batcher_{executor_, settings_.max_append_delay,
+                        [this](bool holds) { replica_.defer_commit_notices(holds); }};
   const LocalNode local_{executor_, settings_, replica_, machine_, log_};
   WaitingRoom waiting_room_{executor_, machine_};
   PopAttempts attempts_{local_};

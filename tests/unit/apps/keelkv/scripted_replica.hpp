@@ -41,6 +41,7 @@ class ScriptedReplica final : public KvReplica {
   void edit_access(AccessEdit edit, Duration, Completion<bool> done) override {
     edits_.emplace_back(std::move(edit), std::move(done));
   }
+  void defer_commit_notices(bool) override {}
   [[nodiscard]] Guard& guard() override { return *guard_; }
   [[nodiscard]] KvSaves saves() const override { return saved; }
   [[nodiscard]] NodeStatus status() const override { return state; }
