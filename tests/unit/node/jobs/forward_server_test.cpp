@@ -21,6 +21,16 @@ TEST_F(ForwardServerTest, AFollowerFetchesNoDataAndNamesTheLeaderWhateverElseIsW
   EXPECT_TRUE(sent<ForwardReply>().at(0).refusal == ErrorCode::not_leader);
 }
 
+TEST_F(ForwardServerTest, RepeatsARefusalThatMayHaveBeenLost) {
+  start({});
+  follow(2, 3);
+  ask(3);
+  ask(3);
+  const auto replies = sent<ForwardReply>();
+  ASSERT_EQ(replies.size(), 2u);
+  EXPECT_TRUE(replies[1] == replies[0]);
+}
+
 TEST_F(ForwardServerTest, ACommandThatWaitedForTheFoundingFetchesNothingAfterTheNodeHasFailed) {
   options.start = Start::new_cluster;
   start({.has_gate = true});
