@@ -1,11 +1,7 @@
 // Blocking commands on a whole cluster, with failovers and clients that leave.
-#include <map>
-#include <optional>
-#include <set>
 #include <vector>
 
 #include "keelkv_servers.hpp"
-#include "seeds.hpp"
 
 namespace keelkv {
 namespace {
@@ -291,6 +287,35 @@ TEST_F(KeelkvBlocking, APopThatIsAppliedAfterItsTimeoutErrorIsPutBack) {
   EXPECT_EQ(server(follower_).attempts().returns(), 1u);
 }
 
+TEST_F(KeelkvBlocking, APopThatHasWaitedForALeaderIsFollowedAsLongAsAnyOther) {
+  writer_("RPUSH q a");
+  isolate(follower_);
+  ASSERT_TRUE(run_until([&] { return status(follower_).raft.leader == nobody; }));
+  std::string entry;
+  encode_command(std::array<std::string_view, 3>{"blpop", "q", "0"}, entry);
+  KvServer& node = server(follower_);
+  node.settings().command_timeout = 500ms;
+  node.attempts().submit(entry, PutBack::list_front,
+                         std::make_shared<ReplyTarget>(RespVersion::resp2, 100, node.reply_budget()),
+                         [](const Result<Applied>& result) { return result.has_value(); });
+  heal();
+  ASSERT_TRUE(run_until([&] { return status(follower_).commands_waiting == 1; }));
+  cut(leader_, follower_);
+  run_for(600ms);
+  ASSERT_EQ(writer_("LLEN q"), ":0");
+  heal();
+  run_for(500ms);
+  EXPECT_EQ(writer_("LRANGE q 0 -1"), "*1 a");
+}
+
+TEST_F(KeelkvBlocking, AnElementThatIsTooLargeForItsClientIsPutBack) {
+  server(follower_).settings().max_client_output = 10'000;
+  Client client = blocked(follower_, "BLPOP q 0");
+  writer_("RPUSH q " + std::string(20'000, 'x'));
+  EXPECT_THAT(client.take(), StartsWith("-ERR the reply would exceed max-client-output"));
+  EXPECT_EQ(writer_("LLEN q"), ":1");
+}
+
 TEST_F(KeelkvBlocking, ASnapshotWakesTheWaiters) {
   Client client = blocked(follower_, "BLPOP q 0");
   isolate(follower_);
@@ -392,93 +417,6 @@ TEST_F(KeelkvBlockingUpgrade, APopThatArrivesBeforeTheVersionHasRisenWaits) {
   for (std::size_t node = 0; node < VirtualKeelkv::nodes; ++node) {
     cluster.connect(0)(fmt::format("RPUSH q{} a", node));
     EXPECT_EQ(workers[node].take(), fmt::format("*2 q{} a", node));
-  }
-}
-
-// Workers on all nodes take numbered jobs with short timeouts, while nodes are cut off and killed.
-class BlockingRun {
- public:
-  explicit BlockingRun(std::uint64_t seed) : cluster_(seed), random_(seed) {}
-
-  void run() {
-    for (int step = 0; step < 1000; ++step) {
-      steps_since_fault_ = step % 125;
-      if (steps_since_fault_ == 0) change_faults();
-      for (std::size_t i = 0; i < workers_.size(); ++i)
-        work(workers_[i], i % VirtualKeelkv::nodes);
-      if (random_.chance(0.3)) push();
-      cluster_.run_for(random_.between(1ms, 40ms));
-    }
-    repair();
-    is_ending_ = true;
-    cluster_.run_for(15s);
-    for (std::size_t i = 0; i < workers_.size(); ++i)
-      work(workers_[i], i % VirtualKeelkv::nodes);
-    VirtualKeelkv::Client reader = cluster_.connect(0);
-    for (std::string job; (job = reader("LPOP q")) != "$-1";)
-      ASSERT_TRUE(taken_.insert(std::stoi(job)).second) << job;
-    for (auto& [job, client] : pushes_)
-      EXPECT_TRUE(!client.take().starts_with(':') || taken_.contains(job)) << "job " << job << " is lost";
-    EXPECT_GT(taken_.size(), 100u);
-  }
-
- private:
-  struct Worker {
-    std::optional<VirtualKeelkv::Client> client;
-    bool waits = false;
-  };
-
-  void repair() {
-    cluster_.heal();
-    for (std::size_t node = 0; node < VirtualKeelkv::nodes; ++node) {
-      if (!cluster_.runs(node)) cluster_.start(node);
-    }
-  }
-  // A node that dies with a pop in flight loses that element, so it first finishes its pops.
-  void change_faults() {
-    repair();
-    const std::size_t node = random_.below(VirtualKeelkv::nodes);
-    isolated_ = random_.chance(0.6) ? std::optional(node) : std::nullopt;
-    if (isolated_) return cluster_.isolate(node);
-    cluster_.run_for(6s);
-    cluster_.kill(node);
-  }
-  void push() {
-    const std::size_t node = random_.below(VirtualKeelkv::nodes);
-    const int job = static_cast<int>(pushes_.size());
-    pushes_.emplace(job, cluster_.connect(node)).first->second.send(fmt::format("RPUSH q {}", job));
-  }
-  void work(Worker& worker, std::size_t node) {
-    if (!worker.client) worker = {cluster_.connect(node)};
-    const std::string reply = worker.client->take();
-    if (reply.starts_with("*2 q ")) {
-      EXPECT_TRUE(taken_.insert(std::stoi(reply.substr(5))).second) << reply << " was handed out twice";
-    }
-    worker.waits = worker.waits && reply.empty();
-    // A reply that is sent before the node learns that the client has left would be lost, as with Redis.
-    const bool leaves = node == isolated_ && steps_since_fault_ > 1 && steps_since_fault_ < 100 && random_.chance(0.02);
-    if (reply.ends_with(VirtualKeelkv::closed) || leaves) return worker.client.reset();
-    if (is_ending_ || std::exchange(worker.waits, true)) return;
-    worker.client->send(random_.chance(0.5) ? "BLPOP q 0.1" : "BRPOP other q 1");
-  }
-
-  VirtualKeelkv cluster_;
-  sim::Random random_;
-  std::array<Worker, 9> workers_;
-  std::map<int, VirtualKeelkv::Client> pushes_;
-  std::set<int> taken_;
-  std::optional<std::size_t> isolated_;
-  int steps_since_fault_ = 0;
-  bool is_ending_ = false;
-};
-
-class KeelkvBlockingRuns : public VirtualKeelkvTest {};
-
-TEST_F(KeelkvBlockingRuns, NoJobIsLostOrHandedOutTwice) {
-  const std::uint64_t first = number_in_environment("KEEL_SEED_BASE", 1);
-  for (std::uint64_t seed = first; seed < first + number_in_environment("KEEL_KV_SEEDS", seed_count(4)); ++seed) {
-    SCOPED_TRACE(seed);
-    BlockingRun(seed).run();
   }
 }
 

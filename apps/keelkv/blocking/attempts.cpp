@@ -1,6 +1,7 @@
 #include "keelkv/blocking/attempts.hpp"
 
 #include <algorithm>
+#include <limits>
 #include <utility>
 #include <vector>
 
@@ -54,27 +55,30 @@ std::list<std::string> entries_that_put_back(PutBack how, std::string_view reply
   return entries;
 }
 
+// The reply of a pop is the last copy of its elements, so no limit may drop it. It is no larger than they were.
+std::shared_ptr<ReplyTarget> unlimited_target(RespVersion version) {
+  constexpr std::size_t any = std::numeric_limits<std::size_t>::max();
+  return std::make_shared<ReplyTarget>(version, any, std::make_shared<ReplyBudget>(ReplyBudget{.limit = any}));
+}
+
 }  // namespace
 
 bool is_null_reply(std::string_view reply) { return reply == "_\r\n" || reply == "*-1\r\n" || reply == "$-1\r\n"; }
 
 PopAttempts::PopAttempts(const LocalNode& node) : node_(node), drain_timer_(node.executor) {}
 
-Instant PopAttempts::distant_deadline() const {
-  return node_.deadline() + (node_.log.may_wait_for_leader() ? Duration() : longest_pursuit);
-}
-
 void PopAttempts::submit(std::string_view entry, PutBack put_back, std::shared_ptr<ReplyTarget> target,
                          Deliver deliver) {
   const auto flight = flights_.emplace(flights_.end(), node_.executor);
+  const bool removes = put_back != PutBack::not_needed;
   flight->put_back = put_back;
-  flight->target = target;
+  flight->target = removes ? unlimited_target(target->version()) : std::move(target);
   flight->deliver = std::move(deliver);
   flight->timer.at(node_.deadline(), [flight] {
     std::exchange(flight->deliver, nullptr)(fail(ErrorCode::timed_out, "no result within command-timeout"));
   });
-  const Instant deadline = put_back == PutBack::not_needed ? node_.deadline() : distant_deadline();
-  node_.log.submit(std::as_bytes(std::span(entry)), std::move(target), deadline,
+  node_.log.submit(std::as_bytes(std::span(entry)), flight->target,
+                   {node_.deadline(), removes ? longest_pursuit : Duration()},
                    [this, flight](const Result<Applied>& result) { completed(flight, result); });
 }
 
@@ -102,7 +106,8 @@ void PopAttempts::put_back(Flights::iterator flight) {
     node_.logger.warn("elements that were taken for a client that has left may be lost: {}", result.error().message);
     put_back_more(flight);
   };
-  node_.log.submit(std::as_bytes(std::span(flight->returning.front())), nullptr, distant_deadline(), on_result);
+  node_.log.submit(std::as_bytes(std::span(flight->returning.front())), nullptr, {node_.deadline(), longest_pursuit},
+                   on_result);
 }
 
 void PopAttempts::put_back_more(Flights::iterator flight) {

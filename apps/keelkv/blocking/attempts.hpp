@@ -24,7 +24,8 @@ namespace keelkv {
 // node learns whether it has taken anything. Nothing is ever submitted again while its outcome is unknown.
 class PopAttempts {
  public:
-  // Called once, with the result or with `timed_out`. Returns whether the client will get the reply.
+  // Called once, with the result or with `timed_out`. Returns whether the client will get the reply, which
+  // may exceed the limits of its target if it can be put back.
   using Deliver = std::move_only_function<bool(const Result<Applied>&)>;
 
   explicit PopAttempts(const LocalNode& node);
@@ -48,7 +49,6 @@ class PopAttempts {
   };
   using Flights = std::list<Flight>;
 
-  [[nodiscard]] Instant distant_deadline() const;
   void completed(Flights::iterator flight, const Result<Applied>& result);
   void put_back(Flights::iterator flight);
   void put_back_more(Flights::iterator flight);

@@ -7,6 +7,7 @@
 
 #include "keelkv/commands/blocking_form.hpp"
 #include "keelkv/commands/command_table.hpp"
+#include "keelkv/commands/delivery_budget.hpp"
 #include "keelkv/commands/typed_values.hpp"
 
 namespace keelkv {
@@ -78,6 +79,18 @@ ParsedPop parse_blocking_move(Args args) {
   return with_timeout({}, args.back());
 }
 
+std::string_view element_at(const ListValue& list, std::size_t position) { return list.elements()[position].text; }
+std::string_view element_at(const SortedSetValue& set, std::size_t rank) { return set.at(rank).second; }
+
+template <class T>
+std::size_t count_to_take(const T& value, const PopRequest& request) {
+  const std::size_t most = std::min(request.count.value_or(1), value.size());
+  std::size_t count = 0;
+  for (DeliveryBudget budget; count < most && !budget.is_spent(); ++count)
+    budget.count(element_at(value, request.from_front ? count : value.size() - 1 - count).size());
+  return count;
+}
+
 void reply_taken(ListValue& list, const PopRequest& request, RespWriter& reply) {
   reply.bulk((request.from_front ? list.pop_front() : list.pop_back()).text);
 }
@@ -99,7 +112,7 @@ void pop_from_first(KvStore& store, Args args, RespWriter& reply) {
     if (!found) return;
     if (found.entry == nullptr) continue;
     Edit<T> value(store, *found.entry);
-    const std::size_t taken = std::min(request->count.value_or(1), value->size());
+    const std::size_t taken = count_to_take(*value, *request);
     reply.array(request->count || std::is_same_v<T, ListValue> ? 2 : 3);
     reply.bulk(key);
     if (request->count) reply.array(taken);

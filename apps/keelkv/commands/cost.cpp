@@ -12,9 +12,8 @@ namespace {
 
 constexpr std::uint64_t element_overhead = 200;  // for each argument: it may become a key or a member of a set
 
-// Steps of about 20 ns: bytes per step, and steps for each element that is skipped, looked up in a set, or inserted
+// Steps of about 20 ns: for each element that is skipped, looked up in a set, or inserted
 // into a new collection.
-constexpr std::uint64_t bytes_in_a_step = 64;
 constexpr std::uint64_t to_pass = 1;
 constexpr std::uint64_t to_find = 5;
 constexpr std::uint64_t to_add = 64;
@@ -98,12 +97,11 @@ std::uint64_t least(const KvStore& store, std::span<const std::string_view> keys
 // BITFIELD, which has at least three arguments.
 std::uint64_t copied_bytes(const CommandSpec& command, Args args, const KvStore& store) {
   if (command.name == "bitfield") return args.size() / 3 * args[1].size();
-  const bool names_its_end = command.name.ends_with("lmove");
-  if (!names_its_end && !command.name.ends_with("poplpush")) return 0;
+  if (!moves_between_lists(command)) return 0;
   const KvValue* const value = value_at(store, args[1]);
   const auto* const list = value == nullptr ? nullptr : value_as<ListValue>(*value);
   if (list == nullptr || list->empty()) return 0;
-  const bool takes_first = names_its_end && equal_ignoring_case(args[3], "left");
+  const bool takes_first = command.name.ends_with("lmove") && equal_ignoring_case(args[3], "left");
   return (takes_first ? list->elements().front() : list->elements().back()).text.size();
 }
 
@@ -125,6 +123,10 @@ std::uint64_t growth_of(const CommandSpec& command, Args args, const KvStore& st
     case Cost::stores_intersection: return bytes_in(args) + least(store, args.subspan(2), memory_of);
     default: return bytes_in(args);
   }
+}
+
+bool moves_between_lists(const CommandSpec& command) {
+  return command.name.ends_with("lmove") || command.name.ends_with("poplpush");
 }
 
 bool fits_memory(std::uint64_t growth, const KvStore& store, std::uint64_t max_memory) {

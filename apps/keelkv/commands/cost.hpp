@@ -12,8 +12,13 @@ namespace keelkv {
 // The maximum number of bytes by which a write may enlarge the state. 0 for commands that only remove data.
 [[nodiscard]] std::uint64_t growth_of(const CommandSpec& command, Args args, const KvStore& store);
 
+// LMOVE and its other forms.
+[[nodiscard]] bool moves_between_lists(const CommandSpec& command);
+
 // Whether the state stays within `max_memory` (0: no limit) after growing by `growth` bytes. No growth always fits.
 [[nodiscard]] bool fits_memory(std::uint64_t growth, const KvStore& store, std::uint64_t max_memory);
+
+inline constexpr std::uint64_t bytes_in_a_step = 64;
 
 // The work in steps of about 20 ns, without the reply, whose size is limited. This must never change once there are
 // logs to replay: a transaction that was executed must not be refused during replay.

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <new>
+#include <tuple>
 #include <utility>
 
 #include <fmt/format.h>
@@ -203,8 +204,10 @@ void KvMachine::run(const Command& command, const DecodedEntry& entry, RespWrite
 // A limit undoes a whole transaction, because libraries that send many scripts in one ignore their single errors.
 void KvMachine::run_scripts(const DecodedEntry& entry, ScriptContext& context, RespWriter& reply) {
   UndoLog changes(store_);
+  context.changes = &changes;
   context.is_transaction ? run_transaction_with_scripts(entry, context, reply)
                          : std::get<ScriptHandler>(specs_[0]->handler)(context, entry.command(0), reply);
+  context.changes = nullptr;
   count_script_work(context.steps);
   if (context.limit_error.empty()) return;
   changes.undo();
@@ -266,6 +269,8 @@ void KvMachine::run_transaction_with_scripts(const DecodedEntry& entry, ScriptCo
       context.limit_error = errors::out_of_memory;
     } else {
       run_in_transaction(spec, entry.command(i), context, view, reply);
+      std::ignore = context.changes->take_steps();  // `steps_of` has counted the most that a plain write can take
+      if (const auto why = store_.outbox().refusal(); !why.empty()) context.limit_error = fmt::format("ERR {}", why);
     }
   }
 }

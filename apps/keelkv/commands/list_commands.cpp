@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "keelkv/commands/command_table.hpp"
+#include "keelkv/commands/cost.hpp"
 #include "keelkv/commands/typed_values.hpp"
 
 namespace keelkv {
@@ -110,7 +111,7 @@ void lrem(KvStore& store, Args args, RespWriter& reply) {
   if (!found) return;
   if (found.entry == nullptr) return reply.integer(0);
   Edit<ListValue> list(store, *found.entry);
-  const std::size_t most = *count == 0 ? list->size() : static_cast<std::size_t>(*count < 0 ? -*count : *count);
+  const auto most = static_cast<std::size_t>(*count < 0 ? -*count : *count);
   const std::size_t removed = list->remove(args[3], most, *count < 0);
   if (removed > 0) list.changed();
   reply.integer(as_integer(removed));
@@ -139,9 +140,7 @@ void linsert(KvStore& store, Args args, RespWriter& reply) {
   if (!found) return;
   if (found.entry == nullptr) return reply.integer(0);
   Edit<ListValue> list(store, *found.entry);
-  const auto pivot = std::ranges::find(list->elements(), args[3], &ListValue::Element::text);
-  if (pivot == list->elements().end()) return reply.integer(-1);
-  list->insert(static_cast<std::size_t>(pivot - list->elements().begin()) + (after ? 1 : 0), args[4]);
+  if (!list->insert(args[3], after, args[4])) return reply.integer(-1);
   list.changed();
   reply.integer(as_integer(list->size()));
 }
@@ -184,7 +183,8 @@ bool read_position_options(Args rest, PositionOptions& options, RespWriter& repl
   return true;
 }
 
-std::vector<std::size_t> positions_of(const ListValue& list, std::string_view element, const PositionOptions& options) {
+std::vector<std::size_t> positions_of(KvView& view, const ListValue& list, std::string_view element,
+                                      const PositionOptions& options) {
   const bool from_the_end = options.rank < 0;
   std::int64_t to_skip = (from_the_end ? -options.rank : options.rank) - 1;
   const std::int64_t wanted = options.count.value_or(1);
@@ -192,12 +192,18 @@ std::vector<std::size_t> positions_of(const ListValue& list, std::string_view el
   const auto compared =
       options.max_compared == 0 ? size : std::min(size, static_cast<std::size_t>(options.max_compared));
   std::vector<std::size_t> positions;
-  for (std::size_t i = 0; i < compared; ++i) {
+  const std::uint64_t hash = hash_bytes(element);
+  std::size_t i = 0;
+  for (; i < compared; ++i) {
     const std::size_t position = from_the_end ? size - 1 - i : i;
-    if (list.elements()[position].text != element || to_skip-- > 0) continue;
+    const ListValue::Element& candidate = list.elements()[position];
+    if (candidate.hash != hash) continue;
+    view.count_steps(1 + element.size() / bytes_in_a_step);
+    if (candidate.text != element || to_skip-- > 0) continue;
     positions.push_back(position);
     if (as_integer(positions.size()) == wanted) break;
   }
+  view.count_steps(i / ListValue::compared_in_a_step);
   return positions;
 }
 
@@ -208,7 +214,7 @@ void lpos(KvView& view, Args args, RespWriter& reply) {
   const auto list = look_up<ListValue>(view, args[1], reply);
   if (!list) return;
   const auto positions =
-      list.value == nullptr ? std::vector<std::size_t>() : positions_of(*list.value, args[2], options);
+      list.value == nullptr ? std::vector<std::size_t>() : positions_of(view, *list.value, args[2], options);
   if (!options.count) return positions.empty() ? reply.null() : reply.integer(as_integer(positions[0]));
   reply.array(positions.size());
   for (const std::size_t position : positions)

@@ -12,8 +12,10 @@ namespace keelkv {
 
 class KvStore;
 class KvView;
+class UndoLog;
 
-// Receives what scripts pass to redis.log, with a level from 0 (redis.LOG_DEBUG) to 3 (redis.LOG_WARNING).
+// Receives what scripts pass to redis.log, with a level from 0 (redis.LOG_DEBUG) to 3 (redis.LOG_WARNING), and
+// a warning for each script that runs out of steps.
 using ScriptLog = std::function<void(int level, std::string_view text)>;
 
 // What a ScriptHandler gets from the log entry that is being applied. All of it is the same on every replica, except
@@ -28,6 +30,7 @@ struct ScriptContext {
   std::uint32_t version = 1;       // Command::version
   const ScriptLog* log = nullptr;  // null where no client waits, so that a line appears once and is not replayed
   bool is_transaction = false;
+  UndoLog* changes = nullptr;       // of the entry
   std::uint64_t steps = 0;          // taken by the entry so far; the handler adds its own
   std::uint64_t written_bytes = 0;  // likewise
   // The error of a limit that was reached, or `transaction_lacks_script`. The handler sets it instead of a reply, and the

@@ -93,7 +93,7 @@ std::vector<Setting> make_table() {
        size_between(&S::snapshot_rate, 0, 1024 * gb), shown_size(&S::snapshot_rate)},
       {"max-append-bytes", "SIZE", "Maximum size of the entries in one append message; a larger entry is sent alone",
        usual, size_between(&S::max_append_bytes, kb, 4 * mb), shown_size(&S::max_append_bytes)},
-      {"max-append-delay", "TIME", "How long a leader may gather commands for one message while its disk is busy",
+      {"max-append-delay", "TIME", "How long a leader may gather commands for one batch while another is written",
        usual, duration_between(&S::max_append_delay, 0ms, 100ms), shown_duration(&S::max_append_delay)},
       {"max-append-entries", "N", "Maximum entries per append message", usual,
        number_between(&S::max_append_entries, 1, 65536), shown_number(&S::max_append_entries)},

@@ -10,23 +10,44 @@
 
 namespace keelkv {
 
+namespace {
+
+constexpr std::size_t moved_in_a_step = 2;
+
+std::uint64_t hash_in_place(const ListValue::Element& element, std::uint64_t place) {
+  return mix(element.hash + mix(place));
+}
+
+}  // namespace
+
 std::uint64_t ListValue::hash_at(std::size_t position) const {
-  return mix(elements_[position].hash + mix(first_ + position));
+  return hash_in_place(elements_[position], first_ + position);
 }
 
-void ListValue::before_moving() {
-  if (!observer_) return;
-  for (std::size_t i = 0; i < elements_.size(); ++i)
-    observer_.before_change(first_ + i);
+std::uint64_t ListValue::hash_of_end(Side side, std::size_t count) const {
+  const std::size_t begin = side == Side::front ? 0 : size() - count;
+  std::uint64_t sum = 0;
+  std::uint64_t place = first_ + begin;
+  for (auto element = elements_.begin() + static_cast<std::ptrdiff_t>(begin); count > 0; --count, ++element)
+    sum += hash_in_place(*element, place++);
+  return sum;
 }
 
-void ListValue::rehash() {
-  hash_ = 0;
-  bytes_ = 0;
-  for (std::size_t i = 0; i < elements_.size(); ++i) {
-    hash_ += hash_at(i);
-    bytes_ += elements_[i].text.size();
-  }
+// Takes the `count` elements at one end out of the hash.
+void ListValue::before_moving(Side side, std::size_t count) {
+  if (journal() != nullptr) journal()->count_steps(count / moved_in_a_step);
+  for (std::size_t i = 0; observer_ && i < count; ++i)
+    observer_.before_change(first_ + i + (side == Side::front ? 0 : size() - count));
+  const Side other = side == Side::front ? Side::back : Side::front;
+  hash_ = 2 * count > size() ? hash_of_end(other, size() - count) : hash_ - hash_of_end(side, count);
+}
+
+void ListValue::after_moving(Side side, std::size_t count) { hash_ += hash_of_end(side, count); }
+
+// Places are part of the state, and version 1 of the state machine always moves the back. Entries with scripts, which
+// alone have journals, came later. They move the shorter side, because job queues change long lists in loops.
+ListValue::Side ListValue::side_to_move(std::span<const std::size_t> positions) const {
+  return journal() != nullptr && positions.back() < size() - positions.front() ? Side::front : Side::back;
 }
 
 // A deque frees its blocks, but never shrinks its array of pointers to them.
@@ -85,31 +106,69 @@ void ListValue::set(std::size_t position, std::string_view element) {
   hash_ += hash_at(position);
 }
 
-void ListValue::insert(std::size_t position, std::string_view element) {
-  if (journal() != nullptr) journal()->add([this, position] { erase(position); });
-  before_moving();
-  elements_.emplace(elements_.begin() + static_cast<std::ptrdiff_t>(position), element);
-  rehash();
+std::vector<std::size_t> ListValue::find(std::string_view element, std::size_t count, bool from_the_end) const {
+  const std::uint64_t hash = hash_bytes(element);
+  std::vector<std::size_t> positions;
+  const auto search = [&](auto candidate) {
+    std::size_t seen = 0;
+    for (const std::size_t all = size(); seen < all; ++seen, ++candidate) {
+      if (candidate->hash != hash || candidate->text != element) continue;
+      positions.push_back(from_the_end ? all - 1 - seen : seen);
+      if (positions.size() == count) break;
+    }
+    return seen;
+  };
+  const std::size_t compared = from_the_end ? search(elements_.rbegin()) : search(elements_.begin());
+  if (journal() != nullptr) journal()->count_steps(compared / compared_in_a_step);
+  if (from_the_end) std::ranges::reverse(positions);
+  return positions;
 }
 
-void ListValue::erase(std::size_t position) {
-  before_moving();
-  elements_.erase(elements_.begin() + static_cast<std::ptrdiff_t>(position));
-  rehash();
+bool ListValue::insert(std::string_view pivot, bool after, std::string_view element) {
+  std::vector<std::size_t> position = find(pivot, 1, false);
+  if (position.empty()) return false;
+  if (after) ++position.front();
+  const Side moved = side_to_move(position);
+  insert_at(Element(element), position, moved);
+  if (journal() != nullptr) journal()->add([this, at = std::move(position), moved] { erase_at(at, moved); });
+  return true;
 }
 
-// The copies are appended, and move towards the front as one block, which leaves one behind at each position.
-void ListValue::put_back(const Element& element, std::span<const std::size_t> positions) {
-  before_moving();
-  elements_.insert(elements_.end(), positions.size(), element);
-  for (std::size_t at = size() - 1; !positions.empty(); --at) {
+// The copies are inserted as one block, which moves towards the front and leaves one behind at each position.
+void ListValue::insert_at(const Element& element, std::span<const std::size_t> positions, Side moved) {
+  const std::size_t added = positions.size();
+  const std::size_t block = positions.back() + 1 - added;
+  const std::size_t others = moved == Side::front ? block : size() - positions.front();
+  before_moving(moved, others);
+  elements_.insert(elements_.begin() + static_cast<std::ptrdiff_t>(block), added, element);
+  for (std::size_t at = positions.back(); !positions.empty(); --at) {
     if (at == positions.back()) {
       positions = positions.first(positions.size() - 1);
     } else {
       std::swap(elements_[at - positions.size()], elements_[at]);
     }
   }
-  rehash();
+  bytes_ += added * element.text.size();
+  if (moved == Side::front) first_ -= added;
+  after_moving(moved, others + added);
+}
+
+// The elements between the positions close up, and leave one gap.
+void ListValue::erase_at(std::span<const std::size_t> positions, Side moved) {
+  const std::size_t affected = moved == Side::front ? positions.back() + 1 : size() - positions.front();
+  before_moving(moved, affected);
+  auto gap = elements_.begin() + static_cast<std::ptrdiff_t>(positions.front());
+  auto next = gap;
+  for (const std::size_t position : positions) {
+    const auto removed = elements_.begin() + static_cast<std::ptrdiff_t>(position);
+    bytes_ -= removed->text.size();
+    gap = std::move(next, removed, gap);
+    next = removed + 1;
+  }
+  elements_.erase(gap, next);
+  if (moved == Side::front) first_ += positions.size();
+  after_moving(moved, affected - positions.size());
+  shrink_after_removing(positions.size());
 }
 
 void ListValue::keep(std::size_t first, std::size_t count) {
@@ -120,31 +179,13 @@ void ListValue::keep(std::size_t first, std::size_t count) {
 }
 
 std::size_t ListValue::remove(std::string_view element, std::size_t count, bool from_the_end) {
-  before_moving();
-  std::size_t left = count;
-  const std::uint64_t hash = hash_bytes(element);
-  std::size_t seen = 0;
-  std::vector<std::size_t> positions;  // for the journal
-  const auto goes = [&](const Element& candidate) {
-    ++seen;
-    if (left == 0 || candidate.hash != hash || candidate.text != element) return false;
-    if (journal() != nullptr) positions.push_back(from_the_end ? size() - seen : seen - 1);
-    --left;
-    return true;
-  };
-  if (from_the_end) {
-    const auto kept = std::remove_if(elements_.rbegin(), elements_.rend(), goes);
-    elements_.erase(elements_.begin(), kept.base());
-  } else {
-    elements_.erase(std::remove_if(elements_.begin(), elements_.end(), goes), elements_.end());
-  }
-  if (!positions.empty()) {
-    if (from_the_end) std::ranges::reverse(positions);
-    journal()->add([this, old = Element(element), from = std::move(positions)] { put_back(old, from); });
-  }
-  const std::size_t removed = count - left;
-  if (removed > 0) rehash();
-  shrink_after_removing(removed);
+  std::vector<std::size_t> positions = find(element, count, from_the_end);
+  const std::size_t removed = positions.size();
+  if (removed == 0) return 0;
+  const Side moved = side_to_move(positions);
+  erase_at(positions, moved);
+  if (journal() != nullptr)
+    journal()->add([this, old = Element(element), from = std::move(positions), moved] { insert_at(old, from, moved); });
   return removed;
 }
 

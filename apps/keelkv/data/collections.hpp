@@ -8,6 +8,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "keelkv/data/change_observer.hpp"
 #include "keelkv/data/journal.hpp"
@@ -36,6 +37,8 @@ class ListValue : public Journaled {
     std::uint64_t hash;  // the cached hash of `text`, so that moving the element does not read the text
   };
 
+  static constexpr std::size_t compared_in_a_step = 16;  // elements, by their hashes; see cost.hpp
+
   ListValue() = default;
   // An empty list whose first element will be at this place.
   explicit ListValue(std::uint64_t first) : first_(first) {}
@@ -56,23 +59,29 @@ class ListValue : public Journaled {
   Element pop_front();
   Element pop_back();
   void set(std::size_t position, std::string_view element);
-  // Inserts before the element at `position`; `size()` appends.
-  void insert(std::size_t position, std::string_view element);
+  // Inserts next to the first element that equals `pivot`. False if there is none.
+  bool insert(std::string_view pivot, bool after, std::string_view element);
   // Keeps `count` elements, starting at `first`.
   void keep(std::size_t first, std::size_t count);
-  // Removes the first or last `count` elements that are equal; returns how many were removed.
+  // Removes the first or last `count` elements that are equal, or all of them for 0; returns how many were removed.
   std::size_t remove(std::string_view element, std::size_t count, bool from_the_end);
 
   // The observer is told the place of each element that will be changed, moved or removed.
   void observe(ChangeObserver<std::deque<Element>>* observer) const { observer_.set(observer); }
 
  private:
+  // The positions of the first or last `count` equal elements, in ascending order.
+  [[nodiscard]] std::vector<std::size_t> find(std::string_view element, std::size_t count, bool from_the_end) const;
   [[nodiscard]] std::uint64_t hash_at(std::size_t position) const;
-  void erase(std::size_t position);
-  // The positions ascend, and are those that the copies of `element` will have.
-  void put_back(const Element& element, std::span<const std::size_t> positions);
-  void before_moving();
-  void rehash();
+  // The positions ascend, and are those that the elements have while they are in the list. The elements on one side of
+  // them get new places.
+  enum class Side : bool { front, back };
+  void insert_at(const Element& element, std::span<const std::size_t> positions, Side moved);
+  void erase_at(std::span<const std::size_t> positions, Side moved);
+  [[nodiscard]] Side side_to_move(std::span<const std::size_t> positions) const;
+  void before_moving(Side side, std::size_t count);
+  void after_moving(Side side, std::size_t count);
+  [[nodiscard]] std::uint64_t hash_of_end(Side side, std::size_t count) const;
   void shrink_after_removing(std::size_t count);
 
   std::deque<Element> elements_;

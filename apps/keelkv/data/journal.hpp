@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstdint>
 #include <functional>
 #include <set>
 #include <string>
@@ -12,12 +13,16 @@ namespace keelkv {
 // Changes of one collection, each as the function that takes it back.
 class Journal {
  public:
+  explicit Journal(std::uint64_t& steps) : steps_(steps) {}
+
   void add(std::move_only_function<void()> inverse) { inverses_.push_back(std::move(inverse)); }
   // A copy that lives as long as the journal, for a name that many changes share.
   [[nodiscard]] std::string_view shared(std::string_view name) {
     const auto found = names_.find(name);
     return found != names_.end() ? *found : *names_.emplace(name).first;
   }
+  // Work that shows only while the collection is changed, in the steps of cost.hpp. The script pays for it.
+  void count_steps(std::uint64_t steps) { steps_ += steps; }
   // The collection must be as the last change has left it, and must not be recording.
   void undo() {
     for (; !inverses_.empty(); inverses_.pop_back())
@@ -25,6 +30,7 @@ class Journal {
   }
 
  private:
+  std::uint64_t& steps_;
   std::vector<std::move_only_function<void()>> inverses_;
   std::set<std::string, std::less<>> names_;
 };

@@ -273,6 +273,9 @@ class KvView {
   [[nodiscard]] std::uint64_t random() { return mix(random_++); }
   // Shared by all commands that read through this view.
   [[nodiscard]] GlobSteps& pattern_steps() { return pattern_steps_; }
+  // Work that shows only while a command runs, in the steps of cost.hpp. A script takes it, and pays for it.
+  void count_steps(std::uint64_t steps) { steps_ += steps; }
+  [[nodiscard]] std::uint64_t take_steps() { return std::exchange(steps_, 0); }
   // Counts random elements that may repeat, whose number no stored value limits. False if all commands that read
   // through this view would have more than `max_repeating`.
   [[nodiscard]] bool take_repeating(std::size_t count) {
@@ -288,6 +291,7 @@ class KvView {
   std::int64_t now_;
   std::uint64_t random_;
   GlobSteps pattern_steps_;
+  std::uint64_t steps_ = 0;
   std::size_t repeating_ = 0;
   bool found_due_ = false;
 };

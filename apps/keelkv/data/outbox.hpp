@@ -59,6 +59,13 @@ class Outbox {
   }
   [[nodiscard]] std::uint64_t pattern_steps_left() const { return pattern_steps_.left(); }
 
+  // A message has exceeded a limit, which undoes an entry with scripts. `why` must be a literal.
+  void note_refusal(std::string_view why) {
+    is_used_ = true;
+    refusal_ = why;
+  }
+  [[nodiscard]] std::string_view refusal() const { return refusal_; }
+
   // The entry has changed the SubscriberTable.
   void note_announcement() { is_used_ = has_announcement_ = true; }
   [[nodiscard]] bool has_announcement() const { return has_announcement_; }
@@ -81,6 +88,7 @@ class Outbox {
   std::size_t memory_ = 0;
   std::vector<Letter> letters_;
   GlobSteps pattern_steps_;
+  std::string_view refusal_;
   std::map<ScriptDenial, std::uint64_t> denials_;  // with the number of each
   std::string denied_user_;
 };

@@ -27,7 +27,8 @@ const CachedScript* ScriptCache::use(std::string_view name, bool loads) {
   if (found == by_name_.end()) return nullptr;
   CachedScript& script = *found->second;
   Scripts& from = script.is_loaded ? loaded_ : unloaded_;
-  if (loads) {
+  if (loads && !script.is_loaded) {
+    unloaded_memory_ -= script.memory;
     hash_ -= hash_of_script(script);
     script.is_loaded = true;
     hash_ += hash_of_script(script);
@@ -40,11 +41,12 @@ const CachedScript* ScriptCache::use(std::string_view name, bool loads) {
 const CachedScript& ScriptCache::add(CachedScript script, std::uint64_t room) {
   if (!script.is_loaded && unloaded_.size() == max_unloaded) evict(unloaded_);
   while (!by_name_.empty() && memory_ + script.memory > room)
-    evict(unloaded_.empty() ? loaded_ : unloaded_);
+    evict(loaded_.empty() || unloaded_memory_ > room / 2 ? unloaded_ : loaded_);
   Scripts& scripts = script.is_loaded ? loaded_ : unloaded_;
   const CachedScript& added = scripts.emplace_back(std::move(script));
   by_name_.emplace(added.name.text(), std::prev(scripts.end()));
   memory_ += added.memory;
+  if (!added.is_loaded) unloaded_memory_ += added.memory;
   hash_ += hash_of_script(added);
   return added;
 }
@@ -52,6 +54,7 @@ const CachedScript& ScriptCache::add(CachedScript script, std::uint64_t room) {
 void ScriptCache::evict(Scripts& scripts) {
   const CachedScript& oldest = scripts.front();
   memory_ -= oldest.memory;
+  if (!oldest.is_loaded) unloaded_memory_ -= oldest.memory;
   hash_ -= hash_of_script(oldest);
   by_name_.erase(oldest.name.text());
   scripts.pop_front();

@@ -27,7 +27,8 @@ struct CachedScript {
 };
 
 // The scripts that EVALSHA finds. They are replicated state, and so is their order of use, which decides what is
-// evicted: first the scripts that only EVAL has brought, then the loaded ones.
+// evicted. The scripts that only EVAL has brought go first, but keep half of the room. Otherwise one application
+// that loads ever new scripts would make those of all others evict each other.
 class ScriptCache {
  public:
   static constexpr std::size_t max_source_bytes = 256u << 10;
@@ -61,6 +62,7 @@ class ScriptCache {
   Scripts loaded_;
   std::unordered_map<std::string_view, Scripts::iterator> by_name_;  // the strings belong to the scripts
   std::uint64_t memory_ = 0;
+  std::uint64_t unloaded_memory_ = 0;  // part of `memory_`
   std::uint64_t hash_ = 0;
 };
 

@@ -15,7 +15,7 @@ UndoLog::UndoLog(KvStore& store) : store_(store), letters_(store.outbox().size()
 UndoLog::~UndoLog() { store_.undo_ = nullptr; }
 
 UndoLog::Change& UndoLog::add(Kind kind, const KvStore::Entry& entry) {
-  return changes_.emplace_back(kind, entry, &memory_);
+  return changes_.emplace_back(kind, entry, &memory_, steps_);
 }
 
 void UndoLog::made(const KvStore::Entry& entry) { add(Kind::made, entry); }

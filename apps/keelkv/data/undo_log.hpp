@@ -6,6 +6,7 @@
 #include <list>
 #include <memory_resource>
 #include <string>
+#include <utility>
 
 #include "keelkv/data/journal.hpp"
 #include "keelkv/data/kv_store.hpp"
@@ -27,6 +28,8 @@ class UndoLog {
 
   // Afterwards the store gives the same snapshot as before the changes, and their messages are withdrawn.
   void undo();
+  // What the journals have counted since the last call.
+  [[nodiscard]] std::uint64_t take_steps() { return std::exchange(steps_, 0); }
 
   // The store calls the following functions once the entry has been subtracted from its totals, and before it changes.
   void made(const KvStore::Entry& entry);
@@ -43,11 +46,12 @@ class UndoLog {
  private:
   enum class Kind : std::uint8_t { made, expiry, string_edit, collection_edit, replaced, erased, renamed };
   struct Change {
-    Change(Kind kind, const KvStore::Entry& entry, std::pmr::memory_resource* memory)
+    Change(Kind kind, const KvStore::Entry& entry, std::pmr::memory_resource* memory, std::uint64_t& steps)
         : kind(kind),
           key(entry.first, memory),
           expiry(entry.second.value.expiry),
-          changed(entry.second.value.changed) {}
+          changed(entry.second.value.changed),
+          journal(steps) {}
 
     Kind kind;
     std::pmr::string key;
@@ -66,6 +70,7 @@ class UndoLog {
   void change_back(Change& change);
 
   KvStore& store_;
+  std::uint64_t steps_ = 0;
   std::size_t letters_;                       // in the store's outbox at the start
   std::array<std::byte, 2048> first_memory_;  // enough for the changes of a short script
   std::pmr::monotonic_buffer_resource memory_{first_memory_.data(), first_memory_.size()};

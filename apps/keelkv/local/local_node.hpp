@@ -13,15 +13,22 @@
 
 namespace keelkv {
 
+// How long a command waits for a leader, and for its result.
+struct SubmitDeadlines {
+  // `deadline` must be command-timeout from now. `pursuit` is how much longer the result is awaited.
+  SubmitDeadlines(Instant deadline, Duration pursuit = {}) : for_leader(deadline), for_result(deadline + pursuit) {}
+
+  Instant for_leader;
+  Instant for_result;
+};
+
 // The way into the log.
 class KvLog {
  public:
   virtual ~KvLog() = default;
   // Like Node::submit. `target` becomes the command's context.
-  virtual void submit(ByteView command, std::shared_ptr<ReplyTarget> target, Instant deadline,
+  virtual void submit(ByteView command, std::shared_ptr<ReplyTarget> target, SubmitDeadlines deadlines,
                       Completion<Applied> done) = 0;
-  // Whether `submit` may have to wait for a leader. The deadline must then be command-timeout from now.
-  [[nodiscard]] virtual bool may_wait_for_leader() const = 0;
   [[nodiscard]] virtual NodeStatus status() const = 0;
   // The leader that this node knows, or `nobody`. Cheaper than status(): called for each command if followers redirect.
   [[nodiscard]] virtual NodeId leader() const { return status().raft.leader; }

@@ -27,15 +27,19 @@ std::uint64_t pattern_subscribers(const SubscriberTable& table, std::string_view
 // PUBLISH channel message
 template <TopicKind kind>
 void publish_message(KvStore& store, Args args, RespWriter& reply) {
+  const auto refuse = [&](std::string_view why) {
+    store.outbox().note_refusal(why);
+    reply.error(fmt::format("ERR not published: {}", why));
+  };
   Topic channel{kind, std::string(args[1])};
   std::uint64_t receivers = store.subscribers().count(channel);
   if (kind == TopicKind::channel) {
     GlobSteps& steps = store.outbox().pattern_steps();
     receivers += pattern_subscribers(store.subscribers(), channel.name, steps);
-    if (steps.spent()) return reply.error("ERR not published: the subscribers' patterns take too many steps to match");
+    if (steps.spent()) return refuse("the subscribers' patterns take too many steps to match");
   }
   if (!store.outbox().add(std::move(channel), args[2]))
-    return reply.error("ERR not published: the messages of one transaction or script may take at most 32 MiB");
+    return refuse("the messages of one transaction or script may take at most 32 MiB");
   reply.integer(static_cast<std::int64_t>(receivers));
 }
 

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <bit>
 #include <cmath>
+#include <cstring>
 #include <limits>
 #include <string_view>
 #include <utility>
@@ -240,17 +241,21 @@ void charge_length(const Table& table) {
   }
 }
 
-// Lua compares every string of the same length in the chain.
+// Lua compares every string of the same length in the chain, up to the first difference. Long chains are not rare: the
+// jobs of a queue may differ only in an id that the hash skips.
 void charge_interning(const State& state, const String& string) {
-  constexpr std::size_t bytes_compared_in_a_step = 512;
+  constexpr std::size_t bytes_compared_in_a_step = 256;
   const Strings& all = *state.strings;
   std::uint64_t links = 0;
   std::uint64_t compared = 0;
   for (const String* other = all.chains[string.hash & (all.chain_count - 1)]; other != nullptr; other = other->next) {
     ++links;
-    if (other->size == string.size) compared += string.size;
+    if (other->size != string.size || other == &string) continue;
+    for (std::size_t at = 0; at + bytes_compared_in_a_step <= string.size; at += bytes_compared_in_a_step, ++compared) {
+      if (std::memcmp(&other->text()[at], &string.text()[at], bytes_compared_in_a_step) != 0) break;
+    }
   }
-  charge(links + compared / bytes_compared_in_a_step + string.size / bytes_copied_in_a_step);
+  charge((links + 1) / links_in_a_step + compared + string.size / bytes_copied_in_a_step);
 }
 
 // Lua compares up to the first difference, with one call of strcoll for each piece that ends in a zero byte.

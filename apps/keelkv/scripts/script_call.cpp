@@ -13,11 +13,13 @@
 #include "keelkv/commands/scan_commands.hpp"
 #include "keelkv/data/kv_store.hpp"
 #include "keelkv/data/snapshot_format.hpp"
+#include "keelkv/data/undo_log.hpp"
 
 namespace keelkv {
 
 namespace {
 
+constexpr std::uint64_t reserves_in_max_memory = 16;
 constexpr std::uint64_t steps_to_call = 12;
 constexpr std::uint64_t pattern_steps_in_a_step = 4;
 
@@ -46,9 +48,12 @@ bool is_too_large_to_store(Args args) {
          std::ranges::any_of(args, [](std::string_view arg) { return arg.size() > max_value_bytes; });
 }
 
-// For a scan, `steps_of` counts all elements whatever its COUNT is. A loop of scans would pay their square.
-std::uint64_t steps_to_read(const CommandSpec& command, Args args, const KvStore& store) {
+// `steps_of` counts all elements for a scan, whatever its COUNT is, and for a search in a list, wherever it ends. A loop
+// of those would pay their square. So a search counts its own steps, and is paid for afterwards.
+std::uint64_t steps_in_advance(const CommandSpec& command, Args args, const KvStore& store) {
   constexpr std::uint64_t steps_to_visit = 4;
+  if ((command.cost == Cost::searches || command.cost == Cost::searches_and_frees) && command.group == "list")
+    return 1 + growth_of(command, args, store) / bytes_in_a_step;
   const std::uint64_t for_all = steps_of(command, args, store);
   if (!command.name.ends_with("scan")) return for_all;
   const std::uint64_t count = scan_count_in(args.subspan(command.has_keys() ? 3 : 2));
@@ -67,7 +72,8 @@ ScriptCall::ScriptCall(ScriptContext& context, StepBudget& budget, const Request
     : context_(context),
       budget_(budget),
       request_(request),
-      rules_(context.terms.rules.empty() ? nullptr : parsed_rules(context.terms.rules)) {}
+      rules_(context.terms.rules.empty() ? nullptr : parsed_rules(context.terms.rules)),
+      memory_before_(context.store.memory()) {}
 
 std::uint64_t ScriptCall::random_seed() const { return context_.store.random(); }
 
@@ -82,6 +88,8 @@ std::string_view ScriptCall::execute(Args args, RespVersion version) {
   const std::uint64_t before = pattern_steps_left();
   dispatch(args, reply);
   budget_.charge((before - std::min(before, pattern_steps_left())) / pattern_steps_in_a_step);
+  budget_.charge(context_.view.take_steps() + context_.changes->take_steps());
+  if (!context_.store.outbox().refusal().empty()) throw ScriptLimitReached{ScriptLimit::messages};
   if (reply.overflowed()) throw ScriptLimitReached{ScriptLimit::reply};
   budget_.charge(reply_.size() / bytes_copied_in_a_step);
   return reply_;
@@ -104,19 +112,36 @@ void ScriptCall::dispatch(Args args, RespWriter& reply) {
   if (const auto of = denial(*command, args)) return deny({*of, command->name}, reply);
   if (command->is_time()) return reply_time(context_.store.now(), reply);
   if (command->is_write()) return write(*command, args, reply);
-  budget_.charge(steps_to_read(*command, args, context_.store));
+  budget_.charge(steps_in_advance(*command, args, context_.store));
   if (const auto* const plain = std::get_if<PlainHandler>(&command->handler)) return (*plain)(args, reply);
   std::get<ReadHandler>(command->handler)(context_.view, args, reply);
 }
 
-// Redis lets a script that has begun to write exceed maxmemory, because it cannot undo the writes.
+// As in Redis, maxmemory refuses only a script's first write: a queue's worker must write before it can remove a job.
+// Without any further limit, all nodes could run out of memory at the same entry. So there is a reserve.
+//
+//   With a limit of 160 MB, scripts can raise the data to 170 MB. A script that starts there may reach 180 MB while it
+//   runs, and is undone unless it ends at 170 MB or less.
+std::uint64_t ScriptCall::memory_limit_for(const CommandSpec& command) const {
+  const std::uint64_t limit = context_.max_memory;
+  if (limit == 0 || !(has_written_ || request_.allows_oom || moves_between_lists(command))) return limit;
+  return std::max(limit, memory_before_) + limit / reserves_in_max_memory;
+}
+
+void ScriptCall::check_growth() const {
+  const std::uint64_t limit = context_.max_memory + context_.max_memory / reserves_in_max_memory;
+  while (limit > 0 && context_.store.memory() > std::max(limit, memory_before_)) {
+    if (!context_.store.remove_more_expired()) throw ScriptLimitReached{ScriptLimit::max_memory};
+  }
+}
+
 void ScriptCall::write(const CommandSpec& command, Args args, RespWriter& reply) {
   if (request_.is_read_only) return reply.error("ERR Write commands are not allowed from read-only scripts.");
   if (is_too_large_to_store(args)) throw ScriptLimitReached{ScriptLimit::arguments};
   KvStore& store = context_.store;
   // A write that is refused below pays too, because working out its growth may take as long as executing it.
-  budget_.charge(steps_of(command, args, store) + steps_to_record(command, args, store));
-  while (!fits_memory(growth_with_names(command, args, store), store, request_.max_memory)) {
+  budget_.charge(steps_in_advance(command, args, store) + steps_to_record(command, args, store));
+  while (!fits_memory(growth_with_names(command, args, store), store, memory_limit_for(command))) {
     if (store.remove_more_expired()) continue;
     if (has_written_ || context_.is_transaction) throw ScriptLimitReached{ScriptLimit::max_memory};
     return reply.error(errors::out_of_memory);

@@ -24,7 +24,7 @@ class ScriptCall {
     Args keys;
     Args arguments;
     bool is_read_only = false;
-    std::uint64_t max_memory = 0;  // the limit for the state; 0: none
+    bool allows_oom = false;
   };
 
   // `context` and `budget` must outlive this object.
@@ -39,6 +39,8 @@ class ScriptCall {
   [[nodiscard]] std::string_view execute(Args args, RespVersion version);
   // Whether the user's rules allow the command. None if it is not a valid command.
   [[nodiscard]] std::optional<bool> is_allowed(Args args);
+  // Call this when the script has ended. Throws ScriptLimitReached if it leaves the state too large.
+  void check_growth() const;
   void log(int level, std::string_view text);
 
  private:
@@ -46,12 +48,14 @@ class ScriptCall {
   [[nodiscard]] std::optional<ScriptDenial::Of> denial(const CommandSpec& command, Args args);
   void deny(ScriptDenial refused, RespWriter& reply);
   void dispatch(Args args, RespWriter& reply);
+  [[nodiscard]] std::uint64_t memory_limit_for(const CommandSpec& command) const;
   void write(const CommandSpec& command, Args args, RespWriter& reply);
 
   ScriptContext& context_;
   StepBudget& budget_;
   Request request_;
   std::shared_ptr<const AclRules> rules_;  // null: the user may do everything
+  std::uint64_t memory_before_;            // of the state
   std::string reply_;
   bool has_written_ = false;
   unsigned lines_logged_ = 0;

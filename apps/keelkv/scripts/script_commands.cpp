@@ -16,6 +16,7 @@ namespace keelkv {
 namespace {
 
 constexpr std::string_view no_script = "NOSCRIPT No matching script. Please use EVAL.";
+constexpr int log_warning = 3;
 constexpr std::uint64_t steps_to_start = 100;
 
 std::string limit_error(ScriptLimit limit, const ScriptContext& context) {
@@ -37,6 +38,7 @@ std::string limit_error(ScriptLimit limit, const ScriptContext& context) {
     case ScriptLimit::writes:
       return context.is_transaction ? entry_writes_error(context)
                                     : stopped(fmt::format("it writes more than {} bytes", context.max_written_bytes()));
+    case ScriptLimit::messages: return stopped(std::string(context.store.outbox().refusal()));
     case ScriptLimit::max_memory: break;
   }
   return fmt::format("{} The script has changed nothing.", errors::out_of_memory);
@@ -54,6 +56,8 @@ void within_limits(ScriptContext& context, Work work) {
   } catch (const ScriptLimitReached& reached) {
     const bool is_entry_at_fault = reached.limit == ScriptLimit::steps && allowed < context.terms.max_steps;
     context.limit_error = is_entry_at_fault ? entry_steps_error(context) : limit_error(reached.limit, context);
+    // Libraries retry their housekeeping in silence, and only an operator can give it more steps.
+    if (reached.limit == ScriptLimit::steps && context.log != nullptr) (*context.log)(log_warning, context.limit_error);
   }
   context.steps += allowed - budget.left();
 }
@@ -132,10 +136,10 @@ void call_script(ScriptContext& context, const CachedScript& script, ScriptCall:
   }
   request.name = script.name.text();
   request.is_read_only = request.is_read_only || shebang->has_no_writes;
-  // Without any limit, such scripts could make all nodes run out of memory at the same entry.
-  request.max_memory = context.max_memory + (shebang->allows_oom ? context.max_memory / 16 : 0);
+  request.allows_oom = shebang->allows_oom;
   ScriptCall call(context, budget, request);
   run_script(*script.image, call, reply);
+  call.check_growth();
 }
 
 void report_missing(ScriptContext& context, RespWriter& reply) {

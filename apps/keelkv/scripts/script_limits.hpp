@@ -8,7 +8,7 @@ namespace keelkv {
 // Ends a script that has reached a limit; its writes are then undone. This is an exception so that no script can catch
 // it: Lua's pcall uses setjmp, and an exception passes it by. That leaves the Lua state broken, but no state is used
 // twice.
-enum class ScriptLimit : std::uint8_t { steps, memory, reply, arguments, writes, max_memory };
+enum class ScriptLimit : std::uint8_t { steps, memory, reply, arguments, writes, messages, max_memory };
 struct ScriptLimitReached {
   ScriptLimit limit;
 };

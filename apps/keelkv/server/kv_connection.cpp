@@ -29,6 +29,7 @@ KvConnection::KvConnection(KvServer& server, std::unique_ptr<net::Stream> stream
     : server_(server),
       stream_(std::move(stream)),
       parser_(limits_of(server.settings())),
+      linger_timer_(server.executor()),
       target_(std::make_shared<ReplyTarget>(RespVersion::resp2, server.settings().max_client_output,
                                             server.reply_budget(), stream_->remote())) {
   session_.id = id;
@@ -50,6 +51,7 @@ void KvConnection::close() {
   server_.add_memory(-static_cast<std::int64_t>(accounted_));
   server_.write_line().leave(write_turn);
   await_hash(nullptr);
+  linger_timer_.cancel();
   waiter_.reset();
   server_.messages().leave(*this);
   stream_.reset();
@@ -109,7 +111,7 @@ void KvConnection::settle() {
   if (closed_ || !within_bounds()) return;
   const bool nothing_left = replies_.empty() && output_bytes() == 0;
   if (nothing_left && waiting_ == Waiting::no && (ending_ || input_ended_)) {
-    if (linger_ != Linger::no) return linger();
+    if (has_written_ && !input_ended_) return linger();
     end_after_reply(*stream_);
     return close();
   }
@@ -117,11 +119,11 @@ void KvConnection::settle() {
 }
 
 // Closing at once would reset the connection of a client that is still sending. It would drop the replies that it has
-// not read, and repeat those writes. So its input is discarded until it closes, or is closed like any
-// idle client.
+// not read, and repeat those writes. So its input is discarded until it closes.
 void KvConnection::linger() {
-  if (input_ended_) return close();
-  if (std::exchange(linger_, Linger::begun) != Linger::begun) {
+  constexpr Duration longest = std::chrono::seconds(30);
+  if (!linger_timer_.is_set()) {
+    linger_timer_.after(longest, [self = boost::intrusive_ptr(this)] { self->close(); });
     stream_->end_writing();
     server_.messages().leave(*this);
   }

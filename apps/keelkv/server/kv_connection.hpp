@@ -20,6 +20,7 @@
 #include "keelkv/server/users.hpp"
 #include "keelkv/server/write_admission.hpp"
 #include "runtime/net/stream.hpp"
+#include "runtime/port/scoped_timer.hpp"
 
 namespace keelkv {
 
@@ -171,7 +172,8 @@ class KvConnection final : public Subscriber,
   void take_turn();
   bool has_room_for_reply();
   bool answer(std::string_view reply);
-  [[nodiscard]] RespWriter bounded_reply();
+  [[nodiscard]] std::size_t output_limit() const;
+  [[nodiscard]] RespWriter bounded_reply() { return {output_, session_.version, output_limit()}; }
   bool reply_done(const RespWriter& reply);
   void request_done();
 
@@ -243,8 +245,9 @@ class KvConnection final : public Subscriber,
   Waiting waiting_ = Waiting::no;
   bool receiving_ = false;
   bool input_ended_ = false;
-  bool ending_ = false;  // read nothing more; close when all output is sent
-  enum class Linger : std::uint8_t { no, wanted, begun } linger_ = Linger::no;
+  bool ending_ = false;       // read nothing more; close when all output is sent
+  ScopedTimer linger_timer_;  // set while the connection waits for its client to close
+  bool has_written_ = false;
   bool has_sent_source_ = false;  // of a script, with EVAL
   bool dismissed_ = false;        // close at the end of this turn
   bool closed_ = false;

@@ -55,8 +55,9 @@ NodeReplica::NodeReplica(Node& node, Guard& guard, AccessEditor& editor, Executo
   editor.set_policy(complete_user_change, default_user);
 }
 
-void NodeReplica::submit(ByteView command, std::shared_ptr<ReplyTarget> target, Instant deadline,
+void NodeReplica::submit(ByteView command, std::shared_ptr<ReplyTarget> target, SubmitDeadlines deadlines,
                          Completion<Applied> done) {
+  const Instant deadline = deadlines.for_result;
   if (!must_wait()) {
     // A write that was authorized by this leader's access list must not reach a later leader.
     const Raft& raft = node_.raft();
@@ -64,11 +65,12 @@ void NodeReplica::submit(ByteView command, std::shared_ptr<ReplyTarget> target, 
     return node_.submit(command, {.context = std::move(target), .expected_term = term, .deadline = deadline},
                         std::move(done));
   }
-  line_.wait(deadline, [this, bytes = std::vector(command.begin(), command.end()), target = std::move(target), deadline,
-                        done = std::move(done)](bool leader_known) mutable {
-    if (!leader_known) return done(no_leader(node_));
-    node_.submit(bytes, {.context = std::move(target), .deadline = deadline}, std::move(done));
-  });
+  line_.wait(deadlines.for_leader,
+             [this, bytes = std::vector(command.begin(), command.end()), target = std::move(target), deadline,
+              done = std::move(done)](bool leader_known) mutable {
+               if (!leader_known) return done(no_leader(node_));
+               node_.submit(bytes, {.context = std::move(target), .deadline = deadline}, std::move(done));
+             });
 }
 
 bool NodeReplica::may_read_again(ErrorCode code, Term began, Instant deadline) const {

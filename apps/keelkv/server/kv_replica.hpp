@@ -85,7 +85,8 @@ class KvReplica : public KvLog {
   [[nodiscard]] virtual Guard& guard() = 0;
   [[nodiscard]] virtual ListState list_state() const = 0;
   [[nodiscard]] virtual KvSaves saves() const = 0;
-  [[nodiscard]] bool may_wait_for_leader() const final { return list_state() <= ListState::leaderless; }
+  // Whether `submit` may have to wait for a leader.
+  [[nodiscard]] bool may_wait_for_leader() const { return list_state() <= ListState::leaderless; }
 };
 
 // While no leader is known, commands and reads that need one wait for it, at most until their deadline. Such a read
@@ -96,7 +97,7 @@ class NodeReplica final : public KvReplica, Observer {
   NodeReplica(Node& node, Guard& guard, AccessEditor& editor, Executor& executor);
   ~NodeReplica() override { node_.remove_observer(*this); }
 
-  void submit(ByteView command, std::shared_ptr<ReplyTarget> target, Instant deadline,
+  void submit(ByteView command, std::shared_ptr<ReplyTarget> target, SubmitDeadlines deadlines,
               Completion<Applied> done) override;
   void read(const ReadOptions& options, Completion<Index> done) override;
   void confirm_list(Instant deadline, Completion<Index> done) override;

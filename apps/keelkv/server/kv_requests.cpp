@@ -184,11 +184,11 @@ std::move_only_function<void(std::string)> KvConnection::reply_later() {
 
 // A small reply is always allowed: if all connections together then exceed the limit, the largest client is closed, not
 // this one.
-RespWriter KvConnection::bounded_reply() {
+std::size_t KvConnection::output_limit() const {
   const KvSettings& settings = server_.settings();
   const std::uint64_t left = settings.max_client_memory - std::min(settings.max_client_memory, server_.memory());
   const std::uint64_t for_all = output_bytes() + std::max<std::uint64_t>(left, usual_output);
-  return {output_, session_.version, sent_ + std::min(settings.max_client_output, for_all)};
+  return sent_ + std::min(settings.max_client_output, for_all);
 }
 
 // A large reply is accounted for immediately, because other clients are answered in the same turn.
@@ -339,6 +339,7 @@ bool KvConnection::must_go_alone(std::uint32_t version) { return version > 1 && 
 // Submits the entry in the server's scratch buffer. `bytes` and `steps` are the amounts that `may_submit` admitted.
 bool KvConnection::submit_scratch(std::size_t bytes, std::uint64_t steps) {
   target_->update(session_.version, server_.settings().max_client_output);
+  has_written_ = true;
   const ReplyQueue::Place place = replies_.open();
   const Instant now = server_.executor().now();
   server_.write_line().submitted(write_id(place), bytes, steps, now);
@@ -416,7 +417,6 @@ void KvConnection::write_done(ReplyQueue::Place place, std::uint32_t bytes, Resu
   // ioredis sends a script's source only once on each connection.
   if (has_sent_source_ && std::string_view(reply).substr(1).starts_with(transaction_lacks_script)) {
     ending_ = true;
-    linger_ = std::max(linger_, Linger::wanted);
     if (waiting_ == Waiting::for_window) wait(Waiting::no);  // that write will not be submitted
   }
   replies_.finish(place, std::move(reply), output_);

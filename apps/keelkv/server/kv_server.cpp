@@ -49,9 +49,7 @@ KvServer::KvServer(Executor& executor, KvSettings& settings, KvReplica& replica,
       write_line_(*this, make_window(settings)) {
   constexpr std::uint64_t longest_replay = 400'000'000;  // steps of scripts; about 10 s
   machine_.observe_entries(this);
-  machine_.on_long_replay(longest_replay, [this] {
-    if (!stopping_) snapshot_timer_.after({}, [this] { replica_.save([](const Result<Index>&) {}); });
-  });
+  machine_.on_long_replay(longest_replay, [this] { save_after({}); });
   messages_.watch_table();
 }
 
@@ -59,6 +57,17 @@ KvServer::~KvServer() {
   stop();
   machine_.observe_entries(nullptr);
   machine_.on_long_replay(0, {});
+}
+
+// Tries again until a snapshot is saved. The node reports each failure.
+void KvServer::save_after(Duration pause) {
+  static constexpr Duration pause_after_failure = std::chrono::minutes(1);
+  if (stopping_) return;
+  snapshot_timer_.after(pause, [this] {
+    replica_.save([this](const Result<Index>& saved) {
+      if (!saved && saved.error().code != ErrorCode::stopping) save_after(pause_after_failure);
+    });
+  });
 }
 
 Result<void> KvServer::listen(net::Network& network) {

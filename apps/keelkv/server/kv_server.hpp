@@ -135,6 +135,7 @@ class KvServer final : private EntryObserver {
   void reject_client(net::Stream& stream, std::string_view reply);
   void reauthorize_connections();
   void settle_touched();
+  void save_after(Duration pause);
   void watch_idleness();
   void close_idle();
   void contact_lost();

@@ -93,6 +93,7 @@ bool KvConnection::submit_attempt(std::size_t bytes, std::uint64_t steps) {
   const Instant began = server_.executor().now();
   target_->update(session_.version, server_.settings().max_client_output);
   server_.write_line().submitted(write_id(0), bytes, steps, began);
+  has_written_ = true;
   std::string entry;
   encode_command(waiter_->args(), entry, server_.max_memory());
   server_.attempts().submit(entry, waiter_->plan().put_back, target_,
@@ -118,9 +119,14 @@ bool KvConnection::attempt_done(const Result<Applied>& result, Instant began) {
     waiter_->found_nothing();
   } else if (dismissed_ || (input_ended_ && waiter_->plan().put_back != PutBack::not_needed)) {
     abandon_wait();
+  } else if (waiter_->plan().put_back != PutBack::not_needed &&
+             output_.size() + result->reply.size() > output_limit()) {
+    refuse("ERR the reply would exceed max-client-output or max-client-memory; its elements are put back");
   } else {
     if (!result->reply.starts_with('-')) ++counters.acknowledged;
-    return answer(result->reply);
+    const bool is_answered = answer(result->reply);
+    account();  // other clients get their elements in the same turn
+    return is_answered;
   }
   return false;
 }

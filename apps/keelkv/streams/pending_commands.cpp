@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "keelkv/commands/command_table.hpp"
+#include "keelkv/commands/delivery_budget.hpp"
 #include "keelkv/commands/typed_values.hpp"
 #include "keelkv/streams/consumer_groups.hpp"
 #include "keelkv/streams/stream_syntax.hpp"
@@ -155,7 +156,8 @@ class Claim {
 
   // An entry that was deleted from the stream stops being pending.
   void try_to_claim(StreamId id) {
-    if (stream_->entries().find(id) == nullptr) {
+    const std::string* const fields = stream_->entries().find(id);
+    if (fields == nullptr) {
       if (stream_->remove_pending(group_, id)) deleted_.push_back(id);
       return;
     }
@@ -166,10 +168,12 @@ class Claim {
     stream_->set_pending(group_, consumer_, id, {options_.time, count});
     if (claimed_.empty()) mark_active(*stream_, group_, consumer_, now_);
     claimed_.push_back(id);
+    if (!options_.just_id) budget_.count(fields->size());
   }
 
   // The number of entries that were claimed or found deleted.
   [[nodiscard]] std::size_t handled() const { return claimed_.size() + deleted_.size(); }
+  [[nodiscard]] bool has_full_reply() const { return budget_.is_spent(); }
 
   void reply_claimed(RespWriter& reply) {
     reply.array(claimed_.size());
@@ -190,6 +194,7 @@ class Claim {
   std::string_view consumer_;
   ClaimOptions options_;
   std::int64_t now_;
+  DeliveryBudget budget_;
   std::vector<StreamId> claimed_;
   std::vector<StreamId> deleted_;
 };
@@ -304,7 +309,7 @@ void xautoclaim(KvStore& store, Args args, RespWriter& reply) {
   for (std::size_t left = options->attempts(); left > 0 && next != group->owners.end(); --left) {
     const StreamId id = (next++)->first;  // claiming replaces the element
     claim.try_to_claim(id);
-    if (claim.handled() == options->count) break;
+    if (claim.handled() == options->count || claim.has_full_reply()) break;
   }
   reply.array(3);
   reply_id(next == group->owners.end() ? StreamId() : next->first, reply);

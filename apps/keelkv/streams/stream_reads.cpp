@@ -9,6 +9,7 @@
 
 #include "keelkv/commands/blocking_form.hpp"
 #include "keelkv/commands/command_table.hpp"
+#include "keelkv/commands/delivery_budget.hpp"
 #include "keelkv/commands/typed_values.hpp"
 #include "keelkv/streams/consumer_groups.hpp"
 #include "keelkv/streams/stream_syntax.hpp"
@@ -148,9 +149,11 @@ using Delivered = std::vector<std::pair<StreamId, const std::string*>>;  // ids 
 Delivered deliver_new(StreamValue& stream, const StreamGroup& group, const ReadRequest& request, std::int64_t now) {
   const std::size_t most = deliveries_per_stream(request);
   Delivered delivered;
+  DeliveryBudget budget(request.keys.size());
   GroupProgress progress = group.progress;
   for (auto entry = stream.entries()->upper_bound(progress.last_delivered);
-       entry != stream.entries()->end() && delivered.size() < most; ++entry) {
+       entry != stream.entries()->end() && delivered.size() < most && !budget.is_spent(); ++entry) {
+    budget.count(entry->second.size());
     delivered.emplace_back(entry->first, &entry->second);
     progress = advanced(stream, progress, entry->first);
     if (!request.no_ack) stream.set_pending(*request.group, request.consumer, entry->first, {now, 1});
@@ -164,9 +167,12 @@ Delivered deliver_again(StreamValue& stream, const ReadSource& source, const Rea
   const std::size_t most = deliveries_per_stream(request);
   const StreamConsumer::Pending& pending = source.group->consumers.find(request.consumer)->pending;
   Delivered delivered;
-  for (auto next = pending->upper_bound(*source.after); next != pending->end() && delivered.size() < most;) {
+  DeliveryBudget budget(request.keys.size());
+  for (auto next = pending->upper_bound(*source.after);
+       next != pending->end() && delivered.size() < most && !budget.is_spent();) {
     const auto [id, delivery] = *next++;  // a copy, because `set_pending` replaces the element
     const std::string* const fields = stream.entries().find(id);
+    budget.count(fields == nullptr ? 0 : fields->size());
     delivered.emplace_back(id, fields);
     if (fields != nullptr) stream.set_pending(*request.group, request.consumer, id, {now, delivery.count + 1});
   }

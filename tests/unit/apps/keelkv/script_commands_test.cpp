@@ -131,7 +131,40 @@ TEST_F(Scripts, CanFreeMemoryAboveTheLimit) {
   EXPECT_EQ(machine_.run("evalsha " + load("return redis.call('del', 'large')") + " 0"), "1");
 }
 
+TEST_F(Scripts, DrainAQueueThatHasFilledTheMemoryAndTheReserve) {
+  const std::string add = load("redis.call('rpush', 'wait', ('x'):rep(500))");
+  const std::string grow = load("redis.call('del', 'none') redis.call('append', 'other', ('x'):rep(500))");
+  const std::string work = load(R"(
+    redis.call('rpoplpush', 'wait', 'active')
+    redis.call('set', 'result', ('x'):rep(5000))
+    return redis.call('del', 'active', 'result'))");
+  const auto repeat_until_refused = [&](const std::string& name) {
+    for (int calls = 0; calls < 1000 && run_on(machine_, {"evalsha", name, "0"}) == "nil"; ++calls) {
+    }
+    return static_cast<double>(machine_->store().memory());
+  };
+  machine_.max_memory = 160'000;
+  EXPECT_NEAR(repeat_until_refused(add), 159'000, 1000);
+  EXPECT_NEAR(repeat_until_refused(grow), 169'000, 1000);
+  while (machine_.run("exists wait") == "1")
+    ASSERT_EQ(run_on(machine_, {"evalsha", work, "0"}), "2");
+}
+
 using ScriptsInCache = ScriptTest;
+
+TEST_F(ScriptsInCache, KeepHalfOfTheRoomForEvalBesideEverNewLoadedOnes) {
+  machine_.max_memory = 1;
+  const auto fill = [&](const auto& add) {
+    for (int i = 0; i < 100; ++i)
+      add(fmt::format("return {}", machine_.last().value()));
+  };
+  eval("return 'evaluated'");
+  fill([&](const std::string& script) { load(script); });
+  EXPECT_TRUE(is_cached(std::string(sha1_of("return 'evaluated'").text())));
+  const std::string loaded = load("return 'loaded'");
+  fill([&](const std::string& script) { eval(script); });
+  EXPECT_TRUE(is_cached(loaded));
+}
 
 TEST_F(ScriptsInCache, ArePartOfTheStateAndSurviveFlushall) {
   const std::string name = load("return 7");

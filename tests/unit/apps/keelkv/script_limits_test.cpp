@@ -86,7 +86,7 @@ TEST_F(ScriptSandbox, IsTheSameInEveryProcessAndRelease) {
     terms_.max_steps = steps;
     return run_on(machine_, {"evalsha", name, "0"}).starts_with(script_stopped);
   };
-  EXPECT_EQ(*std::ranges::partition_point(std::views::iota(0u, 100'000u), is_too_few), 19069u);
+  EXPECT_EQ(*std::ranges::partition_point(std::views::iota(0u, 100'000u), is_too_few), 18881u);
 }
 
 // The C library rounds a few of these the other way, and which ones depends on the processor.
@@ -385,6 +385,16 @@ TEST_F(ScriptLimits, AskForASnapshotOnlyAfterSlowScripts) {
     run_on(machine_, {"evalsha", name, "0", "60000"});
   EXPECT_EQ(asked, 2);
   EXPECT_EQ(machine_->steps_finished(), 105u);
+}
+
+TEST_F(ScriptTransactions, AreUndoneWithAMessageBeyondTheLimit) {
+  terms_ = {};
+  const std::string name =
+      load("redis.call('incr', 'n') for i = 1, ARGV[1] do redis.pcall('publish', 'c', ('x'):rep(8e6)) end");
+  EXPECT_THAT(run_on(machine_, {"evalsha", name, "0", "5"}), StartsWith(fmt::format("{}the messages", script_stopped)));
+  EXPECT_THAT(exec({{"evalsha", name, "0", "4"}, {"publish", "c", std::string(2'000'000, 'x')}}),
+              StartsWith(fmt::format("{}the messages", discarded)));
+  EXPECT_EQ(machine_.run("dbsize"), "0");
 }
 
 TEST_F(ScriptTransactions, KeepTheirOtherCommandsAfterAnOrdinaryError) {

@@ -22,7 +22,8 @@ class ScriptedReplica final : public KvReplica {
     guard_->follow(std::make_shared<Configuration>(), options.cluster).value();
   }
 
-  void submit(ByteView command, std::shared_ptr<ReplyTarget> target, Instant, Completion<Applied> done) override {
+  void submit(ByteView command, std::shared_ptr<ReplyTarget> target, SubmitDeadlines,
+              Completion<Applied> done) override {
     writes.push_back({std::string(reinterpret_cast<const char*>(command.data()), command.size()), std::move(target),
                       std::move(done)});
   }

@@ -16,7 +16,7 @@ class WriteBatches : public testing::Test {
   void submit(std::size_t writes, bool is_batched = true) {
     for (; writes > 0; --writes)
       batcher_.submitted(is_batched);
-    executor_.run();
+    executor_.run_ready();
   }
   void answer(std::size_t writes) {
     for (; writes > 0; --writes)
@@ -50,11 +50,11 @@ TEST_F(WriteBatches, WritesWaitForTheBatchAndForThoseWhoWriteAgain) {
   wait('a');
   answer(9);
   wait('b');
-  executor_.run();
+  executor_.run_ready();
   EXPECT_EQ(said_, "(");
   answer(1);
   keep_writing(5);
-  executor_.run();
+  executor_.run_ready();
   EXPECT_EQ(said_, "()abnnnnn");
 }
 
@@ -63,7 +63,7 @@ TEST_F(WriteBatches, LaterWritesOfAPipelineHoldNobodyUp) {
   wait('a');
   submit(5, false);
   answer(10);
-  executor_.run();
+  executor_.run_ready();
   EXPECT_EQ(said_, "()a");
 }
 
@@ -80,11 +80,11 @@ TEST_F(WriteBatches, AFullBatchWaitsForNothing) {
   submit(10);
   answer(10);
   keep_writing(1000);
-  executor_.run();
+  executor_.run_ready();
   EXPECT_EQ(said_, "()" + std::string(WriteBatcher::most_writes, 'n'));
   submit(10);
   keep_writing(WriteBatcher::most_writes);
-  executor_.run();
+  executor_.run_ready();
   executor_.advance(0us);
   EXPECT_FALSE(batcher_.is_holding());
 }
