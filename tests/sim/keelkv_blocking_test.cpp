@@ -154,7 +154,7 @@ TEST_F(KeelkvBlocking, AFailoverIsOnlyADelay) {
 }
 
 // What a worker does with its job must not fail either.
-TEST_F(KeelkvBlocking, AFailoverRepeatsReadsAndWritesThatAreAloneInFlight) {
+TEST_F(KeelkvBlocking, AFailoverRepeatsReadsAndWritesInTheirOrder) {
   Client reader = connect(follower_);
   Client sole = connect(follower_);
   Client pipeline = connect(follower_);
@@ -162,12 +162,14 @@ TEST_F(KeelkvBlocking, AFailoverRepeatsReadsAndWritesThatAreAloneInFlight) {
   cut(follower_, leader_);
   reader("GET k");
   sole("MULTI\r\nINCR n\r\nEXEC");
-  pipeline("SET p 1\r\nSET p 2");
+  pipeline("APPEND p a\r\nAPPEND p b");
   kill(leader_);
+  ASSERT_TRUE(run_until([&] { return leader() != nodes && status(follower_).raft.leader == NodeId(leader() + 1); }));
+  pipeline.send("APPEND p c");
   EXPECT_EQ(reader.after(4s), "$-1");
   EXPECT_EQ(sole.take(), "*1 :1");
-  EXPECT_THAT(pipeline.take(), testing::MatchesRegex("-TRYAGAIN .* -TRYAGAIN .*"));
-  EXPECT_EQ(reader("MGET n p"), "*2 1 $-1");
+  EXPECT_EQ(pipeline.take(), ":1 :2 :3");
+  EXPECT_EQ(reader("MGET n p"), "*2 1 abc");
 }
 
 TEST_F(KeelkvBlocking, AReadThatDoesNotWaitForALeaderIsNotRepeated) {

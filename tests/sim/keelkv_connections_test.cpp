@@ -1,7 +1,10 @@
 // Many connections that write at once, and the end of a connection, on a whole cluster.
+#include <iterator>
+#include <sstream>
 #include <vector>
 
 #include "keelkv_servers.hpp"
+#include "seeds.hpp"
 
 namespace keelkv {
 namespace {
@@ -55,6 +58,79 @@ TEST_F(KeelkvConnections, AWriterThatGoesOnSendingAfterItsLastReplyIsNotResetBut
     run_for(30s);
     EXPECT_EQ(server(follower_).connections().size(), 0u);
     EXPECT_EQ(late_("GET k"), "v");
+  }
+}
+
+TEST_F(KeelkvConnections, TimeAscendsWithinAMillisecond) {
+  for (const std::string ask : {"TIME\r\n", "MULTI\r\nTIME\r\nEXEC\r\n", "EVAL \"return redis.call('time')\" 0\r\n"})
+    EXPECT_THAT(late_(ask + ask), testing::MatchesRegex(".*[*]2 [0-9]+ [0-9]*0 .*[*]2 [0-9]+ [0-9]*1")) << ask;
+}
+
+// Pushes ascending numbers without waiting for the replies, as a library with one shared connection does.
+class PipelinedWriter {
+ public:
+  PipelinedWriter(VirtualKeelkv::Client client, std::size_t key) : client_(std::move(client)), key_(key) {}
+
+  void write() { client_.send(fmt::format("RPUSH {} {}", key_, sent_++)); }
+  void read() {
+    std::istringstream words(client_.take());
+    for (std::string word; words >> word;) {
+      if (word.starts_with(':') || (word.starts_with('-') && !word.starts_with("--"))) replies_.push_back(word);
+    }
+  }
+  // Returns the number of writes that have failed.
+  std::size_t check() {
+    read();
+    EXPECT_EQ(replies_.size(), sent_);
+    std::istringstream words(client_(fmt::format("LRANGE {} 0 -1", key_)).substr(1));
+    const std::vector<std::size_t> stored(++std::istream_iterator<std::size_t>(words), {});
+    EXPECT_EQ(std::ranges::adjacent_find(stored, std::greater_equal()), stored.end()) << "repeated or out of order";
+    for (std::size_t i = 0; i < replies_.size(); ++i) {
+      EXPECT_TRUE(replies_[i] == "-TIMEOUT" || std::ranges::binary_search(stored, i) == replies_[i].starts_with(':'))
+          << i << replies_[i];
+    }
+    return sent_ - stored.size();
+  }
+
+ private:
+  VirtualKeelkv::Client client_;
+  std::size_t key_;
+  std::size_t sent_ = 0;
+  std::vector<std::string> replies_;  // their first words
+};
+
+void run_pipelines_through_faults(std::uint64_t seed) {
+  VirtualKeelkv cluster(seed);
+  sim::Random random(seed);
+  std::deque<PipelinedWriter> writers;
+  for (std::size_t i = 0; i < 12 * VirtualKeelkv::nodes; ++i)
+    writers.emplace_back(cluster.connect(i % VirtualKeelkv::nodes), i);
+  for (int step = 0; step < 400; ++step) {
+    const std::size_t node = random.below(VirtualKeelkv::nodes);
+    if (step % 50 == 0) cluster.heal();
+    if (step % 100 == 10)
+      random.chance(0.7) ? cluster.isolate(node) : cluster.cut(node, (node + 1) % VirtualKeelkv::nodes);
+    if (random.chance(0.03))
+      cluster.node_of(node).transfer_leadership(NodeId(1 + random.below(VirtualKeelkv::nodes)), {});
+    for (PipelinedWriter& writer : writers) {
+      writer.read();
+      if (random.chance(0.7)) writer.write();
+    }
+    cluster.run_for(random.chance(0.7) ? random.between(50us, 2ms) : random.between(1ms, 400ms));
+  }
+  cluster.heal();
+  cluster.run_for(15s);
+  for (PipelinedWriter& writer : writers)
+    EXPECT_LT(writer.check(), 200u);
+}
+
+class KeelkvPipelineRuns : public VirtualKeelkvTest {};
+
+TEST_F(KeelkvPipelineRuns, NoWriteIsLostRepeatedOrOvertaken) {
+  const std::uint64_t first = number_in_environment("KEEL_SEED_BASE", 1);
+  for (std::uint64_t seed = first; seed < first + number_in_environment("KEEL_KV_SEEDS", seed_count(4)); ++seed) {
+    SCOPED_TRACE(seed);
+    run_pipelines_through_faults(seed);
   }
 }
 

@@ -148,8 +148,9 @@ inline constexpr std::size_t max_value_bytes = 8u << 20;
 
 // Whether `number` is the number of the only database; if not, replies with the error.
 [[nodiscard]] bool is_our_database(std::string_view number, RespWriter& reply);
-// Appends the reply of TIME.
-void reply_time(std::int64_t milliseconds, RespWriter& reply);
+// Appends the reply of TIME. Its microseconds count the `earlier` events of the same millisecond, because libraries make
+// ids from the reply, and expect them to ascend.
+void reply_time(std::int64_t milliseconds, std::uint64_t earlier, RespWriter& reply);
 // Why `name` is not a valid name for a connection or a library, as text to append to "ERR <what> "; empty if it is
 // valid. Names must fit into a line of CLIENT LIST.
 [[nodiscard]] std::string_view client_name_error(std::string_view name);

@@ -56,10 +56,11 @@ bool is_our_database(std::string_view number, RespWriter& reply) {
   return false;
 }
 
-void reply_time(std::int64_t milliseconds, RespWriter& reply) {
+void reply_time(std::int64_t milliseconds, std::uint64_t earlier, RespWriter& reply) {
   reply.array(2);
   reply.bulk(std::to_string(milliseconds / 1000));
-  reply.bulk(std::to_string(milliseconds % 1000 * 1000));
+  reply.bulk(
+      std::to_string(milliseconds % 1000 * 1000 + static_cast<std::int64_t>(std::min<std::uint64_t>(earlier, 999))));
 }
 
 std::string_view client_name_error(std::string_view name) {

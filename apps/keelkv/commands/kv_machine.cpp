@@ -298,7 +298,7 @@ void KvMachine::run_in_transaction(const CommandSpec& spec, Args args, ScriptCon
   if (spec.is_write()) return write(spec, args, context.max_memory, reply);
   if (reply.overflowed()) return;
   if (spec.is_unwatch()) return reply.ok();
-  if (spec.is_time()) return reply_time(store_.now(), reply);
+  if (spec.is_time()) return reply_time(store_.now(), store_.entries_at_this_time(), reply);
   if (const auto* plain = std::get_if<PlainHandler>(&spec.handler)) return (*plain)(args, reply);
   std::get<ReadHandler>(spec.handler)(view, args, reply);
 }

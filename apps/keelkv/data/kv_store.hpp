@@ -68,6 +68,8 @@ class KvStore {
 
   // The log's time, in milliseconds since 1970.
   [[nodiscard]] std::int64_t now() const { return now_; }
+  // The number of entries since the first that had this time. `begin` must have been called.
+  [[nodiscard]] std::uint64_t entries_at_this_time() const { return index_ - times_.back().second; }
   [[nodiscard]] bool is_expired_key(const Entry& entry) const { return entry.second.value.expiry <= now_; }
 
   // All keys, including expired ones that are not removed yet.

@@ -110,7 +110,7 @@ void ScriptCall::dispatch(Args args, RespWriter& reply) {
   if ((!is_about_data && !command->is_time()) || command->group == "scripting")
     return reply.error("ERR This Redis command is not allowed from script");
   if (const auto of = denial(*command, args)) return deny({*of, command->name}, reply);
-  if (command->is_time()) return reply_time(context_.store.now(), reply);
+  if (command->is_time()) return reply_time(context_.store.now(), context_.store.entries_at_this_time(), reply);
   if (command->is_write()) return write(*command, args, reply);
   budget_.charge(steps_in_advance(*command, args, context_.store));
   if (const auto* const plain = std::get_if<PlainHandler>(&command->handler)) return (*plain)(args, reply);

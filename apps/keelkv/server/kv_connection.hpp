@@ -16,7 +16,7 @@
 #include "keelkv/resp/pending_replies.hpp"
 #include "keelkv/resp/resp_parser.hpp"
 #include "keelkv/resp/resp_writer.hpp"
-#include "keelkv/server/sole_write.hpp"
+#include "keelkv/server/open_writes.hpp"
 #include "keelkv/server/users.hpp"
 #include "keelkv/server/write_admission.hpp"
 #include "runtime/net/stream.hpp"
@@ -118,7 +118,7 @@ class KvConnection final : public Subscriber,
   [[nodiscard]] std::size_t output_bytes() const { return output_.size() - sent_; }
   [[nodiscard]] std::size_t memory() const {
     return sizeof(*this) + input_.capacity() + parser_.memory() + replies_.memory() + output_.capacity() +
-           transaction_.memory() + subscriptions_.memory() + sole_write_.memory() + (waiter_ ? waiter_->memory() : 0);
+           transaction_.memory() + subscriptions_.memory() + open_writes_.memory() + (waiter_ ? waiter_->memory() : 0);
   }
 
  private:
@@ -200,9 +200,12 @@ class KvConnection final : public Subscriber,
   [[nodiscard]] bool must_go_alone(std::uint32_t version);
   void add_script_terms();
   bool submit_scratch(std::size_t bytes, std::uint64_t steps);
-  void write_done(ReplyQueue::Place place, std::uint32_t bytes, Result<Applied> result);
-  [[nodiscard]] bool may_repeat_write(const Error& error) const;
-  void repeat_write(ReplyQueue::Place place, std::uint32_t bytes, Error error);
+  void submit_write(ReplyQueue::Place place, std::string_view entry, Instant deadline);
+  void write_done(ReplyQueue::Place place, Result<Applied> result);
+  [[nodiscard]] bool may_repeat_write(ReplyQueue::Place place, const Error& error) const;
+  void confirm_for_repetition();
+  void repeat_writes(bool is_confirmed);
+  void answer_write(ReplyQueue::Place place, Result<Applied> result);
   [[nodiscard]] std::uint64_t write_id(ReplyQueue::Place place) const { return session_.id << 32 | place; }
 
   // Reads: their confirmation, and the log's time.
@@ -266,7 +269,7 @@ class KvConnection final : public Subscriber,
   KvTransaction transaction_;
   std::unique_ptr<Waiter> waiter_;  // set while the current request blocks
   Subscriptions subscriptions_;
-  SoleWrite sole_write_;
+  OpenWrites open_writes_;
   // Requests that begin before this stream offset may read, unless `read_error_` is set.
   std::uint64_t reads_confirmed_ = 0;
   std::optional<Error> read_error_;  // set if the last confirmation of a read failed

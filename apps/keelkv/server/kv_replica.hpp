@@ -84,6 +84,7 @@ class KvReplica : public KvLog {
   virtual void defer_commit_notices(bool defers) = 0;
   [[nodiscard]] virtual Guard& guard() = 0;
   [[nodiscard]] virtual ListState list_state() const = 0;
+  [[nodiscard]] virtual Term term() const = 0;
   [[nodiscard]] virtual KvSaves saves() const = 0;
   // Whether `submit` may have to wait for a leader.
   [[nodiscard]] bool may_wait_for_leader() const { return list_state() <= ListState::leaderless; }
@@ -113,6 +114,7 @@ class NodeReplica final : public KvReplica, Observer {
   void defer_commit_notices(bool defers) override;
   [[nodiscard]] Guard& guard() override { return guard_; }
   [[nodiscard]] ListState list_state() const override;
+  [[nodiscard]] Term term() const override { return node_.raft().term(); }
   [[nodiscard]] KvSaves saves() const override { return saves_; }
   [[nodiscard]] NodeStatus status() const override { return node_.status(); }
   [[nodiscard]] NodeId leader() const override { return node_.raft().leader(); }

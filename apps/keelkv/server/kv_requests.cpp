@@ -318,6 +318,7 @@ std::string_view KvConnection::out_of_memory() {
 
 // False if the write has to wait until fewer writes are in flight on this node, from all clients.
 bool KvConnection::may_submit(std::size_t bytes, std::uint64_t steps) {
+  if (!open_writes_.may_add_in(server_.replica().term())) return wait(Waiting::for_writes);
   return has_room_for_reply() && (server_.write_line().admits(*this, bytes, steps) || wait(Waiting::for_window));
 }
 
@@ -332,8 +333,8 @@ bool KvConnection::run_write(const CommandSpec& command, std::uint64_t steps) {
   return submit_scratch(bytes, steps) && (!goes_alone || wait(Waiting::for_writes));
 }
 
-// The first write that needs a new version of the state machine is refused while it makes the version rise. Only a
-// connection's sole write in flight can be repeated.
+// The first write that needs a new version of the state machine is refused while it makes the version rise. It can
+// be repeated only if no later write has overtaken it.
 bool KvConnection::must_go_alone(std::uint32_t version) { return version > 1 && !server_.has_machine_version(version); }
 
 // Submits the entry in the server's scratch buffer. `bytes` and `steps` are the amounts that `may_submit` admitted.
@@ -346,15 +347,19 @@ bool KvConnection::submit_scratch(std::size_t bytes, std::uint64_t steps) {
   // A follower's writes join the batches of its leader.
   server_.batcher().submitted(replies_.size() == 1 && server_.replica().leader() == server_.settings().id);
   const Instant deadline = now + server_.settings().command_timeout;
-  replies_.size() == 1 ? sole_write_.keep(server_.scratch(), deadline, list_version_) : sole_write_.forget();
-  server_.messages().announce_now();
-  // A larger capture would make the completion allocate memory.
-  server_.replica().submit(std::as_bytes(std::span(server_.scratch())), target_, deadline,
-                           [self = boost::intrusive_ptr(this), place, bytes = static_cast<std::uint32_t>(bytes)](
-                               Result<Applied> result) { self->write_done(place, bytes, std::move(result)); });
+  open_writes_.add(place, server_.scratch(), {bytes, deadline, list_version_}, server_.replica().term());
+  submit_write(place, server_.scratch(), deadline);
   if (server_.scratch().capacity() > usual_scratch) release(server_.scratch());
   request_done();
   return true;
+}
+
+void KvConnection::submit_write(ReplyQueue::Place place, std::string_view entry, Instant deadline) {
+  server_.messages().announce_now();
+  server_.replica().submit(std::as_bytes(std::span(entry)), target_, deadline,
+                           [self = boost::intrusive_ptr(this), place](Result<Applied> result) {
+                             self->write_done(place, std::move(result));
+                           });
 }
 
 void KvConnection::refuse_late_write() {
@@ -370,36 +375,45 @@ void KvConnection::refuse_late_write() {
   server_.touched(*this);
 }
 
-bool KvConnection::may_repeat_write(const Error& error) const {
+void KvConnection::write_done(ReplyQueue::Place place, Result<Applied> result) {
+  if (!result && may_repeat_write(place, result.error())) {
+    open_writes_.set_aside(place, std::move(result).error());
+  } else {
+    answer_write(place, std::move(result));
+  }
+  if (!open_writes_.are_all_set_aside()) return;
+  if (open_writes_.pause() == Duration()) return confirm_for_repetition();
+  server_.executor().at(server_.executor().now() + open_writes_.pause(),
+                        [self = boost::intrusive_ptr(this)] { self->confirm_for_repetition(); });
+}
+
+bool KvConnection::may_repeat_write(ReplyQueue::Place place, const Error& error) const {
   return !closed_ &&
-         sole_write_.may_repeat(error.code, server_.executor().now(), server_.users().guard().list_version());
+         open_writes_.may_repeat(place, error.code, server_.executor().now(), server_.users().guard().list_version());
 }
 
-// The write was authorized under an earlier leader, so the new one must confirm that the access list is the same.
-void KvConnection::repeat_write(ReplyQueue::Place place, std::uint32_t bytes, Error error) {
-  auto on_confirmed = [self = boost::intrusive_ptr(this), place, bytes,
-                       error = std::move(error)](const Result<Index>& confirmed) {
-    KvServer& server = self->server_;
-    if (!confirmed || !self->may_repeat_write(error)) self->sole_write_.forget();
-    if (self->sole_write_.entry().empty() || server.replica().may_wait_for_leader())
-      return self->write_done(place, bytes, std::unexpected(error));
-    server.messages().announce_now();
-    server.replica().submit(
-        std::as_bytes(std::span(self->sole_write_.entry())), self->target_, server.deadline(),
-        [self, place, bytes](Result<Applied> result) { self->write_done(place, bytes, std::move(result)); });
-  };
-  auto confirm = [&replica = server_.replica(), deadline = sole_write_.deadline(),
-                  on_confirmed = std::move(on_confirmed)]() mutable {
-    replica.confirm_list(deadline, std::move(on_confirmed));
-  };
-  const Duration pause = sole_write_.next_pause();
-  if (pause == Duration()) return confirm();
-  server_.executor().at(server_.executor().now() + pause, std::move(confirm));
+// The writes were authorized under an earlier leader, so the new one must confirm that the access list is the same.
+void KvConnection::confirm_for_repetition() {
+  if (closed_) return repeat_writes(false);
+  server_.replica().confirm_list(open_writes_.deadline(),
+                                 [self = boost::intrusive_ptr(this)](const Result<Index>& result) {
+                                   self->repeat_writes(result && !self->server_.replica().may_wait_for_leader());
+                                 });
 }
 
-void KvConnection::write_done(ReplyQueue::Place place, std::uint32_t bytes, Result<Applied> result) {
-  if (!result && may_repeat_write(result.error())) return repeat_write(place, bytes, std::move(result).error());
-  sole_write_.forget();
+void KvConnection::repeat_writes(bool is_confirmed) {
+  for (auto& [place, error] : open_writes_.take_up(server_.replica().term())) {
+    if (is_confirmed && may_repeat_write(place, error)) {
+      submit_write(place, open_writes_.entry(place), server_.deadline());
+    } else {
+      answer_write(place, std::unexpected(std::move(error)));
+    }
+  }
+}
+
+void KvConnection::answer_write(ReplyQueue::Place place, Result<Applied> result) {
+  const bool is_unknown = !result && outcome_of(result.error().code) == Outcome::unknown;
+  const std::size_t bytes = open_writes_.remove(place, result || is_unknown);
   server_.write_line().answered(write_id(place), bytes, result.has_value());
   server_.batcher().answered();
   KvCounters& counters = server_.counters();
@@ -409,7 +423,7 @@ void KvConnection::write_done(ReplyQueue::Place place, std::uint32_t bytes, Resu
     target_->taken(reply.size());
     if (!reply.starts_with('-')) ++counters.acknowledged;
   } else {
-    ++(outcome_of(result.error().code) == Outcome::unknown ? counters.unknown : counters.not_appended);
+    ++(is_unknown ? counters.unknown : counters.not_appended);
     RespWriter(reply, session_.version).error(write_failure(result.error()));
   }
   if (closed_) return;

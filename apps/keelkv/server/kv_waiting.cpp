@@ -13,15 +13,6 @@
 #include "keelkv/server/outcome.hpp"
 
 namespace keelkv {
-namespace {
-
-// Whether a step has failed without effect, and only because the leader was changing.
-bool is_caused_by_election(ErrorCode code) {
-  return code == ErrorCode::no_leader || code == ErrorCode::not_leader || code == ErrorCode::wrong_term ||
-         code == ErrorCode::discarded;
-}
-
-}  // namespace
 
 // None: the command runs now. Otherwise the result of `dispatch`.
 std::optional<bool> KvConnection::dispatch_blocking(const CommandSpec& command) {

@@ -2,6 +2,7 @@
 
 #include <functional>
 #include <memory>
+#include <utility>
 #include <vector>
 
 #include "keelkv/commands/kv_machine.hpp"
@@ -27,6 +28,10 @@ class ReadClock : public std::enable_shared_from_this<ReadClock> {
   void advance_log_time(Instant deadline, Callback done);
   // No callbacks are called after this.
   void stop();
+  // Returns how many calls in a row before this one had the same time.
+  std::uint64_t count_reading(std::int64_t time) {
+    return readings_ = std::exchange(read_at_, time) == time ? readings_ + 1 : 0;
+  }
 
  private:
   void submit();
@@ -41,6 +46,8 @@ class ReadClock : public std::enable_shared_from_this<ReadClock> {
   std::int64_t ahead_ = 0;           // milliseconds by which this node's clock is ahead of the leader's
   Instant ahead_until_;              // `ahead_` is valid until then
   bool stopped_ = false;
+  std::int64_t read_at_ = 0;
+  std::uint64_t readings_ = 0;
 };
 
 }  // namespace keelkv

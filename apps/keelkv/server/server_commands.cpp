@@ -188,7 +188,9 @@ const CommandSpec config_subcommands[] = {
 
 // In a script, TIME gives the time of the log entry instead: see ScriptCall.
 void tell_time(KvConnection& connection, Args, RespWriter& reply) {
-  reply_time(connection.server().read_clock().now(), reply);
+  ReadClock& clock = connection.server().read_clock();
+  const std::int64_t now = clock.now();
+  reply_time(now, clock.count_reading(now), reply);
 }
 
 const CommandSpec server_table[] = {

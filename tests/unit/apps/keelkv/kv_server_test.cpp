@@ -312,7 +312,7 @@ TEST_F(KvServerTest, RepliesThatWaitForOneBeforeThemCountAsMemory) {
   run_ready();
   const std::uint64_t before = server_->memory();
   for (std::size_t left = count; left > 1; --left)
-    replica_.refuse({ErrorCode::overloaded, std::string(1000, 'w')}, 1);
+    replica_.refuse({ErrorCode::overloaded, std::string(1200, 'w')}, 1);  // which also frees the write's copy
   run_ready();
   EXPECT_GT(server_->memory(), before + (count - 1) * 1000);
 }

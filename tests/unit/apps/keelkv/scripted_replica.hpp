@@ -44,6 +44,7 @@ class ScriptedReplica final : public KvReplica {
   }
   void defer_commit_notices(bool) override {}
   [[nodiscard]] Guard& guard() override { return *guard_; }
+  [[nodiscard]] Term term() const override { return state.raft.term; }
   [[nodiscard]] KvSaves saves() const override { return saved; }
   [[nodiscard]] NodeStatus status() const override { return state; }
 

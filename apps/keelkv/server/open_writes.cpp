@@ -1,0 +1,60 @@
+#include "keelkv/server/open_writes.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "keelkv/server/outcome.hpp"
+
+namespace keelkv {
+
+// Places wrap around, so they are compared by their distance from the first.
+std::size_t OpenWrites::position_of(Place place) const {
+  const Place first = writes_.front().place;
+  if (place == first) return 0;
+  const auto distance = [first](const Write& write) { return write.place - first; };
+  return std::ranges::lower_bound(writes_, place - first, {}, distance) - writes_.begin();
+}
+
+void OpenWrites::add(Place place, std::string_view entry, Admission admission, Term term) {
+  if (entry.size() > most_copied - copied_) entry = {};
+  writes_.push_back({place, false, false, admission, std::string(entry), nullptr});
+  copied_ += entry.size();
+  term_ = term;
+}
+
+std::size_t OpenWrites::remove(Place place, bool may_have_effect) {
+  const std::size_t position = position_of(place);
+  for (std::size_t before = position; may_have_effect && before > 0; --before) {
+    if (std::exchange(writes_[before - 1].is_overtaken, true)) break;
+  }
+  const auto write = writes_.begin() + static_cast<std::ptrdiff_t>(position);
+  const std::size_t bytes = write->admission.bytes;
+  copied_ -= write->entry.size();
+  writes_.erase(write);
+  return bytes;
+}
+
+bool OpenWrites::may_repeat(Place place, ErrorCode code, Instant now, std::uint64_t list_version) const {
+  const Write& write = writes_[position_of(place)];
+  if (!is_caused_by_election(code) || write.entry.empty() || write.is_overtaken) return false;
+  return now < write.admission.deadline && list_version == write.admission.list_version;
+}
+
+void OpenWrites::set_aside(Place place, Error error) {
+  writes_[position_of(place)].error = std::make_unique<Error>(std::move(error));
+  ++set_aside_;
+}
+
+std::vector<OpenWrites::Void> OpenWrites::take_up(Term term) {
+  std::vector<Void> all;
+  all.reserve(writes_.size());
+  for (Write& write : writes_) {
+    write.is_repeated = true;
+    all.push_back({write.place, std::move(*std::exchange(write.error, nullptr))});
+  }
+  set_aside_ = 0;
+  term_ = term;
+  return all;
+}
+
+}  // namespace keelkv
