@@ -177,6 +177,11 @@ void Submitter::applied(LogPosition position, const Envelope* envelope, Reply* r
   if (forwards_.size() > 0) forwards_.term_applied(position, node.completions());
 }
 
+void Submitter::log_replaced(Index snapshot, const Error& unknown) {
+  commands_.end_all(last_issued_, unknown, unknown, node.completions());
+  forwards_.end_up_to(snapshot, unknown, node.completions());
+}
+
 void Submitter::end_all(const Error& unsent, const Error& unknown) {
   commands_.end_all(last_issued_, unsent, unknown, node.completions());
   forwards_.end_all(unknown, node.completions());

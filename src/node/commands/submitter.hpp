@@ -55,6 +55,8 @@ class Submitter : private SubmitterNeeds {
   [[nodiscard]] Context context_of(const Entry& entry, const Envelope& envelope);
   // Call this for each applied entry, in order. `envelope` and `reply` are null if the machine did not see it.
   void applied(LogPosition position, const Envelope* envelope, Reply* reply);
+  // A snapshot has replaced the log. Only forwarded commands that are known to follow it can still get their replies.
+  void log_replaced(Index snapshot, const Error& unknown);
   // Ends the commands that are in no log with `unsent`, and all others with `unknown`.
   void end_all(const Error& unsent, const Error& unknown);
 

@@ -137,7 +137,8 @@ void SnapshotReceiver::snapshot_arrived(const SnapshotInfo& info) {
   if (!replaces_log && !replaces_state) return;
   const Error unknown{ErrorCode::leadership_lost,
                       "this node took over a snapshot from the leader; the command may have been applied"};
-  submitter.end_all(unknown, unknown);  // the snapshot may contain the waiting commands
+  // The snapshot may contain the waiting commands.
+  replaces_log ? submitter.log_replaced(info.base.position.index, unknown) : submitter.end_all(unknown, unknown);
   member_changes.end_all(
       {ErrorCode::timed_out,
        "this node took over a snapshot from the leader; the change may have been completed: look at the "

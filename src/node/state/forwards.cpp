@@ -64,6 +64,7 @@ void Forwards::appended(NodeId from, std::uint64_t tag, LogPosition position, Co
   const auto at = waiting_.find(tag);
   if (at == waiting_.end() || at->second.leader != from || at->second.term != position.term) return;
   confirm(at->second);
+  at->second.index = position.index;
   if (!at->second.appended) return;
   completions.add(std::exchange(at->second.appended, nullptr), position);
 }
@@ -121,6 +122,13 @@ void Forwards::erase(Map::iterator at) {
   confirm(at->second);
   bytes_ -= at->second.bytes;
   waiting_.erase(at);
+}
+
+void Forwards::end_up_to(Index last, const Error& why, CompletionQueue& completions) {
+  for (auto next = waiting_.begin(); next != waiting_.end();) {
+    const auto at = next++;
+    if (at->second.index <= last) complete(at, std::unexpected(why), completions);
+  }
 }
 
 void Forwards::end_all(const Error& why, CompletionQueue& completions) {

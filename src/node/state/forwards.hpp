@@ -55,6 +55,7 @@ class Forwards {
     bool confirmed = false;
     Incarnation directory = {};  // the leader's directory when the command was first sent
     AccessRestrictions judged_under = {};
+    Index index = {};  // where the leader has appended the command; 0 until it has said so
   };
   struct Resend {
     NodeId leader;
@@ -90,6 +91,8 @@ class Forwards {
 
   void expire(Instant now, CompletionQueue& completions);
   [[nodiscard]] std::optional<Instant> next_deadline() const;
+  // Ends the commands that may be at or before this index.
+  void end_up_to(Index last, const Error& why, CompletionQueue& completions);
   void end_all(const Error& why, CompletionQueue& completions);
 
  private:

@@ -52,6 +52,21 @@ TEST_F(SubmitterTest, AForwardedCommandIsRepeatedAtItsOwnDeadline) {
   EXPECT_TRUE(works_after(jobs().submitter, 1s, [&] { return sent<ForwardRequest>().size() == 2; }));
 }
 
+TEST_F(SubmitterTest, OnlyACommandThatIsKnownToFollowASnapshotOutlivesIt) {
+  start();
+  commit(1);
+  for (const std::uint64_t index : {20, 21}) {
+    submit();
+    const ForwardReply reply{.tag = sent<ForwardRequest>().back().tag, .position = {raft().term(), Index(index)}};
+    jobs().submitter.handle_reply(raft().leader(), {}, reply);
+  }
+  submit();
+  jobs().submitter.log_replaced(Index(20), error_of(ErrorCode::leadership_lost));
+  settle();
+  EXPECT_EQ(caller.all.size(), 2u);
+  EXPECT_EQ(jobs().submitter.waiting(), 1u);
+}
+
 TEST_F(SubmitterTest, ACommandThatWasSentMayApplyEvenIfTheLogWasCutBackSince) {
   start();
   lead();
