@@ -1,4 +1,5 @@
 // Blocking commands on a whole cluster, with failovers and clients that leave.
+#include <functional>
 #include <vector>
 
 #include "keelkv_servers.hpp"
@@ -316,6 +317,34 @@ TEST_F(KeelkvBlocking, AnElementThatIsTooLargeForItsClientIsPutBack) {
   writer_("RPUSH q " + std::string(20'000, 'x'));
   EXPECT_THAT(client.take(), StartsWith("-ERR the reply would exceed max-client-output"));
   EXPECT_EQ(writer_("LLEN q"), ":1");
+}
+
+TEST_F(KeelkvBlocking, AnElementWhoseReplyWasNotSentWholeIsPutBack) {
+  const std::vector<std::function<void(Client&)>> ends = {
+      [](Client& client) { client.close(); }, [&](Client&) { connect(follower_)("CLIENT KILL TYPE normal"); },
+      [&](Client&) { server(follower_).drain([] {}); }};
+  writer_(R"lua(EVAL "redis.call('rpush', 'q', 'small', ('x'):rep(6e5), 'next')" 0)lua");
+  for (const auto& end : ends) {
+    Client client = connect(follower_);
+    client.send("BLPOP q 0\r\nBLPOP q 0\r\nBLPOP q 0");
+    run_for(200ms);
+    ASSERT_EQ(writer_("LLEN q"), ":1");
+    end(client);
+    run_for(1200ms);
+    ASSERT_EQ(writer_("LLEN q"), ":2");
+  }
+}
+
+TEST_F(KeelkvBlocking, ANodeThatDoesNotKeepUpBeginsNoPop) {
+  writer_("RPUSH q a b c");
+  Client client = connect(follower_);
+  EXPECT_EQ(client("BLPOP q 0"), "*2 q a");
+  run_for(1s);
+  cut(leader_, follower_);
+  EXPECT_EQ(client("BLPOP q 0"), "");
+  EXPECT_EQ(writer_("LLEN q"), ":2");
+  heal();
+  EXPECT_EQ(client.after(200ms), "*2 q b");
 }
 
 TEST_F(KeelkvBlocking, ASnapshotWakesTheWaiters) {

@@ -55,6 +55,10 @@ std::list<std::string> entries_that_put_back(PutBack how, std::string_view reply
   return entries;
 }
 
+bool has_removed(PutBack how, std::string_view reply) {
+  return how != PutBack::not_needed && reply.starts_with('*') && !is_null_reply(reply);
+}
+
 // The reply of a pop is the last copy of its elements, so no limit may drop it. It is no larger than they were.
 std::shared_ptr<ReplyTarget> unlimited_target(RespVersion version) {
   constexpr std::size_t any = std::numeric_limits<std::size_t>::max();
@@ -86,9 +90,22 @@ void PopAttempts::completed(Flights::iterator flight, const Result<Applied>& res
   flight->timer.cancel();
   if (result) flight->target->taken(result->reply.size());
   const bool is_delivered = flight->deliver && std::exchange(flight->deliver, nullptr)(result);
-  const bool has_taken = result && result->reply.starts_with('*') && !is_null_reply(result->reply);
-  if (is_delivered || !has_taken || flight->put_back == PutBack::not_needed) return forget(flight);
-  flight->returning = entries_that_put_back(flight->put_back, result->reply);
+  if (!result && outcome_of(result.error().code) == Outcome::unknown && flight->put_back != PutBack::not_needed)
+    node_.logger.warn("a blocking pop has an unknown outcome, and its elements may be lost: {}",
+                      result.error().message);
+  if (is_delivered || !result || !has_removed(flight->put_back, result->reply)) return forget(flight);
+  begin_to_put_back(flight, result->reply);
+}
+
+PopAttempts::Sent PopAttempts::keep_while_sending(PutBack put_back, const std::string& reply) {
+  if (!has_removed(put_back, reply)) return nullptr;
+  const auto flight = flights_.emplace(flights_.end(), node_.executor);
+  flight->put_back = put_back;
+  return [this, flight, reply](bool is_whole) { is_whole ? forget(flight) : begin_to_put_back(flight, reply); };
+}
+
+void PopAttempts::begin_to_put_back(Flights::iterator flight, std::string_view reply) {
+  flight->returning = entries_that_put_back(flight->put_back, reply);
   flight->gives_up = node_.executor.now() + longest_pursuit;
   put_back(flight);
 }

@@ -18,7 +18,7 @@ namespace keelkv {
 [[nodiscard]] bool is_null_reply(std::string_view reply);
 
 // The commands of waiters that are on their way through the log. If one takes elements that its client cannot get any
-// more, further entries put them back. That is safe because no byte of the reply was sent.
+// more, further entries put them back. That is safe because the end of the reply was not sent.
 //
 // A client gets TIMEOUT after command-timeout, as for any write. But its pop is followed for much longer, so that the
 // node learns whether it has taken anything. Nothing is ever submitted again while its outcome is unknown.
@@ -31,7 +31,11 @@ class PopAttempts {
   explicit PopAttempts(const LocalNode& node);
 
   void submit(std::string_view entry, PutBack put_back, std::shared_ptr<ReplyTarget> target, Deliver deliver);
-  // Calls `done` once, in a later task: when nothing is in flight, or after `longest`.
+  // Keeps the elements of a reply that is being sent. Call the result once, with whether all of the reply was sent. The
+  // result is empty if nothing would have to be put back.
+  using Sent = std::move_only_function<void(bool is_whole)>;
+  [[nodiscard]] Sent keep_while_sending(PutBack put_back, const std::string& reply);
+  // Calls `done` once, in a later task: when nothing is in flight or being sent, or after `longest`.
   void drain(Duration longest, std::function<void()> done);
   // How many replies were put back.
   [[nodiscard]] std::uint64_t returns() const { return returns_; }
@@ -50,6 +54,7 @@ class PopAttempts {
   using Flights = std::list<Flight>;
 
   void completed(Flights::iterator flight, const Result<Applied>& result);
+  void begin_to_put_back(Flights::iterator flight, std::string_view reply);
   void put_back(Flights::iterator flight);
   void put_back_more(Flights::iterator flight);
   void forget(Flights::iterator flight);

@@ -37,7 +37,7 @@ Waiter::~Waiter() {
     told(has_ended_);
 }
 
-// A write may run on the evidence of a stale store, because the log decides what it gets. But "there was nothing" is a
+// A write may run on the evidence of a slightly stale store, because the log decides what it gets. But "there was nothing" is a
 // read: it needs a store that was current when the time ran out.
 Waiter::Step Waiter::next() {
   if (end_) {
@@ -49,7 +49,8 @@ Waiter::Step Waiter::next() {
   if (std::exchange(must_pause_, false)) return sleep_until(now + pause_after_failed_step);
   const bool is_late = ends_ && now >= *ends_;
   const bool is_current = confirmed_at_ && (!is_late || *confirmed_at_ >= *ends_);
-  if ((takes() || confirmed_at_) && finds_something(is_late)) return Step::run;
+  may_take_ = may_take_ || room_.keeps_up();
+  if ((takes() || confirmed_at_) && finds_something(is_late)) return may_take_ || !takes() ? Step::run : Step::confirm;
   if (!is_current) return Step::confirm;
   if (is_late) return Step::time_out;
   failing_since_.reset();
@@ -107,6 +108,7 @@ bool Waiter::offer(std::size_t place) {
 
 Waiter::Step Waiter::sleep_until(std::optional<Instant> when) {
   is_asleep_ = true;
+  may_take_ = false;
   if (when) timer_.at(*when, [this] { interrupt(); });
   return Step::sleep;
 }
@@ -136,6 +138,7 @@ void Waiter::confirmed() {
     args_.assign(words_.begin(), words_.end());
   }
   confirmed_at_ = room_.executor().now();
+  room_.note_confirmation();
 }
 
 void Waiter::found_nothing() {

@@ -79,6 +79,7 @@ class Waiter {
   std::optional<Instant> ends_;             // none without a timeout
   std::optional<Instant> confirmed_at_;     // when the store was last known to be current
   std::optional<Instant> failing_since_;    // the beginning of the first of the steps that have failed in a row
+  bool may_take_ = false;                   // the node was found to keep up since the last sleep
   bool must_pause_ = false;                 // the last step has failed
   std::optional<std::string> end_;          // set once the wait must end; empty: as a timeout
   std::vector<std::move_only_function<void(bool)>> told_;

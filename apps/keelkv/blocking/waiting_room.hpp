@@ -55,6 +55,10 @@ class WaitingRoom final : private KeyObserver {
   // The line's sleepers may find something now.
   void mark_changed(Place place);
   void count_blocked(bool is_blocked) { is_blocked ? ++blocked_ : --blocked_; }
+  // Whether this node has kept up with the log lately. Otherwise it may be about to need a snapshot, which would hide
+  // what its pops have taken.
+  [[nodiscard]] bool keeps_up() const { return executor_.now() < keeps_up_until_; }
+  void note_confirmation() { keeps_up_until_ = executor_.now() + std::chrono::seconds(1); }
   [[nodiscard]] Executor& executor() const { return executor_; }
   [[nodiscard]] const KvStore& store() const { return machine_.store(); }
 
@@ -75,6 +79,7 @@ class WaitingRoom final : private KeyObserver {
   std::vector<Place> changed_;  // each counts as a member; while there are any, `wake_changed` is posted
   std::uint64_t last_ticket_ = 0;
   std::size_t blocked_ = 0;
+  Instant keeps_up_until_ = Instant::min();
   bool is_closed_ = false;
 };
 

@@ -1,6 +1,7 @@
 // A client connection's life: its stream, and the bounds on its memory.
 #include "keelkv/server/kv_connection.hpp"
 
+#include <algorithm>
 #include <array>
 #include <utility>
 
@@ -53,6 +54,7 @@ void KvConnection::close() {
   await_hash(nullptr);
   linger_timer_.cancel();
   waiter_.reset();
+  if (is_sending_pop() && !server_.stopping()) std::exchange(pop_sent_, nullptr)(false);
   server_.messages().leave(*this);
   stream_.reset();
   server_.closed(*this);
@@ -140,6 +142,8 @@ void KvConnection::send() {
     if (!bytes) return close_after(bytes.error());
     if (*bytes == 0) return wait_until_writable();
     sent_ += *bytes;
+    unsent_of_pop_ -= std::min(unsent_of_pop_, *bytes);
+    if (is_sending_pop() && unsent_of_pop_ == 0) std::exchange(pop_sent_, nullptr)(true);
     session_.last_active = server_.executor().now();
   }
   sent_ = 0;

@@ -8,6 +8,7 @@
 #include <boost/smart_ptr/intrusive_ref_counter.hpp>
 
 #include "keel/node/node.hpp"
+#include "keelkv/blocking/attempts.hpp"
 #include "keelkv/blocking/waiter.hpp"
 #include "keelkv/commands/command.hpp"
 #include "keelkv/commands/kv_transaction.hpp"
@@ -102,6 +103,8 @@ class KvConnection final : public Subscriber,
   void push(std::initializer_list<std::string_view> words) override;
   void dismiss(std::string_view why) override;
   [[nodiscard]] bool is_blocked() const;
+  // Whether closing the connection would put elements back.
+  [[nodiscard]] bool is_sending_pop() const { return pop_sent_ != nullptr; }
   // As Waiter::end. The connection must be blocked.
   void unblock(std::string error, std::move_only_function<void(bool)> told);
   void end_sleep_and_close(std::string_view error);
@@ -278,6 +281,8 @@ class KvConnection final : public Subscriber,
 
   std::string output_;
   std::size_t sent_ = 0;
+  PopAttempts::Sent pop_sent_;     // set while the reply of a blocking pop is in `output_`
+  std::size_t unsent_of_pop_ = 0;  // bytes up to the end of that reply
   bool wait_writable_ = false;
   std::size_t accounted_ = 0;
 };

@@ -138,8 +138,14 @@ void KvServer::reauthorize_connections() {
 }
 
 void KvServer::drain(std::function<void()> done) {
+  static constexpr Duration patience = std::chrono::seconds(1);
   waiting_room_.close();
-  attempts_.drain(std::chrono::seconds(1), std::move(done));
+  attempts_.drain(patience, [this, done = std::move(done)]() mutable {
+    const auto slow = connections_where([](const KvConnection& each) { return each.is_sending_pop(); });
+    for (const auto& connection : slow)
+      connection->close();
+    slow.empty() ? done() : attempts_.drain(patience, std::move(done));
+  });
 }
 
 void KvServer::stop() {
@@ -180,12 +186,19 @@ void KvServer::watch_idleness() {
   });
 }
 
+std::vector<boost::intrusive_ptr<KvConnection>> KvServer::connections_where(
+    const std::function<bool(KvConnection&)>& test) const {
+  std::vector<boost::intrusive_ptr<KvConnection>> found;
+  for (const auto& [id, connection] : connections_) {
+    if (test(*connection)) found.push_back(connection);
+  }
+  return found;
+}
+
 void KvServer::close_idle() {
   const Instant latest = executor_.now() - std::chrono::seconds(settings_.timeout);
-  std::vector<boost::intrusive_ptr<KvConnection>> idle;
-  for (const auto& [id, connection] : connections_) {
-    if (connection->is_idle() && connection->session().last_active <= latest) idle.push_back(connection);
-  }
+  const auto idle =
+      connections_where([&](KvConnection& each) { return each.is_idle() && each.session().last_active <= latest; });
   for (const auto& connection : idle) {
     ++counters_.closed_for_idleness;
     connection->close();

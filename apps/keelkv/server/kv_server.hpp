@@ -70,6 +70,7 @@ class KvServer final : private EntryObserver {
   // Where clients can connect, with the actual port if --listen has port 0.
   [[nodiscard]] HostPort address() const;
   // Lets no more blocking commands take elements. Calls `done` when those in flight are answered, or after a second.
+  // Elements that are still being sent then get another second to be put back.
   void drain(std::function<void()> done);
   // Sends what can be sent immediately, closes all connections, and accepts no more.
   void stop();
@@ -136,6 +137,9 @@ class KvServer final : private EntryObserver {
   void reauthorize_connections();
   void settle_touched();
   void save_after(Duration pause);
+  // A copy, so that the connections can be closed.
+  [[nodiscard]] std::vector<boost::intrusive_ptr<KvConnection>> connections_where(
+      const std::function<bool(KvConnection&)>& test) const;
   void watch_idleness();
   void close_idle();
   void contact_lost();

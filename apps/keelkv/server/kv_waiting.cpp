@@ -20,6 +20,7 @@ std::optional<bool> KvConnection::dispatch_blocking(const CommandSpec& command) 
     auto plan = command.blocking->plan(parser_.args());
     if (!plan) return std::nullopt;
     if (!replies_.empty()) return wait(Waiting::for_writes);
+    if (is_sending_pop()) return wait(Waiting::for_output);
     if (plan->keys > Waiter::max_keys)
       return refuse(fmt::format("ERR a command may wait for at most {} keys", Waiter::max_keys));
     waiter_ = std::make_unique<Waiter>(server_.waiting_room(), command, parser_.args(), std::move(*plan),
@@ -115,9 +116,12 @@ bool KvConnection::attempt_done(const Result<Applied>& result, Instant began) {
     refuse("ERR the reply would exceed max-client-output or max-client-memory; its elements are put back");
   } else {
     if (!result->reply.starts_with('-')) ++counters.acknowledged;
-    const bool is_answered = answer(result->reply);
+    pop_sent_ = server_.attempts().keep_while_sending(waiter_->plan().put_back, result->reply);
+    output_.append(result->reply);
+    unsent_of_pop_ = output_bytes();
+    request_done();
     account();  // other clients get their elements in the same turn
-    return is_answered;
+    return true;
   }
   return false;
 }

@@ -31,7 +31,10 @@ std::string not_appended(const Error& error) {
     case ErrorCode::wrong_term:  // a leader's refusal has only this code for both causes
       return "TRYAGAIN the write was delayed on its way to the leader, and later writes or an election came first; "
              "nothing was written";
-    default: return fmt::format("TRYAGAIN leadership is changing ({}); nothing was written", to_string(error.code));
+    default:
+      return fmt::format(
+          "TRYAGAIN leadership is changing, or this node cannot follow the log ({}); nothing was written",
+          to_string(error.code));
   }
 }
 
