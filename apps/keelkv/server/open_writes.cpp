@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "keelkv/data/release.hpp"
 #include "keelkv/server/outcome.hpp"
 
 namespace keelkv {
@@ -16,9 +17,14 @@ std::size_t OpenWrites::position_of(Place place) const {
 }
 
 void OpenWrites::add(Place place, std::string_view entry, Admission admission, Term term) {
-  if (entry.size() > most_copied - copied_) entry = {};
-  writes_.push_back({place, false, false, admission, std::string(entry), nullptr});
-  copied_ += entry.size();
+  const std::size_t unused = writes_.empty() ? copies_.size() : writes_.front().offset - dropped_;
+  if (copies_.size() - unused + entry.size() > most_copied) entry = {};
+  if (2 * unused > copies_.size()) {
+    copies_.erase(0, unused);
+    dropped_ += unused;
+  }
+  writes_.push_back({place, false, false, admission, dropped_ + copies_.size(), entry.size(), nullptr});
+  copies_.append(entry);
   term_ = term;
 }
 
@@ -27,17 +33,21 @@ std::size_t OpenWrites::remove(Place place, bool may_have_effect) {
   for (std::size_t before = position; may_have_effect && before > 0; --before) {
     if (std::exchange(writes_[before - 1].is_overtaken, true)) break;
   }
-  const auto write = writes_.begin() + static_cast<std::ptrdiff_t>(position);
-  const std::size_t bytes = write->admission.bytes;
-  copied_ -= write->entry.size();
-  writes_.erase(write);
+  const std::size_t bytes = writes_[position].admission.bytes;
+  position == 0 ? writes_.pop_front() : void(writes_.erase(writes_.begin() + static_cast<std::ptrdiff_t>(position)));
+  if (writes_.empty() && copies_.capacity() > usual_copies) release(copies_);
   return bytes;
 }
 
 bool OpenWrites::may_repeat(Place place, ErrorCode code, Instant now, std::uint64_t list_version) const {
   const Write& write = writes_[position_of(place)];
-  if (!is_caused_by_election(code) || write.entry.empty() || write.is_overtaken) return false;
+  if (!is_caused_by_election(code) || write.size == 0 || write.is_overtaken) return false;
   return now < write.admission.deadline && list_version == write.admission.list_version;
+}
+
+std::string_view OpenWrites::entry(Place place) const {
+  const Write& write = writes_[position_of(place)];
+  return std::string_view(copies_).substr(write.offset - dropped_, write.size);
 }
 
 void OpenWrites::set_aside(Place place, Error error) {

@@ -54,19 +54,21 @@ class OpenWrites {
   [[nodiscard]] Duration pause() const { return std::chrono::milliseconds(writes_.front().is_repeated ? 20 : 0); }
   // All writes must be set aside. The caller must then remove each, or submit its `entry` in this term.
   [[nodiscard]] std::vector<Void> take_up(Term term);
-  [[nodiscard]] std::string_view entry(Place place) const { return writes_[position_of(place)].entry; }
+  [[nodiscard]] std::string_view entry(Place place) const;
 
-  [[nodiscard]] std::size_t memory() const { return copied_ + writes_.size() * sizeof(Write); }
+  [[nodiscard]] std::size_t memory() const { return copies_.capacity() + writes_.size() * sizeof(Write); }
 
  private:
   static constexpr std::size_t most_copied = 1u << 20;
+  static constexpr std::size_t usual_copies = 16u << 10;  // a larger buffer is freed when it is empty
 
   struct Write {
     Place place;
     bool is_repeated;
     bool is_overtaken;
     Admission admission;
-    std::string entry;             // empty if there was no room for the copy
+    std::uint64_t offset;          // of the copy in `copies_`, plus `dropped_`
+    std::size_t size;              // 0 if there was no room for the copy
     std::unique_ptr<Error> error;  // set while the write is set aside
   };
 
@@ -75,7 +77,8 @@ class OpenWrites {
   std::deque<Write> writes_;
   Term term_;  // in which they were submitted
   std::size_t set_aside_ = 0;
-  std::size_t copied_ = 0;  // bytes
+  std::string copies_;         // one buffer, because a pipeline would notice an allocation for each
+  std::uint64_t dropped_ = 0;  // bytes that were removed from its front
 };
 
 }  // namespace keelkv
