@@ -25,7 +25,6 @@ void SnapshotSpace::saved(Instant settled) {
 
 bool SnapshotSpace::did_not_fit(bool is_own) {
   if (is_own && (!allowance_ || std::exchange(is_deletion_waiting_, false))) allowance_ = free_bytes_before_save_;
-  if (is_own) allowance_ = std::max(allowance_.value_or(0), std::exchange(needed_for_commit_, 0));
   wants_room_ = true;
   return std::exchange(needs_reserve_, true);
 }

@@ -29,9 +29,6 @@ class SnapshotSpace {
   // A follower has refused a command that frees space. It gets a new allowance if the next snapshot does not fit
   // either.
   void deletion_refused() { is_deletion_waiting_ = true; }
-  // The free bytes that a follower needs for refused entries which the cluster has not committed without it; 0 if there are
-  // none. A deletion may wait after them, unseen. So they are allowed too if the next snapshot does not fit.
-  void set_needed_for_commit(std::uint64_t bytes) { needed_for_commit_ = bytes; }
   void log_grew(std::uint64_t bytes) {
     if (allowance_) *allowance_ -= std::min(*allowance_, bytes);
   }
@@ -75,7 +72,6 @@ class SnapshotSpace {
   bool is_reading_ = false;
   Check check_{};
   std::optional<std::uint64_t> allowance_;  // set only while the node's own snapshot is due
-  std::uint64_t needed_for_commit_ = 0;
   std::uint64_t free_bytes_before_save_ = 0;
   Instant save_began_{};
   Instant settles_at_{};

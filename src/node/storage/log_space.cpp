@@ -122,7 +122,6 @@ bool LogSpace::admits(Message& message) {
   if (fits) appended(bytes);
   if (!fits) set_full(true);
   free_bytes_wanted_ = fits ? 0 : wanted;
-  room.set_needed_for_commit(append->commit <= raft.log().last().index ? free_bytes_wanted_ : 0);
   refused_at_ = {raft.term(), raft.log().last()};
   return fits || refuse_entries(*append);
 }

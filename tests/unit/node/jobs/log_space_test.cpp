@@ -118,25 +118,11 @@ TEST_F(LogSpaceTest, OnlyARefusedDeletionEarnsANewAllowance) {
   (void)room.did_not_fit(true);
   room.save_begins(now(), 5000);
   EXPECT_FALSE(admits({entry(7)}));
-  (void)admits({}, 6, 7);  // the others have committed the entry
   (void)room.did_not_fit(true);
   EXPECT_EQ(space().free_bytes_for_commands(), 0u);
   EXPECT_FALSE(admits({{Index(7), Term(2), EntryKind::command, Payload::with_size(0)}}));
   (void)room.did_not_fit(true);
   EXPECT_EQ(space().free_bytes_for_commands(), 5000u);
-}
-
-TEST_F(LogSpaceTest, EntriesThatHoldUpTheClusterGetJustTheirSpaceWhenNoSnapshotFits) {
-  SnapshotSpace& room = jobs().room;
-  room.save_begins(now(), 0);
-  (void)room.did_not_fit(true);
-  EXPECT_FALSE(admits({entry(7), entry(8, EntryKind::term_start)}));
-  EXPECT_FALSE(admits({}));
-  room.save_begins(now(), 5000);
-  (void)room.did_not_fit(true);
-  EXPECT_TRUE(admits({}));
-  EXPECT_TRUE(admits({entry(7), entry(8, EntryKind::term_start)}));
-  EXPECT_FALSE(admits({entry(9)}, 8));
 }
 
 TEST_F(LogSpaceTest, NeverCountsBelowZero) {
