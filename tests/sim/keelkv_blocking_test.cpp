@@ -335,6 +335,17 @@ TEST_F(KeelkvBlocking, AnElementWhoseReplyWasNotSentWholeIsPutBack) {
   }
 }
 
+TEST_F(KeelkvBlocking, AnElementWhoseKeyHasAnotherTypeNowDoesNotCountAsPutBack) {
+  Client client = blocked(follower_, "BLPOP q 0");
+  writer_(R"lua(EVAL "redis.call('rpush', 'q', ('x'):rep(6e5))" 0)lua");
+  writer_("SET q text");
+  const Index before = last_index();
+  client.close();
+  run_for(200ms);
+  EXPECT_EQ(last_index(), before.next());
+  EXPECT_EQ(server(follower_).attempts().returns(), 0u);
+}
+
 TEST_F(KeelkvBlocking, ANodeThatDoesNotKeepUpBeginsNoPop) {
   writer_("RPUSH q a b c");
   Client client = connect(follower_);

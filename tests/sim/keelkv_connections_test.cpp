@@ -61,6 +61,15 @@ TEST_F(KeelkvConnections, AWriterThatGoesOnSendingAfterItsLastReplyIsNotResetBut
   }
 }
 
+TEST_F(KeelkvConnections, AScriptPaysForEachReceiverOfItsMessages) {
+  const std::string script = R"lua(EVAL "for i = 1, 1000 do redis.call('publish', 'c', 'm') end" 0)lua";
+  server(leader_).settings().max_script_steps = 110'000;
+  EXPECT_EQ(late_(script), "$-1");
+  for (Client& client : crowd_)
+    client("SUBSCRIBE c");
+  EXPECT_THAT(late_(script), testing::StartsWith("-ERR the script was stopped"));
+}
+
 TEST_F(KeelkvConnections, TimeAscendsWithinAMillisecond) {
   for (const std::string ask : {"TIME\r\n", "MULTI\r\nTIME\r\nEXEC\r\n", "EVAL \"return redis.call('time')\" 0\r\n"})
     EXPECT_THAT(late_(ask + ask), testing::MatchesRegex(".*[*]2 [0-9]+ [0-9]*0 .*[*]2 [0-9]+ [0-9]*1")) << ask;

@@ -112,8 +112,12 @@ void PopAttempts::begin_to_put_back(Flights::iterator flight, std::string_view r
 
 void PopAttempts::put_back(Flights::iterator flight) {
   const auto on_result = [this, flight](const Result<Applied>& result) {
-    if (result) {
+    if (result && !result->reply.starts_with('-')) {
       if (flight->returning.size() == 1) ++returns_;
+      return put_back_more(flight);
+    }
+    if (result) {
+      node_.logger.warn("elements that were taken for a client that has left are lost: their key has another type now");
       return put_back_more(flight);
     }
     const ErrorCode code = result.error().code;
@@ -123,8 +127,8 @@ void PopAttempts::put_back(Flights::iterator flight) {
     node_.logger.warn("elements that were taken for a client that has left may be lost: {}", result.error().message);
     put_back_more(flight);
   };
-  node_.log.submit(std::as_bytes(std::span(flight->returning.front())), nullptr, {node_.deadline(), longest_pursuit},
-                   on_result);
+  node_.log.submit(std::as_bytes(std::span(flight->returning.front())), unlimited_target(RespVersion::resp2),
+                   {node_.deadline(), longest_pursuit}, on_result);
 }
 
 void PopAttempts::put_back_more(Flights::iterator flight) {

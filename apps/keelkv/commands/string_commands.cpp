@@ -3,6 +3,7 @@
 #include <bit>
 #include <charconv>
 #include <cmath>
+#include <cstring>
 #include <limits>
 
 #include <fmt/format.h>
@@ -347,6 +348,10 @@ void setbit(KvStore& store, Args args, RespWriter& reply) {
 
 std::int64_t count_bits(std::string_view bytes) {
   std::int64_t count = 0;
+  for (std::uint64_t word = 0; bytes.size() >= sizeof word; bytes.remove_prefix(sizeof word)) {
+    std::memcpy(&word, bytes.data(), sizeof word);
+    count += std::popcount(word);
+  }
   for (const char byte : bytes)
     count += std::popcount(static_cast<unsigned char>(byte));
   return count;

@@ -36,15 +36,18 @@ class Outbox {
   };
 
   // False if the entry's messages would take more than `max_memory`.
-  [[nodiscard]] bool add(Topic channel, std::string_view text) {
+  [[nodiscard]] bool add(Topic channel, std::string_view text, std::uint64_t receivers) {
     const std::size_t memory = channel.memory() + text.size();
     if (memory > max_memory - memory_) return false;
     is_used_ = true;
     memory_ += memory;
+    deliveries_ += receivers;
     letters_.push_back({std::move(channel), std::string(text)});
     return true;
   }
   [[nodiscard]] std::size_t size() const { return letters_.size(); }
+  // The receivers of all messages that were added, on all nodes.
+  [[nodiscard]] std::uint64_t deliveries() const { return deliveries_; }
   // Keeps only the first `size` messages, to undo the commands that added the others.
   void cut_back(std::size_t size) {
     for (; letters_.size() > size; letters_.pop_back())
@@ -86,6 +89,7 @@ class Outbox {
   bool is_used_ = false;
   bool has_announcement_ = false;
   std::size_t memory_ = 0;
+  std::uint64_t deliveries_ = 0;
   std::vector<Letter> letters_;
   GlobSteps pattern_steps_;
   std::string_view refusal_;

@@ -38,7 +38,7 @@ void publish_message(KvStore& store, Args args, RespWriter& reply) {
     receivers += pattern_subscribers(store.subscribers(), channel.name, steps);
     if (steps.spent()) return refuse("the subscribers' patterns take too many steps to match");
   }
-  if (!store.outbox().add(std::move(channel), args[2]))
+  if (!store.outbox().add(std::move(channel), args[2], receivers))
     return refuse("the messages of one transaction or script may take at most 32 MiB");
   reply.integer(static_cast<std::int64_t>(receivers));
 }

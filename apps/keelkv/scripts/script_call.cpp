@@ -21,6 +21,7 @@ namespace {
 
 constexpr std::uint64_t reserves_in_max_memory = 16;
 constexpr std::uint64_t steps_to_call = 12;
+constexpr std::uint64_t steps_to_deliver = 4;  // a message to one subscriber
 constexpr std::uint64_t pattern_steps_in_a_step = 4;
 
 // Parsing takes longer than most scripts, and a cluster has few different rules.
@@ -148,7 +149,9 @@ void ScriptCall::write(const CommandSpec& command, Args args, RespWriter& reply)
   }
   context_.written_bytes += std::max(bytes_to_record(command, args, store), size_of_arguments(args));
   if (context_.written_bytes > context_.max_written_bytes()) throw ScriptLimitReached{ScriptLimit::writes};
+  const std::uint64_t deliveries = store.outbox().deliveries();
   std::get<WriteHandler>(command.handler)(store, args, reply);
+  budget_.charge(steps_to_deliver * (store.outbox().deliveries() - deliveries));
   has_written_ = has_written_ || !reply_.starts_with('-');
 }
 
