@@ -193,17 +193,18 @@ std::vector<std::size_t> positions_of(KvView& view, const ListValue& list, std::
       options.max_compared == 0 ? size : std::min(size, static_cast<std::size_t>(options.max_compared));
   std::vector<std::size_t> positions;
   const std::uint64_t hash = hash_bytes(element);
-  std::size_t i = 0;
-  for (; i < compared; ++i) {
-    const std::size_t position = from_the_end ? size - 1 - i : i;
-    const ListValue::Element& candidate = list.elements()[position];
-    if (candidate.hash != hash) continue;
-    view.count_steps(1 + element.size() / bytes_in_a_step);
-    if (candidate.text != element || to_skip-- > 0) continue;
-    positions.push_back(position);
-    if (as_integer(positions.size()) == wanted) break;
-  }
-  view.count_steps(i / ListValue::compared_in_a_step);
+  const auto search = [&](auto candidate) {
+    std::size_t i = 0;
+    for (; i < compared; ++i, ++candidate) {
+      if (candidate->hash != hash) continue;
+      view.count_steps(1 + element.size() / bytes_in_a_step);
+      if (candidate->text != element || to_skip-- > 0) continue;
+      positions.push_back(from_the_end ? size - 1 - i : i);
+      if (as_integer(positions.size()) == wanted) break;
+    }
+    view.count_steps(i / ListValue::compared_in_a_step);
+  };
+  from_the_end ? search(list.elements().rbegin()) : search(list.elements().begin());
   return positions;
 }
 

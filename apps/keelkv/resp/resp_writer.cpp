@@ -58,6 +58,8 @@ void RespWriter::text(std::string_view lines) {
 void RespWriter::blob(char type, std::string_view prefix, std::string_view bytes) {
   if (!fits(prefix.size() + bytes.size())) return;
   header(type, prefix.size() + bytes.size());
+  // Otherwise the line end after a large value would double the buffer.
+  if (bytes.size() > out_.capacity()) out_.reserve(out_.size() + prefix.size() + bytes.size() + 2);
   out_.append(prefix);
   out_.append(bytes);
   out_.append("\r\n");

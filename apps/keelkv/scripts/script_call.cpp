@@ -53,6 +53,8 @@ bool is_too_large_to_store(Args args) {
 // of those would pay their square. So a search counts its own steps, and is paid for afterwards.
 std::uint64_t steps_in_advance(const CommandSpec& command, Args args, const KvStore& store) {
   constexpr std::uint64_t steps_to_visit = 4;
+  constexpr std::uint64_t steps_to_name_encoding = 256;  // it may parse 512 members
+  if (command.name == "object|encoding") return steps_to_name_encoding;
   if ((command.cost == Cost::searches || command.cost == Cost::searches_and_frees) && command.group == "list")
     return 1 + growth_of(command, args, store) / bytes_in_a_step;
   const std::uint64_t for_all = steps_of(command, args, store);

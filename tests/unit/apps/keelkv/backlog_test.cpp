@@ -64,6 +64,10 @@ TEST_F(Backlogs, AScriptReadsJobsThatDifferOnlyWhereLuaDoesNotHashThem) {
   EXPECT_EQ(eval("return #redis.call('lrange', 'jobs', 0, -1)"), "1000");
 }
 
+TEST_F(Backlogs, AScriptPaysForNamingAnEncoding) {
+  EXPECT_THAT(eval("for i = 1, 5000 do redis.call('object', 'encoding', 'k') end"), StartsWith(script_stopped));
+}
+
 TEST_F(Backlogs, AScriptThatRunsOutOfStepsIsLogged) {
   std::string log;
   machine_->set_script_log([&](int level, std::string_view text) { log += fmt::format("{} {}", level, text); });

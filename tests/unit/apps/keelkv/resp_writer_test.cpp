@@ -98,5 +98,11 @@ TEST(ReplyQueue, RepliesLeaveInTheOrderOfRequests) {
   EXPECT_EQ(out, ":1\r\n$-1\r\n:3\r\n:4\r\n");
 }
 
+TEST(RespBuffer, IsNoLargerThanALargeValueNeeds) {
+  std::string out;
+  RespWriter(out, RespVersion::resp2).bulk(std::string(1'000'000, 'x'));
+  EXPECT_LT(out.capacity(), 1'001'000u);
+}
+
 }  // namespace
 }  // namespace keelkv

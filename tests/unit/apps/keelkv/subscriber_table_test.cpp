@@ -57,11 +57,11 @@ TEST(KvSubscribers, PublishingUsesNoReserveOfAFullDisk) {
 TEST(KvOutbox, IsBoundedAndCanBeCutBack) {
   const std::string half(Outbox::max_memory / 2, 'x');
   Outbox outbox;
-  ASSERT_TRUE(outbox.add({TopicKind::channel, "kept"}, "small"));
-  ASSERT_TRUE(outbox.add({TopicKind::channel, "undone"}, half));
-  EXPECT_FALSE(outbox.add({TopicKind::channel, "refused"}, half));
+  ASSERT_TRUE(outbox.add({TopicKind::channel, "kept"}, "small", 1));
+  ASSERT_TRUE(outbox.add({TopicKind::channel, "undone"}, half, 1));
+  EXPECT_FALSE(outbox.add({TopicKind::channel, "refused"}, half, 1));
   outbox.cut_back(1);
-  ASSERT_TRUE(outbox.add({TopicKind::channel, "later"}, half));
+  ASSERT_TRUE(outbox.add({TopicKind::channel, "later"}, half, 1));
   ASSERT_EQ(outbox.size(), 2u);
   EXPECT_EQ(outbox.letters()[1].channel.name, "later");
 }
