@@ -203,7 +203,8 @@ Sites Placer::observe_sites() const {
     const auto before = std::ranges::find(sites_, member.id, &Site::id);
     Site& site = sites.emplace_back(Site{.id = member.id, .is_up = needs_.links.is_up(member.id), .is_well = is_well_});
     if (member.id != needs_.links.self()) {
-      site.is_well = site.is_up && !peer->second.last.is_draining && !needs_.links.is_on_probation(peer->second) &&
+      site.is_on_probation = site.is_up && needs_.links.is_on_probation(peer->second);
+      site.is_well = site.is_up && !peer->second.last.is_draining && !site.is_on_probation &&
                      peer->second.last.capacity() <= Capacity::only_commands && peer->second.last.followed != Index();
     }
     site.is_leaving = state().leaving.contains(member.id);

@@ -56,6 +56,7 @@ class Planning {
   [[nodiscard]] bool shares_zone(const Listing& listing, const Site& with, NodeId except);
   [[nodiscard]] std::optional<Fault> worst_fault_of(const Listing& listing);
   [[nodiscard]] std::optional<Fault> fault_of_move(const Listing& listing);
+  [[nodiscard]] bool fits(const Site& host, const Fault& fault, bool may_share_zone);
   [[nodiscard]] Site* target_for(const Fault& fault, bool may_share_zone);
   [[nodiscard]] Site* lightest_for(const Listing& listing, NodeId from);
   void find_lightest();
@@ -76,6 +77,8 @@ class Planning {
   Plan plan_;
   Affected without_majority_;
   Affected without_target_;
+  Affected awaiting_probation_;  // their only possible targets are on probation
+  NodeId awaited_;               // such a target of the first of them
 };
 
 Site& Planning::site(NodeId id) {
@@ -125,17 +128,20 @@ std::optional<Planning::Fault> Planning::fault_of_move(const Listing& listing) {
   return worst;
 }
 
+bool Planning::fits(const Site& host, const Fault& fault, bool may_share_zone) {
+  return host.is_eligible && !std::ranges::binary_search(fault.listing->voters, host.id) &&
+         (may_share_zone || !shares_zone(*fault.listing, host, fault.host));
+}
+
 // The earlier targets of a move stay among the holders until it ends.
 Site* Planning::target_for(const Fault& fault, bool may_share_zone) {
   const Listing& listing = *fault.listing;
   const auto cost = [this](const Site& each) { return std::pair(slow_.contains(each.id), each.replicas); };
   Site* best = nullptr;
   for (Site& each : sites_) {
-    if (!each.is_eligible || !each.is_well || (best != nullptr && cost(each) >= cost(*best))) continue;
+    if (!each.is_well || (best != nullptr && cost(each) >= cost(*best))) continue;
     if (fault.is_retry && (slow_.contains(each.id) || listing.holders.contains(each.id))) continue;
-    if (!std::ranges::binary_search(listing.voters, each.id) &&
-        (may_share_zone || !shares_zone(listing, each, fault.host)))
-      best = &each;
+    if (fits(each, fault, may_share_zone)) best = &each;
   }
   return best;
 }
@@ -184,9 +190,15 @@ std::vector<Planning::Fault> Planning::survey() {
 void Planning::repair(const Fault& fault) {
   Site* target =
       fault.reason == MoveReason::same_zone ? lightest_for(*fault.listing, fault.host) : target_for(fault, false);
-  if (target == nullptr && fault.reason == MoveReason::host_has_failed) target = target_for(fault, true);
+  const bool may_share_zone = fault.reason == MoveReason::host_has_failed;
+  if (target == nullptr && may_share_zone) target = target_for(fault, true);
   if (target != nullptr) return add(*fault.listing, fault.host, *target, fault.reason);
-  if (!fault.is_retry) without_target_.add(fault.listing->origin.group);
+  if (fault.is_retry) return;
+  const auto awaited = std::ranges::find_if(
+      sites_, [&](const Site& each) { return each.is_on_probation && fits(each, fault, may_share_zone); });
+  if (awaited == sites_.end()) return without_target_.add(fault.listing->origin.group);
+  if (awaiting_probation_.count == 0) awaited_ = awaited->id;
+  awaiting_probation_.add(fault.listing->origin.group);
 }
 
 // A host may have one replica more than another, or 5% more. A voter that is not eligible may be in any zone.
@@ -224,6 +236,12 @@ std::optional<Error> Planning::problem() const {
   if (without_target_.count > 0) {
     return about(ErrorCode::overloaded, without_target_,
                  "should move, and no host can take it: add a healthy host with disk space, in a zone that it lacks");
+  }
+  if (awaiting_probation_.count > 0) {
+    return about(ErrorCode::overloaded, awaiting_probation_,
+                 fmt::format("should move, and waits for host {}, which has failed recently and must first stay up for "
+                             "a while: check that host if it keeps failing",
+                             awaited_.value()));
   }
   if (overdue_.empty()) return std::nullopt;
   return about(ErrorCode::timed_out, {overdue_.size(), *overdue_.begin()},

@@ -21,6 +21,7 @@ struct Site {
   bool is_leaving = false;  // it is being emptied
   bool is_eligible = true;  // it was started with placement, and is not being removed
   std::uint64_t replicas = 0;
+  bool is_on_probation = false;  // it is up, and has failed too recently to be well
 
   [[nodiscard]] bool shares_zone_with(const Site& other) const {
     return id == other.id || (!zone.empty() && zone == other.zone);

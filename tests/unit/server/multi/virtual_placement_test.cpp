@@ -52,7 +52,8 @@ class PlacingHosts : public VirtualHosts {
     }
     return counts;
   }
-  // Waits until the catalogue has not changed for longer than a host needs to die. Returns the most moves seen at once.
+  // Waits until the catalogue has not changed, and no host has been on probation, for longer than a host needs to die.
+  // Returns the most moves seen at once.
   std::uint64_t come_to_rest() {
     std::uint64_t most = 0;
     Index index;
@@ -60,7 +61,7 @@ class PlacingHosts : public VirtualHosts {
     const auto rests = [&] {
       const multi::HostParts& parts = host(any_host()).parts();
       most = std::max(most, parts.placer.status().moving);
-      if (std::exchange(index, parts.catalogue.state().index) != index) changed = now();
+      if (std::exchange(index, parts.catalogue.state().index) != index || has_probation()) changed = now();
       return now() - changed > 25s;
     };
     EXPECT_TRUE(poll_until(rests, 20min)) << "placement does not come to rest";
@@ -68,6 +69,16 @@ class PlacingHosts : public VirtualHosts {
   }
 
  private:
+  bool has_probation() {
+    for (std::uint64_t id = 1; id <= size(); ++id) {
+      if (!runs(id)) continue;
+      const multi::HostLinks& links = host(id).parts().links;
+      for (const auto& [other, peer] : links.peers()) {
+        if (peer.is_up && links.is_on_probation(peer)) return true;
+      }
+    }
+    return false;
+  }
   static PlacementOptions in_zone(char zone) {
     return {.zone = std::string(1, zone), .dead_after = 10s, .max_moves = max_moves};
   }
@@ -262,6 +273,21 @@ TEST_F(Placement, AReplicaIsRebuiltElsewhereIfItsFirstTargetNeverWorks) {
   run_for(2min);
   kill(2);
   EXPECT_EQ(get(5, 1, "a"), "1");
+}
+
+TEST_F(Placement, NamesTheHostThatItWaitsForAfterRepeatedFailures) {
+  found_in("abcd");
+  ASSERT_EQ(place({.id = 1, .voters = {1, 2, 3}}), std::nullopt);
+  for (int restart = 0; restart < 4; ++restart) {
+    start(4);
+    run_for(2s);
+  }
+  kill(3);
+  run_for(40s);
+  EXPECT_THAT(placement().problem.value_or(Error()).message, testing::HasSubstr("waits for host 4"));
+  come_to_rest();
+  EXPECT_THAT(voters_of(1), testing::ElementsAre(1, 2, 4));
+  EXPECT_FALSE(placement().problem);
 }
 
 TEST_F(Placement, HostsThatVanishTogetherRaiseAnAlarmAndKeepTheirReplicas) {
