@@ -2,6 +2,8 @@
 #include <functional>
 #include <vector>
 
+#include <spdlog/sinks/ringbuffer_sink.h>
+
 #include "keelkv_servers.hpp"
 
 namespace keelkv {
@@ -333,6 +335,30 @@ TEST_F(KeelkvBlocking, AnElementWhoseReplyWasNotSentWholeIsPutBack) {
     run_for(1200ms);
     ASSERT_EQ(writer_("LLEN q"), ":2");
   }
+}
+
+TEST_F(KeelkvBlocking, AnElementIsPutBackWholeAfterMostOfItWasSent) {
+  writer_(R"lua(EVAL "redis.call('rpush', 'q', 'small', ('xy'):rep(1e6))" 0)lua");
+  Client client = connect(follower_);
+  client.send("BLPOP q 0\r\nBLPOP q 0");
+  const auto unsent = [&] { return server(follower_).connections().begin()->second->output_bytes(); };
+  run_for(200ms);
+  ASSERT_GT(unsent(), 1'000'000u);
+  while (unsent() > 800'000)
+    client.after(1ms);
+  ASSERT_GT(unsent(), 0u);
+  client.close();
+  run_for(1s);
+  EXPECT_EQ(writer_(R"lua(EVAL "return redis.call('lpop', 'q') == ('xy'):rep(1e6)" 0)lua"), ":1");
+}
+
+TEST_F(KeelkvBlocking, ANodeThatStopsWhileItSendsAnElementLogsTheLoss) {
+  Client client = blocked(follower_, "BLPOP q 0");
+  writer_(R"lua(EVAL "redis.call('rpush', 'q', ('x'):rep(6e5))" 0)lua");
+  const auto lines = std::make_shared<spdlog::sinks::ringbuffer_sink_st>(1);
+  server(follower_).log().sinks().push_back(lines);
+  server(follower_).stop();
+  EXPECT_THAT(lines->last_formatted(), testing::ElementsAre(HasSubstr("the elements of its blocking pop are lost")));
 }
 
 TEST_F(KeelkvBlocking, AnElementWhoseKeyHasAnotherTypeNowDoesNotCountAsPutBack) {

@@ -97,11 +97,13 @@ void PopAttempts::completed(Flights::iterator flight, const Result<Applied>& res
   begin_to_put_back(flight, result->reply);
 }
 
-PopAttempts::Sent PopAttempts::keep_while_sending(PutBack put_back, const std::string& reply) {
+PopAttempts::Sent PopAttempts::follow_sending(PutBack put_back, std::string_view reply) {
   if (!has_removed(put_back, reply)) return nullptr;
   const auto flight = flights_.emplace(flights_.end(), node_.executor);
   flight->put_back = put_back;
-  return [this, flight, reply](bool is_whole) { is_whole ? forget(flight) : begin_to_put_back(flight, reply); };
+  return [this, flight](std::optional<std::string_view> undelivered) {
+    undelivered ? begin_to_put_back(flight, *undelivered) : forget(flight);
+  };
 }
 
 void PopAttempts::begin_to_put_back(Flights::iterator flight, std::string_view reply) {

@@ -5,6 +5,7 @@
 #include <functional>
 #include <list>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -31,10 +32,10 @@ class PopAttempts {
   explicit PopAttempts(const LocalNode& node);
 
   void submit(std::string_view entry, PutBack put_back, std::shared_ptr<ReplyTarget> target, Deliver deliver);
-  // Keeps the elements of a reply that is being sent. Call the result once, with whether all of the reply was sent. The
-  // result is empty if nothing would have to be put back.
-  using Sent = std::move_only_function<void(bool is_whole)>;
-  [[nodiscard]] Sent keep_while_sending(PutBack put_back, const std::string& reply);
+  // Follows a reply that is being sent. Call the result once: with none when all of the reply was sent, or else with the
+  // whole reply, whose elements are then put back. The result is empty if nothing would have to be put back.
+  using Sent = std::move_only_function<void(std::optional<std::string_view> undelivered)>;
+  [[nodiscard]] Sent follow_sending(PutBack put_back, std::string_view reply);
   // Calls `done` once, in a later task: when nothing is in flight or being sent, or after `longest`.
   void drain(Duration longest, std::function<void()> done);
   // How many replies were put back.

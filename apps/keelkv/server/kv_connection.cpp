@@ -54,7 +54,7 @@ void KvConnection::close() {
   await_hash(nullptr);
   linger_timer_.cancel();
   waiter_.reset();
-  if (is_sending_pop() && !server_.stopping()) std::exchange(pop_sent_, nullptr)(false);
+  if (is_sending_pop()) put_back_unsent_pop();
   server_.messages().leave(*this);
   stream_.reset();
   server_.closed(*this);
@@ -142,8 +142,7 @@ void KvConnection::send() {
     if (!bytes) return close_after(bytes.error());
     if (*bytes == 0) return wait_until_writable();
     sent_ += *bytes;
-    unsent_of_pop_ -= std::min(unsent_of_pop_, *bytes);
-    if (is_sending_pop() && unsent_of_pop_ == 0) std::exchange(pop_sent_, nullptr)(true);
+    if (is_sending_pop() && sent_ >= pop_end_) std::exchange(pop_sent_, nullptr)(std::nullopt);
     session_.last_active = server_.executor().now();
   }
   sent_ = 0;
@@ -153,7 +152,7 @@ void KvConnection::send() {
 }
 
 void KvConnection::wait_until_writable() {
-  if (sent_ > output_.size() / 2) output_.erase(0, std::exchange(sent_, 0));
+  if (sent_ > output_.size() / 2 && !is_sending_pop()) output_.erase(0, std::exchange(sent_, 0));
   wait_writable_ = true;
   stream_->when_writable([this] {
     wait_writable_ = false;

@@ -236,6 +236,7 @@ class KvConnection final : public Subscriber,
   [[nodiscard]] bool may_retry(const Error& error, Instant began);
   bool submit_attempt(std::size_t bytes, std::uint64_t steps);
   bool attempt_done(const Result<Applied>& result, Instant began);
+  void put_back_unsent_pop();
   [[nodiscard]] bool reads_while_waiting() const;
   void received_while_waiting();
   std::optional<bool> dispatch_subscribed(const CommandSpec& command);
@@ -281,8 +282,10 @@ class KvConnection final : public Subscriber,
 
   std::string output_;
   std::size_t sent_ = 0;
-  PopAttempts::Sent pop_sent_;     // set while the reply of a blocking pop is in `output_`
-  std::size_t unsent_of_pop_ = 0;  // bytes up to the end of that reply
+  PopAttempts::Sent pop_sent_;  // set while the reply of a blocking pop is being sent
+  // The place of that reply in `output_`, which keeps all of it meanwhile because it is the last copy of the elements.
+  std::size_t pop_begin_ = 0;
+  std::size_t pop_end_ = 0;
   bool wait_writable_ = false;
   std::size_t accounted_ = 0;
 };

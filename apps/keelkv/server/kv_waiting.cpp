@@ -116,14 +116,22 @@ bool KvConnection::attempt_done(const Result<Applied>& result, Instant began) {
     refuse("ERR the reply would exceed max-client-output or max-client-memory; its elements are put back");
   } else {
     if (!result->reply.starts_with('-')) ++counters.acknowledged;
-    pop_sent_ = server_.attempts().keep_while_sending(waiter_->plan().put_back, result->reply);
+    pop_sent_ = server_.attempts().follow_sending(waiter_->plan().put_back, result->reply);
+    pop_begin_ = output_.size();
     output_.append(result->reply);
-    unsent_of_pop_ = output_bytes();
+    pop_end_ = output_.size();
     request_done();
     account();  // other clients get their elements in the same turn
     return true;
   }
   return false;
+}
+
+void KvConnection::put_back_unsent_pop() {
+  PopAttempts::Sent sent = std::exchange(pop_sent_, nullptr);
+  if (!server_.stopping()) return sent(std::string_view(output_).substr(pop_begin_, pop_end_ - pop_begin_));
+  server_.log().warn("client {} at {}: the elements of its blocking pop are lost: this node stopped while sending them",
+                     session_.id, session_.peer);
 }
 
 // Reading is the only way to notice that the client has left. While the waiter is not asleep its next step is near, so
