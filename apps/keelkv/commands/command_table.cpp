@@ -34,6 +34,14 @@ std::string unknown_command(Args args) {
   return fmt::format("ERR unknown command '{}', with args beginning with: {}", shortened(args[0]), rest);
 }
 
+// The first eight bytes in lower case, as one number. Most names are no longer.
+std::uint64_t head_of(std::string_view name) {
+  std::uint64_t head = 0;
+  for (const char c : name.substr(0, sizeof(head)))
+    head = head << 8 | static_cast<unsigned char>(lower_case(c));
+  return head;
+}
+
 std::string upper(std::string_view name) {
   std::string out(name);
   for (char& c : out)
@@ -71,13 +79,12 @@ std::string_view client_name_error(std::string_view name) {
 }
 
 std::size_t CommandTable::slot_for(std::string_view name) const {
-  constexpr unsigned case_bit = 'a' - 'A';
-  std::size_t slot = 0;
-  for (const char c : name)
-    slot = 31 * slot + (static_cast<unsigned char>(c) | case_bit);
-  for (;; ++slot) {
-    const CommandSpec* const command = by_name_[slot %= by_name_.size()];
-    if (command == nullptr || std::ranges::equal(name, command->name, {}, lower_case)) return slot;
+  const std::uint64_t head = head_of(name);
+  for (std::size_t slot = (head + name.size()) * 0x9e3779b97f4a7c15 >> 48;; ++slot) {
+    const auto& [its_head, command] = by_name_[slot %= by_name_.size()];
+    if (command == nullptr) return slot;
+    if (its_head != head || command->name.size() != name.size()) continue;
+    if (name.size() <= sizeof(head) || equal_ignoring_case(name, command->name)) return slot;
   }
 }
 
@@ -110,12 +117,12 @@ void CommandTable::add(std::span<const CommandSpec> commands) {
   for (const CommandSpec& command : commands) {
     KEEL_ASSERT(find(command.name) == nullptr, "a command is in the table once");
     KEEL_ASSERT(2 * ordered_.size() < by_name_.size(), "the table of commands is at most half full");
-    by_name_[slot_for(command.name)] = &command;
+    by_name_[slot_for(command.name)] = {head_of(command.name), &command};
     ordered_.push_back(&command);
   }
 }
 
-const CommandSpec* CommandTable::find(std::string_view name) const { return by_name_[slot_for(name)]; }
+const CommandSpec* CommandTable::find(std::string_view name) const { return by_name_[slot_for(name)].command; }
 
 const CommandSpec* CommandTable::find_in_full(std::string_view name) const {
   const std::size_t bar = name.find('|');

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <array>
+#include <cstdint>
 #include <optional>
 #include <span>
 #include <string>
@@ -32,6 +33,11 @@ class CommandTable {
   [[nodiscard]] std::variant<const CommandSpec*, Unknown> resolve(Args args) const;
 
  private:
+  struct Slot {
+    std::uint64_t head = 0;  // of the command's name
+    const CommandSpec* command = nullptr;
+  };
+
   CommandTable();
   void add(std::span<const CommandSpec> commands);
   // The slot that has the command of this name, or the empty one that would get it.
@@ -39,7 +45,7 @@ class CommandTable {
 
   std::vector<const CommandSpec*> ordered_;
   // A hash table with linear probing. A write is looked up at least five times in a cluster, and a script's calls too.
-  std::array<const CommandSpec*, 1024> by_name_{};
+  std::array<Slot, 1024> by_name_{};
 };
 
 // The keys among a command's arguments, whose number must be valid. Empty if the arguments give an invalid number of

@@ -121,7 +121,9 @@ void KvMachine::decode(std::span<const Command> commands) {
     if (!decoded_[i].result || entry.kind() != DecodedEntry::Kind::command) continue;
     const Args args = entry.command(0);
     const std::size_t likely_key = entry.script_terms() ? 3 : 1;
-    if (args.size() > likely_key) hashes[hashed++] = table_hash(args[likely_key]);
+    if (args.size() <= likely_key) continue;
+    hashes[hashed++] = table_hash(args[likely_key]);
+    if (entry.script_terms()) store_.prefetch_removal(args[likely_key]);
   }
   store_.prefetch(std::span(hashes).first(hashed));
 }

@@ -121,8 +121,7 @@ void set(KvStore& store, Args args, RespWriter& reply) {
   }
   if (refused) return;
   if (options.keeps_expiry && old != nullptr) expiry = old->second.value.expiry;
-  KvStore::Entry& entry = store.set(key, args[2]);
-  if (expiry != never) store.set_expiry(entry, expiry);
+  store.set(key, args[2], expiry);
 }
 
 void setnx(KvStore& store, Args args, RespWriter& reply) {
@@ -136,7 +135,7 @@ void set_with_expiry(KvStore& store, Args args, bool in_seconds, RespWriter& rep
   std::int64_t expiry = never;
   const std::string_view name = in_seconds ? "setex" : "psetex";
   if (!read_expiry(args[2], {.in_seconds = in_seconds, .relative = true}, name, store.now(), expiry, reply)) return;
-  store.set_expiry(store.set(args[1], args[3]), expiry);
+  store.set(args[1], args[3], expiry);
   reply.ok();
 }
 void setex(KvStore& store, Args args, RespWriter& reply) { set_with_expiry(store, args, true, reply); }

@@ -1,7 +1,10 @@
 #pragma once
 
+#include <algorithm>
+#include <bit>
 #include <cstddef>
 #include <cstdint>
+#include <iterator>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -11,11 +14,28 @@ namespace keelkv {
 // Numbers and texts in keelkv's own formats. Numbers are LEB128 in the shortest form, so that each value has only one
 // encoding. A text is its size and its bytes.
 
-inline void append_number(std::string& out, std::uint64_t value) {
-  for (; value >= 0x80; value >>= 7)
-    out.push_back(static_cast<char>(value | 0x80));
-  out.push_back(static_cast<char>(value));
+[[nodiscard]] constexpr std::size_t size_of_number(std::uint64_t value) {
+  return static_cast<std::size_t>(std::bit_width(value | 1) + 6) / 7;
 }
+[[nodiscard]] constexpr std::size_t size_of_text(std::string_view text) {
+  return size_of_number(text.size()) + text.size();
+}
+
+// Each `put_` function writes to `out`, and returns the position after the value.
+
+template <class Out>
+Out put_number(Out out, std::uint64_t value) {
+  for (; value >= 0x80; value >>= 7)
+    *out++ = static_cast<char>(value | 0x80);
+  *out++ = static_cast<char>(value);
+  return out;
+}
+
+inline char* put_text(char* out, std::string_view text) {
+  return std::ranges::copy(text, put_number(out, text.size())).out;
+}
+
+inline void append_number(std::string& out, std::uint64_t value) { put_number(std::back_inserter(out), value); }
 
 inline void append_text(std::string& out, std::string_view text) {
   append_number(out, text.size());
@@ -27,14 +47,15 @@ inline void append_text(std::string& out, std::string_view text) {
 
 // None if the number is incomplete, not in its shortest form, or does not fit into 64 bits.
 [[nodiscard, gnu::always_inline]] inline std::optional<std::uint64_t> take_number(std::string_view& bytes) {
+  constexpr std::size_t longest = 10;
   std::uint64_t value = 0;
-  for (unsigned shift = 0; shift < 64 && !bytes.empty(); shift += 7) {
-    const auto byte = static_cast<unsigned char>(bytes.front());
-    bytes.remove_prefix(1);
-    if (shift == 63 && byte > 1) return std::nullopt;
-    value |= static_cast<std::uint64_t>(byte & 0x7f) << shift;
-    if (byte == 0 && shift > 0) return std::nullopt;
-    if (byte < 0x80) return value;
+  for (std::size_t i = 0; i < bytes.size() && i < longest; ++i) {
+    const auto byte = static_cast<unsigned char>(bytes[i]);
+    value |= static_cast<std::uint64_t>(byte & 0x7f) << (7 * i);
+    if (byte >= 0x80) continue;
+    if (i > 0 && (byte == 0 || (i == longest - 1 && byte > 1))) return std::nullopt;
+    bytes.remove_prefix(i + 1);
+    return value;
   }
   return std::nullopt;
 }

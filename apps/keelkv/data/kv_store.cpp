@@ -86,6 +86,10 @@ void KvStore::prefetch(std::span<const std::uint64_t> table_hashes) const {
   });
 }
 
+void KvStore::prefetch_removal(std::string_view key) const {
+  if (!removed_.empty()) prefetch_bytes(&removed_[hash_bytes(key) % removal_places], 1);
+}
+
 KvStore::Entry* KvStore::find(const HashedKey& key) {
   Entry* const entry = keys_.find(key);
   if (entry == nullptr || !is_expired_key(*entry)) return entry;
@@ -130,13 +134,26 @@ KvStore::Entry& KvStore::replace(const HashedKey& key) {
   return *entry;
 }
 
-KvStore::Entry& KvStore::set(const HashedKey& key, std::string_view text) {
+KvStore::Entry& KvStore::replace_by_text(const HashedKey& key, std::string_view text) {
   Entry& entry = replace(key);
   KvValue& value = entry.second.value.value;
   if (!std::holds_alternative<StringValue>(value)) value = StringValue();
   std::get<StringValue>(value).assign(text);
+  return entry;
+}
+
+KvStore::Entry& KvStore::set(const HashedKey& key, std::string_view text) {
+  Entry& entry = replace_by_text(key, text);
   add_to_totals(key.hash, entry);
   return entry;
+}
+
+void KvStore::set(const HashedKey& key, std::string_view text, std::int64_t expiry) {
+  Entry& entry = replace_by_text(key, text);
+  if (expiry <= now_) return drop(key.hash, entry);
+  entry.second.value.expiry = expiry;
+  if (expiry != never) expiries_.insert(Expiry(expiry, entry.first));
+  add_to_totals(key.hash, entry);
 }
 
 KvStore::Entry& KvStore::put(const HashedKey& key, KvValue value, std::int64_t expiry) {

@@ -77,6 +77,8 @@ class KvStore {
   [[nodiscard]] const Entry* look(const HashedKey& key) const { return keys_.find(key); }
   // Prefetches the keys with these table hashes, which the next commands use.
   void prefetch(std::span<const std::uint64_t> table_hashes) const;
+  // Prefetches what removing this key will touch besides the key itself.
+  void prefetch_removal(std::string_view key) const;
   // The number of keys with an expiry.
   [[nodiscard]] std::size_t expiring() const { return expiries_.size(); }
   // The number of keys that will have expired at `time`.
@@ -92,6 +94,8 @@ class KvStore {
   [[nodiscard]] Entry& make(const HashedKey& key);
   // Replaces any previous value and expiry.
   Entry& set(const HashedKey& key, std::string_view text);
+  // The same as `set` and then `set_expiry`, with half the bookkeeping.
+  void set(const HashedKey& key, std::string_view text, std::int64_t expiry);
   Entry& put(const HashedKey& key, KvValue value, std::int64_t expiry);
   // `never` removes the expiry. A key whose expiry has passed is removed.
   void set_expiry(Entry& entry, std::int64_t expiry);
@@ -152,6 +156,7 @@ class KvStore {
   void record_edit(const Entry& entry, ByteRange written);
   [[nodiscard]] Journal* journal_for(const Entry& entry);
   Entry& replace(const HashedKey& key);
+  Entry& replace_by_text(const HashedKey& key, std::string_view text);
   void forget_expiry(Entry& entry);
   void remove(std::uint64_t key_hash, Entry& entry);
   void drop(std::uint64_t key_hash, Entry& entry);

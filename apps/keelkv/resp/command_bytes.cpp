@@ -48,21 +48,27 @@ void encode_transaction(std::span<const WatchedKey> watched, std::size_t count, 
 void encode_time(std::string& out) { begin(out, LoggedKind::time); }
 
 void append_queued(std::span<const std::string_view> args, std::string& commands) {
-  append_number(commands, args.size());
+  const std::size_t before = commands.size();
+  std::size_t size = size_of_number(args.size());
   for (const std::string_view arg : args)
-    append_text(commands, arg);
+    size += size_of_text(arg);
+  commands.resize(before + size);
+  char* out = put_number(&commands[before], args.size());
+  for (const std::string_view arg : args)
+    out = put_text(out, arg);
 }
 
 void prepend_script_terms(const ScriptTerms& terms, std::string& entry) {
-  std::string front(1, with_terms);
-  append_number(front, terms.max_steps);
-  append_number(front, terms.max_heap_bytes);
-  append_text(front, terms.user);
-  append_text(front, terms.rules);
-  entry.insert(0, front);
+  const std::size_t size = size_of_number(terms.max_steps) + size_of_number(terms.max_heap_bytes) +
+                           size_of_text(terms.user) + size_of_text(terms.rules);
+  entry.insert(0, 1 + size, with_terms);
+  char* out = put_number(&entry[1], terms.max_steps);
+  out = put_number(out, terms.max_heap_bytes);
+  put_text(put_text(out, terms.user), terms.rules);
 }
 
-Result<void> DecodedEntry::decode(ByteView entry) {
+// Flattened, so that `bytes` stays in registers.
+[[gnu::flatten]] Result<void> DecodedEntry::decode(ByteView entry) {
   if (words_.capacity() > kept_words) {
     words_ = std::vector<std::string_view>();
     ends_ = std::vector<std::size_t>();

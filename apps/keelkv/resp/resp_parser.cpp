@@ -124,6 +124,15 @@ bool RespParser::split_line(std::string_view line) {
 // Reads a number and its line end, after the type character at `position_`.
 RespParser::Number RespParser::read_number(std::string_view input, std::int64_t& value, std::size_t& end) const {
   const std::string_view rest = input.substr(position_ + 1);
+  std::size_t length = 0;
+  std::int64_t plain = 0;  // nearly every number is a few digits, and has arrived with its line end
+  for (; length < rest.size() && length < 9 && rest[length] >= '0' && rest[length] <= '9'; ++length)
+    plain = 10 * plain + (rest[length] - '0');
+  if (length > 0 && length + 1 < rest.size() && rest[length] == '\r' && rest[length + 1] == '\n') {
+    value = plain;
+    end = position_ + 1 + length + 2;
+    return Number::complete;
+  }
   const std::size_t line = rest.substr(0, max_number_bytes + 1).find('\r');
   if (line == std::string_view::npos) return rest.size() > max_number_bytes ? Number::invalid : Number::incomplete;
   const std::string_view digits = rest.substr(0, line);

@@ -1,6 +1,7 @@
 #include "keelkv/resp/resp_writer.hpp"
 
 #include <charconv>
+#include <iterator>
 
 #include "keelkv/data/numbers.hpp"
 
@@ -9,12 +10,6 @@ namespace keelkv {
 namespace {
 
 constexpr std::size_t value_overhead = 1 + 20 + 2 + 2;  // at most: type, number, line ends
-
-void append_number(std::string& out, std::int64_t value) {
-  char digits[24];
-  const auto end = std::to_chars(digits, digits + sizeof digits, value).ptr;
-  out.append(digits, end);
-}
 
 }  // namespace
 
@@ -26,9 +21,11 @@ bool RespWriter::fits(std::size_t bytes) {
 
 void RespWriter::header(char type, std::uint64_t number) {
   if (!fits(0)) return;
-  out_.push_back(type);
-  append_number(out_, static_cast<std::int64_t>(number));
-  out_.append("\r\n");
+  char line[value_overhead] = {type};
+  char* end = std::to_chars(line + 1, std::end(line) - 2, static_cast<std::int64_t>(number)).ptr;
+  *end++ = '\r';
+  *end++ = '\n';
+  out_.append(line, static_cast<std::size_t>(end - line));
 }
 
 void RespWriter::status(std::string_view text) {
@@ -60,7 +57,7 @@ void RespWriter::blob(char type, std::string_view prefix, std::string_view bytes
   header(type, prefix.size() + bytes.size());
   // Otherwise the line end after a large value would double the buffer.
   if (bytes.size() > out_.capacity()) out_.reserve(out_.size() + prefix.size() + bytes.size() + 2);
-  out_.append(prefix);
+  if (!prefix.empty()) out_.append(prefix);
   out_.append(bytes);
   out_.append("\r\n");
 }

@@ -135,11 +135,15 @@ void Heap::unlink(std::uint32_t offset) {
   if (books_.lists[list] == 0) books_.filled &= ~(std::uint64_t{1} << list);
 }
 
-Heap::Image Heap::save() const { return {books_, {base_, base_ + used()}}; }
+Heap::Image Heap::save() const {
+  Image image{books_, std::vector<Image::Line>((used() + sizeof(Image::Line) - 1) / sizeof(Image::Line))};
+  std::memcpy(image.lines.data(), base_, used());
+  return image;
+}
 
 void Heap::restore(const Image& image) {
   books_ = image.books;
-  std::memcpy(base_, image.bytes.data(), image.bytes.size());
+  std::memcpy(base_, image.lines.data(), used());
   touched_ = std::max(touched_, used());
 }
 

@@ -23,6 +23,7 @@ namespace keelkv {
 
 struct ScriptImage {
   lua::Heap::Image heap;
+  std::uint64_t prepaid_steps;  // for instructions that are not charged one by one
 };
 
 namespace lua {
@@ -162,7 +163,8 @@ class Interpreter {
     add_libraries_for(code, lua_);
     if (luaL_loadbuffer(lua_, code.data(), code.size(), "@user_script") != 0)
       return std::unexpected(std::string(string_at(lua_, -1).substr(0, 1024)));
-    return CompiledScript{std::make_shared<ScriptImage>(heap_.save()), heap_.used()};
+    const std::uint64_t prepaid_steps = prepay_instructions(lua_);
+    return CompiledScript{std::make_shared<ScriptImage>(heap_.save(), prepaid_steps), heap_.used()};
   }
 
   // Outside of lua_pcall, only memory and steps can run out, and neither is a Lua error.
@@ -170,8 +172,8 @@ class Interpreter {
     const std::scoped_lock lock(mutex_);
     Run run{.budget = call.budget(), .heap = heap_, .max_heap_bytes = call.max_heap_bytes(), .call = &call};
     const RunScope scope(run);
-    charge(image.heap.bytes.size() / (8 * bytes_copied_in_a_step));
     heap_.restore(image.heap);
+    charge(heap_.used() / (8 * bytes_copied_in_a_step) + image.prepaid_steps);
     run.collects_from = heap_.used() + garbage_before_collecting;
     seed_random(call.random_seed());
     set_array(lua_, "KEYS", call.request().keys);

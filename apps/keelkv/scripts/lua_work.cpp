@@ -8,6 +8,7 @@
 #include <cmath>
 #include <cstring>
 #include <limits>
+#include <span>
 #include <string_view>
 #include <utility>
 
@@ -69,10 +70,10 @@ struct Prototype {
   const void* next;
   std::uint8_t type, marks;
   const Value* constants;
-  const void* code;
+  const std::uint32_t* code;
   const Prototype* const* inner;
   const void* debug_information[4];
-  int upvalues;
+  int upvalues, constant_count, code_size;
 };
 
 struct Closure {
@@ -113,10 +114,15 @@ struct State {
 };
 
 enum class Operation : std::uint8_t {
+  move = 0,
+  load_constant = 1,
+  load_boolean = 2,
+  load_nil = 3,
   get_global = 5,
   get_table = 6,
   set_global = 7,
   set_table = 9,
+  make_table = 10,
   get_method = 11,
   add = 12,
   subtract = 13,
@@ -125,10 +131,15 @@ enum class Operation : std::uint8_t {
   remainder = 16,
   power = 17,
   negate = 18,
+  logical_not = 19,
   length = 20,
   concatenate = 21,
+  jump = 22,
+  equal = 23,
   less = 24,
   less_or_equal = 25,
+  test = 26,
+  test_and_set = 27,
   call = 28,
   tail_call = 29,
   leave = 30,
@@ -365,7 +376,28 @@ bool is_valid_key(const Value& key) {
   }
 }
 
+// Whether the instruction leads only forwards, and does little work. A lookup may follow a long chain, but building that
+// chain has cost the square of its length. The functions that a call can reach charge for themselves.
+bool is_simple(std::uint32_t instruction) {
+  constexpr std::uint32_t no_distance = (1u << 17) - 1;
+  using enum Operation;
+  constexpr Operation simple[] = {move,         load_constant, load_boolean, load_nil,    get_global, get_table,
+                                  make_table,   get_method,    set_list,     logical_not, equal,      test,
+                                  test_and_set, call,          tail_call,    leave};
+  const auto operation = static_cast<Operation>(instruction & 63);
+  return operation == jump ? instruction >> 14 >= no_distance : std::ranges::count(simple, operation) > 0;
+}
+
 }  // namespace
+
+std::uint64_t prepay_instructions(lua_State* lua) {
+  constexpr std::size_t most_instructions = 128;
+  const Prototype& script = *state_of(lua).at(-1).as<Closure>().prototype;
+  const std::span code(script.code, static_cast<std::size_t>(script.code_size));
+  if (code.size() > most_instructions || !std::ranges::all_of(code, is_simple)) return 0;
+  lua_sethook(lua, nullptr, 0, 0);
+  return code.size();
+}
 
 void charge_instructions(lua_State* lua) {
   const State& state = state_of(lua);

@@ -11,6 +11,10 @@ inline constexpr std::uint64_t steps_to_format_a_number = 24;
 
 // Makes the state charge for every instruction. Its strings must have their metatable.
 void charge_instructions(lua_State* lua);
+// Charging takes longer than most instructions. A short script without loops, functions or arithmetic, as those for locks
+// are, runs each instruction at most once. If the script on top of the stack is of this kind, the state stops charging,
+// and the result is what each call must pay instead. Otherwise it is 0.
+[[nodiscard]] std::uint64_t prepay_instructions(lua_State* lua);
 
 // For a string that was just made, even if Lua has found that it already had an equal one.
 void charge_new_string(lua_State* lua, int index);

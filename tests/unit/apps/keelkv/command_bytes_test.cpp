@@ -3,6 +3,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "keelkv/data/fields.hpp"
+
 namespace keelkv {
 namespace {
 
@@ -88,6 +90,20 @@ TEST(CommandBytes, EveryTruncationAndAnyTailIsCorrupt) {
       ASSERT_EQ(result.error().code, ErrorCode::corrupt);
     }
     EXPECT_FALSE(entry.decode(bytes_of(bytes + "x")));
+  }
+}
+
+TEST(CommandBytes, NumbersOfEveryWidthHaveTheSizeThatIsReservedForThem) {
+  for (unsigned bits = 0; bits < 64; ++bits) {
+    const std::uint64_t power = std::uint64_t{1} << bits;
+    for (const std::uint64_t number : {power - 1, power, power | (power - 1)}) {
+      std::string bytes;
+      append_number(bytes, number);
+      EXPECT_EQ(bytes.size(), size_of_number(number));
+      std::string_view rest = bytes;
+      EXPECT_EQ(take_number(rest), number);
+      EXPECT_EQ(rest, "");
+    }
   }
 }
 

@@ -24,6 +24,19 @@ TEST(CommandTable, RefusesInRedisWords) {
   EXPECT_EQ(error_for({"sEt", "k", "v"}), "");
 }
 
+TEST(CommandTable, FindsACommandOnlyByItsWholeName) {
+  const CommandTable& table = CommandTable::get();
+  for (const CommandSpec* const command : table.all()) {
+    std::string name(command->name);
+    std::ranges::transform(name, name.begin(), [](char c) { return c >= 'a' && c <= 'z' ? c - ('a' - 'A') : c; });
+    EXPECT_EQ(table.find(name), command);
+    EXPECT_EQ(table.find('\0' + name), nullptr) << name;
+    EXPECT_EQ(table.find(name + '\0'), nullptr) << name;
+    name.back() = '?';
+    EXPECT_EQ(table.find(name), nullptr) << name;
+  }
+}
+
 TEST(CommandTable, AnErrorShowsOnlyTheBeginningOfLongArguments) {
   const std::string large(100'000, 'x');
   EXPECT_LT(error_for({large, large, large}).size(), 400u);

@@ -172,6 +172,34 @@ TEST_F(ScriptLimits, CountTheWorkInsideInstructionsAndFunctions) {
   }
 }
 
+TEST_F(ScriptLimits, StopLoopsThatHaveOnlySimpleInstructions) {
+  for (const char* const script :
+       {"while true do end", "repeat local _ = KEYS[1] until ARGV[1]", "for _ in type, 1 do end",
+        "for _ = 1, 1e9 do end", "local function f() return f() end f()"}) {
+    EXPECT_THAT(eval(script), StartsWith(script_stopped)) << script;
+  }
+}
+
+TEST_F(ScriptLimits, AShortScriptPaysForAllItsInstructionsOnlyIfTheyAreSimple) {
+  const auto price_of = [&](std::string_view skipped) {
+    terms_ = {};
+    const std::string name = load(fmt::format("local a if a then {} end", skipped));
+    const auto is_too_few = [&](std::uint64_t steps) {
+      terms_.max_steps = steps;
+      return run_on(machine_, {"evalsha", name, "0"}).starts_with(script_stopped);
+    };
+    return *std::ranges::partition_point(std::views::iota(0u, 10'000u), is_too_few);
+  };
+  std::string loads;
+  for (int i = 0; i < 100; ++i)
+    loads += "a = 1 ";
+  const unsigned least = price_of("");
+  EXPECT_GE(price_of(loads), least + 100);
+  EXPECT_LT(price_of(loads + loads), least + 20);
+  for (const char* const costly : {"a = a .. a", "a = a + a", "a = a ^ a", "a = a < a", "a = #a", "a[a] = a", "b = a"})
+    EXPECT_LT(price_of(loads + costly), least + 20) << costly;
+}
+
 TEST_F(ScriptLimits, StopWhatGrowsExponentially) {
   const std::string doubled = "local t = {} for i = 1, 15 do t = {t, t, t, t} end ";
   for (const char* const use : {"return t", "cjson.encode(t)", "cmsgpack.pack(t)"})
