@@ -329,7 +329,7 @@ class PlacementRun : private PlacingHosts {
     write(client);
     for (int fault = 0; fault < 6; ++fault)
       strike();
-    if (random_.chance(0.7)) kill(random_.between(std::uint64_t{1}, size()));
+    if (random_.chance(0.7)) kill_for_good(random_.between(std::uint64_t{1}, size()));
     later(15s, [this] { is_ending_ = true; });
     come_to_rest();
     EXPECT_EQ(placement().problem.value_or(Error()).message, "");
@@ -380,7 +380,20 @@ class PlacementRun : private PlacingHosts {
 
   // A second lost disk before the rebuild may cost a group its majority.
   void replace_disk(std::uint64_t id) {
-    if (!std::exchange(has_lost_disk_, true)) join(id);
+    if (!new_disk_) join(new_disk_.emplace(id));
+  }
+
+  // So may a host that never returns.
+  void kill_for_good(std::uint64_t id) {
+    const auto is_rebuilt = [this](std::uint64_t on) {
+      const multi::HostParts& parts = host(on).parts();
+      return parts.reconciler.is_enrolled() &&
+             std::ranges::none_of(parts.catalogue.state().groups, [on](const auto& each) {
+               return each.second.is_changing() && each.second.holders.contains(NodeId(on));
+             });
+    };
+    EXPECT_TRUE(poll_until([&] { return !new_disk_ || new_disk_ == id || is_rebuilt(*new_disk_); }, 20min));
+    kill(id);
   }
 
   void check(const GroupStatus& group) {
@@ -401,7 +414,7 @@ class PlacementRun : private PlacingHosts {
   std::uint64_t last_group_ = groups;
   std::map<std::uint64_t, int> sent_;
   std::map<std::uint64_t, int> acknowledged_;
-  bool has_lost_disk_ = false;
+  std::optional<std::uint64_t> new_disk_;  // the host that has got one
   bool is_ending_ = false;
 };
 
@@ -410,7 +423,7 @@ TEST(RandomPlacement, ComesToRestWithEveryWriteAndFullRedundancy) {
   const std::uint64_t first = number_in_environment("KEEL_SEED_BASE", 1);
   for (std::uint64_t seed = first; seed < first + number_in_environment("KEEL_PLACEMENT_SEEDS", seed_count(4));
        ++seed) {
-    PlacementRun(seed).run();
+    ASSERT_NO_THROW(PlacementRun(seed).run()) << "seed " << seed;
     ASSERT_FALSE(HasFailure()) << "seed " << seed;
   }
 }
