@@ -1,5 +1,7 @@
 // Blocking commands on a whole cluster, with failovers and clients that leave.
 #include <functional>
+#include <memory>
+#include <string>
 #include <vector>
 
 #include <spdlog/sinks/ringbuffer_sink.h>
@@ -29,6 +31,13 @@ class KeelkvBlocking : public VirtualKeelkvTest, public VirtualKeelkv {
     cut(follower_, leader_);
     EXPECT_THAT(writer_(push), StartsWith(":"));
     EXPECT_EQ(status(follower_).commands_waiting, 1u);
+  }
+  // The lines that the node logs while it stops.
+  std::vector<std::string> stop_and_get_log(std::size_t node) {
+    const auto lines = std::make_shared<spdlog::sinks::ringbuffer_sink_st>(8);
+    server(node).log().sinks().push_back(lines);
+    server(node).stop();
+    return lines->last_formatted();
   }
 
   const std::size_t leader_ = leader();
@@ -355,10 +364,29 @@ TEST_F(KeelkvBlocking, AnElementIsPutBackWholeAfterMostOfItWasSent) {
 TEST_F(KeelkvBlocking, ANodeThatStopsWhileItSendsAnElementLogsTheLoss) {
   Client client = blocked(follower_, "BLPOP q 0");
   writer_(R"lua(EVAL "redis.call('rpush', 'q', ('x'):rep(6e5))" 0)lua");
-  const auto lines = std::make_shared<spdlog::sinks::ringbuffer_sink_st>(1);
-  server(follower_).log().sinks().push_back(lines);
-  server(follower_).stop();
-  EXPECT_THAT(lines->last_formatted(), testing::ElementsAre(HasSubstr("the elements of its blocking pop are lost")));
+  EXPECT_THAT(stop_and_get_log(follower_), testing::ElementsAre(HasSubstr("elements of its blocking pop are lost")));
+}
+
+TEST_F(KeelkvBlocking, ANodeThatStopsBeforeItHasPutAnElementBackNamesTheKey) {
+  Client client = blocked(follower_, "BLPOP jobs 0");
+  writer_(R"lua(EVAL "redis.call('rpush', 'jobs', ('x'):rep(6e5))" 0)lua");
+  isolate(follower_);
+  client.close();
+  run_for(1s);
+  EXPECT_THAT(stop_and_get_log(follower_), testing::ElementsAre(AllOf(HasSubstr("jobs"), HasSubstr("may be lost"))));
+}
+
+TEST_F(KeelkvBlocking, ARemovedUserThatDoesNotReadLosesItsConnectionAndItsElement) {
+  writer_("ACL SETUSER worker on nopass ~* +@all");
+  Client client = connect(follower_);
+  client("AUTH worker x\r\nBLPOP q 0");
+  writer_(R"lua(EVAL "redis.call('rpush', 'q', ('x'):rep(6e5))" 0)lua");
+  ASSERT_EQ(writer_("ACL DELUSER worker"), ":1");
+  run_for(29s);
+  EXPECT_EQ(writer_("LLEN q"), ":0");
+  run_for(1s);
+  EXPECT_EQ(writer_("LLEN q"), ":1");
+  EXPECT_TRUE(server(follower_).connections().empty());
 }
 
 TEST_F(KeelkvBlocking, AnElementWhoseKeyHasAnotherTypeNowDoesNotCountAsPutBack) {

@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "core/base/text.hpp"
 #include "keelkv/resp/command_bytes.hpp"
 
 namespace keelkv {
@@ -119,18 +120,31 @@ void PopAttempts::put_back(Flights::iterator flight) {
       return put_back_more(flight);
     }
     if (result) {
-      node_.logger.warn("elements that were taken for a client that has left are lost: their key has another type now");
+      report_loss(*flight, "are lost: their key has another type now");
       return put_back_more(flight);
     }
     const ErrorCode code = result.error().code;
     const bool may_retry = outcome_of(code) != Outcome::unknown && code != ErrorCode::too_large &&
                            code != ErrorCode::stopping && node_.executor.now() < flight->gives_up;
     if (may_retry) return flight->timer.after(pause_after_failed_return, [this, flight] { put_back(flight); });
-    node_.logger.warn("elements that were taken for a client that has left may be lost: {}", result.error().message);
+    report_loss(*flight, "may be lost: " + result.error().message);
     put_back_more(flight);
   };
   node_.log.submit(std::as_bytes(std::span(flight->returning.front())), unlimited_target(RespVersion::resp2),
                    {node_.deadline(), longest_pursuit}, on_result);
+}
+
+void PopAttempts::report_loss(const Flight& flight, std::string_view what) const {
+  DecodedEntry entry;
+  entry.decode(std::as_bytes(std::span(flight.returning.front()))).value();
+  node_.logger.warn("elements that were taken from the key {} for a client that has left {}",
+                    keel::excerpt(entry.command(0)[1]), what);
+}
+
+void PopAttempts::report_losses() const {
+  for (const Flight& flight : flights_) {
+    if (!flight.returning.empty()) report_loss(flight, "may be lost: this node stopped before they were put back");
+  }
 }
 
 void PopAttempts::put_back_more(Flights::iterator flight) {

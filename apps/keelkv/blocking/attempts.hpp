@@ -38,6 +38,8 @@ class PopAttempts {
   [[nodiscard]] Sent follow_sending(PutBack put_back, std::string_view reply);
   // Calls `done` once, in a later task: when nothing is in flight or being sent, or after `longest`.
   void drain(Duration longest, std::function<void()> done);
+  // Call it once when the node stops. Logs the elements that are not back yet.
+  void report_losses() const;
   // How many replies were put back.
   [[nodiscard]] std::uint64_t returns() const { return returns_; }
 
@@ -57,6 +59,7 @@ class PopAttempts {
   void completed(Flights::iterator flight, const Result<Applied>& result);
   void begin_to_put_back(Flights::iterator flight, std::string_view reply);
   void put_back(Flights::iterator flight);
+  void report_loss(const Flight& flight, std::string_view what) const;
   void put_back_more(Flights::iterator flight);
   void forget(Flights::iterator flight);
   void drained_after(Duration pause);

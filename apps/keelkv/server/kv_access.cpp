@@ -63,6 +63,7 @@ void KvConnection::reauthorize() {
   audit_refusal("closing its connection: " + good.error().message);
   session_.authorization.rules.reset();
   expulsion_ = "NOAUTH " + good.error().message;
+  expulsion_timer_.after(last_replies_timeout, [self = boost::intrusive_ptr(this)] { self->close(); });
   server_.touched(*this);
 }
 

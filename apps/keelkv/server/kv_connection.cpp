@@ -31,6 +31,7 @@ KvConnection::KvConnection(KvServer& server, std::unique_ptr<net::Stream> stream
       stream_(std::move(stream)),
       parser_(limits_of(server.settings())),
       linger_timer_(server.executor()),
+      expulsion_timer_(server.executor()),
       target_(std::make_shared<ReplyTarget>(RespVersion::resp2, server.settings().max_client_output,
                                             server.reply_budget(), stream_->remote())) {
   session_.id = id;
@@ -53,6 +54,7 @@ void KvConnection::close() {
   server_.write_line().leave(write_turn);
   await_hash(nullptr);
   linger_timer_.cancel();
+  expulsion_timer_.cancel();
   waiter_.reset();
   if (is_sending_pop()) put_back_unsent_pop();
   server_.messages().leave(*this);
@@ -123,9 +125,8 @@ void KvConnection::settle() {
 // Closing at once would reset the connection of a client that is still sending. It would drop the replies that it has
 // not read, and repeat those writes. So its input is discarded until it closes.
 void KvConnection::linger() {
-  constexpr Duration longest = std::chrono::seconds(30);
   if (!linger_timer_.is_set()) {
-    linger_timer_.after(longest, [self = boost::intrusive_ptr(this)] { self->close(); });
+    linger_timer_.after(last_replies_timeout, [self = boost::intrusive_ptr(this)] { self->close(); });
     stream_->end_writing();
     server_.messages().leave(*this);
   }

@@ -71,7 +71,7 @@ class KvConnection final : public Subscriber,
   // Called when this connection's write has waited in the WriteAdmissionQueue for command-timeout.
   void refuse_late_write();
   // Called when users, certificates or settings have changed. A client that is refused now gets the replies that are
-  // due, and is then disconnected.
+  // due, and is disconnected after them or after `last_replies_timeout`.
   void reauthorize();
 
   // The following functions are for command handlers.
@@ -147,6 +147,8 @@ class KvConnection final : public Subscriber,
   static constexpr std::size_t max_writes_in_flight = 4096;  // per connection; WriteWindow limits all of them together
   static constexpr std::size_t output_pause = 1u << 20;      // with more unsent bytes of replies, no requests are read
   static constexpr std::size_t usual_output = 64u << 10;     // a larger buffer is freed once it has been sent
+
+  static constexpr Duration last_replies_timeout = std::chrono::seconds(30);  // for a client to read its last replies
 
   // The stream, and the bounds on memory.
   void receive();
@@ -259,7 +261,8 @@ class KvConnection final : public Subscriber,
   bool dismissed_ = false;        // close at the end of this turn
   bool closed_ = false;
 
-  std::optional<std::string> expulsion_;   // the error that says why the client must leave
+  std::optional<std::string> expulsion_;  // the error that says why the client must leave
+  ScopedTimer expulsion_timer_;
   std::optional<ReplyQueue::Place> held_;  // the place of the reply that all further requests wait for
   net::Worker::Ticket hash_;
   TimerId hash_timer_;

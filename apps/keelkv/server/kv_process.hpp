@@ -79,6 +79,7 @@ class KvProcess {
  private:
   Result<void> bound_clients();
   void warn_if_maxmemory_too_high();
+  void reserve_stack();
   Result<void> await_names();
   Result<HostPort> await_name(const HostPort& address);  // returns the address with a numeric host
   Result<void> open_trace();

@@ -149,7 +149,7 @@ void KvServer::drain(std::function<void()> done) {
 }
 
 void KvServer::stop() {
-  stopping_ = true;
+  if (!std::exchange(stopping_, true)) attempts_.report_losses();
   executor_.cancel(idle_timer_);
   snapshot_timer_.cancel();
   listener_.reset();

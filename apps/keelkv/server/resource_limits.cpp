@@ -54,6 +54,13 @@ std::uint64_t descriptor_limit() {
   return known ? limit.rlim_cur : std::numeric_limits<std::uint64_t>::max();
 }
 
+bool raise_stack_limit() {
+  rlimit limit{};
+  if (::getrlimit(RLIMIT_STACK, &limit) != 0 || limit.rlim_cur >= stack_for_scripts) return true;
+  limit.rlim_cur = stack_for_scripts;
+  return ::setrlimit(RLIMIT_STACK, &limit) == 0;
+}
+
 std::uint64_t max_client_handshakes() { return std::clamp<std::uint64_t>(descriptor_limit() / 16, 64, 4096); }
 
 std::uint64_t reserved_descriptors(const KvSettings& settings) {

@@ -15,6 +15,11 @@ namespace keelkv {
 void raise_descriptor_limit();
 [[nodiscard]] std::uint64_t descriptor_limit();
 
+// Scripts run on the main thread. The deepest nesting that they are allowed needs up to half of this.
+inline constexpr std::uint64_t stack_for_scripts = 1u << 20;
+// Raises the soft limit of that thread's stack to `stack_for_scripts`. False if the hard limit is lower.
+[[nodiscard]] bool raise_stack_limit();
+
 // The maximum number of connections to the Redis port that may wait for their TLS handshake.
 [[nodiscard]] std::uint64_t max_client_handshakes();
 

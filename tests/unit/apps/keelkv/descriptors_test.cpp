@@ -1,3 +1,6 @@
+#include <sys/resource.h>
+
+#include <algorithm>
 #include <filesystem>
 #include <fstream>
 
@@ -38,6 +41,19 @@ TEST(Descriptors, AreKeptForTheSegmentsThatAreThere) {
   EXPECT_EQ(reserved_descriptors(settings), 512 + 98 + beside_the_log);
   settings.max_log_bytes = 1u << 20;  // less than the existing files
   EXPECT_EQ(reserved_descriptors(settings), 512 + beside_the_log);
+}
+
+TEST(StackLimit, IsRaisedForScriptsAndNeverLowered) {
+  rlimit usual{};
+  ASSERT_EQ(::getrlimit(RLIMIT_STACK, &usual), 0);
+  for (const std::uint64_t before : {stack_for_scripts / 2, 2 * stack_for_scripts}) {
+    rlimit limit{before, usual.rlim_max};
+    ASSERT_EQ(::setrlimit(RLIMIT_STACK, &limit), 0);
+    EXPECT_TRUE(raise_stack_limit());
+    ::getrlimit(RLIMIT_STACK, &limit);
+    ::setrlimit(RLIMIT_STACK, &usual);
+    EXPECT_EQ(limit.rlim_cur, std::max(before, stack_for_scripts));
+  }
 }
 
 }  // namespace

@@ -1,5 +1,7 @@
 #pragma once
 
+#include <algorithm>
+#include <ranges>
 #include <string>
 #include <string_view>
 
@@ -31,6 +33,18 @@ class ScriptTest : public testing::Test {
   }
   // Returns the script's name.
   std::string load(std::string_view script) { return run_on(machine_, {"script", "load", script}).substr(1, 40); }
+  // The lowest limit with which a call of the cached script is not stopped.
+  unsigned steps_for(std::string_view script) {
+    const ScriptTerms usual = terms_;
+    const std::string name = load(script);
+    const auto is_too_few = [&](std::uint64_t steps) {
+      terms_.max_steps = steps;
+      return run_on(machine_, {"evalsha", name, "0"}).starts_with(script_stopped);
+    };
+    const unsigned steps = *std::ranges::partition_point(std::views::iota(0u, 100'000u), is_too_few);
+    terms_ = usual;
+    return steps;
+  }
   bool is_cached(const std::string& name) { return machine_.run("script exists " + name) == "[1]"; }
 
   static void restore_from(Machine& original, Machine& copy) {

@@ -1,6 +1,5 @@
 // Hostile scripts: none leaves the sandbox, outlasts its limits, or leaves anything behind.
 #include <algorithm>
-#include <ranges>
 
 #include <fmt/format.h>
 
@@ -77,16 +76,13 @@ TEST_F(ScriptSandbox, IsTheSameInEveryProcessAndRelease) {
             R"(["415739628" "table: 0x00006788" "nannan" "14453.22815520849 -0.85220084976718879"])");
   EXPECT_EQ(machine_->store().memory(), 24842u);
 
-  const std::string name = load(R"(
+  EXPECT_EQ(steps_for(R"(
     for i = 1, 20 do
       redis.call('hset', 'h', i, cjson.encode({i, ('x'):rep(100 * i):match('x+'), cmsgpack.unpack(cmsgpack.pack(i))}))
     end
-    return redis.call('hgetall', 'h'))");
-  const auto is_too_few = [&](std::uint64_t steps) {
-    terms_.max_steps = steps;
-    return run_on(machine_, {"evalsha", name, "0"}).starts_with(script_stopped);
-  };
-  EXPECT_EQ(*std::ranges::partition_point(std::views::iota(0u, 100'000u), is_too_few), 18881u);
+    return redis.call('hgetall', 'h'))"),
+            18881u);
+  EXPECT_EQ(steps_for("if redis.call('get', 'lock') == 'mine' then return redis.call('del', 'lock') end"), 186u);
 }
 
 // The C library rounds a few of these the other way, and which ones depends on the processor.
@@ -182,13 +178,7 @@ TEST_F(ScriptLimits, StopLoopsThatHaveOnlySimpleInstructions) {
 
 TEST_F(ScriptLimits, AShortScriptPaysForAllItsInstructionsOnlyIfTheyAreSimple) {
   const auto price_of = [&](std::string_view skipped) {
-    terms_ = {};
-    const std::string name = load(fmt::format("local a if a then {} end", skipped));
-    const auto is_too_few = [&](std::uint64_t steps) {
-      terms_.max_steps = steps;
-      return run_on(machine_, {"evalsha", name, "0"}).starts_with(script_stopped);
-    };
-    return *std::ranges::partition_point(std::views::iota(0u, 10'000u), is_too_few);
+    return steps_for(fmt::format("local a if a then {} end", skipped));
   };
   std::string loads;
   for (int i = 0; i < 100; ++i)
