@@ -5,7 +5,6 @@
 #include <gtest/gtest.h>
 
 #include "keel/replica/admin_client.hpp"
-#include "keel/replica/report.hpp"
 #include "keelkv_cluster.hpp"
 
 namespace keel::test {
@@ -199,16 +198,19 @@ TEST_F(AdminCluster, IsBackedUpThroughItsAdminPortsAndRestoredWithHigherIndexes)
 
 TEST_F(AdminCluster, ComparesItsMembersAndFindsOneThatHadAppliedASkippedCommand) {
   ASSERT_EQ(cluster_.client(leader_)->call({"SET", "k", "v"}).value().text, "OK");
-  const NodeReport written = parse_report(ask(leader_, "/status").value().body).value();
   const Ended equal = keelctl({"verify"});
   EXPECT_EQ(equal.status, std::optional(0)) << equal.out << equal.err;
   EXPECT_THAT(ask(leader_, "/metrics").value().body, HasSubstr("keel_states_differ 0"));
 
-  const std::string index = std::to_string(written.applied);
+  // Only the log has the command's index, because the leader may append entries of its own at any time.
   const std::array others{(leader_ + 1) % 3, (leader_ + 2) % 3};
-  ASSERT_EQ(::setenv("KEEL_SKIP_ENTRY", index.c_str(), 1), 0);
+  ASSERT_EQ(cluster_.stop(others[0]), std::optional(0));
+  const Ended log = run({KEEL_APP_KEELCTL, "log", "dump", cluster_.data(others[0])});
+  std::smatch command;
+  ASSERT_TRUE(std::regex_search(log.out, command, std::regex(R"(\n *([0-9]+) .* SET k v\n)"))) << log.out << log.err;
+  ASSERT_EQ(::setenv("KEEL_SKIP_ENTRY", command.str(1).c_str(), 1), 0);
   for (const std::size_t node : others) {
-    cluster_.kill(node);
+    if (cluster_.runs(node)) cluster_.kill(node);
     EXPECT_TRUE(cluster_.start(node, [] {}, {"--admin", address(node)}));
   }
   ::unsetenv("KEEL_SKIP_ENTRY");

@@ -141,6 +141,7 @@ void MachineFeed::recalled(const Entry& entry) {
 void MachineFeed::applied(const Entry& entry, const Envelope* envelope, Reply* reply) {
   learn(entry, envelope);
   if (entry.kind == EntryKind::session && !entry.payload.empty()) warn_of_missing_sessions();
+  if (entry.index == options.skip_entry && !reaches_machine(entry.kind)) warn_of_wrong_skip();
   if (entry.kind != EntryKind::hold) return submitter.applied({entry.term, entry.index}, envelope, reply);
   const Envelope origin = wire::envelope_of(entry.payload);
   Reply none;
@@ -155,6 +156,14 @@ void MachineFeed::warn_of_missing_sessions() {
   node.record(OptionsWarning{
       "the leader has opened a session, and this node's state machine has taken that entry for a "
       "command: put a SessionMachine around it on every replica, and rebuild this one (docs/guide/clients.md)"});
+}
+
+// The kind of an entry is known only once it is committed, so a wrong index cannot be refused at the start.
+void MachineFeed::warn_of_wrong_skip() {
+  node.record(
+      OptionsWarning{fmt::format("entry {} is not skipped, because it is not a command: find the command's index with "
+                                 "KEEL_SKIP_ENTRY=find or `keelctl log dump`",
+                                 options.skip_entry.value())});
 }
 
 void MachineFeed::skipped(const Entry& entry) {

@@ -60,6 +60,7 @@ class MachineFeed final : private MachineFeedNeeds, private ApplySink {
   void record_stack();
   bool stops_for_sessions(const Entry& entry);
   void warn_of_missing_sessions();
+  void warn_of_wrong_skip();
 
   // ApplySink.
   bool is_ready(const Entry& entry) override;

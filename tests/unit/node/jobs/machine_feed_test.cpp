@@ -51,6 +51,19 @@ TEST_F(MachineFeedTest, ASkippedCommandDoesNotWaitForItsData) {
   EXPECT_EQ(jobs().applier.position().value(), 3u);
 }
 
+TEST_F(MachineFeedTest, WarnsIfTheEntryToSkipIsNoCommand) {
+  options.skip_entry = Index(3);
+  start();
+  append();
+  append(EntryKind::check);
+  append();
+  apply(2);
+  EXPECT_EQ(told<OptionsWarning>(), 0);
+  apply(4);
+  EXPECT_EQ(jobs().applier.position().value(), 4u);
+  EXPECT_EQ(told<OptionsWarning>(), 1);
+}
+
 TEST_F(MachineFeedTest, WarnsOnceIfTheMachineLacksTheSessionsOfTheLeader) {
   machine.has_sessions = false;
   start();
