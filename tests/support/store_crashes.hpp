@@ -22,7 +22,8 @@
 namespace keel::test {
 
 // What is on the disk after the crash, of the writes that were not synced.
-enum class Unsynced : std::uint8_t { kept, lost, every_other_kept };
+// With `end_zeroed` the file has its new size, but only the first half of the new bytes.
+enum class Unsynced : std::uint8_t { kept, lost, every_other_kept, end_zeroed };
 
 inline constexpr std::uint64_t crash_commands = 8;
 

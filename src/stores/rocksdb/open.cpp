@@ -280,8 +280,18 @@ FamilyNames names_to_open(const FamilyNames& listed, const FamilyNames& found) {
   return names;
 }
 
-Result<std::shared_ptr<OpenRocksdb>> connect(const std::filesystem::path& directory, const rocksdb::Options& options,
+// A power cut can tear the last record of a manifest, and RocksDB then refuses the database. Dropping such a record
+// would also hide damage to one that was synced. So each change writes a new manifest, which replaces the old one after
+// its sync. This is a template because older versions of RocksDB lack the second option.
+template <class Options>
+void never_append_to_manifest(Options& options) {
+  options.max_manifest_file_size = 1;
+  if constexpr (requires { options.max_manifest_space_amp_pct; }) options.max_manifest_space_amp_pct = 0;
+}
+
+Result<std::shared_ptr<OpenRocksdb>> connect(const std::filesystem::path& directory, rocksdb::Options options,
                                              const FamilyNames& names) {
+  never_append_to_manifest(options);
   std::vector<rocksdb::ColumnFamilyDescriptor> families;
   for (const std::string& name : names)
     families.emplace_back(name, options);

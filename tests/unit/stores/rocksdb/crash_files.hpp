@@ -10,6 +10,7 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <numeric>
 #include <string>
 #include <thread>
 #include <utility>
@@ -62,6 +63,9 @@ class CrashFiles final : public rocksdb::FileSystemWrapper {
       const auto written = std::filesystem::file_size(path);
       if (unsynced == Unsynced::lost) {
         std::filesystem::resize_file(path, std::min(written, size));
+      } else if (unsynced == Unsynced::end_zeroed) {
+        std::filesystem::resize_file(path, std::min(written, std::midpoint(size, written)));
+        std::filesystem::resize_file(path, written);
       } else {
         std::fstream file(path, std::ios::in | std::ios::out | std::ios::binary);
         for (std::uint64_t at = size; at < written; at += std::uint64_t{2} * sector)

@@ -21,7 +21,8 @@ TEST_P(RocksdbCrash, AtAnyWriteLeavesLogAndStateTogether) { Crashes::at_any_writ
 TEST_P(RocksdbCrash, WhileASnapshotIsRestored) { Crashes::while_a_snapshot_is_restored(GetParam()); }
 
 INSTANTIATE_TEST_SUITE_P(Any, RocksdbCrash,
-                         testing::Values(Unsynced::kept, Unsynced::lost, Unsynced::every_other_kept));
+                         testing::Values(Unsynced::kept, Unsynced::lost, Unsynced::every_other_kept,
+                                         Unsynced::end_zeroed));
 
 }  // namespace
 }  // namespace keel
