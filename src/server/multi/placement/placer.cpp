@@ -319,8 +319,8 @@ void Placer::report_problem() {
   const std::optional<Error> found = is_informed() ? problem() : std::nullopt;
   if (!found) last_without_problem_ = needs_.executor.now();
   if (found && needs_.executor.now() < last_without_problem_ + needs_.options.election_timeout) return;
-  const std::optional<ErrorCode> code = found ? std::optional(found->code) : std::nullopt;
-  if (std::exchange(reported_problem_, code) != code && found && code != ErrorCode::conflict)
+  const auto kind = found.transform([this](const Error& error) { return std::pair(error.code, plan_.only_waits); });
+  if (std::exchange(reported_problem_, kind) != kind && found && found->code != ErrorCode::conflict)
     needs_.log(LogLevel::warn, "placement has a problem: " + found->message);
 }
 

@@ -88,7 +88,7 @@ class Placer {
   Plan plan_;
   Index planned_at_;  // the catalogue's index
   Instant next_plan_ = Instant::min();
-  std::optional<ErrorCode> reported_problem_;
+  std::optional<std::pair<ErrorCode, bool>> reported_problem_;  // with Plan::only_waits
   Instant last_without_problem_ = needs_.executor.now();
   std::list<Creation> creations_;  // that wait for hosts
   std::list<Removal> removals_;

@@ -261,6 +261,7 @@ Plan Planning::run() {
       even_out(each->second);
   }
   plan_.problem = problem();
+  plan_.only_waits = without_majority_.count == 0 && without_target_.count == 0 && awaiting_probation_.count > 0;
   return std::move(plan_);
 }
 

@@ -34,6 +34,7 @@ struct Plan {
   std::vector<PlannedMove> moves;  // the most urgent first, and at most one per group
   std::uint64_t moving = 0;        // moves in progress that can advance, and are not overdue
   std::optional<Error> problem;    // why some group cannot be placed as it should
+  bool only_waits = false;         // that problem ends by itself with a host's probation
 };
 
 // The options that a majority of these hosts was started with, without a zone. Empty if placement is off.

@@ -290,6 +290,21 @@ TEST_F(Placement, NamesTheHostThatItWaitsForAfterRepeatedFailures) {
   EXPECT_FALSE(placement().problem);
 }
 
+TEST_F(Placement, WarnsAgainWhenTheHostThatItWaitsForIsGone) {
+  found_in("abcdef");
+  ASSERT_EQ(place({.id = 1, .voters = {1, 2, 3, 5, 6}}), std::nullopt);
+  for (int restart = 0; restart < 4; ++restart) {
+    start(4);
+    run_for(2s);
+  }
+  kill(3);
+  run_for(40s);
+  ASSERT_THAT(std::exchange(log, {}), testing::HasSubstr("waits for host 4"));
+  kill(4);
+  run_for(8s);
+  EXPECT_THAT(log, testing::HasSubstr("add a healthy host"));
+}
+
 TEST_F(Placement, HostsThatVanishTogetherRaiseAnAlarmAndKeepTheirReplicas) {
   found_in("abcde");
   place_many(5);
