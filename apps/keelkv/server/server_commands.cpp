@@ -136,6 +136,8 @@ std::expected<std::vector<Change>, std::string> changes_in(Args pairs, const KvS
       return std::unexpected(fmt::format("ERR Unknown option or number of arguments for CONFIG SET - '{}'{}", name,
                                          nearest_setting(name)));
     }
+    if (equal_ignoring_case(name, "notify-keyspace-events"))
+      return std::unexpected(cannot_set(name, "keelkv has no keyspace notifications"));
     if (setting == nullptr || setting->kind != SettingKind::changeable) {
       return std::unexpected(cannot_set(name, "can't set immutable config"));
     }

@@ -173,6 +173,9 @@ TEST_F(SessionCommands, Config) {
   expect("CONFIG SET maxmemroy 1g",
          "-ERR Unknown option or number of arguments for CONFIG SET - 'maxmemroy'; did you mean 'maxmemory'?\r\n");
   expect("CONFIG GET Command_Timeout", "*2\r\n$15\r\ncommand-timeout\r\n$6\r\n5000ms\r\n");
+  expect("CONFIG SET notify-keyspace-events Ex",
+         "-ERR CONFIG SET failed (possibly related to argument 'notify-keyspace-events') - keelkv has no keyspace "
+         "notifications\r\n");
   expect("CONFIG SET data x",
          "-ERR CONFIG SET failed (possibly related to argument 'data') - can't set immutable config\r\n");
   expect("CONFIG SET max-clients 5 command-timeout never",
