@@ -7,6 +7,7 @@
 #include <clocale>
 #include <cstring>
 #include <mutex>
+#include <optional>
 #include <utility>
 
 #include <fmt/format.h>
@@ -16,6 +17,7 @@
 #include "keelkv/scripts/lua_pow.hpp"
 #include "keelkv/scripts/lua_replies.hpp"
 #include "keelkv/scripts/lua_run.hpp"
+#include "keelkv/scripts/lua_simple_script.hpp"
 #include "keelkv/scripts/lua_work.hpp"
 #include "keelkv/scripts/script_call.hpp"
 
@@ -23,7 +25,7 @@ namespace keelkv {
 
 struct ScriptImage {
   lua::Heap::Image heap;
-  std::uint64_t prepaid_steps;  // for instructions that are not charged one by one
+  std::optional<lua::Bytecode> short_script;  // set if the script begins without Lua
 };
 
 namespace lua {
@@ -163,17 +165,19 @@ class Interpreter {
     add_libraries_for(code, lua_);
     if (luaL_loadbuffer(lua_, code.data(), code.size(), "@user_script") != 0)
       return std::unexpected(std::string(string_at(lua_, -1).substr(0, 1024)));
-    const std::uint64_t prepaid_steps = prepay_instructions(lua_);
-    return CompiledScript{std::make_shared<ScriptImage>(heap_.save(), prepaid_steps), heap_.used()};
+    auto image = std::make_shared<ScriptImage>(heap_.save(), copy_bytecode(lua_));
+    if (!is_short(*image->short_script)) image->short_script.reset();
+    return CompiledScript{std::move(image), heap_.used()};
   }
 
   // Outside of lua_pcall, only memory and steps can run out, and neither is a Lua error.
-  void execute(const ScriptImage& image, ScriptCall& call, RespWriter& reply) {
+  void execute(const ScriptImage& image, ScriptCall& call, const EarlierReplies& earlier, RespWriter& reply) {
     const std::scoped_lock lock(mutex_);
     Run run{.budget = call.budget(), .heap = heap_, .max_heap_bytes = call.max_heap_bytes(), .call = &call};
+    run.earlier_replies = {earlier.data(), earlier.size()};
     const RunScope scope(run);
     heap_.restore(image.heap);
-    charge(heap_.used() / (8 * bytes_copied_in_a_step) + image.prepaid_steps);
+    charge(heap_.used() / (8 * bytes_copied_in_a_step));
     run.collects_from = heap_.used() + garbage_before_collecting;
     seed_random(call.random_seed());
     set_array(lua_, "KEYS", call.request().keys);
@@ -232,7 +236,9 @@ std::expected<CompiledScript, std::string> compile_script(std::string_view code)
 }
 
 void run_script(const ScriptImage& image, ScriptCall& call, RespWriter& reply) {
-  lua::Interpreter::get().execute(image, call, reply);
+  lua::EarlierReplies earlier;
+  if (image.short_script && lua::run_simple_script(*image.short_script, call, earlier, reply)) return;
+  lua::Interpreter::get().execute(image, call, earlier, reply);
 }
 
 }  // namespace keelkv

@@ -44,13 +44,20 @@ std::string_view read_command(lua_State* lua) {
 
 Args arguments_read() { return {current_run->arguments.data(), current_run->arguments.size()}; }
 
+// Executes the command that was read, unless that was done before Lua took over.
+std::string_view reply_of_command() {
+  std::span<const std::string>& earlier = current_run->earlier_replies;
+  if (earlier.empty()) return current_run->call->execute(arguments_read(), current_run->version);
+  return std::exchange(earlier, earlier.subspan(1)).front();
+}
+
 template <bool raises>
 int redis_call(lua_State* lua) {
   bool has_failed = true;
   if (const std::string_view error = read_command(lua); !error.empty()) {
     push_wrapped(lua, "err", error);
   } else {
-    const std::string_view reply = current_run->call->execute(arguments_read(), current_run->version);
+    const std::string_view reply = reply_of_command();
     lua_settop(lua, 0);
     push_reply(lua, reply);
     has_failed = reply.starts_with('-');

@@ -48,7 +48,8 @@ struct Run {
   StepBudget& budget;
   Heap& heap;
   std::size_t max_heap_bytes = Heap::capacity;
-  ScriptCall* call = nullptr;  // null while a script is compiled
+  ScriptCall* call = nullptr;                         // null while a script is compiled
+  std::span<const std::string> earlier_replies = {};  // of the next commands: see lua_simple_script.hpp
 
   std::size_t collects_from = Heap::capacity;  // the garbage collector starts when the heap is larger
   AfterInstruction after = {};

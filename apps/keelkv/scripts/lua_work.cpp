@@ -7,6 +7,7 @@
 #include <bit>
 #include <cmath>
 #include <cstring>
+#include <iterator>
 #include <limits>
 #include <span>
 #include <string_view>
@@ -74,6 +75,9 @@ struct Prototype {
   const Prototype* const* inner;
   const void* debug_information[4];
   int upvalues, constant_count, code_size;
+  int other_sizes_and_lines[5];
+  const void* gray;
+  std::uint8_t named_upvalues, parameters, takes_varargs, registers;
 };
 
 struct Closure {
@@ -107,46 +111,10 @@ struct State {
 
   [[nodiscard]] const Value& at(int index) const { return index > 0 ? base[index - 1] : top[index]; }
   [[nodiscard]] const Closure& closure() const { return frame->function->as<Closure>(); }
-  // An operand is a register, or from 256 on a constant.
   [[nodiscard]] const Value& operand(unsigned number) const {
-    return number < 256 ? base[number] : closure().prototype->constants[number - 256];
+    constexpr unsigned first = Instruction::first_constant;
+    return number < first ? base[number] : closure().prototype->constants[number - first];
   }
-};
-
-enum class Operation : std::uint8_t {
-  move = 0,
-  load_constant = 1,
-  load_boolean = 2,
-  load_nil = 3,
-  get_global = 5,
-  get_table = 6,
-  set_global = 7,
-  set_table = 9,
-  make_table = 10,
-  get_method = 11,
-  add = 12,
-  subtract = 13,
-  multiply = 14,
-  divide = 15,
-  remainder = 16,
-  power = 17,
-  negate = 18,
-  logical_not = 19,
-  length = 20,
-  concatenate = 21,
-  jump = 22,
-  equal = 23,
-  less = 24,
-  less_or_equal = 25,
-  test = 26,
-  test_and_set = 27,
-  call = 28,
-  tail_call = 29,
-  leave = 30,
-  begin_for = 32,
-  set_list = 34,
-  make_closure = 36,
-  get_varargs = 37,
 };
 
 const State& state_of(lua_State* lua) { return *reinterpret_cast<const State*>(lua); }
@@ -341,14 +309,14 @@ bool is_valid_key(const Value& key) {
   const State& state = state_of(lua);
   finish_instruction(state, current_run->after);
   charge(1);
-  const std::uint32_t instruction = state.next_instruction[-1];
-  const unsigned a = instruction >> 6 & 255;
-  const unsigned b = instruction >> 23;
-  const unsigned c = instruction >> 14 & 511;
+  const Instruction instruction(state.next_instruction[-1]);
+  const unsigned a = instruction.a();
+  const unsigned b = instruction.b();
+  const unsigned c = instruction.c();
   const auto globals = [&] { return Value{std::bit_cast<std::uint64_t>(state.closure().globals), LUA_TTABLE}; };
-  const auto name = [&] { return state.closure().prototype->constants[instruction >> 14]; };
+  const auto name = [&] { return state.closure().prototype->constants[instruction.wide()]; };
   using enum Operation;
-  switch (static_cast<Operation>(instruction & 63)) {
+  switch (instruction.operation()) {
     case get_global: charge_access(globals(), name(), metas.index); return;
     case get_table:
     case get_method: charge_access(state.base[b], state.operand(c), metas.index); return;
@@ -370,33 +338,29 @@ bool is_valid_key(const Value& key) {
     case tail_call:
     case leave:
     case set_list: return charge(1 + (b == 0 ? state.top - state.base : b) / slots_in_a_step);
-    case make_closure: return charge_closure(state, instruction >> 14);
+    case make_closure: return charge_closure(state, instruction.wide());
     case get_varargs: return charge((state.base - state.frame->function) / slots_in_a_step);
     default: return;
   }
 }
 
-// Whether the instruction leads only forwards, and does little work. A lookup may follow a long chain, but building that
-// chain has cost the square of its length. The functions that a call can reach charge for themselves.
-bool is_simple(std::uint32_t instruction) {
-  constexpr std::uint32_t no_distance = (1u << 17) - 1;
-  using enum Operation;
-  constexpr Operation simple[] = {move,         load_constant, load_boolean, load_nil,    get_global, get_table,
-                                  make_table,   get_method,    set_list,     logical_not, equal,      test,
-                                  test_and_set, call,          tail_call,    leave};
-  const auto operation = static_cast<Operation>(instruction & 63);
-  return operation == jump ? instruction >> 14 >= no_distance : std::ranges::count(simple, operation) > 0;
+Bytecode::Constant copy_constant(const Value& constant) {
+  if (constant.type == LUA_TSTRING) return std::string(constant.as<String>().text());
+  if (constant.type == LUA_TNUMBER) return constant.number();
+  if (constant.type == LUA_TBOOLEAN) return static_cast<std::uint32_t>(constant.bits) != 0;
+  return {};
 }
 
 }  // namespace
 
-std::uint64_t prepay_instructions(lua_State* lua) {
-  constexpr std::size_t most_instructions = 128;
+Bytecode copy_bytecode(lua_State* lua) {
   const Prototype& script = *state_of(lua).at(-1).as<Closure>().prototype;
-  const std::span code(script.code, static_cast<std::size_t>(script.code_size));
-  if (code.size() > most_instructions || !std::ranges::all_of(code, is_simple)) return 0;
-  lua_sethook(lua, nullptr, 0, 0);
-  return code.size();
+  Bytecode copy{.instructions = std::vector<Instruction>(script.code, script.code + script.code_size),
+                .constants = {},
+                .registers = script.registers};
+  std::ranges::transform(std::span(script.constants, static_cast<std::size_t>(script.constant_count)),
+                         std::back_inserter(copy.constants), copy_constant);
+  return copy;
 }
 
 void charge_instructions(lua_State* lua) {

@@ -3,6 +3,8 @@
 #include <cstdint>
 #include <lua.hpp>
 
+#include "keelkv/scripts/lua_bytecode.hpp"
+
 namespace keelkv::lua {
 
 // Charges the current run for the work that Lua itself does. Indices are positions on the stack.
@@ -11,10 +13,8 @@ inline constexpr std::uint64_t steps_to_format_a_number = 24;
 
 // Makes the state charge for every instruction. Its strings must have their metatable.
 void charge_instructions(lua_State* lua);
-// Charging takes longer than most instructions. A short script without loops, functions or arithmetic, as those for locks
-// are, runs each instruction at most once. If the script on top of the stack is of this kind, the state stops charging,
-// and the result is what each call must pay instead. Otherwise it is 0.
-[[nodiscard]] std::uint64_t prepay_instructions(lua_State* lua);
+// Of the script on top of the stack.
+[[nodiscard]] Bytecode copy_bytecode(lua_State* lua);
 
 // For a string that was just made, even if Lua has found that it already had an equal one.
 void charge_new_string(lua_State* lua, int index);

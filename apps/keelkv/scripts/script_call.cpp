@@ -76,9 +76,8 @@ ScriptCall::ScriptCall(ScriptContext& context, StepBudget& budget, const Request
       budget_(budget),
       request_(request),
       rules_(context.terms.rules.empty() ? nullptr : parsed_rules(context.terms.rules)),
-      memory_before_(context.store.memory()) {}
-
-std::uint64_t ScriptCall::random_seed() const { return context_.store.random(); }
+      memory_before_(context.store.memory()),
+      random_seed_(context.store.random()) {}
 
 // The reply is made even where no client waits, and in the script's own protocol version, because the script reads it.
 std::string_view ScriptCall::execute(Args args, RespVersion version) {

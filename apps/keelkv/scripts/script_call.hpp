@@ -33,7 +33,7 @@ class ScriptCall {
   [[nodiscard]] const Request& request() const { return request_; }
   [[nodiscard]] StepBudget& budget() const { return budget_; }
   [[nodiscard]] std::uint64_t max_heap_bytes() const { return context_.terms.max_heap_bytes; }
-  [[nodiscard]] std::uint64_t random_seed() const;
+  [[nodiscard]] std::uint64_t random_seed() const { return random_seed_; }
 
   // Executes a command, or refuses it. The reply is valid until the next call. Throws ScriptLimitReached.
   [[nodiscard]] std::string_view execute(Args args, RespVersion version);
@@ -56,6 +56,7 @@ class ScriptCall {
   Request request_;
   std::shared_ptr<const AclRules> rules_;  // null: the user may do everything
   std::uint64_t memory_before_;            // of the state
+  std::uint64_t random_seed_;              // drawn before any command draws a number
   std::string reply_;
   bool has_written_ = false;
   unsigned lines_logged_ = 0;

@@ -82,7 +82,7 @@ TEST_F(ScriptSandbox, IsTheSameInEveryProcessAndRelease) {
     end
     return redis.call('hgetall', 'h'))"),
             18881u);
-  EXPECT_EQ(steps_for("if redis.call('get', 'lock') == 'mine' then return redis.call('del', 'lock') end"), 186u);
+  EXPECT_EQ(steps_for("if redis.call('get', 'lock') == 'mine' then return redis.call('del', 'lock') end"), 121u);
 }
 
 // The C library rounds a few of these the other way, and which ones depends on the processor.
@@ -174,20 +174,6 @@ TEST_F(ScriptLimits, StopLoopsThatHaveOnlySimpleInstructions) {
         "for _ = 1, 1e9 do end", "local function f() return f() end f()"}) {
     EXPECT_THAT(eval(script), StartsWith(script_stopped)) << script;
   }
-}
-
-TEST_F(ScriptLimits, AShortScriptPaysForAllItsInstructionsOnlyIfTheyAreSimple) {
-  const auto price_of = [&](std::string_view skipped) {
-    return steps_for(fmt::format("local a if a then {} end", skipped));
-  };
-  std::string loads;
-  for (int i = 0; i < 100; ++i)
-    loads += "a = 1 ";
-  const unsigned least = price_of("");
-  EXPECT_GE(price_of(loads), least + 100);
-  EXPECT_LT(price_of(loads + loads), least + 20);
-  for (const char* const costly : {"a = a .. a", "a = a + a", "a = a ^ a", "a = a < a", "a = #a", "a[a] = a", "b = a"})
-    EXPECT_LT(price_of(loads + costly), least + 20) << costly;
 }
 
 TEST_F(ScriptLimits, StopWhatGrowsExponentially) {
