@@ -8,6 +8,8 @@
 #include <string>
 #include <utility>
 
+#include "stores/rocksdb/env_with_files.hpp"
+
 namespace keel {
 namespace {
 
@@ -49,15 +51,6 @@ class GuardedFiles final : public rocksdb::FileSystemWrapper {
 
   const std::uint64_t reserve_bytes_;
   const std::shared_ptr<const std::atomic<std::uint64_t>> unflushed_bytes_;
-};
-
-// Unlike the result of rocksdb::NewCompositeEnv, it keeps the threads and the clock of the application's Env.
-class EnvWithFiles final : public rocksdb::EnvWrapper {
- public:
-  EnvWithFiles(rocksdb::Env* env, std::shared_ptr<rocksdb::FileSystem> files) : EnvWrapper(env) {
-    file_system_ = std::move(files);
-    system_clock_ = env->GetSystemClock();
-  }
 };
 
 }  // namespace

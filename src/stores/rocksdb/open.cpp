@@ -21,6 +21,7 @@
 #include "stores/rocksdb/iterator.hpp"
 #include "stores/rocksdb/keys.hpp"
 #include "stores/rocksdb/log_file.hpp"
+#include "stores/rocksdb/manifest_guard.hpp"
 #include "stores/rocksdb/opened_into.hpp"
 
 namespace keel {
@@ -56,6 +57,13 @@ rocksdb::Options default_options() {
   return options;
 }
 
+// guard_manifest follows only the manifests that this process has created. Older versions of RocksDB lack the option.
+template <class Options>
+void keep_manifests_new(Options& options, const Override& set) {
+  if constexpr (requires { options.reuse_manifest_on_open; })
+    set("reuse_manifest_on_open", options.reuse_manifest_on_open, false);
+}
+
 // A crash leaves a prefix of what was written. What recovery finds is copied to other files, and synced there.
 void keep_durable(rocksdb::Options& options, const Override& set) {
   options.create_if_missing = true;
@@ -68,6 +76,7 @@ void keep_durable(rocksdb::Options& options, const Override& set) {
   set("max_bgerror_resume_count", options.max_bgerror_resume_count, 0);  // a failed sync is final (H50)
   set("paranoid_checks", options.paranoid_checks, true);
   set("best_efforts_recovery", options.best_efforts_recovery, false);
+  keep_manifests_new(options, set);
   set("wal_filter", options.wal_filter, nullptr);
   set("wal_compression", options.wal_compression, rocksdb::kNoCompression);  // RocksDB 7 misreads some large records
   set("allow_2pc", options.allow_2pc, false);
@@ -170,6 +179,9 @@ Result<SafeOptions> safe_options(const RocksdbOptions& wanted) {
   keep_values(options, set);
   keep_total_order(options, set);
   keep_writable(options, set);
+  safe.has_own_env = options.env != rocksdb::Env::Default();
+  safe.env = guard_manifest(options, wanted.directory);
+  options.env = safe.env.get();
   if (is_other_format) {
     rocksdb::Options& old = safe.for_old_tables.emplace(options);
     old.table_factory.reset(
@@ -193,7 +205,7 @@ bool is_reserved(std::string_view name) {
 // What RocksDB creates before CURRENT, which names the database's first manifest.
 bool may_precede_database(const std::string& name) {
   return name == "LOCK" || name == "IDENTITY" || name.starts_with("LOG") || name == "MANIFEST-000001" ||
-         name.ends_with(".dbtmp");
+         name.ends_with(".dbtmp") || name.ends_with(synced_sizes_suffix);
 }
 
 std::unexpected<Error> not_ours(const std::filesystem::path& path) {
@@ -280,23 +292,15 @@ FamilyNames names_to_open(const FamilyNames& listed, const FamilyNames& found) {
   return names;
 }
 
-// A power cut can tear the last record of a manifest, and RocksDB then refuses the database. Dropping such a record
-// would also hide damage to one that was synced. So each change writes a new manifest, which replaces the old one after
-// its sync. This is a template because older versions of RocksDB lack the second option.
-template <class Options>
-void never_append_to_manifest(Options& options) {
-  options.max_manifest_file_size = 1;
-  if constexpr (requires { options.max_manifest_space_amp_pct; }) options.max_manifest_space_amp_pct = 0;
-}
-
-Result<std::shared_ptr<OpenRocksdb>> connect(const std::filesystem::path& directory, rocksdb::Options options,
-                                             const FamilyNames& names) {
-  never_append_to_manifest(options);
+Result<std::shared_ptr<OpenRocksdb>> connect(const std::filesystem::path& directory, const SafeOptions& safe,
+                                             const rocksdb::Options& options, const FamilyNames& names) {
   std::vector<rocksdb::ColumnFamilyDescriptor> families;
   for (const std::string& name : names)
     families.emplace_back(name, options);
   auto open = std::make_shared<OpenRocksdb>();
   open->path = directory;
+  open->env = safe.env;
+  open->has_own_env = safe.has_own_env;
   const BlockedSignals blocked;  // for the threads that RocksDB starts
   const auto opened = rocksdb::DB::Open(options, directory.string(), families, &open->handles, OpenedInto(open->db));
   if (!opened.ok()) return std::unexpected(error_of_opening(opened, directory));
@@ -415,11 +419,11 @@ Result<std::shared_ptr<OpenRocksdb>> open_rocksdb(const RocksdbOptions& wanted) 
   ::mkdir(wanted.directory.c_str(), 0700);
   const FamilyNames names = names_to_open(wanted.column_families, found);
   if (safe.for_old_tables && !found.empty()) {
-    const auto old = connect(wanted.directory, *safe.for_old_tables, names);
+    const auto old = connect(wanted.directory, safe, *safe.for_old_tables, names);
     if (!old) return old;
     KEEL_TRY(convert_tables(**old));
   }
-  auto open = connect(wanted.directory, safe.options, names);
+  auto open = connect(wanted.directory, safe, safe.options, names);
   if (!open) return open;
   warn_of_ignored(*(*open)->db, safe.ignored);
   KEEL_TRY(find_families(**open));

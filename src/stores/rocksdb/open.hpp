@@ -22,6 +22,8 @@ struct SafeOptions {
   // Set if the application asked for another table format: these options can also read the files that 0.2.0 wrote in
   // that format.
   std::optional<rocksdb::Options> for_old_tables;
+  std::shared_ptr<rocksdb::Env> env = {};  // that of both options; it must outlive the database
+  bool has_own_env = false;                // the application has set one, which `env` wraps
 };
 
 // Calls RocksdbOptions::configure. Errors: `invalid`, for a comparator that cannot be used.
@@ -62,6 +64,8 @@ struct OpenRocksdb {
   [[nodiscard]] rocksdb::Status flush() const;
 
   std::filesystem::path path;
+  std::shared_ptr<rocksdb::Env> env;
+  bool has_own_env = false;  // as in SafeOptions
   std::unique_ptr<rocksdb::DB> db;
   std::vector<rocksdb::ColumnFamilyHandle*> handles;
   rocksdb::ColumnFamilyHandle* raft = nullptr;                 // Raft's own column family

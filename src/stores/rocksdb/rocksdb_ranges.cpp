@@ -104,9 +104,11 @@ class WithoutCounters {
 class RocksdbRanges final : public RangeDatabase {
  public:
   // `files` is null if the application has a manager of its own.
-  RocksdbRanges(std::filesystem::path path, CompactionGuard guard, std::unique_ptr<rocksdb::DB> db,
-                std::shared_ptr<rocksdb::SstFileManager> files, bool flushes_at_close, std::uint64_t reserve_bytes)
+  RocksdbRanges(std::filesystem::path path, std::shared_ptr<rocksdb::Env> env, CompactionGuard guard,
+                std::unique_ptr<rocksdb::DB> db, std::shared_ptr<rocksdb::SstFileManager> files, bool flushes_at_close,
+                std::uint64_t reserve_bytes)
       : path_(std::move(path)),
+        env_(std::move(env)),
         guard_(std::move(guard)),
         db_(std::move(db)),
         files_(std::move(files)),
@@ -176,6 +178,7 @@ class RocksdbRanges final : public RangeDatabase {
   void measure_files();
 
   const std::filesystem::path path_;
+  const std::shared_ptr<rocksdb::Env> env_;
   const CompactionGuard guard_;
   const std::unique_ptr<rocksdb::DB> db_;
   const std::shared_ptr<rocksdb::SstFileManager> files_;
@@ -341,7 +344,7 @@ Result<std::shared_ptr<RangeDatabase>> open_ranges(const RangeDatabaseRequest& r
   const rocksdb::Status opened = rocksdb::DB::Open(options, path.string(), OpenedInto(db));
   if (!opened.ok()) return std::unexpected(error_of_opening(opened, path));
   warn_of_ignored(*db, safe.ignored);
-  auto ranges = std::make_shared<RocksdbRanges>(path, std::move(guard), std::move(db), std::move(files),
+  auto ranges = std::make_shared<RocksdbRanges>(path, safe.env, std::move(guard), std::move(db), std::move(files),
                                                 flushes_at_close, request.reserve_bytes);
   ranges->watch_disk();
   return ranges;

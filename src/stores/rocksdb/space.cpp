@@ -27,8 +27,7 @@ std::uint64_t RocksdbSpace::free_bytes() const {
   for (const std::filesystem::path& directory : directories_) {
     least = std::min(least, 2 * disk_space(directory / "CURRENT").bytes);
     std::uint64_t own = 0;
-    if (open_.db->GetEnv() != rocksdb::Env::Default() &&
-        open_.db->GetFileSystem()->GetFreeSpace(directory.string(), {}, &own, nullptr).ok())
+    if (open_.has_own_env && open_.db->GetFileSystem()->GetFreeSpace(directory.string(), {}, &own, nullptr).ok())
       least = std::min(least, own);
   }
   return least;
