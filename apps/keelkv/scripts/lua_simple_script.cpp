@@ -17,8 +17,9 @@ namespace keelkv::lua {
 namespace {
 
 constexpr std::size_t most_registers = 24;
-constexpr std::size_t most_executed = 256;          // instructions; the steps to start a script pay for them
-constexpr std::size_t longest_simple_reply = 4096;  // of a command, and of the script
+constexpr std::size_t most_executed = 256;  // instructions
+constexpr std::size_t paid_by_start = 64;   // of those; each script pays 100 steps to start
+constexpr std::size_t longest_text = 1024;  // that is compared, or is the reply of a command or of the script
 
 // The tables and functions that a simple script can reach.
 enum class Builtin : std::uint8_t { keys, arguments, redis, redis_call, redis_pcall, ipairs, next_element };
@@ -36,6 +37,11 @@ using MaybeValue = std::optional<SimpleValue>;
 
 bool is_true(const SimpleValue& value) { return value != SimpleValue() && value != SimpleValue(false); }
 
+bool is_long(const SimpleValue& value) {
+  const auto* const text = std::get_if<std::string_view>(&value);
+  return text != nullptr && text->size() > longest_text;
+}
+
 MaybeValue global_named(const SimpleValue& name) {
   const auto text = std::get<std::string_view>(name);
   if (text == "KEYS") return Builtin::keys;
@@ -51,7 +57,7 @@ MaybeValue on_numbers(const SimpleValue& left, const SimpleValue& right, Operato
 }
 
 MaybeValue value_of_reply(std::string_view reply) {
-  if (reply.size() > longest_simple_reply) return std::nullopt;
+  if (reply.size() > longest_text) return std::nullopt;
   const std::string_view line = reply.substr(1, reply.find('\r') - 1);
   if (reply.front() == '+') return StatusReply{line};
   std::int64_t number = 0;
@@ -70,6 +76,7 @@ class SimpleRun {
   // The script's first result.
   MaybeValue run() {
     for (std::size_t executed = 0; executed < most_executed; ++executed) {
+      if (executed >= paid_by_start) call_.budget().charge(1);
       const Instruction instruction = script_.instructions[next_++];
       if (instruction.operation() == Operation::leave)
         return instruction.b() == 1 ? Nil() : registers_[instruction.a()];
@@ -133,10 +140,9 @@ class SimpleRun {
 
   static SimpleValue count_of(Args words) { return static_cast<double>(words.size()); }
 
-  MaybeValue are_equal(const SimpleValue& left, const SimpleValue& right) {
+  static MaybeValue are_equal(const SimpleValue& left, const SimpleValue& right) {
     if (left == SimpleValue(Builtin::next_element)) return std::nullopt;  // each call of ipairs makes another
-    if (const auto* const text = std::get_if<std::string_view>(&left))
-      call_.budget().charge(text->size() / bytes_copied_in_a_step);
+    if (is_long(left) && is_long(right)) return std::nullopt;             // Lua compares only their addresses
     return left == right;
   }
 
@@ -210,11 +216,10 @@ class SimpleRun {
 };
 
 bool write_result(const SimpleValue& result, RespWriter& reply) {
-  if (const auto* const text = std::get_if<std::string_view>(&result))
-    return text->size() <= longest_simple_reply && (reply.bulk(*text), true);
+  if (is_long(result) || std::holds_alternative<Builtin>(result)) return false;
+  if (const auto* const text = std::get_if<std::string_view>(&result)) return reply.bulk(*text), true;
   if (const auto* const status = std::get_if<StatusReply>(&result)) return reply.status(status->text), true;
   if (const auto* const number = std::get_if<double>(&result)) return reply.integer(to_integer(*number)), true;
-  if (std::holds_alternative<Builtin>(result)) return false;
   return is_true(result) ? reply.integer(1) : reply.null(), true;
 }
 
@@ -224,11 +229,11 @@ bool is_short(const Bytecode& script) {
   constexpr std::size_t most_instructions = 128;
   constexpr std::size_t most_constants = 32;
   constexpr std::size_t longest_constant = 64;
-  const auto is_long = [](const Bytecode::Constant& constant) {
+  const auto is_too_long = [](const Bytecode::Constant& constant) {
     return std::holds_alternative<std::string>(constant) && std::get<std::string>(constant).size() > longest_constant;
   };
   return script.instructions.size() <= most_instructions && script.registers <= most_registers &&
-         script.constants.size() <= most_constants && std::ranges::none_of(script.constants, is_long);
+         script.constants.size() <= most_constants && std::ranges::none_of(script.constants, is_too_long);
 }
 
 bool run_simple_script(const Bytecode& script, ScriptCall& call, EarlierReplies& earlier, RespWriter& reply) {

@@ -44,9 +44,10 @@ std::string limit_error(ScriptLimit limit, const ScriptContext& context) {
   return fmt::format("{} The script has changed nothing.", errors::out_of_memory);
 }
 
-// Runs `work` with the steps of one script, or with those that the entry has left.
+// Runs `work` with the steps of one script, or with those that the entry has left. The log shows `name`, or if that is
+// missing, the name of `source`.
 template <class Work>
-void within_limits(ScriptContext& context, Work work) {
+void within_limits(ScriptContext& context, const std::optional<Sha1>& name, std::string_view source, Work work) {
   const std::uint64_t left = context.max_entry_steps() - std::min(context.steps, context.max_entry_steps());
   const std::uint64_t allowed = std::min(left, context.terms.max_steps);
   StepBudget budget(allowed);
@@ -57,7 +58,8 @@ void within_limits(ScriptContext& context, Work work) {
     const bool is_entry_at_fault = reached.limit == ScriptLimit::steps && allowed < context.terms.max_steps;
     context.limit_error = is_entry_at_fault ? entry_steps_error(context) : limit_error(reached.limit, context);
     // Libraries retry their housekeeping in silence, and only an operator can give it more steps.
-    if (reached.limit == ScriptLimit::steps && context.log != nullptr) (*context.log)(log_warning, context.limit_error);
+    if (reached.limit == ScriptLimit::steps && context.log != nullptr)
+      (*context.log)(log_warning, fmt::format("{}: {}", (name ? *name : sha1_of(source)).text(), context.limit_error));
   }
   context.steps += allowed - budget.left();
 }
@@ -174,7 +176,7 @@ void eval(ScriptContext& context, Args args, RespWriter& reply) {
   if (!keys) return reply.error(errors::not_an_integer);
   if (*keys > std::ssize(rest)) return reply.error("ERR Number of keys can't be greater than number of args");
   if (*keys < 0) return reply.error("ERR Number of keys can't be negative");
-  within_limits(context, [&](StepBudget& budget) {
+  within_limits(context, name, args[1], [&](StepBudget& budget) {
     const CachedScript* const script = by_name ? context.store.scripts().use(name->text(), false)
                                                : cache_script(context, args[1], false, budget, reply);
     if (script == nullptr) return by_name ? report_missing(context, reply) : void();
@@ -184,7 +186,7 @@ void eval(ScriptContext& context, Args args, RespWriter& reply) {
 }
 
 void script_load(ScriptContext& context, Args args, RespWriter& reply) {
-  within_limits(context, [&](StepBudget& budget) {
+  within_limits(context, std::nullopt, args[2], [&](StepBudget& budget) {
     if (const CachedScript* const script = cache_script(context, args[2], true, budget, reply))
       reply.bulk(script->name.text());
   });

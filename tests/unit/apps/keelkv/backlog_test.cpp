@@ -72,7 +72,7 @@ TEST_F(Backlogs, AScriptThatRunsOutOfStepsIsLogged) {
   std::string log;
   machine_->set_script_log([&](int level, std::string_view text) { log += fmt::format("{} {}", level, text); });
   eval("while true do end");
-  EXPECT_THAT(log, testing::AllOf(StartsWith("3 "), HasSubstr("max-script-steps")));
+  EXPECT_THAT(log, testing::AllOf(StartsWith("3 " + load("while true do end")), HasSubstr("max-script-steps")));
 }
 
 TEST_F(Backlogs, AConsumerGetsNoMoreBytesThanAReplyCanHold) {

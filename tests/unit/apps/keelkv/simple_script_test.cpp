@@ -110,6 +110,12 @@ TEST_F(SimpleScripts, AreUndoneAtALimitAlsoAfterLuaHasTakenOver) {
   EXPECT_EQ(machine_.run("exists n"), "0");
 }
 
+TEST_F(SimpleScripts, PayForALongRunButNotForEachComparisonOfALongString) {
+  EXPECT_GT(steps_for("local n = 0 while n < 50 do n = n + 1 end"), steps_for("local n = 0") + 80);
+  const std::string text(7'000'000, 'x');
+  EXPECT_EQ(eval("local n = 0 while n < 30 and ARGV[1] == KEYS[1] do n = n + 1 end return n", {"1", text, text}), "30");
+}
+
 TEST_F(SimpleScripts, AgreeWithLuaInItsCorners) {
   for (const char* const script :
        {"local f, t, i = ipairs(KEYS) local g, u, j = ipairs(KEYS) return f == g",
