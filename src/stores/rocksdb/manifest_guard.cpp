@@ -22,6 +22,8 @@ using rocksdb::IODebugContext;
 using rocksdb::IOOptions;
 using rocksdb::IOStatus;
 
+constexpr std::size_t block_bytes = 32u << 10;  // of a manifest; no record crosses a block
+
 // A line has the size twice, so that one which is torn or damaged is recognized. No line crosses a sector.
 constexpr std::size_t size_line_bytes = 32;
 std::string line_for_size(std::uint64_t size) { return fmt::format("{0:015} {0:015}\n", size); }
@@ -49,6 +51,10 @@ class ManifestWriter final : public rocksdb::FSWritableFileOwnerWrapper {
   }
   IOStatus Fsync(const IOOptions& options, IODebugContext* debug) override {
     return note_size(target()->Fsync(options, debug), options);
+  }
+  IOStatus Close(const IOOptions& options, IODebugContext* debug) override {
+    sizes_->Close(options, debug).PermitUncheckedError();  // each line is synced
+    return target()->Close(options, debug);
   }
 
  private:
@@ -78,10 +84,15 @@ class PrefixReader final : public rocksdb::FSSequentialFileOwnerWrapper {
   std::uint64_t left_;
 };
 
+struct TornManifest {
+  std::filesystem::path name;
+  std::uint64_t synced_size = 0;
+};
+
 class ManifestFiles final : public rocksdb::FileSystemWrapper {
  public:
-  ManifestFiles(const std::shared_ptr<FileSystem>& files, bool reads_only_synced)
-      : FileSystemWrapper(files), reads_only_synced_(reads_only_synced) {}
+  ManifestFiles(const std::shared_ptr<FileSystem>& files, std::optional<TornManifest> torn)
+      : FileSystemWrapper(files), torn_(std::move(torn)) {}
 
   [[nodiscard]] const char* Name() const override { return "keel.ManifestFiles"; }
 
@@ -99,23 +110,12 @@ class ManifestFiles final : public rocksdb::FileSystemWrapper {
   IOStatus NewSequentialFile(const std::string& path, const rocksdb::FileOptions& options,
                              std::unique_ptr<rocksdb::FSSequentialFile>* file, IODebugContext* debug) override {
     IOStatus status = target()->NewSequentialFile(path, options, file, debug);
-    const auto size = status.ok() && reads_only_synced_ && is_manifest(path) ? synced_size_of(path) : std::nullopt;
-    if (size) *file = std::make_unique<PrefixReader>(std::move(*file), *size);
+    if (status.ok() && torn_ && std::filesystem::path(path).filename() == torn_->name)
+      *file = std::make_unique<PrefixReader>(std::move(*file), torn_->synced_size);
     return status;
   }
 
  private:
-  // A manifest is torn only while its sizes are at rest. So a last line that is not whole is damage, and proves nothing.
-  std::optional<std::uint64_t> synced_size_of(const std::string& manifest) {
-    std::string lines;
-    const IOStatus read = rocksdb::ReadFileToString(target(), manifest + std::string(synced_sizes_suffix), &lines);
-    if (!read.ok() || lines.size() < size_line_bytes) return std::nullopt;
-    const std::string_view last = std::string_view(lines).substr(lines.size() - size_line_bytes);
-    std::uint64_t size = 0;
-    std::from_chars(last.begin(), last.end(), size);
-    return last == line_for_size(size) ? std::optional(size) : std::nullopt;
-  }
-
   // RocksDB removes old manifests without this file system. What cannot be removed now goes with the next manifest.
   void remove_unused_sizes(const std::filesystem::path& directory) {
     std::vector<std::string> names;
@@ -128,16 +128,73 @@ class ManifestFiles final : public rocksdb::FileSystemWrapper {
     }
   }
 
-  const bool reads_only_synced_;
+  const std::optional<TornManifest> torn_;
 };
+
+// Empty if there is none, or it cannot be read: RocksDB then says what is wrong.
+std::string current_manifest(rocksdb::FileSystem& files, const std::filesystem::path& directory) {
+  std::string name;
+  if (!rocksdb::ReadFileToString(&files, directory / "CURRENT", &name).ok() || !name.ends_with('\n')) return "";
+  name.pop_back();
+  return is_manifest(name) ? (directory / name).string() : "";
+}
+
+// A manifest is torn only while its sizes are at rest. So a last line that is not whole proves nothing.
+std::optional<std::uint64_t> synced_size_of(rocksdb::FileSystem& files, const std::string& manifest) {
+  std::string lines;
+  const IOStatus read = rocksdb::ReadFileToString(&files, manifest + std::string(synced_sizes_suffix), &lines);
+  if (!read.ok() || lines.size() < size_line_bytes) return std::nullopt;
+  const std::string_view last = std::string_view(lines).substr(lines.size() - size_line_bytes);
+  std::uint64_t size = 0;
+  std::from_chars(last.begin(), last.end(), size);
+  return last == line_for_size(size) ? std::optional(size) : std::nullopt;
+}
+
+// A record has a checksum of 4 bytes, a length of 2 and a type from 1 to 4. RocksDB itself verifies the checksum. Less
+// than a header may be left over at the end of a whole block.
+bool has_only_whole_records(std::string_view block) {
+  constexpr std::size_t header_bytes = 7;
+  std::size_t at = 0;
+  while (at + header_bytes <= block.size() && block[at + 6] >= 1 && block[at + 6] <= 4)
+    at += header_bytes + static_cast<std::uint8_t>(block[at + 4]) + 256u * static_cast<std::uint8_t>(block[at + 5]);
+  return at == block.size() || (block.size() == block_bytes && at < block_bytes && at + header_bytes > block_bytes);
+}
+
+// RocksDB takes zeros, another type, or a length that leads beyond the file, for the end of the manifest. It would open
+// an earlier state, and delete the files of the later one. An error in reading is left for RocksDB to report.
+bool ends_before(std::uint64_t size, rocksdb::FileSystem& files, const std::string& manifest) {
+  std::unique_ptr<rocksdb::FSSequentialFile> file;
+  if (!files.NewSequentialFile(manifest, {}, &file, nullptr).ok()) return false;
+  std::string buffer(block_bytes, '\0');
+  for (std::uint64_t at = 0; at < size; at += block_bytes) {
+    const std::size_t wanted = std::min<std::uint64_t>(block_bytes, size - at);
+    rocksdb::Slice block;
+    if (!file->Read(wanted, {}, &block, buffer.data(), nullptr).ok()) return false;
+    if (block.size() < wanted || !has_only_whole_records(block.ToStringView())) return true;
+  }
+  return false;
+}
 
 }  // namespace
 
-std::shared_ptr<rocksdb::Env> guard_manifest(const rocksdb::Options& options, const std::filesystem::path& directory) {
-  std::vector<std::string> families;
-  const bool is_unreadable = rocksdb::DB::ListColumnFamilies(options, directory.string(), &families).IsCorruption();
-  return std::make_shared<EnvWithFiles>(options.env,
-                                        std::make_shared<ManifestFiles>(options.env->GetFileSystem(), is_unreadable));
+std::expected<std::shared_ptr<rocksdb::Env>, rocksdb::Status> guard_manifest(const rocksdb::Options& options,
+                                                                             const std::filesystem::path& directory) {
+  const std::shared_ptr<rocksdb::FileSystem>& files = options.env->GetFileSystem();
+  const std::string manifest = current_manifest(*files, directory);
+  std::optional<TornManifest> torn;
+  if (const auto size = manifest.empty() ? std::nullopt : synced_size_of(*files, manifest)) {
+    if (ends_before(*size, *files, manifest)) {
+      return std::unexpected(
+          rocksdb::Status::Corruption(fmt::format("{} lacks some of the {} bytes that were synced", manifest, *size)));
+    }
+    std::vector<std::string> families;
+    if (rocksdb::DB::ListColumnFamilies(options, directory.string(), &families).IsCorruption()) {
+      torn = {std::filesystem::path(manifest).filename(), *size};
+      rocksdb::Warn(options.info_log, "%s",
+                    fmt::format("Keel reads only the {} synced bytes of {}", *size, manifest).c_str());
+    }
+  }
+  return std::make_shared<EnvWithFiles>(options.env, std::make_shared<ManifestFiles>(files, std::move(torn)));
 }
 
 }  // namespace keel

@@ -57,11 +57,14 @@ rocksdb::Options default_options() {
   return options;
 }
 
-// guard_manifest follows only the manifests that this process has created. Older versions of RocksDB lack the option.
+// Each start must write a new manifest: the old one may not be synced, and guard_manifest follows only new ones. Older
+// versions of RocksDB lack these options.
 template <class Options>
 void keep_manifests_new(Options& options, const Override& set) {
   if constexpr (requires { options.reuse_manifest_on_open; })
     set("reuse_manifest_on_open", options.reuse_manifest_on_open, false);
+  if constexpr (requires { options.optimize_manifest_for_recovery; })
+    set("optimize_manifest_for_recovery", options.optimize_manifest_for_recovery, false);
 }
 
 // A crash leaves a prefix of what was written. What recovery finds is copied to other files, and synced there.
@@ -180,7 +183,9 @@ Result<SafeOptions> safe_options(const RocksdbOptions& wanted) {
   keep_total_order(options, set);
   keep_writable(options, set);
   safe.has_own_env = options.env != rocksdb::Env::Default();
-  safe.env = guard_manifest(options, wanted.directory);
+  const auto guarded = guard_manifest(options, wanted.directory);
+  if (!guarded) return std::unexpected(error_of(guarded.error(), wanted.directory));
+  safe.env = *guarded;
   options.env = safe.env.get();
   if (is_other_format) {
     rocksdb::Options& old = safe.for_old_tables.emplace(options);

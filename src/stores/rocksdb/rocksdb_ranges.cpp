@@ -240,7 +240,8 @@ Result<void> RocksdbRanges::delete_files_in(const Span& span) {
   const rocksdb::Slice begin(span.begin);
   const rocksdb::Slice end(span.end);
   KEEL_TRY(check(rocksdb::DeleteFilesInRange(db_.get(), db_->DefaultColumnFamily(), &begin, &end, false)));
-  return bytes_in(span) == before ? Result<void>() : write({{Change::Kind::erase_span, span.begin, span.end}});
+  if (bytes_in(span) == before) return {};
+  return write({{Change::Kind::erase_span, span.begin, span.end}});
 }
 
 Result<bool> RocksdbRanges::compact(const rocksdb::Slice* begin, const rocksdb::Slice* end) {

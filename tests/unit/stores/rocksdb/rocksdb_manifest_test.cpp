@@ -3,12 +3,14 @@
 #include <filesystem>
 #include <fstream>
 #include <string>
+#include <vector>
 
 #include <gmock/gmock.h>
 
 #include "keel/rocksdb/rocksdb_ranges.hpp"
 #include "stores/storage/database/range_database.hpp"
 #include "temporary_directory.hpp"
+#include "unsynced_files.hpp"
 
 namespace keel {
 namespace {
@@ -23,7 +25,8 @@ class RocksdbManifest : public testing::Test {
     }
   }
   [[nodiscard]] Result<std::shared_ptr<RangeDatabase>> open() const {
-    return rocksdb_ranges()({directory_, true, 8u << 20, 1u << 20});
+    const auto configure = [](rocksdb::Options& options) { options.env = test::UnsyncedFiles::env(); };
+    return rocksdb_ranges(configure)({directory_, true, 8u << 20, 1u << 20});
   }
   [[nodiscard]] std::string manifest() const {
     std::string name;
@@ -61,6 +64,43 @@ TEST_F(RocksdbManifest, DamageToItsLastSyncedRecordIsReported) {
   EXPECT_EQ(database.error().code, ErrorCode::corrupt);
 }
 
+TEST_F(RocksdbManifest, NoFlippedBitOrLostEndOpensAnEarlierState) {
+  const std::string file = manifest();
+  std::string whole(std::filesystem::file_size(file), '\0');
+  std::ifstream(file, std::ios::binary).read(whole.data(), std::ssize(whole));
+  for (std::size_t at = 0; at < whole.size(); ++at) {
+    std::vector<std::string> versions{whole.substr(0, at), whole.substr(0, at) + std::string(whole.size() - at, '\0')};
+    for (int bit = 0; bit < 8; ++bit)
+      versions.emplace_back(whole)[at] = static_cast<char>(whole[at] ^ 1 << bit);
+    for (const std::string& damaged : versions) {
+      if (damaged == whole) continue;
+      std::ofstream(file, std::ios::binary) << damaged;
+      const auto database = open();
+      ASSERT_FALSE(database) << "byte " << at;
+      ASSERT_EQ(database.error().code, ErrorCode::corrupt) << database.error().message;
+    }
+  }
+  std::ofstream(file, std::ios::binary) << whole;
+  EXPECT_EQ(open().value()->get("b"), "1");
+}
+
+// A file's key is in its record twice. With some of these lengths, too little of the first block is left for a header.
+TEST_F(RocksdbManifest, OneOfSeveralBlocksOpensWhereverItsRecordsEnd) {
+  for (std::size_t length = 15'900; length < 16'400; length += 3) {
+    std::filesystem::remove_all(directory_);
+    const std::string key(length, 'k');
+    {
+      const auto database = open().value();
+      for (const std::string& each : {key, std::string("z")}) {
+        ASSERT_TRUE(database->write({{RangeDatabase::Change::Kind::put, each, "1"}}));
+        ASSERT_TRUE(database->flush());
+      }
+    }
+    const auto database = open();
+    ASSERT_TRUE(database) << length << ": " << database.error().message;
+  }
+}
+
 TEST_F(RocksdbManifest, NothingIsDroppedOnTheWordOfDamagedSizes) {
   damage_end_of(manifest());
   damage_end_of(manifest() + ".synced");
@@ -69,8 +109,10 @@ TEST_F(RocksdbManifest, NothingIsDroppedOnTheWordOfDamagedSizes) {
   EXPECT_EQ(database.error().code, ErrorCode::corrupt);
 }
 
-TEST_F(RocksdbManifest, AWholeOneIsReadWhateverTheSizesSay) {
+TEST_F(RocksdbManifest, AWholeOneOpensWithOldOrDamagedOrMissingSizes) {
   std::filesystem::resize_file(manifest() + ".synced", 32);
+  EXPECT_EQ(open().value()->get("b"), "1");
+  std::ofstream(manifest() + ".synced", std::ios::app) << "900000000000100 000000000000100\n";
   EXPECT_EQ(open().value()->get("b"), "1");
   std::filesystem::remove(manifest() + ".synced");
   EXPECT_EQ(open().value()->get("b"), "1");
