@@ -45,7 +45,8 @@ TEST(RocksdbStall, CompactionThatLosesItsSpaceGivesUpAndStopsNothing) {
   const auto database =
       rocksdb_ranges(without_limit)({folder.path() / "ranges", true, 8u << 20, std::uint64_t{1} << 49}).value();
   const auto overwrite = [&](const std::string& value) {
-    return database->write({{Kind::put, "a", value}, {Kind::put, "c", value}}) && database->flush();
+    const RangeDatabase::Changes changes{{Kind::put, "a", value}, {Kind::put, "c", value}};
+    return database->write(changes) && database->flush();
   };
   ASSERT_TRUE(overwrite("1") && overwrite("2"));
   database->watch_disk();
