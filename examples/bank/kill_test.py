@@ -22,7 +22,7 @@ def pay(members, number, count):
 with Members() as members:
     for number in (1, 2, 3):
         pay(members, number, 20)
-    assert members.say(1, "1 9 10") == "no such two accounts"
+    assert members.say(1, "9 1 10") == "no such two accounts"  # account 1 may be too poor to pay
     for victim in (1, 2, 3):  # it is killed in the middle of the others' payments
         others = [number for number in (1, 2, 3) if number != victim]
         payers = [threading.Thread(target=pay, args=(members, number, 50)) for number in others]

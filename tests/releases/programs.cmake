@@ -1,6 +1,6 @@
 # Programs of each release, built against the installed tree and run. The files in <release>/examples/, include/, python/ and
 # tests/ are that release's, byte for byte; an example that an earlier release has unchanged is not repeated. <release>/programs/
-# uses what has changed since.
+# uses what has changed since. A sitecustomize.py is ours, and seeds a test that would fail by chance.
 #
 # The examples take minutes to compile and differ little from today's. So a run has the first example of 0.1.0 and one other,
 # which KEEL_SEED_BASE selects. KEEL_ALL_EXAMPLES=1 in the environment runs them all.
