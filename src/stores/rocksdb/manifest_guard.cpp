@@ -156,7 +156,8 @@ bool has_only_whole_records(std::string_view block) {
   constexpr std::size_t header_bytes = 7;
   std::size_t at = 0;
   while (at + header_bytes <= block.size() && block[at + 6] >= 1 && block[at + 6] <= 4)
-    at += header_bytes + static_cast<std::uint8_t>(block[at + 4]) + 256u * static_cast<std::uint8_t>(block[at + 5]);
+    at += header_bytes + static_cast<std::uint8_t>(block[at + 4]) +
+          std::size_t{256} * static_cast<std::uint8_t>(block[at + 5]);
   return at == block.size() || (block.size() == block_bytes && at < block_bytes && at + header_bytes > block_bytes);
 }
 
