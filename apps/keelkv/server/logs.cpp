@@ -1,9 +1,9 @@
 #include "keelkv/server/logs.hpp"
 
 #include <chrono>
+#include <mutex>
 
 #include <fmt/format.h>
-#include <spdlog/details/null_mutex.h>
 #include <spdlog/sinks/base_sink.h>
 
 #include "common/option_names.hpp"
@@ -16,7 +16,7 @@ namespace {
 
 // A sink that writes through a LineWriter. spdlog's own asynchronous logger would block at exit until a slow reader has
 // read everything.
-class LineSink final : public spdlog::sinks::base_sink<spdlog::details::null_mutex> {
+class LineSink final : public spdlog::sinks::base_sink<std::mutex> {
  public:
   explicit LineSink(LineWriter& writer) : writer_(writer) {}
 

@@ -12,14 +12,6 @@ constexpr std::size_t longest_excerpt = 300;  // an address fits
 
 std::uint32_t byte_at(std::string_view text, std::size_t at) { return static_cast<unsigned char>(text[at]); }
 
-// `character` is one character of UTF-8.
-std::uint32_t code_point_of(std::string_view character) {
-  std::uint32_t code = byte_at(character, 0) & (character.size() == 1 ? 0x7fu : 0x7fu >> character.size());
-  for (std::size_t at = 1; at < character.size(); ++at)
-    code = code << 6 | (byte_at(character, at) & 0x3fu);
-  return code;
-}
-
 bool is_control(std::uint32_t code) {
   const bool breaks_or_turns = (code >= 0x2028 && code <= 0x202e) || (code >= 0x2066 && code <= 0x2069);
   return code < 0x20 || (code >= 0x7f && code <= 0x9f) || breaks_or_turns || code == 0xfeff;
@@ -75,6 +67,13 @@ std::size_t utf8_length(std::string_view text) {
     return outside ? 0 : 4;
   }
   return 0;
+}
+
+std::uint32_t code_point_of(std::string_view character) {
+  std::uint32_t code = byte_at(character, 0) & (character.size() == 1 ? 0x7fu : 0x7fu >> character.size());
+  for (std::size_t at = 1; at < character.size(); ++at)
+    code = code << 6 | (byte_at(character, at) & 0x3fu);
+  return code;
 }
 
 std::string escape_controls(std::string_view text) {

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <string>
 #include <string_view>
 
@@ -11,6 +12,8 @@ namespace keel {
 
 // Bytes of the UTF-8 character that `text` begins with; 0 if it begins with something else. `text` is not empty.
 [[nodiscard]] std::size_t utf8_length(std::string_view text);
+// `character` is one character of UTF-8.
+[[nodiscard]] std::uint32_t code_point_of(std::string_view character);
 
 // Escapes text into one line that a terminal displays without interpreting it. Control characters, line separators,
 // bidirectional controls, and bytes that are not UTF-8 become \n, \x1b, \u202e and so on. A backslash stays, so
