@@ -8,7 +8,7 @@
 #include "core/base/try.hpp"
 #include "core/raft/bytes.hpp"
 #include "keel/storage/data_directory.hpp"
-#include "server/process/correction.hpp"
+#include "stores/storage/shared/log_survey.hpp"
 #include "stores/storage/shared/stopped_log.hpp"
 #include "stores/storage/wal/wal_recovery.hpp"
 #include "stores/storage/wal/wal_votes_and_notes.hpp"
@@ -71,6 +71,12 @@ Result<void> check_both_logs(Platform& platform, const std::filesystem::path& di
   const auto found = shared::StoppedLog(disk, owner).open(SealedSegments::trust);
   if (!found) return std::unexpected(of_shared_log(found.error(), directory));
   return {};
+}
+
+Result<SurveyedGroups> survey_groups(Disk& directory, const LogIdentity& host) {
+  shared::LogSurvey survey(directory, host);
+  KEEL_TRY(survey.run());
+  return SurveyedGroups{.can_start = survey.can_start(), .has_groups = !survey.groups().empty()};
 }
 
 Error from_another_directory() {

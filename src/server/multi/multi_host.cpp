@@ -67,7 +67,8 @@ MultiHost::MultiHost(Platform& platform, HostOptions options, std::vector<Execut
              .stopped = [this] { on_core_stopped(); },
              .group = catalogue_group,
              .responder = &service_,
-             .groups = &routes_}) {}
+             .groups = &routes_,
+             .survey_groups = survey_groups}) {}
 
 Result<void> MultiHost::open_catalogue() {
   KEEL_TRY(check(options_));

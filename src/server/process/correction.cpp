@@ -11,7 +11,8 @@
 #include "server/group/first_start.hpp"
 #include "server/group/genesis.hpp"
 #include "stores/storage/catalogue_group.hpp"
-#include "stores/storage/shared/log_survey.hpp"
+#include "stores/storage/disk/prefixed_disk.hpp"
+#include "stores/storage/shared/log_mark.hpp"
 #include "stores/storage/wal/wal_format.hpp"
 #include "stores/storage/wal/wal_recovery.hpp"
 
@@ -66,22 +67,24 @@ Result<LogIdentity> owner_of_segment(Disk& disk, const std::string& name) {
 }
 
 // An unused catalogue does not show that a host has no groups: release 0.3 founded a lost one again.
-bool has_no_groups(StartingDirectory& directory) {
+bool has_no_groups(StartingDirectory& directory, SurveyGroups survey) {
   if (directory.owner().group != catalogue_group) return true;
-  shared::LogSurvey survey(directory.disk(), directory.owner());
-  return survey.run() && survey.can_start() && survey.groups().empty();
+  const auto found = survey(directory.disk(), directory.owner());
+  return found && found->can_start && !found->has_groups;
 }
 
 // Checks that an interrupted correction has left no data of groups: files may have been put back since.
-Result<void> check_no_groups_are_left(Disk& disk) {
+Result<void> check_no_groups_are_left(Disk& disk, SurveyGroups survey) {
   PrefixedDisk files(disk, std::string(prefix_of_shared_log));
   KEEL_ASSIGN(const auto names, files.list());
   for (const std::string& name : names) {
     const auto owner = owner_of_segment(files, name);
     if (!owner && owner.error().code == ErrorCode::io) return std::unexpected(owner.error());
     if (!owner) continue;
-    shared::LogSurvey survey(disk, *owner);
-    if (auto read = survey.run(); !read || survey.groups().empty()) return read;
+    if (survey != nullptr) {  // a Replica never removes the files of a host
+      KEEL_ASSIGN(const auto found, survey(disk, *owner));
+      if (!found.has_groups) return {};
+    }
     return fail(ErrorCode::exists,
                 "a correction of the first members was interrupted, but the files groups.* have data: move them to "
                 "the directory that they belong to");
@@ -158,11 +161,12 @@ Result<void> begin_again(Disk& disk, const RunUntil& run, const DirectoryIdentit
 }
 
 // If the directory has an identity, the correction has either removed nothing yet, or is complete.
-Result<void> finish_interrupted(Platform& waiting, const ReplicaOptions& options, const DirectoryIdentity& identity) {
+Result<void> finish_interrupted(Platform& waiting, const ReplicaOptions& options, const DirectoryIdentity& identity,
+                                SurveyGroups survey) {
   KEEL_ASSIGN(const auto disk, waiting.open_directory(options.directory));
   const auto found = read_data_directory(*disk);
   if (!found && found.error().code != ErrorCode::not_found) return std::unexpected(found.error());
-  KEEL_TRY(found ? Result<void>() : check_no_groups_are_left(*disk));
+  KEEL_TRY(found ? Result<void>() : check_no_groups_are_left(*disk, survey));
   if (!found) return begin_again(*disk, waiting.runner(), identity);
   return wait_for<void>(waiting.runner(),
                         [&](Completion<void> done) { disk->remove(std::string(correcting_file), std::move(done)); });
@@ -176,13 +180,13 @@ Result<void> record_first_ids(Disk& disk, const Genesis& genesis) {
 }
 
 Result<void> correct_first_members(Platform& platform, const ReplicaOptions& options, GroupId group,
-                                   const TcpOptions& tcp, const EventLog& log) {
+                                   SurveyGroups survey, const TcpOptions& tcp, const EventLog& log) {
   if (!options.join_through.empty() || options.make_log) return {};
   KEEL_ASSIGN(const auto corrected, genesis_of(options));
   const DirectoryIdentity identity{
       .cluster = corrected.cluster_id(), .cluster_name = options.cluster, .group = group, .node = NodeId(options.id)};
   if (platform.has_file(options.directory / correcting_file)) {
-    KEEL_TRY(finish_interrupted(*platform.aside(), options, identity));
+    KEEL_TRY(finish_interrupted(*platform.aside(), options, identity, survey));
   }
   if (!platform.has_file(options.directory / "identity")) return {};
   const auto waiting = platform.aside();
@@ -193,7 +197,7 @@ Result<void> correct_first_members(Platform& platform, const ReplicaOptions& opt
   const auto unused = read_unused_log(**opened);
   if (!unused || !may_begin_again(*unused, options.start) || !has_same_ids((*opened)->disk(), *unused, corrected))
     return {};
-  if (!has_no_groups(**opened)) return {};
+  if (!has_no_groups(**opened, survey)) return {};
   KEEL_ASSIGN(const auto guard, Guard::open(options, *waiting, log));
   EarlierList earlier = ask_members(*waiting, *guard, tcp, (*opened)->owner().cluster, corrected);
   earlier.has_met_peer = !unused->notes.peers.empty();

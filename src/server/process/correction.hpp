@@ -35,13 +35,21 @@ struct EarlierList {
   }
 };
 
+// What the shared log in a host's directory holds.
+struct SurveyedGroups {
+  bool can_start = false;
+  bool has_groups = false;
+};
+// Reads that log. A host passes this function in, so that a program with one group links no code of the shared log.
+using SurveyGroups = Result<SurveyedGroups> (*)(Disk& directory, const LogIdentity& host);
+
 // Call this at a founder's first start with a write-ahead log, before the log is created.
 Result<void> record_first_ids(Disk& disk, const Genesis& genesis);
 
 // Resets a directory that has promised nothing, if `options` has the same ids at other addresses; leaves every other
 // directory alone. Blocks, and waits at most a second for the other members. After a crash at any point, the next call
-// completes the correction.
+// completes the correction. `survey` is null unless `group` is a host's catalogue.
 Result<void> correct_first_members(Platform& platform, const ReplicaOptions& options, GroupId group,
-                                   const TcpOptions& tcp, const EventLog& log);
+                                   SurveyGroups survey, const TcpOptions& tcp, const EventLog& log);
 
 }  // namespace keel

@@ -98,7 +98,8 @@ ReplicaSettings HostCore::settings_for(const ReplicaOptions& options) {
 }
 
 Result<void> HostCore::start_group(ReplicaOptions& options, ReplicaSettings& settings, StateMachine& machine) {
-  if (auto corrected = correct_first_members(platform_, options, parts_.group, settings.tcp, announcer_.log());
+  if (auto corrected =
+          correct_first_members(platform_, options, parts_.group, parts_.survey_groups, settings.tcp, announcer_.log());
       !corrected)
     return in_directory(options, corrected.error());
   KEEL_TRY(group_.prepare(options, settings, machine));

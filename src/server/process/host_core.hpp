@@ -19,6 +19,7 @@
 #include "server/group/stall_watch.hpp"
 #include "server/ports/admin_port.hpp"
 #include "server/ports/client_port.hpp"
+#include "server/process/correction.hpp"
 #include "server/process/refused_leader.hpp"
 
 namespace keel {
@@ -63,6 +64,7 @@ class HostCore {
     GroupId group = {};
     client::Responder* responder = nullptr;
     GroupAdmin* groups = nullptr;
+    SurveyGroups survey_groups = nullptr;
   };
 
   explicit HostCore(Parts parts) : parts_(std::move(parts)) {}
