@@ -1,122 +1,87 @@
-# apps/<name>/ with its folders -> executable <name>. All but main.cpp is the library app_<name>, so that tests can
-# link it.
-find_package(spdlog REQUIRED)
-find_package(CLI11 REQUIRED)
-find_path(KEEL_TOML_INCLUDE toml++/toml.h REQUIRED)
-find_package(Boost 1.81 REQUIRED COMPONENTS json)
-get_property(layers GLOBAL PROPERTY KEEL_LAYERS)
+# Each program names the libraries that it uses, so that building it compiles nothing else. Ninja starts with the targets that
+# come first, so the longest ones do.
 
-# Lua as compiled for C, where an error is a longjmp. The build for C++ would let scripts catch keelkv's exceptions.
-set(keel_has_lua OFF)
-if(KEEL_WITH_LUA)
-  find_package(Lua 5.1.5 EXACT)
-  find_library(KEEL_LUA_BITOP lua5.1-bitop)
-  set(keel_has_lua ${LUA_FOUND})
-  if(NOT KEEL_LUA_BITOP)
-    set(keel_has_lua OFF)
-  endif()
-endif()
-if(NOT keel_has_lua AND (KEEL_BUILD_TESTS OR (KEEL_WITH_LUA AND NOT KEEL_WITH_LUA STREQUAL "AUTO")))
-  message(FATAL_ERROR "Scripts and the tests require Lua 5.1.5 and Lua BitOp (Debian: liblua5.1-0-dev lua-bitop-dev). "
-                      "Install them, or build without: -DKEEL_WITH_LUA=OFF -DKEEL_BUILD_TESTS=OFF")
-elseif(NOT keel_has_lua AND KEEL_WITH_LUA)
-  message(WARNING "Lua 5.1.5 or Lua BitOp was not found (Debian: liblua5.1-0-dev lua-bitop-dev). keelkv will have no "
-                  "scripts, and cannot join a cluster that has them.")
-endif()
+# keel_app_library(<target> <precompiled set> FROM <sources>... LINKS <targets>...). Programs may use Keel's private headers.
+function(keel_app_library target set)
+  cmake_parse_arguments(ARG "" "" "FROM;LINKS" ${ARGN})
+  keel_no_unity(${ARG_FROM})
+  add_library(${target} STATIC ${ARG_FROM})
+  target_include_directories(${target} PUBLIC "${CMAKE_CURRENT_SOURCE_DIR}" "${PROJECT_SOURCE_DIR}/src")
+  target_compile_definitions(${target} PRIVATE KEEL_VERSION="${PROJECT_VERSION}")
+  target_link_libraries(${target} PUBLIC ${ARG_LINKS} PRIVATE Boost::headers)
+  keel_precompile(${target} ${set})
+endfunction()
 
-# What several programs share. They may also use the private headers of src/core/base.
-file(GLOB sources CONFIGURE_DEPENDS "common/*.cpp")
-add_library(app_common STATIC ${sources})
-target_include_directories(app_common PUBLIC "${CMAKE_CURRENT_SOURCE_DIR}" "${PROJECT_SOURCE_DIR}/src")
-target_link_libraries(app_common PUBLIC keel_base fmt::fmt CLI11::CLI11)
-target_compile_options(app_common PRIVATE ${KEEL_COLD_OPTIONS})
-
-# keelkv's protocol and flags, which keelctl and the demo use without the server.
-file(GLOB client_sources CONFIGURE_DEPENDS "keelkv/config/*.cpp" "keelkv/resp/*.cpp" "keelkv/data/numbers.cpp")
-add_library(keelkv_client STATIC ${client_sources})
-target_compile_definitions(keelkv_client PRIVATE KEEL_VERSION="${PROJECT_VERSION}")
-target_link_libraries(keelkv_client PUBLIC keel_client spdlog::spdlog app_common)
-keel_precompile(keelkv_client asio)
-
-file(GLOB mains CONFIGURE_DEPENDS "*/main.cpp")
-foreach(main IN LISTS mains)
-  cmake_path(GET main PARENT_PATH folder)
-  cmake_path(GET folder FILENAME name)
-  if(name STREQUAL "keel-bench" AND NOT (KEEL_BUILD_BENCH AND KEEL_WITH_SQLITE AND KEEL_WITH_ROCKSDB AND KEEL_WITH_LMDB))
-    continue()
+# keel_app(<name> <precompiled set> [WITHOUT <regex>] LINKS <targets>...)
+#
+# Defines the program <name> from that folder. All but main.cpp is the library app_<name>, so that tests can link it.
+function(keel_app name set)
+  cmake_parse_arguments(ARG "" "WITHOUT" "LINKS" ${ARGN})
+  file(GLOB_RECURSE sources RELATIVE "${CMAKE_CURRENT_SOURCE_DIR}" CONFIGURE_DEPENDS "${name}/*.cpp")
+  list(REMOVE_ITEM sources ${name}/main.cpp)
+  if(ARG_WITHOUT)
+    list(FILTER sources EXCLUDE REGEX "^${name}/(${ARG_WITHOUT})")
   endif()
-
-  file(GLOB sources CONFIGURE_DEPENDS "${folder}/*.cpp" "${folder}/*/*.cpp")
-  list(REMOVE_ITEM sources "${main}" ${client_sources})
-  list(FILTER sources EXCLUDE REGEX "/keel-bench/(etcd|preload)/")  # separate libraries
-  if(keel_has_lua)
-    list(FILTER sources EXCLUDE REGEX "/keelkv/scripts/no_lua")
-  else()
-    list(FILTER sources EXCLUDE REGEX "/keelkv/scripts/lua_")
-  endif()
-  set(links ${layers})
-  if(NOT name MATCHES "^keel-(sim|bench)$")
-    list(REMOVE_ITEM links keel_sim)  # the other programs build without the simulator
-  endif()
-  if(NOT name STREQUAL "keel-bench")
-    list(REMOVE_ITEM links keel_sqlite keel_rocksdb keel_lmdb)
-  endif()
-  if(name MATCHES "^(keelkv|keel-demo)$" AND TARGET keel_one_group)
-    list(TRANSFORM links REPLACE keel_replica keel_one_group)
-  endif()
-  set(definitions)
-  if(name STREQUAL "keel-sim" AND KEEL_WITH_SQLITE)  # its operator's runs draw the stores that were built
-    list(APPEND links keel_sqlite)
-    list(APPEND definitions KEEL_SIM_WITH_SQLITE)
-  endif()
-  if(name STREQUAL "keelctl" AND KEEL_WITH_SQLITE)  # to recover a node whose log is there
-    list(APPEND links keel_sqlite)
-    list(APPEND definitions KEELCTL_WITH_SQLITE)
-  endif()
-  if(name STREQUAL "keel-sim" AND KEEL_WITH_ROCKSDB)
-    list(APPEND links keel_rocksdb)
-    list(APPEND definitions KEEL_SIM_WITH_ROCKSDB)
-  endif()
-  list(APPEND links spdlog::spdlog app_common)
-  if(name MATCHES "^keel(-bench|ctl)$")
-    list(APPEND links Boost::json)  # to read JSON; everything writes it with keel/base/json.hpp
-  endif()
-  if(name STREQUAL "keel-bench")
-    add_subdirectory(keel-bench/etcd)
-    list(APPEND links bench_etcd app_keel-demo app_keelkv)  # it starts servers as the demo does
-    list(APPEND links keel_c)
-  endif()
-  if(name MATCHES "^(keelkv|keelctl|keel-demo)$")
-    list(PREPEND links keelkv_client)
-  endif()
-  add_executable(${name} ${main})
+  keel_app_library(app_${name} ${set} FROM ${sources} LINKS ${ARG_LINKS} app_common)
+  add_executable(${name} ${name}/main.cpp)
   target_compile_definitions(${name} PRIVATE KEEL_VERSION="${PROJECT_VERSION}")
-  if(sources)
-    keel_no_unity(${sources})
-    add_library(app_${name} STATIC ${sources})
-    target_include_directories(app_${name} PUBLIC "${CMAKE_CURRENT_SOURCE_DIR}")
-    target_compile_definitions(app_${name} PRIVATE KEEL_VERSION="${PROJECT_VERSION}")
-    target_compile_definitions(app_${name} PRIVATE ${definitions})
-    target_link_libraries(app_${name} PUBLIC ${links})
-    keel_precompile(app_${name} asio)
-    set(links app_${name})
-  endif()
-  target_include_directories(${name} PRIVATE "${CMAKE_CURRENT_SOURCE_DIR}")
-  target_link_libraries(${name} PRIVATE ${links})
-  keel_precompile(${name} asio)
+  target_link_libraries(${name} PRIVATE app_${name} Boost::headers)
+  keel_precompile(${name} ${set})
   install(TARGETS ${name} COMPONENT apps)
   set_property(GLOBAL APPEND PROPERTY KEEL_APPS ${name})
-endforeach()
+endfunction()
 
+# keel_app_store(<name> <store> <macro>): if that store is built, links it into the program and defines the macro.
+function(keel_app_store name store macro)
+  if(TARGET keel_${store})
+    target_link_libraries(app_${name} PUBLIC keel_${store})
+    target_compile_definitions(app_${name} PRIVATE ${macro})
+  endif()
+endfunction()
+
+set(unused_scripts lua_)
+if(keel_has_lua)
+  set(unused_scripts no_lua)
+endif()
+keel_app(keelkv server WITHOUT "config/|resp/|data/numbers|scripts/${unused_scripts}"
+         LINKS keelkv_protocol keel_group_part keel_trace keelkv_flags spdlog::spdlog)
 if(keel_has_lua)
   target_include_directories(app_keelkv SYSTEM PRIVATE ${LUA_INCLUDE_DIR})
   target_link_libraries(app_keelkv PRIVATE "${KEEL_LUA_BITOP}" ${LUA_LIBRARIES} ${CMAKE_DL_LIBS})
 endif()
 
-# keelctl mostly waits for servers and disks, so it is not worth optimizing fully.
-if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND NOT KEEL_QUICK_BUILD)
-  target_compile_options(app_keelctl PRIVATE "$<$<CONFIG:Release>:-O1;${keel_light_options}>")
+# Boost.JSON only reads; everything writes JSON with keel/base/json.hpp.
+keel_app(keelctl tools LINKS keel_tools_part keelkv_protocol keelkv_settings Boost::json)
+keel_app_store(keelctl sqlite KEELCTL_WITH_SQLITE)  # to recover a node whose log is there
+
+if(KEEL_BUILD_BENCH AND KEEL_WITH_SIM AND KEEL_WITH_SQLITE AND KEEL_WITH_ROCKSDB AND KEEL_WITH_LMDB)
+  add_subdirectory(keel-bench/etcd)
+  keel_app(keel-bench server WITHOUT "etcd/|preload/"
+           LINKS keel_sqlite keel_rocksdb keel_lmdb keel_sim keel_c Boost::json bench_etcd app_keel-demo app_keelkv)
 endif()
+
+if(KEEL_WITH_SIM)
+  keel_app(keel-sim server LINKS keel_sim)
+  keel_app_store(keel-sim sqlite KEEL_SIM_WITH_SQLITE)  # its operator's runs draw the stores that were built
+  keel_app_store(keel-sim rocksdb KEEL_SIM_WITH_ROCKSDB)
+endif()
+keel_app(keel-check server LINKS keel_port)
+keel_app(keel-demo server LINKS keelkv_protocol keelkv_settings)
+
+# The other programs use keelkv's protocol and settings without its server, and without its flags and TOML.
+file(GLOB sources RELATIVE "${CMAKE_CURRENT_SOURCE_DIR}" CONFIGURE_DEPENDS "keelkv/config/*.cpp")
+set(flags ${sources})
+list(FILTER flags INCLUDE REGEX "/(config_file|flags|token_credential|toml_text)[.]cpp$")
+list(REMOVE_ITEM sources ${flags})
+keel_app_library(keelkv_flags tools FROM ${flags} LINKS keelkv_settings)
+target_include_directories(keelkv_flags SYSTEM PRIVATE "${KEEL_TOML_INCLUDE}")
+keel_app_library(keelkv_settings tools FROM ${sources} LINKS keel_client app_common)
+file(GLOB sources CONFIGURE_DEPENDS "keelkv/resp/*.cpp")
+keel_app_library(keelkv_protocol server FROM ${sources} keelkv/data/numbers.cpp LINKS keel_client)
+
+file(GLOB sources CONFIGURE_DEPENDS "common/*.cpp")
+keel_app_library(app_common tools FROM ${sources} LINKS keel_base fmt::fmt CLI11::CLI11)
+
 install(TARGETS keelctl COMPONENT keelctl EXCLUDE_FROM_ALL)  # the component apps has it too
 
 # What an operator finds beside the program: the unit, a file of settings to begin with, and what they mean.

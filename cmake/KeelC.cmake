@@ -10,14 +10,14 @@ target_sources(keel_c PUBLIC FILE_SET HEADERS BASE_DIRS "${PROJECT_SOURCE_DIR}/i
                                    "${PROJECT_SOURCE_DIR}/include/keel/recipes.h")
 target_include_directories(keel_c PRIVATE "${PROJECT_SOURCE_DIR}/src")
 target_compile_definitions(keel_c PRIVATE KEEL_VERSION="${PROJECT_VERSION}")
-target_link_libraries(keel_c PRIVATE keel_replica keel_recipes)
+target_link_libraries(keel_c PRIVATE keel_recipes_part)
 if(TARGET keel_sqlite)
   file(GLOB sources CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/src/c/sqlite/*.cpp")
   target_sources(keel_c PRIVATE ${sources})
   target_link_libraries(keel_c PRIVATE keel_sqlite)
   set_source_files_properties("${PROJECT_SOURCE_DIR}/src/c/no_sqlite.cpp" PROPERTIES HEADER_FILE_ONLY ON)
 endif()
-keel_precompile(keel_c asio)
+keel_precompile(keel_c server)
 
 # nodelete: after dlclose, a thread that was left to close a replica or to look up a name may still run.
 set(exports "${PROJECT_SOURCE_DIR}/src/c/exports.map")

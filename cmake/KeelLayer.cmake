@@ -18,17 +18,25 @@ function(keel_layer name)
   list(TRANSFORM ARG_USES PREPEND keel_)
   add_library(${target} ${sources})
   target_include_directories(${target} PRIVATE "${PROJECT_SOURCE_DIR}/src")
-  if(name MATCHES "^(asio|client|replica)$")
-    keel_precompile(${target} asio Boost::headers fmt::fmt)
-  else()
+  if(name MATCHES "^(base|raft|wire)$")
     keel_precompile(${target} std)
+  elseif(name MATCHES "^(asio|client|replica|typed|recipes)$")
+    keel_precompile(${target} server)
+  else()
+    keel_precompile(${target} port)
   endif()
   add_library(keel::${name} ALIAS ${target})
 
   target_sources(${target} PUBLIC FILE_SET HEADERS BASE_DIRS "${PROJECT_SOURCE_DIR}/include" FILES ${headers})
   target_compile_features(${target} PUBLIC cxx_std_23)
   target_link_libraries(${target} PUBLIC ${ARG_USES} ${ARG_LINKS})
-  keel_own_layer(${target} ${name})
+  set_target_properties(${target} PROPERTIES EXPORT_NAME ${name} VERSION ${PROJECT_VERSION}
+                                             SOVERSION ${PROJECT_VERSION_MAJOR}.${PROJECT_VERSION_MINOR}
+                                             INSTALL_RPATH "$ORIGIN")  # shared layers find each other under any prefix
+  if(NOT PROJECT_IS_TOP_LEVEL)
+    set_target_properties(${target} PROPERTIES EXCLUDE_FROM_ALL ON)
+  endif()
+  set_property(GLOBAL APPEND PROPERTY KEEL_LAYERS ${target})
 endfunction()
 
 # Defines keel::conformance: headers with test suites for users' own parts. They include GoogleTest, which users link.
@@ -39,16 +47,6 @@ function(keel_conformance)
   set_target_properties(keel_conformance PROPERTIES EXPORT_NAME conformance)
   target_sources(keel_conformance INTERFACE FILE_SET HEADERS BASE_DIRS "${PROJECT_SOURCE_DIR}/include" FILES ${headers})
   target_link_libraries(keel_conformance INTERFACE keel_storage)
-endfunction()
-
-function(keel_own_layer target name)
-  set_target_properties(${target} PROPERTIES EXPORT_NAME ${name} VERSION ${PROJECT_VERSION}
-                                             SOVERSION ${PROJECT_VERSION_MAJOR}.${PROJECT_VERSION_MINOR}
-                                             INSTALL_RPATH "$ORIGIN")  # shared layers find each other under any prefix
-  if(NOT PROJECT_IS_TOP_LEVEL)
-    set_target_properties(${target} PROPERTIES EXCLUDE_FROM_ALL ON)
-  endif()
-  set_property(GLOBAL APPEND PROPERTY KEEL_LAYERS ${target})
 endfunction()
 
 # keel_embed(<target> <header> <namespace> <folder> <constant>=<file>[+<file>...]...)
@@ -69,41 +67,6 @@ function(keel_embed target header namespace folder)
   set_source_files_properties("${embedded}" PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)  # so clang-tidy needs no build
 endfunction()
 
-# In a unity build, makes this folder a second unit of the target, so that a change to hosts compiles little else again.
-function(keel_unit_of_hosts target folder)
-  get_target_property(sources ${target} SOURCES)
-  set_target_properties(${target} PROPERTIES UNITY_BUILD_MODE GROUP)
-  set_source_files_properties(${sources} PROPERTIES UNITY_GROUP nodes)
-  list(FILTER sources INCLUDE REGEX "/src/${folder}/")
-  if(sources)
-    set_source_files_properties(${sources} PROPERTIES UNITY_GROUP hosts)
-  endif()
-endfunction()
-
-# Defines keel_one_group: keel::keel without hosts and offline tools, so that keelkv and the demo do not wait for those.
-# This library is not installed, because keel::keel contains the same objects.
-function(keel_one_group)
-  set(target keel_replica)
-  if(KEEL_BUILD_APPS AND NOT BUILD_SHARED_LIBS)
-    set(target keel_one_group)
-    get_target_property(sources keel_replica SOURCES)
-    set(rest ${sources})
-    list(FILTER rest INCLUDE REGEX "/src/server/(multi/|offline/|threads/(host|offline_tools|upgrade_directory|admin_client))")
-    list(FILTER rest EXCLUDE REGEX "/src/server/offline/backup[.]cpp$")  # a running replica writes backups too
-    list(REMOVE_ITEM sources ${rest})
-    add_library(keel_one_group STATIC ${sources})
-    target_include_directories(keel_one_group PRIVATE "${PROJECT_SOURCE_DIR}/src")
-    target_link_libraries(keel_one_group PUBLIC keel_client)
-    keel_precompile(keel_one_group asio)
-    set_target_properties(keel_replica PROPERTIES SOURCES "${rest};$<TARGET_OBJECTS:keel_one_group>" UNITY_BUILD_MODE GROUP)
-    set_source_files_properties(${rest} PROPERTIES UNITY_GROUP hosts)
-    add_dependencies(keel_replica keel_one_group)
-  else()
-    keel_unit_of_hosts(keel_replica server/multi)
-  endif()
-  keel_embed(${target} server/ports/page.hpp keel "${PROJECT_SOURCE_DIR}/src/server/ports/page" admin_page=admin.html)
-endfunction()
-
 # Private settings of single layers.
 function(keel_own_details)
   target_include_directories(keel_wire PUBLIC $<BUILD_INTERFACE:${KEEL_XXHASH_INCLUDE}>)  # for src/core/wire/checksum.hpp
@@ -111,41 +74,33 @@ function(keel_own_details)
     set_source_files_properties("${PROJECT_SOURCE_DIR}/src/core/wire/checksum_avx2.cpp" PROPERTIES
                                 COMPILE_OPTIONS -mavx2 SKIP_UNITY_BUILD_INCLUSION ON SKIP_PRECOMPILE_HEADERS ON)
   endif()
-  keel_unit_of_hosts(keel_storage stores/storage/shared)
   if(KEEL_WITH_ASIO)
     set_source_files_properties("${PROJECT_SOURCE_DIR}/src/server/admin/json_value.cpp" PROPERTIES
                                 SKIP_UNITY_BUILD_INCLUSION ON SKIP_PRECOMPILE_HEADERS ON)
-    keel_one_group()
     math(EXPR KEEL_BOOST_VERSION "${Boost_VERSION_MAJOR} * 100000 + ${Boost_VERSION_MINOR} * 100 + ${Boost_VERSION_PATCH}")
     set(generated "${PROJECT_BINARY_DIR}/generated/include")
     configure_file("${PROJECT_SOURCE_DIR}/cmake/boost_version.hpp.in" "${generated}/keel/asio/boost_version.hpp" @ONLY)
     target_sources(keel_asio PUBLIC FILE_SET HEADERS BASE_DIRS "${generated}" FILES "${generated}/keel/asio/boost_version.hpp")
   endif()
+  if(TARGET keel_trace)
+    keel_embed(keel_trace sim/trace/page_files.hpp keel::sim "${PROJECT_SOURCE_DIR}/src/sim/trace/page"
+               page_html=trace.html page_css=trace.css page_js=model.js+picture.js+page.js)
+  endif()
   if(NOT KEEL_WITH_SIM)
     return()
   endif()
 
-  # src/sim/trace/ is a separate library, so that servers can write traces without the simulator.
   get_target_property(sources keel_sim SOURCES)
-  set(trace ${sources})
-  list(FILTER trace INCLUDE REGEX "/sim/trace/")
-  list(REMOVE_ITEM sources ${trace})
   if(KEEL_WITH_ASIO)  # src/sim/operator/ runs whole replicas, and src/sim/groups/ whole hosts
     target_link_libraries(keel_sim PUBLIC keel_replica)
     target_compile_definitions(keel_sim PRIVATE KEEL_SIM_WITH_REPLICAS)
+    # Two units in a unity build, so that a change to hosts compiles little else again.
+    set_target_properties(keel_sim PROPERTIES UNITY_BUILD_MODE GROUP)
+    set_source_files_properties(${sources} PROPERTIES UNITY_GROUP nodes)
+    list(FILTER sources INCLUDE REGEX "/src/sim/groups/")
+    set_source_files_properties(${sources} PROPERTIES UNITY_GROUP hosts)
   else()
     list(FILTER sources EXCLUDE REGEX "/src/sim/(operator|groups)/")
+    set_target_properties(keel_sim PROPERTIES SOURCES "${sources}")
   endif()
-  set_target_properties(keel_sim PROPERTIES SOURCES "${sources}")
-  keel_unit_of_hosts(keel_sim sim/groups)
-  add_library(keel_trace ${trace})
-  add_library(keel::trace ALIAS keel_trace)
-  target_include_directories(keel_trace PRIVATE "${PROJECT_SOURCE_DIR}/src")
-  target_link_libraries(keel_trace PUBLIC keel_port)
-  keel_precompile(keel_trace std)
-  keel_own_layer(keel_trace trace)
-  target_link_libraries(keel_sim PUBLIC keel_trace)
-
-  keel_embed(keel_trace sim/trace/page_files.hpp keel::sim "${PROJECT_SOURCE_DIR}/src/sim/trace/page"
-             page_html=trace.html page_css=trace.css page_js=model.js+picture.js+page.js)
 endfunction()

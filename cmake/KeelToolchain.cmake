@@ -33,9 +33,14 @@ endif()
 # -fPIC.
 add_compile_options(-fPIC -fno-semantic-interposition)
 
+# A compiler that CI does not use may have new warnings, and these must not stop a user's build.
+set(keel_werror ${KEEL_WERROR})
+if(KEEL_WERROR STREQUAL "AUTO" AND NOT "${CMAKE_CXX_COMPILER_ID} ${CMAKE_CXX_COMPILER_VERSION}" MATCHES "^(GNU 12|Clang 19)[.]")
+  set(keel_werror OFF)
+endif()
 # Another project cannot act on Keel's warnings, and looking for them takes a tenth of the time.
-if(PROJECT_IS_TOP_LEVEL OR KEEL_WERROR)
-  add_compile_options(-Wall -Wextra -Wconversion -Wno-sign-conversion $<$<BOOL:${KEEL_WERROR}>:-Werror>)
+if(PROJECT_IS_TOP_LEVEL OR keel_werror)
+  add_compile_options(-Wall -Wextra -Wconversion -Wno-sign-conversion $<$<BOOL:${keel_werror}>:-Werror>)
 endif()
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   # GCC 12 reports these falsely in its own library headers after inlining.
@@ -73,7 +78,6 @@ if(KEEL_SANITIZE)
 endif()
 
 # Tests run most code for much less time than it takes to optimize it. KEEL_COLD_OPTIONS are for that code.
-# docs/internals/testing.md says what each group of options saves.
 set(KEEL_COLD_OPTIONS)
 if(KEEL_QUICK_BUILD AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   set(KEEL_COLD_OPTIONS ${keel_light_options})
@@ -108,20 +112,41 @@ if(PROJECT_IS_TOP_LEVEL)
   set(CMAKE_RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/bin")
 endif()
 
-# keel_precompile(<target> <set> [<targets whose headers are in the set>...])
+# CMake would mark all precompiled headers as system headers, which hides the warnings in Keel's own.
+set(CMAKE_PCH_PROLOGUE "")
+
+# keel_precompile(<target> <set>)
 #
-# Precompiles cmake/pch/<set>.hpp once and uses it for all targets that name the set. All that the simulator runs
-# has the set `std`; the other sets are cold.
+# Precompiles cmake/pch/<set>.hpp once and uses it for all targets that name the set. The set also decides how far the target
+# is optimized, because GCC takes that from the precompiled header:
+#   std, port            fully: the simulator spends its time there
+#   server, test_...     with KEEL_COLD_OPTIONS
+#   tools                as `server`, but lightly in a release too: flags, and tools that wait for disks and servers
 function(keel_precompile target set)
+  if(set STREQUAL "tools" AND CMAKE_BUILD_TYPE STREQUAL "Release")
+    target_compile_options(${target} PRIVATE -O1 ${keel_light_options})
+    return()  # too few units to pay for another precompiled header
+  elseif(set STREQUAL "tools")
+    set(set server)
+  endif()
   if(NOT TARGET pch_${set})
     set(source "${PROJECT_BINARY_DIR}/pch/${set}.cpp")
     file(CONFIGURE OUTPUT "${source}" CONTENT "// Intentionally empty: this file only carries a precompiled header.\n")
     add_library(pch_${set} OBJECT EXCLUDE_FROM_ALL "${source}")
-    target_link_libraries(pch_${set} PRIVATE ${ARGN})
+    target_include_directories(pch_${set} PRIVATE "${PROJECT_SOURCE_DIR}/include" "${PROJECT_BINARY_DIR}/generated/include")
+    if(set MATCHES "^test")
+      target_link_libraries(pch_${set} PRIVATE fmt::fmt GTest::gmock)
+    elseif(set STREQUAL "server")
+      target_link_libraries(pch_${set} PRIVATE fmt::fmt Boost::headers)
+    elseif(set STREQUAL "port")
+      target_link_libraries(pch_${set} PRIVATE fmt::fmt)
+    endif()
     target_precompile_headers(pch_${set} PRIVATE "${PROJECT_SOURCE_DIR}/cmake/pch/${set}.hpp")
   endif()
   target_precompile_headers(${target} REUSE_FROM pch_${set})
-  if(NOT set STREQUAL "std")
+  # ccache preprocesses the header again, with the target's own folders.
+  target_include_directories(${target} PRIVATE $<TARGET_PROPERTY:pch_${set},INCLUDE_DIRECTORIES>)
+  if(NOT set MATCHES "^(std|port)$")
     target_compile_options(pch_${set} PRIVATE ${KEEL_COLD_OPTIONS})
     target_compile_options(${target} PRIVATE ${KEEL_COLD_OPTIONS})
   endif()

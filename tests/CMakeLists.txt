@@ -8,12 +8,12 @@
 # examples/<name>/            -> example_<name>   built from an install tree
 # tests/c/, tests/python/     -> c_abi, python, languages  libkeel-c's ABI; the Python package; the examples of both
 # tests/package/wheel_test.py -> python_wheel     the wheel, made from this build tree
-# tests/install/              -> other_project    Keel as a part of another project
+# tests/install/              -> other_project    Keel as a part of another project; what each build compiles; ./dev
 # tests/no_rtti/              -> no_rtti          a program that is compiled with -fno-rtti
 # tests/releases/<version>/   -> release_<version>_<name>  programs of earlier releases, built from an install tree
+# tiers.cmake says which of these are the quick tier.
 # tests/lint/ and tests/upgrade/ are run by ./dev lint and ./dev upgrade-check.
 option(KEEL_FUZZ "Link fuzz targets with libFuzzer, which needs Clang, instead of the corpus replayer" OFF)
-find_package(GTest REQUIRED)
 include(GoogleTest)
 get_property(layers GLOBAL PROPERTY KEEL_LAYERS)
 get_property(apps GLOBAL PROPERTY KEEL_APPS)
@@ -26,11 +26,12 @@ if(KEEL_SANITIZE)
   list(FILTER apps EXCLUDE REGEX "^keel-(check|demo)$")  # they handle no foreign bytes
 endif()
 if(KEEL_SANITIZE AND KEEL_QUICK_BUILD)
-  include(quick.cmake)
+  include(sanitizers.cmake)
 endif()
 if(KEEL_QUICK_BUILD)
   include(turns.cmake)
 endif()
+include(tiers.cmake)
 foreach(app IN LISTS left_out_apps)
   list(REMOVE_ITEM apps ${app})
   set_target_properties(${app} app_${app} PROPERTIES EXCLUDE_FROM_ALL ON)
@@ -39,6 +40,7 @@ endforeach()
 # keel_sources(<variable> <folder>): the sources in this folder of tests/ that are not left out.
 function(keel_sources variable folder)
   file(GLOB found RELATIVE "${CMAKE_CURRENT_SOURCE_DIR}" CONFIGURE_DEPENDS "${folder}/*.cpp")
+  list(FILTER found INCLUDE REGEX "^(${chosen_sources})")
   foreach(pattern IN LISTS left_out_sources)
     list(FILTER found EXCLUDE REGEX "^${pattern}")
   endforeach()
@@ -56,8 +58,12 @@ function(keel_test target)
   set_target_properties(${target} PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 0)  # also in the tree of the mutants
   target_include_directories(${target} PRIVATE support "${PROJECT_SOURCE_DIR}/src" "${PROJECT_SOURCE_DIR}/apps")
   target_compile_definitions(${target} PRIVATE KEEL_SOURCE_DIR="${PROJECT_SOURCE_DIR}" ${sanitized})
-  target_link_libraries(${target} PRIVATE ${ARG_LINKS} GTest::gmock GTest::gtest_main fmt::fmt)
-  keel_precompile(${target} test GTest::gmock fmt::fmt)
+  target_link_libraries(${target} PRIVATE ${ARG_LINKS} keel_base GTest::gmock GTest::gtest_main fmt::fmt)
+  if(KEEL_TEST_TIER STREQUAL "quick" OR target MATCHES "^(scenario|unit_(base|raft|wire|port|net|transport|node|jobs|storage|layers))$")
+    keel_precompile(${target} test_node)
+  else()
+    keel_precompile(${target} test_server)
+  endif()
   if(KEEL_SANITIZE MATCHES "address" AND KEEL_QUICK_BUILD)
     # The linker keeps the first copy of each inline function. That should be the optimized one.
     set(first base raft wire port node storage sim)
@@ -88,6 +94,18 @@ function(keel_test target)
     gtest_discover_tests(${target} TEST_PREFIX ${target}. TEST_FILTER ${filter} DISCOVERY_MODE PRE_TEST DISCOVERY_TIMEOUT 60
                          NO_PRETTY_TYPES NO_PRETTY_VALUES
                          PROPERTIES TIMEOUT ${timeout} ${lock} ${ARG_PROPERTIES})
+  endforeach()
+endfunction()
+
+# keel_process_tests(<as for keel_test>): defines process_tests, which runs the programs in `apps`.
+function(keel_process_tests)
+  # These mostly wait, so two run at a time, and others beside them. They start first, because they take longest.
+  keel_test(process_tests ${ARGN} PROPERTIES COST 10 LANES "Keelkv*" "-Keelkv*")
+  add_dependencies(process_tests ${apps})
+  foreach(app IN LISTS apps)  # KEEL_APP_KEELKV, KEEL_APP_KEEL_SIM, ...: where each program is
+    string(MAKE_C_IDENTIFIER ${app} macro)
+    string(TOUPPER ${macro} macro)
+    target_compile_definitions(process_tests PRIVATE KEEL_APP_${macro}="$<TARGET_FILE:${app}>")
   endforeach()
 endfunction()
 
@@ -205,6 +223,15 @@ if(sources)
   keel_test(scenario FROM ${sources} LINKS keel_sim)
 endif()
 
+if(KEEL_TEST_TIER STREQUAL "quick")
+  keel_sources(sources sim)
+  keel_test(sim_tests FROM ${sources} LINKS keel_sim PROPERTIES COST 5)
+  target_compile_definitions(sim_tests PRIVATE KEEL_FEW_SEEDS)
+  keel_sources(sources process)
+  keel_process_tests(FROM ${sources} LINKS keel_client)
+  return()
+endif()
+
 keel_sources(sources sim)
 if(sources)
   set(links keel_sim)
@@ -231,14 +258,7 @@ if(NOT KEEL_WITH_ROCKSDB)
   list(FILTER sources EXCLUDE REGEX "/process/[a-z_]+_ranges_test")
 endif()
 if(sources AND apps)
-  # These mostly wait, so two run at a time, and others beside them. They start first, because they take longest.
-  keel_test(process_tests FROM ${sources} LINKS ${layers} PROPERTIES COST 10 LANES "Keelkv*" "-Keelkv*")
-  add_dependencies(process_tests ${apps})
-  foreach(app IN LISTS apps)  # KEEL_APP_KEELKV, KEEL_APP_KEEL_SIM, ...: where each program is
-    string(MAKE_C_IDENTIFIER ${app} macro)
-    string(TOUPPER ${macro} macro)
-    target_compile_definitions(process_tests PRIVATE KEEL_APP_${macro}="$<TARGET_FILE:${app}>")
-  endforeach()
+  keel_process_tests(FROM ${sources} LINKS ${layers})
 
   # Stock Redis clients: hiredis is linked, those of npm are installed into the build tree.
   find_path(KEEL_HIREDIS_INCLUDE hiredis/hiredis.h REQUIRED)
@@ -313,7 +333,8 @@ if(KEEL_FUZZ)
     set(lowest keel_base keel_raft keel_sim)
   endif()
   foreach(target ${lowest} keel_wire keel_port keel_storage keel_sqlite keel_node keel_transport keel_asio keel_client
-                 keel_one_group keel_replica app_common keelkv_client app_keelkv)
+                 keel_group_part keel_hosts_part keel_host_files_part keel_tools_part app_common keelkv_protocol
+                 keelkv_settings keelkv_flags app_keelkv)
     if(TARGET ${target})
       target_compile_options(${target} PRIVATE -fsanitize-coverage=inline-8bit-counters,pc-table
                              $<$<NOT:$<BOOL:${KEEL_QUICK_BUILD}>>:-fsanitize-coverage=trace-cmp>)
@@ -336,7 +357,7 @@ foreach(source IN LISTS sources)
   add_executable(fuzz_${name} ${source})
   target_link_libraries(fuzz_${name} PRIVATE ${links})
   target_include_directories(fuzz_${name} PRIVATE support "${PROJECT_SOURCE_DIR}/src")
-  keel_precompile(fuzz_${name} std)
+  keel_precompile(fuzz_${name} port)
   set(corpus "${CMAKE_CURRENT_SOURCE_DIR}/fuzz/corpus/${name}")
   if(KEEL_FUZZ)
     target_link_options(fuzz_${name} PRIVATE -fsanitize=fuzzer)
@@ -422,6 +443,7 @@ if(TARGET keel_replica)  # for ./dev upgrade-check and monitoring_hosts
   endif()
   target_include_directories(upgrade_host PRIVATE support)
   target_link_libraries(upgrade_host PRIVATE keel_replica)
+  keel_precompile(upgrade_host server)
 endif()
 
 if(NOT KEEL_SANITIZE)
@@ -433,6 +455,9 @@ if(NOT KEEL_SANITIZE)
   target_link_libraries(no_rtti PRIVATE keel_node keel_storage)
   add_test(NAME no_rtti COMMAND no_rtti)
   add_test(NAME draw_order COMMAND /usr/bin/python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/sim/draw_order.py" "${PROJECT_SOURCE_DIR}")
+  foreach(script only_what_is_used dev_test)
+    add_test(NAME ${script} COMMAND /usr/bin/python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/install/${script}.py")
+  endforeach()
   add_test(NAME c_abi COMMAND /usr/bin/python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/c/abi.py" "$<TARGET_FILE:keel_c>")
   add_test(NAME python COMMAND /usr/bin/python3 -B -X dev -m unittest discover -s "${CMAKE_CURRENT_SOURCE_DIR}/python"
                                -p "*_test.py")

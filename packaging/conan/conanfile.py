@@ -80,6 +80,9 @@ class KeelConan(ConanFile):
         self._layer("replica", "client", target="keel")
         self._layer("recipes", "replica")
         self._layer("typed", "replica")
+        for name, requires in {"one_group": ["typed"], "one_group_recipes": ["typed", "recipes"]}.items():
+            self.cpp_info.components[name].requires = requires
+            self.cpp_info.components[name].set_property("cmake_target_name", f"keel::{name}")
         if self.options.with_sim:
             self._layer("trace", "port")
             self._layer("sim", "replica", "trace")

@@ -1,6 +1,6 @@
 # For the scripts beside this one: a folder $work, which is removed at the end, and `step`.
 
-die() { printf 'package --check: %s\n' "$*" >&2; exit 1; }
+die() { printf 'dev: %s\n' "$*" >&2; exit 1; }
 
 work=$(mktemp -d /var/tmp/keel-package.XXXXXX)
 trap 'rm -rf --one-file-system "$work"' EXIT

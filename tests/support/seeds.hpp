@@ -6,10 +6,10 @@
 
 namespace keel {
 
-// The number of seeds for a test of random runs: in builds with sanitizers, where a run takes six times as long, a
-// tenth of `usual`.
+// The number of seeds for a test of random runs: a tenth of `usual` with sanitizers and in the quick tier's sample,
+// where a run takes many times as long.
 constexpr std::uint64_t seed_count(std::uint64_t usual) {
-#ifdef KEEL_SANITIZED
+#if defined(KEEL_SANITIZED) || defined(KEEL_FEW_SEEDS)
   return (usual + 9) / 10;
 #else
   return usual;

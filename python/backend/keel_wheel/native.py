@@ -10,13 +10,13 @@ from . import prerequisites, project
 
 # The names of these libraries change with each version, so they go into the wheel. OpenSSL does not, because it needs
 # the system's security updates. Nor does SQLite: two copies of it in one process would break each other's file locks.
-_BUNDLED = re.compile(r"^\s*(lib(?:fmt|spdlog|boost_\w+)\.so\S*) => (.+) \(0x[0-9a-f]+\)$", re.MULTILINE)
+_BUNDLED = re.compile(r"^\s*(lib(?:fmt|boost_\w+)\.so\S*) => (.+) \(0x[0-9a-f]+\)$", re.MULTILINE)
 _BYTES_PER_JOB = 2 << 30
 _OPTIONS = (
-    "-DCMAKE_BUILD_TYPE=Release", "-DKEEL_BUILD_TESTS=OFF", "-DKEEL_BUILD_BENCH=OFF", "-DKEEL_WERROR=OFF",
+    "-DCMAKE_BUILD_TYPE=Release", "-DKEEL_BUILD_TESTS=OFF", "-DKEEL_WITH_SIM=OFF", "-DKEEL_WITH_LUA=OFF",
     "-DKEEL_WITH_TLS=ON", "-DKEEL_WITH_SQLITE=ON",
     # The quickest way to compile everything once.
-    "-DCMAKE_UNITY_BUILD=ON", "-DCMAKE_UNITY_BUILD_BATCH_SIZE=0", "-DCMAKE_DISABLE_PRECOMPILE_HEADERS=ON",
+    "-DCMAKE_UNITY_BUILD=ON", "-DCMAKE_UNITY_BUILD_BATCH_SIZE=0",
 )
 
 

@@ -23,7 +23,7 @@ Description-Content-Type: text/markdown
 
 """
 # Debian's packages whose code is in the wheel, and whose licences ask for a notice.
-_THIRD_PARTIES = ("libcli11-dev", "libfmt-dev", "libspdlog-dev", "libtomlplusplus-dev", "libxxhash-dev")
+_THIRD_PARTIES = ("libcli11-dev", "libfmt-dev", "libxxhash-dev")
 
 
 def has_engine() -> bool:
@@ -72,6 +72,7 @@ def source_files() -> dict[str, Path]:
     own = [file for name in ("README.md", "backend", "keel", "pyproject.toml") for file in _files_at(PYTHON / name)]
     if not has_engine():
         return {file.relative_to(PYTHON).as_posix(): file for file in own}
-    names = ("CMakeLists.txt", "LICENSE", "apps", "cmake", "include", "packages.txt", "pyproject.toml", "src")
+    names = ("CMakeLists.txt", "LICENSE", "apps", "cmake", "include", "packages.txt", "packaging/missing-packages",
+             "pyproject.toml", "src")
     engine = [file for name in names for file in _files_at(REPOSITORY / name)]
     return {file.relative_to(REPOSITORY).as_posix(): file for file in own + engine}

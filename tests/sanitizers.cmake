@@ -1,5 +1,5 @@
 # What the presets asan-quick and tsan-quick leave out, to keep CI short. The presets asan and tsan leave out nothing of this,
-# and a new test is in all four. docs/internals/testing.md has the costs.
+# and a new test is in all four.
 #
 #   left_out_sources   regular expressions for the beginnings of paths in this folder; these files are not compiled
 #   left_out_tests     GoogleTest patterns; these tests are not run
