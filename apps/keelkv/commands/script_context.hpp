@@ -56,6 +56,7 @@ inline constexpr std::string_view transaction_lacks_script =
     "NOSCRIPT No matching script. Please use EVAL. The transaction has changed nothing.";
 
 // The version of the state machine that scripts need. It adds nothing else, so a build without Lua has the one before.
+// Version 3 is final, because release 0.4 has it. A changed price or limit of scripts must wait for version 4.
 inline constexpr std::uint32_t first_version_with_scripts = 3;
 
 // False in a build without Lua. Defined in scripts/.

@@ -14,7 +14,8 @@ struct ScriptLimitReached {
 };
 
 // These limits, and every price in steps in this folder, decide what a log entry does. A change to any of them needs a
-// new machine version, and must leave entries of the earlier versions as they were.
+// new machine version, and must leave entries of the earlier versions as they were. The same holds for the rules by
+// which a script runs without Lua, because that costs fewer steps. script_prices_test.cpp pins the prices of version 3.
 inline constexpr std::size_t max_script_reply_bytes = 32u << 20;  // for a script, and for each command that it calls
 inline constexpr std::size_t max_script_write_bytes = 32u << 20;  // of all arguments of one write
 inline constexpr int max_script_nesting = 1000;                   // of tables in a reply, in JSON and in MessagePack
