@@ -82,9 +82,15 @@ TEST_F(KeelkvUpgrade, KeepsTheWayBackOpenUntilAClientUsesANewCommand) {
   EXPECT_THAT(follower->call({"INFO"}).value().text, testing::Not(testing::HasSubstr("state_version:1\r")));
 }
 
+// The parameter is the folder and the archive.
+class KeelkvScriptsData : public KeelkvUpgrade,
+                          public testing::WithParamInterface<std::pair<std::string, std::string>> {};
+INSTANTIATE_TEST_SUITE_P(Keelkv, KeelkvScriptsData,
+                         testing::Values(std::pair("keelkv", "version-3"), std::pair("0.4.0", "scripts")));
+
 // Node 3 withdraws its old subscribers when it starts.
-TEST_F(KeelkvUpgrade, ContinuesWithStreamsScriptsAndSubscribers) {
-  unpack_golden("keelkv", "version-3", file(""));
+TEST_P(KeelkvScriptsData, ContinuesWithStreamsScriptsAndSubscribers) {
+  unpack_golden(GetParam().first, GetParam().second, file(""));
   ASSERT_TRUE(start(0) && start(1));
   ASSERT_TRUE(cluster_.await_leader());
   expect_answers(0, "subscriber-answers", "subscriber-queries");

@@ -1,4 +1,4 @@
-// Timers, consumers' names and users that 0.3.0 has stored (tests/golden/writers/features.cpp), opened by this build.
+// Timers, consumers' names and users that releases have stored (tests/golden/writers/features.cpp), opened by this build.
 #include <sstream>
 
 #include "clusters.hpp"
@@ -9,13 +9,16 @@
 namespace keel::test {
 namespace {
 
-class ReleasedFeatures : public Clusters, public testing::WithParamInterface<ReleasedKind> {
+class ReleasedFeatures : public Clusters,
+                         public testing::WithParamInterface<std::tuple<ReleaseWithLevel, ReleasedKind>> {
  protected:
   ReleasedFeatures() {
-    store_ = GetParam().store;
-    wrapper_ = GetParam().wrapper;
-    unpack_golden("0.3.0", "features", path(""));
-    const std::filesystem::path from = path(std::string(GetParam().name));
+    const auto& [release, kind] = GetParam();
+    level_ = release.format_level;
+    store_ = kind.store;
+    wrapper_ = kind.wrapper;
+    unpack_golden(release.version, "features", path(""));
+    const std::filesystem::path from = path(std::string(kind.name));
     std::filesystem::rename(from / "data", options("released").directory);
     for (const auto& each : std::filesystem::directory_iterator(from)) {
       const std::string name = each.path().filename();
@@ -50,6 +53,7 @@ class ReleasedFeatures : public Clusters, public testing::WithParamInterface<Rel
       EXPECT_EQ(program.replica->follow(held).next().get().value().at(0).text(), name);
   }
 
+  std::uint16_t level_ = 0;
   std::string saved_;  // the state in the snapshot and the backup
   std::string last_;
   std::map<std::string, Index> names_;
@@ -58,9 +62,11 @@ class ReleasedFeatures : public Clusters, public testing::WithParamInterface<Rel
 TEST_P(ReleasedFeatures, AreWholeAtTheirOwnFormatLevelAndAtTheNewest) {
   ASSERT_TRUE(saved_.contains("(fired-saved)") && last_.contains("(fired-logged)"));
   auto opened = started(options("released"));
-  expect_whole(*opened, format_with_directories);
-  const ChangeOptions raise{.cluster = {.format_level = newest_format}};
-  ASSERT_TRUE(succeeds(opened->replica->change_members({}, raise).get()));
+  expect_whole(*opened, level_);
+  if (level_ < newest_format) {
+    const ChangeOptions raise{.cluster = {.format_level = newest_format}};
+    ASSERT_TRUE(succeeds(opened->replica->change_members({}, raise).get()));
+  }
   ASSERT_TRUE(succeeds(back_up(*opened, "raised")));  // for a snapshot of that level
 
   opened.reset();
@@ -75,13 +81,20 @@ TEST_P(ReleasedFeatures, AreRestoredFromTheirBackup) {
   ASSERT_TRUE(succeeds(restore(options("new"), "backup")));
   const auto restored = started(options("new"));
   EXPECT_EQ(restored->submit("-saved").reply, saved_ + "cancelled ");
-  EXPECT_EQ(status_of(*restored).members->format_level, format_with_directories);
+  EXPECT_EQ(status_of(*restored).members->format_level, level_);
   EXPECT_TRUE(signs_in(*restored, "saved", password_of("saved")));
   EXPECT_FALSE(signs_in(*restored, "logged", password_of("logged")));
 }
 
-INSTANTIATE_TEST_SUITE_P(, ReleasedFeatures, testing::ValuesIn(kinds_with_features),
-                         [](const auto& info) { return std::string(info.param.name); });
+INSTANTIATE_TEST_SUITE_P(, ReleasedFeatures,
+                         testing::Combine(testing::ValuesIn(releases_with_levels),
+                                          testing::ValuesIn(kinds_with_features)),
+                         [](const auto& info) {
+                           std::string name =
+                               fmt::format("{}_{}", std::get<1>(info.param).name, std::get<0>(info.param).version);
+                           std::ranges::replace(name, '.', '_');
+                           return name;
+                         });
 
 }  // namespace
 }  // namespace keel::test

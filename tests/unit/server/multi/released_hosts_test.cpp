@@ -1,4 +1,4 @@
-// The directory of a host that 0.3.0 has written (tests/golden/writers/host.cpp), and the format levels of its groups.
+// The directory of a host that a release has written (tests/golden/writers/host.cpp), and the format levels of its groups.
 #include <fstream>
 
 #include <gtest/gtest.h>
@@ -17,7 +17,7 @@ class ReleasedHost : public testing::Test {
  protected:
   static constexpr CallOptions patient{.timeout = std::chrono::minutes(2)};
 
-  ReleasedHost() { unpack_golden("0.3.0", "host", folder_.path()); }
+  explicit ReleasedHost(std::string_view release = "0.3.0") { unpack_golden(release, "host", folder_.path()); }
 
   [[nodiscard]] Host open(const std::string& directory = "host") const {
     HostOptions options{.cluster = "shop",
@@ -63,22 +63,29 @@ class ReleasedHost : public testing::Test {
     EXPECT_EQ(host.group(1)->follow(status.consumers.at("export")).next().get().value().at(0).text(), "c");
     EXPECT_FALSE(host.group(3));
   }
+  void expect_whole_at(std::uint32_t level) const {
+    Host host = open();
+    expect_whole(host);
+    EXPECT_EQ(host.create_group({.id = 3, .voters = {1}}, patient).get().error().code, ErrorCode::exists);
+    ASSERT_TRUE(host.create_group({.id = 5, .voters = {1}}, patient).get());
+    ASSERT_TRUE(host.import_group({.id = 6, .voters = {1}}, folder_.path() / "backup", {}, patient).get());
+    EXPECT_EQ(count_of(host, 6, "a"), "60");
+    EXPECT_EQ(host.group(6)->status().get().value().timers, 1u);
+    for (const std::uint64_t group : {1, 2, 4, 5, 6})
+      EXPECT_EQ(level_of(host, group), level) << "group " << group;
+  }
 
   TemporaryDirectory folder_;
   ReservedPort port_;
 };
 
-TEST_F(ReleasedHost, KeepsItsFormatLevelInOldAndNewGroups) {
-  Host host = open();
-  expect_whole(host);
-  EXPECT_EQ(host.create_group({.id = 3, .voters = {1}}, patient).get().error().code, ErrorCode::exists);
-  ASSERT_TRUE(host.create_group({.id = 5, .voters = {1}}, patient).get());
-  ASSERT_TRUE(host.import_group({.id = 6, .voters = {1}}, folder_.path() / "backup", {}, patient).get());
-  EXPECT_EQ(count_of(host, 6, "a"), "60");
-  EXPECT_EQ(host.group(6)->status().get().value().timers, 1u);
-  for (const std::uint64_t group : {1, 2, 4, 5, 6})
-    EXPECT_EQ(level_of(host, group), format_with_directories) << "group " << group;
-}
+class ReleasedHostOfLevel3 : public ReleasedHost {
+ protected:
+  ReleasedHostOfLevel3() : ReleasedHost("0.4.0") {}
+};
+
+TEST_F(ReleasedHost, KeepsItsFormatLevelInOldAndNewGroups) { expect_whole_at(format_with_directories); }
+TEST_F(ReleasedHostOfLevel3, KeepsItsFormatLevelInOldAndNewGroups) { expect_whole_at(format_with_histories); }
 
 TEST_F(ReleasedHost, SurvivesADamagedBlockInEachOldSegmentAfterItsFirstStart) {
   open().close();
