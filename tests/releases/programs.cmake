@@ -1,6 +1,7 @@
 # Programs of each release, built against the installed tree and run. The files in <release>/examples/, include/, python/ and
-# tests/ are that release's, byte for byte; an example that an earlier release has unchanged is not repeated. <release>/programs/
-# uses what has changed since. A sitecustomize.py is ours, and seeds a test that would fail by chance.
+# tests/ are that release's, byte for byte; an example that an earlier release has unchanged is not repeated, unless
+# `languages` runs it. <release>/programs/ uses what has changed since. A sitecustomize.py is ours, and seeds a test that would
+# fail by chance.
 #
 # The examples take minutes to compile and differ little from today's. So a run has the first example of 0.1.0 and one other,
 # which KEEL_SEED_BASE selects. KEEL_ALL_EXAMPLES=1 in the environment runs them all.
@@ -12,6 +13,12 @@ list(REMOVE_ITEM in_turn ${always})
 list(FILTER in_turn EXCLUDE REGEX "/examples/(c|cpp17)/")  # the script `languages` builds these
 if(NOT KEEL_WITH_SQLITE)
   list(FILTER in_turn EXCLUDE REGEX "/bank/")
+endif()
+if(NOT KEEL_WITH_ROCKSDB)
+  list(REMOVE_ITEM in_turn 0.4.0/examples/shards/CMakeLists.txt)
+endif()
+if(NOT TARGET keelctl)
+  list(FILTER in_turn EXCLUDE REGEX "/tutorial/")
 endif()
 
 list(LENGTH in_turn turns)
@@ -30,18 +37,32 @@ foreach(project IN LISTS always in_turn)
   set_tests_properties(${name} PROPERTIES FIXTURES_REQUIRED install_tree FIXTURES_SETUP ${name} SKIP_RETURN_CODE 77
                                           ENVIRONMENT PYTHONDONTWRITEBYTECODE=1 RESOURCE_LOCK ports_of_${example}
                                           TIMEOUT 300 COST 8)
+  if(example STREQUAL "tutorial")  # the install tree has neither keelctl nor the Python package
+    set_property(TEST ${name} PROPERTY ENVIRONMENT_MODIFICATION
+                 "PATH=path_list_prepend:$<TARGET_FILE_DIR:keelctl>" "KEEL_LIBRARY=set:$<TARGET_FILE:keel_c>"
+                 "PYTHONPATH=set:${PROJECT_SOURCE_DIR}/python")
+  endif()
 endforeach()
 
-# A run has one of the three ways in which a program in C or Python can be older than the library.
-set(ways binaries python_programs python_package)
-foreach(way IN LISTS ways)
-  list(FIND ways ${way} turn)
-  add_test(NAME release_0.3.0_${way} COMMAND "${releases}/in-turn" ${turn} 3 "${releases}/languages" ${way} "${releases}/0.3.0"
-                                             "$<TARGET_FILE:keel_c>")
-  set_tests_properties(release_0.3.0_${way} PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 300 COST 8)
+# A program in C or Python can be older than the library in three ways. A run has one way of one release.
+set(in_turn)
+foreach(release 0.3.0 0.4.0)
+  list(APPEND in_turn ${release}/binaries ${release}/python_programs ${release}/python_package)
 endforeach()
-set_property(TEST release_0.3.0_binaries PROPERTY RESOURCE_LOCK ports_of_hello)
-set_property(TEST release_0.3.0_python_programs release_0.3.0_python_package PROPERTY RESOURCE_LOCK ports_of_reminders)
+list(LENGTH in_turn turns)
+foreach(pair IN LISTS in_turn)
+  list(FIND in_turn ${pair} turn)
+  cmake_path(GET pair PARENT_PATH release)
+  cmake_path(GET pair FILENAME way)
+  set(example reminders)
+  if(way STREQUAL "binaries")
+    set(example hello)
+  endif()
+  add_test(NAME release_${release}_${way} COMMAND "${releases}/in-turn" ${turn} ${turns} "${releases}/languages" ${way}
+                                                  "${releases}/${release}" "$<TARGET_FILE:keel_c>")
+  set_tests_properties(release_${release}_${way} PROPERTIES SKIP_RETURN_CODE 77 RESOURCE_LOCK ports_of_${example}
+                                                            TIMEOUT 300 COST 8)
+endforeach()
 
 add_test(NAME release_0.1.0_lost_disk COMMAND python3 -B "${releases}/0.1.0/lost_disk_test.py"
                                               "${PROJECT_BINARY_DIR}/releases/0.1.0/examples/hello/server")

@@ -1,9 +1,16 @@
-"""python_tests.py FOLDER: runs a release's tests of the Python package, except those that expect a corrected result."""
+"""python_tests.py FOLDER: runs a release's tests of the Python package, except those that are listed here."""
 import sys
 import unittest
 
 # A replica without its sessions opened and then stopped. Now it is refused at the start, which tests/python checks.
 CORRECTED = {"test_a_replica_that_lacks_the_sessions_of_its_cluster_stops"}
+# These use private names of the package, which may change.
+PRIVATE = {"test_a_watch_repeats_nothing_that_a_later_page_has_shown",
+           "test_a_holder_that_has_lost_the_lock_does_not_release_its_successor",
+           "test_an_interrupt_in_any_call_of_a_with_statement_frees_the_lock"}
+# These take seconds, and check the engine or keelctl rather than the package. tests/python has them too.
+SLOW = {"test_the_calls_of_a_removed_replica_end", "test_keelctl_recovers_a_stopped_survivor_with_every_write"}
+LEFT_OUT = CORRECTED | PRIVATE | SLOW
 
 
 def cases(suite):
@@ -13,6 +20,6 @@ def cases(suite):
 
 if __name__ == "__main__":
     found = cases(unittest.defaultTestLoader.discover(sys.argv[1], pattern="*_test.py"))
-    kept = unittest.TestSuite(each for each in found if each.id().rpartition(".")[2] not in CORRECTED)
+    kept = unittest.TestSuite(each for each in found if each.id().rpartition(".")[2] not in LEFT_OUT)
     result = unittest.TextTestRunner().run(kept)
     sys.exit(not result.wasSuccessful() or result.testsRun == 0)

@@ -1,0 +1,26 @@
+#include <iostream>
+#include <keel/replica/lite.hpp>
+#include <sstream>
+
+struct Counter : keel::SimpleMachine {  // gets the same commands in the same order on every replica
+  std::string execute(const keel::Command& command) override {
+    return std::to_string(sum += std::strtoull(std::string(command.text()).c_str(), nullptr, 10));
+  }
+  // Snapshots. Without these two functions the log grows until the disk is full.
+  std::optional<std::string> save() const override { return std::to_string(sum); }
+  bool load(std::string_view state) override { return bool(std::istringstream(std::string(state)) >> sum); }
+  std::uint64_t sum = 0;
+};
+
+int main(int argc, char** argv) {
+  if (argc != 3) return std::cerr << "usage: counter ID DIRECTORY\n", 2;
+  Counter counter;
+  const std::map<std::uint64_t, std::string> all{{1, "127.0.0.1:7101"}, {2, "127.0.0.1:7102"}, {3, "127.0.0.1:7103"}};
+  auto replica = keel::Replica::open(
+      {.cluster = "counter", .id = std::stoull(argv[1]), .members = all, .directory = argv[2]}, counter);
+  if (!replica) return std::cerr << replica.error().message << "\n", 1;
+  for (std::string number; std::cin >> number;) {
+    const auto answer = replica->submit(number).get();
+    std::cout << (answer ? answer->reply : answer.error().message) << std::endl;
+  }
+}

@@ -1,0 +1,36 @@
+// One server of the lock service.
+#include <csignal>
+#include <iostream>
+#include <keel/replica/lite.hpp>
+
+#include "locks.hpp"
+
+int main(int argc, char** argv) {
+  const std::vector<std::string> args(argv, argv + argc);
+  if (argc < 5) return std::cerr << "usage: lock_server CLUSTER ID new|existing HOST...\n", 2;
+  const std::vector<std::string> hosts(args.begin() + 4, args.end());
+
+  keel::ReplicaOptions options{.cluster = args[1], .id = std::stoull(args[2])};
+  options.directory = args[1] + "-" + args[2];
+  options.start = args[3] == "new" ? keel::Start::new_cluster : keel::Start::existing;
+  for (std::size_t i = 0; i < hosts.size(); ++i)
+    options.members[i + 1] = hosts[i] + ":7301";
+
+  Locks locks;
+  const std::string& host = hosts.at(options.id - 1);
+  options.clients = {.listen = host + ":7302", .token_file = "secret"};
+  options.clients.answer = [&](std::string_view name) { return locks.show(std::string(name)); };
+  options.admin = {.listen = host + ":7303", .token_file = "secret"};
+
+  sigset_t stop;
+  sigemptyset(&stop);
+  sigaddset(&stop, SIGINT);
+  sigaddset(&stop, SIGTERM);
+  pthread_sigmask(SIG_BLOCK, &stop, nullptr);
+
+  keel::SessionMachine machine(locks);
+  const auto replica = keel::Replica::open(options, machine);
+  if (!replica) return std::cerr << replica.error().message << "\n", 1;
+  int signal = 0;
+  sigwait(&stop, &signal);
+}

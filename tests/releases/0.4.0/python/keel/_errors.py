@@ -1,0 +1,211 @@
+"""Keel's errors: a class for each code. docs/reference/errors.md says what to do about each."""
+import enum
+import re
+from typing import Any
+
+from . import _abi
+
+
+class Outcome(enum.Enum):
+    """What is known about a command that ended with an error. Retrying is safe unless it is UNKNOWN."""
+    NOT_APPENDED = 1
+    DISCARDED = 2
+    UNKNOWN = 3
+
+
+class Error(Exception):
+    """The base of Keel's errors. The text is for people; programs use the class and `outcome`."""
+    code = "unknown"  # the name in the manual
+    _refuses_timer = False  # it comes from Command.schedule, and so on every replica alike
+
+    def __init__(self, message: str, outcome: Outcome = Outcome.NOT_APPENDED, leader: int = 0,
+                 first_available: int = 0, other_history: bool = False) -> None:
+        super().__init__(message)
+        self.outcome = outcome
+        self.leader = leader
+        self.first_available = first_available
+        self.other_history = other_history
+
+
+class NotLeaderError(Error):
+    """This replica does not lead; `leader` may say which does."""
+    code = "not_leader"
+
+
+class NoLeaderError(Error):
+    """No leader was known in time."""
+    code = "no_leader"
+
+
+class OverloadedError(Error):
+    """A limit on calls, bytes or disk space was reached."""
+    code = "overloaded"
+
+
+class TooLargeError(Error):
+    """The command, query or timer is too large."""
+    code = "too_large"
+
+
+class WrongTermError(Error):
+    """The command required a term that has ended."""
+    code = "wrong_term"
+
+
+class StoppingError(Error):
+    """The replica, client, session or consumer is closed."""
+    code = "stopping"
+
+
+class NoDataError(Error):
+    """The command refers to data that the leader could not get."""
+    code = "no_data"
+
+
+class DiscardedError(Error):
+    """Another entry was committed in the command's place."""
+    code = "discarded"
+
+
+class SessionExpiredError(Error):
+    """The cluster has dropped the session. Open another one."""
+    code = "session_expired"
+
+
+class TimedOutError(Error):
+    """There was no result in time. A command may still be applied."""
+    code = "timed_out"
+
+
+class LeadershipLostError(Error):
+    """The leader has changed. A command may still be applied."""
+    code = "leadership_lost"
+
+
+class StorageFailedError(Error):
+    """The disk has failed."""
+    code = "storage_failed"
+
+
+class InvalidError(Error):
+    """Keel refuses an option or an argument."""
+    code = "invalid"
+
+
+class CorruptError(Error):
+    """Data is damaged."""
+    code = "corrupt"
+
+
+class IoError(Error):
+    """The operating system has reported an error."""
+    code = "io"
+
+
+class WrongClusterError(Error):
+    """The data or the peer belongs to another cluster."""
+    code = "wrong_cluster"
+
+
+class WrongNodeError(Error):
+    """The data or the peer belongs to another member."""
+    code = "wrong_node"
+
+
+class WrongIncarnationError(Error):
+    """The directory is not the one that the cluster knows under this id."""
+    code = "wrong_incarnation"
+
+
+class WrongVersionError(Error):
+    """Some program lacks a format or a version of the machine."""
+    code = "wrong_version"
+
+
+class LockedError(Error):
+    """The directory or file is in use."""
+    code = "locked"
+
+
+class ExistsError(Error):
+    """It exists already."""
+    code = "exists"
+
+
+class NotFoundError(Error):
+    """It does not exist."""
+    code = "not_found"
+
+
+class CompactedError(Error):
+    """A snapshot has replaced the commands before `first_available`.
+
+    With `other_history`, the cluster was restored or recovered, and may lack commands that the consumer has got.
+    """
+    code = "compacted"
+
+
+class UnsupportedError(Error):
+    """This machine, cluster or build cannot do that."""
+    code = "unsupported"
+
+
+class FailedError(Error):
+    """The replica, its machine or a query has failed."""
+    code = "failed"
+
+
+class ConflictError(Error):
+    """Another change or call is in progress, or came first."""
+    code = "conflict"
+
+
+class NoQuorumError(Error):
+    """Too few of the voters are alive."""
+    code = "no_quorum"
+
+
+class DeniedError(Error):
+    """A certificate, password or role does not allow it."""
+    code = "denied"
+
+
+_classes = {each.code: each for each in Error.__subclasses__()}
+
+
+# The library names the options of keel.h. No pattern matches a plain word, which may be from the user's own text.
+_PYTHON_NAMES: list[tuple[str, Any]] = [
+    (r"KEEL_START_([A-Z_]+)", lambda found: f'start="{found[1].lower()}"'),
+    (r"KEEL_TLS_([A-Z]+)", lambda found: f'tls_mode="{found[1].lower()}"'),
+    (r"\b(election_timeout|heartbeat_interval|lease|check_interval|max_machine_stall)_ms is ", r"\1 is "),
+    (r"`(wait|linger|timeout)_ms`", r"`\1`"),
+    (r"`(user|history)_(name|number)`", r"`\1`"),
+    (r"`(save|load)_piece`", r"`\1_stream`"),
+    (r"`sqlite_schema`", "SqliteStore.schema"),
+    (r"\b(that|the) (store from )?`sqlite_file`", r"\1 SqliteStore"),
+    (r"`sqlite_file`", "a SqliteStore"),
+]
+
+
+def message_of(text: bytes) -> str:
+    """A message of the library, with the names that options have in Python."""
+    message = text.decode(errors="replace")
+    if "_" in message:
+        for pattern, replacement in _PYTHON_NAMES:
+            message = re.sub(pattern, replacement, message)
+    return message
+
+
+def error_of(given: _abi.Error) -> Error:
+    kind = _classes.get(_abi.library().keel_code_name(given.code).decode(), Error)
+    return kind(message_of(given.message), Outcome(given.outcome), given.leader, given.first_available,
+                bool(given.other_history))
+
+
+def check(address: int | None) -> None:
+    """Raises and frees the error that a function of keel.h has returned."""
+    if address:
+        try:
+            raise error_of(_abi.Error.from_address(address))
+        finally:
+            _abi.library().keel_error_free(address)
