@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """Upgrades a cluster from a release under writes, takes it back, upgrades it again, and raises its format level.
 
+If the release already has the newest level, there is none to raise, and the way back must stay open to the end.
 Usage: check.py OLD NEW, two folders with keelkv and keelctl. KEEL_PORT: the first of 15 ports, instead of free ones.
 """
 import shutil
@@ -45,6 +46,15 @@ class UpgradeCheck:
             self.switch(node, self.new, crash=node is five)
 
         self.restore_with_old_version()
+        if self.level < NEWEST_LEVEL:
+            self.close_way_back(one, two)
+        else:
+            self.crash_all_into(self.old)
+            self.crash_all_into(self.new)
+        self.writers.stop()
+        self.writers.verify()
+
+    def close_way_back(self, one, two):
         self.raise_level()
         self.try_old_version(one)
         self.compact(self.cluster.members)  # now the level is in the snapshots
@@ -200,8 +210,14 @@ class UpgradeCheck:
         for node in self.cluster.members:
             node.start(self.new)
         self.passed("all nodes are killed, refused by the old version, and start with the new one")
-        self.writers.stop()
-        self.writers.verify()
+
+    def crash_all_into(self, version):
+        """With all nodes down, this version has only the files that the other has left."""
+        for node in self.cluster.members:
+            node.kill()
+        for node in self.cluster.members:
+            node.start(version)
+        self.passed(f"all nodes are killed, and start with the {version.name} version")
 
 
 if __name__ == "__main__":

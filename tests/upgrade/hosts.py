@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """Upgrades a cluster of hosts under writes, takes it back, upgrades it again, and raises its format level.
 
+If the release already has the newest level, there is none to raise, and the way back must stay open to the end.
 Usage: hosts.py OLD NEW, two folders with upgrade_host (host.cpp) and keelctl. KEEL_PORT: as for check.py.
 """
 import itertools
@@ -128,6 +129,15 @@ class HostsCheck:
         for host in (two, four, one, three):
             self.switch(host, self.new, crash=host is three)
 
+        if self.level < NEWEST_LEVEL:
+            self.close_way_back(one, two, three)
+        else:
+            self.crash_all_into(self.old)
+            self.crash_all_into(self.new)
+        self.writers.stop()
+        self.writers.verify()
+
+    def close_way_back(self, one, two, three):
         self.raise_level()
         self.try_old_version(one)
         self.create(7, through=one)
@@ -237,8 +247,14 @@ class HostsCheck:
         for host in self.cluster.members:
             host.start(self.new)
         self.passed("all hosts are killed, refused by the old version, and start with the new one")
-        self.writers.stop()
-        self.writers.verify()
+
+    def crash_all_into(self, version):
+        """With all hosts down, this version has only the files that the other has left."""
+        for host in self.cluster.members:
+            host.kill()
+        for host in self.cluster.members:
+            host.start(version)
+        self.passed(f"all hosts are killed, and start with the {version.name} version")
 
 
 if __name__ == "__main__":
