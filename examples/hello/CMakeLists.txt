@@ -1,4 +1,4 @@
-# A starter: copy this folder, replace the counter, and it is a replicated service of your own.
+# The smallest service that encodes its own commands and snapshots. examples/counter uses typed commands instead.
 cmake_minimum_required(VERSION 3.25)
 project(hello LANGUAGES CXX)
 

@@ -2,19 +2,23 @@
 cmake_minimum_required(VERSION 3.25)
 project(tutorial LANGUAGES CXX)
 
-find_package(keel REQUIRED)
+find_package(keel REQUIRED COMPONENTS typed)
+find_package(cereal REQUIRED)
+link_libraries(keel::typed cereal::cereal)
 add_executable(lock_server server.cpp)
-target_link_libraries(lock_server PRIVATE keel::keel)
 add_executable(lock_client client.cpp)
-target_link_libraries(lock_client PRIVATE keel::client)
-add_executable(locks_test locks_test.cpp)
-target_link_libraries(locks_test PRIVATE keel::sim)
+
+enable_testing()
+if(TARGET keel::sim)  # ./dev install sim
+  add_executable(locks_test locks_test.cpp)
+  target_link_libraries(locks_test PRIVATE keel::sim)
+  add_test(NAME simulator COMMAND locks_test)
+  set_tests_properties(simulator PROPERTIES TIMEOUT 120)
+endif()
 
 # The steps need keelctl, and those in Python the package keel. Both use the same ports.
-enable_testing()
 set(steps "${CMAKE_CURRENT_SOURCE_DIR}/steps_test.py")
 set(twin "${CMAKE_CURRENT_SOURCE_DIR}/python")
-add_test(NAME simulator COMMAND locks_test)
 add_test(NAME steps COMMAND python3 "${steps}" $<TARGET_FILE:lock_server> $<TARGET_FILE:lock_client>)
 add_test(NAME steps_in_python COMMAND python3 "${steps}" "${twin}/server.py" "${twin}/client.py")
-set_tests_properties(simulator steps steps_in_python PROPERTIES TIMEOUT 120 RESOURCE_LOCK ports)
+set_tests_properties(steps steps_in_python PROPERTIES TIMEOUT 120 RESOURCE_LOCK ports)

@@ -1,6 +1,10 @@
 // Sends each line of its input to the lock service, and prints the reply.
 #include <iostream>
 #include <keel/client.hpp>
+#include <keel/typed/caller.hpp>
+#include <sstream>
+
+#include "api.hpp"
 
 int main(int argc, char** argv) {
   if (argc < 3) return std::cerr << "usage: lock_client CLUSTER HOST...\n", 2;
@@ -10,13 +14,16 @@ int main(int argc, char** argv) {
   auto client = keel::Client::open(options);
   if (!client) return std::cerr << client.error().message << "\n", 1;
 
+  const auto locks = keel::typed<LockApi>(*client);
   for (std::string line; std::getline(std::cin, line);) {
-    if (line.starts_with("show ")) {
-      const auto answer = client->read(line.substr(5)).get();
-      std::cout << (answer ? *answer : "error: " + answer.error().message) << std::endl;
-    } else {
-      const auto applied = client->submit(line).get();
-      std::cout << (applied ? applied->reply : "error: " + applied.error().message) << std::endl;
-    }
+    std::istringstream words(line);
+    std::string verb, name, owner;
+    int seconds = 0;
+    words >> verb >> name;
+    keel::Result<std::string> reply = "invalid command";
+    if (verb == "acquire" && words >> owner >> seconds) reply = locks.submit(Acquire{name, owner, seconds}).get();
+    if (verb == "release" && words >> owner) reply = locks.submit(Release{name, owner}).get();
+    if (verb == "show" && words) reply = locks.read(Show{name}).get();
+    std::cout << (reply ? *reply : "error: " + reply.error().message) << std::endl;
   }
 }

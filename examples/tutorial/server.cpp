@@ -16,10 +16,10 @@ int main(int argc, char** argv) {
   for (std::size_t i = 0; i < hosts.size(); ++i)
     options.members[i + 1] = hosts[i] + ":7301";
 
-  Locks locks;
+  LockMachine locks;
   const std::string& host = hosts.at(options.id - 1);
   options.clients = {.listen = host + ":7302", .token_file = "secret"};
-  options.clients.answer = [&](std::string_view name) { return locks.show(std::string(name)); };
+  options.clients.answer = [&](std::string_view query) { return locks.answer(query); };
   options.admin = {.listen = host + ":7303", .token_file = "secret"};
 
   sigset_t stop;

@@ -69,8 +69,10 @@ TEST(Docs, AnchorsAreMadeFromHeadingsOutsideOfCode) {
 }
 
 TEST(Docs, TheReadmesProgramIsTheWholeExample) {
-  EXPECT_EQ(between(text_of("README.md"), "```cpp\n", "```"), text_of("examples/hello/main.cpp"));
+  EXPECT_EQ(between(text_of("README.md"), "```cpp\n", "```"), text_of("examples/counter/main.cpp"));
 }
+
+TEST(Docs, TheReadmeHasAtMostNinetyLines) { EXPECT_LE(split(text_of("README.md"), '\n').size(), 90u); }
 
 TEST(Docs, TheTutorialsShowWholePrograms) {
   for (const Path& file : files_below("examples/tutorial", {".cpp", ".hpp", ".py"})) {

@@ -1,0 +1,12 @@
+# The README's program. Copy this folder and replace the counter to get a replicated service of your own.
+cmake_minimum_required(VERSION 3.25)
+project(counter LANGUAGES CXX)
+
+find_package(keel REQUIRED COMPONENTS typed)
+find_package(cereal REQUIRED)
+add_executable(counter main.cpp)
+target_link_libraries(counter PRIVATE keel::typed cereal::cereal)
+
+enable_testing()
+add_test(NAME counter COMMAND python3 "${CMAKE_CURRENT_SOURCE_DIR}/kill_test.py" $<TARGET_FILE:counter>)
+set_tests_properties(counter PROPERTIES TIMEOUT 120)

@@ -1,0 +1,30 @@
+#include <iostream>
+#include <keel/replica/lite.hpp>
+#include <keel/typed/caller.hpp>
+#include <keel/typed/cereal.hpp>
+
+struct Add {  // a command
+  std::uint64_t amount = 0;
+  void serialize(auto& archive) { archive(amount); }
+};
+struct Counter {  // the state: every replica executes the same commands in the same order
+  std::uint64_t sum = 0;
+  std::uint64_t execute(const Add& add) { return sum += add.amount; }
+  void serialize(auto& archive) { archive(sum); }
+};
+using CounterApi = keel::TypedApi<keel::CerealCodec, 1, keel::TypedCommand<"add", Add, std::uint64_t>>;
+
+int main(int argc, char** argv) {
+  if (argc != 4) return std::cerr << "usage: counter ID DIRECTORY new|existing\n", 2;
+  keel::ReplicaOptions options{.cluster = "counter", .id = std::stoull(argv[1]), .members = {}, .directory = argv[2]};
+  options.members = {{1, "127.0.0.1:7471"}, {2, "127.0.0.1:7472"}, {3, "127.0.0.1:7473"}};
+  options.start = std::string_view(argv[3]) == "new" ? keel::Start::new_cluster : keel::Start::existing;
+  keel::TypedMachine<CounterApi, Counter> counter;
+  keel::SessionMachine machine(counter);  // lets callers open sessions for safe retries; it cannot be added later
+  auto replica = keel::Replica::open(options, machine);
+  if (!replica) return std::cerr << replica.error().message << "\n", 1;
+  for (Add add; std::cin >> add.amount;) {
+    const auto sum = keel::typed(*replica, counter).submit(add).get();
+    std::cout << (sum ? std::to_string(*sum) : sum.error().message) << std::endl;
+  }
+}
