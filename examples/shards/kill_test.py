@@ -1,4 +1,6 @@
 """Writers work while three hosts grow to five, one restarts and one dies for good. Then another host may fail too."""
+import http.client
+import json
 import random
 import subprocess
 import sys
@@ -14,36 +16,49 @@ def value_of(key):
 
 with tempfile.TemporaryDirectory() as folder, ThreadPoolExecutor(3) as pool:
     hosts = {}
-    locks = {number: threading.Lock() for number in range(1, 6)}
+    clients = []
     progress = threading.Semaphore(0)
     enough = threading.Event()
     deadline = time.monotonic() + 200
 
-    def start(number):
-        hosts[number] = subprocess.Popen([sys.argv[1], str(number), f"data-{number}"], cwd=folder, bufsize=0,
-                                         stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+    def start(number, how):
+        hosts[number] = subprocess.Popen([sys.argv[1], str(number), f"data-{number}", how], cwd=folder)
 
-    def ask(number, line):
-        """Empty if the host has ended."""
-        assert time.monotonic() < deadline, line
-        with locks[number]:
-            host = hosts[number]
-            try:
-                host.stdin.write(line.encode() + b"\n")
-            except BrokenPipeError:
-                return ""
-            return host.stdout.readline().decode().strip()
+    def start_client():
+        client = subprocess.Popen([sys.argv[1], "client"], text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        clients.append(client)
+        return client
 
-    def ask_any(line):
-        while (reply := ask(random.choice(list(hosts)), line)) == "" or reply.startswith("error"):
+    def admin(number, path, body=None):
+        """The answer of a host's admin port; None after an error."""
+        assert time.monotonic() < deadline, path
+        connection = http.client.HTTPConnection("127.0.0.1", 7710 + number, timeout=70)
+        try:
+            connection.request("POST" if body else "GET", path, body and json.dumps(body),
+                               {"Content-Type": "application/json", "Keel-Request": "1"})
+            answer = connection.getresponse()
+            return json.load(answer) if answer.status == 200 else None
+        except (OSError, http.client.HTTPException):
+            return None
+        finally:
+            connection.close()
+
+    def groups_of(number):
+        return admin(number, "/groups") or {}
+
+    def ask(client, line):
+        while True:
+            assert time.monotonic() < deadline, line
+            print(line, file=client.stdin, flush=True)
+            if not (reply := client.stdout.readline().strip()).startswith("error"):
+                return reply
             time.sleep(0.001)
-        return reply
 
-    def write(name):
+    def write(name, client):
         keys = []
         while not enough.is_set():
             keys.append(f"{random.randrange(10**6):06}-{name}-{len(keys)}")
-            assert ask_any(f"set {keys[-1]} {value_of(keys[-1])}") == "ok"
+            assert ask(client, f"set {keys[-1]} {value_of(keys[-1])}") == "ok"
             progress.release()
             time.sleep(0.01)
         return keys
@@ -58,41 +73,49 @@ with tempfile.TemporaryDirectory() as folder, ThreadPoolExecutor(3) as pool:
         hosts[number].kill()
         hosts[number].wait()
 
+    def is_at_rest(number, dead):
+        placement = groups_of(number).get("placement", {})
+        is_busy = any(placement.get(field) for field in ("moving", "next", "problem"))
+        return placement.get("on") and not is_busy and len(placement["dead"]) == dead
+
     def wait_for_rest(dead):
-        while not all(ask(number, "ranges").endswith(f"{dead}; at rest") for number in (2, 3, 4, 5)):
+        while not all(is_at_rest(number, dead) for number in (2, 3, 4, 5)):
             wait_for_writes()
 
     try:
         for number in (1, 2, 3):
-            start(number)
-        writers = [pool.submit(write, name) for name in "abc"]
+            start(number, "new")
+        while admin(1, "/groups/create", {"id": 1, "begin": ""}) is None:
+            time.sleep(0.2)
+        writers = [pool.submit(write, name, start_client()) for name in "abc"]
         wait_for_writes()
         for number in (4, 5):
-            start(number)
-            while not (reply := ask(number, "ranges")) or reply.startswith("0 "):
-                if not reply:  # it was refused during an election
-                    start(number)
+            start(number, "existing")
+            while not groups_of(number).get("here"):
+                if hosts[number].poll() is not None:  # it was refused during an election
+                    start(number, "existing")
                 wait_for_writes()
         kill(2)
         wait_for_writes()
-        start(2)
+        start(2, "existing")
         wait_for_rest(dead=0)
         kill(1)
         wait_for_rest(dead=1)
         enough.set()
         written = [key for writer in writers for key in writer.result(timeout=100)]
         while True:  # a split may still be under way
-            counts = [ask(number, "ranges").split() for number in (2, 3, 4, 5)]
-            if all(sum(int(each[0]) for each in counts) == 3 * int(count[2]) for count in counts):
+            counts = [groups_of(number) for number in (2, 3, 4, 5)]
+            if all(counts) and {3 * each["in_cluster"] for each in counts} == {sum(each["here"] for each in counts)}:
                 break
             time.sleep(0.1)
         kill(3)
         for key in written:
-            assert ask_any(f"get {key}") == f"= {value_of(key)}", key
-        ranges = int(ask_any("ranges").split()[2])
+            assert ask(clients[0], f"get {key}") == f"= {value_of(key)}", key
+        ranges = counts[0]["in_cluster"]
         assert ranges > 1
     finally:
         enough.set()
-        for host in hosts.values():
-            host.kill()
+        for process in [*hosts.values(), *clients]:
+            process.kill()
+            process.wait()
 print(f"{len(written)} writes in {ranges} ranges")

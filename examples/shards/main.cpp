@@ -1,12 +1,13 @@
 // A key-value service on disk. Its ranges of keys split as they grow, and the hosts decide where their replicas are.
-//   shards ID DIRECTORY    hosts 1 to 3 found the cluster; 4 to 9 join it
-// Type "set KEY VALUE", "get KEY" or "ranges" on any host.
+// docs/guide/tutorial-ranges.md shows how to run it.
+//   shards ID DIRECTORY new|existing    runs a host; hosts 1 to 3 found the cluster, and 4 to 9 join it
+//   shards client                       sends each line of its input: "set KEY VALUE" or "get KEY"
+#include <csignal>
 #include <iostream>
 #include <keel/client.hpp>
 #include <keel/host.hpp>
 #include <keel/rocksdb/rocksdb_ranges.hpp>
 #include <sstream>
-#include <thread>
 
 namespace {
 
@@ -27,11 +28,13 @@ std::string answer(const keel::RangeReader& range, std::string_view key) {
 
 std::string address(std::uint64_t port) { return "127.0.0.1:" + std::to_string(port); }
 
-keel::Result<keel::Host> open_host(std::uint64_t id, const std::string& directory) {
+keel::Result<keel::Host> open_host(std::uint64_t id, const std::string& directory, keel::Start start) {
   keel::HostOptions options{.cluster = "shards",
                             .id = id,
                             .hosts = {{1, "127.0.0.1:7701"}, {2, "127.0.0.1:7702"}, {3, "127.0.0.1:7703"}},
                             .directory = directory,
+                            .sessions = keel::SessionLimits(),
+                            .start = start,
                             .admin = {.listen = address(7710 + id)},
                             .clients = {.listen = address(7720 + id)}};
   options.ranges = keel::RangeOptions{.database = keel::rocksdb_ranges(),
@@ -47,46 +50,50 @@ keel::Result<keel::Host> open_host(std::uint64_t id, const std::string& director
   return keel::Host::open(options);
 }
 
-std::string summary(const keel::GroupList& list) {
-  const keel::PlacementStatus& placement = list.placement;
-  const bool rests = placement.is_on && placement.moving == 0 && placement.next.empty() && !placement.problem;
-  return std::to_string(list.here) + " of " + std::to_string(list.in_cluster) +
-         " ranges are here; dead hosts: " + std::to_string(placement.dead.size()) + (rests ? "; at rest" : "");
+int run_host(std::uint64_t id, const std::string& directory, keel::Start start) {
+  sigset_t stop;
+  sigemptyset(&stop);
+  sigaddset(&stop, SIGINT);
+  sigaddset(&stop, SIGTERM);
+  pthread_sigmask(SIG_BLOCK, &stop, nullptr);
+
+  const auto host = open_host(id, directory, start);
+  if (!host) return std::cerr << host.error().message << "\n", 1;
+  int signal = 0;
+  return sigwait(&stop, &signal);
 }
 
-keel::Result<std::string> run(const keel::Host& host, keel::Client& client, const std::string& line) {
+keel::Result<std::string> call(keel::Client& client, const std::string& line) {
   std::string verb;
   std::string key;
   std::string value;
   std::istringstream(line) >> verb >> key >> value;
-  if (verb == "ranges") return summary(host.groups().get().value_or(keel::GroupList()));
   if (verb == "get") return client.for_key(key).read(key).get();
-  if (verb != "set") return "expected: set KEY VALUE | get KEY | ranges";
+  if (verb != "set") return "expected: set KEY VALUE | get KEY";
   const keel::Result<keel::Applied> applied = client.for_key(key).submit(key + " " + value).get();
   if (!applied) return std::unexpected(applied.error());
   return applied->reply;
 }
 
+int run_client() {
+  keel::ClientOptions options{.servers = {}, .cluster = "shards", .exactly_once = true};
+  for (std::uint64_t id = 1; id <= 9; ++id)
+    options.servers.push_back(address(7720 + id));
+  auto client = keel::Client::open(options);
+  if (!client) return std::cerr << client.error().message << "\n", 1;
+  for (std::string line; std::getline(std::cin, line);) {
+    const keel::Result<std::string> reply = call(*client, line);
+    std::cout << (reply ? *reply : "error: " + reply.error().message) << std::endl;
+  }
+  return 0;
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
-  const std::uint64_t id = argc == 3 ? std::strtoull(argv[1], nullptr, 10) : 0;
-  if (id < 1 || id > 9) return std::cerr << "usage: shards ID DIRECTORY, with an ID from 1 to 9\n", 2;
-  auto host = open_host(id, argv[2]);
-  if (!host) return std::cerr << host.error().message << "\n", 1;
-
-  // The first range has all keys. Any host may create it, and all others come from splits.
-  for (; !host->find_range("").get(); std::this_thread::sleep_for(std::chrono::milliseconds(200))) {
-    const keel::Result<void> created = host->create_group({.id = 1, .range = keel::KeyRange()}).get();
-    if (!created) std::cerr << created.error().message << "\n";
-  }
-
-  keel::ClientOptions cluster{.servers = {}, .cluster = "shards"};
-  for (std::uint64_t each = 1; each <= 9; ++each)
-    cluster.servers.push_back(address(7720 + each));
-  keel::Client client = keel::Client::open(cluster).value();
-  for (std::string line; std::getline(std::cin, line);) {
-    const keel::Result<std::string> reply = run(*host, client, line);
-    std::cout << (reply ? *reply : "error: " + reply.error().message) << std::endl;
-  }
+  const std::vector<std::string> args(argv, argv + argc);
+  if (argc == 2 && args[1] == "client") return run_client();
+  const std::uint64_t id = argc == 4 ? std::strtoull(argv[1], nullptr, 10) : 0;
+  if (id < 1 || id > 9) return std::cerr << "usage: shards 1..9 DIRECTORY new|existing\n       shards client\n", 2;
+  return run_host(id, args[2], args[3] == "new" ? keel::Start::new_cluster : keel::Start::existing);
 }
