@@ -1,16 +1,11 @@
-# Typed commands: with cereal, with Protobuf as a codec of your own, and in Python.
+# Typed commands with Protobuf as a codec of your own, and in Python. examples/tutorial uses cereal.
 cmake_minimum_required(VERSION 3.25)
 project(typed LANGUAGES CXX)
 
 find_package(keel REQUIRED COMPONENTS typed)
-find_package(cereal REQUIRED)
-add_executable(bank bank.cpp)
-target_link_libraries(bank PRIVATE keel::typed cereal::cereal)
 
 enable_testing()
 set(twice python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/twice_test.py")
-add_test(NAME bank COMMAND ${twice} $<TARGET_FILE:bank> "ann has 10, and bob was refused")
-
 add_test(NAME bank_in_python COMMAND ${twice} "${CMAKE_CURRENT_SOURCE_DIR}/bank.py" "bob has only 0 / ann has 10")
 set_property(TEST bank_in_python PROPERTY ENVIRONMENT "KEEL_LIBRARY=$<TARGET_FILE:keel::c>"
                                                       "PYTHONPATH=${CMAKE_CURRENT_SOURCE_DIR}/../../python")
