@@ -17,13 +17,15 @@ namespace keel::sim {
 
 [[nodiscard]] inline std::uint64_t digest_of(ByteView bytes) {
   std::uint64_t digest = mix(0x6b65656cULL, bytes.size());
-  for (; bytes.size() >= sizeof(std::uint64_t); bytes = bytes.subspan(sizeof(std::uint64_t))) {
-    std::uint64_t word = 0;
-    std::memcpy(&word, bytes.data(), sizeof word);
+  // Without optimization, a span would take a third of the time of a run with disks.
+  const std::byte* next = bytes.data();
+  std::size_t left = bytes.size();
+  for (std::uint64_t word = 0; left >= sizeof word; next += sizeof word, left -= sizeof word) {
+    std::memcpy(&word, next, sizeof word);
     digest = mix(digest, word);
   }
   std::uint64_t tail = 0;
-  if (!bytes.empty()) std::memcpy(&tail, bytes.data(), bytes.size());
+  if (left > 0) std::memcpy(&tail, next, left);
   return mix(digest, tail);
 }
 
