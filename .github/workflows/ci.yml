@@ -53,4 +53,4 @@ jobs:
       - run: ./dev demo --no-wait
       - run: ./dev test
       - run: ./dev install
-      - run: cmake -S examples/hello -B hello && cmake --build hello
+      - run: cmake -S examples/counter -B build/counter && cmake --build build/counter

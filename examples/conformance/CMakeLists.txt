@@ -2,7 +2,7 @@
 cmake_minimum_required(VERSION 3.25)
 project(conformance LANGUAGES CXX)
 
-find_package(keel REQUIRED)
+find_package(keel REQUIRED COMPONENTS sim)
 find_package(GTest REQUIRED)
 
 add_executable(parts parts.cpp)

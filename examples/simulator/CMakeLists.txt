@@ -3,7 +3,7 @@
 cmake_minimum_required(VERSION 3.25)
 project(simulator LANGUAGES CXX)
 
-find_package(keel REQUIRED)
+find_package(keel REQUIRED COMPONENTS sim)
 
 add_executable(counter_test counter_test.cpp)
 target_link_libraries(counter_test PRIVATE keel::sim)

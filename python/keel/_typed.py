@@ -61,7 +61,7 @@ class TypedMachine(Machine, metaclass=_Checked):
     `Bank.on(replica).deposit("ann", 5)` calls one. Snapshots need no code, unless you define both `save` and `load`.
     Creating a machine raises TypeError if an annotation or the first state cannot be encoded.
     A class that also derives from SqliteStore keeps its state there, and any exception undoes its command.
-    docs/guide/typed-commands.md is the manual.
+    docs/guide/typed-python.md is the manual.
     """
     not_saved: ClassVar[Collection[str]] = ()  # the names of attributes that are not replicated, such as a logger
     _keel_schema: ClassVar[Schema]

@@ -1,4 +1,4 @@
-"""Values as CBOR (RFC 8949). docs/guide/typed-commands.md describes the format, whose bytes never change.
+"""Values as CBOR (RFC 8949). docs/internals/formats.md describes the format, whose bytes never change.
 
 General CBOR libraries sort the keys of a dict in their deterministic mode, and do not tell a tuple from a list. Either
 would make a replica that has loaded a snapshot behave differently from one that has not.

@@ -1,4 +1,4 @@
-"""counters_test.py COMMAND...: the README's counter in several languages, as one cluster.
+"""counters_test.py COMMAND...: the counter of examples/hello in several languages, as one cluster.
 
 Three run at a time. In turn, one is killed with SIGKILL and the next command takes over its directory, until each
 command has been killed. Every acknowledged number is in every later sum, once. At the end all exit cleanly.

@@ -56,7 +56,7 @@ struct Command {
   // Sets a timer, or replaces the one with this id. When the log's time has reached `when`, the state machine gets a command of
   // its own for it, with this `timer_id` and these bytes: once, at the same index on every replica, also if nobody writes. Timers
   // fire in the order of their times, but may pass a few timers that keep setting each other and never reach the
-  // present (docs/reference/details.md). They are replicated state, which Keel keeps in snapshots and stores.
+  // present (docs/guide/timers.md). They are replicated state, which Keel keeps in snapshots and stores.
   //
   // Call it while this command is executed, on any thread. Errors are the same on every replica, and change nothing:
   // - `invalid`: the id is empty. `too_large`: it has more than 1 KiB, or `data` more than 1 MiB.
