@@ -283,7 +283,7 @@ endif()
 # The page of a trace, and its diagrams, in a headless Chromium.
 if(TARGET keel-sim AND NOT KEEL_SANITIZE)
   find_program(KEEL_NODE node REQUIRED)
-  find_program(KEEL_CHROMIUM chromium REQUIRED)
+  find_program(KEEL_CHROMIUM NAMES chromium chromium-browser REQUIRED)
   find_program(KEEL_CHROMEDRIVER chromedriver REQUIRED)
   add_test(NAME trace_page
            COMMAND "${KEEL_NODE}" "${CMAKE_CURRENT_SOURCE_DIR}/page/trace_page.mjs" "$<TARGET_FILE:keel-sim>"
@@ -301,7 +301,7 @@ endif()
 # The page of the admin port, likewise.
 if(TARGET keelkv AND NOT KEEL_SANITIZE)
   find_program(KEEL_NODE node REQUIRED)
-  find_program(KEEL_CHROMIUM chromium REQUIRED)
+  find_program(KEEL_CHROMIUM NAMES chromium chromium-browser REQUIRED)
   find_program(KEEL_CHROMEDRIVER chromedriver REQUIRED)
   add_test(NAME admin_page
            COMMAND "${KEEL_NODE}" "${CMAKE_CURRENT_SOURCE_DIR}/page/admin_page.mjs" "$<TARGET_FILE:keelkv>"
@@ -335,6 +335,9 @@ if(KEEL_FUZZ)
   foreach(target ${lowest} keel_wire keel_port keel_storage keel_sqlite keel_node keel_transport keel_asio keel_client
                  keel_group_part keel_hosts_part keel_host_files_part keel_tools_part app_common keelkv_protocol
                  keelkv_settings keelkv_flags app_keelkv)
+    if(BUILD_SHARED_LIBS AND target MATCHES "_part$")
+      set(target keel_replica)
+    endif()
     if(TARGET ${target})
       target_compile_options(${target} PRIVATE -fsanitize-coverage=inline-8bit-counters,pc-table
                              $<$<NOT:$<BOOL:${KEEL_QUICK_BUILD}>>:-fsanitize-coverage=trace-cmp>)

@@ -60,6 +60,10 @@ class Dev(unittest.TestCase):
         self.apt(unknown="mold")
         self.assertEqual(self.installs("mold") + self.installs("fmt"), ["libfmt-dev"])
 
+    def test_the_tools_of_the_other_tier_are_required(self):
+        self.apt()  # it installs nothing
+        self.assertRegex(self.dev("setup", status=1), "dev: missing packages: .*python3-gevent")
+
     def test_the_quick_tier_installs_no_browser_or_database(self):
         self.apt()
         self.assertEqual(self.installs("chromium") + self.installs("rocksdb"), [])
