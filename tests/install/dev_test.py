@@ -17,7 +17,7 @@ class Dev(unittest.TestCase):
             (self.root / name).mkdir(parents=True)
         for name in ("dev", "packages.txt", "packaging/missing-packages", "tests/report"):
             shutil.copy(REPOSITORY / name, self.root / "keel" / name)
-        for name in "awk bash dirname env grep mkdir nproc realpath rm sed sort true xargs".split():
+        for name in "awk bash dirname echo env grep mkdir nproc realpath rm sed sort true xargs".split():
             (self.root / "bin" / name).symlink_to(shutil.which(name))
         self.program("cmake", 'echo "CXX=$CXX cmake $*"')
         self.program("ctest", 'echo "ctest $*"')
