@@ -14,9 +14,8 @@ if(chosen STREQUAL "zeromq")  # Debian: libzmq3-dev, cppzmq-dev, pkg-config
   find_package(cppzmq REQUIRED)
   target_sources(transport PRIVATE zeromq_transport.cpp)
   target_link_libraries(transport PRIVATE cppzmq)
-elseif(chosen STREQUAL "grpc")  # Debian: libgrpc++-dev, libprotobuf-dev, protobuf-compiler-grpc, pkg-config
-  find_package(PkgConfig REQUIRED)
-  pkg_check_modules(GRPC REQUIRED IMPORTED_TARGET grpc++ protobuf)
+elseif(chosen STREQUAL "grpc")  # Debian: libgrpc++-dev, libprotobuf-dev, protobuf-compiler-grpc
+  find_package(gRPC CONFIG REQUIRED)
   find_program(PROTOC protoc REQUIRED)
   find_program(GRPC_PLUGIN grpc_cpp_plugin REQUIRED)
   add_custom_command(OUTPUT peer.pb.cc peer.pb.h peer.grpc.pb.cc peer.grpc.pb.h
@@ -25,7 +24,7 @@ elseif(chosen STREQUAL "grpc")  # Debian: libgrpc++-dev, libprotobuf-dev, protob
                      DEPENDS peer.proto VERBATIM)
   target_sources(transport PRIVATE grpc_transport.cpp peer.pb.cc peer.grpc.pb.cc)
   target_include_directories(transport PRIVATE "${CMAKE_CURRENT_BINARY_DIR}")
-  target_link_libraries(transport PRIVATE PkgConfig::GRPC)
+  target_link_libraries(transport PRIVATE gRPC::grpc++)
 else()
   message(FATAL_ERROR "invalid TRANSPORT '${TRANSPORT}': expected zeromq or grpc")
 endif()

@@ -59,7 +59,7 @@ class Builds(unittest.TestCase):
         hidden = [f"-DCMAKE_DISABLE_FIND_PACKAGE_{name}=ON" for name in ("fmt", "Boost", "CLI11", "GTest")]
         message = self.configure("--preset", "quick", *hidden, status=1)
         self.assertRegex(message, r"(?s)libfmt-dev.*libboost-json-dev.*libcli11-dev.*libgmock-dev")
-        self.assertNotIn("spdlog", message)
+        self.assertNotIn("xxHash", message)
 
     def test_no_source_includes_a_private_header_of_a_dependency(self):
         private = re.compile(r"^ *# *include <(?!keel/)(.*/)?(impl|details?|internal|bits)/.*", re.MULTILINE)

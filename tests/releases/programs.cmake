@@ -30,7 +30,7 @@ foreach(project IN LISTS always in_turn)
   add_test(NAME ${name}
            COMMAND "${releases}/in-turn" ${turn} ${turns}
                    ${CMAKE_CTEST_COMMAND} --build-and-test "${releases}/${folder}" "${PROJECT_BINARY_DIR}/releases/${folder}"
-                   --build-generator ${CMAKE_GENERATOR} --build-options
+                   --build-generator ${CMAKE_GENERATOR} --build-options ${quicker_examples}
                    -DCMAKE_PREFIX_PATH=${prefix} -DCMAKE_CXX_COMPILER=${CMAKE_CXX_COMPILER} -DCMAKE_BUILD_TYPE=None
                    -DCMAKE_CXX_FLAGS=-Werror -DKEEL_SOURCE=${PROJECT_SOURCE_DIR} --no-warn-unused-cli
                    --test-command ${CMAKE_CTEST_COMMAND} --output-on-failure --no-tests=error)
