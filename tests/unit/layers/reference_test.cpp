@@ -201,7 +201,7 @@ TEST(Reference, ListsEveryMetric) {
 }
 
 TEST(Reference, ListsEveryCmakeOption) {
-  expect_same(matches(text_of("CMakeLists.txt"), std::regex(R"(\n(?:option\(|set\((?=KEEL_WITH))(KEEL_\w+))")),
+  expect_same(matches(text_of("CMakeLists.txt"), std::regex(R"(\n(?:option\(|set\((?!KEEL_SANITIZE))(KEEL_\w+))")),
               names_of(documented("docs/reference/building.md", "CMake options")), "building.md");
 }
 

@@ -1,6 +1,7 @@
 #include "runtime/net/system/blocking_stream.hpp"
 
 #include <array>
+#include <filesystem>
 #include <vector>
 
 #include <gtest/gtest.h>
@@ -12,11 +13,18 @@ namespace {
 
 BlockingStream::Deadline after_waiting(Duration time) { return std::chrono::steady_clock::now() + time; }
 
+TEST(BlockingStream, ConnectsToAName) {
+  if (!std::filesystem::exists("/etc/hosts")) GTEST_SKIP() << "this system has no /etc/hosts, which defines localhost";
+  auto listener = Socket::listen({"127.0.0.1", 0});
+  ASSERT_TRUE(listener);
+  const auto stream = BlockingStream::connect({"localhost", listener->local().port}, after_waiting(test::patience));
+  ASSERT_TRUE(stream) << stream.error().message;
+}
+
 TEST(BlockingStream, WaitsUntilItsDeadlineAndReportsTheEnd) {
   auto listener = Socket::listen({"127.0.0.1", 0});
   ASSERT_TRUE(listener);
-  const Address address{"localhost", listener->local().port};
-  auto stream = BlockingStream::connect(address, after_waiting(test::patience));
+  auto stream = BlockingStream::connect(listener->local(), after_waiting(test::patience));
   ASSERT_TRUE(stream) << stream.error().message;
   std::array<std::byte, 8> space{};
   const auto soon = std::chrono::milliseconds(1);
