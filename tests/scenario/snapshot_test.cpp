@@ -216,7 +216,8 @@ TEST_P(SnapshotDisks, SurvivePowerCutAtEachOperation) {
       fill(world, 1);
     power_cut(world, {2});
     world.settle();
-    EXPECT_EQ(world.read(2, "x"), world.read(1, "x"));
+    const auto on_first = world.read(1, "x");  // apart, because compilers evaluate arguments in different orders
+    EXPECT_EQ(world.read(2, "x"), on_first);
     all_is_well(world);
   }
 }
