@@ -9,11 +9,13 @@ add_executable(lock_server server.cpp)
 add_executable(lock_client client.cpp)
 
 enable_testing()
-if(TARGET keel::sim)  # ./dev install sim
+if(TARGET keel::sim)
   add_executable(locks_test locks_test.cpp)
   target_link_libraries(locks_test PRIVATE keel::sim)
   add_test(NAME simulator COMMAND locks_test)
   set_tests_properties(simulator PROPERTIES TIMEOUT 120)
+else()
+  message(STATUS "locks_test is not built, because it needs the simulator: ./dev install sim")
 endif()
 
 # The steps need keelctl, and those in Python the package keel. Both use the same ports.
