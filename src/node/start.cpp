@@ -212,6 +212,12 @@ std::optional<Error> check_reload_ended(Notes& notes, Index applied, const Found
   return Error{ErrorCode::corrupt, "the state machine may hold a part of a snapshot that is gone"};
 }
 
+// Whether the entries in the log are those that the machine has applied at their indexes. A log that has lost its end may
+// have entries again that a later leader had replaced. A database loses log and state together.
+bool has_applied_this_log(const Raft& raft, bool has_database) {
+  return has_database || raft.log().last().term == raft.term() || (!raft.doubt() && !raft.lacks_entries());
+}
+
 Result<Raft> make_raft(const RaftOptions& options, const Genesis* genesis, bool joins, const FoundLog& found,
                        Instant now) {
   if (genesis != nullptr) return joins ? Raft::join(options, *genesis, now) : Raft::bootstrap(options, *genesis, now);
@@ -319,6 +325,8 @@ Result<std::unique_ptr<Node>> Node::open(FirstStart first, const NodeOptions& op
   if (lost_state && (is_alone(*raft) || pilot.snapshots == nullptr))
     return refuse(lost_state->code == ErrorCode::wrong_cluster ? *lost_state : unrecoverable_error(*lost_state));
 
+  raft->protect_applied(
+      std::max(newest, has_applied_this_log(*raft, timed->stack().has_database) ? *applied : Index()));
   const Index known = last_known(*applied, raft->log().base().index, snapshots->snapshots);
   auto impl = std::make_shared<Impl>(
       std::move(own), Pilot{pilot.transport, pilot.log, machine, pilot.snapshots, pilot.observer, pilot.gate}, executor,

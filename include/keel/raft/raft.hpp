@@ -121,6 +121,10 @@ class Raft {
   // Discard all messages that wait for a write before this call: they may acknowledge these entries.
   // Does nothing if the log ends before `first`.
   void lose_from(Index first);
+  // After a restart: the state machine's files, or a snapshot, contain the effects of this log's entries up to `last`. A leader
+  // that would replace one of them causes a ProtocolViolation, as for a committed entry. The commit index stays: if the files
+  // are the wrong ones, that must not make other nodes apply anything.
+  void protect_applied(Index last);
   // Requests a linearizable read (thesis 6.4), answered in Output::reads_ready. Ids must be unique.
   // Errors: `no_leader`, `overloaded`.
   Result<void> read(ReadId id);
@@ -425,6 +429,7 @@ class Raft {
   Index commit_;
   Index applied_;      // set by `applied`
   Index apply_until_;  // the last entry that was ever put into Output::apply; at least `applied_`
+  Index protected_;    // set by `protect_applied`
   // The last entry that this node may have acknowledged before it lost it. Set at start from Recovered::acknowledged, by
   // `lose_from`, and when a heartbeat shows a loss. Until the log reaches this position the node does not
   // campaign, and it never votes for a candidate whose log ends before it.

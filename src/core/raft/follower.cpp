@@ -18,11 +18,14 @@ void Raft::handle_append_request(const Message& message, AppendRequest& request)
   if (!accept_leader(message.from)) return;
   if (vote_floor_ == unknown_end) learn_join_point(request.previous);
 
-  // Everything up to our base is committed, so every leader has it and we need not compare it.
+  // Everything up to our base is committed, so every leader has it, and no entry of a later term in its place.
   const Index end = request.previous.index + request.entries.size();
   std::span<Entry> entries(request.entries);
   if (request.previous.index < log_.base().index) {
-    entries = entries.subspan(std::min<std::size_t>(entries.size(), log_.base().index - request.previous.index));
+    const std::size_t compacted = std::min<std::size_t>(entries.size(), log_.base().index - request.previous.index);
+    if ((compacted == 0 ? request.previous.term : entries[compacted - 1].term) > log_.base().term)
+      return report_committed_conflict(message, request.previous.index + compacted);
+    entries = entries.subspan(compacted);
   } else if (!log_.has(request.previous)) {
     if (request.previous.index <= commit_) return report_committed_conflict(message, request.previous.index);
     return refuse_append(message, request.previous);
@@ -52,7 +55,7 @@ bool Raft::append_missing(const Message& message, std::span<Entry> entries) {
 
   const Index first = entries.front().index;
   // The genesis entry is always committed. A different one belongs to another cluster.
-  if (first <= std::max(commit_, genesis() != nullptr ? Index(1) : Index())) {
+  if (first <= std::max({commit_, protected_, genesis() != nullptr ? Index(1) : Index()})) {
     report_committed_conflict(message, first);
     return false;
   }
@@ -76,7 +79,9 @@ bool Raft::append_missing(const Message& message, std::span<Entry> entries) {
 
 void Raft::report_committed_conflict(const Message& message, Index index) {
   emit(ProtocolViolation{"node " + std::to_string(message.from.value()) + " has a different entry at index " +
-                         std::to_string(index.value()) + ", which is committed here"});
+                         std::to_string(index.value()) +
+                         ", which is committed here. The other members may have lost acknowledged writes: keep this "
+                         "node's files (docs/guide/troubleshooting.md)"});
 }
 
 void Raft::truncate_from(Index index) {
@@ -123,6 +128,8 @@ void Raft::commit_to(Index index) {
   emit(CommitAdvanced{index});
 }
 
+void Raft::protect_applied(Index last) { protected_ = std::min(last, log_.last().index); }
+
 void Raft::lose_from(Index first) {
   KEEL_ASSERT(first > applied_, "an applied entry is not needed any more");
   KEEL_ASSERT(first > Index(1), "without its first entry a log belongs to no cluster");
@@ -134,6 +141,7 @@ void Raft::lose_from(Index first) {
   out_.send_after_write.clear();  // held replies may acknowledge entries that are now lost
   commit_ = std::min(commit_, first.previous());
   apply_until_ = std::min(apply_until_, first.previous());
+  protected_ = std::min(protected_, first.previous());
   truncate_from(first);
   emit(EntriesLost{log_.last().index, vote_floor_, first});
 }

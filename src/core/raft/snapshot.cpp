@@ -43,6 +43,7 @@ bool Raft::install(const LogBase& base) {
   writes_.reset_to(base);
   configurations_ = Configurations(base);
   commit_ = applied_ = apply_until_ = index;
+  protected_ = {};  // the snapshot replaces the state too
   if (!gone.empty()) emit(EntriesTruncated{gone});
   emit(LogReplaced{base.position});
   configuration_changed();
