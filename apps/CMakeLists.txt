@@ -53,6 +53,8 @@ endif()
 # Boost.JSON only reads; everything writes JSON with keel/base/json.hpp.
 keel_app(keelctl tools LINKS keel_tools_part keelkv_protocol keelkv_settings Boost::json)
 keel_app_store(keelctl sqlite KEELCTL_WITH_SQLITE)  # to recover a node whose log is there
+keel_app_store(keelctl rocksdb KEELCTL_WITH_ROCKSDB)
+keel_app_store(keelctl lmdb KEELCTL_WITH_LMDB)
 
 if(KEEL_BUILD_BENCH AND KEEL_WITH_SIM AND KEEL_WITH_SQLITE AND KEEL_WITH_ROCKSDB AND KEEL_WITH_LMDB)
   add_subdirectory(keel-bench/etcd)

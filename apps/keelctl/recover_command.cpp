@@ -2,7 +2,6 @@
 #include <unistd.h>
 
 #include <filesystem>
-#include <fstream>
 #include <iostream>
 #include <memory>
 
@@ -14,12 +13,9 @@
 #include "keelctl/entry_text.hpp"
 #include "keelctl/new_cluster_flags.hpp"
 #include "keelctl/output.hpp"
+#include "keelctl/stopped_store.hpp"
 #include "keelkv/config/settings.hpp"
 #include "server/offline/fencing.hpp"
-
-#ifdef KEELCTL_WITH_SQLITE
-#include "keel/sqlite/sqlite_store.hpp"
-#endif
 
 namespace keelctl {
 namespace {
@@ -34,7 +30,8 @@ struct RecoverOptions {
   std::string confirmed;  // the old cluster's name
   std::string name;
   std::string address;
-  std::string sqlite;  // the database that has the log
+  keel::StorePlace store;  // the database that has the log
+  std::string store_flag;  // as it was given; empty if the directory names the database
   keel::RecoveryOptions recovery;
   NodeTlsFlags tls;
 };
@@ -113,48 +110,33 @@ Result<keel::ReplicaOptions> replica_options(const SurvivorInfo& info, const Rec
 void name_other_directories(const RecoverOptions& options) {
   for (const auto& entry : std::filesystem::directory_iterator(options.old)) {
     if (!entry.is_directory() || entry.path().filename() == "lost+found") continue;
+    if (std::error_code missing; std::filesystem::equivalent(entry, options.store.path, missing)) continue;
     say_line(fmt::format("{} was not copied. If a gate keeps its files there, copy it to {} before the first start.",
                          entry.path().string(), options.made));
   }
 }
 
-// `store` gets the database that has the log, and must outlive the result.
-Result<keel::Survivor> open_survivor(const RecoverOptions& options, [[maybe_unused]] std::shared_ptr<void>& store) {
-  Progress progress("reading");
-  const auto show = [&](std::uint64_t done, std::uint64_t total) { progress.show(done, total); };
-  if (options.sqlite.empty()) return keel::Survivor::open(options.old, show);
-#ifdef KEELCTL_WITH_SQLITE
-  // The store would take another file for a damaged database, and recovery would go on with the snapshot alone.
-  constexpr std::string_view magic = "SQLite format 3";
-  std::string beginning(magic.size(), ' ');
-  std::ifstream(options.sqlite).read(beginning.data(), std::ssize(beginning));
-  if (beginning != magic) {
-    return keel::fail(ErrorCode::invalid,
-                      fmt::format("cannot read {} as a SQLite database: name the store's own file", options.sqlite));
-  }
-  const auto never_called = [](sqlite3*, const keel::Command&) { return keel::Reply(); };
-  const auto sqlite =
-      std::make_shared<keel::SqliteStore>(keel::SqliteOptions{.file = options.sqlite, .execute = never_called});
-  store = sqlite;
+Result<keel::Survivor> open_survivor(const RecoverOptions& options) {
+  auto make_log = log_in(options.store);
+  if (!make_log && !(options.store_flag.empty() && options.recovery.snapshot_only))
+    return std::unexpected(make_log.error());
   keel::ReplicaOptions old;
   old.directory = options.old;
-  old.make_log = sqlite->log();
-  return keel::Survivor::open_replica(old, show);
-#else
-  return keel::fail(ErrorCode::unsupported, "--sqlite needs a keelctl that was built with KEEL_WITH_SQLITE");
-#endif
+  old.make_log = std::move(make_log).value_or(MakeLog());
+  Progress progress("reading");
+  return keel::Survivor::open_replica(old,
+                                      [&](std::uint64_t done, std::uint64_t total) { progress.show(done, total); });
 }
 
-int recover(const RecoverOptions& options) {
-  std::shared_ptr<void> store;
-  const auto survivor = open_survivor(options, store);
+int recover(RecoverOptions options) {
+  if (options.store_flag.empty()) options.store = recorded_store(options.old);
+  const auto survivor = open_survivor(options);
   if (!survivor) return print_error(survivor.error());
   const SurvivorInfo& info = survivor->info();
   show(info);
   explain(info);
   if (options.made.empty()) {
-    say(fmt::format("\nNothing was changed. To go on: keelctl recover {} NEW_DIR{}", options.old,
-                    options.sqlite.empty() ? "" : " --sqlite " + options.sqlite));
+    say(fmt::format("\nNothing was changed. To go on: keelctl recover {} NEW_DIR{}", options.old, options.store_flag));
     return info.problems.empty() ? 0 : found_problem;
   }
   const auto replica = replica_options(info, options);
@@ -179,7 +161,8 @@ int recover(const RecoverOptions& options) {
   explain_access(info.members->access);
   warn_if_revoked(options.tls, *replica, *info.members);
   name_other_directories(options);
-  if (!options.sqlite.empty()) say("Do not give the new node the old database. Its first start makes a new one.");
+  if (options.store.kind != keel::DatabaseKind::other)
+    say("Do not give the new node the old database. Its first start makes a new one.");
   return 0;
 }
 
@@ -201,11 +184,21 @@ void add_recover_command(CLI::App& app, Chosen& chosen) {
   command->add_option("--name", options->name, "The new cluster's name; default: as before")->option_text("NAME");
   command->add_option("--address", options->address, "Where other nodes will reach this one; default: as before")
       ->option_text("HOST:PORT");
-  command->add_option("--sqlite", options->sqlite, "The database of a node whose log is in a SqliteStore")
-      ->check(CLI::ExistingFile)
-      ->option_text("FILE");
+  const auto add_store = [&](const std::string& flag, keel::DatabaseKind kind, const std::string& help) {
+    const auto take = [options, flag, kind](const std::string& path) {
+      options->store = {kind, path};
+      options->store_flag = fmt::format(" {} {}", flag, path);
+    };
+    return command->add_option_function<std::string>(flag, take, help)->check(CLI::ExistingPath)->option_text("PATH");
+  };
+  auto* const sqlite = add_store("--sqlite", keel::DatabaseKind::sqlite,
+                                 "The file of the node's SqliteStore; default: where the node had it");
+  auto* const rocksdb =
+      add_store("--rocksdb", keel::DatabaseKind::rocksdb, "The same for the directory of a RocksdbStore")
+          ->excludes(sqlite);
+  add_store("--lmdb", keel::DatabaseKind::lmdb, "The same for the file of an LmdbLogStore")->excludes(sqlite, rocksdb);
   command->add_flag("--snapshot-only", options->recovery.snapshot_only,
-                    "Accept a node without a write-ahead log, and lose all writes after its snapshot");
+                    "Accept a node without its log, and lose all writes after its snapshot");
   add_node_tls_flags(*command, options->tls);
   add_fencing_flags(*command, options->recovery.fencing);
   command->footer("Without NEW_DIR, it shows what the node has and what would be lost.");

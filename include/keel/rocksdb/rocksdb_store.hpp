@@ -78,8 +78,7 @@ struct RocksdbOptions {
 // family of their own, and share the database's write-ahead log.
 //
 // Errors. If RocksDB cannot write (`io`; `overloaded`: the disk is full) or finds damage (`corrupt`), the node stops, and
-// what was not committed is dropped. After a crash, damage in RocksDB's write-ahead log looks like an interrupted write,
-// and can cost acknowledged entries. Use WriteAheadLog where that matters more than one batch.
+// what was not committed is dropped.
 //
 // Snapshots are streams of keys and values, and equal states give equal bytes; the digest is a hash of the same. While either
 // is computed, RocksDB keeps what is overwritten on the disk.

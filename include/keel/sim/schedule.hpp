@@ -135,8 +135,9 @@ enum class StepKind : std::uint8_t {
   damage_snapshot,
   name_consumers,
   wrong_stack,
+  damage_log_end,
 };
-inline constexpr std::size_t step_kinds = 24;
+inline constexpr std::size_t step_kinds = 25;
 [[nodiscard]] std::string_view to_string(StepKind kind);
 
 // One step of the operator. It begins when the one before has ended, and is skipped if the cluster is too small or too large.

@@ -63,8 +63,7 @@ struct SqliteOptions {
 //
 // Errors. If SQLite cannot write (`io`; `overloaded`: the disk is full) or finds damage (`corrupt`), the node stops, and
 // what was not committed is rolled back. Raft's own data has checksums, which `open` verifies by reading the whole log. Your
-// tables have none: SQLite notices only damage to their structure. A damaged -wal file looks to SQLite like an
-// interrupted write, and can cost acknowledged entries. Use WriteAheadLog where that matters more than one transaction.
+// tables have none: SQLite notices only damage to their structure.
 //
 // Snapshots are copies of the pages of your tables and indexes, without the log. At format level 1 they are SQL statements,
 // and fail with `wrong_version` if those could not rebuild the database. While one is saved, the -wal file grows.

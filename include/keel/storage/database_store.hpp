@@ -36,6 +36,9 @@ struct StoreVersions {
 // written. The first needs no sync of its own, because its commands are in the log: if a power cut takes it, they are applied
 // again, to a state without them.
 //
+// Lost ends. A database takes damage in its write-ahead log for an interrupted write, and opens without what follows. A
+// Replica notices that, because it records the log's end in its data directory. A Node of your own does not.
+//
 // Sessions. With a SessionMachine around the store, commands are applied exactly once; what that needs is stored in the same
 // transactions.
 class DatabaseStore : public DurableMachine, public detail::HasOwnThread {
@@ -91,8 +94,12 @@ class DatabaseLog : public LogStore {
   void read(IndexRange range, std::size_t max_bytes, Completion<std::vector<Entry>> done) override;
   [[nodiscard]] LogStats stats() const override;
   void close() override;
+  [[nodiscard]] bool can_replace() const override { return true; }
+  void replace(Entry entry, Completion<void> done) override;
 
  private:
+  friend struct StorePlace;
+
   std::shared_ptr<LogRounds> rounds_;
   LogIdentity owner_;
 };

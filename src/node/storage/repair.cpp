@@ -23,11 +23,20 @@ void ignore_covered(Recovered& log, const std::vector<SnapshotInfo>& snapshots) 
   std::erase_if(log.untrusted, [](const IndexRange& range) { return range.empty(); });
 }
 
+bool has_lost_end(const Recovered& log) { return log.acknowledged > end_of(log) && !is_end_of_term(log.acknowledged); }
+
+// A leader's snapshot can become durable before its term does. Such a snapshot was never installed.
+const LogBase* newest_usable(const std::vector<SnapshotInfo>& snapshots, Term term) {
+  const auto newest = std::find_if(snapshots.rbegin(), snapshots.rend(),
+                                   [&](const SnapshotInfo& each) { return each.base.position.term <= term; });
+  return newest == snapshots.rend() ? nullptr : &newest->base;
+}
+
 // Whether the node was a majority by itself, judged by the whole log as far as it can be read; its configuration
 // entries are intact. The base that replaces a damaged log may name old members, and so may a log that has lost its
 // end. Those members count only if the node has never met another node.
 bool was_alone(const FoundLog& found, const Notes& notes, NodeId self) {
-  const bool may_be_cut_back = found.new_base || found.recovered.doubt;
+  const bool may_be_cut_back = found.new_base || found.recovered.doubt || has_lost_end(found.recovered);
   if (may_be_cut_back && !notes.peers.empty()) return notes.recovery_state.is_alone;
   const auto members = found.new_base ? Configurations(*found.new_base) : Configurations::recover(found.recovered);
   return members && members->has_any() && is_sole_voter(members->cluster(), self);
@@ -44,6 +53,10 @@ Doubt doubt_of(const Recovered& log, const Doubt& earlier) {
 }
 
 }  // namespace
+
+LogPosition end_of(const Recovered& log) {
+  return {log.terms.empty() ? log.base.position.term : log.terms.back().term, log.last};
+}
 
 Result<LogBase> base_after_genesis(const Notes& notes) {
   KEEL_ASSIGN(auto genesis, decode_genesis(std::as_bytes(std::span(notes.genesis))));
@@ -68,15 +81,25 @@ Result<FoundLog> open_log(LogStore& store) {
 
 Result<void> give_up_damaged(FoundLog& found, const std::vector<SnapshotInfo>& snapshots, const Notes& notes) {
   Recovered& log = found.recovered;
+  const LogBase* const newest = newest_usable(snapshots, log.hard_state.term);
   if (found.damage) {
-    // A leader's snapshot can become durable before its term does. Such a snapshot was never installed.
-    const auto newest = std::find_if(snapshots.rbegin(), snapshots.rend(), [&](const SnapshotInfo& each) {
-      return each.base.position.term <= log.hard_state.term;
-    });
-    auto base = newest == snapshots.rend() ? base_after_genesis(notes) : newest->base;
+    auto base = newest == nullptr ? base_after_genesis(notes) : *newest;
     if (!base) return std::unexpected(unrecoverable_error(*found.damage));
     found.new_base = std::move(*base);
     return {};
+  }
+  if (has_lost_end(log)) {
+    found.damage =
+        Error{ErrorCode::corrupt,
+              fmt::format("the log store ends at entry {}, but had reached entry {}: it is damaged, or an older copy",
+                          log.last.value(), log.acknowledged.index.value())};
+  }
+  // A snapshot that the log does not reach would be dropped, and may be the last copy of the lost entries.
+  const bool was_cut_back =
+      found.damage || log.doubt.end == LogEnd::lost || (!notes.joining && notes.acknowledged > end_of(log));
+  if (was_cut_back && newest != nullptr && newest->position > end_of(log)) {
+    found.new_base = *newest;
+    log.untrusted.clear();
   }
   ignore_covered(log, snapshots);
   if (log.untrusted.empty()) return {};

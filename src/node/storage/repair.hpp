@@ -17,6 +17,7 @@
 //   a damaged entry that a snapshot contains               the whole log
 //   another damaged entry                                  the whole log (EntryRepair); the log before it, if the store
 //                                                          cannot replace entries
+//   the store has lost entries at its end                  the rest; an empty log after a snapshot that is newer
 //   anything else, so that the log cannot be opened        an empty log after the newest snapshot or the first entry
 //   the same, on a node that is a majority by itself       nothing: it does not start
 //
@@ -30,6 +31,9 @@ struct FoundLog {
   std::optional<LogBase> new_base;      // the log must be replaced by an empty one after this position
   std::optional<Error> corrected = {};  // damage that the store has undone by itself
 };
+
+// The position of the last entry that the store has.
+[[nodiscard]] LogPosition end_of(const Recovered& log);
 
 // The first entry changes nothing in a state machine, so a log after it needs no snapshot. Errors: `corrupt`.
 Result<LogBase> base_after_genesis(const Notes& notes);

@@ -3,7 +3,7 @@
 //
 //   unstarted    the log is a write-ahead log that no node has used. It moves into the store from `make_log`,
 //                if there is one
-//   moved-log    it has moved: a log store without data is the wrong one
+//   moved-log    it has moved: a log store without data is the wrong one. See store_record.hpp for its contents
 //   next-index   the log has entries of the old cluster. They are applied, and the state continues at this index:
 //                see replay.hpp
 #pragma once
@@ -14,11 +14,11 @@
 #include "keel/replica/options.hpp"
 #include "keel/storage/data_directory.hpp"
 #include "server/group/platform.hpp"
+#include "server/group/store_record.hpp"
 
 namespace keel {
 
 inline constexpr std::string_view unstarted_file = "unstarted";
-inline constexpr std::string_view moved_log_file = "moved-log";
 inline constexpr std::string_view next_index_file = "next-index";
 
 // A replica's directory, locked, before the replica starts.

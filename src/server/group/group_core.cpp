@@ -8,6 +8,7 @@
 #include "server/group/first_start.hpp"
 #include "server/group/genesis.hpp"
 #include "server/group/invitation.hpp"
+#include "server/group/recorded_log.hpp"
 #include "server/group/replay.hpp"
 #include "stores/storage/catalogue_group.hpp"
 #include "stores/storage/wal/wal_recovery.hpp"
@@ -46,8 +47,6 @@ Result<void> GroupCore::start(const ReplicaOptions& options, const ReplicaSettin
   if (!started) return in_directory(options, std::move(started).error());
   calls_.serve(*node_, has_sessions(machine));
   mark_ = std::make_unique<SoleVoterMark>(platform_, disk, options.directory, *node_);
-  const bool is_meant_to_last = dynamic_cast<const MemoryLogStore*>(log_.get()) == nullptr;
-  if (options.make_log && is_meant_to_last) store_mark_ = std::make_unique<UsedStoreMark>(disk, *node_);
   return {};
 }
 
@@ -88,6 +87,9 @@ Result<std::unique_ptr<Node>> GroupCore::open_node(const ReplicaOptions& options
   log_.reset();  // a log can be opened only once
   log_ = options.make_log ? options.make_log(executor_, owner)
                           : std::make_unique<WriteAheadLog>(parts.disk, executor_, settings.log, owner);
+  const bool is_meant_to_last = dynamic_cast<const MemoryLogStore*>(log_.get()) == nullptr;
+  if (options.make_log && is_meant_to_last)
+    log_ = std::make_unique<RecordedLog>(std::move(log_), platform_, parts.disk, options.directory);
   snapshots_ = std::make_unique<FileSnapshotStore>(parts.disk, executor_, owner, settings.snapshots);
   const Pilot pilot{.transport = parts.transport,
                     .log = *log_,

@@ -16,7 +16,6 @@
 #include "server/group/platform.hpp"
 #include "server/group/resumed_machine.hpp"
 #include "server/group/sole_voter_mark.hpp"
-#include "server/group/used_store_mark.hpp"
 
 namespace keel {
 
@@ -81,7 +80,6 @@ class GroupCore {
   std::unique_ptr<FileSnapshotStore> snapshots_;
   std::unique_ptr<ResumedMachine> resumed_;  // stands for the state machine after a replay; otherwise null
   std::unique_ptr<SoleVoterMark> mark_;
-  std::unique_ptr<UsedStoreMark> store_mark_;  // null without ReplicaOptions::make_log
   std::unique_ptr<Node> node_;
   std::unique_ptr<Joiner> joiner_;       // null without ReplicaOptions::join_through
   std::unique_ptr<ClusterWatch> watch_;  // null without ReplicaOptions::log

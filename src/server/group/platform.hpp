@@ -47,6 +47,11 @@ class Platform {
   [[nodiscard]] virtual std::optional<std::string> origin_of(const std::filesystem::path& file) = 0;
   // Whether a program has read the file since it was last written. False if the file system keeps no record of that.
   [[nodiscard]] virtual bool was_read(const std::filesystem::path& file) = 0;
+  // Overwrites the beginning of a file, and does not sync it. The bytes outlive this process, but perhaps not the file's
+  // origin. A worker may call it. Errors: `io`, `overloaded`.
+  using WriteCached = std::function<Result<void>(ByteView)>;
+  // Creates the file if it does not exist. Errors: as above.
+  [[nodiscard]] virtual Result<WriteCached> open_cached(const std::filesystem::path& file) = 0;
   // Removes all files of a directory, as far as possible. No Disk may use it.
   virtual void empty_directory(const std::filesystem::path& directory) = 0;
   // As keel::read_tokens. A worker calls it too.

@@ -97,6 +97,10 @@ Result<void> SurvivorData::open(const Progress& progress) {
     if (!read) info_.problems.push_back("a snapshot cannot be read: " + read.error().message);
   }
   KEEL_TRY(read_entries());
+  if (is_log_readable_ && !make_log_) {
+    KEEL_TRY(prefer_replaced_log());
+  }
+  KEEL_TRY(check_has_data());
   KEEL_ASSIGN(auto members, newest_members());
   info_.members = std::move(members);
   info_.term = std::max(recovered_.hard_state.term, info_.last.term);
@@ -124,6 +128,10 @@ Result<void> SurvivorData::open_log() {
   is_log_readable_ = opened.has_value();
   if (opened) {
     recovered_ = std::move(*opened);
+    KEEL_ASSIGN(const auto found, read_store_record(disk_));
+    if (found.record && !is_new_store(recovered_, *found.record)) {
+      KEEL_TRY(judge_store(recovered_, *found.record));
+    }
     log_bytes_ = log_->stats().bytes;
     info_.lacks_log = recovered_.last == Index();
     if (info_.lacks_log) {
@@ -165,14 +173,10 @@ LogPosition SurvivorData::start() const { return info_.snapshot ? info_.snapshot
 // Finds out how far the log continues the snapshot.
 Result<void> SurvivorData::read_entries() {
   const Log log(recovered_);
-  if (is_log_readable_ && recovered_.last <= Index(1) && all_.empty()) {
-    return fail(ErrorCode::not_found, fmt::format("this node has not received any data of its cluster yet{}{}",
-                                                  info_.lacks_log ? ", or its log is in another store. " : "",
-                                                  info_.lacks_log ? other_store_advice : ""));
-  }
   info_.last = start();
   if (!is_log_readable_ && !make_log_) {
-    KEEL_TRY(salvage_entries());
+    KEEL_ASSIGN(auto salvage, LogSalvage::open(disk_, info_.owner));
+    KEEL_TRY(salvage_entries(std::move(salvage)));
   }
   if (!info_.snapshot && (is_log_readable_ ? log.base().index > Index(1) : info_.last == start())) {
     return fail(ErrorCode::corrupt,
@@ -201,9 +205,31 @@ Result<void> SurvivorData::read_entries() {
   return {};
 }
 
-// Takes from a log that cannot be opened the intact entries that continue the snapshot.
-Result<void> SurvivorData::salvage_entries() {
-  KEEL_ASSIGN(auto salvage, LogSalvage::open(disk_, info_.owner));
+Result<void> SurvivorData::check_has_data() const {
+  if (recovered_.last > Index(1) || !all_.empty() || salvage_ || !is_log_readable_) return {};
+  if (recovered_.acknowledged.index > Index(1))
+    return fail(ErrorCode::corrupt,
+                "nothing can be recovered here: the log store has lost all entries, and there is no snapshot");
+  return fail(ErrorCode::not_found, fmt::format("this node has not received any data of its cluster yet{}{}",
+                                                info_.lacks_log ? ", or its log is in another store. " : "",
+                                                info_.lacks_log ? other_store_advice : ""));
+}
+
+// A node that starts with a damaged log begins an empty one. Until a leader has filled that, the old one has more.
+Result<void> SurvivorData::prefer_replaced_log() {
+  const Notes notes = decode_notes(recovered_.notes).value_or(Notes());
+  if (notes.acknowledged <= info_.last && !notes.recovery_state.doubt) return {};
+  KEEL_ASSIGN(auto salvage, LogSalvage::open_replaced(disk_, info_.owner));
+  const LogPosition in_new_log = std::exchange(info_.last, start());
+  KEEL_TRY(salvage_entries(std::move(salvage)));
+  if (info_.last > in_new_log) return {};
+  salvage_.reset();
+  info_.last = in_new_log;
+  return {};
+}
+
+// Takes from a damaged log the intact entries that continue the snapshot.
+Result<void> SurvivorData::salvage_entries(LogSalvage salvage) {
   salvage_.emplace(std::move(salvage));
   LogBase base = info_.snapshot ? info_.snapshot->base : LogBase();
   if (!info_.snapshot) {

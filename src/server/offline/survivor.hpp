@@ -15,7 +15,8 @@
 namespace keel {
 
 inline constexpr std::string_view other_store_advice =
-    "For a SqliteStore, give `keelctl recover` its file: see the help. Only the node's own program can read other log "
+    "If it is in SQLite, RocksDB or LMDB, give `keelctl recover` the database: see the help. Only the node's own "
+    "program can read other log "
     "stores: call Survivor::open_replica with its `make_log`, and then recover_replica "
     "(docs/guide/backup-and-recovery.md).";
 
@@ -41,7 +42,9 @@ class SurvivorData {
   Result<void> open_log();
   Result<void> open_snapshots();
   Result<void> read_entries();
-  Result<void> salvage_entries();
+  Result<void> salvage_entries(LogSalvage salvage);
+  Result<void> prefer_replaced_log();
+  [[nodiscard]] Result<void> check_has_data() const;
   Result<void> read_through(const SnapshotInfo& snapshot);
   Result<std::vector<Entry>> read(IndexRange range);
   [[nodiscard]] LogPosition start() const;
@@ -58,7 +61,7 @@ class SurvivorData {
   std::unique_ptr<FileSnapshotStore> snapshots_;
   Recovered recovered_;                                    // what the log has
   bool is_log_readable_ = false;                           // entries can be read from `log_`
-  std::optional<LogSalvage> salvage_;                      // provides the entries if `log_` cannot be opened
+  std::optional<LogSalvage> salvage_;                      // provides the entries in place of `log_`
   std::shared_ptr<const Configuration> salvaged_members_;  // the newest configuration as of the salvaged entries
   std::vector<SnapshotInfo> all_;                          // the complete snapshots, oldest first
   SurvivorInfo info_;

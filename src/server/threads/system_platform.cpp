@@ -14,6 +14,8 @@
 #include "core/base/text.hpp"
 #include "core/base/token_file.hpp"
 #include "keel/storage/posix_disk.hpp"
+#include "runtime/port/fork.hpp"
+#include "stores/storage/disk/posix_io.hpp"
 
 namespace keel {
 namespace {
@@ -41,6 +43,11 @@ class BorrowedPlatform final : private BorrowedLoop, public SystemPlatform {
  public:
   explicit BorrowedPlatform(boost::asio::io_context& loop) : BorrowedLoop(loop), SystemPlatform(&loop) {}
 };
+
+std::unexpected<Error> cannot_write(const std::filesystem::path& file, int reason) {
+  return fail(reason == ENOSPC || reason == EDQUOT ? ErrorCode::overloaded : ErrorCode::io,
+              fmt::format("write {}: {}", file.string(), std::generic_category().message(reason)));
+}
 
 }  // namespace
 
@@ -72,6 +79,16 @@ bool SystemPlatform::was_read(const std::filesystem::path& file) {
   struct stat status{};
   return ::stat(file.c_str(), &status) != 0 || std::pair(status.st_atim.tv_sec, status.st_atim.tv_nsec) >
                                                    std::pair(status.st_mtim.tv_sec, status.st_mtim.tv_nsec);
+}
+
+Result<Platform::WriteCached> SystemPlatform::open_cached(const std::filesystem::path& file) {
+  auto opened = PrivateDescriptor::open([&] { return ::open(file.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600); });
+  if (!opened.is_open()) return cannot_write(file, errno);
+  return [file, descriptor = std::make_shared<PrivateDescriptor>(std::move(opened))](ByteView bytes) -> Result<void> {
+    const int reason = retry_on_eintr([&] { return ::pwrite(descriptor->number(), bytes.data(), bytes.size(), 0); });
+    if (reason != 0) return cannot_write(file, reason);
+    return {};
+  };
 }
 
 void SystemPlatform::empty_directory(const std::filesystem::path& directory) {

@@ -25,6 +25,7 @@ class SystemPlatform : public Platform {
   bool has_file(const std::filesystem::path& file) override;
   std::optional<std::string> origin_of(const std::filesystem::path& file) override;
   bool was_read(const std::filesystem::path& file) override;
+  Result<WriteCached> open_cached(const std::filesystem::path& file) override;
   void empty_directory(const std::filesystem::path& directory) override;
   Result<std::vector<std::string>> read_tokens(const std::string& file) override;
   [[nodiscard]] net::Worker::Kind worker_kind() const override { return net::Worker::Kind::thread; }

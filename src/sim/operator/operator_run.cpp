@@ -35,7 +35,8 @@ constexpr std::array<bool (*)(Operator&), step_kinds> step_functions = {grow,
                                                                         hang_machine,
                                                                         damage_snapshot,
                                                                         name_consumers,
-                                                                        start_wrong_stack};
+                                                                        start_wrong_stack,
+                                                                        damage_log_end};
 
 class OperatorRun {
  public:

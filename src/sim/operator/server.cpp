@@ -14,6 +14,7 @@ namespace {
 constexpr Duration restart_pause = std::chrono::seconds(1);
 
 bool may_fail_with(Purpose purpose, ErrorCode code) {
+  if (purpose == Purpose::damaged && (code == ErrorCode::corrupt || code == ErrorCode::invalid)) return true;
   if (code == ErrorCode::exists || code == ErrorCode::not_found) return purpose != Purpose::member;
   return purpose == Purpose::stray && (code == ErrorCode::wrong_incarnation || code == ErrorCode::wrong_cluster);
 }

@@ -19,9 +19,10 @@ inline constexpr std::uint16_t port_for_admin = 9101;
 
 // What a server is to its operator. The purpose decides which failures of the server count as bugs in Keel.
 enum class Purpose : std::uint8_t {
-  member,  // must never fail
-  joiner,  // the cluster may be unreachable, or still count on the joiner's predecessor
-  stray,   // a replaced or removed server, or one started by mistake; the cluster may refuse it
+  member,   // must never fail
+  joiner,   // the cluster may be unreachable, or still count on the joiner's predecessor
+  stray,    // a replaced or removed server, or one started by mistake; the cluster may refuse it
+  damaged,  // a member whose database may no longer open, or may be empty
 };
 
 // A computer with a data directory and a program that opens a replica there: the code of keel::Replica, without its

@@ -63,6 +63,13 @@ bool SimPlatform::has_file(const std::filesystem::path& file) {
   return std::ranges::count(computer_.media.files(), file.filename().string()) > 0;
 }
 
+Result<Platform::WriteCached> SimPlatform::open_cached(const std::filesystem::path& file) {
+  return [&media = computer_.media, name = file.filename().string()](ByteView bytes) {
+    media.put(name, bytes);
+    return Result<void>();
+  };
+}
+
 void SimPlatform::empty_directory(const std::filesystem::path& /*directory*/) {
   for (const std::string& name : computer_.media.files())
     computer_.media.erase(name);

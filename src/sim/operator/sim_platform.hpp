@@ -95,6 +95,7 @@ class SimPlatform final : public Platform {
     return std::to_string(computer_.boot) + "\n";
   }
   bool was_read(const std::filesystem::path& /*file*/) override { return false; }  // a copied disk means a new boot
+  Result<WriteCached> open_cached(const std::filesystem::path& file) override;
   void empty_directory(const std::filesystem::path& directory) override;
   Result<std::vector<std::string>> read_tokens(const std::string& /*file*/) override { return computer_.tokens; }
   [[nodiscard]] net::Worker::Kind worker_kind() const override { return net::Worker::Kind::at_once; }

@@ -40,5 +40,6 @@ bool hang_machine(Operator& admin);
 bool damage_snapshot(Operator& admin);
 bool name_consumers(Operator& admin);
 bool start_wrong_stack(Operator& admin);
+bool damage_log_end(Operator& admin);
 
 }  // namespace keel::sim

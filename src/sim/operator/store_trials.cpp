@@ -1,6 +1,8 @@
 // Steps in which a store is ahead of what the node has recorded, or does not fit the rest of the directory or the
 // program.
 #include <algorithm>
+#include <filesystem>
+#include <fstream>
 #include <string>
 #include <vector>
 
@@ -8,6 +10,7 @@
 
 #include "sim/operator/steps.hpp"
 #include "stores/storage/snapshot/snapshot_format.hpp"
+#include "stores/storage/wal/wal_format.hpp"
 
 namespace keel::sim {
 namespace {
@@ -42,6 +45,34 @@ void flip_late_bit(SimMedia& media, const std::string& name, Random& random) {
   if (bytes.empty()) return;
   const std::uint64_t offset = random.between(bytes.size() / 2, bytes.size() - 1);
   media.flip(name, offset, static_cast<unsigned>(random.below(8)));
+}
+
+// Removes or shortens a database's own write-ahead log, or flips one of its bits.
+void damage_journal(const std::filesystem::path& directory, Random& random) {
+  std::filesystem::path journal;
+  for (const auto& file : std::filesystem::recursive_directory_iterator(directory)) {
+    const std::string name = file.path().string();
+    if ((name.ends_with("-wal") || name.ends_with(".log")) && file.file_size() > 0)
+      journal = std::max(journal, file.path());
+  }
+  if (journal.empty()) return;
+  const std::uint64_t offset = random.below(std::filesystem::file_size(journal));
+  if (random.chance(0.2)) {
+    std::filesystem::remove(journal);
+  } else if (random.chance(0.3)) {
+    std::filesystem::resize_file(journal, offset);
+  } else {
+    std::fstream file(journal, std::ios::in | std::ios::out | std::ios::binary);
+    const int byte = file.seekg(static_cast<std::streamoff>(offset)).get();
+    file.seekp(static_cast<std::streamoff>(offset)).put(static_cast<char>(byte ^ 1));
+  }
+}
+
+void damage_segments(SimMedia& media, Random& random) {
+  for (const std::string& name : media.files()) {
+    for (std::uint64_t bits = segment_sequence(name) ? random.below(4) : 0; bits > 0; --bits)
+      flip_late_bit(media, name, random);
+  }
 }
 
 // Names a consumer, or with Index(0) releases it.
@@ -141,6 +172,60 @@ bool start_wrong_stack(Operator& admin) {
   member.switch_off();
   member.leave_out_sessions(false);
   member.switch_on();
+  admin.settle();
+  return true;
+}
+
+// The damaged member and those that lag must not elect a leader without the writes of the intact ones.
+bool damage_log_end(Operator& admin) {
+  if (!admin.has_spare()) return false;
+  Site& site = admin.site();
+  Random& random = admin.random();
+  const bool has_database = site.recipe().make_database != nullptr;
+  admin.calm_down();
+  std::vector<Server*> members = admin.members();
+  std::ranges::rotate(members, members.begin() + static_cast<std::ptrdiff_t>(random.below(members.size())));
+  const std::span<Server*> majority = std::span(members).first(members.size() / 2 + 1);
+  const std::span<Server*> lagging = std::span(members).subspan(majority.size());
+  Server& victim = *majority.front();
+  MachineFiles files;
+  const bool gets_old_copy = random.chance(0.3);
+  if (gets_old_copy) files.copy_from(victim.machine_files());
+  for (Server* member : lagging)
+    admin.stop(*member);
+  for (std::uint64_t commands = random.between(1, 20); commands > 0; --commands)
+    apply_command(admin, victim);
+
+  // The simulator closes the database of a process that crashes, which would empty the journal.
+  if (!gets_old_copy) files.copy_from(victim.machine_files());
+  const bool loses_power = random.chance(0.5);
+  victim.crash(loses_power, {});
+  for (Server* member : majority)
+    member->switch_off();
+  if (has_database) {
+    if (!gets_old_copy) damage_journal(files.directory(), random);
+    victim.machine_files().copy_from(files);
+    victim.set_purpose(Purpose::damaged);
+  } else {
+    damage_segments(victim.computer().media, random);
+  }
+
+  victim.switch_on();
+  for (Server* member : lagging)
+    member->switch_on();
+  // Damage that looks like a torn end delays an election only for `absent_member_wait`, which is 15 timeouts.
+  const int timeouts = has_database && !loses_power ? 25 : 12;
+  site.run_for(random.between(site.election_timeout(), timeouts * site.election_timeout()));
+  for (Server* member : majority.subspan(1))
+    member->switch_on();
+  admin.until(victim.name() + " is ready or has failed",
+              [&] { return victim.last_failure() || admin.console().is_ready(victim); });
+  if (victim.last_failure()) {
+    site.journal().count("operator: damaged database replaced");
+    victim.switch_off();
+    admin.replace(victim);
+    admin.forget_retired();
+  }
   admin.settle();
   return true;
 }

@@ -87,6 +87,7 @@ std::vector<PlannedStep> draw_steps(const Schedule& schedule, Random random) {
   for (PlannedStep& step : steps) {
     step.kind = random.chance(0.35) ? random.pick(frequent) : static_cast<StepKind>(random.below(step_kinds));
     if (has_database && random.chance(0.25)) step.kind = random.pick(for_stores);
+    if (has_database && random.chance(0.15)) step.kind = StepKind::damage_log_end;
     step.calm = random.chance(step.kind == StepKind::roll ? 0.5 : 0.1);
     step.choice = random.below(1'000'000);
   }

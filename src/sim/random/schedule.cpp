@@ -29,7 +29,7 @@ constexpr std::array<std::string_view, step_kinds> step_names = {
     "roll",         "cancel_join",     "absent_member",   "found_again",    "restore",
     "recover",      "old_machine",     "empty_directory", "second_cluster", "old_copy",
     "clone",        "taken_id",        "taken_address",   "join_twice",     "saturate",
-    "hang_machine", "damage_snapshot", "name_consumers",  "wrong_stack"};
+    "hang_machine", "damage_snapshot", "name_consumers",  "wrong_stack",    "damage_log_end"};
 constexpr std::array<std::string_view, 4> store_names = {"memory", "files", "sqlite", "rocksdb"};
 constexpr std::array<std::string_view, 3> thread_names = {"none", "inside", "outside"};
 constexpr std::array<std::string_view, 4> call_names = {"get", "set", "append", "compare_and_set"};

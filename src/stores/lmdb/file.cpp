@@ -113,7 +113,11 @@ void LmdbFile::append(Index index, ByteView frame) {
   std::size_t number = index.value();
   MDB_val key{sizeof number, &number};
   MDB_val value = value_of(frame);
-  if (error_ == 0) check(mdb_put(transaction_, log_, &key, &value, MDB_APPEND));
+  if (error_ != 0) return;
+  const int code = mdb_put(transaction_, log_, &key, &value, MDB_APPEND);
+  const bool has_later_entries = code == MDB_KEYEXIST;
+  value = value_of(frame);
+  check(has_later_entries ? mdb_put(transaction_, log_, &key, &value, MDB_NOOVERWRITE) : code);
 }
 
 template <class Act>

@@ -28,6 +28,7 @@ class LmdbDatabase final : public LogDatabase {
   LmdbDatabase& operator=(const LmdbDatabase&) = delete;
 
   [[nodiscard]] const std::filesystem::path& path() const override { return options_.file; }
+  [[nodiscard]] DatabaseKind kind() const override { return DatabaseKind::lmdb; }
   Result<bool> open() override;
   [[nodiscard]] Result<void> status() const override;
   void fail(Error error) override;

@@ -15,6 +15,7 @@ class RocksdbDatabase final : public StateDatabase {
   [[nodiscard]] const std::shared_ptr<OpenRocksdb>& open_database() const { return open_; }
 
   [[nodiscard]] const std::filesystem::path& path() const override { return options_.directory; }
+  [[nodiscard]] DatabaseKind kind() const override { return DatabaseKind::rocksdb; }
   Result<bool> open() override;
   [[nodiscard]] Result<void> status() const override;
   void fail(Error error) override;

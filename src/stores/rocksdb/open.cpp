@@ -18,6 +18,7 @@
 
 #include "core/base/try.hpp"
 #include "runtime/port/thread.hpp"
+#include "stores/rocksdb/existing.hpp"
 #include "stores/rocksdb/iterator.hpp"
 #include "stores/rocksdb/keys.hpp"
 #include "stores/rocksdb/log_file.hpp"
@@ -238,18 +239,25 @@ std::optional<std::uint64_t> wal_bytes_in(rocksdb::Env& env, const std::string& 
   return bytes;
 }
 
+// The directory of the write-ahead log when the database was last open: "" for its own, nothing if that is not known.
+std::optional<std::string> last_wal_dir(const std::string& directory, rocksdb::Env* env) {
+  rocksdb::ConfigOptions parsing;
+  parsing.env = env;
+  parsing.ignore_unknown_options = true;
+  rocksdb::DBOptions last;
+  std::vector<rocksdb::ColumnFamilyDescriptor> unused;
+  if (!rocksdb::LoadLatestOptions(parsing, directory, &last, &unused).ok()) return std::nullopt;
+  return last.wal_dir;
+}
+
 // RocksDB does not notice that its write-ahead log is missing from `wal_dir`: it would start without the newest votes
 // and entries.
 Result<void> check_wal_is_found(const std::string& directory, const rocksdb::Options& options) {
   const std::string now = options.wal_dir.empty() ? directory : options.wal_dir;
   if (wal_bytes_in(*options.env, now).value_or(0) > 0) return {};
-  rocksdb::ConfigOptions parsing;
-  parsing.env = options.env;
-  parsing.ignore_unknown_options = true;
-  rocksdb::DBOptions last;
-  std::vector<rocksdb::ColumnFamilyDescriptor> unused;
-  if (!rocksdb::LoadLatestOptions(parsing, directory, &last, &unused).ok()) return {};
-  const std::string before = last.wal_dir.empty() ? directory : last.wal_dir;
+  const auto last = last_wal_dir(directory, options.env);
+  if (!last) return {};
+  const std::string before = last->empty() ? directory : *last;
   const auto bytes = wal_bytes_in(*options.env, before);
   if (bytes.value_or(0) > 0) {
     return fail(
@@ -257,7 +265,7 @@ Result<void> check_wal_is_found(const std::string& directory, const rocksdb::Opt
         fmt::format("{}: the write-ahead log is in {}, not in {}: set wal_dir as before, or move the .log files",
                     directory, before, now));
   }
-  if (bytes || last.wal_dir.empty() || wal_bytes_in(*options.env, now)) return {};
+  if (bytes || last->empty() || wal_bytes_in(*options.env, now)) return {};
   return fail(ErrorCode::corrupt,
               fmt::format("{}: the write-ahead log is missing from {}: mount that directory or, if "
                           "the log is gone, treat this node's data as lost (docs/guide/troubleshooting.md)",
@@ -352,6 +360,23 @@ Result<void> check_unused(const std::filesystem::path& directory) {
                             directory.string()));
   }
   return {};
+}
+
+Result<RocksdbOptions> options_of_existing(const std::filesystem::path& directory) {
+  const std::string path = directory.string();
+  if (std::error_code none; !std::filesystem::exists(directory / "CURRENT", none))
+    return fail(ErrorCode::invalid,
+                fmt::format("cannot read {} as a RocksDB database: name the store's own directory", path));
+  FamilyNames families;
+  const auto listed = rocksdb::DB::ListColumnFamilies({}, path, &families);
+  if (!listed.ok()) return std::unexpected(error_of(listed, directory));
+  std::erase_if(families, is_reserved);
+  rocksdb::Env* const env = rocksdb::Env::Default();
+  const std::string wal_dir = wal_bytes_in(*env, path) ? "" : last_wal_dir(path, env).value_or("");
+  return RocksdbOptions{.directory = directory,
+                        .column_families = std::move(families),
+                        .execute = [](RocksdbBatch&, const Command&) { return Reply(); },
+                        .configure = [wal_dir](rocksdb::Options& options) { options.wal_dir = wal_dir; }};
 }
 
 Error error_of_opening(const rocksdb::Status& status, const std::filesystem::path& path) {

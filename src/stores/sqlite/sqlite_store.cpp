@@ -32,6 +32,7 @@ class SqliteDatabase final : public StateDatabase {
   [[nodiscard]] sqlite3* reader();
 
   [[nodiscard]] const std::filesystem::path& path() const override { return options_.file; }
+  [[nodiscard]] DatabaseKind kind() const override { return DatabaseKind::sqlite; }
   Result<bool> open() override;
   [[nodiscard]] Result<void> status() const override { return db_.status(); }
   void fail(Error error) override { db_.fail(std::move(error)); }

@@ -16,6 +16,7 @@
 #include "keel/base/error.hpp"
 #include "keel/port/durable_machine.hpp"
 #include "keel/raft/entry.hpp"
+#include "stores/storage/database/store_place.hpp"
 #include "stores/storage/fields.hpp"
 
 namespace keel {
@@ -84,6 +85,7 @@ class LogDatabase {
   virtual ~LogDatabase() = default;
 
   [[nodiscard]] virtual const std::filesystem::path& path() const = 0;
+  [[nodiscard]] virtual DatabaseKind kind() const { return DatabaseKind::other; }
   // Opens the database, or creates it, and begins a transaction. True if it is new: then it exists only once this
   // transaction is committed. Everything found is durable afterwards: the process before may have been killed before
   // its last sync.
@@ -99,7 +101,7 @@ class LogDatabase {
   virtual bool commit() = 0;
   [[nodiscard]] virtual Space space() const = 0;  // any thread may call this
 
-  // The log: frames by index.
+  // The log: frames by index. `append` may also put back a frame that was just removed.
   virtual void append(Index index, ByteView frame) = 0;
   virtual void append_all(std::span<const Entry> entries);
   virtual std::uint64_t remove(IndexRange range) = 0;  // returns the size of the removed frames

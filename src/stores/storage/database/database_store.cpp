@@ -23,6 +23,13 @@ void DatabaseLog::read(IndexRange range, std::size_t max_bytes, Completion<std::
   rounds_->read(range, max_bytes, std::move(done));
 }
 
+void DatabaseLog::replace(Entry entry, Completion<void> done) { rounds_->replace(std::move(entry), std::move(done)); }
+
+StorePlace StorePlace::of(const LogStore& store) {
+  const auto* const log = dynamic_cast<const DatabaseLog*>(&store);
+  return log == nullptr ? StorePlace() : log->rounds_->place();
+}
+
 LogStats DatabaseLog::stats() const { return rounds_->stats(); }
 
 void DatabaseLog::close() { rounds_.reset(); }

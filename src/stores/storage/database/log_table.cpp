@@ -182,6 +182,17 @@ Result<std::vector<Entry>> LogTable::read(IndexRange range, std::size_t max_byte
   return found;
 }
 
+Result<void> LogTable::replace(const Entry& entry) {
+  if (entry.index < first() || entry.index > last_) {
+    return fail(entry.index < first() ? ErrorCode::compacted : ErrorCode::not_found,
+                fmt::format("entry {} is not in the log", entry.index.value()));
+  }
+  bytes_ -= db_.remove({entry.index, entry.index});
+  db_.append(entry.index, entry.payload.frame());
+  bytes_ += entry.payload.frame().size();
+  return {};
+}
+
 void LogTable::set_applied(Index index) {
   applied_ = index;
   std::vector<std::byte> value;

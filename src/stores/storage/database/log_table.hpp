@@ -26,6 +26,7 @@ class LogTable {
 
   void write(const WriteBatch& batch);
   [[nodiscard]] Result<std::vector<Entry>> read(IndexRange range, std::size_t max_bytes);
+  Result<void> replace(const Entry& entry);
   // Removes some of the entries that compaction has left. `write` does that too.
   void remove_compacted();
   [[nodiscard]] bool has_compacted() const { return stored_first_ <= base_.position.index; }

@@ -125,6 +125,10 @@ void LogRounds::read(IndexRange range, std::size_t max_bytes, Completion<std::ve
   run<std::vector<Entry>>(Face::log, [this, range, max_bytes] { return log_.read(range, max_bytes); }, std::move(done));
 }
 
+void LogRounds::replace(Entry entry, Completion<void> done) {
+  run<void>(Face::log, [this, entry = std::move(entry)] { return log_.replace(entry); }, std::move(done));
+}
+
 LogStats LogRounds::stats() const {
   LogStats stats = stats_;
   stats.free_bytes = stats.left - std::min(stats.left, waiting_bytes_);

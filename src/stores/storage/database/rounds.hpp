@@ -34,7 +34,9 @@ class LogRounds : public std::enable_shared_from_this<LogRounds> {
 
   void write(WriteBatch batch, Completion<void> done);
   void read(IndexRange range, std::size_t max_bytes, Completion<std::vector<Entry>> done);
+  void replace(Entry entry, Completion<void> done);
   [[nodiscard]] LogStats stats() const;
+  [[nodiscard]] StorePlace place() const { return {db_->kind(), db_->path()}; }
 
   // Runs `work` on the database's thread, after all earlier work of this face and within a transaction. `done` gets its
   // result on the executor, once that transaction is committed. If the transaction fails, `done` gets that error.

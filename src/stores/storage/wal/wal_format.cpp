@@ -142,8 +142,8 @@ std::optional<std::uint64_t> segment_sequence(std::string_view name) {
 
 std::string set_aside_name(std::string_view segment) { return fmt::format("{}{}", set_aside_prefix, segment); }
 
-bool is_set_aside(std::string_view name) {
-  return name.starts_with(set_aside_prefix) && segment_sequence(name.substr(set_aside_prefix.size()));
+std::optional<std::uint64_t> set_aside_sequence(std::string_view name) {
+  return name.starts_with(set_aside_prefix) ? segment_sequence(name.substr(set_aside_prefix.size())) : std::nullopt;
 }
 
 std::vector<std::byte> encode(const SegmentHeader& header) {

@@ -21,7 +21,8 @@ inline constexpr std::size_t footer_trailer = 24;
 [[nodiscard]] std::optional<std::uint64_t> segment_sequence(std::string_view name);
 // The name under which a segment of a damaged log is kept.
 [[nodiscard]] std::string set_aside_name(std::string_view segment);
-[[nodiscard]] bool is_set_aside(std::string_view name);
+[[nodiscard]] std::optional<std::uint64_t> set_aside_sequence(std::string_view name);
+[[nodiscard]] inline bool is_set_aside(std::string_view name) { return set_aside_sequence(name).has_value(); }
 
 [[nodiscard]] constexpr std::uint64_t aligned(std::uint64_t offset) { return (offset + 7) & ~std::uint64_t{7}; }
 

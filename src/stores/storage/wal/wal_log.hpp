@@ -79,7 +79,7 @@ class WriteAheadLog::Log : public std::enable_shared_from_this<Log> {
   void finish();
   void write_next();
   void drop_segments();
-  void set_damaged_aside();
+  void set_aside(const std::vector<std::shared_ptr<File>>& segments);
   // Recording the log's durable end in the vote file.
   [[nodiscard]] bool is_end_recorded() const;
   void start_idle_timer();

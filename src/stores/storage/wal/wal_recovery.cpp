@@ -309,7 +309,9 @@ class Recovery {
     if (!is_whole_) log_.state.begin_anywhere();
     for (auto& [sequence, found] : found_) {
       if (sequence < first_) {
-        if (found.header) {
+        if (found_.at(first_).chain_before == 0u) {  // only the replacement of a damaged log begins a new chain
+          log_.replaced.push_back(found.file);
+        } else if (found.header) {
           log_.spares.push_back(segment_of(found));
         } else {
           log_.orphan_files.push_back(found.name());

@@ -23,7 +23,8 @@ struct RecoveredLog {
   std::size_t vote_slot = 0;
   std::unique_ptr<File> notes_file;
   NotesCopy notes;
-  std::vector<std::string> set_aside;  // segments of an earlier log that was damaged
+  std::vector<std::string> set_aside;           // segments of an earlier log that was damaged
+  std::vector<std::shared_ptr<File>> replaced;  // such segments that a crash has kept from being set aside
 
   // Only set by recover_damaged_log.
   std::vector<std::shared_ptr<File>> damaged;  // segments that are of no use any more

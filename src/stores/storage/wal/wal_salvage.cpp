@@ -1,24 +1,40 @@
 #include "stores/storage/wal/wal_salvage.hpp"
 
 #include <algorithm>
-#include <map>
 #include <utility>
 
 #include <fmt/format.h>
 
 #include "core/base/try.hpp"
 #include "core/wire/bytes.hpp"
+#include "keel/storage/read_only_disk.hpp"
 #include "keel/wire/frame.hpp"
+#include "stores/storage/wal/wal_recovery.hpp"
 #include "stores/storage/wal/wal_scan.hpp"
 
 namespace keel {
 
 Result<LogSalvage> LogSalvage::open(Disk& disk, const LogIdentity& identity) {
   KEEL_ASSIGN(const auto names, disk.list());
-  std::map<std::uint64_t, std::string> segments;
+  Segments segments;
   for (const std::string& name : names) {
     if (const auto sequence = segment_sequence(name)) segments.emplace(*sequence, name);
   }
+  return open(disk, identity, segments);
+}
+
+Result<LogSalvage> LogSalvage::open_replaced(Disk& disk, const LogIdentity& identity) {
+  ReadOnlyDisk unchanged(disk);
+  KEEL_ASSIGN(const auto log, recover_log(unchanged, identity));
+  Segments segments;
+  for (const std::string& name : log.set_aside)
+    segments.emplace(set_aside_sequence(name).value_or(0), name);
+  for (const auto& file : log.replaced)
+    segments.emplace(segment_sequence(file->name()).value_or(0), file->name());
+  return open(disk, identity, segments);
+}
+
+Result<LogSalvage> LogSalvage::open(Disk& disk, const LogIdentity& identity, const Segments& segments) {
   LogSalvage salvage(disk);
   for (const auto& [sequence, name] : segments) {
     KEEL_ASSIGN(auto file, disk.open(name));

@@ -1,6 +1,8 @@
 #pragma once
 
+#include <map>
 #include <memory>
+#include <string>
 #include <vector>
 
 #include "keel/port/disk.hpp"
@@ -13,6 +15,8 @@ class LogSalvage {
  public:
   // Finds all intact records, also after damaged ones and missing files. Errors: `io`.
   static Result<LogSalvage> open(Disk& disk, const LogIdentity& identity);
+  // The same for the damaged log that the directory's log has replaced. It has no entries if there was none.
+  static Result<LogSalvage> open_replaced(Disk& disk, const LogIdentity& identity);
 
   // The last entry that certainly continues the history up to `start` without a gap; `start` if there is none. Its
   // contents, or those of earlier ones, may still be damaged.
@@ -31,6 +35,8 @@ class LogSalvage {
   };
 
   explicit LogSalvage(Disk& disk) : disk_(&disk) {}
+  using Segments = std::map<std::uint64_t, std::string>;  // names by sequence
+  static Result<LogSalvage> open(Disk& disk, const LogIdentity& identity, const Segments& segments);
   Result<void> scan(std::unique_ptr<File> file, std::uint64_t sequence, const LogIdentity& identity);
   void take(const RecordHead& head, std::uint64_t offset);
 

@@ -133,6 +133,7 @@ Result<Recovered> WriteAheadLog::Log::start_with(Result<RecoveredLog> found) {
                                         }));
   pool_->adopt(std::move(found->next), std::move(found->spares), std::move(found->orphan_files), live,
                segments_.empty() ? 0 : segments_.back().header.size);
+  set_aside(found->replaced);
   // Nothing is created next to a damaged log before it is replaced: the node may decide not to start.
   if (damaged_.empty()) pool_->prepare(next_sequence(), pool_->next_size(), false);
   found->report.forget = forgotten_peers(disk_);
@@ -423,7 +424,10 @@ void WriteAheadLog::Log::finish() {
     tail_.pop_front();
   }
   drop_segments();
-  if (ended.batch.reset_to && !damaged_.empty()) set_damaged_aside();
+  if (ended.batch.reset_to && !damaged_.empty()) {
+    pool_->discard(std::exchange(set_aside_, {}));
+    set_aside(std::exchange(damaged_, {}));
+  }
   if (ended.batch.compact_to) pool_->discard(std::exchange(set_aside_, {}));
   last_end_ = executor_.now();
   write_next();  // keeps the disk busy while the completions run
@@ -470,10 +474,9 @@ void WriteAheadLog::Log::drop_segments() {
 }
 
 // The log continues without the damaged segments. They are kept until the log is next compacted: if no other node has
-// their entries, an expert may still find them there. If a segment cannot be renamed, the next `open` removes it.
-void WriteAheadLog::Log::set_damaged_aside() {
-  pool_->discard(std::exchange(set_aside_, {}));
-  for (const std::shared_ptr<File>& file : std::exchange(damaged_, {})) {
+// their entries, a recovery takes them from there. If a segment cannot be renamed, the next `open` tries again.
+void WriteAheadLog::Log::set_aside(const std::vector<std::shared_ptr<File>>& segments) {
+  for (const std::shared_ptr<File>& file : segments) {
     set_aside_.push_back(set_aside_name(file->name()));
     disk_.rename(*file, set_aside_.back(), [file](const Result<void>&) {});
   }

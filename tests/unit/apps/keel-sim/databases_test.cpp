@@ -24,10 +24,10 @@ class OperatedDatabase : public testing::TestWithParam<StoreKind> {
 };
 
 TEST_P(OperatedDatabase, PassesEveryTrialAndOutlivesItsClusterTwice) {
-  Schedule schedule =
-      with_steps(1, 3,
-                 {StepKind::saturate, StepKind::hang_machine, StepKind::damage_snapshot, StepKind::name_consumers,
-                  StepKind::wrong_stack, StepKind::old_copy, StepKind::restore, StepKind::recover});
+  Schedule schedule = with_steps(
+      1, 3,
+      {StepKind::saturate, StepKind::hang_machine, StepKind::damage_snapshot, StepKind::name_consumers,
+       StepKind::wrong_stack, StepKind::damage_log_end, StepKind::old_copy, StepKind::restore, StepKind::recover});
   schedule.machine = {.store = GetParam(), .thread = ThreadPlace::inside, .timers = true};
   schedule.sessions = true;
   const RunReport report = run_schedule(schedule, options_);

@@ -20,6 +20,7 @@ class GuardPlatform final : public Platform {
   bool has_file(const std::filesystem::path&) override { unused(); }
   std::optional<std::string> origin_of(const std::filesystem::path&) override { unused(); }
   bool was_read(const std::filesystem::path&) override { unused(); }
+  Result<WriteCached> open_cached(const std::filesystem::path&) override { unused(); }
   void empty_directory(const std::filesystem::path&) override { unused(); }
   Result<std::vector<std::string>> read_tokens(const std::string&) override { unused(); }
   std::uint64_t random_number() override { unused(); }

@@ -1,0 +1,289 @@
+// Logs that come back with less than they had, in a store from `make_log` and in the write-ahead log.
+#include "damaged_media.hpp"
+#include "histories.hpp"
+#include "keel/storage/memory_log_store.hpp"
+#include "server/group/store_record.hpp"
+
+namespace keel::test {
+namespace {
+
+// A store that is meant to last, and that like a database knows nothing about what it has lost.
+class ImageStore final : public LogStore {
+ public:
+  ImageStore(Executor& executor, std::shared_ptr<LogImage> image) : log_(executor, std::move(image)) {}
+
+  Result<Recovered> open() override { return log_.open(); }
+  void write(WriteBatch batch, Completion<void> done) override { log_.write(std::move(batch), std::move(done)); }
+  void read(IndexRange range, std::size_t max_bytes, Completion<std::vector<Entry>> done) override {
+    log_.read(range, max_bytes, std::move(done));
+  }
+  [[nodiscard]] LogStats stats() const override { return log_.stats(); }
+  void close() override { log_.close(); }
+
+ private:
+  MemoryLogStore log_;
+};
+
+class LostEnd : public Histories {
+ protected:
+  Server& with_store(Server& server) {
+    const auto image = images_[&server] = std::make_shared<LogImage>();
+    server.options.make_log = [image](Executor& executor, const LogIdentity&) {
+      return std::make_unique<ImageStore>(executor, image);
+    };
+    return server;
+  }
+  Cluster found_with_stores(const std::vector<std::uint64_t>& ids) {
+    Cluster cluster;
+    for (const std::uint64_t id : ids)
+      cluster.emplace_back(&with_store(add_server(id, ids)))->options.start = Start::new_cluster;
+    serve(cluster);
+    submit(*cluster[0], {"a"});
+    run_for(1s);
+    return cluster;
+  }
+  LogImage& store_of(const Server& server) { return *images_.at(&server); }
+
+  // The process gets no time to close its log.
+  static void kill(Server& server) {
+    const MediaFiles files = files_of(server.computer.media);
+    server.stop();
+    replace_files(server.computer.media, files);
+  }
+  static void cut_power(Server& server) {
+    server.process->platform.cut_power();
+    server.stop();
+  }
+
+  // Node 3 misses two commands. Returns node 2's store as it was before them.
+  LogImage write_without_third(const Cluster& cluster) {
+    LogImage before = store_of(*cluster[1]);
+    cluster[2]->stop();
+    settle({cluster[0], cluster[1]});
+    submit(*cluster[0], {"b", "c"});
+    return before;
+  }
+  void expect_wait_for_first(const Cluster& cluster) {
+    for (int starts = 0; starts < 2; ++starts) {
+      start({cluster[1], cluster[2]});
+      run_for(30s);
+      EXPECT_EQ(cluster[2]->node().raft().leader(), nobody) << logs();
+    }
+    start({cluster[0]});
+    settle(cluster);
+    for (Server* server : cluster)
+      EXPECT_EQ(read(*server), "a b c ");
+  }
+
+  LogPosition last_to_recover(Server& server) {
+    sim::SimPlatform reader(server.computer);
+    const auto disk = must(reader.open_directory({}));
+    SurvivorData data(*disk, reader.executor(), reader.runner(), server.options.make_log);
+    must(data.open({}));
+    return data.info().last;
+  }
+
+ private:
+  std::map<const Server*, std::shared_ptr<LogImage>> images_;
+};
+INSTANTIATE_TEST_SUITE_P(Level, LostEnd, testing::Values(std::uint16_t{3}));
+
+TEST_P(LostEnd, OfAKilledProcessIsKnownToTheLastEntry) {
+  const Cluster cluster = found_with_stores({1, 2, 3});
+  cluster[2]->stop();
+  settle({cluster[0], cluster[1]});
+  submit(*cluster[0], {"b"});
+  run_for(1s);
+  const LogImage before = store_of(*cluster[1]);
+  submit(*cluster[0], {"c"});
+  kill(*cluster[0]);
+  kill(*cluster[1]);
+  store_of(*cluster[1]) = before;
+  expect_wait_for_first(cluster);
+  EXPECT_THAT(cluster[1]->log, HasSubstr("but had reached entry"));
+}
+
+TEST_P(LostEnd, AfterAPowerCutHoldsUpElectionsWithoutALimit) {
+  const Cluster cluster = found_with_stores({1, 2, 3});
+  const LogImage before = write_without_third(cluster);
+  run_for(1s);
+  cut_power(*cluster[0]);
+  cut_power(*cluster[1]);
+  store_of(*cluster[1]) = before;
+  expect_wait_for_first(cluster);
+}
+
+TEST_P(LostEnd, IsRepairedByOneIntactPeerEvenIfStartsAndVotesAreLostToo) {
+  const Cluster cluster = found_with_stores({1, 2, 3});
+  const LogImage before = write_without_third(cluster);
+  serve({cluster[0], cluster[1]});
+  stop(cluster);
+  const HardState vote = std::exchange(store_of(*cluster[1]), before).hard_state();
+  start({cluster[1]});
+  run_for(100ms);
+  EXPECT_EQ(store_of(*cluster[1]).hard_state(), vote);
+  serve({cluster[0], cluster[1]});
+  EXPECT_EQ(read(*cluster[1]), "a b c ");
+}
+
+TEST_P(LostEnd, IsSuspectedOnlyAfterAPowerCut) {
+  const Cluster cluster = found_with_stores({1, 2, 3});
+  submit(*cluster[0], {"b"});
+  kill(*cluster[0]);
+  cut_power(*cluster[1]);
+  start({cluster[0], cluster[1]});
+  EXPECT_EQ(cluster[0]->node().raft().doubt().end, LogEnd::certain);
+  EXPECT_EQ(cluster[1]->node().raft().doubt().end, LogEnd::torn);
+}
+
+TEST_P(LostEnd, CostsNoSyncPerCommand) {
+  Server& server = *found_with_stores({1, 2, 3})[0];
+  const std::uint64_t before = server.computer.media.ops();
+  submit(server, std::vector<std::string>(100, "b"));
+  EXPECT_LE(server.computer.media.ops() - before, 5u);
+}
+
+TEST_P(LostEnd, KeepsASoleMemberFromStarting) {
+  Server& server = *found_with_stores({1})[0];
+  const LogImage before = store_of(server);
+  submit(server, {"b"});
+  kill(server);
+  const LogImage whole = std::exchange(store_of(server), before);
+  for (int starts = 0; starts < 2; ++starts) {
+    const Result<void> started = try_start(server);
+    ASSERT_FALSE(started);
+    EXPECT_EQ(started.error().code, ErrorCode::corrupt);
+  }
+  store_of(server) = whole;
+  serve({&server});
+  EXPECT_EQ(read(server), "a b ");
+}
+
+TEST_P(LostEnd, DoesNotTakeANewerSnapshotWithIt) {
+  const Cluster cluster = found_with_stores({1, 2, 3});
+  const LogImage before = write_without_third(cluster);
+  const LogPosition saved = back_up(*cluster[1]).info.snapshot.base.position;
+  stop(cluster);
+  store_of(*cluster[1]) = before;
+  start({cluster[1]});
+  run_for(3s);
+  stop(cluster);
+  EXPECT_EQ(last_to_recover(*cluster[1]), saved);
+}
+
+TEST_P(LostEnd, AStoreOfAnEarlierClusterIsRefused) {
+  const Cluster trial = found_with_stores({1, 2, 3});
+  serve(trial);
+  stop(trial);
+  const Cluster real = found_with_stores({1, 2, 3});
+  stop(real);
+  store_of(*real[0]) = store_of(*trial[0]);
+  const Result<void> started = try_start(*real[0]);
+  ASSERT_FALSE(started);
+  EXPECT_EQ(started.error().code, ErrorCode::wrong_incarnation);
+  EXPECT_THAT([&] { last_to_recover(*real[0]); },
+              testing::ThrowsMessage<std::runtime_error>(HasSubstr("another data directory")));
+}
+
+TEST_P(LostEnd, AJoinerKeepsItsStoreUntilALeaderHasAcceptedAnother) {
+  const Cluster cluster = found_with_stores({1, 2, 3});
+  Server& joiner = with_store(add_server(4, {}));
+  serve({&joiner});
+  joiner.stop();
+  const LogImage own = std::exchange(store_of(joiner), {});
+  start({&joiner});
+  stop(cluster);
+  run_for(1s);
+  start({&joiner});
+  joiner.stop();
+  store_of(joiner) = own;
+  start(cluster);
+  serve({&joiner});
+
+  joiner.stop();
+  store_of(joiner) = {};
+  serve({&joiner});
+  serve({&joiner});
+  EXPECT_EQ(read(joiner), "a ");
+}
+
+TEST_P(LostEnd, ARecordThatIsOldBlankOrDamagedKeepsNoIntactStoreFromServing) {
+  Server& server = *found_with_stores({1})[0];
+  sim::SimMedia& media = server.computer.media;
+  server.stop();
+  const MediaFiles old = files_of(media, moved_log_file);
+  const std::vector<std::function<void()>> changes{
+      [&] { media.flip(moved_log_file, 20, 0); }, [&] { media.flip(moved_log_file, record_slot_bytes + 20, 0); },
+      [&] { media.flip(store_end_file, 20, 0); }, [&] { replace_files(media, old, moved_log_file); },
+      [&] { media.put(moved_log_file, std::vector<std::byte>(4096)); }};
+  std::string expected = "a ";
+  for (const auto& change : changes) {
+    change();
+    serve({&server});
+    submit(server, {"b"});
+    EXPECT_EQ(read(server), expected += "b ");
+    kill(server);
+  }
+}
+
+TEST_P(LostEnd, OfTheWriteAheadLogIsNoWorseAfterAStartWheneverThatEnds) {
+  const Cluster cluster = found({1, 2, 3});
+  Server& server = *cluster[0];
+  submit(server, std::vector<std::string>(40, std::string(500, 'a')));
+  run_for(1s);
+  stop(cluster);
+  wipe(server.computer.media, "log-00000001", 16u << 10, 4096);
+  const MediaFiles damaged = files_of(server.computer.media);
+  const LogPosition before = last_to_recover(server);
+  ASSERT_GT(before.index, Index(10));
+  for (Duration first_run{}; first_run < 100ms; first_run += 5ms) {
+    replace_files(server.computer.media, damaged);
+    for (const Duration run : {first_run, Duration(1s)}) {
+      start({&server});
+      run_for(run);
+      cut_power(server);
+      ASSERT_EQ(last_to_recover(server), before) << first_run.count();
+    }
+  }
+  Server& heir = recover(server);
+  serve({&heir});
+  EXPECT_GT(read(heir).size(), 5000u);
+}
+
+// Node 2 returns to an image of its whole disk, which nothing can notice, and elects node 3 without node 1's commands.
+class RolledBackPeer : public LostEnd {
+ protected:
+  void expect_first_to_stop(int snapshots) {
+    const Cluster cluster = found({1, 2, 3});
+    cluster[2]->stop();
+    settle({cluster[0], cluster[1]});
+    const MediaFiles image = files_of(cluster[1]->computer.media);
+    submit(*cluster[0], {"a", "b"});
+    for (int taken = 0; taken < snapshots; ++taken) {
+      submit(*cluster[0], {"c"});
+      back_up(*cluster[0]);
+    }
+    run_for(1min);
+    const std::string own = cluster[0]->files.text;
+    stop(cluster);
+    replace_files(cluster[1]->computer.media, image);
+    cluster[1]->files = {};
+    serve({cluster[1], cluster[2]});
+    submit(*cluster[2], std::vector<std::string>(10, "x"));
+    start({cluster[0]});
+    run_for(5s);
+    EXPECT_TRUE(cluster[0]->node().status().failure);
+    EXPECT_TRUE(own.starts_with(cluster[0]->files.text)) << cluster[0]->files.text;
+  }
+};
+INSTANTIATE_TEST_SUITE_P(Level, RolledBackPeer, testing::Values(std::uint16_t{3}));
+
+TEST_P(RolledBackPeer, StopsANodeWhoseFilesHaveTheLostCommands) {
+  kind_.is_on_disk = true;
+  expect_first_to_stop(0);
+}
+TEST_P(RolledBackPeer, StopsANodeWhoseSnapshotHasThem) { expect_first_to_stop(1); }
+TEST_P(RolledBackPeer, StopsANodeThatHasCompactedThem) { expect_first_to_stop(3); }
+
+}  // namespace
+}  // namespace keel::test
