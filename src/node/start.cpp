@@ -313,7 +313,8 @@ Result<std::unique_ptr<Node>> Node::open(FirstStart first, const NodeOptions& op
   const Index newest = snapshots->snapshots.empty() ? Index() : snapshots->snapshots.back().base.position.index;
   const auto judged = call_part<void>("the state machine", "when asked for its history", [&] {
     return judge_machine_history(
-        {machine, *applied, *raft->configurations().current(), newest, pilot.snapshots != nullptr, first.joins},
+        {machine, *applied, *raft->configurations().current(), newest, pilot.snapshots != nullptr, first.joins,
+         found->is_shortened && timed->stack().has_database},
         *notes);
   });
   if (!judged) return refuse(judged.error());

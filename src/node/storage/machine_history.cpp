@@ -46,7 +46,7 @@ Result<void> judge_machine_history(const MachineAtStart& found, Notes& notes) {
     distrusts = true;
     old_index = found.applied;
   }
-  distrusts = distrusts || found.applied <= old_index;
+  distrusts = distrusts || found.applied <= old_index || (found.has_lost_journal && found.has_snapshot_store);
   if (distrusts || !is_foreign) return {};
   return fail(
       ErrorCode::wrong_cluster,
@@ -58,7 +58,8 @@ Result<void> judge_machine_history(const MachineAtStart& found, Notes& notes) {
 
 Error distrusted_machine_error() {
   return {ErrorCode::wrong_cluster,
-          "the state machine's files are older than this data directory, and may be from before a restore or recovery; "
+          "the state machine's files are older than this data directory, and may be damaged or from before a restore "
+          "or recovery; "
           "if it has no snapshots to replace them, move its files aside and start again"};
 }
 

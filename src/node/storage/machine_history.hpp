@@ -27,6 +27,9 @@ struct MachineAtStart {
   Index snapshot;  // the node's newest snapshot; 0: none
   bool has_snapshot_store = false;
   bool joins = false;
+  // The machine's database has lost the end of its journal. Pages that were already copied from that end may remain, so
+  // its state may have parts of commands after `applied`.
+  bool has_lost_journal = false;
 };
 
 // Sets RecoveryState::distrusts_machine if a snapshot must replace the machine's state. Error: `wrong_cluster`. The

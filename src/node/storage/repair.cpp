@@ -88,7 +88,8 @@ Result<void> give_up_damaged(FoundLog& found, const std::vector<SnapshotInfo>& s
     found.new_base = std::move(*base);
     return {};
   }
-  if (has_lost_end(log)) {
+  found.is_shortened = has_lost_end(log);
+  if (found.is_shortened) {
     found.damage =
         Error{ErrorCode::corrupt,
               fmt::format("the log store ends at entry {}, but had reached entry {}: it is damaged, or an older copy",

@@ -30,6 +30,7 @@ struct FoundLog {
   std::optional<Error> damage;          // why entries are missing that the node may have acknowledged
   std::optional<LogBase> new_base;      // the log must be replaced by an empty one after this position
   std::optional<Error> corrected = {};  // damage that the store has undone by itself
+  bool is_shortened = false;            // the store has opened without its newest entries
 };
 
 // The position of the last entry that the store has.

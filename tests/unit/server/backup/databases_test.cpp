@@ -47,7 +47,15 @@ TEST_P(EveryDatabase, ThatHasLostWritesIsRepairedByItsPeer) {
   const std::string state = started(options("shop", 2, 2))->submit("b").reply;
   std::filesystem::remove_all(path("shop-2-store"));
   std::filesystem::rename(path("copy"), path("shop-2-store"));
-  EXPECT_EQ(started(options("shop", 2, 2))->state(), state);
+  if (store_ == Store::sqlite) {  // as if a checkpoint had copied a page of the lost command
+    sqlite3* database = nullptr;
+    sqlite3_open(path("shop-2-store").c_str(), &database);
+    EXPECT_EQ(sqlite3_exec(database, "UPDATE diary SET text = text || 'b'", nullptr, nullptr, nullptr), SQLITE_OK);
+    sqlite3_close(database);
+  }
+  const auto second = started(options("shop", 2, 2));
+  ASSERT_TRUE(succeeds(second->replica->read([] {}, ReadOptions{.timeout = unhurried.timeout}).get()));
+  EXPECT_EQ(second->state(), state);
 }
 
 TEST_P(EveryDatabase, ReplacesOneEntryAndKeepsTheLaterOnes) {
