@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 PATIENCE = 60  # seconds; only ends a check that hangs
-NEWEST_LEVEL = 3
+NEWEST_LEVEL = 4
 
 
 class Failure(Exception):

@@ -83,11 +83,13 @@ struct ClusterChange {
 
 // The newest format that this version of Keel can read. Level 3 is final, because release 0.4 must read all that a
 // cluster of that level writes. New bytes on disk or on the wire must wait for level 4.
-inline constexpr std::uint16_t newest_format = 3;
+inline constexpr std::uint16_t newest_format = 4;
 // From this format level on, configurations record each member's directory and the joins that are in progress.
 inline constexpr std::uint16_t format_with_directories = 2;
 // From this format level on, configurations record the cluster's history.
 inline constexpr std::uint16_t format_with_histories = 3;
+// From this format level on, hosts share their clocks and the versions of their state machines.
+inline constexpr std::uint16_t format_with_host_facts = 4;
 
 // The members of the cluster. Replicated as a log entry and in force as soon as it is appended (thesis 4.1). While
 // `joint`, decisions need a majority of both halves (thesis 4.3).
