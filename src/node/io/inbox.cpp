@@ -159,9 +159,11 @@ void Inbox::record_peer_report(const Message& message) {
       std::holds_alternative<VoteReply>(message.body) || std::holds_alternative<HeartbeatReply>(message.body);
   if (!has_report || !raft.cluster().is_member(message.from)) return;
   if (const auto* vote = std::get_if<VoteReply>(&message.body)) {
-    clock.set_member_clock(message.from, vote->clock);
+    if (vote->pre_vote || message.term != raft.term()) return;
+    clock.hear(raft, message.from, vote->clock, 0);
+    if (!raft.is_asleep() && clock.seems_behind(raft.cluster())) raft.expire(Timer::heartbeat);
   } else if (const auto* answer = std::get_if<HeartbeatReply>(&message.body)) {
-    clock.set_member_clock(message.from, answer->clock);
+    if (message.term == raft.term() && answer->round != 0) clock.hear(raft, message.from, answer->clock, answer->round);
     hand_over.peer_reported(message.from, answer->fitness);
   }
 }

@@ -119,13 +119,17 @@ void RaftOutput::follow_settings() {
   hand_over.follow_settings();
 }
 
-// Adds this node's clock and fitness to its replies.
+// Adds this node's clock and fitness to its replies, and notes the requests that peers answer with theirs.
 void RaftOutput::add_own_report(Message& message) {
   if (auto* vote = std::get_if<VoteReply>(&message.body)) {
     vote->clock = node.executor().wall_now();
   } else if (auto* answer = std::get_if<HeartbeatReply>(&message.body)) {
     answer->clock = node.executor().wall_now();
     answer->fitness = health.fitness();
+  } else if (const auto* heartbeat = std::get_if<Heartbeat>(&message.body)) {
+    if (heartbeat->round != 0) clock.ask(message.term, heartbeat->round);
+  } else if (const auto* request = std::get_if<VoteRequest>(&message.body)) {
+    if (!request->pre_vote) clock.ask(message.term, 0);
   }
 }
 

@@ -4,8 +4,9 @@
 #include "node/state/log_clock.hpp"
 
 #include <algorithm>
-#include <array>
+#include <utility>
 
+#include "core/raft/sole_voter.hpp"
 #include "keel/wire/envelope.hpp"
 #include "node/state/once.hpp"
 
@@ -47,64 +48,55 @@ void LogClock::observe(const Entry& entry) {
   if (time != WallTime{}) last_ = time;
 }
 
-void LogClock::set_member_clock(NodeId member, WallTime clock) {
-  constexpr WallTime last_possible(std::chrono::milliseconds(std::int64_t{1} << 52));  // so that no sum overflows
-  if (clock > WallTime{} && clock < last_possible) clock_at_start_[member] = clock - uptime();
-  find_extremes();
+void LogClock::ask(Term term, std::uint64_t round) {
+  if (std::exchange(polled_term_, term) != term || !poll_)
+    poll_.emplace(self_, offset_of(executor_.wall_now(), executor_.now()), round + 1);
+  if (poll_->was_own_far_ahead()) poll_->read_own(offset_of(executor_.wall_now(), executor_.now()));
+  poll_->ask(round + 1);
+}
+
+void LogClock::hear(const Raft& raft, NodeId member, WallTime clock, std::uint64_t round) {
+  if (!poll_ || raft.term() != polled_term_) return;
+  const Instant now = executor_.now();
+  if (!poll_->hear(member, clock, round + 1, now)) return;
+  poll_->read_own(offset_of(executor_.wall_now(), now));
+  poll_->count(raft.cluster(), now - raft.options().election_timeout, offset_of(last_, now));
+}
+
+bool LogClock::seems_behind(const Cluster& cluster) const {
+  return poll_ && !poll_->is_settled() && cluster.is_quorum([this](NodeId id) {
+    const auto found = poll_->answers().find(id);
+    return found != poll_->answers().end() && found->second.offset > poll_->agreed() + std::chrono::seconds(1);
+  });
 }
 
 void LogClock::forget_member(NodeId member) {
-  clock_at_start_.erase(member);
-  find_extremes();
-}
-
-void LogClock::find_extremes() {
-  earliest_at_start_ = WallTime::max();
-  latest_at_start_ = WallTime::min();
-  for (const auto& [member, started] : clock_at_start_) {
-    earliest_at_start_ = std::min(earliest_at_start_, started);
-    latest_at_start_ = std::max(latest_at_start_, started);
-  }
-}
-
-bool LogClock::is_near_all_clocks(WallTime own) const {
-  if (clock_at_start_.empty()) return true;
-  const WallTime own_at_start = own - uptime();
-  return earliest_at_start_ >= own_at_start - tolerance && latest_at_start_ <= own_at_start + tolerance;
-}
-
-WallTime::duration LogClock::uptime() const {
-  return std::chrono::duration_cast<WallTime::duration>(executor_.now().time_since_epoch());
+  if (poll_) poll_->forget(member);
 }
 
 // `own` is this node's clock.
-WallTime LogClock::median_clock(const Cluster& cluster, WallTime own) const {
-  std::array<WallTime, max_members + 1> clocks;
-  auto* end = clocks.begin();
-  *end++ = own;
-  const WallTime::duration passed = clock_at_start_.empty() ? WallTime::duration() : uptime();
-  for (const auto& [member, started] : clock_at_start_) {
-    if (member != self_ && cluster.is_voter(member)) *end++ = started + passed;
-  }
-  auto* const median = clocks.begin() + (end - clocks.begin() - 1) / 2;
-  std::ranges::nth_element(clocks.begin(), median, end);
-  return *median;
+WallTime LogClock::agreed_time(const Cluster& cluster, WallTime own) {
+  const std::optional<ClockOffset> of_hosts = hosts_ == nullptr ? std::nullopt : hosts_->get();
+  if (!of_hosts && (!poll_ || (cluster.incoming().size() == 1 && is_sole_voter(cluster, self_)))) return own;
+  const ClockOffset offset = offset_of(own, executor_.now());
+  if (poll_) poll_->read_own(offset);
+  return own - offset + (of_hosts ? *of_hosts : poll_->agreed());
 }
 
 WallTime LogClock::stamp(const Cluster& cluster) {
   if (now_) return *now_;
   const WallTime own = executor_.wall_now();
-  // The usual case needs no median: it could not move the stamp.
-  const WallTime median = !may_go_back_ && is_near_all_clocks(own) ? own : median_clock(cluster, own);
-  const WallTime clock = std::clamp(own, median - tolerance, median + tolerance);
-  const bool goes_back = may_go_back_ && last_ > median + tolerance;
+  const WallTime agreed = agreed_time(cluster, own);
+  const WallTime clock = std::chrono::abs(own - agreed) <= tolerance ? own : agreed;
+  const bool goes_back = may_go_back_ && last_ > agreed + tolerance;
   now_ = last_ = goes_back ? clock : std::max(last_, clock);
   return *now_;
 }
 
 std::vector<ClockDiffers> LogClock::take_changes(const Cluster& cluster) {
   std::vector<ClockDiffers> changes;
-  const WallTime median = median_clock(cluster, executor_.wall_now());
+  const WallTime own = executor_.wall_now();
+  const WallTime agreed = agreed_time(cluster, own);
   const auto check = [&](NodeId whose, WallTime::duration ahead) {
     const bool differs = ahead > tolerance || ahead < -tolerance;
     if (differs == differing_.contains(whose)) return;
@@ -115,14 +107,18 @@ std::vector<ClockDiffers> LogClock::take_changes(const Cluster& cluster) {
       differing_.erase(whose);
     }
   };
-  check(self_, executor_.wall_now() - median);
-  for (const auto& [member, started] : clock_at_start_)
-    check(member, started + uptime() - median);
+  check(self_, own - agreed);
+  if (poll_) {
+    const Instant now = executor_.now();
+    for (const auto& [member, answer] : poll_->answers()) {
+      if (now <= answer.received + tolerance) check(member, answer.offset - offset_of(agreed, now));
+    }
+  }
   for (const NodeId whose : std::set(differing_)) {
-    const bool has_left = whose != self_ && whose != nobody && !clock_at_start_.contains(whose);
+    const bool has_left = whose != self_ && whose != nobody && (!poll_ || !poll_->answers().contains(whose));
     if (has_left) check(whose, {});
   }
-  check(nobody, std::max(last_ - median, WallTime::duration{}));
+  check(nobody, std::max(last_ - agreed, WallTime::duration{}));
   return changes;
 }
 

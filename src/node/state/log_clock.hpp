@@ -1,7 +1,7 @@
 #pragma once
 
 #include <algorithm>
-#include <map>
+#include <atomic>
 #include <memory>
 #include <optional>
 #include <set>
@@ -10,24 +10,36 @@
 #include "keel/port/executor.hpp"
 #include "keel/port/log_store.hpp"
 #include "keel/port/observer.hpp"
-#include "keel/raft/cluster.hpp"
+#include "keel/raft/raft.hpp"
+#include "node/state/clock_poll.hpp"
 
 namespace keel {
+
+// The time that the hosts agree on, for the groups on all threads of one host.
+class SharedClock {
+ public:
+  void set(std::optional<ClockOffset> agreed) { agreed_ = agreed.value_or(unknown); }
+  [[nodiscard]] std::optional<ClockOffset> get() const {
+    const ClockOffset agreed = agreed_;
+    return agreed == unknown ? std::nullopt : std::optional(agreed);
+  }
+
+ private:
+  static constexpr ClockOffset unknown = ClockOffset::min();
+
+  std::atomic<ClockOffset> agreed_ = unknown;
+};
 
 // The log's own time, which the leader stamps on its entries. It never goes back, unless `may_go_back` is set for a
 // repair.
 //
-// The log's time is the leader's wall clock, but never more than `tolerance` away from what most voters' clocks show.
-// Otherwise one wrong clock could move it years ahead, and there it would stay. Voters report their clocks with their
-// votes and heartbeat replies, so a leader knows those of a majority from the start. Time that has really passed, even
-// a year in which all nodes were off, shows on all clocks. A single node uses its own clock.
-//
-// "What most clocks show" is the median, or the earlier of the two middle values. If the clocks show 12:00, 12:00 and
-// ten years later, it is 12:00. If there are only two clocks and they differ, nobody knows which one is right; the
-// earlier one counts, because the log's time can catch up but cannot go back.
+// The log's time is the leader's wall clock while that is within `tolerance` of the time that the voters agree on, and
+// otherwise the agreed time. So one wrong clock cannot move it years ahead, where it would stay. Voters report their
+// clocks with their votes and heartbeat replies, so a leader knows those of a majority from the start. Time that has
+// really passed, even a year in which all nodes were off, shows on all clocks. A single node uses its own clock.
 class LogClock {
  public:
-  static constexpr WallTime::duration tolerance = std::chrono::seconds(10);
+  static constexpr WallTime::duration tolerance = ClockPoll::tolerance;
 
   LogClock(const Executor& executor, NodeId self, bool may_go_back)
       : executor_(executor), self_(self), may_go_back_(may_go_back) {}
@@ -40,8 +52,13 @@ class LogClock {
   // Takes the time of an entry from another leader. Call it in log order.
   void observe(const Entry& entry);
   void observe(WallTime time) { last_ = std::max(last_, time); }
-  // Takes a member's clock, as it has just reported it.
-  void set_member_clock(NodeId member, WallTime clock);
+  // Prefers the hosts' time while it is known, because a sleeping group hears no clocks. `hosts` must outlive the node.
+  void use(const SharedClock& hosts) { hosts_ = &hosts; }
+  // Call this before a request for votes (round 0) or a round of heartbeats is sent, and `hear` with each reply.
+  void ask(Term term, std::uint64_t round);
+  void hear(const Raft& raft, NodeId member, WallTime clock, std::uint64_t round);
+  // Whether most voters seem ahead of the agreed time, which another round would confirm.
+  [[nodiscard]] bool seems_behind(const Cluster& cluster) const;
   void forget_member(NodeId member);
   // The time for new entries. It does not change within a turn.
   [[nodiscard]] WallTime stamp(const Cluster& cluster);
@@ -52,10 +69,7 @@ class LogClock {
 
  private:
   void find_last_time(LogStore& log, IndexRange entries, int tries, const std::weak_ptr<const void>& alive);
-  [[nodiscard]] WallTime::duration uptime() const;
-  void find_extremes();
-  [[nodiscard]] bool is_near_all_clocks(WallTime own) const;
-  [[nodiscard]] WallTime median_clock(const Cluster& cluster, WallTime own) const;
+  [[nodiscard]] WallTime agreed_time(const Cluster& cluster, WallTime own);
 
   const Executor& executor_;
   const NodeId self_;
@@ -64,10 +78,9 @@ class LogClock {
   WallTime last_{};              // the time of the last entry that has a time
   std::optional<WallTime> now_;  // this turn's stamp
   bool known_ = false;
-  // What each member's clock showed when this node's monotonic clock was at 0.
-  std::map<NodeId, WallTime> clock_at_start_;
-  WallTime earliest_at_start_{};  // of `clock_at_start_`, unless that is empty
-  WallTime latest_at_start_{};
+  const SharedClock* hosts_ = nullptr;
+  Term polled_term_;  // the last term in which this node has campaigned or led
+  std::optional<ClockPoll> poll_;
   std::set<NodeId> differing_;  // as last reported by `take_changes`; `nobody` stands for the log's time
 };
 

@@ -99,6 +99,56 @@ TEST(LogClock, OneWrongClockDoesNotMoveTheLog) {
   }
 }
 
+// Each member in turn has the wrong clock, and may go down with it, so that its correction is never heard.
+TEST(LogClock, WrongClocksOneAfterAnotherDoNotMoveTheLog) {
+  for (const auto wrong_by : {24h, -24h}) {
+    for (const std::uint64_t size : {3, 5}) {
+      for (const bool goes_down : {false, true}) {
+        TestCluster cluster(size);
+        cluster.clock.wall_ahead = ten_years;
+        cluster.elect(1);
+        for (std::uint64_t wrong = size; wrong > 0; --wrong) {
+          cluster.servers[wrong].clock->wall_ahead = wrong_by;
+          for (const auto pause : {0ms, 150ms, 1500ms}) {
+            cluster.executor.advance(pause);
+            ASSERT_LE(std::chrono::abs(time_of_next(cluster, 1) - cluster.clock.wall_now()).count(), 2) << wrong;
+          }
+          if (goes_down && wrong > (size / 2) + 1) cluster.crash(wrong);
+          cluster.servers[wrong].clock->wall_ahead = {};
+        }
+      }
+    }
+  }
+}
+
+TEST(LogClock, GoesOnAfterAnElectionByOneRightAndOneWrongClock) {
+  for (const auto wrong_by : {24h, -24h}) {
+    for (const std::uint64_t wrong : {1, 2}) {
+      TestCluster cluster(3);
+      cluster.clock.wall_ahead = ten_years;
+      cluster.elect(1);
+      time_of_next(cluster, 1);
+      for (const std::uint64_t id : {1, 2, 3})
+        cluster.crash(id);
+      cluster.servers[wrong].clock->wall_ahead = wrong_by;
+      cluster.start(1);
+      cluster.start(2);
+      cluster.run();
+      cluster.elect(1);
+      cluster.executor.advance(15s);
+      EXPECT_LE(std::chrono::abs(time_of_next(cluster, 1) - cluster.clock.wall_now()), LogClock::tolerance);
+    }
+  }
+}
+
+TEST(LogClock, ALeaderWhoseClockIsBehindNeedNotWaitForAHeartbeat) {
+  TestCluster cluster(3);
+  cluster.clock.wall_ahead = ten_years;
+  cluster.servers[1].clock->wall_ahead = -24h;
+  cluster.elect(1);
+  EXPECT_LE(std::chrono::abs(time_of_next(cluster, 1) - cluster.clock.wall_now()), 2ms);
+}
+
 // Time that has really passed shows on all clocks. A single node has only its own.
 TEST(LogClock, FollowsClocksThatAgree) {
   for (const std::size_t size : {1, 3}) {

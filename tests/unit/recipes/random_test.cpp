@@ -113,10 +113,10 @@ class RecipeRun : private VirtualRecipes {
     run_for(random_.between(100ms, 3s));
   }
 
-  // One host's clock keeps jumping. Leases may then end early, but tokens must still keep holders apart.
+  // One host's clock is wrong at a time. Leases may then end early, but tokens must still keep holders apart.
   void disturb_clock() {
-    if (wrong_host_ == 0) wrong_host_ = leader_or_any();
     server(wrong_host_).computer.clock.shift_wall(-wrong_by_);
+    wrong_host_ = leader_or_any();
     wrong_by_ = random_.chance(0.5) ? random_.between(Duration(-8s), Duration(8s)) : Duration(1h);
     server(wrong_host_).computer.clock.shift_wall(wrong_by_);
   }
@@ -270,7 +270,7 @@ class RecipeRun : private VirtualRecipes {
 
   sim::Random random_;
   const bool has_wrong_clocks_;
-  std::uint64_t wrong_host_ = 0;
+  std::uint64_t wrong_host_ = 1;
   Duration wrong_by_{};
   bool is_ending_ = false;
   std::uint64_t ticks_ = 0;

@@ -12,12 +12,20 @@ class LogClockTest : public JobTest {
                   {.wall_time = WallTime(std::chrono::duration_cast<WallTime::duration>(time))});
   }
   void answer(Duration time) { log.reads.back().done(std::vector{stamped(time)}); }
+  // Twice, because one answer cannot outvote this node's clock.
+  void hear(NodeId member, WallTime time) {
+    for (int count = 0; count < 2; ++count) {
+      clock.ask(raft().term(), ++round);
+      clock.hear(raft(), member, time, round);
+    }
+  }
   WallTime stamp() {
     clock.end_turn();
     return clock.stamp(raft().cluster());
   }
 
   std::shared_ptr<const void> owner = std::make_shared<int>();
+  std::uint64_t round = 0;
   LogClock clock{executor, NodeId(1), false};
 };
 
@@ -71,14 +79,31 @@ TEST_F(LogClockTest, TheStampDoesNotChangeWithinATurn) {
 }
 
 TEST_F(LogClockTest, OnlyPossibleClocksOfOtherVotersCount) {
-  clock.set_member_clock(NodeId(2), WallTime());
+  hear(NodeId(2), WallTime());
   EXPECT_TRUE(stamp() == executor.wall_now());
-  for (const std::uint64_t id : {2, 3})
-    clock.set_member_clock(NodeId(id), WallTime(std::chrono::milliseconds(std::int64_t{1} << 52)));
+  for (const std::uint64_t id : {2, 3, 2})
+    hear(NodeId(id), WallTime(std::chrono::milliseconds(std::int64_t{1} << 52)));
   EXPECT_TRUE(stamp() == executor.wall_now());
-  for (const std::uint64_t id : {1, 2, 8, 9})
-    clock.set_member_clock(NodeId(id), WallTime(9h));
+  for (const std::uint64_t id : {1, 2, 8, 9, 1, 2, 8})
+    hear(NodeId(id), WallTime(9h));
   EXPECT_TRUE(stamp() == executor.wall_now());
+}
+
+TEST_F(LogClockTest, AVoteThatWasOnItsWayDoesNotConfirmAJumpOfTheOwnClock) {
+  ClockPoll poll(NodeId(1), 1h, 1);
+  poll.hear(NodeId(2), WallTime(9h), 1, Instant());
+  poll.read_own(9h);
+  poll.count(raft().cluster(), Instant());
+  EXPECT_TRUE(poll.agreed() == 1h);
+}
+
+TEST_F(LogClockTest, PeersOutvoteThisNodeOnlyIfTheyAgreeAtOneMoment) {
+  const WallTime ahead = executor.wall_now() + 9h;
+  hear(NodeId(2), ahead);
+  hear(NodeId(3), ahead);
+  EXPECT_TRUE(stamp() == executor.wall_now());
+  hear(NodeId(2), ahead);
+  EXPECT_TRUE(stamp() == ahead);
 }
 
 TEST_F(LogClockTest, ARepairSetsTheTimeBackOnlyIfItIsFarAhead) {
@@ -95,7 +120,7 @@ TEST_F(LogClockTest, TheLogsTimeIsReportedOnlyIfItIsAhead) {
 }
 
 TEST_F(LogClockTest, TheWarningAboutAClockEndsWhenItsMemberLeaves) {
-  clock.set_member_clock(NodeId(2), executor.wall_now() + 5h);
+  hear(NodeId(2), executor.wall_now() + 5h);
   ASSERT_EQ(clock.take_changes(raft().cluster()).size(), 1u);
   clock.forget_member(NodeId(2));
   EXPECT_EQ(clock.take_changes(raft().cluster()).size(), 1u);
