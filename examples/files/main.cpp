@@ -25,8 +25,9 @@ struct Server {  // in a real service, each is a process of its own
   Server(std::uint64_t id, const std::filesystem::path& directory)
       : store({.directory = directory / "files", .references = id_in}) {
     const std::map<std::uint64_t, std::string> all{{1, "127.0.0.1:7141"}, {2, "127.0.0.1:7142"}, {3, "127.0.0.1:7143"}};
-    auto opened = keel::Replica::open(
-        {.cluster = "files", .id = id, .members = all, .directory = directory, .gate = &store}, album);
+    keel::ReplicaOptions options{.cluster = "files", .id = id, .members = all, .directory = directory, .gate = &store};
+    options.min_election_voters = 3;
+    auto opened = keel::Replica::open(options, album);
     if (!opened) throw std::runtime_error(opened.error().message);
     replica.emplace(std::move(*opened));
   }

@@ -384,6 +384,10 @@ typedef struct keel_replica_options {
   // 1: the cluster has the maps, locks, queues and counters of keel/recipes.h, beside your machine, which may then be NULL. Set it
   // on every replica. It does not work with `sqlite_file`.
   int64_t recipes;
+
+  // The cluster never has fewer voters than this. It must be the same on all first members, and cannot change later. Default: a
+  // majority of the first members, or whatever an existing cluster has.
+  uint64_t min_election_voters;
 } keel_replica_options;
 
 // Starts a replica. The machine's functions may be called before this returns. Blocks, for a few seconds at most besides reading the

@@ -295,6 +295,7 @@ struct ReplicaOptions {
   Log log = {};
   std::function<void(keel_replica_options&)> tune = {};  // may not change `log`, `closed` and `user`
   Duration max_machine_stall{};                          // or Duration(KEEL_NONE)
+  std::uint64_t min_election_voters = 0;
 };
 
 // The fields of keel_client_options.
@@ -565,6 +566,7 @@ class Replica : public Submitter<keel_replica, keel_replica_free, keel_replica_s
     all.client_listen = given.client_listen.c_str();
     all.tls_directory = given.tls_directory.c_str();
     all.max_machine_stall_ms = given.max_machine_stall.count();
+    all.min_election_voters = given.min_election_voters;
     if (given.tune) given.tune(all);
     return use(all);
   }

@@ -118,7 +118,8 @@ class Replica(Owner):
                  client_max_request_bytes: int | None = None, tls_directory: File | None = None,
                  tls_mode: TlsMode | None = None, log_levels: str | None = None,
                  max_machine_stall: float | None = None, tuning: Mapping[str, Setting] | None = None,
-                 metrics: Callable[[Metrics], object] | None = None, recipes: bool | None = None) -> None:
+                 metrics: Callable[[Metrics], object] | None = None, recipes: bool | None = None,
+                 min_election_voters: int | None = None) -> None:
         """Blocks, for a few seconds at most besides reading the log. Times are in seconds; None selects the default.
 
         machine: a new object, because it gets the log from the last snapshot on.
@@ -128,6 +129,7 @@ class Replica(Owner):
         start: in production, "new_cluster" for the very first start, and "existing" ever after.
         sessions: allows `open_session` and clients with `exactly_once`. Set it from the beginning, on every replica.
         first_members: the members at the very first start, for an empty directory if they have changed since.
+        min_election_voters (a majority of the first members): a floor under the number of voters, fixed at founding.
         join_through: admin ports of a running cluster, which this replica joins. `members` need only have itself.
         listen: for the other members, if not at this member's own address.
         election_timeout (1 s), heartbeat_interval (0.1 s): a silent leader is replaced after one to two timeouts.
@@ -155,6 +157,7 @@ class Replica(Owner):
             start=as_choice(start, Start, "start"),
             sessions=as_flag(sessions, "sessions"),
             first_members=first, first_member_count=len(first),
+            min_election_voters=as_number(min_election_voters, "min_election_voters"),
             join_through=admin_ports, join_through_count=len(admin_ports),
             listen=as_text(listen, "listen"),
             election_timeout_ms=as_milliseconds(election_timeout, "election_timeout"),
@@ -368,11 +371,12 @@ class Replica(Owner):
 
 
 def restore(path: File, *, cluster: str, id: int, members: Mapping[int, str], directory: File,
-            above: int | None = None) -> None:
+            above: int | None = None, min_election_voters: int | None = None) -> None:
     """Makes the empty directory of one member of a new cluster from a backup. Open it with the same options.
 
     Name or members must differ from the old cluster's. `above` is an index of the latest cluster that was restored
     from this backup before, so that fencing tokens still rise.
     """
-    options = _abi.ReplicaOptions(**_required(cluster, id, members, directory))
+    options = _abi.ReplicaOptions(**_required(cluster, id, members, directory),
+                                  min_election_voters=as_number(min_election_voters, "min_election_voters"))
     check(_abi.library().keel_restore(options, as_text(path, "path"), as_number(above, "above")))

@@ -76,6 +76,13 @@ class Effects(Sole):
         replica = self.open(first_members={1: self.address}, members={1: self.address, 2: self.reserve_address()})
         self.assertEqual([each.id for each in replica.status().members], [1])
 
+    def test__min_election_voters(self):
+        with self.assertRaisesRegex(keel.InvalidError, "min_election_voters is 2; it must be from 1 to 1"):
+            self.open(min_election_voters=2)
+        with self.assertRaisesRegex(keel.InvalidError, "min_election_voters"):
+            self.open(min_election_voters=2**32 + 1)
+        self.open(min_election_voters=1).submit("a", timeout=LONG)
+
     def test__join_through__admin_listen(self):
         first = self.open(admin_listen=ANY_PORT)
         first.submit("a", timeout=LONG)

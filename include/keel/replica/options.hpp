@@ -105,6 +105,11 @@ struct ReplicaOptions {
   std::function<bool(const AccessRequest&)> authorize = {};
   // How long the state machine may make no progress before it counts as hung: see NodeOptions::max_machine_stall.
   Duration max_machine_stall = std::chrono::seconds(10);
+  // A floor under the number of voters, running or not: no change of members goes below it, and no node campaigns with
+  // fewer. At most the number of first members, and the same on all of them. It is fixed when the cluster is founded, restored or
+  // recovered, and a later start or join with another value fails with `invalid`. 0: a majority of the first members, or
+  // whatever an existing cluster has.
+  std::uint32_t min_election_voters = 0;
 };
 
 }  // namespace keel

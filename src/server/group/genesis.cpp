@@ -49,6 +49,7 @@ Result<void> check_start(const ReplicaOptions& options) {
 Result<Genesis> genesis_of(const ReplicaOptions& options) {
   const auto& members = options.first_members.empty() ? options.members : options.first_members;
   Genesis genesis = make_genesis(options.cluster, members_of(members));
+  if (options.min_election_voters != 0) genesis.min_election_voters = options.min_election_voters;
   KEEL_TRY(validate(genesis));
   if (!options.members.contains(options.id)) {
     return fail(ErrorCode::invalid, fmt::format("id {} is not among the members", options.id));
@@ -60,7 +61,10 @@ Result<Genesis> ask_for_genesis(Platform& platform, const ReplicaOptions& option
   KEEL_ASSIGN(auto invitation, ask_for_invitation(platform, options));
   KEEL_TRY(check_address_is_free(invitation, NodeId(options.id), options.members.at(options.id)));
   const std::string& name = invitation.genesis.cluster_name;
-  if (options.cluster.empty() || options.cluster == name) return std::move(invitation.genesis);
+  if (options.cluster.empty() || options.cluster == name) {
+    KEEL_TRY(check_same_floor(invitation.genesis, options));
+    return std::move(invitation.genesis);
+  }
   return fail(ErrorCode::wrong_cluster, fmt::format("cannot join: this is cluster \"{}\", not \"{}\"",
                                                     escape_controls(name), escape_controls(options.cluster)));
 }
@@ -85,6 +89,21 @@ Result<std::optional<Genesis>> find_genesis(Platform& platform, Disk& disk, Repl
   }
   if (options.cluster.empty()) options.cluster = owner ? owner->cluster_name : genesis->cluster_name;
   return genesis;
+}
+
+Result<void> check_same_floor(const Genesis& genesis, const ReplicaOptions& options) {
+  if (options.min_election_voters == 0 || options.min_election_voters == genesis.min_election_voters) return {};
+  return fail(
+      ErrorCode::invalid,
+      fmt::format(
+          "min_election_voters is {0}, but the cluster was founded with {1}, which cannot change: set it to {1}",
+          options.min_election_voters, genesis.min_election_voters));
+}
+
+std::string describe_founders(const Genesis& genesis) {
+  const std::vector<Member>& members = genesis.configuration.members;
+  if (genesis.min_election_voters == make_genesis({}, members).min_election_voters) return list_of(members);
+  return fmt::format("{} with min_election_voters {}", list_of(members), genesis.min_election_voters);
 }
 
 // As long as the members were never changed, a list with other ids most likely belongs to another cluster. A log that

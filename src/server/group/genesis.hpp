@@ -32,6 +32,11 @@ using MemberAddresses = std::map<std::uint64_t, std::string>;
 // identity. Fills in the cluster's name if that is not given.
 [[nodiscard]] Result<std::optional<Genesis>> find_genesis(Platform& platform, Disk& disk, ReplicaOptions& options);
 
+// Error: `invalid` if the options ask for another `min_election_voters` than the cluster has.
+[[nodiscard]] Result<void> check_same_floor(const Genesis& genesis, const ReplicaOptions& options);
+// The first members, and `min_election_voters` unless it is the default.
+[[nodiscard]] std::string describe_founders(const Genesis& genesis);
+
 // Error: `wrong_cluster` if the log is most likely that of another cluster.
 [[nodiscard]] Result<void> check_members(const Raft& raft, const ReplicaOptions& options);
 

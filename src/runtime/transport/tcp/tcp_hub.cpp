@@ -332,7 +332,7 @@ Result<void> TcpHub::check(const wire::Hello& theirs, NodeId expected) const {
       const std::string advice = options_.how_to_join ? options_.how_to_join() : std::string();
       why =
           "one of them is from before a restore or recovery and must be stopped, or they were started with different "
-          "lists of initial members" +
+          "lists of initial members or values of min_election_voters" +
           (advice.empty() ? "" : "; " + advice);
     }
     return fail(ErrorCode::wrong_cluster, fmt::format("node {} belongs to {}, but node {} to {}: {}", they,
