@@ -44,6 +44,7 @@ Result<void> GroupCore::start(const ReplicaOptions& options, const ReplicaSettin
   Disk& disk = parts.disk;
   Result<void> started = start_node(options, settings, std::move(parts));
   if (started && options.join_through.empty()) started = check_members(node_->raft(), options);
+  if (started) started = check_same_floor(*node_->raft().genesis(), options);
   if (!started) return in_directory(options, std::move(started).error());
   calls_.serve(*node_, has_sessions(machine));
   mark_ = std::make_unique<SoleVoterMark>(platform_, disk, options.directory, *node_);
@@ -151,7 +152,7 @@ void GroupCore::watch() {
 std::string GroupCore::first_members() const {
   // A node that has committed nothing beyond the genesis cannot be sure of the first members.
   if (node_ == nullptr || node_->raft().commit() <= Index(1)) return {};
-  return list_of(node_->raft().genesis()->configuration.members);
+  return describe_founders(*node_->raft().genesis());
 }
 
 void GroupCore::save_for_backup(const BackupOptions& options, Completion<BackupInfo> done) {
