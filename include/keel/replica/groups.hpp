@@ -133,6 +133,9 @@ struct HostOptions {
   // Called on a thread of its own, so it may block, and again after a crash or an exception. The group gets no new replica on
   // this host until it has returned.
   std::function<void(const GroupInfo&)> delete_state = {};
+  // No machine from `make_machine` has a lower StateMachine::machine_version than this. While this host is down, new groups
+  // can then begin at that version even if it had no such machine yet. 0: only the machines that it had count.
+  std::uint32_t machine_version = 0;
 };
 
 // For Host::create_group and Host::import_group.
@@ -143,6 +146,9 @@ struct NewGroup {
   std::string data = {};  // GroupInfo::data; at most 1 KiB
   // Makes the group a range with these keys, which no other range may have. An import takes the range from its backup.
   std::optional<KeyRange> range = {};
+  // As ReplicaOptions::min_election_voters; the children of splits inherit it. If it equals the number of voters, a lost
+  // replica must be moved to another host, and hosts with placement refuse that value. Needs format level 4.
+  std::uint32_t min_election_voters = 0;
 };
 
 // For Group::move: ids of hosts.

@@ -107,6 +107,8 @@ Records Membership::records() {
   if (current.format_level >= format_with_directories) {
     due.machine_version = versions.version_to_record();
     due.skipped = versions.entry_to_skip();
+  } else if (due.format_level >= format_with_directories && versions.knows_hosts()) {
+    due.machine_version = versions.version_to_record();  // so that a group's first command has it
   }
   return due;
 }

@@ -3,8 +3,10 @@
 // cost more than Raft does.
 #pragma once
 
+#include <map>
 #include <span>
 #include <utility>
+#include <vector>
 
 #include "keel/port/completion.hpp"
 #include "keel/wire/peer_message.hpp"
@@ -27,6 +29,13 @@ class SharedLogStore {
   virtual ~SharedLogStore() = default;
   // As LogStore::write of a batch that has only these entries. `done` runs at most once, and never after `close`.
   virtual void append(std::span<const Entry> entries, Completion<void>&& done) = 0;
+};
+
+// What the catalogue knows about the versions of a group's state machine on other hosts.
+struct VersionsOfHosts {
+  std::map<NodeId, std::uint32_t> recorded = {};  // stands in for the report of a member that has sent none
+  std::vector<NodeId> expected = {};              // the voters of an imported group, which may not be members yet
+  bool may_expect_more = false;                   // the catalogue has not been read yet
 };
 
 // A state machine on disk, which takes the place of the node's regular snapshots: see LogTrimmer.

@@ -36,15 +36,37 @@ const Configuration& Versions::committed_configuration() const {
   return *raft.configurations().at(std::max({raft.commit(), state.reported(), raft.log().base().index, Index(1)}));
 }
 
-// The cluster can rise to the lowest version of all members, once each has reported its version.
+void Versions::set_hosts(VersionsOfHosts hosts) {
+  hosts_ = std::make_unique<const VersionsOfHosts>(std::move(hosts));
+  if (raft.role() != RoleName::leader || version_to_record() == 0) return;
+  node.steady().end();
+  node.wake();
+}
+
+// The nodes that must have a version before the cluster rises to it.
+std::vector<NodeId> Versions::deciders() const {
+  std::vector<NodeId> all = hosts_ == nullptr ? std::vector<NodeId>() : hosts_->expected;
+  for (const Member& member : raft.configurations().current()->members)
+    all.push_back(member.id);
+  return all;
+}
+
+// 0: not known.
+std::uint32_t Versions::version_of(NodeId id) const {
+  if (id == options.raft.id) return own_;
+  const Member* const member = raft.configurations().current()->find(id);
+  if (const MachineFacts* facts = member == nullptr ? nullptr : reports.of(*member)) return facts->version;
+  return hosts_ != nullptr && hosts_->recorded.contains(id) ? hosts_->recorded.at(id) : 0;
+}
+
+// The cluster can rise to the lowest version of all members, once each version is known.
 std::uint32_t Versions::version_to_record() const {
   const Configuration& current = *raft.configurations().current();
   if (own_ <= current.machine_version || (waits_for_command() && !is_needed_)) return 0;
+  if (hosts_ != nullptr && hosts_->may_expect_more) return 0;
   std::uint32_t lowest = own_;
-  for (const Member& member : current.members) {
-    const MachineFacts* facts = reports.of(member);
-    lowest = std::min(lowest, facts == nullptr ? 0 : facts->version);
-  }
+  for (const NodeId id : deciders())
+    lowest = std::min(lowest, version_of(id));
   return lowest > current.machine_version ? lowest : 0;
 }
 
@@ -70,16 +92,15 @@ std::optional<Error> Versions::check_command(EntryKind kind, ByteView command) {
   if (!has_level_two(raft))
     return refuse(ErrorCode::wrong_version, "it can rise after `keelctl settings format_level=2`");
   bool all_have_it = true;
-  for (const Member& member : raft.configurations().current()->members) {
-    const MachineFacts* facts = reports.of(member);
-    all_have_it = all_have_it && (facts != nullptr || member.id == options.raft.id);
-    if (facts != nullptr && facts->version < *needed && member.id != options.raft.id) {
+  for (const NodeId id : deciders()) {
+    const std::uint32_t known = version_of(id);
+    all_have_it = all_have_it && known != 0;
+    if (known != 0 && known < *needed)
       return refuse(ErrorCode::wrong_version,
-                    fmt::format("upgrade member {}, which has version {}", member.id.value(), facts->version));
-    }
-    if (facts == nullptr && reports.is_silent(member.id)) {
+                    fmt::format("upgrade member {}, which has version {}", id.value(), known));
+    if (known == 0 && (reports.is_silent(id) || !raft.cluster().is_member(id))) {
       return refuse(ErrorCode::wrong_version,
-                    fmt::format("member {} has not reported its version; start it or remove it", member.id.value()));
+                    fmt::format("member {} has not reported its version; start it or remove it", id.value()));
     }
   }
   if (!all_have_it || !waits_for_command()) return wait();

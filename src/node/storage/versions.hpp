@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 
 #include "node/identity/founding.hpp"
@@ -8,6 +9,7 @@
 #include "node/state/catch_up.hpp"
 #include "node/state/machine_reports.hpp"
 #include "node/state/runtime.hpp"
+#include "node/state/shared_parts.hpp"
 #include "node/storage/machine_state.hpp"
 #include "runtime/machine/stack.hpp"
 
@@ -40,6 +42,9 @@ class Versions : private VersionsNeeds {
 
   // The version of this node's state machine.
   [[nodiscard]] std::uint32_t own() const { return own_; }
+  // Only a group on a host gets these, and only while its version could rise.
+  void set_hosts(VersionsOfHosts hosts);
+  [[nodiscard]] bool knows_hosts() const { return hosts_ != nullptr; }
   // Why this command must not be appended yet. A version that waits for its first command rises after this call.
   [[nodiscard]] std::optional<Error> check_command(EntryKind kind, ByteView command);
   // For a leader: the version that the cluster can rise to, and the entry to skip. 0: none.
@@ -57,10 +62,13 @@ class Versions : private VersionsNeeds {
  private:
   [[nodiscard]] const Configuration& committed_configuration() const;
   [[nodiscard]] std::optional<Error> check_recipes() const;
+  [[nodiscard]] std::vector<NodeId> deciders() const;
+  [[nodiscard]] std::uint32_t version_of(NodeId id) const;
   [[nodiscard]] bool waits_for_command() const;
   [[nodiscard]] bool must_hold(Index index) const;
 
   const std::uint32_t own_;
+  std::unique_ptr<const VersionsOfHosts> hosts_;
   Index held_at_;
   bool is_needed_ = false;  // a command has asked for a version that all members have
 };

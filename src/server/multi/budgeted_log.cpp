@@ -172,7 +172,8 @@ std::uint64_t BudgetedLog::cost_of(std::uint64_t bytes) const {
 
 std::optional<Error> BudgetedLog::check_voters() const {
   if (!needs_other_voters_ || leader() == nullptr || raft_->cluster().incoming().size() > 1) return std::nullopt;
-  return Error{ErrorCode::no_leader, "the import has not reached a majority of the group's hosts yet"};
+  return Error{ErrorCode::no_leader,
+               "the import has not reached a majority of the group's hosts yet, or its min_election_voters"};
 }
 
 std::optional<Error> BudgetedLog::check_command(std::uint64_t bytes, Purpose purpose) const {

@@ -47,6 +47,18 @@ Result<void> check_new(const Request& request, const Hosts& founders) {
 
 }  // namespace
 
+Result<void> check_floor(const Request& request, std::uint32_t level) {
+  if (request.min_election_voters > request.voters.size()) {
+    return fail(ErrorCode::invalid,
+                fmt::format("min_election_voters is {}; it must be from 1 to {}, the number of voters of group {}",
+                            request.min_election_voters, request.voters.size(), request.group.value()));
+  }
+  if (request.min_election_voters == 0 || level >= format_with_host_facts) return {};
+  return fail(
+      ErrorCode::wrong_version,
+      "min_election_voters needs format level 4: upgrade every host, and run `keelctl settings format_level=4`");
+}
+
 // The reply is empty on success. Otherwise it is one byte for the error's code, followed by the message.
 Reply Catalogue::execute(const Command& command) {
   state_.index = command.index;
@@ -167,6 +179,8 @@ Result<void> Catalogue::carry_out(const Request& request) {
   if (request.kind == declare) return this->declare(request), Result<void>();
   if (request.kind == retire) return this->retire(request.voters);
   if (request.kind == confirm_removal) return this->confirm_removal(request), Result<void>();
+  if (request.kind == announce) return this->announce(request);
+  KEEL_TRY(check_floor(request, level_));
   if (request.range && level_ < format_with_histories) {
     return fail(ErrorCode::wrong_version,
                 "ranges need format level 3: upgrade every host, and run `keelctl settings format_level=3`");
@@ -235,6 +249,15 @@ void Catalogue::confirm_removal(const Request& request) {
   found->second.is_removed = true;
   state_.placement.hosts.erase(request.from);
   state_.placement.leaving.erase(request.from);
+  state_.programs.erase(request.from);
+}
+
+Result<void> Catalogue::announce(const Request& request) {
+  if (level_ < format_with_host_facts) return fail(ErrorCode::wrong_version, "hosts' versions need format level 4");
+  KEEL_ASSIGN(auto program, decode_record<Program>(bytes_in(request.data)));
+  state_.programs.erase(request.from);
+  if (!program.versions.empty()) state_.programs.emplace(request.from, std::move(program));
+  return {};
 }
 
 Result<void> Catalogue::change_placement(const Request& request) {
@@ -281,7 +304,8 @@ Result<void> Catalogue::create(const Request& request, Hosts founders) {
     };
     const bool has_same_keys = origin.parent == GroupId() ? origin.range == request.range
                                                           : first_key(origin.range) == first_key(request.range);
-    if (has_same_start && has_same_keys && origin.data == request.data) return {};
+    const bool has_same_floor = origin.parent != GroupId() || origin.min_election_voters == request.min_election_voters;
+    if (has_same_start && has_same_keys && has_same_floor && origin.data == request.data) return {};
     return fail(ErrorCode::exists, fmt::format("there is another group {} already: choose a new id", id));
   }
   if (state_.removed.contains(request.group))
@@ -298,6 +322,7 @@ Result<void> Catalogue::create(const Request& request, Hosts founders) {
 
   Listing& listing = state_.groups[request.group];
   listing.origin = {request.group, request.data, request.parent, founders, state_.index, request.range};
+  listing.origin.min_election_voters = request.min_election_voters;
   listing.range = request.range;
   for (const NodeId host : founders)
     listing.holders[host] = state_.index;
@@ -341,6 +366,7 @@ Result<void> Catalogue::split(const Request& request) {
   if (find(request.group) != nullptr) return create(request, parent.voters);  // a repetition, or an error
   if (parent.is_changing()) return busy(parent);
   Request child = request;
+  child.min_election_voters = parent.origin.min_election_voters;
   KEEL_ASSIGN(child.range, keys_of_child(parent, request));
   KEEL_TRY(create(child, parent.voters));
   parent.child = request.group;

@@ -54,6 +54,7 @@ class Catalogue final : public SimpleMachine {
   Result<void> retire(const Hosts& hosts);
   void confirm_removal(const Request& request);
   void declare(const Request& request);
+  Result<void> announce(const Request& request);
   Result<void> change_placement(const Request& request);
   [[nodiscard]] Result<void> check_planned(const Request& request) const;
   Result<void> create(const Request& request, Hosts founders);
@@ -78,6 +79,9 @@ class Catalogue final : public SimpleMachine {
   std::set<GroupId> changing_;
   std::set<GroupId> touched_;
 };
+
+// Errors: `invalid`, or `wrong_version` at this format level, for the request's `min_election_voters`.
+[[nodiscard]] Result<void> check_floor(const Request& request, std::uint32_t level);
 
 // The format level of a cluster of hosts, which is that of its catalogue. No group gets a higher one: the members of a
 // group do not know all hosts that it may move to, nor whether the operator still wants a way back to an older version.

@@ -83,7 +83,8 @@ struct MemberStep {
 // and removed, and last the voters. A voter that leaves waits only for the target of its move, because a replica that
 // is being rebuilt may never catch up. The target needs a working state machine too, because the replica that it
 // replaces is deleted.
-// The host that has imported a group stays its only voter, and so takes no commands, until a majority can vote.
+// The host that has imported a group stays its only voter, and so takes no commands, until a majority can vote,
+// and no fewer than the group's minimum.
 Result<MemberStep> next_step(const Listing& listing, const Hosts& unready, const Node& node) {
   const Raft& raft = node.raft();
   const Configurations& known = raft.configurations();
@@ -93,13 +94,14 @@ Result<MemberStep> next_step(const Listing& listing, const Hosts& unready, const
   std::vector<MemberChange> learners;
   std::vector<MemberChange> voters;
   Hosts awaited;
+  const std::size_t floor = std::max(raft.genesis()->min_election_voters, listing.origin.min_election_voters);
   std::size_t voters_left = raft.cluster().incoming().size();
   for (const NodeId host : listing.voters) {
     const Member wanted = member_on(host, listing.holders.at(host));
     const Member* const member = now.find(host);
     const bool is_ready = !std::ranges::binary_search(unready, host);
     if (member != nullptr && member->data != wanted.data) {
-      const bool is_needed = raft.cluster().is_voter(host) && voters_left-- <= raft.genesis()->min_election_voters;
+      const bool is_needed = raft.cluster().is_voter(host) && voters_left-- <= floor;
       is_needed ? awaited.push_back(host) : lost.push_back({.id = host, .role = MemberRole::none});
     } else if (member == nullptr && is_ready) {
       learners.push_back({.id = host, .role = MemberRole::learner, .address = wanted.address, .data = wanted.data});
@@ -120,7 +122,8 @@ Result<MemberStep> next_step(const Listing& listing, const Hosts& unready, const
     if (std::ranges::binary_search(listing.voters, member.id) || (awaits_target && !is_learner)) continue;
     (is_learner ? learners : voters).push_back({.id = member.id, .role = MemberRole::none});
   }
-  const bool is_importing = raft.cluster().incoming().size() == 1 && 2 * awaited.size() >= listing.voters.size();
+  const bool are_too_few = listing.voters.size() - awaited.size() < std::max((listing.voters.size() / 2) + 1, floor);
+  const bool is_importing = raft.cluster().incoming().size() == 1 && are_too_few;
   if (is_importing) voters.clear();
   for (const auto* changes : {&lost, &learners, &voters}) {
     if (!changes->empty()) return MemberStep{*changes};

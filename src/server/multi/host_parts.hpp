@@ -4,6 +4,7 @@
 #include "server/multi/change_driver.hpp"
 #include "server/multi/disk_watch.hpp"
 #include "server/multi/group_status_view.hpp"
+#include "server/multi/host_versions.hpp"
 #include "server/multi/imports.hpp"
 #include "server/multi/log_backups.hpp"
 #include "server/multi/placement/placer.hpp"
@@ -56,6 +57,7 @@ struct HostParts {
   Placer placer{{executor, options, catalogue, catalogue_calls, catalogue_replica.node().raft(), reconciler, links,
                  common.format, management, log_line}};
   Imports imports{executor, platform.worker_kind(), options, catalogue_replica.node().raft(), management, reconciler};
+  HostVersions versions{{executor, options, catalogue, catalogue_calls, reconciler, links, loops, common.format}};
   LogBackups log_backups{options, log, reconciler, loops};
   GroupStatusView status_view{catalogue, reconciler, links, loops, catalogue_replica.node().raft()};
 };

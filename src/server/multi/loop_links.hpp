@@ -29,6 +29,7 @@ class LoopLinks final : public Transport, public SharedTransport {
 
   [[nodiscard]] NodeId self() const { return self_; }
   [[nodiscard]] const PeerStates& peers() const { return peers_; }
+  [[nodiscard]] const SharedClock& clock() const { return links_.clock().agreed(); }
   [[nodiscard]] bool is_up(NodeId host) const;
   void set_peers(PeerStates peers);
   void set_capacity(NodeId host, Capacity capacity);
@@ -56,7 +57,7 @@ class LoopLinks final : public Transport, public SharedTransport {
  private:
   const NodeId self_;
   Channel& to_host_;
-  HostLinks& links_;  // only for tasks in the channel
+  HostLinks& links_;  // only for tasks in the channel, and for `clock`
   PeerStates peers_;
   bool has_full_peer_ = false;
   std::map<GroupId, TransportReceiver*> receivers_;

@@ -83,7 +83,8 @@ Request Management::request_for(NewGroup group) const {
           .voters = voters,
           .data = std::move(group.data),
           .number = needs_.options.max_groups,
-          .range = std::move(group.range)};
+          .range = std::move(group.range),
+          .min_election_voters = group.min_election_voters};
 }
 
 // Other hosts may have other options during an upgrade. Their replicas then fail, and say why.
@@ -94,6 +95,10 @@ Result<void> Management::check_kind(const NewGroup& group) const {
     return fail(
         ErrorCode::invalid,
         "this host has only ranges: give the group its keys (NewGroup::range), or set HostOptions::make_machine");
+  if (needs_.options.placement && group.voters.size() > 2 && group.min_election_voters == group.voters.size())
+    return fail(ErrorCode::invalid,
+                "min_election_voters equals the number of voters, so placement could not rebuild a lost replica on its "
+                "host: lower it, or give the group more voters");
   return group.range ? check_range(*group.range) : Result<void>();
 }
 
@@ -316,6 +321,9 @@ Result<void> Management::check(const Request& request) const {
   }
   KEEL_TRY(needs_.catalogue.check_not_retired(request));
   KEEL_TRY(check_zones(request));
+  const Raft& raft = needs_.catalogue_raft;
+  if (request.min_election_voters != 0)
+    KEEL_TRY(check_floor(request, raft.configurations().at(std::max(raft.commit(), Index(1)))->format_level));
   // A repetition or an import keeps its bounds, which may be older than `prefix_bytes`.
   if (request.kind == Request::Kind::create && request.range && needs_.catalogue.find(request.group) == nullptr) {
     KEEL_TRY(check_keeps_prefix(request.range->begin, needs_.options));

@@ -12,8 +12,13 @@ namespace keel::multi {
 namespace {
 
 constexpr std::uint8_t record_format = 1;
+constexpr std::uint8_t record_format_with_floor = 2;  // `min_election_voters`, followed by the fields of format 1
 
 using wire::Of;
+
+auto& floor_in(Of<Origin> auto& record) { return record.min_election_voters; }
+auto& floor_in(Of<Request> auto& record) { return record.min_election_voters; }
+auto& floor_in(Of<Label> auto& record) { return record.origin.min_election_voters; }
 
 struct RecordFormat {
   using Length = std::uint32_t;
@@ -42,6 +47,8 @@ struct RecordFormat {
     return std::tie(each.zone, each.replicas, each.dead_after, each.max_moves);
   }
   static auto parts(Of<PlacementState> auto& each) { return std::tie(each.hosts, each.leaving, each.is_paused); }
+  static auto parts(Of<Program> auto& each) { return std::tie(each.run, each.versions); }
+  static auto parts(Of<Beat::Clock> auto& each) { return std::tie(each.time, each.question, each.answered); }
   static auto parts(Of<Beat::Sleeper> auto& each) { return std::tie(each.group, each.last); }
   static auto parts(Of<Beat> auto& each) {
     return std::tie(each.run, each.lapses, each.leads, each.followed, each.is_draining, each.sleep, each.wake);
@@ -49,7 +56,7 @@ struct RecordFormat {
 
   static bool is_valid(const KeyRange& range) { return check_range(range).has_value(); }
   static bool is_valid(Label::State value) { return value <= Label::State::removed; }
-  static bool is_valid(Request::Kind value) { return value <= Request::Kind::keep; }
+  static bool is_valid(Request::Kind value) { return value <= Request::Kind::announce; }
   static bool is_valid(SessionChoice value) { return value <= SessionChoice::with; }
 };
 
@@ -64,8 +71,19 @@ ListedRanges ranges_in(const Listings& state) {
   return ranges;
 }
 
+using ListedFloors = std::map<GroupId, std::uint32_t>;
+
+ListedFloors floors_in(const Listings& state) {
+  ListedFloors floors;
+  for (const auto& [id, listing] : state.groups) {
+    if (listing.origin.min_election_voters != 0) floors.emplace_hint(floors.end(), id, floor_in(listing.origin));
+  }
+  return floors;
+}
+
 // How many of the optional parts at the end are stored: each only if it or a later one has a value.
 int count_later_parts(const Listings& state) {
+  if (!state.programs.empty() || !floors_in(state).empty()) return 6;
   if (std::ranges::any_of(state.groups, [](const auto& each) { return each.second.range.has_value(); })) return 5;
   if (state.placement.is_used()) return 4;
   if (!state.retired.empty()) return 3;
@@ -80,6 +98,16 @@ void put_later_parts(ByteWriter& out, const Listings& state) {
   if (count >= 3) wire::put_field<RecordFormat>(out, state.retired);
   if (count >= 4) wire::put_field<RecordFormat>(out, state.placement);
   if (count >= 5) wire::put_field<RecordFormat>(out, ranges_in(state));
+  if (count >= 6) wire::put_field<RecordFormat>(out, std::pair(state.programs, floors_in(state)));
+}
+
+void put_later_parts(ByteWriter& out, const Beat& beat) {
+  if (beat.clock) wire::put_field<RecordFormat>(out, *beat.clock);
+}
+void take_later_parts(ByteReader& in, Beat& beat) {
+  if (!in.ok() || in.left() == 0) return;
+  beat.clock = Beat::Clock();
+  wire::take_field<RecordFormat>(in, *beat.clock);
 }
 
 void put_last_range(ByteWriter& out, const std::optional<KeyRange>& range) {
@@ -114,6 +142,12 @@ void take_later_parts(ByteReader& in, Listings& state) {
     in.require(state.groups.contains(id));
     if (in.ok()) std::tie(state.groups.at(id).origin.range, state.groups.at(id).range) = std::move(both);
   }
+  ListedFloors floors;
+  take(state.programs, floors);
+  for (const auto& [id, floor] : floors) {
+    in.require(state.groups.contains(id));
+    if (in.ok()) state.groups.at(id).origin.min_election_voters = floor;
+  }
   in.require(count == count_later_parts(state));
 }
 
@@ -138,7 +172,10 @@ template <class Record>
 std::string encode_record(const Record& record) {
   std::vector<std::byte> bytes;
   ByteWriter out(bytes);
-  out.put(record_format);
+  std::uint32_t floor = 0;
+  if constexpr (requires { floor_in(record); }) floor = floor_in(record);
+  out.put(floor == 0 ? record_format : record_format_with_floor);
+  if (floor != 0) out.put(floor);
   wire::put_field<RecordFormat>(out, record);
   if constexpr (requires { put_later_parts(out, record); }) put_later_parts(out, record);
   return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
@@ -147,11 +184,19 @@ std::string encode_record(const Record& record) {
 template <class Record>
 Result<Record> decode_record(ByteView bytes) {
   ByteReader in(bytes);
-  if (const auto format = in.take<std::uint8_t>(); in.ok() && format != record_format) {
-    return fail(ErrorCode::wrong_version,
-                fmt::format("a record of a group has format {}, and this release reads {}", format, record_format));
-  }
   Record record;
+  auto format = in.take<std::uint8_t>();
+  if constexpr (requires { floor_in(record); }) {
+    if (format == record_format_with_floor) {
+      floor_in(record) = in.take<std::uint32_t>();
+      in.require(floor_in(record) != 0);
+      format = record_format;
+    }
+  }
+  if (in.ok() && format != record_format) {
+    return fail(ErrorCode::wrong_version,
+                fmt::format("a record of a group has format {}, which this release cannot read", format));
+  }
   wire::take_field<RecordFormat>(in, record);
   if constexpr (requires { take_later_parts(in, record); }) take_later_parts(in, record);
   if (!in.ok() || in.left() != 0) return fail(ErrorCode::corrupt, "malformed record of a group");
@@ -164,6 +209,8 @@ template std::string encode_record(const Request&);
 template std::string encode_record(const Listings&);
 template std::string encode_record(const Beat&);
 template std::string encode_record(const PlacementOptions&);
+template std::string encode_record(const Program&);
+template Result<Program> decode_record(ByteView);
 template Result<Origin> decode_record(ByteView);
 template Result<Label> decode_record(ByteView);
 template Result<Request> decode_record(ByteView);
@@ -188,7 +235,12 @@ Genesis genesis_of_group(const Origin& origin, ClusterId cluster) {
   members.reserve(origin.founders.size());
   for (const NodeId host : origin.founders)
     members.push_back(member_on(host, origin.created));
-  return make_genesis(fmt::format("{:x}/{}", cluster.value(), origin.group.value()), std::move(members));
+  Genesis genesis = make_genesis(fmt::format("{:x}/{}", cluster.value(), origin.group.value()), std::move(members));
+  // An imported group begins with one founder, so the ChangeDriver keeps its floor.
+  if (origin.min_election_voters != 0)
+    genesis.min_election_voters =
+        std::min(origin.min_election_voters, static_cast<std::uint32_t>(origin.founders.size()));
+  return genesis;
 }
 
 }  // namespace keel::multi

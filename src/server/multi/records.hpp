@@ -27,6 +27,7 @@ struct Origin {
   Index created = {};  // the catalogue entry that has created the group
   // The keys with which a range begins. From format level 3 on, and stored only if it is set.
   std::optional<KeyRange> range = {};
+  std::uint32_t min_election_voters = 0;  // as in NewGroup. From format level 4 on, and stored only if it is set
 
   [[nodiscard]] GroupInfo info() const { return {group.value(), data, parent.value()}; }
   bool operator==(const Origin&) const = default;
@@ -100,11 +101,12 @@ struct Request {
     // `version` is at least this entry's index can give them a replica.
     retire,
     confirm_removal,  // from format level 3 on: host `from`, which was retired at `version`, is no longer a member
-    // The rest is for placement, from format level 3 on.
+    // The next four are for placement, from format level 3 on.
     describe,  // host `from` has the PlacementOptions in `data`, or none if that is empty
     pause,     // `number` is 1 to pause, and 0 to resume
     empty,     // the hosts in `voters` are to lose all their replicas
     keep,      // ends the emptying of host `from`
+    announce,  // from format level 4 on: host `from` runs the Program in `data`
   };
 
   Kind kind = Kind::enrol;
@@ -122,6 +124,7 @@ struct Request {
   bool is_planned = false;
   // For the creation or import of a range. For its split, `begin` is the child's first key. Likewise.
   std::optional<KeyRange> range = {};
+  std::uint32_t min_election_voters = 0;  // as in Origin
 
   // The hosts that would get a replica, other than by a split.
   [[nodiscard]] Hosts targets() const {
@@ -175,6 +178,23 @@ struct PlacementState {
   bool operator==(const PlacementState&) const = default;
 };
 
+// The versions of the state machines that a host has had since its last start.
+struct Program {
+  // The other kinds are hashes of the names of classes that `make_machine` has returned.
+  static constexpr std::uint64_t any_class = 0;  // HostOptions::machine_version
+  static constexpr std::uint64_t ranges = 1;
+  static constexpr std::size_t max_kinds = 64;
+
+  std::uint64_t run = 0;  // as in Beat
+  // By kind of machine. A class whose machines differ in their versions has 1.
+  std::map<std::uint64_t, std::uint32_t> versions = {};
+
+  [[nodiscard]] std::uint32_t version_of(std::uint64_t kind) const {
+    return versions.contains(kind) ? versions.at(kind) : 1;
+  }
+  bool operator==(const Program&) const = default;
+};
+
 // The state of the catalogue.
 struct Listings {
   Index index;                           // of the last request
@@ -182,7 +202,7 @@ struct Listings {
   std::map<GroupId, Listing> groups;
   std::set<GroupId> removed;
   std::map<GroupId, Refusal> refusals;  // the last few, by child
-  // The ranges in `groups` are stored last, and only if there are any.
+  // The ranges in `groups` are stored after `placement`, and only if there are any.
   // `refused_on` and `removed_origins` are used from format level 3 on, and stored only if they or a later field have
   // an element.
   std::map<GroupId, Hosts> refused_on = {};       // for an unborn child, the founders that have refused it
@@ -193,6 +213,9 @@ struct Listings {
   SessionChoice sessions = SessionChoice::unknown;
   std::map<NodeId, Retirement> retired = {};  // likewise
   PlacementState placement = {};              // likewise
+  // From format level 4 on, for the hosts that have a version above 1. Stored after the ranges, with the groups'
+  // `min_election_voters`.
+  std::map<NodeId, Program> programs = {};
 
   bool operator==(const Listings&) const = default;
 };
@@ -209,6 +232,15 @@ struct Beat {
     bool operator==(const Sleeper&) const = default;
   };
 
+  // For a ClockPoll.
+  struct Clock {
+    WallTime time{};
+    std::uint64_t question = 0;
+    std::uint64_t answered = 0;  // the receiver's last question
+
+    bool operator==(const Clock&) const = default;
+  };
+
   // A host that lacks capacity says so in place of `leads`, which for version 0.3 is just a large number.
   static constexpr int capacity_shift = 40;
   [[nodiscard]] static std::uint64_t leads_with(Capacity capacity, std::uint64_t leads) {
@@ -223,11 +255,12 @@ struct Beat {
   bool is_draining = false;
   std::vector<Sleeper> sleep = {};  // groups that the sender leads, and has put to sleep
   std::vector<GroupId> wake = {};   // groups that the receiver leads, and in which the sender is awake
+  std::optional<Clock> clock = {};  // from format level 4 on
 
   bool operator==(const Beat&) const = default;
 };
 
-// `Record` is Origin, Label, Request, Listings, Beat or PlacementOptions.
+// `Record` is Origin, Label, Request, Listings, Beat, Program or PlacementOptions.
 template <class Record>
 [[nodiscard]] std::string encode_record(const Record& record);
 // Errors: `corrupt`, `wrong_version`.

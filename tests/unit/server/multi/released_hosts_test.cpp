@@ -87,6 +87,16 @@ class ReleasedHostOfLevel3 : public ReleasedHost {
 TEST_F(ReleasedHost, KeepsItsFormatLevelInOldAndNewGroups) { expect_whole_at(format_with_directories); }
 TEST_F(ReleasedHostOfLevel3, KeepsItsFormatLevelInOldAndNewGroups) { expect_whole_at(format_with_histories); }
 
+TEST_F(ReleasedHostOfLevel3, TakesAFloorForAGroupOnceItIsRaised) {
+  Host host = open();
+  const NewGroup group{.id = 5, .voters = {1}, .min_election_voters = 1};
+  const auto refused = host.create_group(group, patient).get();
+  ASSERT_FALSE(refused);
+  EXPECT_EQ(refused.error().code, ErrorCode::wrong_version);
+  ASSERT_NO_FATAL_FAILURE(raise_level(host));
+  EXPECT_TRUE(host.create_group(group, patient).get());
+}
+
 TEST_F(ReleasedHost, SurvivesADamagedBlockInEachOldSegmentAfterItsFirstStart) {
   open().close();
   for (const auto& file : std::filesystem::directory_iterator(folder_.path() / "host")) {
