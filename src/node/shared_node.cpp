@@ -24,6 +24,12 @@ void SharedNode::defer_commit_notices(Node::Impl& impl, bool defers) {
 
 bool SharedNode::take_consumer_activity() { return impl_.jobs().applied_reader.take_activity(); }
 
+void SharedNode::use_clock(const SharedClock& hosts) { impl_.jobs().clock.use(hosts); }
+
+std::uint32_t SharedNode::machine_version() const { return impl_.jobs().versions.own(); }
+
+void SharedNode::set_versions_of_hosts(VersionsOfHosts hosts) { impl_.jobs().versions.set_hosts(std::move(hosts)); }
+
 void SharedNode::confirm_leadership(Duration timeout, Completion<Index> done) {
   impl_.jobs().reader.confirm_leadership(impl_.executor().now() + timeout, std::move(done));
 }

@@ -6,6 +6,8 @@
 
 namespace keel {
 
+class SharedClock;
+
 // What a host does with a node that shares its executor with many others. A SharedNode refers to its node, which must
 // outlive it, and is used on that executor.
 class SharedNode {
@@ -23,6 +25,12 @@ class SharedNode {
   static void defer_commit_notices(Node& node, bool defers) { defer_commit_notices(*node.impl_, defers); }
   // Whether a consumer waits for entries here, or has asked for some since the last call.
   [[nodiscard]] bool take_consumer_activity();
+
+  // As LogClock::use.
+  void use_clock(const SharedClock& hosts);
+  // As Versions::own and Versions::set_hosts.
+  [[nodiscard]] std::uint32_t machine_version() const;
+  void set_versions_of_hosts(VersionsOfHosts hosts);
 
   // As Reader::confirm_leadership. The node must run.
   void confirm_leadership(Duration timeout, Completion<Index> done);

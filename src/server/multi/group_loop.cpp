@@ -52,7 +52,13 @@ void GroupLoop::remove(GroupId id) {
   removed.mapped()->release();
 }
 
+void GroupLoop::report_machine(std::uint64_t kind, std::uint32_t version) {
+  bridge_.to_host.send([&owner = owner_, kind, version] { owner.on_machine(kind, version); });
+}
+
 void GroupLoop::on_started(HostedGroup& group) {
+  group.shared_node()->use_clock(links_.clock());
+  versions_.add(group);
   quiescence_.add(group.id());
   if (group.machine().flushable() != nullptr) disk_replicas_.add(group);
   const Label& label = group.label();

@@ -12,6 +12,7 @@
 #include "server/multi/commit_notices.hpp"
 #include "server/multi/copy_replay.hpp"
 #include "server/multi/disk_replicas.hpp"
+#include "server/multi/loop_versions.hpp"
 #include "server/multi/quiescence.hpp"
 #include "server/multi/ranges/range_splitter.hpp"
 #include "server/multi/space_reclaimer.hpp"
@@ -49,6 +50,8 @@ class GroupLoop final : private HostedGroup::Listener {
     // A range that this host leads should be split at this key.
     virtual void on_large_range(GroupId group, std::string key, Completion<void> done) = 0;
     virtual void on_line(LogSubject subject, LogLevel level, const std::string& line) = 0;
+    // As HostVersions::note.
+    virtual void on_machine(std::uint64_t kind, std::uint32_t version) = 0;
     // The loop wants another call of `start_waiting`.
     virtual void on_room_for_starts() = 0;
   };
@@ -98,6 +101,7 @@ class GroupLoop final : private HostedGroup::Listener {
   void replay(GroupId id, LogCopy copy, Completion<BackupInMemory> done);
   void tick(Tick tick);
   void publish();
+  [[nodiscard]] LoopVersions& versions() { return versions_; }
   [[nodiscard]] Totals totals() const;
   // `stop` and `release` apply to every replica, with the rules of HostedGroup::stop and HostedGroup::release.
   void stop();
@@ -124,6 +128,7 @@ class GroupLoop final : private HostedGroup::Listener {
   [[nodiscard]] bool keeps_transfer_slot(GroupId id, ProgressWatch& transfer) const;
   [[nodiscard]] Completion<SplitOutcome> hold(GroupId parent, Completion<SplitOutcome> done);
   [[nodiscard]] std::size_t cache_budget() const;
+  void report_machine(std::uint64_t kind, std::uint32_t version);
   void trim_caches();
   void hurry_children();
   void watch_states_on_disk();
@@ -162,6 +167,7 @@ class GroupLoop final : private HostedGroup::Listener {
   RangeSplitter splitter_{shared_.executor, options_.election_timeout, std::bind_front(&GroupLoop::split_range, this),
                           std::bind_front(&GroupLoop::warn, this)};
   GroupId looked_at_;  // the last sleeping group that `watch_states_on_disk` has visited
+  LoopVersions versions_{groups_, std::bind_front(&GroupLoop::report_machine, this)};
   BacklogWatch backlog_{options_};
   std::deque<GroupId> unstarted_;
   std::set<GroupId> unpublished_;  // replicas whose published state may be out of date

@@ -6,6 +6,15 @@
 #include <fmt/format.h>
 
 namespace keel::multi {
+namespace {
+
+// A lost replica must give up its vote before it is rebuilt on the same host, which such a group does not allow.
+bool is_held_by_floor(const Listing& listing) {
+  return listing.changed_at != Index() && !listing.is_moving() && listing.voters.size() > 2 &&
+         listing.origin.min_election_voters == listing.voters.size();
+}
+
+}  // namespace
 
 ReplicaState GroupStatusView::state_of(const HostedGroup& group) const {
   return loops_.is_stalled(group.id()) ? ReplicaState{.problem = Loops::stall_error()} : group.published();
@@ -60,6 +69,11 @@ GroupStatus GroupStatusView::status_of(const Listing& listing, const std::option
                                    : "one failure less is tolerated";
     status.problem = Error{ErrorCode::no_quorum, fmt::format("host {} is down, so {}", host.value(), effect)};
   }
+  if (!status.problem && is_held_by_floor(listing)) {
+    status.problem = Error{ErrorCode::no_quorum,
+                           "a replica is missing. If it was lost, min_election_voters forbids rebuilding it on its "
+                           "host: move it to another host"};
+  }
   return status;
 }
 
@@ -89,7 +103,8 @@ std::vector<GroupStatus> GroupStatusView::page(const GroupQuery& query) const {
   const auto is_wanted = [&](const Listing& listing, const std::optional<ReplicaState>& here) {
     if (query.only == GroupFilter::all) return true;
     if (query.only != GroupFilter::unhealthy) return here && (query.only == GroupFilter::here || here->leads);
-    return here ? here->problem || first_down_voter(listing) != nobody : problem_of_absent(listing).has_value();
+    return here ? here->problem || first_down_voter(listing) != nobody || is_held_by_floor(listing)
+                : problem_of_absent(listing).has_value();
   };
   for_each_after(GroupId(query.after), [&](const Listing& listing, const std::optional<ReplicaState>& here) {
     if (page.size() == std::min(query.limit, max_listed)) return false;
@@ -118,7 +133,9 @@ GroupStatusView::Troubles GroupStatusView::troubles(std::size_t limit) const {
   std::array<std::vector<GroupStatus>, 3> ranks;
   for_each_after(GroupId(), [&](const Listing& listing, const std::optional<ReplicaState>& here) {
     if (!here && !problem_of_absent(listing)) return true;
-    const std::size_t rank = !here || here->problem ? 0 : first_down_voter(listing) != nobody ? 1 : 2;
+    const std::size_t rank = !here || here->problem                                             ? 0
+                             : first_down_voter(listing) != nobody || is_held_by_floor(listing) ? 1
+                                                                                                : 2;
     if ((rank < 2 || listing.is_changing()) && ++counts.at(rank) <= limit)
       ranks.at(rank).push_back(status_of(listing, here));
     return true;

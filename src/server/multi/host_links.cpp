@@ -123,7 +123,8 @@ void HostLinks::beat(const Beat& own, std::uint64_t free_bytes) {
                     .followed = own.followed,
                     .is_draining = own.is_draining,
                     .sleep = std::exchange(peer.next.sleep, {}),
-                    .wake = std::exchange(peer.next.wake, {})};
+                    .wake = std::exchange(peer.next.wake, {}),
+                    .clock = clock_.report_for(id)};
     send({group_of_beats, self_, id,
           DataRequest{.offset = ~free_bytes, .name = Payload::copy_of(bytes_in(encode_record(beat)))}, sender_});
   }
@@ -214,6 +215,7 @@ void HostLinks::take_beat(NodeId host, Beat beat) {
   peer.heard_at = executor_.now();
   if (has_lapsed) listener_.on_lapse(host);
   listener_.on_notes(host, beat);
+  if (beat.clock) clock_.hear(host, *beat.clock);
   beat.sleep = {};
   beat.wake = {};
   peer.last = std::move(beat);

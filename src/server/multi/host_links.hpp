@@ -8,6 +8,7 @@
 #include "keel/base/time.hpp"
 #include "keel/wire/peer_message.hpp"
 #include "runtime/transport/tcp/tcp_hub.hpp"
+#include "server/multi/host_clock.hpp"
 #include "server/multi/records.hpp"
 
 namespace keel::multi {
@@ -127,6 +128,8 @@ class HostLinks final : public GroupsReceiver {
   void lapse();
 
   [[nodiscard]] NodeId self() const { return self_; }
+  [[nodiscard]] std::uint64_t run() const { return run_; }
+  [[nodiscard]] HostClock& clock() { return clock_; }
   [[nodiscard]] bool is_up(NodeId host) const;
   [[nodiscard]] const std::map<NodeId, PeerHost>& peers() const { return peers_; }
   // Records that a leadership transfer to `host` has begun.
@@ -160,6 +163,7 @@ class HostLinks final : public GroupsReceiver {
   // directories.
   Sender sender_;
   std::uint64_t run_ = 0;
+  HostClock clock_{executor_};
   std::map<NodeId, PeerHost> peers_;
   std::map<NodeId, FairQueue> queues_;  // none is empty
   std::uint64_t sent_messages_ = 0;

@@ -33,6 +33,8 @@ Result<void> MultiHost::check(const HostOptions& options) {
                 "make_machine is empty: a host needs it for each of its groups, unless all are HostOptions::ranges");
   if (options.delete_state && !options.make_machine)
     return fail(ErrorCode::invalid, "delete_state is for the machines of make_machine: Keel deletes ranges itself");
+  if (options.machine_version != 0 && !options.make_machine)
+    return fail(ErrorCode::invalid, "machine_version is for the machines of make_machine: set ranges.versions instead");
   if (options.ranges) KEEL_TRY(check_ranges(*options.ranges));
   if (options.segment_bytes < 64u << 10 || options.segment_bytes > 1u << 30 || options.segment_bytes % 4096 != 0) {
     return fail(ErrorCode::invalid, fmt::format("segment_bytes is {}; it must be 64 KiB to 1 GiB, a multiple of 4 KiB",
@@ -178,6 +180,7 @@ void MultiHost::tick() {
   log_->update_space();
   watch_space();
   report_damage();
+  if (format_.level() >= format_with_host_facts) links_.clock().tick(core_.group().node().raft(), links_.run());
   mark_->tick(parts_->reconciler.log_id());
   parts_->disk_watch.tick();
   const bool is_stalled = parts_->disk_watch.is_stalled();
@@ -270,6 +273,7 @@ void MultiHost::follow_soon() {
     is_posted_ = false;
     if (is_running_) stop_if_catalogue_differs();
     if (is_running_) format_.follow(core_.group().node().raft());
+    if (is_running_) parts_->versions.run();
     if (is_running_) parts_->reconciler.run();
     if (is_running_) parts_->driver.run();
     if (is_running_ && parts_->reconciler.followed() != reported_followed_) beat();
@@ -331,6 +335,11 @@ void MultiHost::on_large_range(GroupId group, std::string key, Completion<void> 
                             group.value(), child->value()));
         done({});
       });
+}
+
+void MultiHost::on_machine(std::uint64_t kind, std::uint32_t version) {
+  if (is_running_) parts_->versions.note(kind, version);
+  if (version > 1) follow_soon();
 }
 
 void MultiHost::on_line(LogSubject subject, LogLevel level, const std::string& line) {
