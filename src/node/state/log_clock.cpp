@@ -87,7 +87,9 @@ WallTime LogClock::stamp(const Cluster& cluster) {
   if (now_) return *now_;
   const WallTime own = executor_.wall_now();
   const WallTime agreed = agreed_time(cluster, own);
-  const WallTime clock = std::chrono::abs(own - agreed) <= tolerance ? own : agreed;
+  // A clock that is 10 s, 15 s or 20 s off shifts the stamp by 10 s, 5 s or nothing, so drift causes no jump.
+  const ClockOffset leeway = std::max((2 * tolerance) - std::chrono::abs(own - agreed), ClockOffset());
+  const WallTime clock = std::clamp(own, agreed - leeway, agreed + leeway);
   const bool goes_back = may_go_back_ && last_ > agreed + tolerance;
   now_ = last_ = goes_back ? clock : std::max(last_, clock);
   return *now_;

@@ -34,7 +34,7 @@ class SharedClock {
 // repair.
 //
 // The log's time is the leader's wall clock while that is within `tolerance` of the time that the voters agree on, and
-// otherwise the agreed time. So one wrong clock cannot move it years ahead, where it would stay. Voters report their
+// never further from it. So one wrong clock cannot move it years ahead, where it would stay. Voters report their
 // clocks with their votes and heartbeat replies, so a leader knows those of a majority from the start. Time that has
 // really passed, even a year in which all nodes were off, shows on all clocks. A single node uses its own clock.
 class LogClock {
