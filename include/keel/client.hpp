@@ -63,7 +63,8 @@ struct ClientOptions {
 //
 // A restore or recovery begins a new history (HistoryId). The client moves on to a newer one, and from then
 // on takes the servers of an older one for unreachable. If the newer one does not come from the client's own, it first
-// looks for a leader of its own for at least two seconds. Servers before Keel 0.4 do not say which history they have.
+// looks for a leader of its own for at least two seconds. It never moves to a cluster that began empty. Servers before
+// Keel 0.4 do not say which history they have.
 //
 // At most 10,000 calls and 64 MiB of commands may be pending; further calls fail with `overloaded`. Groups with few
 // pending calls share a reserve of half as much again.

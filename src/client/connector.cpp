@@ -94,10 +94,7 @@ class Connector::Line final : public FrameConnection {
   void greet(ByteView frame) {
     const auto welcome = decode<Welcome>(frame);
     if (!welcome) return fail_with(welcome.error());
-    if (!welcome->reason.empty()) {
-      known_.note_refusal();
-      return fail_with({welcome->refusal, welcome->reason});
-    }
+    if (!welcome->reason.empty()) return fail_with({welcome->refusal, welcome->reason});
     welcome_ = *welcome;
     state_ = State::comparing;
     reader_.set_longest(max_body_bytes + max_overhead_bytes);

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "core/base/byte_text.hpp"
+#include "core/base/try.hpp"
 #include "core/wire/fields.hpp"
 #include "node/identity/history_rank.hpp"
 
@@ -19,10 +20,16 @@ std::unexpected<Error> older_history() {
               "recovery: stop it; or open a new client if you do want that cluster");
 }
 
+std::unexpected<Error> empty_history() {
+  return fail(ErrorCode::no_leader,
+              "this server belongs to another cluster of the same name that began empty: start it with its real data "
+              "directory; or, if you do want that cluster, open a new client and discard stored positions");
+}
+
 std::unexpected<Error> unrelated_history() {
   return fail(ErrorCode::no_leader,
-              "this server belongs to another cluster of the same name, which this client uses only if its own stays "
-              "without a leader: stop the server if it was started by mistake");
+              "this server belongs to another cluster of the same name, which this client uses only if that has a "
+              "leader and its own has none: stop the server if it was started by mistake");
 }
 
 }  // namespace
@@ -61,38 +68,44 @@ Result<void> KnownHistory::admit(const HistoryRecord& history, bool has_leader) 
   if (history.id.number == 0) return {};
   if (history.id.number == number()) {
     if (history.id.rank >= current_.id.rank) current_ = history;
-    if (search_) search_->has_met_own = true;
     if (search_ && has_leader) search_->has_found_leader = true;
     return {};
   }
   if (number() == 0) return move_to(history), Result<void>();
-  const std::partial_ordering age = age_of(history.id);
-  if (age < 0) return older_history();
+  KEEL_TRY(check_move_to(history));
+  if (!has_leader) return unrelated_history();
   // Below format level 3 a history does not name its source.
-  const bool is_successor = history.parent == number() || (age > 0 && is_counted(history.id.rank));
+  const bool is_successor =
+      history.parent == number() || (is_counted(history.id.rank) && compare_age(history.id, current_) > 0);
   if (is_successor) return move_to(history), Result<void>();
-  if (has_leader) search_before(history);
+  search_before(history);
   return unrelated_history();
-}
-
-void KnownHistory::note_refusal() {
-  if (search_ && !has_source(search_->other)) search_->has_found_leader = true;
 }
 
 void KnownHistory::remember(HistoryId stored) {
   if (stored.number == 0) return;
-  if (number() == 0 || (stored.number != number() && age_of(stored) > 0)) move_to({stored});
+  const bool is_unbound = used_.id.number == 0 && !has_source(current_);
+  if (stored.number != number() && !is_outdated(stored) && (is_unbound || compare_age(stored, current_) > 0))
+    move_to({stored});
   if (stored.number == number()) mark_used();
 }
 
-// A cluster that began empty, and that this client has only greeted, must not lock the client out of its intended
-// cluster.
-std::partial_ordering KnownHistory::age_of(HistoryId other) const {
-  if (std::ranges::find(left_, other.number) != left_.end()) return std::partial_ordering::less;
-  if (other.number != last_used_.id.number && last_used_.id.number != 0 && compare_age(other, last_used_) < 0)
-    return std::partial_ordering::less;
-  const std::partial_ordering age = compare_age(other, current_);
-  return age < 0 && !is_used_ && !has_source(current_) ? std::partial_ordering::unordered : age;
+Result<void> KnownHistory::check_move_to(const HistoryRecord& other) const {
+  if (is_outdated(other.id)) return older_history();
+  if (!has_source(other) && !may_return_to(other.id)) return empty_history();
+  return {};
+}
+
+bool KnownHistory::is_outdated(HistoryId other) const {
+  if (std::ranges::find(left_, other.number) != left_.end()) return true;
+  return used_.id.number != 0 && other.number != used_.id.number && compare_age(other, used_) < 0;
+}
+
+// The client's real cluster has probably begun empty too. A client that no cluster has served yet may have greeted the
+// mistaken one first, which is the newer.
+bool KnownHistory::may_return_to(HistoryId other) const {
+  if (used_.id.number == 0) return !(compare_age(other, current_) > 0);
+  return other.number == used_.id.number || other.number == confirmed_;
 }
 
 void KnownHistory::search_before(const HistoryRecord& other) {
@@ -100,26 +113,19 @@ void KnownHistory::search_before(const HistoryRecord& other) {
     search_ = {.other = other};
     if (search_begun_) search_begun_();
   }
-  // A restore is more likely to be meant than a cluster that began empty.
-  const auto order = [](const HistoryRecord& each) { return std::pair(has_source(each), each.id.rank); };
-  if (order(other) >= order(search_->other)) search_->other = other;
-  if (other.id.number == search_->other.id.number) search_->met_other_in = search_->rounds;
+  if (other.id.rank >= search_->other.id.rank) search_->other = other;
 }
 
 bool KnownHistory::continue_search() {
   if (!search_) return false;
-  const bool is_long = search_->has_met_own && !has_source(search_->other);
-  const Duration searched = search_->rounds++ * search_interval;
-  if (!search_->has_found_leader && searched <= (is_long ? long_search_time : search_time)) return true;
-  const Search ended = *search_;
-  search_.reset();
-  const bool is_other_still_there = (ended.rounds - ended.met_other_in) * search_interval <= search_time / 2;
-  if (!ended.has_found_leader && is_other_still_there) move_to(ended.other);
+  if (!search_->has_found_leader && search_->rounds++ * search_interval <= search_time) return true;
+  const Search ended = *std::exchange(search_, std::nullopt);
+  // The current history may have served the client meanwhile.
+  if (!ended.has_found_leader && check_move_to(ended.other)) move_to(ended.other);
   return false;
 }
 
 void KnownHistory::move_to(const HistoryRecord& history) {
-  if (std::exchange(is_used_, false)) last_used_ = current_;
   current_ = history;
   search_.reset();
 }

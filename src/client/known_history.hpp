@@ -8,7 +8,6 @@
 // The server refuses requests that are meant for another history than its own.
 #pragma once
 
-#include <compare>
 #include <cstdint>
 #include <deque>
 #include <functional>
@@ -27,22 +26,20 @@ namespace keel::client {
 [[nodiscard]] Answer history_answer(const HistoryRecord& history, NodeId leader);
 [[nodiscard]] std::optional<HistoryRecord> history_in(const Answer& answer);
 
-// The newest history that a client has seen. All its connections share this, on one executor.
+// The history that a client uses. All its connections share this, on one executor.
 //
-//   a server's history is                                   the client
-//   ------------------------------------------------------  -----------------------------------------------------------------
-//   restored or recovered from the client's                 moves to it at once
-//   older, or one that the client has left                  never uses it
-//   any other: another restore, or one that began empty     moves to it only if a search finds no leader of its own history
+//   a server's history                              the client
+//   ----------------------------------------------  ----------------------------------------------------------------
+//   is older than the one that it last used         never uses it
+//   began empty, as after a disk was not mounted    never moves to it
+//   has no leader                                   stays where it is
+//   was restored or recovered from the client's     moves to it at once
+//   is any other, such as a second restore          moves to it if a HistorySearch finds no leader of its own history
 //
-// The last kind is often a mistake, such as a server whose disk was not mounted, or a directory that was abandoned. A
-// HistorySearch asks the servers meanwhile.
+// Only a history that has served the client binds it. From one that it has only greeted, it can go back.
 class KnownHistory {
  public:
   static constexpr Duration search_time = std::chrono::seconds(2);
-  // Applies if the other cluster began empty and servers of the client's own cluster answer: they may be electing a
-  // leader.
-  static constexpr Duration long_search_time = std::chrono::seconds(10);
   // The time between two rounds of a search. The last round begins when the search time is over.
   static constexpr Duration search_interval = std::chrono::milliseconds(250);
 
@@ -52,13 +49,10 @@ class KnownHistory {
   // history, unless its number is 0 (unknown). Error: `no_leader`, which is temporary, because a server with another
   // history may take that address.
   Result<void> admit(const HistoryRecord& history, bool has_leader);
-  // A server has refused the connection, so its history is unknown. The server may belong to the client's own cluster,
-  // and only be full.
-  void note_refusal();
   // The program has stored this history with a consumer's position.
   void remember(HistoryId stored);
   // A server of the current history has answered a request without an error.
-  void mark_used() { is_used_ = true; }
+  void mark_used() { used_ = current_; }
   // Whether a majority of the current history has answered, as for a command or a linearizable read. Only that
   // ends the earlier history for good: a single node that was left behind must not shut a client out of a working
   // cluster.
@@ -77,20 +71,19 @@ class KnownHistory {
     HistoryRecord other;
     // Time is counted in rounds, so that a pause of this client's thread does not count as searching.
     std::int64_t rounds = 0;
-    std::int64_t met_other_in = 0;
-    bool has_met_own = false;
     bool has_found_leader = false;
   };
 
-  [[nodiscard]] std::partial_ordering age_of(HistoryId other) const;
+  [[nodiscard]] Result<void> check_move_to(const HistoryRecord& other) const;
+  [[nodiscard]] bool is_outdated(HistoryId other) const;
+  [[nodiscard]] bool may_return_to(HistoryId other) const;
   void search_before(const HistoryRecord& other);
   void move_to(const HistoryRecord& history);
 
   std::function<void()> search_begun_;
   std::optional<Search> search_;
   HistoryRecord current_;
-  bool is_used_ = false;
-  HistoryRecord last_used_;         // the history that was last used before `current_`
+  HistoryRecord used_;              // the last history that has served this client, or that the program has stored
   std::uint64_t confirmed_ = 0;     // the number of the latest confirmed history
   std::deque<std::uint64_t> left_;  // the numbers of the histories that were confirmed earlier
 };

@@ -59,6 +59,8 @@ class Responder {
   [[nodiscard]] virtual NodeId leader() const = 0;
   // Whether a host leads one of its groups. Such a cluster serves, even if its catalogue has no leader.
   [[nodiscard]] virtual bool leads_a_group() const { return false; }
+  // Whether a host's cluster has a group that began with a backup. Takes time in proportion to the groups.
+  [[nodiscard]] virtual bool has_imported_group() const { return false; }
 };
 
 // A Responder that serves requests from a node. It must outlive the calls that it has made to the node.

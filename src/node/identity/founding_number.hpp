@@ -41,6 +41,9 @@ inline constexpr std::uint64_t drawn_after_restore = 0xff'ffff;
   return (hash | std::uint64_t{1} << 63) & ~drawn_after_restore;
 }
 
+// Half of all foundings of level 1 look like this too.
+[[nodiscard]] constexpr bool looks_restored(std::uint64_t founding) { return founding >> 63 != 0; }
+
 [[nodiscard]] constexpr bool is_provisional(std::uint64_t founding) {
   return founding != 0 && (founding & drawn_after_restore) == 0;
 }

@@ -40,7 +40,7 @@ inline constexpr std::uint64_t highest_counted_rank =
 
 // Whether the history is known to come from a restore or recovery. Otherwise its cluster may have been founded empty.
 [[nodiscard]] constexpr bool has_source(const HistoryRecord& history) {
-  return history.shared_until != Index() || is_counted(history.id.rank);
+  return history.parent != 0 || history.shared_until != Index() || is_counted(history.id.rank);
 }
 
 // Compares the age of two histories with different numbers. A time cannot be compared with a count of restores: an old

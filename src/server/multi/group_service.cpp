@@ -89,4 +89,11 @@ client::Answer GroupService::hint_for(std::uint64_t id, GroupId group) const {
   return hint;
 }
 
+bool GroupService::has_imported_group() const {
+  return host_ != nullptr && std::ranges::any_of(host_->catalogue.state().groups, [](const auto& each) {
+           const Listing& listing = each.second;
+           return listing.origin.parent == GroupId() && listing.birth != Birth() && !listing.is_unborn;
+         });
+}
+
 }  // namespace keel::multi

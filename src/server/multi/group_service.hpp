@@ -15,6 +15,7 @@ class GroupService final : public client::Responder {
   void handle(client::Request request, Reply reply) override;
   [[nodiscard]] NodeId leader() const override { return nobody; }
   [[nodiscard]] bool leads_a_group() const override { return host_ != nullptr && host_->loops.leads() > 0; }
+  [[nodiscard]] bool has_imported_group() const override;
 
  private:
   void find_ranges(const client::Request& request, Reply reply);

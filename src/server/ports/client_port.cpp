@@ -13,6 +13,8 @@
 #include "client/range_protocol.hpp"
 #include "core/base/text.hpp"
 #include "core/base/try.hpp"
+#include "node/identity/founding_number.hpp"
+#include "node/identity/history_rank.hpp"
 #include "server/access/list_confirmer.hpp"
 #include "server/ports/port_access.hpp"
 
@@ -115,6 +117,7 @@ class ClientPort::Connection final : public client::FrameConnection {
   [[nodiscard]] bool serves_groups() const { return port_.parts_.responder != nullptr; }
   [[nodiscard]] bool may_lose_access() const { return may_be_shut_out(login_, port_.rules_, port_.parts_.guard); }
   void announce_history();
+  [[nodiscard]] bool has_unrecorded_source(const HistoryRecord& history) const;
   [[nodiscard]] const char* history_mismatch_reason() const;
   void answer(Pending request, client::Answer answer);
 
@@ -216,7 +219,18 @@ void ClientPort::Connection::announce_history() {
   announced_ = node.history();
   NodeId leader = node.status().state == NodeState::running ? node.raft().leader() : nobody;
   if (leader == nobody && port_.service_.leads_a_group()) leader = node.raft().options().id;
-  send(client::history_answer(*announced_, leader));
+  HistoryRecord history = *announced_;
+  // A client moves only to a history that has a source. Entry 1 holds no command, so this promises consumers nothing.
+  if (history_mismatch_reason() != nullptr && has_unrecorded_source(history)) history.shared_until = Index(1);
+  send(client::history_answer(history, leader));
+}
+
+// Hosts are restored by importing their groups into a new cluster. At format level 2, a restore that keeps its position
+// shows only in its number.
+bool ClientPort::Connection::has_unrecorded_source(const HistoryRecord& history) const {
+  if (has_source(history)) return false;
+  const std::uint32_t level = port_.parts_.node.raft().configurations().current()->format_level;
+  return (level >= format_with_directories && looks_restored(history.id.number)) || port_.service_.has_imported_group();
 }
 
 // Null if the client's requests are meant for this node's history.

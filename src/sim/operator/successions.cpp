@@ -4,6 +4,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include <fmt/format.h>
@@ -32,10 +33,8 @@ class LongLivedClient {
   // Submits a command to the operator's cluster, and follows the log up to that command. If the cluster is new and
   // lacks a command that the consumer has received, the consumer must be told.
   void write_and_follow();
-  // While the operator's cluster is switched off, no call may succeed.
-  void expect_no_service();
-  // While only a cluster that was founded empty runs, a read with this timeout must not succeed.
-  void expect_no_service_for(Duration timeout);
+  // While the operator's cluster is switched off, and only the cluster `other` runs, no call may succeed.
+  void expect_no_service_from(std::string_view other);
 
  private:
   [[nodiscard]] Result<FollowedBatch> next_batch();
@@ -140,17 +139,12 @@ void LongLivedClient::begin_again(const Error& why) {
   consumer_ = hub_->follow(next_, lasting_follow_options());
 }
 
-void LongLivedClient::expect_no_service() {
+void LongLivedClient::expect_no_service_from(std::string_view other) {
   Site& site = admin_.site();
   const bool is_served = admin_.users().submit_through(connector_, admin_.ledger(), lasting_timeout) ||
                          can_read(lasting_timeout) || next_batch();
-  if (is_served) site.fail("history", "a client has returned to the cluster from before a restore or recovery");
-  site.journal().count("clients: kept from an old cluster");
-}
-
-void LongLivedClient::expect_no_service_for(Duration timeout) {
-  if (can_read(timeout)) admin_.site().fail("history", "a client has left its cluster for one that was founded empty");
-  admin_.site().journal().count("clients: kept from an empty cluster");
+  if (is_served) site.fail("history", fmt::format("a client has left its cluster for {}", other));
+  site.journal().count(fmt::format("clients: kept from {}", other));
 }
 
 class Succession {
@@ -223,7 +217,7 @@ class Succession {
     for (Server* server : old_members_)
       admin_.switch_on(*server);
     site_.run_for(4 * site_.election_timeout());
-    client_->expect_no_service();
+    client_->expect_no_service_from("an old cluster");
     for (Server* server : old_members_)
       server->switch_off();
     start_all(admin_);
@@ -248,7 +242,7 @@ class Succession {
     empty.set_purpose(Purpose::stray);
     admin_.switch_on(empty);
     admin_.until("an empty cluster is founded", [&] { return admin_.console().is_ready(empty); });
-    client_->expect_no_service_for(client::KnownHistory::search_time / 2);
+    client_->expect_no_service_from("an empty cluster");
     empty.switch_off();
     start_all(admin_);
     use_cluster();

@@ -136,76 +136,79 @@ TEST_P(OutlivingClient, StaysWithItsClusterWhileAnEmptyOneRunsAtOneOfItsAddresse
   EXPECT_EQ(read(mistake), "");
 }
 
-// Hosts are recovered in this way: their groups are imported into a new cluster.
-TEST_P(OutlivingClient, MovesToANewlyFoundedClusterOnceItsOwnIsGoneAndDoesNotReturn) {
-  const Cluster old = found({1, 2, 3});
-  Caller& patient = connect({1, 2, 3, 4});
+TEST_P(OutlivingClient, NeverMovesToAClusterThatBeganEmpty) {
+  kind_.has_sessions = true;
+  Cluster own = found({1, 2, 3});
+  Caller& caller = connect();
+  for (const bool is_restored : {false, true}) {
+    if (is_restored) {
+      const Backup backup = back_up(*own[0]);
+      stop(own);
+      serve(own = restore(backup, {1, 2, 3}, {1, 2, 3}));
+    }
+    Consumer consumer =
+        caller.consumers->follow(must(call(caller, RequestKind::command, "a")).position.index, {.wait = 1s});
+    const auto next = [&] { return await<FollowedBatch>([&](auto done) { consumer.next(std::move(done)); }); };
+    must(next());
+    stop(own);
+    const Cluster empty = found({1, 2, 3});
+    ASSERT_NO_FATAL_FAILURE(expect_unreachable(caller));
+    EXPECT_THAT(next().error().message, HasSubstr("open a new client"));
+    stop(empty);
+    serve(own);
+    must(call(caller, RequestKind::command, "b"));
+    EXPECT_EQ(must(next()).back().text(), "b");
+  }
+  EXPECT_EQ(read(*own[0]), "a b a b ");
+}
+
+TEST_P(OutlivingClient, FindsASecondRestoreAlthoughItsCallsAreShort) {
+  Server& source = *found({9})[0];
+  const Backup backup = back_up(source);
+  source.stop();
+  const Cluster first = restore(backup, {1}, {1});
+  serve(first);
   Caller& hasty = connect({4, 1});
-  must(call(patient, RequestKind::command, "old"));
-  must(call(hasty, RequestKind::command, "old"));
-  stop(old);
-  Server& fresh = *found({4})[0];
-  must(call(patient, RequestKind::command, "a", 5s));
+  must(call(hasty, RequestKind::command, "a"));
+  stop(first);
+  Server& second = *restore(backup, {4}, {4})[0];
+  serve({&second});
   for (int calls = 0; calls < 10 && !call(hasty, RequestKind::command, "b", 50ms); ++calls)
     run_for(1min);
-  EXPECT_EQ(read(fresh), "a b ");
-  fresh.stop();
-  serve(old);
-  expect_unreachable(patient);
-  expect_unreachable(hasty);
+  EXPECT_EQ(read(second), "b ");
 }
 
-TEST_P(OutlivingClient, AsksItsOwnServersAgainHoweverLongAnEarlierOutageWas) {
+TEST_P(OutlivingClient, IsNotBoundToAnAbandonedRestoreThatHasNotServedIt) {
   Server& own = *found({1})[0];
-  Caller& caller = connect({1, 4});
+  Caller& caller = connect();
   must(call(caller, RequestKind::command, "a"));
-  Server& mistake = *found({4})[0];
-  for (Duration outage = 200ms; outage < 1500ms; outage += 200ms) {
-    own.stop();
-    run_for(10ms);
-    EXPECT_FALSE(call(caller, RequestKind::command, "lost", outage));
-    serve({&own});
-    run_for(10min);
-    must(call(caller, RequestKind::command, "b"));
-  }
-  EXPECT_EQ(read(mistake), "");
-}
-
-TEST_P(OutlivingClient, WaitsLongerForItsOwnClusterWhileOneOfItsServersAnswers) {
-  const Cluster own = found({1, 2, 3});
-  Caller& caller = connect({1, 2, 3, 4});
-  must(call(caller, RequestKind::command, "a"));
-  found({4});
-  stop({own[0], own[1]});
-  run_for(3s);
-  EXPECT_FALSE(call(caller, RequestKind::read, {}, 8s));
-  serve({own[0], own[1]});
-  EXPECT_EQ(must(call(caller, RequestKind::read)).body, "a ");
-}
-
-TEST_P(OutlivingClient, StaysWithItsClusterWhileThatHasNoRoomForAConnection) {
-  Server& own = *found({1})[0];
-  own.options.clients.max_connections = 1;
-  Caller& caller = connect({1, 4});
-  must(call(caller, RequestKind::command, "a"));
-  Server& mistake = *found({4})[0];
+  const Cluster abandoned = restore(back_up(own), {2, 3}, {2, 3});
+  own.stop();
+  serve(abandoned);
+  must(call(caller, RequestKind::ping));
+  abandoned[0]->stop();
+  run_for(5s);
   serve({&own});
-  must(call(connect({1}), RequestKind::read));
-  EXPECT_FALSE(call(caller, RequestKind::command, "lost"));
-  EXPECT_EQ(read(mistake), "");
+  must(call(caller, RequestKind::command, "b"));
+
+  own.stop();
+  EXPECT_FALSE(call(caller, RequestKind::ping)) << "the node that is left has no leader";
+  serve({&own});
+  EXPECT_EQ(must(call(caller, RequestKind::read)).body, "a b ");
 }
 
 TEST_P(OutlivingClient, DoesNotCountAPauseOfItsThreadAsASearch) {
-  found({1});
+  const HistoryId own = found({1})[0]->node().history().id;
   Caller& caller = connect({1, 4});
   must(call(caller, RequestKind::command, "a"));
-  const HistoryRecord other = found({4})[0]->node().history();
+  const HistoryRecord other{.id = {own.number + 1, own.rank}, .shared_until = Index(5)};
   EXPECT_FALSE(caller.connector.history().admit(other, true));
   caller.platform.executor().pause();
   run_for(5s);
   caller.platform.executor().resume();
   EXPECT_FALSE(caller.connector.history().admit(other, true)) << "an answer that has waited";
   run_for(5s);
+  EXPECT_EQ(caller.connector.history().number(), own.number);
   EXPECT_EQ(must(call(caller, RequestKind::read)).body, "a ");
 }
 

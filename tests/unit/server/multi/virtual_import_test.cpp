@@ -31,6 +31,26 @@ TEST_P(GroupImport, AnotherClusterGetsTheStateAndTimersOfAGroupThatWasSplitAndCa
   EXPECT_EQ(other.get(1, 7, "t"), "1");
 }
 
+TEST_P(GroupImport, ARunningClientMovesToNewHostsOnlyWhenTheyHaveImportedAGroup) {
+  found(3);
+  create_many(2);
+  Remote& client = add_client(false);
+  EXPECT_EQ(add(client, 2, "a"), "1");
+  ASSERT_TRUE(back_up(1, 2));
+  kill_all();
+  for (std::uint64_t id = 1; id <= 3; ++id) {
+    lose_disk(id);
+    server(id).options.join_through.clear();
+    server(id).options.start = Start::new_cluster;
+    start(id);
+  }
+  run_for(5s);
+  ASSERT_TRUE(create({1, {1, 2, 3}}));
+  EXPECT_THAT(add(client, 1, "a"), testing::HasSubstr("began empty"));
+  ASSERT_TRUE(import_on(*this, 1, {2, {1, 2, 3}}));
+  EXPECT_EQ(add(client, 2, "a"), "2");
+}
+
 TEST_P(GroupImport, AGroupThatHasLostItsMajorityContinuesFromItsLastReplica) {
   found(5);
   create_many(1);
