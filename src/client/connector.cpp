@@ -201,6 +201,10 @@ void Connector::dial(std::size_t server) {
 
 void Connector::send(std::size_t server, const Request& request) { lines_[server]->ask(request); }
 
+bool Connector::needs_more_time(std::size_t server) const {
+  return lines_[server] != nullptr && lines_[server]->needs_more_time();
+}
+
 void Connector::close(std::size_t server) {
   reading_[server].reset();
   const auto line = std::exchange(lines_[server], nullptr);

@@ -81,6 +81,7 @@ class Connector final : private Connections {
   void dial(std::size_t server);
   void send(std::size_t server, const Request& request) override;
   void close(std::size_t server) override;
+  [[nodiscard]] bool needs_more_time(std::size_t server) const override;
 
   net::Network& network_;
   const std::vector<std::string> servers_;

@@ -194,6 +194,7 @@ void Router::watch(std::size_t server) {
   Server& it = servers_[server];
   Silence& silence = it.silence;
   if (++silence.ticks >= ticks_to_give_up) {
+    if (it.state == State::connecting && connections_.needs_more_time(server)) return;
     it.dial_at = std::max(it.dial_at, executor_.now() + follow_pause);
     return give_up(server, "the server does not answer");
   }

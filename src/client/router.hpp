@@ -19,6 +19,8 @@ class Connections {
   virtual void send(std::size_t server, const Request& request) = 0;
   // Nothing is reported about this connection any more.
   virtual void close(std::size_t server) = 0;
+  // As net::Stream::needs_more_time, for a connection that is being made.
+  [[nodiscard]] virtual bool needs_more_time(std::size_t /*server*/) const { return false; }
 };
 
 // Decides which server a client talks to. That is the leader if the client knows where it is, else any server that

@@ -25,6 +25,8 @@ class Connection : public std::enable_shared_from_this<Connection> {
   [[nodiscard]] bool is_closed() const { return stream_ == nullptr; }
   // Only while the connection is open.
   [[nodiscard]] Proof proof() const { return stream_->proof(); }
+  // As Stream::needs_more_time.
+  [[nodiscard]] bool needs_more_time() const { return !is_closed() && stream_->needs_more_time(); }
 
  protected:
   Connection(Executor& executor, std::unique_ptr<Stream> stream) : executor_(executor), stream_(std::move(stream)) {}

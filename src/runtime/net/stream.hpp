@@ -59,6 +59,10 @@ class Stream {
   // again without an answer.
   virtual void probe_when_idle(Duration /*idle*/) {}
 
+  // Whether a TLS handshake explains why the other side has not answered yet. A protocol then puts off the deadline of
+  // its greeting, because another attempt would only repeat the costly work. This is true for a bounded time.
+  [[nodiscard]] virtual bool needs_more_time() const { return false; }
+
   // The proof is complete once a byte was read, or the stream was accepted.
   [[nodiscard]] virtual Proof proof() const { return {}; }
 };

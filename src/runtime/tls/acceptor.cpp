@@ -77,11 +77,11 @@ struct Acceptor::Arrival {
 
   std::unique_ptr<PeekedStream> peeked;
   net::Address from;
-  Instant deadline;
   Stage stage = Stage::silent;
   std::unique_ptr<net::Stream> stream = {};  // released by `peeked` when it is known to be TLS
   std::unique_ptr<Handshake> handshake = {};
-  int idle_sweeps = 0;  // the sweeps in which the handshake was waiting for the other side
+  Duration time_left = longest_handshake;
+  Duration idle = {};  // how long the handshake has waited for the other side
 };
 
 Acceptor::Acceptor(Parts parts) : parts_(std::move(parts)) {}
@@ -91,9 +91,8 @@ void Acceptor::add(std::unique_ptr<net::Stream> stream) {
   if (arrivals_.size() >= parts_.max_connections)
     give_up(arrivals_.begin(), "too many connections wait for a handshake");
   net::Address from = stream->remote();
-  const auto arrival =
-      arrivals_.insert(arrivals_.end(), {std::make_unique<PeekedStream>(parts_.executor, std::move(stream)),
-                                         std::move(from), parts_.executor.now() + longest_handshake});
+  const auto arrival = arrivals_.insert(
+      arrivals_.end(), {std::make_unique<PeekedStream>(parts_.executor, std::move(stream)), std::move(from)});
   arrival->peeked->await_more([this, arrival] { peek(arrival); });
   if (sweep_timer_ == TimerId())
     sweep_timer_ = parts_.executor.at(parts_.executor.now() + acceptor_sweep_interval, [this] { sweep(); });
@@ -141,7 +140,7 @@ void Acceptor::begin_handshakes() {
                                             .now = parts_.executor.wall_now(),
                                             .older = parts_.older ? parts_.older() : SessionOptions().older});
     arrival->handshake = std::make_unique<Handshake>(
-        Handshake::Parts{*arrival->stream, parts_.worker, parts_.lane},
+        Handshake::Parts{parts_.executor, *arrival->stream, parts_.worker, parts_.lane},
         Established{std::move(session), arrival->peeked->first()},
         [this, arrival](Result<Established> done) { on_handshake(arrival, std::move(done)); });
   }
@@ -158,7 +157,7 @@ void Acceptor::on_handshake(Place arrival, Result<Established> established) {
   parts_.refused(arrival->from, established.error());
   end_handshake(*arrival);
   arrival->stage = Arrival::Stage::refused;
-  arrival->deadline = parts_.executor.now() + longest_drain;
+  arrival->time_left = longest_drain;
   arrival->stream->end_writing();
   drain(arrival);
   begin_handshakes();
@@ -187,16 +186,26 @@ void Acceptor::drop(Place arrival, const std::string& why) {
   arrivals_.erase(arrival);
 }
 
-// Patience is counted in sweeps, so that a pause of this process does not count against the other side.
+// Time is counted in sweeps, and not while a connection waits for the worker. So neither a pause of this process nor its
+// lack of processor time counts against the other side.
 void Acceptor::sweep() {
   const auto self = shared_from_this();
   const Instant now = parts_.executor.now();
+  const auto is_computing = [](const Arrival& each) { return each.handshake && each.handshake->is_computing(); };
+  const bool is_worker_busy = std::ranges::any_of(arrivals_, is_computing);
+  std::size_t older_handshakes = 0;
   for (auto next = arrivals_.begin(); next != arrivals_.end();) {
     const auto arrival = next++;
-    if (arrival->handshake && !arrival->handshake->is_computing()) ++arrival->idle_sweeps;
-    const bool is_in_the_way =
-        queued_ > 0 && arrival->handshake && arrival->idle_sweeps * acceptor_sweep_interval > patience_in_crowd;
-    if (now >= arrival->deadline || is_in_the_way) give_up(arrival, "its TLS handshake took too long");
+    const bool may_lose_place = arrival->handshake && older_handshakes++ >= kept_in_crowd;
+    if (is_computing(*arrival)) {
+      if (arrival->handshake->is_abandoned()) drop(arrival, "it closed the connection during the TLS handshake");
+      continue;
+    }
+    if (arrival->stage == Arrival::Stage::queued && is_worker_busy) continue;
+    arrival->time_left -= acceptor_sweep_interval;
+    if (arrival->handshake) arrival->idle += acceptor_sweep_interval;
+    const bool is_in_the_way = may_lose_place && queued_ > 0 && arrival->idle > patience_in_crowd;
+    if (arrival->time_left <= Duration() || is_in_the_way) give_up(arrival, "its TLS handshake took too long");
   }
   begin_handshakes();
   sweep_timer_ = arrivals_.empty() ? TimerId() : parts_.executor.at(now + acceptor_sweep_interval, [this] { sweep(); });

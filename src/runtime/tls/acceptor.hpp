@@ -24,9 +24,10 @@ class Acceptor : public std::enable_shared_from_this<Acceptor> {
  public:
   static constexpr std::size_t max_handshakes = 64;
   static constexpr std::size_t max_handshakes_of_host = 48;  // so that one host cannot keep the others out
-  static constexpr Duration longest_handshake = std::chrono::seconds(10);
   // While others wait, a handshake loses its place if the other side takes longer than this.
   static constexpr Duration patience_in_crowd = std::chrono::milliseconds(500);
+  // So many of the oldest handshakes keep their places, or a crowd of slow clients would displace each other forever.
+  static constexpr std::size_t kept_in_crowd = 16;
 
   struct Parts {
     Executor& executor;

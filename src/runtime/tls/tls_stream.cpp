@@ -33,14 +33,40 @@ std::optional<std::size_t> whole_records(ByteView bytes) {
 }  // namespace
 
 Handshake::Handshake(Parts parts, Established begun, Completion<Established> done)
-    : parts_(std::move(parts)), session_(std::move(begun.session)), done_(std::move(done)) {
+    : parts_(std::move(parts)),
+      session_(std::move(begun.session)),
+      is_server_(!begun.unread.empty()),
+      done_(std::move(done)) {
   step_.unread = std::move(begun.unread);
   received_ = step_.unread.size();
-  compute(whole_records(step_.unread).value_or(received_));
+  parts_.stream.when_writable([this] { begin(); });
 }
 
+// A client goes on if the server has accepted and closed, and reports that as a server without TLS.
+void Handshake::begin() {
+  const Result<void> open = read_ahead();
+  if (!open && (is_server_ || !net::is_end_of_stream(open.error()))) return lose(open.error());
+  compute(is_server_ ? whole_records(step_.unread).value_or(received_) : 0);
+}
+
+// The end of a stream shows only after all its bytes.
+Result<void> Handshake::read_ahead() {
+  std::array<std::byte, 2048> space;
+  while (received_ + space.size() <= max_bytes) {
+    KEEL_ASSIGN(const std::size_t bytes, parts_.stream.read(space));
+    if (bytes == 0) break;
+    step_.unread.insert(step_.unread.end(), space.begin(), space.begin() + static_cast<std::ptrdiff_t>(bytes));
+    received_ += bytes;
+  }
+  return {};
+}
+
+bool Handshake::is_abandoned() { return is_server_ && is_computing() && !has_sent_ && !read_ahead(); }
+
+// Later steps have a lane of their own, so that a handshake in which both sides have invested does not wait for all new
+// ones.
 void Handshake::compute(std::size_t bytes) {
-  const auto work = [session = session_, unread = std::move(step_.unread), bytes] {
+  const auto work = [session = session_, unread = std::exchange(step_.unread, {}), bytes] {
     Step step;
     ByteView in = ByteView(unread).first(bytes);
     step.is_complete = session->handshake(in, step.out);
@@ -48,8 +74,10 @@ void Handshake::compute(std::size_t bytes) {
     step.unread.assign(rest.begin(), rest.end());
     return step;
   };
-  ticket_ = parts_.worker->compute(parts_.lane, work, [this](Step step) {
+  ticket_ = parts_.worker->compute(has_sent_ ? parts_.lane + ", begun" : parts_.lane, work, [this](Step step) {
     ticket_.reset();
+    last_step_ = parts_.executor.now();
+    step.unread.insert(step.unread.end(), step_.unread.begin(), step_.unread.end());  // from `read_ahead`
     step_ = std::move(step);
     send();
   });
@@ -68,7 +96,7 @@ void Handshake::send() {
   }
   if (!step_.is_complete) return finish(std::unexpected(step_.is_complete.error()));
   if (*step_.is_complete) return finish(Established{session_, std::move(step_.unread)});
-  parts_.stream.when_readable([this] { receive(); });
+  receive();
 }
 
 void Handshake::receive() {
@@ -126,7 +154,7 @@ TlsStream::TlsStream(Executor& executor, std::unique_ptr<net::Stream> inner, std
                      std::shared_ptr<net::Worker> worker, Check check)
     : executor_(executor), inner_(std::move(inner)) {
   handshake_.emplace(
-      Handshake::Parts{*inner_, std::move(worker), "dialled"}, Established{std::move(session), {}},
+      Handshake::Parts{executor_, *inner_, std::move(worker), "dialled"}, Established{std::move(session), {}},
       [this, check = std::move(check)](Result<Established> done) { on_handshake(std::move(done), check); });
 }
 
@@ -138,6 +166,7 @@ TlsStream::~TlsStream() {
 
 void TlsStream::on_handshake(Result<Established> established, const Check& check) {
   handshake_.reset();
+  established_at_ = executor_.now();
   if (established && check) {
     const auto certificate = established->session->certificate();
     const auto good = certificate ? check(*certificate) : fail(ErrorCode::denied, "it has shown no certificate");
@@ -151,6 +180,13 @@ void TlsStream::on_handshake(Result<Established> established, const Check& check
   }
   if (readable_) when_readable(std::exchange(readable_, nullptr));
   if (writable_) run_soon(write_timer_, std::exchange(writable_, nullptr));
+}
+
+// The handshake ends for the client first. The server then still has to verify the client's certificate.
+bool TlsStream::needs_more_time() const {
+  if (handshake_ && handshake_->is_computing()) return true;
+  const std::optional<Instant> last_step = handshake_ ? handshake_->last_step() : established_at_;
+  return last_step && executor_.now() < *last_step + longest_handshake;
 }
 
 Result<std::size_t> TlsStream::read(std::span<std::byte> into) {

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <chrono>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -13,13 +14,17 @@
 
 namespace keel::tls {
 
+// How long a handshake waits for the other side, whose processor may be starved. This side's own work does not count.
+inline constexpr Duration longest_handshake = std::chrono::seconds(10);
+
 // A session, and what has arrived for it.
 struct Established {
   std::shared_ptr<Session> session;
   std::vector<std::byte> unread;
 };
 
-// Carries a handshake's bytes between a stream and a session, which computes on a worker. It has no time limit.
+// Carries a handshake's bytes between a stream and a session, which computes on a worker. It has no time limit. It
+// computes nothing for a stream that does not connect, or for a client that has left.
 //
 // Errors: those of the session; `unsupported` if the other side does not speak TLS; those of the stream before it is
 // connected.
@@ -29,10 +34,12 @@ class Handshake {
   static constexpr int max_steps = 32;
 
   struct Parts {
+    Executor& executor;
     net::Stream& stream;  // must be destroyed together with this object
     std::shared_ptr<net::Worker> worker;
     std::string lane;
   };
+  // A server begins with the client's first bytes, and a client with none.
   // `done` may destroy this object, and never runs from inside this call.
   Handshake(Parts parts, Established begun, Completion<Established> done);
   Handshake(const Handshake&) = delete;
@@ -40,6 +47,11 @@ class Handshake {
 
   // False while the handshake waits for the other side.
   [[nodiscard]] bool is_computing() const { return ticket_ != nullptr; }
+  // When the last step was computed; empty before the first.
+  [[nodiscard]] std::optional<Instant> last_step() const { return last_step_; }
+  // Whether a client has closed its stream before the server's first answer. Destroying this object then saves the
+  // worker the costliest step.
+  [[nodiscard]] bool is_abandoned();
 
  private:
   struct Step {
@@ -48,6 +60,8 @@ class Handshake {
     std::vector<std::byte> out;
   };
 
+  void begin();
+  [[nodiscard]] Result<void> read_ahead();
   void compute(std::size_t bytes);
   void send();
   void receive();
@@ -56,9 +70,11 @@ class Handshake {
 
   const Parts parts_;
   const std::shared_ptr<Session> session_;
+  const bool is_server_;
   Completion<Established> done_;
   net::Worker::Ticket ticket_;
   Step step_;
+  std::optional<Instant> last_step_;
   std::size_t received_ = 0;
   bool has_sent_ = false;
   int steps_ = 0;
@@ -92,6 +108,7 @@ class TlsStream final : public net::Stream {
   [[nodiscard]] net::Address remote() const override { return inner_->remote(); }
   void limit_queueing(Duration most_delay) override { inner_->limit_queueing(most_delay); }
   void probe_when_idle(Duration idle) override { inner_->probe_when_idle(idle); }
+  [[nodiscard]] bool needs_more_time() const override;
   [[nodiscard]] net::Proof proof() const override { return {true, session_ ? session_->certificate() : nullptr}; }
 
  private:
@@ -110,6 +127,7 @@ class TlsStream final : public net::Stream {
   Executor& executor_;
   const std::unique_ptr<net::Stream> inner_;
   std::optional<Handshake> handshake_;
+  Instant established_at_ = executor_.now();
   std::shared_ptr<Session> session_;  // null during the handshake, and if that has failed
   std::optional<Error> failure_;      // of the handshake, or of reading
   Task readable_;                     // `readable_` and `writable_` wait for the handshake

@@ -19,6 +19,7 @@ namespace {
 
 constexpr std::size_t max_reply_bytes = 16u << 20;
 constexpr Duration lookup_pause = std::chrono::milliseconds(5);
+constexpr Duration extra_time = std::chrono::seconds(1);
 
 std::string host_and_port(const AdminAddress& admin) {
   return (admin.host.contains(':') ? "[" + admin.host + "]" : admin.host) + ":" + admin.port;
@@ -112,7 +113,14 @@ AdminCall::AdminCall(net::Network& network, const AdminTarget& port, std::string
       request_(request_text(port.address, target, change)),
       done_(std::move(done)) {
   connect_after(Duration());
-  deadline_.after(bounded_timeout(timeout), [this] { finish(fail(ErrorCode::timed_out, "no reply in time")); });
+  time_out_after(bounded_timeout(timeout), port.waits_for_handshake);
+}
+
+void AdminCall::time_out_after(Duration time, bool waits_for_handshake) {
+  deadline_.after(time, [this, waits_for_handshake] {
+    if (waits_for_handshake && exchange_ && exchange_->needs_more_time()) return time_out_after(extra_time, true);
+    finish(fail(ErrorCode::timed_out, "no reply in time"));
+  });
 }
 
 void AdminCall::connect_after(Duration pause) {

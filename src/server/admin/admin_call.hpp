@@ -21,6 +21,8 @@ struct AdminTarget {
   net::Protect protect = {};
   // The request is sent in plain text if the port answers no handshake, but does answer a health check in plain text.
   bool is_tls_optional = false;
+  // A slow TLS handshake extends the call's timeout. This is for timeouts that no user can set.
+  bool waits_for_handshake = false;
 };
 
 // One request to an admin port, on an event loop: what `ask_admin` does without waiting. If this object is destroyed
@@ -36,6 +38,7 @@ class AdminCall {
  private:
   class Exchange;
 
+  void time_out_after(Duration time, bool waits_for_handshake);
   void connect_after(Duration pause);
   void connect();
   void on_missing_tls(const Error& why);

@@ -63,7 +63,10 @@ Result<std::vector<AdminTarget>> ports_to_join(Platform& platform, const Replica
   for (const std::string& text : options.join_through) {
     KEEL_ASSIGN(auto address, net::Address::parse_typed(text, "http"));
     const AdminAddress port{.host = std::move(address.host), .port = std::to_string(address.port), .token = token};
-    ports.push_back({port, protect, options.tls.mode == TlsMode::optional});
+    ports.push_back({.address = port,
+                     .protect = protect,
+                     .is_tls_optional = options.tls.mode == TlsMode::optional,
+                     .waits_for_handshake = true});
   }
   return ports;
 }

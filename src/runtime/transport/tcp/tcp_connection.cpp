@@ -15,9 +15,11 @@ double in_seconds(Duration time) { return std::chrono::duration<double>(time).co
 
 }  // namespace
 
-void TcpConnection::set_deadline() {
-  after(hub_.handshake_timeout(),
-        [this] { lost(fmt::format("handshake not completed within {} s", in_seconds(hub_.handshake_timeout()))); });
+void TcpConnection::set_deadline(Duration waited) {
+  after(hub_.handshake_timeout(), [this, total = waited + hub_.handshake_timeout()] {
+    if (needs_more_time()) return set_deadline(total);
+    lost(fmt::format("handshake not completed within {} s", in_seconds(total)));
+  });
 }
 
 void TcpConnection::start_keepalives(Duration their_silence_timeout) {

@@ -32,8 +32,8 @@ class TcpConnection : public net::Connection {
   // Sends a keepalive, unless a write is in progress.
   virtual void keep_alive() = 0;
 
-  // Limits the time until the handshake is done.
-  void set_deadline();
+  // Limits the time until the handshake is done. TLS may extend it.
+  void set_deadline(Duration waited = {});
   // Called when the handshake is done. Sends keepalives, and closes the connection once nothing has arrived for the
   // longer of both sides' silence timeouts. That time is counted in ticks that this loop has run, so that a pause of
   // this process does not count as silence of the peer.

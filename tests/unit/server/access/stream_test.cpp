@@ -124,7 +124,7 @@ TEST_F(TlsStreams, PlainTextIsPassedOnWhole) {
 
 TEST_F(TlsStreams, ASilentConnectionStaysWhilePlainTextIsAllowed) {
   const auto refused = client_.connect({address_});
-  time_.advance(tls::Acceptor::longest_handshake + 1s);
+  time_.advance(tls::longest_handshake + 1s);
   std::array<std::byte, 10> space;
   EXPECT_FALSE(refused->read(space));
   takes_plain_ = true;
@@ -153,7 +153,7 @@ TEST_F(TlsStreams, StalledHandshakesAreBoundedAndKeepNobodyOut) {
   const auto client = dial();
   time_.advance(tls::Acceptor::patience_in_crowd + 200ms);
   EXPECT_EQ(accepted_.size(), 2u);
-  time_.advance(tls::Acceptor::longest_handshake);
+  time_.advance(tls::longest_handshake);
   for (const auto& stream : crowd) {
     (void)stream->read(space);
     EXPECT_FALSE(stream->read(space)) << "all are closed";
@@ -167,6 +167,17 @@ TEST_F(TlsStreams, ManyHonestClientsAtOnceAllGetIn) {
   time_.advance(50ms);
   EXPECT_EQ(accepted_.size(), clients.size());
   EXPECT_THAT(refusals_, testing::IsEmpty());
+}
+
+TEST_F(TlsStreams, AClientWaitsForItsOwnWorkerThreadHoweverLongThatIsBusy) {
+  const auto worker = std::make_shared<net::Worker>(time_, net::Worker::Kind::thread);
+  std::promise<void> may_go_on;
+  const auto earlier = worker->run("dialled", [turn = may_go_on.get_future()] { turn.wait(); }, [] {});
+  const auto client = tls::dial(time_, client_.connect({address_}), {context_, worker, "10.0.0.1", "shop"});
+  EXPECT_FALSE(client->needs_more_time()) << "it is not connected yet";
+  time_.advance(1min);
+  EXPECT_TRUE(client->needs_more_time());
+  may_go_on.set_value();
 }
 
 TEST_F(TlsStreams, AnEndlessHandshakeIsEnded) {
