@@ -175,6 +175,7 @@ class DirectoryCheck {
   [[nodiscard]] Result<std::shared_ptr<const keel::tls::Context>> load(const keel::tls::Holder& holder,
                                                                        const fs::path& file) const {
     auto loaded = keel::tls::load(holder, now_);
+    if (loaded && !(*loaded)->flaws().empty()) return keel::fail(keel::ErrorCode::invalid, (*loaded)->flaws().front());
     if (!loaded || (*loaded)->files().certificate.path == file) return loaded;
     return keel::fail(keel::ErrorCode::invalid,
                       fmt::format("{} is used instead: remove one of the two", (*loaded)->files().certificate.path));

@@ -1,5 +1,6 @@
 #include "client/connector.hpp"
 
+#include <algorithm>
 #include <set>
 #include <string>
 #include <utility>
@@ -146,6 +147,7 @@ Connector::~Connector() = default;
 void Connector::use(ReadCredentials read, Credentials first, net::Worker::Kind kind) {
   read_ = std::move(read);
   credentials_ = std::move(first);
+  if (credentials_.context && log_) std::ranges::for_each(credentials_.context->flaws(), log_);
   worker_ = std::make_shared<net::Worker>(network_.executor(), kind);
 }
 

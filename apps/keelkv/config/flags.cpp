@@ -73,13 +73,10 @@ std::expected<CommandLine, EarlyExit> read_command_line(int argc, const char* co
 // Where each setting that was set came from: "--name", or the file and line. Used in error messages.
 using Origins = std::map<std::string_view, std::string>;
 
-// Whether this is a security setting that has no effect, whatever else the file and the flags say.
+// Whether this entry requires TLS, although neither the file nor the flags name certificates.
 bool is_idle(const ConfigEntry& entry, const std::vector<ConfigEntry>& file, const CommandLine& line) {
-  const auto is_set = [&](std::string_view name) {
-    return !line.given.at(name).empty() || std::ranges::count(file, find_setting(name), &ConfigEntry::setting) > 0;
-  };
-  if (entry.setting->name == "tls-mode") return entry.value == "required" && !is_set("tls-dir");
-  return entry.setting->name == "admin-token-file" && !is_set("admin") && !is_set("join");
+  return entry.setting->name == "tls-mode" && entry.value == "required" && line.given.at("tls-dir").empty() &&
+         std::ranges::count(file, find_setting("tls-dir"), &ConfigEntry::setting) == 0;
 }
 
 Result<void> apply_file(const CommandLine& line, KvSettings& settings, Origins& origins) {
@@ -91,10 +88,9 @@ Result<void> apply_file(const CommandLine& line, KvSettings& settings, Origins& 
     const auto& [setting, value, number, is_printed_by_030] = entry;
     const std::string place = fmt::format("{}:{}: ", line.config, number);
     if (is_printed_by_030 && is_idle(entry, *entries, line)) {
-      settings.warnings.push_back(
-          fmt::format("{}{} has no effect, {}: delete this line, which version 0.3 has printed", place, setting->name,
-                      setting->name == "tls-mode" ? "and all ports speak plain text without tls-dir"
-                                                  : "because there is no admin port"));
+      settings.warnings.push_back(place +
+                                  "tls-mode has no effect, and all ports speak plain text without tls-dir: delete this "
+                                  "line, which version 0.3 has printed");
       continue;
     }
     if (const auto set = apply_setting(*setting, settings, value); !set)
@@ -158,6 +154,13 @@ Result<void> check_members(const CommandLine& line, KvSettings& settings, const 
   return {};
 }
 
+void warn_of_idle_token(KvSettings& settings, const Origins& origins) {
+  if (settings.admin_token_file.empty() || settings.admin || !settings.join.empty()) return;
+  settings.warnings.push_back(origins.at("admin-token-file") +
+                              "admin-token-file has no effect without admin or join; to protect the Redis port, set "
+                              "requirepass");
+}
+
 EarlyExit printed(const KvSettings& settings) {
   for (const Setting& setting : settings_table()) {
     const std::string value = setting.get(settings);
@@ -184,6 +187,7 @@ std::expected<KvSettings, EarlyExit> parse_flags(int argc, const char* const* ar
   if (const auto good = check(*line, settings, origins); !good) return std::unexpected(refusal(good.error().message));
   if (const auto good = check_members(*line, settings, origins); !good)
     return std::unexpected(refusal(good.error().message));
+  warn_of_idle_token(settings, origins);
   if (line->print_config) return std::unexpected(printed(settings));
   return settings;
 }

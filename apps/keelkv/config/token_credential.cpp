@@ -33,10 +33,8 @@ std::string readable_token_file(const KvSettings& settings) {
 
 Result<void> check_token_file(const KvSettings& settings) {
   // A node without an admin port may still name the token with which it has joined.
-  if (settings.admin_token_file.empty() || (!settings.admin && has_data(settings))) return {};
-  if (!settings.admin && settings.join.empty())
-    return fail(ErrorCode::invalid,
-                "it has no effect without admin or join; to protect the Redis port, set requirepass");
+  const bool is_needed = settings.admin || (!settings.join.empty() && !has_data(settings));
+  if (settings.admin_token_file.empty() || !is_needed) return {};
   const std::string file = readable_token_file(settings);
   std::error_code absent;
   if (std::filesystem::is_fifo(file, absent)) return {};  // a pipe can be read only once

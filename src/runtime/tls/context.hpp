@@ -91,6 +91,8 @@ class Context {
   virtual ~Context() = default;
 
   [[nodiscard]] virtual const Files& files() const = 0;
+  // What is wrong with the files, although they work and protect all that they should. Each text names its file.
+  [[nodiscard]] virtual const std::vector<std::string>& flaws() const = 0;
   [[nodiscard]] virtual const std::optional<net::Certificate>& own() const = 0;
   // Empty without `own`.
   [[nodiscard]] virtual const Verification& verification() const = 0;

@@ -120,6 +120,7 @@ bool is_outdated(const Context& context, WallTime now) {
   });
 }
 
+// `made` is empty at a start, and otherwise begins with the context in use.
 Result<std::shared_ptr<const Context>> context_of(const Holder& holder, Result<Files> files, WallTime now,
                                                   const std::vector<std::shared_ptr<const Context>>& made) {
   if (!files) return std::unexpected(files.error());
@@ -136,7 +137,14 @@ Result<std::shared_ptr<const Context>> context_of(const Holder& holder, Result<F
   if (own && identities) {
     KEEL_TRY(check_holder(holder, identities->of(own->front()), files->certificate));
   }
-  return Context::make(std::move(*files), holder.node != nobody, now);
+  KEEL_ASSIGN(auto context, Context::make(std::move(*files), holder.node != nobody, now));
+  if (!own && context->own()) {  // the file has a flaw
+    KEEL_TRY(check_holder(holder, context->identities().of(*context->own()), context->files().certificate));
+  }
+  // A start has no better files, but a reload has those in use. The new ones may be only half written.
+  if (!made.empty() && context->flaws().size() > made.front()->flaws().size())
+    return fail(ErrorCode::invalid, fmt::format("{}", fmt::join(context->flaws(), "; ")));
+  return context;
 }
 
 // Keel accepts a certificate a little early, but a node also has clients that do not.

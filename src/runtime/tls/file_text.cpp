@@ -78,6 +78,10 @@ std::string tidy_text(std::string_view bytes) {
   return tidy;
 }
 
+bool may_restrict_trust(std::string_view marker) {
+  return marker.contains("X509 CRL") || marker.contains("TRUSTED CERT");
+}
+
 bool PemBlock::is_certificate() const {
   return label == "CERTIFICATE" || label == "TRUSTED CERTIFICATE" || label == "X509 CERTIFICATE";
 }
@@ -89,7 +93,7 @@ std::string PemBlock::text() const {
   return fmt::format("-----BEGIN {0}-----\n{1}-----END {0}-----\n", label, lines);
 }
 
-Result<std::vector<PemBlock>> pem_blocks(std::string_view bytes) {
+Result<std::vector<PemBlock>> pem_blocks(std::string_view bytes, Flaw* skipped) {
   const std::string text = tidy_text(bytes);
   std::vector<PemBlock> blocks;
   std::size_t line = 1;
@@ -97,12 +101,14 @@ Result<std::vector<PemBlock>> pem_blocks(std::string_view bytes) {
   for (std::string_view rest = text; !rest.empty();) {
     const std::string_view before = rest;
     rest.remove_prefix(std::min(rest.find_first_not_of(" \t"), rest.size()));
-    if (rest.starts_with(pem_begin)) {
+    const std::string_view first_line = rest.substr(0, rest.find('\n'));
+    if (first_line.starts_with(pem_begin) && first_line.substr(pem_begin.size()).contains(pem_dashes)) {
       auto block = take_block(rest, line);
       if (!block) return at_line(block.error());
       blocks.push_back(std::move(*block));
     } else if (const auto harmless = check_comment(take_until(rest, '\n')); !harmless) {
-      return at_line(harmless.error());
+      if (skipped == nullptr || may_restrict_trust(first_line)) return at_line(harmless.error());
+      if (!*skipped) *skipped = at_line(harmless.error()).error();
     }
     line += std::ranges::count(before.substr(0, before.size() - rest.size()), '\n');
   }

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstddef>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -24,8 +25,15 @@ struct PemBlock {
   [[nodiscard]] std::string text() const;
 };
 
+// Whether a block with this label, or with this damaged line, may take trust away. Such a block is never skipped.
+[[nodiscard]] bool may_restrict_trust(std::string_view marker);
+
+// Receives the first flaw of a file that can be skipped without trusting anybody more.
+using Flaw = std::optional<Error>;
+
 // Comments may stand between the blocks, but nothing that looks like a part of one: OpenSSL would skip that in silence.
-// Error: `invalid`, with the number of the line. It never quotes the text, which may be a key.
-[[nodiscard]] Result<std::vector<PemBlock>> pem_blocks(std::string_view bytes);
+// Error: `invalid`, with the number of the line. It never quotes the text, which may be a key. With `skipped`,
+// stray text between the blocks is no error.
+[[nodiscard]] Result<std::vector<PemBlock>> pem_blocks(std::string_view bytes, Flaw* skipped = nullptr);
 
 }  // namespace keel::tls

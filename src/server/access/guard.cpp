@@ -29,6 +29,7 @@ Guard::Guard(const ReplicaOptions& options, Platform& platform, const EventLog& 
 
 Result<std::unique_ptr<Guard>> Guard::open(const ReplicaOptions& options, Platform& platform, const EventLog& log) {
   std::unique_ptr<Guard> guard(new Guard(options, platform, log));
+  guard->warn_of_idle_options(options);
   auto certificates = NodeCertificates::open(
       options, {guard->executor_, guard->slow_work_, guard->audit_, [self = guard.get()] { self->notify_soon(); },
                 [self = guard.get()] { return self->trust(); }});
@@ -234,22 +235,24 @@ void Guard::add_metrics(MetricsText& out) const {
 // TlsMode::required is the default, so only callers that know what a person has typed can refuse it without a
 // directory.
 Result<void> check_security_options(const ReplicaOptions& options) {
-  const auto needs = [](std::string_view option, std::string_view other) {
-    return fail(ErrorCode::invalid, fmt::format("{} needs {} to have any effect: set both, or neither", option, other));
+  if (options.tls.mode != TlsMode::optional || !options.tls.directory.empty()) return {};
+  return fail(ErrorCode::invalid, "TlsMode::optional needs TlsOptions::directory: set both, or neither");
+}
+
+// A port that is off exposes nothing, so its options do not stop the start.
+void Guard::warn_of_idle_options(const ReplicaOptions& options) {
+  const auto needs = [this](std::string_view option, std::string_view other) {
+    audit_.warn(fmt::format("{} needs {} to have any effect: set both, or neither", option, other));
   };
   const bool has_admin_port = !options.admin.listen.empty();
   const bool has_client_port = !options.clients.listen.empty();
-  if (options.tls.mode == TlsMode::optional && options.tls.directory.empty())
-    return needs("TlsMode::optional", "TlsOptions::directory");
   if (!options.admin.token_file.empty() && !has_admin_port && options.join_through.empty())
-    return needs("AdminOptions::token_file", "AdminOptions::listen (or `join_through`)");
-  if (!options.admin.host_names.empty() && !has_admin_port)
-    return needs("AdminOptions::host_names", "AdminOptions::listen");
+    needs("AdminOptions::token_file", "AdminOptions::listen (or `join_through`)");
+  if (!options.admin.host_names.empty() && !has_admin_port) needs("AdminOptions::host_names", "AdminOptions::listen");
   if (!options.clients.token_file.empty() && !has_client_port)
-    return needs("ClientPortOptions::token_file", "ClientPortOptions::listen");
+    needs("ClientPortOptions::token_file", "ClientPortOptions::listen");
   if (options.authorize && !has_admin_port && !has_client_port)
-    return needs("the option `authorize`", "ClientPortOptions::listen (or AdminOptions::listen)");
-  return {};
+    needs("the option `authorize`", "ClientPortOptions::listen (or AdminOptions::listen)");
 }
 
 }  // namespace keel

@@ -99,6 +99,7 @@ class Guard final : public Observer {
   Guard(const ReplicaOptions& options, Platform& platform, const EventLog& log);
   [[nodiscard]] bool requires_tls_by(const AccessList& list) const;
   void note_certificate(const std::string& user, WallTime issued);
+  void warn_of_idle_options(const ReplicaOptions& options);
   void watch_time();
   void notify_soon();
 
@@ -125,8 +126,7 @@ class Guard final : public Observer {
   bool is_stopped_ = false;
 };
 
-// Refuses a security option that would have no effect, because its user believes that it protects something. Error:
-// `invalid`.
+// Refuses options that would leave a port less protected than they ask for. Error: `invalid`.
 [[nodiscard]] Result<void> check_security_options(const ReplicaOptions& options);
 
 }  // namespace keel

@@ -184,6 +184,8 @@ void NodeCertificates::announce() {
   const tls::Context& keys = *context();
   parts_.audit.change(fmt::format("using {}, valid until {}; authorities: {}", keys.files().certificate.path,
                                   tls::time_text(keys.own()->expires), keys.authorities().size()));
+  for (const std::string& flaw : keys.flaws())
+    parts_.audit.warn(flaw);
   if (const WallTime from = keys.verification().valid_from; from > parts_.executor.wall_now()) {
     parts_.audit.warn(fmt::format("{} is not yet valid: clients other than Keel's refuse it until {}",
                                   keys.files().certificate.path, tls::time_text(from)));

@@ -65,6 +65,7 @@ class OpensslContext final : public Context {
   }
 
   [[nodiscard]] const Files& files() const override { return files_; }
+  [[nodiscard]] const std::vector<std::string>& flaws() const override { return flaws_; }
   [[nodiscard]] const std::optional<net::Certificate>& own() const override { return own_; }
   [[nodiscard]] const Verification& verification() const override { return verification_; }
   [[nodiscard]] const std::vector<net::Certificate>& authorities() const override { return authorities_; }
@@ -75,6 +76,17 @@ class OpensslContext final : public Context {
   [[nodiscard]] SSL_CTX* handle() const { return context_.get(); }
 
  private:
+  void note_flaw(const File& file, std::string_view what) { flaws_.push_back(bad_file(file, what).error().message); }
+
+  template <class T>
+  Result<T> read(const File& file, Result<T> (*parse)(std::string_view, Flaw*)) {
+    Flaw skipped;
+    Result<T> parsed = parse(file.text, &skipped);
+    if (!parsed) return bad_file(file, skipped.value_or(parsed.error()).message);
+    if (skipped) note_flaw(file, skipped->message);
+    return parsed;
+  }
+
   // Sessions are never resumed, so that every connection shows a certificate that is good now.
   Result<void> configure() {
     context_.reset(SSL_CTX_new(TLS_method()));
@@ -98,8 +110,8 @@ class OpensslContext final : public Context {
 
   Result<void> load_authorities() {
     constexpr std::size_t most_announced = 16;  // their names let a browser choose its certificate
-    const auto all = parse_certificates(files_.authorities.text);
-    if (!all) return bad_file(files_.authorities, all.error().message);
+    const auto all = read(files_.authorities, parse_certificates);
+    if (!all) return std::unexpected(all.error());
     // A holder's own name would make a browser think that its certificate does not fit.
     const bool announces = all->size() <= most_announced &&
                            std::ranges::all_of(*all, [](const auto& each) { return X509_check_ca(each.get()) != 0; });
@@ -114,15 +126,15 @@ class OpensslContext final : public Context {
   }
 
   Result<void> load_own() {
-    const auto chain = parse_certificates(files_.certificate.text);
-    if (!chain) return bad_file(files_.certificate, chain.error().message);
-    const auto key = parse_key(files_.key.text);
-    if (!key) return bad_file(files_.key, key.error().message);
+    const auto chain = read(files_.certificate, parse_certificates);
+    if (!chain) return std::unexpected(chain.error());
+    const auto key = read(files_.key, parse_key);
+    if (!key) return std::unexpected(key.error());
     if (X509_check_private_key(chain->front().get(), key->get()) != 1)
       return bad_file(files_.key, "this is not the key of " + excerpt(files_.certificate.path));
     // RFC 8446, section 4.4.2.2. OpenSSL does not insist, but other clients do.
     if ((X509_get_key_usage(chain->front().get()) & KU_DIGITAL_SIGNATURE) == 0)
-      return bad_file(files_.certificate, "TLS 1.3 needs the key usage digitalSignature: issue a certificate with it");
+      note_flaw(files_.certificate, "TLS 1.3 needs the key usage digitalSignature: issue a certificate with it");
     bool is_good = SSL_CTX_use_certificate(context_.get(), chain->front().get()) == 1 &&
                    SSL_CTX_use_PrivateKey(context_.get(), key->get()) == 1;
     for (const auto& each : std::span(*chain).subspan(1))
@@ -167,6 +179,7 @@ class OpensslContext final : public Context {
   }
 
   const Files files_;
+  std::vector<std::string> flaws_;
   Owned<SSL_CTX> context_;
   std::optional<net::Certificate> own_;
   Verification verification_;
@@ -185,8 +198,9 @@ Result<std::shared_ptr<const Context>> Context::make(Files files, bool serves, W
   auto context = std::make_shared<OpensslContext>(std::move(files));
   const auto loaded = context->load(serves, now);
   use_openssl();  // the program may use OpenSSL too, and must not find errors of ours
-  if (!loaded) return std::unexpected(loaded.error());
-  return context;
+  if (loaded) return context;
+  if (context->flaws().empty()) return std::unexpected(loaded.error());
+  return fail(loaded.error().code, context->flaws().front() + "; " + loaded.error().message);  // the likely cause
 }
 
 }  // namespace keel::tls

@@ -170,12 +170,16 @@ std::string text_in(BIO* memory) {
   return size > 0 ? std::string(data, static_cast<std::size_t>(size)) : std::string();
 }
 
-Result<std::vector<Owned<X509>>> parse_certificates(std::string_view pem) {
+Result<std::vector<Owned<X509>>> parse_certificates(std::string_view pem, Flaw* skipped) {
   use_openssl();
-  KEEL_ASSIGN(const auto blocks, pem_blocks(pem));
+  KEEL_ASSIGN(const auto blocks, pem_blocks(pem, skipped));
   std::vector<Owned<X509>> all;
   for (const PemBlock& block : blocks) {
     if (accompanies_certificate(block)) continue;
+    if (skipped != nullptr && !block.is_certificate() && !may_restrict_trust(block.label)) {
+      if (!*skipped) *skipped = certificate_in(block).error();
+      continue;
+    }
     KEEL_ASSIGN(auto next, certificate_in(block));
     all.push_back(std::move(next));
   }
@@ -183,9 +187,9 @@ Result<std::vector<Owned<X509>>> parse_certificates(std::string_view pem) {
   return all;
 }
 
-Result<Owned<EVP_PKEY>> parse_key(std::string_view pem) {
+Result<Owned<EVP_PKEY>> parse_key(std::string_view pem, Flaw* skipped) {
   use_openssl();
-  KEEL_ASSIGN(const auto blocks, pem_blocks(pem));
+  KEEL_ASSIGN(const auto blocks, pem_blocks(pem, skipped));
   const auto block = std::ranges::find_if(blocks, &PemBlock::is_private_key);
   if (block == blocks.end())
     return fail(ErrorCode::invalid, "no private key: expected PEM, with -----BEGIN PRIVATE KEY-----");

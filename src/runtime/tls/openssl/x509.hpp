@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "runtime/tls/context.hpp"
+#include "runtime/tls/file_text.hpp"
 
 namespace keel::tls {
 
@@ -38,9 +39,9 @@ void use_openssl();
 [[nodiscard]] std::string hex_text(std::span<const unsigned char> bytes);
 [[nodiscard]] std::string text_in(BIO* memory);
 
-// Errors: `invalid`, without the file's name.
-[[nodiscard]] Result<std::vector<Owned<X509>>> parse_certificates(std::string_view pem);
-[[nodiscard]] Result<Owned<EVP_PKEY>> parse_key(std::string_view pem);
+// Errors: `invalid`, without the file's name. With `skipped`, stray text and blocks of other types are no error.
+[[nodiscard]] Result<std::vector<Owned<X509>>> parse_certificates(std::string_view pem, Flaw* skipped = nullptr);
+[[nodiscard]] Result<Owned<EVP_PKEY>> parse_key(std::string_view pem, Flaw* skipped = nullptr);
 
 [[nodiscard]] net::Certificate describe(X509* certificate);
 // The certificate that has passed this check.

@@ -298,16 +298,9 @@ TEST(Settings, TlsIsRequiredOnlyWithCertificates) {
   EXPECT_THAT(show_config(parse(usual({})).value()), testing::Not(HasSubstr("tls-mode")));
 }
 
-TEST(Settings, ATokenNeedsAnAdminPortUnlessTheNodeMayHaveJoinedWithIt) {
-  const test::TemporaryDirectory folder;
-  const std::string data = folder.path();
-  const auto outcome = [&] {
-    return refusal({"--id", "1", "--cluster", "1=a:1", "--listen", "a:2", "--data", data.c_str(), "--admin-token-file",
-                    "/nowhere"});
-  };
-  EXPECT_THAT(outcome(), HasSubstr("--admin-token-file: it has no effect without admin or join"));
-  std::ofstream(folder.path() / "log") << "data";
-  EXPECT_EQ(outcome(), "accepted");
+TEST(Settings, ATokenWithoutAnAdminPortGetsAWarning) {
+  EXPECT_THAT(parse(usual({"--admin-token-file", "/nowhere"})).value().warnings,
+              testing::ElementsAre(HasSubstr("--admin-token-file has no effect without admin or join")));
 }
 
 TEST(Settings, ATokenFileMayHaveSeveralTokens) {

@@ -63,7 +63,6 @@ TEST_F(CertificateFiles, OneThatCannotServeIsNeitherReloadedNorStartedWith) {
       {{.curve = "P-224"}, "handshake fails"},
       {{.curve = "P-192"}, "too small"},
       {{.extensions = {{NID_netscape_comment, std::string(40'000, 'x')}}}, "handshake fails"},
-      {{.extensions = {{NID_key_usage, "keyAgreement"}}}, "digitalSignature"},
       {{.extensions = {{NID_ext_key_usage, "serverAuth"}}}, "not meant for this use"},
       {{.extensions = {{NID_ext_key_usage, "clientAuth"}}}, "not meant for this use"}};
   for (const auto& [order, why] : rows) {
@@ -75,6 +74,37 @@ TEST_F(CertificateFiles, OneThatCannotServeIsNeitherReloadedNorStartedWith) {
     EXPECT_THAT(refusal_of(try_start(server)), AllOf(HasSubstr("node-1.crt: "), HasSubstr(why)));
     for_node({.curve = "P-384"}).put(own_);
     start(server);
+  }
+}
+
+TEST_F(CertificateFiles, AHarmlessFlawStopsAReloadButNoStart) {
+  Server& server = found_company();
+  const std::vector<std::pair<std::function<void()>, std::string>> rows = {
+      {[&] { for_node({.extensions = {{NID_key_usage, "keyAgreement"}}}).put(own_); }, "digitalSignature"},
+      {[&] { for_node().put(own_, replaced(second_.pem(), "CERTIFICATE", "PUBLIC KEY")); }, "PUBLIC KEY"},
+      {[&] { replace_file(home_ / "ca.crt", root_.pem() + second_.pem().substr(1)); }, "damaged"}};
+  for (const auto& [spoil, why] : rows) {
+    for_node().put(own_);
+    start(server);
+    server.log.clear();
+    spoil();
+    run_for(2s);
+    EXPECT_THAT(std::exchange(server.log, {}), AllOf(HasSubstr("keeping the certificates in use"), HasSubstr(why)));
+    ASSERT_EQ(refusal_of(try_start(server)), "accepted");
+    EXPECT_THAT(server.log, HasSubstr(why));
+    EXPECT_THAT(metrics(), HasSubstr("keel_credentials_stale 0\n")) << why;
+  }
+}
+
+TEST_F(CertificateFiles, NoStartSkipsARevocationListOrTheCheckOfTheHolder) {
+  Server& server = found_company();
+  for_node({}, 2).put(own_, second_.pem().substr(1));
+  EXPECT_THAT(refusal_of(try_start(server)), HasSubstr("wrong id"));
+  for_node().put(own_);
+  const std::string list = replaced(second_.pem(), "CERTIFICATE", "X509 CRL");
+  for (const std::string& rest : {list, list.substr(1)}) {
+    replace_file(home_ / "ca.crt", root_.pem() + rest);
+    EXPECT_THAT(refusal_of(try_start(server)), HasSubstr("ca.crt: line"));
   }
 }
 

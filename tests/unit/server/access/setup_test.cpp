@@ -8,25 +8,30 @@ namespace {
 
 using SecureSetup = VirtualCluster;
 
-TEST_F(SecureSetup, AnOptionWithoutEffectIsRefused) {
+TEST_F(SecureSetup, OptionalTlsWithoutCertificatesIsRefused) {
+  Server& server = add_server(1, 1);
+  server.options.tls = {.directory = {}, .mode = TlsMode::optional};
+  const auto started = try_start(server);
+  ASSERT_FALSE(started);
+  EXPECT_EQ(started.error().code, ErrorCode::invalid);
+  EXPECT_THAT(started.error().message, HasSubstr("TlsMode::optional needs"));
+}
+
+TEST_F(SecureSetup, AnOptionWhosePortIsOffGetsAWarning) {
   Server& server = add_server(1, 1);
   ReplicaOptions& options = server.options;
   const std::vector<std::pair<std::function<void()>, std::string>> rows = {
-      {[&] { options.tls.mode = TlsMode::optional; }, "TlsMode::optional needs"},
       {[&] { options.admin.token_file = "token"; }, "AdminOptions::token_file needs"},
       {[&] { options.admin.host_names = {"db1"}; }, "AdminOptions::host_names needs"},
       {[&] { options.clients.token_file = "token"; }, "ClientPortOptions::token_file needs"},
-      {[&] { options.authorize = [](const AccessRequest&) { return false; }; }, "`authorize` needs"}};
-  options.start = Start::new_cluster;
+      {[&] { options.authorize = [](const AccessRequest&) { return false; }; }, "the option `authorize` needs"}};
   for (const auto& [set, why] : rows) {
     options.tls = {};
     options.admin = {};
     options.clients = {};
     set();
-    const auto started = try_start(server);
-    ASSERT_FALSE(started) << why;
-    EXPECT_EQ(started.error().code, ErrorCode::invalid);
-    EXPECT_THAT(started.error().message, HasSubstr(why));
+    start(server);
+    EXPECT_THAT(server.log, HasSubstr("warn audit: " + why));
   }
 }
 
