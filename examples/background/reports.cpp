@@ -10,8 +10,16 @@
 
 using namespace std::chrono_literals;
 
+// Goes with a command to the state machine of the replica that has submitted it.
+struct Order {
+  std::chrono::steady_clock::time_point placed = std::chrono::steady_clock::now();
+  std::chrono::duration<double> waited{};
+};
+
 struct Reports : keel::SimpleMachine {
   std::string execute(const keel::Command& command) override {
+    if (auto* order = static_cast<Order*>(command.context.get()))
+      order->waited = std::chrono::steady_clock::now() - order->placed;
     std::this_thread::sleep_for(1200ms);  // stands for the rendering
     return "report " + std::to_string(++count) + " on " + std::string(command.text());
   }
@@ -48,7 +56,9 @@ int main(int argc, char** argv) {
   });
 
   for (std::string subject; std::getline(std::cin, subject);) {
-    const auto report = replica->submit(subject, {.timeout = 1min}).get();
+    const auto order = std::make_shared<Order>();
+    const auto report = replica->submit(subject, order, {.timeout = 1min}).get();
+    if (report) std::clog << "the order waited " << order->waited.count() << " s\n";
     std::osyncstream(std::cout) << (report ? report->reply : report.error().message) << std::endl;
   }
 }

@@ -42,6 +42,15 @@ class Group {
 
   [[nodiscard]] std::future<Result<Applied>> submit(std::string_view command, CallOptions options = {}) const;
   void submit(std::string_view command, CallOptions options, Completion<Applied> done) const;
+  // With a context, as in Replica::submit.
+  template <class Object>
+  [[nodiscard]] std::future<Result<Applied>> submit(std::string_view command, std::shared_ptr<Object> context,
+                                                    CallOptions options = {}) const {
+    auto [done, future] = make_future<Applied>();
+    submit(command, std::move(context), options, std::move(done));
+    return std::move(future);
+  }
+  void submit(std::string_view command, Context context, CallOptions options, Completion<Applied> done) const;
 
   // Calls `query` with the group's state machine, and returns its result. Error, besides those of Replica::read: `invalid` if
   // HostOptions::make_machine has not returned a `Machine`. For a range, `Machine` is RangeReader, and the errors of
@@ -74,6 +83,15 @@ class Group {
    public:
     [[nodiscard]] std::future<Result<Applied>> submit(std::string_view command, CallOptions options = {}) const;
     void submit(std::string_view command, CallOptions options, Completion<Applied> done) const;
+    // With a context, as in Replica::submit.
+    template <class Object>
+    [[nodiscard]] std::future<Result<Applied>> submit(std::string_view command, std::shared_ptr<Object> context,
+                                                      CallOptions options = {}) const {
+      auto [done, future] = make_future<Applied>();
+      submit(command, std::move(context), options, std::move(done));
+      return std::move(future);
+    }
+    void submit(std::string_view command, Context context, CallOptions options, Completion<Applied> done) const;
 
    private:
     friend class Group;

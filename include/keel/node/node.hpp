@@ -41,6 +41,7 @@ struct SubmitOptions {
 struct Applied {
   Reply reply;           // of this node's state machine
   LogPosition position;  // of the command in the log
+  Context context = {};  // the caller's own object, if it has submitted one with the command
 };
 
 // Options of a change of the members.

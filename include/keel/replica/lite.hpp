@@ -96,14 +96,32 @@ class Replica {
   }
   template <class Token>
   auto submit(std::string_view command, CallOptions options, Token&& token) {
+    return submit(command, Context(), options, std::forward<Token>(token));
+  }
+
+  // Submits a command with an object of yours. This replica's state machine finds it in Command::context, also if another member
+  // leads or the command is retried, and it returns in Applied::context. It is never sent or stored, so the state must not depend on
+  // it. Command::context is null on other replicas, in a replay, in a SpeculativeMachine, and once the call has ended or this
+  // replica has loaded a snapshot. After an error, a machine on another thread may still be using the object, and keeps it alive.
+  //
+  // The context is not in CallOptions, because a Client could not use it, and because GCC 12 destroys options twice if they are
+  // written inside a co_await.
+  template <class Object>
+  [[nodiscard]] std::future<Result<Applied>> submit(std::string_view command, std::shared_ptr<Object> context,
+                                                    CallOptions options = {}) {
+    auto [done, future] = make_future<Applied>();
+    begin_submit(*core_, command, options, std::move(done), std::move(context));
+    return std::move(future);
+  }
+  template <class Token>
+  auto submit(std::string_view command, Context context, CallOptions options, Token&& token) {
     if constexpr (detail::PlainCallback<Token, Applied>) {
-      submit_and_post(command, options, detail::callback_of<Applied>(std::forward<Token>(token)));
+      submit_and_post(command, options, detail::callback_of<Applied>(std::forward<Token>(token)), std::move(context));
     } else {
       return start_replica_call<Applied>(
           loop_of(*core_), core_,
-          [command = std::string(command), options](Core& core, Completion<Applied> done) {
-            begin_submit(core, command, options, std::move(done));
-          },
+          [command = std::string(command), context = std::move(context), options](
+              Core& core, Completion<Applied> done) { begin_submit(core, command, options, std::move(done), context); },
           std::forward<Token>(token));
     }
   }
@@ -155,10 +173,23 @@ class Replica {
     }
     template <class Token>
     auto submit(std::string_view command, CallOptions options, Token&& token) {
+      return submit(command, Context(), options, std::forward<Token>(token));
+    }
+    // With a context, as in Replica::submit.
+    template <class Object>
+    [[nodiscard]] std::future<Result<Applied>> submit(std::string_view command, std::shared_ptr<Object> context,
+                                                      CallOptions options = {}) {
+      auto [done, future] = make_future<Applied>();
+      begin_submit(*session_, std::string(command), options, std::move(done), std::move(context));
+      return std::move(future);
+    }
+    template <class Token>
+    auto submit(std::string_view command, Context context, CallOptions options, Token&& token) {
       return start_replica_call<Applied>(
           loop_of(*session_), session_,
-          [command = std::string(command), options](OpenSession& session, Completion<Applied> done) mutable {
-            begin_submit(session, std::move(command), options, std::move(done));
+          [command = std::string(command), context = std::move(context), options](OpenSession& session,
+                                                                                  Completion<Applied> done) mutable {
+            begin_submit(session, std::move(command), options, std::move(done), std::move(context));
           },
           std::forward<Token>(token));
     }
@@ -294,9 +325,11 @@ class Replica {
   explicit Replica(std::shared_ptr<Core> core);
   static Result<Replica> open_on(const ReplicaLoop* loop, ReplicaOptions options, StateMachine& machine);
 
-  void submit_and_post(std::string_view command, CallOptions options, Completion<Applied> callback);
-  static void begin_submit(Core& core, std::string_view command, CallOptions options, Completion<Applied> done);
-  static void begin_submit(OpenSession& session, std::string command, CallOptions options, Completion<Applied> done);
+  void submit_and_post(std::string_view command, CallOptions options, Completion<Applied> callback, Context&& context);
+  static void begin_submit(Core& core, std::string_view command, CallOptions options, Completion<Applied> done,
+                           Context context = {});
+  static void begin_submit(OpenSession& session, std::string command, CallOptions options, Completion<Applied> done,
+                           Context context = {});
   static void begin_submit_all(Core& core, std::vector<std::string> commands, CallOptions options,
                                Completion<Results> done);
   static void begin_wait(Core& core, Completion<void> done);

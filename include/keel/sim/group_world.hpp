@@ -55,6 +55,13 @@ class GroupWorld {
     // Does not wait. `done` runs while time advances, and what it throws leaves that call. It may submit in this way, but must call
     // nothing else that changes the world. The world's destructor ends the pending calls, and ignores new ones.
     void submit(std::string_view command, CallOptions options, Completion<Applied> done) const;
+    // With a context, as in Replica::submit.
+    template <class Object>
+    [[nodiscard]] Result<Applied> submit(std::string_view command, std::shared_ptr<Object> context,
+                                         CallOptions options = {}) const {
+      return submit_and_wait(command, std::move(context), options);
+    }
+    void submit(std::string_view command, Context context, CallOptions options, Completion<Applied> done) const;
     // `query` returns a value. What it throws is thrown here.
     template <class Machine, class Query>
     [[nodiscard]] auto read(Query query, const ReadOptions& options = {}) const {
@@ -72,6 +79,7 @@ class GroupWorld {
    private:
     friend class GroupWorld;
     Group(Impl& world, std::uint64_t id) : world_(&world), id_(id) {}
+    [[nodiscard]] Result<Applied> submit_and_wait(std::string_view command, Context context, CallOptions options) const;
     Result<void> visit(const ReadOptions& options, const std::function<void(const StateMachine&)>& query) const;
 
     Impl* world_;

@@ -53,6 +53,10 @@ ReplyDecoder<Api, T, Handler> decoder_for(Handler handler) {
 template <class Target>
 concept TakesOnlyCompletions = requires(Target& target) { target.submit(std::string_view(), CallOptions(), {}); };
 
+// A Client has no state machine that could get a context.
+template <class Target>
+concept TakesContext = requires(Target& target) { target.submit(std::string_view(), Context()); };
+
 // Owns a temporary, such as `client.group(7)`, and only points to anything else.
 template <class Target>
 std::shared_ptr<std::remove_reference_t<Target>> hold(Target&& target) {
@@ -102,6 +106,26 @@ class TypedCaller {
     return start<T>([target = target_, bytes = Api::encode(command), options](
                         auto done) { target->submit(bytes, options, detail::decoder_for<Api, T>(std::move(done))); },
                     std::forward<Token>(token));
+  }
+
+  // With a context, as in Replica::submit. An `execute` that takes the keel::Command finds it there.
+  template <class T, class Object>
+    requires detail::TakesContext<Target>
+  [[nodiscard]] std::future<Result<ResultOf<T>>> submit(const T& command, std::shared_ptr<Object> context,
+                                                        CallOptions options = {}) const {
+    auto [done, future] = make_future<ResultOf<T>>();
+    submit(command, std::move(context), options, std::move(done));
+    return std::move(future);
+  }
+  template <class T, class Token>
+    requires detail::TakesContext<Target>
+  auto submit(const T& command, Context context, CallOptions options, Token&& token) const {
+    static_assert(Api::template CallOf<T>::is_command, "this is a query: pass it to read");
+    return start<T>(
+        [target = target_, bytes = Api::encode(command), context = std::move(context), options](auto done) {
+          target->submit(bytes, context, options, detail::decoder_for<Api, T>(std::move(done)));
+        },
+        std::forward<Token>(token));
   }
 
   template <class T>

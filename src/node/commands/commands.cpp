@@ -86,7 +86,8 @@ void Commands::applied(LogPosition position, Reply* reply, CompletionQueue& comp
 // Leaves the answered command in place; the caller removes it.
 void Commands::complete(Waiting& command, LogPosition position, Reply* reply, CompletionQueue& completions) {
   if (command.position == position && reply != nullptr) {
-    completions.add<Applied>(std::exchange(command.done, nullptr), Applied{std::move(*reply), position});
+    completions.add<Applied>(std::exchange(command.done, nullptr),
+                             Applied{std::move(*reply), position, std::move(command.context)});
   } else {
     completions.add<Applied>(std::exchange(command.done, nullptr),
                              std::unexpected(discarded(command.position, position)));

@@ -78,7 +78,7 @@ void Forwards::applied(std::uint64_t tag, LogPosition position, Reply&& reply, C
   const auto at = waiting_.find(tag);
   if (at == waiting_.end() || at->second.term != position.term) return;
   if (at->second.appended) completions.add(std::exchange(at->second.appended, nullptr), position);
-  complete(at, Applied{std::move(reply), position}, completions);
+  complete(at, Applied{std::move(reply), position, std::move(at->second.context)}, completions);
 }
 
 void Forwards::term_applied(LogPosition position, CompletionQueue& completions) {

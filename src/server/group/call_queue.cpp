@@ -87,8 +87,9 @@ class CallQueue::Call : public Retry {
 class CallQueue::CommandCall final : public Call {
  public:
   static std::unique_ptr<Retry> make(CallQueue& queue, std::string_view command, Instant deadline,
-                                     Completion<Applied>&& done, Answers* answers = nullptr) {
-    return std::unique_ptr<Retry>(new (command) CommandCall(queue, command, deadline, std::move(done), answers));
+                                     Completion<Applied>&& done, Answers* answers = nullptr, Context&& context = {}) {
+    return std::unique_ptr<Retry>(
+        new (command) CommandCall(queue, command, deadline, std::move(done), answers, std::move(context)));
   }
   ~CommandCall() override {
     if (done_) finish(fail(ErrorCode::stopping, "this replica is closed"));  // the call never reached the node
@@ -96,13 +97,14 @@ class CallQueue::CommandCall final : public Call {
   static void operator delete(void* memory) { ::operator delete(memory); }
 
   void again(std::unique_ptr<Retry> self) override {
-    node().submit(command_, {.deadline = deadline()}, [this, self = std::move(self)](Result<Applied>&& result) mutable {
-      if (!result && (is_retryable(result.error().code) || has_expired(result.error().code))) {
-        return refused(std::move(self), result.error());
-      }
-      count_answer();
-      finish(std::move(result));
-    });
+    node().submit(command_, {.context = context_, .deadline = deadline()},
+                  [this, self = std::move(self)](Result<Applied>&& result) mutable {
+                    if (!result && (is_retryable(result.error().code) || has_expired(result.error().code))) {
+                      return refused(std::move(self), result.error());
+                    }
+                    count_answer();
+                    finish(std::move(result));
+                  });
   }
   void give_up(std::unique_ptr<Retry>) override {
     count_answer();
@@ -115,11 +117,12 @@ class CallQueue::CommandCall final : public Call {
   }
 
   CommandCall(CallQueue& queue, std::string_view command, Instant deadline, Completion<Applied>&& done,
-              Answers* answers) noexcept
+              Answers* answers, Context&& context) noexcept
       : Call(queue, command.size(), deadline),
         command_(reinterpret_cast<std::byte*>(this) + sizeof(CommandCall), command.size()),
         done_(std::move(done)),
-        answers_(answers) {
+        answers_(answers),
+        context_(std::move(context)) {
     std::copy_n(as_bytes(command).data(), command.size(), command_.data());
   }
 
@@ -131,6 +134,7 @@ class CallQueue::CommandCall final : public Call {
   const std::span<std::byte> command_;
   Completion<Applied> done_;
   Answers* const answers_;
+  const Context context_;
 };
 
 // A session that is open. Used on the replica's thread, except at its end.
@@ -159,15 +163,16 @@ class CallQueue::Session {
 class CallQueue::SessionCall final : public Call {
  public:
   SessionCall(CallQueue& queue, std::shared_ptr<Session> session, std::string command, Instant deadline,
-              Completion<Applied> done)
+              Completion<Applied> done, Context context)
       : Call(queue, command.size(), deadline),
         session_(std::move(session)),
         command_(std::move(command)),
+        context_(std::move(context)),
         done_(std::move(done)) {}
   ~SessionCall() override { drop(done_); }
 
   void again(std::unique_ptr<Retry> self) override {
-    SubmitOptions options{.kind = EntryKind::session, .deadline = deadline()};
+    SubmitOptions options{.kind = EntryKind::session, .context = context_, .deadline = deadline()};
     if (session_) {
       if (!number_) number_ = session_->numbers.begin();
       if (!number_)
@@ -191,7 +196,7 @@ class CallQueue::SessionCall final : public Call {
  private:
   static Result<Applied> reply_in(Applied applied) {
     KEEL_ASSIGN(auto reply, session_reply(std::move(applied.reply)));
-    return Applied{std::move(reply), applied.position};
+    return Applied{std::move(reply), applied.position, std::move(applied.context)};
   }
   // Whatever became of the last attempt, an earlier one may have been applied.
   void finish(Result<Applied> result) {
@@ -205,6 +210,7 @@ class CallQueue::SessionCall final : public Call {
 
   const std::shared_ptr<Session> session_;
   const std::string command_;
+  const Context context_;
   Completion<Applied> done_;
   std::optional<std::uint64_t> number_;
   bool is_uncertain_ = false;
@@ -344,13 +350,15 @@ void CallQueue::wait_for_room(Completion<void> done) {
 
 Instant CallQueue::deadline_after(Duration timeout) const { return executor_.now() + bounded_timeout(timeout); }
 
-void CallQueue::submit(std::string_view command, Duration timeout, Completion<Applied> done, Answers* answers) {
+void CallQueue::submit(std::string_view command, Duration timeout, Completion<Applied> done, Answers* answers,
+                       Context context) {
   if (answers == nullptr) {
     if (!admit(command.size(), done)) return;
   } else if (Result<void> admitted = enter(command.size()); !admitted) {
     return answers->add(std::move(done), std::unexpected(std::move(admitted).error()));
   }
-  batcher_->add_commands(starter(CommandCall::make(*this, command, deadline_after(timeout), std::move(done), answers)));
+  batcher_->add_commands(starter(
+      CommandCall::make(*this, command, deadline_after(timeout), std::move(done), answers, std::move(context))));
 }
 
 void CallQueue::submit_all(std::vector<std::string> commands, Duration timeout, Completion<Results> done) {
@@ -381,10 +389,10 @@ void CallQueue::submit_all(std::vector<std::string> commands, Duration timeout, 
 }
 
 void CallQueue::submit(std::shared_ptr<Session> session, std::string command, Duration timeout,
-                       Completion<Applied> done) {
+                       Completion<Applied> done, Context context) {
   if (!admit(command.size(), done)) return;
-  batcher_->add_commands(starter(std::make_unique<SessionCall>(*this, std::move(session), std::move(command),
-                                                               deadline_after(timeout), std::move(done))));
+  batcher_->add_commands(starter(std::make_unique<SessionCall>(
+      *this, std::move(session), std::move(command), deadline_after(timeout), std::move(done), std::move(context))));
 }
 
 void CallQueue::open_session(Duration timeout, Completion<std::shared_ptr<Session>> done) {

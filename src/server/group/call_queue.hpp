@@ -44,8 +44,10 @@ class CallQueue {
 
   // The following calls are safe from any thread. They are documented at keel::Replica.
   // With `answers`, which must outlive the queue's calls, `done` is passed there instead of being called.
-  void submit(std::string_view command, Duration timeout, Completion<Applied> done, Answers* answers = nullptr);
-  void submit(std::shared_ptr<Session> session, std::string command, Duration timeout, Completion<Applied> done);
+  void submit(std::string_view command, Duration timeout, Completion<Applied> done, Answers* answers = nullptr,
+              Context context = {});
+  void submit(std::shared_ptr<Session> session, std::string command, Duration timeout, Completion<Applied> done,
+              Context context = {});
   using Results = std::vector<Result<Applied>>;
   void submit_all(std::vector<std::string> commands, Duration timeout, Completion<Results> done);
   void open_session(Duration timeout, Completion<std::shared_ptr<Session>> done);

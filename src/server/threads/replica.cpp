@@ -187,13 +187,15 @@ Replica::~Replica() {
   if (core_) core_->end();
 }
 
-void Replica::begin_submit(Core& core, std::string_view command, CallOptions options, Completion<Applied> done) {
-  core.calls().submit(command, options.timeout, std::move(done));
+void Replica::begin_submit(Core& core, std::string_view command, CallOptions options, Completion<Applied> done,
+                           Context context) {
+  core.calls().submit(command, options.timeout, std::move(done), nullptr, std::move(context));
 }
 
-void Replica::submit_and_post(std::string_view command, CallOptions options, Completion<Applied> callback) {
+void Replica::submit_and_post(std::string_view command, CallOptions options, Completion<Applied> callback,
+                              Context&& context) {
   const std::shared_ptr<Core> core = core_;  // the callback may destroy the Replica before this call returns
-  core->calls().submit(command, options.timeout, std::move(callback), &core->answers());
+  core->calls().submit(command, options.timeout, std::move(callback), &core->answers(), std::move(context));
 }
 
 void Replica::begin_submit_all(Core& core, std::vector<std::string> commands, CallOptions options,
@@ -221,8 +223,10 @@ void Replica::begin_backup(Core& core, std::filesystem::path path, BackupOptions
   core.backup(std::move(path), options, std::move(done));
 }
 
-void Replica::begin_submit(OpenSession& session, std::string command, CallOptions options, Completion<Applied> done) {
-  session.core->calls().submit(session.client, std::move(command), options.timeout, std::move(done));
+void Replica::begin_submit(OpenSession& session, std::string command, CallOptions options, Completion<Applied> done,
+                           Context context) {
+  session.core->calls().submit(session.client, std::move(command), options.timeout, std::move(done),
+                               std::move(context));
 }
 
 void Replica::begin_session(Core& core, CallOptions options, Completion<Session> done) {

@@ -180,14 +180,26 @@ GroupWorld::Group GroupWorld::Group::on(std::uint64_t host) const {
 }
 
 Result<Applied> GroupWorld::Group::submit(std::string_view command, CallOptions options) const {
-  return world_->wait<Applied>([&](Completion<Applied> done) { submit(command, options, std::move(done)); });
+  return submit_and_wait(command, {}, options);
+}
+
+Result<Applied> GroupWorld::Group::submit_and_wait(std::string_view command, Context context,
+                                                   CallOptions options) const {
+  return world_->wait<Applied>(
+      [&](Completion<Applied> done) { submit(command, std::move(context), options, std::move(done)); });
 }
 
 void GroupWorld::Group::submit(std::string_view command, CallOptions options, Completion<Applied> done) const {
+  submit(command, Context(), options, std::move(done));
+}
+
+void GroupWorld::Group::submit(std::string_view command, Context context, CallOptions options,
+                               Completion<Applied> done) const {
   if (world_->is_ending()) return;
   world_->on_replica(id_, host_, world_->deferred(std::move(done)),
                      [&](const multi::HostedGroup& replica, CallQueue& calls, Completion<Applied> answer) {
-                       calls.submit(command, options.timeout, replica.decoding_reply(std::move(answer)));
+                       calls.submit(command, options.timeout, replica.decoding_reply(std::move(answer)), nullptr,
+                                    std::move(context));
                      });
 }
 

@@ -31,6 +31,27 @@ TEST(GroupWorld, AWriteOutlivesACrashASplitAndAMove) {
   EXPECT_EQ(world.groups(5).value().in_cluster, 51u);
 }
 
+TEST(GroupWorld, AContextIsSeenOnceThroughForwardingAndRetriesAndIsReleasedAtItsTimeout) {
+  struct Visitor final : SimpleMachine {
+    Reply execute(const Command& command) override {
+      if (command.context) ++*static_cast<int*>(command.context.get());
+      return {};
+    }
+  };
+  sim::GroupWorld world(
+      {.groups = 1, .loops = 2, .make_machine = [](const GroupInfo& /*info*/) { return std::make_unique<Visitor>(); }});
+  const auto visits = std::make_shared<int>(0);
+  for (std::uint64_t host = 1; host <= 3; ++host)
+    EXPECT_EQ(world.group(1).on(host).submit("x", visits).value().context, visits);
+  const std::uint64_t deposed = world.group(1).leader();
+  world.isolate(deposed);
+  EXPECT_FALSE(world.group(1).on(deposed).submit("lost", visits, {.timeout = 10ms}));
+  EXPECT_EQ(world.group(1).on((deposed % 3) + 1).submit("retried", visits).value().context, visits);
+  world.run_for(1s);
+  EXPECT_EQ(*visits, 4);
+  EXPECT_EQ(visits.use_count(), 1);
+}
+
 TEST(GroupWorld, TheSameSeedGivesTheSameRun) {
   const auto run = [](std::uint64_t seed) {
     sim::GroupWorld world({.groups = 5, .loops = 3, .seed = seed, .make_machine = make_counters});
