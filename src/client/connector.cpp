@@ -147,7 +147,9 @@ Connector::~Connector() = default;
 void Connector::use(ReadCredentials read, Credentials first, net::Worker::Kind kind) {
   read_ = std::move(read);
   credentials_ = std::move(first);
-  if (credentials_.context && log_) std::ranges::for_each(credentials_.context->flaws(), log_);
+  if (credentials_.context && log_)
+    network_.executor().post(
+        [log = log_, flaws = credentials_.context->flaws()] { std::ranges::for_each(flaws, log); });
   worker_ = std::make_shared<net::Worker>(network_.executor(), kind);
 }
 

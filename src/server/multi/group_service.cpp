@@ -1,5 +1,7 @@
 #include "server/multi/group_service.hpp"
 
+#include <algorithm>
+
 #include <fmt/format.h>
 
 #include "client/range_protocol.hpp"

@@ -154,7 +154,7 @@ TEST(Reference, GivesTheLimitsThatTheCodeHas) {
       {"TLS handshakes in progress at one port", {"src/runtime/tls/acceptor.hpp", "max_handshakes"}},
       {"TLS handshakes in progress from one host", {"src/runtime/tls/acceptor.hpp", "max_handshakes_of_host"}},
       {"bytes of a handshake", {"src/runtime/tls/tls_stream.hpp", "max_bytes"}},
-      {"time for a handshake", {"src/runtime/tls/tls_stream.hpp", "longest_handshake"}},
+      {"time that a handshake waits for the other side", {"src/runtime/tls/tls_stream.hpp", "longest_handshake"}},
       {"time for a handshake while others wait", {"src/runtime/tls/acceptor.hpp", "patience_in_crowd"}},
       {"memory of all timers", {"src/runtime/machine/timer_table.hpp", "max_total_bytes"}},
       {"entries that wait for `appended` in a `ThreadedMachine`",

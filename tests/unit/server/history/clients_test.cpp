@@ -144,7 +144,7 @@ TEST_P(OutlivingClient, NeverMovesToAClusterThatBeganEmpty) {
     if (is_restored) {
       const Backup backup = back_up(*own[0]);
       stop(own);
-      serve(own = restore(backup, {1, 2, 3}, {1, 2, 3}));
+      serve(own = restore(backup, {1, 2}, {1, 2}));
     }
     Consumer consumer =
         caller.consumers->follow(must(call(caller, RequestKind::command, "a")).position.index, {.wait = 1s});
@@ -160,6 +160,20 @@ TEST_P(OutlivingClient, NeverMovesToAClusterThatBeganEmpty) {
     EXPECT_EQ(must(next()).back().text(), "b");
   }
   EXPECT_EQ(read(*own[0]), "a b a b ");
+}
+
+TEST_P(OutlivingClient, NeverMovesToAnEarlierRestore) {
+  Server& source = *found({9})[0];
+  const Cluster first = restore(back_up(source), {1}, {1});
+  serve(first);
+  const Cluster second = restore(back_up(*first[0]), {2}, {2});
+  stop(first);
+  serve(second);
+  Caller& caller = connect();
+  must(call(caller, RequestKind::read));
+  stop(second);
+  serve(first);
+  expect_unreachable(caller);
 }
 
 TEST_P(OutlivingClient, FindsASecondRestoreAlthoughItsCallsAreShort) {

@@ -51,6 +51,23 @@ TEST_P(GroupImport, ARunningClientMovesToNewHostsOnlyWhenTheyHaveImportedAGroup)
   EXPECT_EQ(add(client, 2, "a"), "2");
 }
 
+TEST_P(GroupImport, AClientIgnoresAnImportElsewhereWhileOneOfItsGroupsHasALeader) {
+  found(3);
+  ASSERT_TRUE(create({1, {3}}));
+  ASSERT_TRUE(create({2, {1, 2}}));
+  ASSERT_TRUE(back_up(3, 1));
+  add_server().options.start = Start::new_cluster;
+  Remote& client = add_client(false);
+  EXPECT_EQ(add(client, 1, "a"), "1");
+  start(4);
+  kill(1);
+  kill(2);
+  run_for(5s);
+  ASSERT_TRUE(import_on(*this, 4, {2, {4}}));
+  EXPECT_NE(add(client, 2, "a", 10s), "1");
+  EXPECT_EQ(add(client, 1, "a"), "2");
+}
+
 TEST_P(GroupImport, AGroupThatHasLostItsMajorityContinuesFromItsLastReplica) {
   found(5);
   create_many(1);
