@@ -184,6 +184,17 @@ class Following(Sole):
             consumer.read_snapshot()
             self.assertGreater(consumer.history.rank, history[1])
 
+    def test_a_client_does_not_move_to_a_cluster_that_began_empty(self):
+        port = self.reserve_address()
+        with keel.Client([port], cluster="test", exactly_once=True) as client:
+            with self.open(client_listen=port, sessions=True):
+                client.submit("a", timeout=LONG)
+            with self.open(client_listen=port, sessions=True, directory=self.folder / "unmounted") as empty:
+                empty.submit("other", timeout=LONG)
+                self.assertRaises(keel.Error, client.submit, "lost", timeout=4)
+            with self.open(client_listen=port, sessions=True, start="existing"):
+                self.assertEqual(client.submit("b", timeout=LONG).reply, b"ab")
+
     def test_a_release_does_not_wait_for_a_cancelled_call(self):
         async def run():
             async with self.open().follow(name="reader", wait=10 * LONG) as consumer:
