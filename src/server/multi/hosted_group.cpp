@@ -104,7 +104,7 @@ Completion<Applied> HostedGroup::decoding_reply(Completion<Applied> done) const 
   return [done = std::move(done)](Result<Applied> applied) mutable {
     if (!applied) return done(std::move(applied));
     auto reply = decode_range_reply(std::move(applied->reply));
-    done(reply ? Result<Applied>(Applied{std::move(*reply), applied->position})
+    done(reply ? Result<Applied>(Applied{std::move(*reply), applied->position, std::move(applied->context)})
                : std::unexpected(std::move(reply).error()));
   };
 }

@@ -161,8 +161,12 @@ std::future<Result<Applied>> Group::submit(std::string_view command, CallOptions
 }
 
 void Group::submit(std::string_view command, CallOptions options, Completion<Applied> done) const {
+  submit(command, Context(), options, std::move(done));
+}
+
+void Group::submit(std::string_view command, Context context, CallOptions options, Completion<Applied> done) const {
   with_calls(*group_, group_->decoding_reply(std::move(done)), [&](CallQueue& calls, Completion<Applied> answer) {
-    calls.submit(command, options.timeout, std::move(answer));
+    calls.submit(command, options.timeout, std::move(answer), nullptr, std::move(context));
   });
 }
 
@@ -178,11 +182,16 @@ std::future<Result<Applied>> Group::Session::submit(std::string_view command, Ca
 }
 
 void Group::Session::submit(std::string_view command, CallOptions options, Completion<Applied> done) const {
+  submit(command, Context(), options, std::move(done));
+}
+
+void Group::Session::submit(std::string_view command, Context context, CallOptions options,
+                            Completion<Applied> done) const {
   const Group& group = session_->group;
-  with_calls(*group.group_, group.group_->decoding_reply(std::move(done)),
-             [&](CallQueue& calls, Completion<Applied> answer) {
-               calls.submit(session_->client, std::string(command), options.timeout, std::move(answer));
-             });
+  with_calls(
+      *group.group_, group.group_->decoding_reply(std::move(done)), [&](CallQueue& calls, Completion<Applied> answer) {
+        calls.submit(session_->client, std::string(command), options.timeout, std::move(answer), std::move(context));
+      });
 }
 
 std::future<Result<Group::Session>> Group::open_session(CallOptions options) const {
