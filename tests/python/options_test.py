@@ -13,15 +13,19 @@ ANY_PORT = "127.0.0.1:0"
 
 
 class Options(Sole):
-    def test_a_security_option_without_effect_is_refused(self):
+    def test_tls_without_certificates_is_refused(self):
         for options in ({"tls_mode": "required"}, {"tls_mode": "required", "tls_directory": ""},
-                        {"tls_mode": "optional"}, {"admin_token_file": "token"}, {"client_token_file": "token"}):
+                        {"tls_mode": "optional"}):
             with self.subTest(options), self.assertRaisesRegex(keel.InvalidError, "needs"):
                 self.open(**options)
 
+    def test_a_token_for_a_port_that_is_off_gets_a_warning(self):
+        with self.assertLogs("keel", logging.WARNING) as logs:
+            self.open(admin_token_file="token", client_token_file="token", log_levels="warn")
+            until(lambda: sum("to have any effect" in line for line in logs.output) == 2)
+
     def test_errors_name_options_as_python_does(self):
         for expected, options in [('tls_mode="optional" needs tls_directory', {"tls_mode": "optional"}),
-                                  ("admin_token_file needs admin_listen", {"admin_token_file": "token"}),
                                   ('start="existing".*start="new_cluster"', {"start": "existing"}),
                                   ("heartbeat_interval is", {"heartbeat_interval": 1}), ("lease is", {"lease": 61}),
                                   ("client_max_request_bytes is", {"client_listen": ANY_PORT,
