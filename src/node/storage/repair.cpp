@@ -25,13 +25,6 @@ void ignore_covered(Recovered& log, const std::vector<SnapshotInfo>& snapshots) 
 
 bool has_lost_end(const Recovered& log) { return log.acknowledged > end_of(log) && !is_end_of_term(log.acknowledged); }
 
-// A leader's snapshot can become durable before its term does. Such a snapshot was never installed.
-const LogBase* newest_usable(const std::vector<SnapshotInfo>& snapshots, Term term) {
-  const auto newest = std::find_if(snapshots.rbegin(), snapshots.rend(),
-                                   [&](const SnapshotInfo& each) { return each.base.position.term <= term; });
-  return newest == snapshots.rend() ? nullptr : &newest->base;
-}
-
 // Whether the node was a majority by itself, judged by the whole log as far as it can be read; its configuration
 // entries are intact. The base that replaces a damaged log may name old members, and so may a log that has lost its
 // end. Those members count only if the node has never met another node.
@@ -81,9 +74,12 @@ Result<FoundLog> open_log(LogStore& store) {
 
 Result<void> give_up_damaged(FoundLog& found, const std::vector<SnapshotInfo>& snapshots, const Notes& notes) {
   Recovered& log = found.recovered;
-  const LogBase* const newest = newest_usable(snapshots, log.hard_state.term);
   if (found.damage) {
-    auto base = newest == nullptr ? base_after_genesis(notes) : *newest;
+    // A leader's snapshot can become durable before its term does. Such a snapshot was never installed.
+    const auto newest = std::find_if(snapshots.rbegin(), snapshots.rend(), [&](const SnapshotInfo& each) {
+      return each.base.position.term <= log.hard_state.term;
+    });
+    auto base = newest == snapshots.rend() ? base_after_genesis(notes) : newest->base;
     if (!base) return std::unexpected(unrecoverable_error(*found.damage));
     found.new_base = std::move(*base);
     return {};
@@ -94,13 +90,6 @@ Result<void> give_up_damaged(FoundLog& found, const std::vector<SnapshotInfo>& s
         Error{ErrorCode::corrupt,
               fmt::format("the log store ends at entry {}, but had reached entry {}: it is damaged, or an older copy",
                           log.last.value(), log.acknowledged.index.value())};
-  }
-  // A snapshot that the log does not reach would be dropped, and may be the last copy of the lost entries.
-  const bool was_cut_back =
-      found.damage || log.doubt.end == LogEnd::lost || (!notes.joining && notes.acknowledged > end_of(log));
-  if (was_cut_back && newest != nullptr && newest->position > end_of(log)) {
-    found.new_base = *newest;
-    log.untrusted.clear();
   }
   ignore_covered(log, snapshots);
   if (log.untrusted.empty()) return {};

@@ -17,7 +17,7 @@
 //   a damaged entry that a snapshot contains               the whole log
 //   another damaged entry                                  the whole log (EntryRepair); the log before it, if the store
 //                                                          cannot replace entries
-//   the store has lost entries at its end                  the rest; an empty log after a snapshot that is newer
+//   the store has lost entries at its end                  the log before them
 //   anything else, so that the log cannot be opened        an empty log after the newest snapshot or the first entry
 //   the same, on a node that is a majority by itself       nothing: it does not start
 //

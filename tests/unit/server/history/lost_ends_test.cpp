@@ -159,18 +159,6 @@ TEST_P(LostEnd, KeepsASoleMemberFromStarting) {
   EXPECT_EQ(read(server), "a b ");
 }
 
-TEST_P(LostEnd, DoesNotTakeANewerSnapshotWithIt) {
-  const Cluster cluster = found_with_stores({1, 2, 3});
-  const LogImage before = write_without_third(cluster);
-  const LogPosition saved = back_up(*cluster[1]).info.snapshot.base.position;
-  stop(cluster);
-  store_of(*cluster[1]) = before;
-  start({cluster[1]});
-  run_for(3s);
-  stop(cluster);
-  EXPECT_EQ(last_to_recover(*cluster[1]), saved);
-}
-
 TEST_P(LostEnd, AStoreOfAnEarlierClusterIsRefused) {
   const Cluster trial = found_with_stores({1, 2, 3});
   serve(trial);
@@ -269,8 +257,9 @@ class RolledBackPeer : public LostEnd {
     replace_files(cluster[1]->computer.media, image);
     cluster[1]->files = {};
     serve({cluster[1], cluster[2]});
-    submit(*cluster[2], std::vector<std::string>(10, "x"));
     start({cluster[0]});
+    run_for(2s);
+    submit(*cluster[2], std::vector<std::string>(10, "x"));
     run_for(5s);
     EXPECT_TRUE(cluster[0]->node().status().failure);
     EXPECT_TRUE(own.starts_with(cluster[0]->files.text)) << cluster[0]->files.text;
