@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <exception>
 #include <type_traits>
 
 #include <fmt/format.h>
@@ -269,7 +270,7 @@ class CallQueue::QueryCall final : public Call {
     };
     is_asking_ = true;
     queue().machine_->run_read_query(point, run, [this, self = std::move(self)]() mutable {
-      if (!is_asking_) return finish();
+      if (!is_asking_) return finish_in_machines_task();
       returned_ = std::move(self);
     });
     is_asking_ = false;
@@ -278,6 +279,14 @@ class CallQueue::QueryCall final : public Call {
       if (is_claimed_.exchange(true)) return;  // the query may refer to the caller's variables
       answer<void>(done_, fail(ErrorCode::timed_out, "timed out while the state machine was busy with earlier calls"));
     });
+  }
+  // An exception of the caller's callback goes to the loop, and must not count as the machine's.
+  void finish_in_machines_task() {
+    try {
+      finish();
+    } catch (...) {
+      queue().executor_.post([thrown = std::current_exception()] { std::rethrow_exception(thrown); });
+    }
   }
   void finish() {
     if (is_claimed_) return answer<void>(done_, {});
@@ -318,6 +327,30 @@ class CallQueue::MembersCall final : public Call {
   const ChangeOptions options_;
   Completion<Index> done_;
 };
+
+class CallQueue::SnapshotCall final : public Call {
+ public:
+  SnapshotCall(CallQueue& queue, Instant deadline, Completion<Index> done)
+      : Call(queue, 0, deadline), done_(std::move(done)) {}
+  ~SnapshotCall() override { drop(done_); }
+
+  void again(std::unique_ptr<Retry> self) override {
+    node().take_snapshot([this, self = std::move(self)](Result<Index> saved) mutable {
+      if (!saved && saved.error().code == ErrorCode::no_leader) return refused(std::move(self), saved.error());
+      answer(done_, std::move(saved));
+    });
+  }
+  void give_up(std::unique_ptr<Retry>) override { answer<Index>(done_, std::unexpected(last_refusal())); }
+
+ private:
+  Completion<Index> done_;
+};
+
+// The call counts as pending, but is never refused for that: it continues a backup that was admitted.
+void CallQueue::take_snapshot(Duration timeout, Completion<Index> done) {
+  (void)admission_.enter(0, 1);
+  start(std::make_unique<SnapshotCall>(*this, deadline_after(timeout), std::move(done)));
+}
 
 Result<void> CallQueue::enter(std::size_t bytes, std::size_t calls) {
   if (closed_) return fail(ErrorCode::stopping, "this replica is closed");

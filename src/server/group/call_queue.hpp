@@ -62,6 +62,9 @@ class CallQueue {
   // Runs `task` on the executor, after the calls before it have begun.
   void post(Task task) { batcher_->add_urgent(std::move(task)); }
 
+  // On the executor. As Node::take_snapshot, but a machine that seems to hang is asked again for this long.
+  void take_snapshot(Duration timeout, Completion<Index> done);
+
   // On the executor. Refuses further calls.
   void close() { closed_ = true; }
   // Refuses further calls, and answers the calls that wait in this queue. Calls that the node holds are answered when
@@ -75,6 +78,7 @@ class CallQueue {
   class ReadCall;
   class QueryCall;
   class MembersCall;
+  class SnapshotCall;
 
   [[nodiscard]] Result<void> enter(std::size_t bytes, std::size_t calls = 1);
   template <class T>
