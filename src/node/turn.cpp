@@ -138,7 +138,8 @@ void Node::Impl::apply_and_run_jobs() {
     jobs_.output.carry_out();
   }
   run_jobs();
-  if (runs() && raft().is_asleep() && jobs_.progress.is_hung()) raft().wake();  // the peers must learn of the hang
+  // The peers must learn that the machine hangs or has failed.
+  if (runs() && raft().is_asleep() && (jobs_.progress.is_hung() || jobs_.state.is_broken())) raft().wake();
 }
 
 // Applying may have taken long. The jobs of a steady turn need no exact time: they only look for expired calls.

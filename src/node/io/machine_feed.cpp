@@ -13,7 +13,13 @@
 
 namespace keel {
 
-MachineFeed::MachineFeed(const MachineFeedNeeds& needs) : MachineFeedNeeds(needs) { applier.connect(*this); }
+MachineFeed::MachineFeed(const MachineFeedNeeds& needs) : MachineFeedNeeds(needs) {
+  applier.connect(*this);
+  machine.on_failed_task([this](const Error& why) {
+    applier.fail_machine(why);
+    if (node.runs()) snapshotter.abandon_save();
+  });
+}
 
 // A skipped command must leave the log, also if the node has stopped between its snapshot and the compaction.
 void MachineFeed::start(Index known) {
@@ -176,7 +182,11 @@ void MachineFeed::skipped(const Entry& entry) {
 
 void MachineFeed::check_state(Index index, std::uint32_t format_level) { checker.check_state(index, format_level); }
 
-void MachineFeed::machine_failed(Index first, Error error) { state.stop_as_failed(first, std::move(error)); }
+// The machine's pending tasks could store the failed batch. A snapshot that needs them would never end.
+void MachineFeed::machine_failed(Index first, Error error) {
+  state.stop_as_failed(first, std::move(error));
+  if (machine.drop_tasks()) snapshotter.abandon_save();
+}
 
 // A damaged entry that the state machine has already applied may be passed over: the machine does not need it, and a
 // sole member has no peer to get it from.

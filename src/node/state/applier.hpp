@@ -82,6 +82,8 @@ class Applier {
   // Passes over the next entry, which was to be recalled but cannot be read.
   void pass_unreadable();
   void stop() { stopped_ = true; }
+  // Stops applying and tells the sink. The outstanding batch does not count, whatever the machine answers later.
+  void fail_machine(Error error);
   void release_memory() {
     if (busy_) return;
     batch_.shrink_to_fit();
@@ -114,7 +116,6 @@ class Applier {
   void finish_batch(Result<Replies>&& replies);
   void cut_batch(std::vector<Entry>& entries);
   void follow(const Configuration& configuration);
-  void fail_machine(Error error);
   [[nodiscard]] Index batch_end() const { return batch_.back().index; }
 
   LogStore& log_;

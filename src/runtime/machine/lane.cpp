@@ -61,8 +61,14 @@ void Lane::answer(Task task) {
   answers_.push_back(std::move(task));
   if (is_halted_) return;
   node_.post([weak = weak_from_this()] {
-    if (const auto self = weak.lock()) self->answer_one();
+    const auto self = weak.lock();
+    if (self == nullptr) return;
+    self->guard_ == nullptr ? self->answer_one() : self->guard_->guard([&self] { self->answer_one(); });
   });
+}
+
+void Lane::report_failure(Error why) {
+  if (guard_ != nullptr) answer([this, why = std::move(why)] { guard_->fail_machine(why); });
 }
 
 void Lane::answer_one() {
@@ -78,6 +84,12 @@ void Lane::halt() {
   std::unique_lock lock(mutex_);
   is_halted_ = true;
   idle_.wait(lock, [this] { return running_on_ == std::thread::id() || running_on_ == std::this_thread::get_id(); });
+}
+
+bool Lane::try_halt() {
+  const std::scoped_lock lock(mutex_);
+  is_halted_ = true;
+  return running_on_ == std::thread::id();
 }
 
 void Lane::close() {

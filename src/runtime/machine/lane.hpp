@@ -12,6 +12,7 @@
 
 #include "keel/port/executor.hpp"
 #include "keel/port/state_machine.hpp"
+#include "runtime/machine/machine_executor.hpp"
 
 namespace keel {
 
@@ -20,7 +21,8 @@ namespace keel {
 // must not throw.
 class Lane : public std::enable_shared_from_this<Lane> {
  public:
-  Lane(Executor& node, Executor& worker) : node_(node), worker_(worker) {}
+  Lane(Executor& node, Executor& worker)
+      : guard_(MachineExecutor::from(&node)), node_(guard_ == nullptr ? node : guard_->unguarded()), worker_(worker) {}
 
   // Runs `task` on the worker, after the earlier calls.
   void call(Task task) { add({std::move(task), false}); }
@@ -31,8 +33,10 @@ class Lane : public std::enable_shared_from_this<Lane> {
   // Runs `task` on the worker ahead of all queued calls, and releases the calls that `begin` has held back.
   void end(Task task) { add_urgent({std::move(task), true}); }
 
-  // Runs `task` on the node's executor.
+  // Runs `task` on the node's executor, also after the machine has failed.
   void answer(Task task);
+  // Tells the node of a failure that ends none of its calls.
+  void report_failure(Error why);
 
   // Empty if the worker is inside a call, or between `begin` and `end`. Otherwise the result of `question`, which runs
   // here.
@@ -48,6 +52,8 @@ class Lane : public std::enable_shared_from_this<Lane> {
 
   // Runs no further task, and waits for the one that another thread is running.
   void halt();
+  // As `halt`, but returns false instead of waiting.
+  [[nodiscard]] bool try_halt();
   // After `halt`: destroys all tasks on this thread. Later ones are destroyed where they are added.
   void close();
 
@@ -62,6 +68,7 @@ class Lane : public std::enable_shared_from_this<Lane> {
   void run_one();
   void answer_one();
 
+  const std::shared_ptr<MachineExecutor> guard_;  // null if a wrapper has passed on an executor of its own
   Executor& node_;
   Executor& worker_;
   std::atomic<std::uint64_t> tasks_finished_ = 0;

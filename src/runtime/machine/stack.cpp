@@ -53,6 +53,10 @@ void StackSurvey::report_thread(OutdatedFlag flag) {
   if (StackSurvey* const survey = current_survey()) survey->threads_.push_back(std::move(flag));
 }
 
+void StackSurvey::report_worker(std::weak_ptr<MachineWorkers::TryHalt> part) {
+  if (StackSurvey* const survey = current_survey()) survey->workers_.add(std::move(part));
+}
+
 DurableMachine* StackSurvey::database() { return current_survey() == nullptr ? nullptr : current_survey()->database_; }
 
 // A ThreadedMachine derives from DurableMachine whatever it wraps.

@@ -9,6 +9,7 @@
 
 #include "keel/port/durable_machine.hpp"
 #include "keel/port/state_machine.hpp"
+#include "runtime/machine/machine_workers.hpp"
 
 namespace keel {
 
@@ -50,6 +51,7 @@ class StackSurvey {
   static void report_need_for_order();
   static void report_database(DurableMachine& database);
   static void report_thread(OutdatedFlag flag);
+  static void report_worker(std::weak_ptr<MachineWorkers::TryHalt> part);
   // The database that has reported to the current survey; null if none has so far.
   [[nodiscard]] static DurableMachine* database();
 
@@ -59,6 +61,7 @@ class StackSurvey {
   [[nodiscard]] bool found_need_for_order() const { return found_need_for_order_; }
   // One for each ThreadedMachine that has reported.
   [[nodiscard]] const std::vector<OutdatedFlag>& threads() const { return threads_; }
+  [[nodiscard]] const MachineWorkers& workers() const { return workers_; }
 
  private:
   StackSurvey* const outer_;
@@ -67,6 +70,7 @@ class StackSurvey {
   bool found_late_version_ = false;
   bool found_need_for_order_ = false;
   std::vector<OutdatedFlag> threads_;
+  MachineWorkers workers_;
   DurableMachine* database_ = nullptr;
 };
 

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <atomic>
 #include <chrono>
+#include <deque>
 #include <stdexcept>
 #include <string>
 #include <utility>
@@ -71,22 +72,22 @@ class ThreadedMachine::Impl {
       : inner_(inner),
         durable_(dynamic_cast<DurableMachine*>(&inner)),
         stays_(dynamic_cast<detail::HasOwnThread*>(inner.durable_part()) != nullptr),
-        has_thread_(given == nullptr),
         thread_(given != nullptr ? nullptr : std::make_unique<ThreadExecutor>([this](Task& task) {
           const MachineThread mark;
-          const std::scoped_lock busy(task_mutex_);
-          if (auto ran = catching(task); !ran) abort_from_task(ran.error());
+          if (auto ran = catching(task); !ran) own_tasks_->fail_machine(ran.error());
         })),
         worker_(given != nullptr ? *given : *thread_) {}
   ~Impl() {
     use_node_executor(nullptr);
+    own_tasks_->close();
+    own_tasks_->hold().unlock();  // a task on a given executor may still report its failure
     thread_.reset();
   }
   Impl(const Impl&) = delete;
   Impl& operator=(const Impl&) = delete;
 
-  // For the inner machine. The exceptions of tasks on a given executor go to its owner.
-  [[nodiscard]] Executor& worker() { return has_thread_ ? own_tasks_ : worker_; }
+  // For the inner machine.
+  [[nodiscard]] Executor& worker() { return *own_tasks_; }
 
   void use_node_executor(Executor* executor) {
     if (const auto old = lane_) {
@@ -97,12 +98,16 @@ class ThreadedMachine::Impl {
       known_.quick_digest.reset();
       known_.has_snapshots = true;
       restoring_.reset();
+      const std::vector<Task> unanswered = take_queries(own_tasks_->is_closed());
+      queries_.clear();
+      own_tasks_->reopen();
       (void)catching([&] { inner_.use_node_executor(nullptr); });
-      old->close();  // last, because the callers of reads may destroy this object
-    }
+      old->close();
+    }  // The callers of the unanswered queries may have destroyed this object.
     if (executor == nullptr) return;
     StackSurvey::report_thread(is_digest_outdated_);
-    own_tasks_.resume();
+    StackSurvey::report_worker(try_halt_);
+    own_tasks_->resume();
     work_ = {};
     announced_bytes_ = 0;
     late_answers_.clear();
@@ -136,7 +141,11 @@ class ThreadedMachine::Impl {
       };
     }
     auto start = [this, batch, up_to, finish = std::move(finish)](Completion<Replies> ended) mutable {
-      auto keeping = [batch, ended = std::move(ended)](Result<Replies> replies) mutable { ended(std::move(replies)); };
+      // The tasks that the machine has posted for a failed batch must not store it.
+      auto keeping = [batch, tasks = own_tasks_, ended = std::move(ended)](Result<Replies> replies) mutable {
+        if (!replies) tasks->drop_pending();
+        ended(std::move(replies));
+      };
       if (finish) return durable_->apply_and_store(batch->commands(), up_to, std::move(finish), std::move(keeping));
       inner_.apply(batch->commands(), up_to, std::move(keeping));
     };
@@ -144,6 +153,7 @@ class ThreadedMachine::Impl {
     if (!commands.empty()) last = ReadPoint{commands.back().index, commands.back().time()};
     const auto note = [this, up_to, last](const Result<Replies>& replies) {
       if (!replies) work_.failure = replies.error();
+      if (!replies) abort_readers(replies.error());
       work_.reached = up_to;
       work_.last_command = last.value_or(work_.last_command);
       return digest_if_cheap();
@@ -209,7 +219,7 @@ class ThreadedMachine::Impl {
   [[nodiscard]] bool frees_space(ByteView command) {
     const auto ask = [&] { return inner_.frees_space(command); };
     if (stays_ || lane_ == nullptr) return ask();
-    if (const std::unique_lock idle(task_mutex_, std::try_to_lock); idle) {
+    if (const auto idle = own_tasks_->try_hold()) {
       if (const std::optional<bool> answer = lane_->if_idle(ask)) return *answer;
     }
     if (late_answers_.take(command)) return true;
@@ -243,9 +253,15 @@ class ThreadedMachine::Impl {
   void run_read_query(ReadPoint point, std::move_only_function<void(ReadPoint)> query, Task then) {
     if (lane_ == nullptr) return inner_.run_read_query(point, std::move(query), std::move(then));
     probe();
-    lane_->begin([this, lane = lane_, point, query = std::move(query), then = std::move(then)]() mutable {
-      Task ended = [lane, then = std::move(then)]() mutable {
-        lane->answer(std::move(then));
+    const auto caller = queries_.emplace_back(std::make_shared<QueryCaller>(std::move(then)));
+    lane_->begin([this, lane = lane_, point, query = std::move(query), caller]() mutable {
+      if (caller->is_claimed.exchange(true)) return;
+      Task ended = [this, lane, caller] {
+        caller->is_claimed = false;
+        lane->answer([this, caller] {
+          queries_.pop_front();
+          std::exchange(caller->then, nullptr)();
+        });
         lane->end([] {});
       };
       if (work_.failure) return ended();
@@ -274,6 +290,32 @@ class ThreadedMachine::Impl {
     Instant next_digest = Instant::min();
   };
 
+  // Destroying `then` answers the caller, whose variables the query may use. So the query claims it while it runs.
+  struct QueryCaller {
+    explicit QueryCaller(Task task) : then(std::move(task)) {}
+    Task then;
+    std::atomic<bool> is_claimed = false;
+  };
+
+  // As MachineWorkers::TryHalt. The queries that wait for a hung call end at once.
+  bool try_halt() {
+    if (lane_ == nullptr) return true;
+    own_tasks_->close();
+    const bool is_idle = lane_->try_halt() && own_tasks_->try_hold();
+    if (!is_idle) (void)take_queries(false);
+    return is_idle;
+  }
+
+  [[nodiscard]] std::vector<Task> take_queries(bool also_claimed) {
+    std::vector<Task> taken;
+    std::erase_if(queries_, [&](const std::shared_ptr<QueryCaller>& caller) {
+      if (caller->is_claimed.exchange(true) && !also_claimed) return false;
+      taken.push_back(std::exchange(caller->then, nullptr));
+      return true;
+    });
+    return taken;
+  }
+
   // Runs a batch or a restore, during which all other calls wait. `start` may complete on any thread. Then `note` gets
   // the result on the worker, and returns the new quick digest.
   template <class T, class Start, class Note>
@@ -294,10 +336,13 @@ class ThreadedMachine::Impl {
     lane_->begin([this, lane = lane_, start = std::move(start), ending = std::move(ending)]() mutable {
       const auto end = first_result<T>(lane, &Lane::end, std::move(ending));
       if (work_.failure) return end(std::unexpected(*work_.failure));
-      own_tasks_.resume();  // after a restore that has thrown
+      own_tasks_->resume();  // after a restore that has thrown
       work_.abort = [end](Error why) { end(std::unexpected(std::move(why))); };
-      Task call = [start = std::move(start), end]() mutable {
-        if (const auto called = catching([&] { start(end); }); !called) end(std::unexpected(called.error()));
+      Task call = [tasks = own_tasks_, start = std::move(start), end]() mutable {
+        const auto called = catching([&] { start(end); });
+        if (called) return;
+        if constexpr (std::is_same_v<T, Replies>) tasks->drop_pending();
+        end(std::unexpected(called.error()));
       };
       stays_ ? lane->answer(std::move(call)) : call();
     });
@@ -325,11 +370,14 @@ class ThreadedMachine::Impl {
   // A task that the machine has posted itself has thrown, so what it was doing never ends. The failure is recorded at
   // once, because the batch may already have been completed as if nothing had happened.
   void abort_from_task(const Error& why) {
-    own_tasks_.drop_tasks();
     const std::scoped_lock lock(lane_mutex_);
     if (lane_ == nullptr) return;
     (work_.abort ? work_.thrown : work_.failure) = why;
-    abort(why);
+    work_.abort ? abort(why) : lane_->report_failure(why);
+    abort_readers(why);
+  }
+
+  void abort_readers(const Error& why) {
     if (work_.end_digest) work_.end_digest(std::unexpected(why));
     if (work_.abort_read) std::exchange(work_.abort_read, nullptr)(why);
   }
@@ -405,11 +453,13 @@ class ThreadedMachine::Impl {
   std::atomic<std::size_t> announced_bytes_ = 0;
   FreesSpaceCache late_answers_;
   Work work_;
-  std::mutex task_mutex_;  // held during each task on `thread_`, also those that the machine has posted itself
-  const bool has_thread_;
-  std::unique_ptr<ThreadExecutor> thread_;  // null with a given executor
+  std::deque<std::shared_ptr<QueryCaller>> queries_;  // unanswered, in order; used on the node's executor
+  std::unique_ptr<ThreadExecutor> thread_;            // null with a given executor
   Executor& worker_;
-  MachineExecutor own_tasks_{worker_};
+  const std::shared_ptr<MachineExecutor> own_tasks_ =
+      std::make_shared<MachineExecutor>(worker_, [this](const Error& why) { abort_from_task(why); });
+  const std::shared_ptr<MachineWorkers::TryHalt> try_halt_ =
+      std::make_shared<MachineWorkers::TryHalt>([this] { return try_halt(); });
 };
 
 ThreadedMachine::ThreadedMachine(StateMachine& inner, Executor* executor)

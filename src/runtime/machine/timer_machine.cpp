@@ -190,7 +190,12 @@ void TimerMachine::compute_digest(Completion<StateDigest> done) {
 
 void TimerMachine::use_node_executor(Executor* executor) {
   is_stopped_ = executor == nullptr;
-  inner().use_node_executor(executor);
+  if (tasks_ != nullptr) tasks_->close();
+  if (is_stopped_) return inner().use_node_executor(nullptr);
+  tasks_ = std::make_shared<MachineExecutor>(*executor, [weak = weak_from_this()](const Error& why) {
+    if (const auto self = weak.lock(); self != nullptr && self->failed_) self->failed_(why);
+  });
+  inner().use_node_executor(tasks_.get());
 }
 
 void TimerMachine::use_history(std::uint64_t number) {

@@ -7,12 +7,13 @@
 #include <utility>
 
 #include "keel/port/forwarding_machine.hpp"
+#include "runtime/machine/machine_executor.hpp"
 #include "runtime/machine/stack.hpp"
 #include "runtime/machine/timer_table.hpp"
 
 namespace keel {
 
-// Gives a state machine its timers. Every node puts one around the machine that it is given.
+// Gives a state machine its timers and its executor. Every node puts one around the machine that it is given.
 //
 // A timer fires through an entry of its own, which the leader appends when the timer is due. By the time that entry is
 // applied, the timer may be gone: a command has cancelled it, or an earlier leader's entry has fired it. Then the
@@ -42,6 +43,11 @@ class TimerMachine final : public ForwardingMachine, public std::enable_shared_f
   void use_history(std::uint64_t number) override;
   [[nodiscard]] std::uint64_t applied_history() override;
 
+  // `failed` gets the exceptions of the machine's own tasks, until the node stops.
+  void on_failed_task(std::function<void(const Error&)> failed) { failed_ = std::move(failed); }
+  // As MachineExecutor::drop_pending.
+  bool drop_tasks() { return tasks_ != nullptr && tasks_->drop_pending(); }
+
   // The cluster skips this entry of the next batch. Its timer is dropped, or the leader would fire it again.
   void skip(Index entry) { skipped_.insert(entry); }
 
@@ -63,6 +69,8 @@ class TimerMachine final : public ForwardingMachine, public std::enable_shared_f
 
   std::shared_ptr<TimerTable> table_;
   MachineStack stack_;
+  std::shared_ptr<MachineExecutor> tasks_;
+  std::function<void(const Error&)> failed_;
   bool is_stopped_ = false;
   bool passes_empty_batches_ = false;
   std::set<Index> skipped_;

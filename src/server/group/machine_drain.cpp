@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "runtime/machine/stack.hpp"
+
 namespace keel {
 
 // An empty query serves as a barrier, because a query runs after all earlier calls.
@@ -15,7 +17,14 @@ void MachineDrain::drain(Task done) {
         if (timer_ != TimerId()) finish();
       });
   if (is_idle_) return finish();
-  timer_ = executor_.at(executor_.now() + longest_wait, [this] { finish(); });
+  const bool may_drop_barrier = tasks_ != nullptr && tasks_->has_failed();
+  timer_ = executor_.at(executor_.now() + (may_drop_barrier ? Duration() : longest_wait), [this] { halt(); });
+}
+
+// The caller of a query that is dropped may stop the node, which cancels the timer.
+void MachineDrain::halt() {
+  timer_ = executor_.at(executor_.now() + std::chrono::milliseconds(20), [this] { halt(); });
+  if (workers_.try_halt()) finish();
 }
 
 void MachineDrain::finish() {
@@ -25,7 +34,10 @@ void MachineDrain::finish() {
 
 void MachineDrain::use_node_executor(Executor* executor) {
   if (timer_ != TimerId()) executor_.cancel(std::exchange(timer_, TimerId()));
+  StackSurvey survey;  // NOLINT(misc-const-correctness): the reports change it
   inner().use_node_executor(executor);
+  workers_ = survey.workers();
+  tasks_ = MachineExecutor::from(executor);
   const std::vector<Task> dropped = std::exchange(late_reads_, {});
 }
 

@@ -5,6 +5,8 @@
 
 #include "keel/port/executor.hpp"
 #include "keel/port/forwarding_machine.hpp"
+#include "runtime/machine/machine_executor.hpp"
+#include "runtime/machine/machine_workers.hpp"
 
 namespace keel {
 
@@ -16,8 +18,8 @@ class MachineDrain final : public ForwardingMachine {
 
   MachineDrain(StateMachine& inner, Executor& executor) : ForwardingMachine(inner), executor_(executor) {}
 
-  // Passes on no further work, and runs `done` when the machine has finished its pending calls, or after
-  // `longest_wait`. For a machine on the executor, `done` runs at once. The node must stop then.
+  // Passes on no further work, and runs `done` when the machine has finished its pending calls. After `longest_wait`, only
+  // a call that has begun is waited for. For a machine on the executor, `done` runs at once. The node must stop then.
   void drain(Task done);
 
   void apply(std::span<Command> commands, Index up_to, Completion<Replies> done) override {
@@ -43,9 +45,12 @@ class MachineDrain final : public ForwardingMachine {
   [[nodiscard]] bool takes_timer_batches() const override { return inner().takes_timer_batches(); }
 
  private:
+  void halt();
   void finish();
 
   Executor& executor_;
+  std::shared_ptr<MachineExecutor> tasks_;
+  MachineWorkers workers_;
   Task done_;
   TimerId timer_;                 // set if the machine was busy
   std::vector<Task> late_reads_;  // destroyed when the node stops, which answers their callers

@@ -287,6 +287,24 @@ TEST_F(ThreadedLate, TheNextBatchReportsAnExceptionOfTruncated) {
   EXPECT_THAT(replies.value().error().message, HasSubstr("cannot undo"));
 }
 
+TEST(ThreadedTask, AnExceptionEndsTheReadOfASnapshot) {
+  struct Silent final : SnapshotSource {
+    void read(std::size_t, Completion<std::vector<std::byte>>) override {}
+  };
+  struct SilentScroll final : Scroll {
+    Result<std::unique_ptr<SnapshotSource>> snapshot() override { return std::make_unique<Silent>(); }
+  };
+  Bench<SilentScroll> bench;
+  bench.start();
+  const auto source = bench.machine.snapshot().value();
+  Slot<std::vector<std::byte>> piece;
+  source->read(1, into(piece));
+  bench.run();
+  bench.machine.executor().post([] { throw std::runtime_error("out of ink"); });
+  bench.run();
+  EXPECT_THAT(piece.value().error().message, HasSubstr("out of ink"));
+}
+
 TEST(ThreadedSpeculation, KeepsTheOrderOfAllCalls) {
   struct Steps final : UndoableMachine {
     Reply execute(const Command& command) override { return seen.emplace_back(command.text()); }
