@@ -246,7 +246,7 @@ void ConsumerCore::read_batch() {
 
 void ConsumerCore::take_read(Result<LogPart> part) {
   if (!part && part.error().code != ErrorCode::compacted)  // a machine that seems to hang may only be slow
-    return failed(part.error(), part.error().code == ErrorCode::no_leader && now() < wait_ends_);
+    return failed(part.error(), part.error().code == ErrorCode::no_leader);
   if (refuses_older_history()) return;
   const bool has_got_nothing = needed_ == Index(1) && position() == Index(1);
   if (is_in_other_history() && !has_got_nothing) return compare_histories(part);
@@ -275,7 +275,8 @@ void ConsumerCore::compare_histories(const Result<LogPart>& found) {
   const std::optional<Index> last = past_.last_index();
   if (!last) return failed(other, false);
   auto compare = [this, other, last = *last](const Result<LogPart>& part) {
-    if (!part && part.error().code != ErrorCode::compacted) return failed(part.error(), false);
+    if (!part && part.error().code != ErrorCode::compacted)
+      return failed(part.error(), part.error().code == ErrorCode::no_leader);
     if (!past_.is_in(answered_in_, history_, part)) return failed(other, false);
     position_ = last.next();
     adopt_history();

@@ -179,8 +179,11 @@ void Checker::answer_verifiers() {
       node.completions(), [this](const VerifyCallers::Caller& caller) -> std::optional<Result<StateCheck>> {
         const Index index = results_.first_after(caller.after);
         const bool is_late = node.now() >= caller.deadline;
-        if (index != Index() && (is_late || results_.is_settled(index, checked_members())))
-          return results_.judge(index, checked_members());
+        if (index != Index() && (is_late || results_.is_settled(index, checked_members()))) {
+          // A command that is slow here is slow on the other members too, so those that seem hung are waited for.
+          StateCheck check = results_.judge(index, checked_members());
+          if (is_late || check.outcome != CheckOutcome::incomplete || !progress.is_nearly_hung()) return check;
+        }
         if (!is_late) return std::nullopt;
         return Result<StateCheck>(
             fail(ErrorCode::timed_out, "no member has finished a check in time: is there a leader?"));

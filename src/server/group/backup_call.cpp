@@ -28,7 +28,7 @@ void take_snapshot_for_backup(Node& node, CallQueue& calls, const BackupOptions&
     return done(fail(ErrorCode::invalid, "BackupOptions::last_index needs BackupOptions::whole_log"));
   calls.read(
       {.level = options.local ? ReadLevel::local : ReadLevel::linearizable, .timeout = options.timeout},
-      [&node, done = std::move(done)](Result<ReadPoint> point) mutable {
+      [&node, &calls, timeout = options.timeout, done = std::move(done)](Result<ReadPoint> point) mutable {
         // A durable machine is ahead of the commit index until a leader is heard, and the node takes no snapshot there.
         if (point &&
             (point->applied <= Index(1) || point->applied > std::max(node.raft().commit(), node.status().snapshot))) {
@@ -38,7 +38,7 @@ void take_snapshot_for_backup(Node& node, CallQueue& calls, const BackupOptions&
                        "BackupOptions::whole_log");
         }
         if (!point) return done(std::unexpected(std::move(point).error()));
-        node.take_snapshot([&node, done = std::move(done)](const Result<Index>& saved) mutable {
+        calls.take_snapshot(timeout, [&node, done = std::move(done)](const Result<Index>& saved) mutable {
           Result<BackupInfo> backup = saved ? backup_at(node, *saved) : std::unexpected(saved.error());
           // A snapshot that is being read stays. Under load, newer ones could replace it before the backup's first
           // read.

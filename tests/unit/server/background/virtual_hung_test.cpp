@@ -147,6 +147,59 @@ TEST_F(HungMember, WhoseBatchThenFailsEndsTheCallForASnapshot) {
   EXPECT_EQ((*taken)->error().code, ErrorCode::failed);
 }
 
+// Each member takes 14 seconds or a little more for a command, and so seems to hang.
+class SlowCommand : public Hosts {
+ protected:
+  void SetUp() override {
+    found(3);
+    next_ = submit(leader(), "a").value().position.index.next();
+    run_for(1s);
+    for (Server& server : servers_) {
+      server.worker().pause();
+      wires_.at(wires_.now() + (&server == &leader() ? 14s : 15s), [&server] { server.worker().resume(); });
+    }
+    leader().node().submit({}, {}, {});
+    run_for(1s);
+  }
+  Result<FollowedBatch> follow(Duration timeout) {
+    Consumer consumer = leader().process->host.consumers().follow(next_, {.timeout = timeout});
+    return await<FollowedBatch>([&](auto done) { consumer.next(std::move(done)); });
+  }
+
+  Index next_;
+};
+
+TEST_F(SlowCommand, ReachesAConsumerWithinItsTimeout) { EXPECT_EQ(follow(90s).value().size(), 1u); }
+
+TEST_F(SlowCommand, FailsAConsumerAfterItsTimeout) { EXPECT_EQ(follow(1s).error().code, ErrorCode::no_leader); }
+
+TEST_F(SlowCommand, DelaysABackupWithinItsTimeout) {
+  GroupCore& group = leader().process->host.group();
+  EXPECT_TRUE(
+      await<BackupInfo>([&](auto done) { group.save_for_backup({.local = true, .timeout = 90s}, std::move(done)); }));
+}
+
+TEST_F(SlowCommand, LeavesNoMemberOutOfACheck) {
+  const auto check = await<StateCheck>([&](auto done) { leader().calls().verify(50s, std::move(done)); });
+  EXPECT_EQ(check.value().outcome, CheckOutcome::equal);
+}
+
+// Stopping the node would wait for the command, on a loop that other replicas may share.
+TEST_F(HungMember, IsNotStoppedByCloseUntilItsCommandReturns) {
+  found(1);
+  Server& sole = leader();
+  sole.task->end();
+  bool closed = false;
+  sole.scroll.on_call = [&](const std::string& call) {
+    if (call != "slow") return;
+    sole.process->host.close([&](const Result<void>&) { closed = true; });
+    run_for(MachineDrain::longest_wait + 5s);
+    EXPECT_FALSE(closed);
+  };
+  (void)submit(sole, "slow");
+  EXPECT_TRUE(run_until([&] { return closed; }));
+}
+
 TEST_F(HungMember, DoesNotHoldUpACheck) {
   found(3);
   Server& first = leader();
