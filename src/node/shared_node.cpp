@@ -49,6 +49,8 @@ void SharedNode::keep_state_in(StateOnDisk& disk) {
 
 void SharedNode::trim_log() { impl_.jobs().trimmer.trim(); }
 
+bool SharedNode::is_applying() const { return impl_.jobs().applier.is_applying(); }
+
 bool SharedNode::is_restoring() const { return !impl_.jobs().restorer.has_state(); }
 
 std::vector<NodeId> SharedNode::snapshot_receivers() const {

@@ -42,6 +42,8 @@ class SharedNode {
   void keep_state_in(StateOnDisk& disk);
   // As LogTrimmer::trim.
   void trim_log();
+  // As Applier::is_applying.
+  [[nodiscard]] bool is_applying() const;
   // As NodeStatus::restoring.
   [[nodiscard]] bool is_restoring() const;
   // The peers that wait for a snapshot of a state on disk, and whether this node has just failed to find space for one.

@@ -22,6 +22,7 @@ GroupLoop::GroupLoop(const Common& common, Executor& executor, Bridge& bridge, s
           },
           options_.log_levels),
       links_(NodeId(options_.id), bridge.to_host, common.links),
+      retired_(executor, common.worker_kind, options_.max_machine_stall, log_),
       turns_(executor),
       shared_{executor, options_,     common.cluster,
               links_,   *this,        common.admission,
@@ -49,7 +50,7 @@ void GroupLoop::remove(GroupId id) {
   splitter_.remove(id);
   deliveries_.erase(id);
   unpublished_.erase(id);
-  removed.mapped()->release();
+  HostedGroup::retire(removed.mapped(), retired_);
 }
 
 void GroupLoop::report_machine(std::uint64_t kind, std::uint32_t version) {
@@ -101,7 +102,8 @@ HostedGroup* GroupLoop::find_started(GroupId id) {
 
 void GroupLoop::replay(GroupId id, LogCopy copy, Completion<BackupInMemory> done) {
   auto answer = [this, done = std::move(done)](Result<BackupInMemory> result) mutable {
-    shared_.executor.post([ended = std::move(replay_)] {});  // destroyed later: the replay's node is in a turn
+    ended_replays_.push_back(std::move(replay_));
+    shared_.executor.post([this] { retire_replays(); });  // later: the replay's node is in a turn
     bridge_.to_host.send([done = std::move(done), result = std::move(result)]() mutable { done(std::move(result)); });
   };
   const HostedGroup* const group = find_started(id);
@@ -362,14 +364,20 @@ void GroupLoop::stop() {
     group->stop({ErrorCode::stopping, "this host is closed"});
 }
 
+void GroupLoop::retire_replays() {
+  for (auto& ended : std::exchange(ended_replays_, {}))
+    CopyReplay::retire(std::move(ended), retired_);
+}
+
 void GroupLoop::release() {
   next_hurry_.cancel();
   deliveries_.clear();
-  replay_.reset();
+  ended_replays_.push_back(std::move(replay_));
+  retire_replays();
   for (const auto& [id, group] : groups_) {
     quiescence_.remove(id);
     disk_replicas_.remove(id);
-    group->release();
+    HostedGroup::retire(group, retired_);
   }
   by_id_.clear();
   groups_.clear();

@@ -68,6 +68,7 @@ class GroupLoop final : private HostedGroup::Listener {
     TrimRounds& trim_rounds;
     DiskBudget& disk_budget;
     RangeStore* ranges;  // null without HostOptions::ranges
+    net::Worker::Kind worker_kind;
   };
   // What the host sends to each loop once per heartbeat interval.
   struct Tick {
@@ -103,9 +104,10 @@ class GroupLoop final : private HostedGroup::Listener {
   void publish();
   [[nodiscard]] LoopVersions& versions() { return versions_; }
   [[nodiscard]] Totals totals() const;
-  // `stop` and `release` apply to every replica, with the rules of HostedGroup::stop and HostedGroup::release.
+  // `stop` and `release` apply to every replica, with the rules of HostedGroup::stop and HostedGroup::retire.
   void stop();
   void release();
+  [[nodiscard]] RetiredMachines& retired() { return retired_; }
 
   // The host forwards the events of HostLinks::Listener to these functions.
   void on_group_message(PeerMessage&& message);
@@ -129,6 +131,7 @@ class GroupLoop final : private HostedGroup::Listener {
   [[nodiscard]] Completion<SplitOutcome> hold(GroupId parent, Completion<SplitOutcome> done);
   [[nodiscard]] std::size_t cache_budget() const;
   void report_machine(std::uint64_t kind, std::uint32_t version);
+  void retire_replays();
   void trim_caches();
   void hurry_children();
   void watch_states_on_disk();
@@ -155,6 +158,7 @@ class GroupLoop final : private HostedGroup::Listener {
   const EventLog log_;
   LoopLinks links_;
   PeerSpace peer_space_{links_, options_.threads, shared::SpaceBudget::min_free_bytes(options_.segment_bytes)};
+  RetiredMachines retired_;
   TurnQueue turns_;
   const HostedGroup::Shared shared_;
   HostedGroups groups_;
@@ -177,6 +181,7 @@ class GroupLoop final : private HostedGroup::Listener {
   std::map<GroupId, Instant> children_;                      // new ranges without a leader, and until when to hurry
   ScopedTimer next_hurry_{shared_.executor};
   std::unique_ptr<CopyReplay> replay_;
+  std::vector<std::unique_ptr<CopyReplay>> ended_replays_;
   bool starts_between_ticks_ = false;  // set only while the disk has space and time for many starts
   std::size_t lines_ = 0;              // log lines since the last tick
 };

@@ -155,14 +155,17 @@ void Loops::stop() {
   end_surveys();
 }
 
-void Loops::release(Task then) {
-  const auto left = std::make_shared<std::pair<std::size_t, Task>>(lanes_.size(), std::move(then));
-  for (Lane& lane : lanes_) {
-    tell(lane, [&lane, left](GroupLoop& loop) {
+void Loops::release(const std::function<void(Remains)>& report) {
+  const auto all = std::make_shared<std::vector<Remains>>(lanes_.size(), Remains::working_machines);
+  for (std::size_t place = 0; place < lanes_.size(); ++place) {
+    Lane& lane = lanes_[place];
+    const auto note = [all, place, report](Remains left) {
+      (*all)[place] = left;
+      report(std::ranges::max(*all));
+    };
+    tell(lane, [&lane, note](GroupLoop& loop) {
       loop.release();
-      lane.bridge.to_host.send([left] {
-        if (--left->first == 0 && left->second) left->second();
-      });
+      loop.retired().close([&lane, note](Remains left) { lane.bridge.to_host.send([note, left] { note(left); }); });
     });
     lane.bridge.to_loop.flush();
   }

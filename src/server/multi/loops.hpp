@@ -28,10 +28,15 @@ class Loops {
     for (Lane& lane : lanes_)
       tell(lane, call);
   }
-  // Runs `then` here, perhaps at once, when the group's loop has done all that it was told.
-  void after(GroupId group, Task then) {
+  // Runs `then` here, perhaps at once, when the group's loop has done all that it was told, and the machines of the
+  // group's stopped replicas have come as far as `until` says.
+  void after(GroupId group, Task then,
+             void (RetiredMachines::*until)(GroupId, Task) = &RetiredMachines::when_replaceable) {
     Lane& lane = lane_of(group);
-    tell(lane, [&lane, then = std::move(then)](GroupLoop&) mutable { lane.bridge.to_host.send(std::move(then)); });
+    Task answer = [&lane, then = std::move(then)]() mutable { lane.bridge.to_host.send(std::move(then)); };
+    tell(lane, [group, until, answer = std::move(answer)](GroupLoop& loop) mutable {
+      (loop.retired().*until)(group, std::move(answer));
+    });
   }
   // Runs `call(HostedGroup&, Completion<T>)` on the replica's loop, where it has a node, and then `done` here, perhaps
   // at once. Errors: `not_found`; `no_leader` if the loop is stalled; why the replica has stopped.
@@ -54,10 +59,10 @@ class Loops {
   [[nodiscard]] static Error stall_error();
   [[nodiscard]] static Error missing_error(GroupId group);
 
-  // `stop` and `release` follow the rules of HostedGroup::stop and HostedGroup::release. `then` runs when all loops
-  // have released their replicas.
+  // `stop` and `release` follow the rules of HostedGroup::stop and HostedGroup::retire. `report` hears what
+  // remains on all loops together, and last of all that nothing does.
   void stop();
-  void release(Task then);
+  void release(const std::function<void(Remains)>& report);
 
  private:
   struct Lane {

@@ -142,15 +142,16 @@ void MultiHost::open(Completion<void> done) {
 
 Result<void> MultiHost::start(ClusterId cluster) {
   // NOLINTNEXTLINE(modernize-make-unique): it cannot pass braces on
-  parts_.reset(new HostParts{platform_,
-                             {options_, cluster, links_, *this, admission_, log_->gauge(), format_, crowd_,
-                              trim_rounds_, disk_budget_.emplace(log_->gauge(), options_.segment_bytes), ranges_.get()},
-                             executors_,
-                             catalogue_,
-                             core_.group(),
-                             *log_,
-                             [this] { follow_soon(); },
-                             std::bind_front(&MultiHost::on_line, this, LogSubject::membership)});
+  parts_.reset(new HostParts{
+      platform_,
+      {options_, cluster, links_, *this, admission_, log_->gauge(), format_, crowd_, trim_rounds_,
+       disk_budget_.emplace(log_->gauge(), options_.segment_bytes), ranges_.get(), platform_.worker_kind()},
+      executors_,
+      catalogue_,
+      core_.group(),
+      *log_,
+      [this] { follow_soon(); },
+      std::bind_front(&MultiHost::on_line, this, LogSubject::membership)});
   if (auto opened = parts_->reconciler.open(); !opened)
     return std::unexpected(of_shared_log(opened.error(), options_.directory));
   const Incarnation directory = core_.group().node().status().directory;
@@ -395,14 +396,16 @@ void MultiHost::on_core_stopped() {
   if (stopped_) stopped_();
 }
 
-void MultiHost::release(Task then) {
-  Task close = [this, then = std::move(then)]() mutable {
-    if (ranges_ != nullptr) ranges_->close();
-    if (then) then();
+void MultiHost::release(Task then, const std::function<void()>& abandoned) {
+  const auto close = [this, then = std::make_shared<Task>(std::move(then)), abandoned](Remains left) {
+    if (left == Remains::working_machines) return;
+    if (ranges_ != nullptr && left != Remains::hung_range) ranges_->close();
+    if (left != Remains::nothing && abandoned) abandoned();
+    if (left == Remains::nothing && *then) (*then)();
   };
-  if (parts_ == nullptr) return close();
+  if (parts_ == nullptr) return close(Remains::nothing);
   parts_->reconciler.release();
-  parts_->loops.release(std::move(close));
+  parts_->loops.release(close);
 }
 
 }  // namespace keel::multi

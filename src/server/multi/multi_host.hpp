@@ -44,7 +44,8 @@ class MultiHost final : private HostLinks::Listener, private GroupLoop::Owner {
   // destroys nothing.
   void stop();
   // Destroys the machines and closes the database, and then runs `then`, perhaps at once. Call after `stop`, and not from a callback.
-  void release(Task then = {});
+  // While only hung machines are left, `abandoned` runs once or more.
+  void release(Task then = {}, const std::function<void()>& abandoned = {});
 
   [[nodiscard]] bool is_running() const { return is_running_; }
   // The parts exist only after `open` has succeeded.

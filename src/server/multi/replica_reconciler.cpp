@@ -271,7 +271,8 @@ void ReplicaReconciler::follow(GroupId id) {
   }
   const bool is_new =
       !label || wanted > label->since || (wanted == label->since && label->state == Label::State::unborn);
-  if (wanted == Index() || !is_new || deleter_.is_deleting(id)) return void(awaited_parents_.erase(id));
+  if (wanted == Index() || !is_new || deleter_.is_deleting(id) || deleter_.awaits_machine(id))
+    return void(awaited_parents_.erase(id));
   log_.room_for_snapshots() > 0 && !awaits_parent(*listing) ? create(*listing, wanted) : void(postponed_.insert(id));
 }
 
@@ -312,6 +313,10 @@ void ReplicaReconciler::remove(GroupId id, Index since) {
     needs_.loops.tell(id, [id](GroupLoop& loop) { loop.remove(id); });
     removed.mapped().stores->close();
     last_removal_ = catalogue_.state().index;
+    deleter_.await_machine(removed.mapped().group->label(), [this, id] {
+      due_.insert(id);
+      needs_.moved_on();
+    });
   }
   const Label old = label_of(id).value();
   const bool keeps_origin = removed && deleter_.needs_origin(old);
