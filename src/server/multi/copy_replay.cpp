@@ -31,7 +31,7 @@ CopyReplay::~CopyReplay() {
 
 void CopyReplay::start(const HostedGroup::Shared& shared, const Label& label, NodeOptions options,
                        Completion<BackupInMemory> done) {
-  const GroupId id = label.origin.group;
+  const GroupId id = group_ = label.origin.group;
   auto own = make_machine_for(label, true, shared.options, shared.ranges);
   if (!own) return done(std::unexpected(std::move(own).error()));
   machine_ = SplitMachine::make(std::move(*own), shared.options, id, *this, executor_, shared.log);
@@ -95,6 +95,13 @@ void CopyReplay::end(Result<BackupInMemory> result) {
 void CopyReplay::deliver(GroupId /*parent*/, const Origin& /*child*/, const Birth& /*birth*/,
                          Result<InitialState> state, Completion<SplitOutcome> done) {
   done(state ? SplitOutcome::made : SplitOutcome::refused);
+}
+
+void CopyReplay::retire(std::unique_ptr<CopyReplay> replay, RetiredMachines& retired) {
+  if (replay == nullptr) return;
+  CopyReplay& ended = *replay;
+  ended.stop();
+  retired.add({ended.group_, ended.machine_, false, [replay = std::move(replay)]() mutable { replay.reset(); }});
 }
 
 void CopyReplay::stop() {

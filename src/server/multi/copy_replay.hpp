@@ -32,6 +32,8 @@ class CopyReplay final : private SplitMachine::SplitListener {
              Completion<BackupInMemory> done);
   // Ends the call.
   void stop();
+  // Stops the replay, if it is not null, and has it destroyed. Must not be called from `done`.
+  static void retire(std::unique_ptr<CopyReplay> replay, RetiredMachines& retired);
 
  private:
   void wait_until_elected();
@@ -46,6 +48,7 @@ class CopyReplay final : private SplitMachine::SplitListener {
 
   Executor& executor_;
   const LogPosition last_;
+  GroupId group_;
   const std::shared_ptr<SnapshotImage> image_ = std::make_shared<SnapshotImage>();
   NoPeers transport_;
   MemoryLogStore log_;

@@ -212,6 +212,7 @@ void HostedGroup::stop(Error why) {
   lock.unlock();
   if (work != nullptr) work->close();
   calls_.stop();
+  has_open_batch_ = shared_node_ && shared_node_->is_applying() && !shared_.listener.is_paused(id());
   if (node_ != nullptr) node_->stop();
   consumers_->stop();
 }
@@ -228,6 +229,10 @@ Result<void> HostedGroup::propose_split(const Origin& child) {
   node_->submit(bytes_in(entry), {.kind = EntryKind::split, .timeout = CallOptions().timeout},
                 [this](const Result<Applied>&) { proposed_split_ = {}; });
   return {};
+}
+
+void HostedGroup::retire(const std::shared_ptr<HostedGroup>& group, RetiredMachines& retired) {
+  retired.add({group->id(), group->machine_, group->has_open_batch_, [group] { group->release(); }});
 }
 
 void HostedGroup::release() {

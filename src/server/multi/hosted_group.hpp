@@ -13,6 +13,7 @@
 #include "server/multi/bridged_stores.hpp"
 #include "server/multi/budgeted_log.hpp"
 #include "server/multi/commit_notices.hpp"
+#include "server/multi/retired_machines.hpp"
 #include "server/multi/split_machine.hpp"
 
 namespace keel::multi {
@@ -95,10 +96,10 @@ class HostedGroup final : private Observer {
 
   // Only the first call counts.
   void start();
-  // Answers all calls. May be called from any callback, because it destroys nothing.
+  // Answers all calls but a query that is running. May be called from any callback, because it destroys nothing.
   void stop(Error why);
-  // Destroys the node and the machine. Call after `stop`, and not from a callback of this replica.
-  void release();
+  // Has the node and the machine destroyed. Call after `stop`, and not from a callback of this replica.
+  static void retire(const std::shared_ptr<HostedGroup>& group, RetiredMachines& retired);
   [[nodiscard]] bool is_waiting() const { return state_ == State::waiting; }
   // Null unless the replica has started, and has not been stopped.
   [[nodiscard]] Node* node() const { return state_ == State::running ? node_.get() : nullptr; }
@@ -145,6 +146,7 @@ class HostedGroup final : private Observer {
   HostedGroup(const Shared& shared, Label label, std::shared_ptr<GroupStores> stores)
       : shared_(shared), label_(std::move(label)), stores_(std::move(stores)) {}
   Result<void> make_machine();
+  void release();
   [[nodiscard]] client::Service& service();
   Result<void> start_node();
   [[nodiscard]] bool is_worth_a_snapshot(const SnapshotSituation& now);
@@ -158,7 +160,8 @@ class HostedGroup final : private Observer {
   std::atomic<State> state_ = State::waiting;
   std::atomic<bool> seems_to_lead_ = false;
   bool has_failed_ = false;
-  const Raft* raft_ = nullptr;  // owned by `node_`
+  bool has_open_batch_ = false;  // set by `stop`
+  const Raft* raft_ = nullptr;   // owned by `node_`
   std::optional<SharedNode> shared_node_;
   CommitNotices::History notice_history_;
   std::uint32_t committed_format_ = 0;  // a level that the group is known to have reached

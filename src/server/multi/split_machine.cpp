@@ -189,6 +189,8 @@ void SplitMachine::note_changes(std::span<const Command> commands) {
 // A completion may run outside the node's call, which would catch what the machine throws.
 template <class Call>
 void SplitMachine::guarded(const std::shared_ptr<Batch>& batch, Call call) {
+  if (tasks_ != nullptr && tasks_->has_failed())
+    return end_part(batch, fail(ErrorCode::failed, "a task of the state machine has thrown"));
   const auto called = call_machine<void>([&] { return call(), Result<void>(); });
   if (!called) end_part(batch, std::unexpected(called.error()));
 }
@@ -373,12 +375,21 @@ void SplitMachine::run_read_query(ReadPoint point, std::move_only_function<void(
 void SplitMachine::use_node_executor(Executor* executor) {
   is_stopped_ = executor == nullptr;
   if (is_stopped_) {
-    inner().use_node_executor(nullptr);
+    (void)try_detach();
     return (void)std::exchange(held_queries_, {});
   }
+  tasks_ = MachineExecutor::from(executor);
   StackSurvey survey;  // NOLINT(misc-const-correctness): the reports change it
   inner().use_node_executor(executor);
   threads_ = survey.threads();
+  workers_ = survey.workers();
+}
+
+bool SplitMachine::try_detach() {
+  if (is_detached_ || !workers_.try_halt()) return is_detached_;
+  is_detached_ = true;
+  (void)catching([this] { inner().use_node_executor(nullptr); });
+  return true;
 }
 
 // A range does not store the last split, so its replicas would disagree about it after a restart.

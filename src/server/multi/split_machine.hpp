@@ -7,6 +7,7 @@
 
 #include "keel/port/executor.hpp"
 #include "keel/port/forwarding_machine.hpp"
+#include "runtime/machine/machine_executor.hpp"
 #include "runtime/machine/stack.hpp"
 #include "server/multi/ranges/range_machine.hpp"
 #include "server/multi/records.hpp"
@@ -86,7 +87,12 @@ class SplitMachine final : public ForwardingMachine {
   void restore(std::unique_ptr<SnapshotSource> source, Index index, Completion<void> done) override;
   [[nodiscard]] bool frees_space(ByteView command) const override;
   void run_read_query(ReadPoint point, std::move_only_function<void(ReadPoint)> query, Task then) override;
+  // Never waits for another thread, so the inner machine may not have heard yet that its node has stopped.
   void use_node_executor(Executor* executor) override;
+  // Tells it so, unless it is inside a call on another thread. Until this returns true, neither this object nor the
+  // stopped node may be destroyed.
+  [[nodiscard]] bool try_detach();
+  [[nodiscard]] bool has_threads() const { return !threads_.empty(); }
 
  private:
   struct Stack;
@@ -118,6 +124,7 @@ class SplitMachine final : public ForwardingMachine {
   void resume_after(const std::shared_ptr<Batch>& batch, Index split);
   void end_part(const std::shared_ptr<Batch>& batch, Result<Replies> replies);
 
+  std::shared_ptr<MachineExecutor> tasks_;  // outlives the application's machine, whose destructor may use it
   const std::unique_ptr<Stack> stack_;
   RangeMachine* const range_;
   Flushable* const flushable_;
@@ -133,6 +140,8 @@ class SplitMachine final : public ForwardingMachine {
   WallTime split_time_;        // of the entry of the last split that has begun
   bool is_splitting_ = false;  // the state may be rolled back, so no query may see it
   bool is_stopped_ = false;
+  bool is_detached_ = false;
+  MachineWorkers workers_;
   std::vector<OutdatedFlag> threads_;  // of each ThreadedMachine that is somewhere inside
   std::vector<HeldQuery> held_queries_;
 };

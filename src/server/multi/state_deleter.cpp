@@ -19,8 +19,20 @@ void StateDeleter::add(const Label& removed) {
   needs_.log.when_durable([this, id, since = removed.since, is_range](const Result<void>& written) {
     if (!written || is_stopped_) return;
     if (is_range) return needs_.loops.tell(id, [id, since](GroupLoop& loop) { loop.erase_range(id, since); });
-    needs_.loops.after(id, [this, id] { call(id); });
+    needs_.loops.after(id, [this, id] { call(id); }, &RetiredMachines::when_destroyed);
   });
+}
+
+// A range's successor works on the same thread, and so needs no waiting here.
+void StateDeleter::await_machine(const Label& removed, Task then) {
+  if (removed.origin.range) return;
+  const GroupId id = removed.origin.group;
+  is_asking_ = true;
+  needs_.loops.after(id, [this, place = awaited_.insert(id), then = std::move(then)]() mutable {
+    awaited_.erase(place);
+    if (!is_asking_ && !is_stopped_) then();
+  });
+  is_asking_ = false;
 }
 
 void StateDeleter::call(GroupId group) {

@@ -3,6 +3,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 
 #include "runtime/net/worker.hpp"
 #include "server/multi/loops.hpp"
@@ -33,6 +34,10 @@ class StateDeleter {
   // Call this after the removal was written to the log, and sent to the loop.
   void add(const Label& removed);
   [[nodiscard]] bool is_deleting(GroupId group) const { return jobs_.contains(group); }
+  // Call this after a replica's removal was sent to the loop. Unless the group may get a new machine at once,
+  // `awaits_machine` holds until `then` runs.
+  void await_machine(const Label& removed, Task then);
+  [[nodiscard]] bool awaits_machine(GroupId group) const { return awaited_.contains(group); }
   // Repeats the calls that have failed.
   void run();
   void stop() { is_stopped_ = true; }
@@ -52,6 +57,8 @@ class StateDeleter {
   const Needs needs_;
   std::optional<net::Worker> worker_{std::in_place, needs_.log.executor(), needs_.worker_kind};
   std::map<GroupId, Job> jobs_;
+  std::multiset<GroupId> awaited_;
+  bool is_asking_ = false;  // inside `await_machine`
   bool is_stopped_ = false;
 };
 

@@ -66,7 +66,8 @@ class HostThread final : public ServerThreads {
   }
   void stop_server() override { host_.stop(); }
   void release_server(Task then) override {
-    platform().executor().post([this, then = std::move(then)]() mutable { host_.release(std::move(then)); });
+    platform().executor().post(
+        [this, then = std::move(then)]() mutable { host_.release(std::move(then), [this] { on_abandoned(); }); });
   }
   const EventLog& log() override { return host_.log(); }
   [[nodiscard]] bool is_shared_by_tasks() const override { return true; }  // through their Group

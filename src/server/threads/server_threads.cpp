@@ -50,6 +50,7 @@ void ServerThreads::run_on_new_thread(AsioExecutor& executor) {
 }
 
 void ServerThreads::log_error(std::string_view line) {
+  if (is_abandoned_) return;  // the application's log may be gone
   Task write = [this, text = std::string(line)] { log().write(LogSubject::client, LogLevel::error, text); };
   is_on_main_loop() ? write() : platform_.executor().post(std::move(write));
 }
@@ -91,8 +92,12 @@ void ServerThreads::on_stopped() {
   release_server([this] {
     is_released_ = true;
     if (is_ending_) stop_loops();
-    released_.set_value();
+    if (!is_abandoned_) released_.set_value();
   });
+}
+
+void ServerThreads::on_abandoned() {
+  if (!is_abandoned_.exchange(true)) released_.set_value();
 }
 
 void ServerThreads::end() {
@@ -111,7 +116,7 @@ void ServerThreads::end() {
       is_ending_ = true;
       if (is_released_) stop_loops();
     });
-    std::ranges::for_each(threads_, is_in_callback ? &std::thread::detach : &std::thread::join);
+    std::ranges::for_each(threads_, is_in_callback || is_abandoned_ ? &std::thread::detach : &std::thread::join);
   } else if (is_in_callback) {
     // The callback may come from the transport, which must not be destroyed before the callback returns.
     boost::asio::post(loop(), [self = shared_from_this()] {});

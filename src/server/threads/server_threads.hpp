@@ -1,5 +1,6 @@
 #pragma once
 
+#include <atomic>
 #include <deque>
 #include <future>
 #include <memory>
@@ -46,6 +47,9 @@ class ServerThreads : public std::enable_shared_from_this<ServerThreads> {
   void start_threads();
   // The server must call this on the main loop when it has stopped.
   void on_stopped();
+  // Call this on the main loop if only hung machines keep the server from being released. Nobody waits for that any more,
+  // and the loops go on alone, so that a machine that returns finds all that it uses.
+  void on_abandoned();
   // The derived destructor must call this, so that no task refers to the server any more.
   void abandon_tasks();
 
@@ -84,6 +88,7 @@ class ServerThreads : public std::enable_shared_from_this<ServerThreads> {
   // The loops stop when both flags are set. Only the main loop uses the flags.
   bool is_released_ = false;
   bool is_ending_ = false;
+  std::atomic<bool> is_abandoned_ = false;
   std::promise<void> released_;
   std::shared_future<void> when_released_ = released_.get_future().share();
 };

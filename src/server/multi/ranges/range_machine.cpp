@@ -73,11 +73,18 @@ void RangeMachine::erase(RangeLane& lane, GroupId group, Index since) {
   lane.commands.to_thread.send([table = lane.store.table(), group, since] { (void)table->remove(group, since); });
 }
 
-void RangeMachine::stop() {
-  replica_->close();
+bool RangeMachine::try_halt() {
+  is_halted_ = true;
+  const bool is_idle = replica_->try_close();
   wait_for_space_.cancel();
   restore_.reset();
   calls_.cancel();
+  return is_idle;
+}
+
+void RangeMachine::stop() {
+  if (!try_halt()) replica_->close();
+  queries_.cancel();
 }
 
 void RangeMachine::own(KeyRange range) {
@@ -119,10 +126,11 @@ void RangeMachine::run_read_query(ReadPoint point, std::move_only_function<void(
     replica->run_query(point, *query);
     return Result<void>();
   };
-  calls_.run<void>(lane_.commands, work, [kept = std::move(kept), then = std::move(then)](const Result<void>&) mutable {
-    kept.reset();
-    then();
-  });
+  queries_.run<void>(lane_.commands, work,
+                     [this, kept = std::move(kept), then = std::move(then)](const Result<void>&) mutable {
+                       kept.reset();
+                       if (!is_halted_) then();
+                     });
 }
 
 Result<std::unique_ptr<SnapshotSource>> RangeMachine::snapshot() { return std::make_unique<Source>(lane_, replica_); }

@@ -4,6 +4,7 @@
 #include <optional>
 
 #include "keel/port/durable_machine.hpp"
+#include "runtime/machine/stack.hpp"
 #include "runtime/port/scoped_timer.hpp"
 #include "server/multi/ranges/range_replica.hpp"
 #include "server/multi/ranges/range_store.hpp"
@@ -41,7 +42,7 @@ class RangeMachine final : public DurableMachine, public Flushable, public Range
   void run_read_query(ReadPoint point, std::move_only_function<void(ReadPoint)> query, Task then) override;
   void flush(Completion<Index> done) override;
   void use_node_executor(Executor* executor) override {
-    if (executor == nullptr) stop();
+    executor == nullptr ? stop() : StackSurvey::report_worker(try_halt_);
   }
   [[nodiscard]] bool frees_space(ByteView command) const override;
   [[nodiscard]] std::uint32_t machine_version() const override { return options_.versions.machine_version; }
@@ -70,6 +71,7 @@ class RangeMachine final : public DurableMachine, public Flushable, public Range
   struct Restore;
 
   RangeMachine(RangeLane& lane, GroupId group, StoredRange stored);
+  bool try_halt();
   void stop();
   void own(KeyRange range);
   void note_stray_timers(std::span<const Command> commands, const Replies& replies);
@@ -97,6 +99,10 @@ class RangeMachine final : public DurableMachine, public Flushable, public Range
   std::shared_ptr<Restore> restore_;
   ScopedTimer wait_for_space_{lane_.loop};
   StoreCalls calls_;
+  StoreCalls queries_;  // kept after `try_halt`, because one of them may be running
+  bool is_halted_ = false;
+  const std::shared_ptr<MachineWorkers::TryHalt> try_halt_ =
+      std::make_shared<MachineWorkers::TryHalt>([this] { return try_halt(); });
 };
 
 }  // namespace keel::multi

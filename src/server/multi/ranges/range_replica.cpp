@@ -41,6 +41,11 @@ void RangeReplica::close() {
   const std::scoped_lock lock(mutex_);
 }
 
+bool RangeReplica::try_close() {
+  is_closed_ = true;
+  return std::unique_lock(mutex_, std::try_to_lock).owns_lock();
+}
+
 Result<Replies> RangeReplica::apply(std::span<Command> commands, Index up_to, DurableMachine::Finish& finish) {
   RangeAccess batch(*table_, record_.space, usable_);
   Replies replies;

@@ -18,8 +18,10 @@ class RangeReplica {
   RangeReplica(std::shared_ptr<RangeTable> table, const RangeOptions& options, GroupId group, RangeRecord record,
                RangeProgress progress);
 
-  // These two are for any thread. `close` waits until the application's code has returned.
+  // These three are for any thread. `close` waits until the application's code has returned. `try_close` closes without
+  // waiting, and says whether that code has returned.
   void close();
+  [[nodiscard]] bool try_close();
   [[nodiscard]] std::uint64_t commands_begun() const { return commands_begun_; }
 
   [[nodiscard]] const RangeRecord& record() const { return record_; }
