@@ -29,7 +29,7 @@ struct FollowOptions {
   std::string name = {};
   // How long `next` waits for a new command before it returns an empty batch. May be 0.
   Duration wait = std::chrono::seconds(10);
-  // How much longer a call may take: to find a server, or a leader that records the name.
+  // How much longer a call may take: to find a server or a leader that records the name, or for a command that seems to hang.
   Duration timeout = std::chrono::seconds(30);
   // Limits a batch and a piece of a snapshot; more than 4 MiB counts as 4 MiB. A larger command comes alone.
   std::size_t max_bytes = 1u << 20;

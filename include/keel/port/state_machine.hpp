@@ -207,9 +207,9 @@ class StateMachine {
   [[nodiscard]] virtual DurableMachine* durable_part() { return nullptr; }
   // The commands that a SessionMachine has not applied; null without one.
   [[nodiscard]] virtual const PassedOver* commands_passed_over() const { return nullptr; }
-  // A node's executor, before the node calls anything else; null when it has stopped, and nothing may be posted there any more.
-  // A task that the machine posts there must catch its own exceptions, and pass them to the call's `done`. An event loop only logs
-  // them, so the node would wait for that call forever, or take half-applied commands for applied.
+  // An executor for the machine's own tasks, before the node calls anything else; null when the node has stopped, and the executor
+  // must not be used any more. An exception in a task, timer or watch fails the machine like one in `apply`. No task runs after
+  // that, or after the stop.
   virtual void use_node_executor(Executor* executor) { (void)executor; }
   // Runs `query` where the state may be read, with the point that the state has reached there, which is `point` or later. Then
   // runs `then` on the node's executor. Neither throws.

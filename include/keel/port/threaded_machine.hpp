@@ -44,7 +44,8 @@ class HasOwnThread {};
 // wait for the thread.
 //
 // When the node stops, calls that have not begun are dropped, and the one that runs is finished. `Replica::close` lets the loop
-// run meanwhile; `Node::stop` waits for it. Then another node may use this object.
+// run meanwhile; `Node::stop` waits for it. Then another node may use this object. A Host does not wait: it destroys the
+// group's machine later, on another thread.
 //
 // It may be inside or around a SessionMachine, and around a SpeculativeMachine. Around a SqliteStore or RocksdbStore, which have a
 // thread for their commands, it moves only the queries. It derives from DurableMachine only to pass on
@@ -62,6 +63,7 @@ class ThreadedMachine final : public detail::ForwardedHooks<DurableMachine> {
   ThreadedMachine& operator=(const ThreadedMachine&) = delete;
 
   // Where the inner machine runs. One that completes its calls later does so here, in place of the node's executor.
+  // An exception in a task fails the restore that is in progress, or else the machine.
   [[nodiscard]] Executor& executor() const;
 
   // Throws std::logic_error if a wrapper around this one has not passed on `use_node_executor`. The node then does not start.

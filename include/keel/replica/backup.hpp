@@ -23,7 +23,7 @@ struct BackupOptions {
   bool without_gate_data = false;
   // How long to wait for a leader, and for this replica to catch up. Saving and copying take as long as they need,
   // unless the state machine hangs: the backup fails with `no_leader` after `max_machine_stall`, or after six times
-  // that in a save.
+  // that in a save, but not before this timeout.
   Duration timeout = std::chrono::seconds(10);
   // Only for `back_up_through` the admin port of a keel::Host, which must have a replica of this group.
   std::uint64_t group = 0;
