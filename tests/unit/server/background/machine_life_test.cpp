@@ -66,15 +66,6 @@ TEST_F(GuardedTasks, AWatchThatThrowsEndsTheBackupThatWaitsForIt) {
   EXPECT_THAT(replica.backup(folder_.path() / "backup").get().error().message, testing::HasSubstr("bad luck"));
 }
 
-TEST_F(GuardedTasks, ACallersExceptionIsNotTheMachines) {
-  ThreadedMachine machine(scroll_);
-  Replica replica = open(machine);
-  Signal called;
-  replica.read([] { return 1; }, {.timeout = 1min}, [&](const Result<int>&) { called.raise(), run_out_of_luck(); });
-  called.wait();
-  EXPECT_TRUE(replica.submit("a", patient).get());
-}
-
 // Group 1 hangs in the call that the parameter names.
 class HungGroup : public RealReplica, public testing::WithParamInterface<std::tuple<std::string, std::size_t>> {
  protected:

@@ -106,6 +106,14 @@ TEST_P(MachineLife, ATimerThatThrowsFailsASleepingLeader) {
   expect_failure_of(first);
 }
 
+TEST_P(MachineLife, ACallersExceptionGoesToTheLoopAndFailsNoMachine) {
+  if (GetParam() > 1) return;  // only the host's own simulated loop goes on after an exception
+  begin();
+  replica(1, 1)->calls().value()->query({}, [](ReadPoint) {}, [](const Result<void>&) { throw_bad_luck(); });
+  EXPECT_THROW(run_for(1s), std::runtime_error);
+  EXPECT_EQ(add(1, 1, "a"), "1");
+}
+
 TEST_P(MachineLife, NoTaskRunsAfterARemoval) {
   has_thread_ = GetParam() > 1;
   begin();
