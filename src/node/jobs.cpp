@@ -9,9 +9,9 @@ namespace {
 auto in_order(auto& jobs) {
   return std::tie(jobs.progress, jobs.repair, jobs.eligibility, jobs.member_changes, jobs.versions, jobs.checker,
                   jobs.membership, jobs.proposer, jobs.timer_trigger, jobs.holds, jobs.applied_reader,
-                  jobs.hold_requests, jobs.trimmer, jobs.snapshotter, jobs.sender, jobs.receiver, jobs.gate,
-                  jobs.exchange, jobs.scrubber, jobs.hand_over, jobs.clock_watch, jobs.output, jobs.submitter,
-                  jobs.change_forwarder, jobs.reader, jobs.identity, jobs.machine_history);
+                  jobs.hold_requests, jobs.trimmer, jobs.snapshotter, jobs.sender, jobs.relief, jobs.receiver,
+                  jobs.gate, jobs.exchange, jobs.scrubber, jobs.hand_over, jobs.clock_watch, jobs.output,
+                  jobs.submitter, jobs.change_forwarder, jobs.reader, jobs.identity, jobs.machine_history);
 }
 
 template <class Job>

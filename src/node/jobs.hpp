@@ -150,9 +150,11 @@ struct Jobs {
   LogTrimmer trimmer{{node, metadata, applier, founding, state, holds, retention, snapshot_set, restorer}};
   Snapshotter snapshotter{{node, pilot.log, pilot.machine, pilot.snapshots, applier, digester, room, state,
                            snapshot_set, digests, repair, restorer, pruner, founding, health, trimmer}};
-  SnapshotSender sender{{node, pilot.snapshots, messenger, reports, state, snapshot_set, snapshotter, holds, trimmer}};
+  SnapshotSender sender{{node, pilot.snapshots, messenger, reports, snapshot_set, snapshotter, holds, trimmer}};
+  LogRelief relief{{node, pilot.log, applier, state, snapshot_set, space, restorer, progress, submitter, snapshotter}};
   SnapshotReceiver receiver{{node, pilot.snapshots, metadata, messenger, clock, applier, room, state, snapshot_set,
-                             digests, restorer, pruner, snapshotter, member_changes, submitter, holds, progress}};
+                             digests, restorer, pruner, snapshotter, member_changes, submitter, holds, progress,
+                             relief}};
 
   // background/: checks and timers.
   Scrubber scrubber{{node, pilot.log, state, snapshot_set, repair, restorer}};

@@ -34,6 +34,19 @@ void SharedNode::confirm_leadership(Duration timeout, Completion<Index> done) {
   impl_.jobs().reader.confirm_leadership(impl_.executor().now() + timeout, std::move(done));
 }
 
+MachineFault SharedNode::machine_fault() const {
+  const Jobs& jobs = impl_.jobs();
+  if (jobs.state.is_broken()) return jobs.state.differs() ? MachineFault::differs : MachineFault::failed;
+  return jobs.progress.is_hung() ? MachineFault::hung : MachineFault::none;
+}
+
+bool SharedNode::fetch_state(Index entry) { return impl_.jobs().relief.fetch(entry); }
+
+Fitness SharedNode::fitness_of(NodeId peer) const {
+  const std::map<NodeId, Fitness>& reports = impl_.jobs().hand_over.peer_fitness();
+  return reports.contains(peer) ? reports.at(peer) : Fitness::fit;
+}
+
 std::optional<Error> SharedNode::check_space_for_split(ByteView entry) {
   std::optional<Error> refusal;
   impl_.feed([&] { refusal = impl_.jobs().space.check_command(EntryKind::split, entry); });

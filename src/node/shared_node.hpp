@@ -8,6 +8,9 @@ namespace keel {
 
 class SharedClock;
 
+// Why a state machine applies nothing.
+enum class MachineFault : std::uint8_t { none, hung, failed, differs };
+
 // What a host does with a node that shares its executor with many others. A SharedNode refers to its node, which must
 // outlive it, and is used on that executor.
 class SharedNode {
@@ -34,6 +37,12 @@ class SharedNode {
 
   // As Reader::confirm_leadership. The node must run.
   void confirm_leadership(Duration timeout, Completion<Index> done);
+
+  [[nodiscard]] MachineFault machine_fault() const;
+  // As LogRelief::fetch.
+  [[nodiscard]] bool fetch_state(Index entry);
+  // What this peer has last reported to this leader; `fit` if it has reported nothing.
+  [[nodiscard]] Fitness fitness_of(NodeId peer) const;
 
   // Why this leader has no space for the entry of a split.
   [[nodiscard]] std::optional<Error> check_space_for_split(ByteView entry);

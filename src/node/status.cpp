@@ -25,7 +25,7 @@ void add_snapshots(NodeStatus& status, const Jobs& jobs) {
   status.snapshot = jobs.snapshot_set.newest();
   if (!jobs.snapshot_set.stored().empty()) status.snapshot_bytes = jobs.snapshot_set.stored().back().bytes;
   status.saving_snapshot = jobs.snapshot_set.is_saving();
-  status.restoring = !jobs.restorer.has_state();
+  status.restoring = !jobs.restorer.has_state() && !jobs.state.is_broken();
   if (const SnapshotTransfer* transfer = jobs.receiver.transfer()) {
     status.snapshot_bytes_wanted = transfer->offer.bytes;
     status.snapshot_bytes_received = transfer->offset;

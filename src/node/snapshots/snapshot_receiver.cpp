@@ -33,27 +33,30 @@ std::optional<Instant> SnapshotReceiver::next_deadline() const {
 }
 
 // A node that has lost its state asks the leader for an offer. The request names the log's base, because this log must
-// have the entries after the snapshot.
+// have the entries after the snapshot. A node whose machine is stuck asks likewise.
 void SnapshotReceiver::ask_for_snapshot() {
   const NodeId leader = raft.leader();
   const Instant now = node.now();
-  if (!state.is_lost() || arriving_ || restorer.is_installing() || now < next_question_) return;
+  const bool needs_one = relief.wanted() || (state.is_lost() && !restorer.is_installing());
+  if (!needs_one || arriving_ || now < next_question_) return;
   if (leader == nobody || leader == options.raft.id) return;
   next_question_ = now + raft.options().heartbeat_interval;
-  messenger.send(leader, SnapshotRequest{.id = {.position = raft.log().base(), .checksum = 0}});
+  const LogPosition first = relief.wanted() ? LogPosition{raft.term(), *relief.wanted()} : raft.log().base();
+  messenger.send(leader, SnapshotRequest{.id = {.position = first, .checksum = 0}});
 }
 
-// The restore of a hung machine may never end. Without a newer snapshot, this node would store no more entries, and be
-// missing in each majority.
+// The restore of a hung machine may never end, and that of a failed one never begins. Without a newer snapshot, this node
+// would store no more entries, and be missing in each majority.
 bool SnapshotReceiver::waits_for_restore(Index offered) const {
+  if (relief.wants(offered) || (state.is_broken() && offered > raft.commit())) return false;
   return restorer.is_installing() && !(progress.is_hung() && offered > raft.commit());
 }
 
 void SnapshotReceiver::handle_offer(NodeId from, const SnapshotOffer& offer) {
   const Index index = offer.id.position.index;
   const bool is_new = index > raft.commit() || (state.is_lost() && index >= raft.log().base().index);
-  const bool is_needed = from == raft.leader() && is_new;
-  if (store == nullptr || !is_needed || waits_for_restore(index) || state.is_broken()) return;
+  const bool is_needed = from == raft.leader() && (is_new || relief.wants(index));
+  if (store == nullptr || !is_needed || waits_for_restore(index)) return;
   auto offered = base_of(offer);
   if (offered && raft.is_possible(offered->names.entry)) holds.take(offered->names.entry, offered->names.table);
   // This node's own snapshot at this position has the same state, even if the bytes differ.
@@ -112,6 +115,8 @@ void SnapshotReceiver::snapshot_received(const SnapshotTransfer& transfer, const
   snapshot_set.add(saved);
   pruner.saved();
   metadata.note_format_level(saved.base.configuration->format_level);
+  snapshot_set.note_received(saved.base.position.index);
+  next_question_ = {};
   digests.note_received(transfer.from, saved.base.position.index);
   snapshot_arrived(saved);
 }
@@ -132,6 +137,7 @@ void SnapshotReceiver::receipt_failed(const SnapshotTransfer& transfer, const Er
 // The snapshot is durable here. It replaces a log that ends before it, or the state that this node has lost. Otherwise
 // the log has come that far by itself meanwhile, and the snapshot is only kept.
 void SnapshotReceiver::snapshot_arrived(const SnapshotInfo& info) {
+  relief.arrived(info.base.position);
   const bool replaces_log = raft.install(info.base);
   const bool replaces_state = state.is_lost() && raft.log().has(info.base.position);
   if (!replaces_log && !replaces_state) return;
@@ -166,7 +172,8 @@ void SnapshotReceiver::handle_part(NodeId from, const SnapshotPart& part) {
 void SnapshotReceiver::continue_transfer() {
   const std::shared_ptr<SnapshotTransfer> transfer = arriving_;
   if (transfer == nullptr || transfer->given_up) return;
-  if (raft.commit() >= transfer->offer.id.position.index && !state.is_lost()) {
+  const Index index = transfer->offer.id.position.index;
+  if (raft.commit() >= index && !state.is_lost() && !relief.wants(index)) {
     transfer->overtaken = true;
     return end_transfer({ErrorCode::stopping, "the log has come further than this snapshot"});
   }

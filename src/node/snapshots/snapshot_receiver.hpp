@@ -9,6 +9,7 @@
 #include "node/identity/messenger.hpp"
 #include "node/identity/metadata_store.hpp"
 #include "node/members/member_changes.hpp"
+#include "node/snapshots/log_relief.hpp"
 #include "node/snapshots/snapshot_pruner.hpp"
 #include "node/snapshots/snapshot_window.hpp"
 #include "node/snapshots/snapshotter.hpp"
@@ -58,6 +59,7 @@ struct SnapshotReceiverNeeds {
   Submitter& submitter;
   Holds& holds;
   const ProgressWatch& progress;
+  LogRelief& relief;
   Raft& raft = node.raft();
   const NodeOptions& options = node.options();
 };

@@ -72,7 +72,7 @@ bool SnapshotSender::is_snapshot_needed() const {
 void SnapshotSender::offer_snapshots() {
   const auto* leader = std::get_if<Leader>(&raft.role_state());
   const Instant now = node.now();
-  if (!is_snapshot_needed() || snapshot_set.stored().empty() || now < next_offer_ || state.differs()) return;
+  if (!is_snapshot_needed() || snapshot_set.stored().empty() || now < next_offer_ || snapshot_set.may_differ()) return;
   if (raft.is_asleep()) return;  // whoever has put the node to sleep decides when to try again
   next_offer_ = now + raft.options().heartbeat_interval;
   for (const Progress& peer : leader->peers) {
@@ -98,7 +98,7 @@ void SnapshotSender::offer_on_request(NodeId peer, Index first_useful) {
 }
 
 void SnapshotSender::handle_request(NodeId from, const SnapshotRequest& request) {
-  if (store == nullptr || state.differs()) return send_part(from, request, {});
+  if (store == nullptr || snapshot_set.may_differ()) return send_part(from, request, {});
   if (request.max_bytes == 0) return offer_on_request(from, request.id.position.index);
   requests_.add(from, request);
 }
@@ -106,7 +106,7 @@ void SnapshotSender::handle_request(NodeId from, const SnapshotRequest& request)
 void SnapshotSender::answer_requests() {
   while (const auto due = requests_.take(node.now(), options.snapshot_bytes_per_second)) {
     const SnapshotInfo* const info = snapshot_set.find(due->request.id.position);
-    if (info == nullptr || info->checksum != due->request.id.checksum || state.differs()) {
+    if (info == nullptr || info->checksum != due->request.id.checksum || snapshot_set.may_differ()) {
       send_part(due->peer, due->request, {});
     } else {
       snapshot_set.mark_served(info->base.position.index);

@@ -15,7 +15,6 @@
 #include "node/state/machine_reports.hpp"
 #include "node/state/runtime.hpp"
 #include "node/storage/holds.hpp"
-#include "node/storage/machine_state.hpp"
 #include "node/storage/snapshot_set.hpp"
 
 namespace keel {
@@ -54,7 +53,6 @@ struct SnapshotSenderNeeds {
   SnapshotStore* store;
   Messenger& messenger;
   const MachineReports& reports;
-  const MachineState& state;
   SnapshotSet& snapshot_set;
   Snapshotter& snapshotter;
   const Holds& holds;

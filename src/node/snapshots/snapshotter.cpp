@@ -161,6 +161,17 @@ bool Snapshotter::ask_policy() {
   return false;
 }
 
+// A user's policy may go by the age of the state, so only a host's is asked. That of a host does not know the size of a
+// state on disk.
+bool Snapshotter::would_be_due(std::uint64_t log_bytes) const {
+  const SnapshotSituation now{.log_bytes = log_bytes,
+                              .snapshot_bytes = snapshot_set.stored().empty() ? 0 : snapshot_set.stored().back().bytes,
+                              .age = {},
+                              .log = stats_of(log)};
+  const bool asks_host = options.shares_space && options.snapshot_policy && !snapshot_set.is_on_demand();
+  return is_worth_a_snapshot(now, 0, options) || (asks_host && options.snapshot_policy(now));
+}
+
 void Snapshotter::save_snapshot() {
   LogBase base = raft.base_at(applier.position());
   base.time = state.log_time();

@@ -58,6 +58,9 @@ class Snapshotter : private SnapshotterNeeds {
   // Whether the node waits to try again, after its own snapshot did not fit.
   [[nodiscard]] bool lacks_space() const { return node.now() < lacks_space_until_; }
 
+  // Whether a working machine would take a snapshot after so many bytes of entries.
+  [[nodiscard]] bool would_be_due(std::uint64_t log_bytes) const;
+
   // For Node::take_snapshot.
   void take(Completion<Index> done);
   void end_all(const Error& why);

@@ -37,6 +37,7 @@ class ProgressWatch : private ProgressWatchNeeds {
   // A caller was told that it may read the state.
   void query_may_follow();
 
+  [[nodiscard]] Duration stalled_for() const { return stalled_for_; }
   [[nodiscard]] bool is_hung() const { return bound_ > Duration() && stalled_for_ >= bound_; }
   // Whether the state machine is hung in a way that blocks queries too.
   [[nodiscard]] bool blocks_queries() const { return is_hung() && is_probing_; }

@@ -78,6 +78,9 @@ class SnapshotSet : private SnapshotSetNeeds {
   enum class Origin : std::uint8_t { machine, peer };
   void save(Origin origin, LogBase base, FunctionSource::Read source, Completion<SnapshotInfo> done);
   void add(const SnapshotInfo& info);
+  void note_received(Index index) { received_ = index; }
+  // Whether a stored snapshot may have a state that differs from the majority's. One from the leader has not.
+  [[nodiscard]] bool may_differ() const { return state.differs() && (stored_.size() != 1 || newest() != received_); }
   [[nodiscard]] bool is_saving() const { return saving_ == Origin::machine; }
   [[nodiscard]] bool is_receiving() const { return saving_ == Origin::peer; }
 
@@ -138,6 +141,7 @@ class SnapshotSet : private SnapshotSetNeeds {
   std::map<Index, Instant> served_;  // when each snapshot was last read, by a peer or a caller
   std::map<Index, Awaited> awaited_;
   Index newest_sent_;
+  Index received_;                     // the last snapshot that has come from a leader since the start
   Retention::Need need_of_receivers_;  // as it was when the last snapshot was saved
   std::uint64_t first_lag_ = 0;        // the receivers' lag in entries when `need_of_receivers_` began
   bool has_held_entries_ =

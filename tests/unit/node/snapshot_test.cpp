@@ -15,6 +15,14 @@ class TextMachine final : public SimpleMachine {
   std::string text;
   int loads = 0;
   std::function<bool()> can_load;  // empty: yes
+  bool fails = false;
+  bool hangs = false;
+  Task resume;  // the batch that hangs
+  void apply(std::span<Command> commands, Index up_to, Completion<Replies> done) override {
+    if (fails) throw std::bad_alloc();
+    if (!std::exchange(hangs, false)) return SimpleMachine::apply(commands, up_to, std::move(done));
+    resume = [this, commands, up_to, done = std::move(done)]() mutable { apply(commands, up_to, std::move(done)); };
+  }
   Reply execute(const Command& command) override {
     text += command.text();
     return std::to_string(text.size());
@@ -105,6 +113,10 @@ class Snapshotting : public testing::Test {
 
   Node& node(std::uint64_t id) { return *servers_.at(id).node; }
   const std::string& text(std::uint64_t id) { return servers_.at(id).machine->text; }
+  TextMachine& machine(std::uint64_t id) { return *servers_.at(id).machine; }
+  std::uint64_t log_entries(std::uint64_t id) {
+    return node(id).raft().log().last().index - node(id).raft().log().base().index;
+  }
   Recorder& observer(std::uint64_t id) { return *servers_.at(id).observer; }
 
   std::vector<Index> on_disk(std::uint64_t id) {
@@ -638,6 +650,36 @@ TEST_F(Snapshotting, AnOfferAtAnImpossiblePositionIsIgnored) {
     node(3).receive(message, {});
     EXPECT_EQ(node(3).status().snapshot_bytes_wanted > 0, offered == real);
   }
+}
+
+TEST_F(Snapshotting, AFailedMachineKeepsAShortLogAndRemainsAWholeCopy) {
+  machine(2).fails = true;
+  crash(3);
+  submit(1500);
+  executor_.advance(1s);
+  EXPECT_LT(log_entries(2), 500u);
+  EXPECT_EQ(on_disk(2).size(), 1u);
+  const std::string all = text(1);
+  crash(1);
+  start(3);
+  executor_.advance(20s);
+  EXPECT_EQ(text(3), all);
+  crash(2);
+  start(2);
+  executor_.advance(5s);
+  EXPECT_EQ(text(2), all);
+}
+
+TEST_F(Snapshotting, AHungMachineKeepsAShortLogAndContinuesFromTheLeadersSnapshot) {
+  machine(2).hangs = true;
+  submit(1000);
+  executor_.advance(12s);
+  EXPECT_LT(log_entries(2), 500u);
+  submit(10);
+  machine(2).resume();
+  executor_.advance(1s);
+  EXPECT_EQ(text(2), text(1));
+  EXPECT_EQ(machine(2).loads, 1);
 }
 
 }  // namespace

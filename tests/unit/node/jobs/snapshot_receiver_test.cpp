@@ -56,10 +56,10 @@ TEST_F(SnapshotReceiverTest, ANodeWithoutAStoreIgnoresOffers) {
   EXPECT_FALSE(takes(20));
 }
 
-TEST_F(SnapshotReceiverTest, ANodeWhoseMachineHasFailedIgnoresOffers) {
+TEST_F(SnapshotReceiverTest, ANodeWhoseMachineHasFailedStillCatchesUp) {
   begin();
   fail_machine();
-  EXPECT_FALSE(takes(20));
+  EXPECT_TRUE(takes(20));
 }
 
 TEST_F(SnapshotReceiverTest, IgnoresOffersDuringARestore) {

@@ -1,0 +1,90 @@
+#include "node/snapshots/log_relief.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "node/state/old_log_store.hpp"
+
+namespace keel {
+namespace {
+
+constexpr int most_relief_doublings = 20;
+
+}  // namespace
+
+void LogRelief::run() {
+  if (!snapshot_set.is_supported() || !is_stuck()) {
+    if (applier.position() >= raft.commit()) doublings_ = 0;
+    return stuck_.reset();
+  }
+  if (!stuck_) stuck_ = Stuck{std::max(raft.commit(), applier.applied())};
+  if (stuck_->arrived) return finish(*stuck_->arrived);
+  const Index next = std::max(stuck_->commit, snapshot_set.newest().next());
+  if (!stuck_->wanted && next <= raft.commit() && is_due()) stuck_->wanted = next;
+}
+
+// The other groups of a host cannot wait for `max_machine_stall` while this log takes their space. States on disk leave
+// them space by themselves: see DiskBudget.
+bool LogRelief::is_stuck() const {
+  if (state.is_broken() || progress.is_hung()) return true;
+  return options.shares_space && !snapshot_set.is_on_demand() &&
+         progress.stalled_for() >= raft.options().election_timeout && is_short_of_space();
+}
+
+bool LogRelief::is_short_of_space() const { return space.drops_entries() || snapshot_set.is_disk_half_full(); }
+
+bool LogRelief::keeps_for_consumers() const {
+  return snapshot_set.is_needed(raft.commit()) && stats_of(log).bytes < options.max_held_log_bytes &&
+         !is_short_of_space();
+}
+
+bool LogRelief::is_due() {
+  const Index last = raft.log().last().index;
+  if (last == raft.log().base().index || raft.is_stalled() || keeps_for_consumers()) return false;
+  if (space.drops_entries() && !snapshot_set.is_on_demand()) return true;
+  const std::uint64_t bytes = stats_of(log).bytes;
+  stuck_->least_bytes = std::min(stuck_->least_bytes, bytes);
+  const Index covered = std::clamp(snapshot_set.newest(), raft.log().base().index, last);
+  const std::uint64_t per_entry = (bytes - stuck_->least_bytes) / (last - raft.log().base().index);
+  return snapshotter.would_be_due((per_entry * (last - covered)) >> doublings_);
+}
+
+bool LogRelief::fetch(Index entry) {
+  if (!stuck_) return false;
+  if (stuck_->fetched >= entry) return true;
+  if (!stuck_->arrived) stuck_->wanted = std::max({entry, stuck_->commit, snapshot_set.newest()});
+  return false;
+}
+
+void LogRelief::arrived(LogPosition snapshot) {
+  if (wants(snapshot.index)) stuck_->arrived = snapshot;
+}
+
+// Raft must first have passed the snapshot's entries to the applier, which it does once they are durable here.
+void LogRelief::finish(LogPosition snapshot) {
+  const SnapshotInfo* const info = snapshot_set.find(snapshot);
+  if (info != nullptr && raft.log().has(snapshot) && snapshot.index >= applier.applied()) {
+    if (snapshot.index > std::min(raft.commit(), raft.log().stable()) || raft.has_output()) return;
+    if (snapshot.index > raft.log().base().index && !keeps_for_consumers()) replace_log(SnapshotInfo(*info));
+    stuck_->fetched = snapshot.index;
+    stuck_->least_bytes = stats_of(log).bytes;
+  }
+  stuck_->arrived.reset();
+  stuck_->wanted.reset();
+}
+
+// Afterwards the node is as one that has lagged, has taken this snapshot in place of its log, and has not loaded it yet.
+void LogRelief::replace_log(const SnapshotInfo& info) {
+  const Index index = info.base.position.index;
+  if (std::exchange(pieces_read_, restorer.pieces_read()) != pieces_read_ && restorer.is_installing())
+    doublings_ = std::min(doublings_ + 1, most_relief_doublings);
+  const Error unknown{ErrorCode::leadership_lost,
+                      "this node took over a snapshot from the leader; the command may have been applied"};
+  submitter.end_all(unknown, unknown);
+  restorer.install(info);
+  raft.applied(index);
+  snapshot_set.compact_to(info.base);
+  snapshot_set.remove_obsolete(index);
+}
+
+}  // namespace keel
