@@ -7,10 +7,25 @@
 
 namespace keel {
 
+void LeaderWork::serve(Node& node) {
+  node_ = &node;
+  if (!jobs_.empty()) observe();
+}
+
+void LeaderWork::detach() {
+  if (std::exchange(is_observing_, false)) node_->remove_observer(*this);
+  node_ = nullptr;
+  update();
+}
+
 void LeaderWork::add(std::shared_ptr<Runner> runner) {
   if (is_closed_) return runner->retire();
   jobs_.push_back(std::make_shared<Job>(Job{std::move(runner)}));
-  if (!std::exchange(is_observing_, true)) node_->add_observer(*this);
+  observe();
+}
+
+void LeaderWork::observe() {
+  if (node_ != nullptr && !std::exchange(is_observing_, true)) node_->add_observer(*this);
   update();
 }
 
@@ -56,7 +71,7 @@ void LeaderWork::on_event(const Event& /*event*/) { update(); }
 
 // A witness and a member that is being removed lead only to hand over their entries.
 std::optional<Term> LeaderWork::term_to_lead() const {
-  if (node_->raft().role() != RoleName::leader) return std::nullopt;
+  if (node_ == nullptr || node_->raft().role() != RoleName::leader) return std::nullopt;
   const NodeStatus status = node_->status();
   const Member* const self = status.members->find(status.raft.id);
   const bool is_fit = status.state == NodeState::running && !status.failure && status.differs_at == Index() &&

@@ -37,8 +37,9 @@ class LeaderWork final : private Observer {
 
   LeaderWork(Executor& executor, const EventLog& log) : executor_(executor), log_(log) {}
 
-  // Before the first task.
-  void serve(Node& node) { node_ = &node; }
+  void serve(Node& node);
+  // Lets go of the node, which is about to be replaced. The tasks wait for the next `serve`.
+  void detach();
   void add(std::shared_ptr<Runner> runner);
   void remove(const Runner& runner);
   // Removes all tasks, and those that are added later.
@@ -60,6 +61,7 @@ class LeaderWork final : private Observer {
   void on_event(const Event& event) override;
 
   [[nodiscard]] std::optional<Term> term_to_lead() const;
+  void observe();
   void update();
   void start(const std::shared_ptr<Job>& job);
   void ended(const std::shared_ptr<Job>& job, const Leadership& leadership, const Result<void>& result);
