@@ -63,6 +63,23 @@ std::shared_ptr<LeaderWork> HostedGroup::leader_work() {
   return leader_work_;
 }
 
+std::shared_ptr<LeaderWork> HostedGroup::take_leader_work() {
+  if (node() == nullptr) return nullptr;
+  std::unique_lock lock(mutex_);
+  std::shared_ptr<LeaderWork> work = std::exchange(leader_work_, nullptr);
+  lock.unlock();
+  if (work != nullptr) work->detach();
+  return work;
+}
+
+void HostedGroup::adopt_leader_work(const std::shared_ptr<LeaderWork>& work) {
+  std::unique_lock lock(mutex_);
+  const bool has_own = leader_work_ != nullptr;
+  if (!has_own) leader_work_ = work;
+  lock.unlock();
+  has_own ? work->close() : work->serve(*node_);
+}
+
 client::Service& HostedGroup::service() {
   if (service_ != nullptr) return *service_;
   client::Service::AnswerQuery answer;

@@ -128,6 +128,10 @@ class HostedGroup final : private Observer {
   bool publish();
   // Call this when the replica has woken.
   void unpublish();
+  // These two pass the tasks of `while_leading` from a replica that is about to stop to its successor, which has just
+  // started. Null if there are none. Tasks that the successor has got already take the place of the old ones.
+  [[nodiscard]] std::shared_ptr<LeaderWork> take_leader_work();
+  void adopt_leader_work(const std::shared_ptr<LeaderWork>& work);
   // Shortens the first election of a new group. Call it now and then while the replica is awake.
   void expedite_first_election();
   // A leader raises its group to this format level. Call it now and then while the replica is awake.
