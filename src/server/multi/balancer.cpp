@@ -1,6 +1,7 @@
 #include "server/multi/balancer.hpp"
 
 #include <algorithm>
+#include <ranges>
 #include <tuple>
 
 namespace keel::multi {
@@ -25,12 +26,12 @@ bool can_transfer(const Raft& raft) {
 }  // namespace
 
 void Balancer::set_leading(GroupId group, bool leads) {
-  leads ? void(led_.insert(group)) : void(led_.erase(group));
+  leads ? void(led_.try_emplace(group, groups_.at(group)->executor().now())) : void(led_.erase(group));
   leads_ = led_.size();
 }
 
 bool Balancer::is_drained() const {
-  return std::ranges::all_of(led_, [this](GroupId id) {
+  return std::ranges::all_of(std::views::keys(led_), [this](GroupId id) {
     const HostedGroup* const group = find_in(groups_, id);
     return group == nullptr || !group->leads() || group->raft()->cluster().incoming().size() == 1;
   });
@@ -67,6 +68,20 @@ NodeId Balancer::successor_in(const Raft& raft, std::uint64_t own) const {
   return successor;
 }
 
+// A peer counts as fit until it has answered a heartbeat, so a new leader would hand the group straight back to a replica
+// that has just given it up as unfit. Such a replica does not let its group sleep, and so reports within an election
+// timeout.
+bool Balancer::awaits_report(const HostedGroup& group, NodeId peer) const {
+  const Raft& raft = *group.raft();
+  if (std::ranges::find(std::get<Leader>(raft.role_state()).peers, peer, &Progress::id)->round > 0) return false;
+  if (group.executor().now() >= led_.at(group.id()) + raft.options().election_timeout) return false;
+  if (is_draining_) {
+    group.node()->wake();
+    group.node()->expire(Timer::heartbeat);
+  }
+  return true;
+}
+
 void Balancer::tick(std::uint64_t on_other_loops, bool is_draining) {
   is_draining_ = is_draining;
   std::erase_if(leaving_, [this](GroupId id) {
@@ -79,14 +94,14 @@ void Balancer::tick(std::uint64_t on_other_loops, bool is_draining) {
   std::size_t left = is_draining_ ? transfers_per_tick_of_drain : transfers_per_tick;
   for (std::size_t looks = std::min(led_.size(), 4 * left); looks > 0 && left > 0; --looks) {
     const auto next = led_.upper_bound(scan_cursor_);
-    scan_cursor_ = next == led_.end() ? *led_.begin() : *next;
+    scan_cursor_ = next == led_.end() ? led_.begin()->first : next->first;
     HostedGroup* const group = find_in(groups_, scan_cursor_);
     if (group == nullptr || !group->leads()) continue;
     // A new leader would begin the transfer again, and may be the one that had no space for it.
     const SharedNode& node = *group->shared_node();
     if (!is_draining_ && (node.owes_snapshot() || node.keeps_log_for_receiver())) continue;
     const NodeId successor = successor_in(*group->raft(), own);
-    if (successor == nobody) continue;
+    if (successor == nobody || awaits_report(*group, successor)) continue;
     group->node()->transfer_leadership(successor, {});
     links_.count_transfer(successor);
     leaving_.insert(scan_cursor_);

@@ -76,12 +76,13 @@ class Balancer {
  private:
   [[nodiscard]] std::uint64_t expected_leads(const PeerState& peer) const;
   [[nodiscard]] bool accepts_leadership(const PeerState& peer, std::uint64_t own) const;
+  [[nodiscard]] bool awaits_report(const HostedGroup& group, NodeId peer) const;
   [[nodiscard]] NodeId successor_in(const Raft& raft, std::uint64_t own) const;
 
   const HostedGroups& groups_;
   LoopLinks& links_;
-  std::set<GroupId> led_;
-  std::set<GroupId> leaving_;  // the groups in `led_` whose leadership is being transferred
+  std::map<GroupId, Instant> led_;  // since when
+  std::set<GroupId> leaving_;       // the groups in `led_` whose leadership is being transferred
   std::atomic<std::size_t> leads_ = 0;
   std::map<GroupId, Instant> next_search_;  // for the groups that `look_for_space` has transferred lately
   GroupId scan_cursor_;
