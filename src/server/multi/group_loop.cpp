@@ -38,12 +38,33 @@ void GroupLoop::add(std::shared_ptr<HostedGroup> group) {
   groups_.emplace(id, std::move(group));
 }
 
-void GroupLoop::remove(GroupId id) {
+void GroupLoop::remove(GroupId id, bool is_moved) {
+  rebuilder_.remove(id, is_moved);
+  if (const auto work = kept_work_.extract(id)) work.mapped()->close();
+  take_out(id, fmt::format("group {} was removed from this host", id.value()));
+}
+
+void GroupLoop::ask_for_restart(const HostedGroup& group) {
+  if (++lines_ <= max_lines_per_tick)
+    warn(fmt::format("group {}: rebuilding this replica with a new state machine", group.id().value()));
+  bridge_.to_host.send(
+      [&owner = owner_, id = group.id(), since = group.label().since] { owner.on_unfit_replica(id, since); });
+}
+
+void GroupLoop::stop_for_restart(GroupId id) {
+  HostedGroup* const group = find_in(groups_, id);
+  if (group == nullptr) return;
+  if (group->leads()) links_.lapse();
+  if (auto work = group->take_leader_work()) kept_work_.emplace(id, std::move(work));
+  take_out(id, fmt::format("this replica of group {} was replaced by a new one: get the group again", id.value()));
+}
+
+void GroupLoop::take_out(GroupId id, std::string why) {
   const auto removed = groups_.extract(id);
   if (!removed) return;
   by_id_.erase(id.value());
   quiescence_.remove(id);
-  removed.mapped()->stop({ErrorCode::not_found, fmt::format("group {} was removed from this host", id.value())});
+  removed.mapped()->stop({ErrorCode::not_found, std::move(why)});
   balancer_.set_leading(id, false);
   reclaimer_.remove(id);
   disk_replicas_.remove(id);
@@ -61,6 +82,7 @@ void GroupLoop::on_started(HostedGroup& group) {
   group.shared_node()->use_clock(links_.clock());
   versions_.add(group);
   quiescence_.add(group.id());
+  if (const auto work = kept_work_.extract(group.id())) group.adopt_leader_work(work.mapped());
   if (group.machine().flushable() != nullptr) disk_replicas_.add(group);
   const Label& label = group.label();
   if (!group.is_range() || label.origin.parent == GroupId() || group.raft() == nullptr) return;
@@ -122,6 +144,7 @@ void GroupLoop::tick(Tick tick) {
     warn(fmt::format("{} more problems of groups are not shown", lines - max_lines_per_tick));
   links_.set_peers(std::move(tick.peers));
   peer_space_.begin_tick();
+  peer_watch_.begin_tick();
   std::size_t cache_bytes = 0;
   for (const GroupId id : quiescence_.awake()) {
     HostedGroup& group = *by_id_.at(id.value());
@@ -131,12 +154,15 @@ void GroupLoop::tick(Tick tick) {
       cache_bytes += raft->log().cache_bytes();
     }
     backlog_.look(group);
+    rebuilder_.look(group);
     if (!group.leads()) continue;
+    if (options_.placement) peer_watch_.look(group, shared_.executor.now());
     group.pace_learner();
     peer_space_.count_backlog(*group.raft());
     if (peer_space_.is_blocked(id, *group.raft(), shared_.executor.now())) group.node()->step_down();
     if (group.leads()) balancer_.look_for_space(group, shared_.gauge.free_bytes(), shared_.executor.now());
   }
+  rebuilder_.tick([this](GroupId id) { return is_paused(id); });
   backlog_.end_tick(shared_.executor.now());
   const bool is_nearly_full = space() != Quiescence::Space::to_lead || links_.has_full_peer();
   reclaimer_.tick(share_of_log(), is_nearly_full);
@@ -215,7 +241,8 @@ void GroupLoop::publish() {
 
 GroupLoop::Totals GroupLoop::totals() const {
   const bool is_busy = unstarted_.size() > Quiescence::max_settling || backlog_.is_busy(shared_.executor.now());
-  return {quiescence_.awake().size(), balancer_.is_drained(), is_busy || space() != Quiescence::Space::to_lead};
+  return {quiescence_.awake().size(), balancer_.is_drained(), is_busy || space() != Quiescence::Space::to_lead,
+          rebuilder_.has_given_up()};
 }
 
 void GroupLoop::on_group_message(PeerMessage&& message) {
@@ -316,7 +343,10 @@ void GroupLoop::deliver(GroupId parent, const Origin& child, const Birth& birth,
 
 void GroupLoop::on_event(HostedGroup& group, const NodeEvent& event) {
   balancer_.set_leading(group.id(), group.leads());
-  if (std::holds_alternative<NodeFailed>(event)) links_.lapse();
+  if (std::holds_alternative<NodeFailed>(event)) {
+    links_.lapse();
+    rebuilder_.look(group);
+  }
   // A child's replica that was too late for the split has no state yet, and has lost none.
   const auto* repair = std::get_if<RepairStarted>(&event);
   if (repair != nullptr && repair->error.code == ErrorCode::compacted && group.label().birth != Birth()) return;
@@ -360,6 +390,8 @@ std::uint64_t GroupLoop::share_of_log() const {
 
 void GroupLoop::stop() {
   if (replay_ != nullptr) replay_->stop();
+  for (const auto& [id, work] : kept_work_)
+    work->close();
   for (const auto& [id, group] : groups_)
     group->stop({ErrorCode::stopping, "this host is closed"});
 }

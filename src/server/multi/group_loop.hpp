@@ -13,8 +13,10 @@
 #include "server/multi/copy_replay.hpp"
 #include "server/multi/disk_replicas.hpp"
 #include "server/multi/loop_versions.hpp"
+#include "server/multi/placement/peer_watch.hpp"
 #include "server/multi/quiescence.hpp"
 #include "server/multi/ranges/range_splitter.hpp"
+#include "server/multi/rebuilder.hpp"
 #include "server/multi/space_reclaimer.hpp"
 
 namespace keel::multi {
@@ -49,6 +51,8 @@ class GroupLoop final : private HostedGroup::Listener {
     virtual void on_split(AppliedSplit split, Completion<SplitOutcome> done) = 0;
     // A range that this host leads should be split at this key.
     virtual void on_large_range(GroupId group, std::string key, Completion<void> done) = 0;
+    // The replica with this Label::since should start again, with a new state machine.
+    virtual void on_unfit_replica(GroupId group, Index since) = 0;
     virtual void on_line(LogSubject subject, LogLevel level, const std::string& line) = 0;
     // As HostVersions::note.
     virtual void on_machine(std::uint64_t kind, std::uint32_t version) = 0;
@@ -77,10 +81,15 @@ class GroupLoop final : private HostedGroup::Listener {
     bool is_draining = false;
     bool balances = false;  // the loops take turns, or each would even out the whole difference
   };
+  struct Unfit {
+    std::vector<GroupId> own;  // ascending
+    std::vector<UnfitPeer> peers;
+  };
   struct Totals {
     std::uint64_t awake = 0;
     bool is_drained = false;
-    bool is_busy = false;  // too busy or too full for more leaderships
+    bool is_busy = false;       // too busy or too full for more leaderships
+    bool has_given_up = false;  // as in Rebuilder
   };
 
   GroupLoop(const Common& common, Executor& executor, Bridge& bridge, std::uint64_t seed);
@@ -90,8 +99,10 @@ class GroupLoop final : private HostedGroup::Listener {
   [[nodiscard]] std::size_t leads() const { return balancer_.leads(); }
 
   void add(std::shared_ptr<HostedGroup> group);
-  // Must not be called from a callback of the replica that is removed.
-  void remove(GroupId id);
+  // Must not be called from a callback of the replica that is removed. `is_moved`: the group lives on elsewhere.
+  void remove(GroupId id, bool is_moved);
+  // Likewise, for a replica that is about to be added again. Its tasks of `while_leading` wait for that.
+  void stop_for_restart(GroupId id);
   // Erases the keys of a range's replica, which was removed.
   void erase_range(GroupId id, Index since) const { RangeMachine::erase(*shared_.ranges, id, since); }
   // Starts up to `most` replicas, as far as there is room for their elections.
@@ -104,6 +115,7 @@ class GroupLoop final : private HostedGroup::Listener {
   void publish();
   [[nodiscard]] LoopVersions& versions() { return versions_; }
   [[nodiscard]] Totals totals() const;
+  [[nodiscard]] Unfit unfit() const { return {rebuilder_.unfit(), peer_watch_.found()}; }
   // `stop` and `release` apply to every replica, with the rules of HostedGroup::stop and HostedGroup::retire.
   void stop();
   void release();
@@ -125,6 +137,8 @@ class GroupLoop final : private HostedGroup::Listener {
     Completion<SplitOutcome> done;
   };
 
+  void take_out(GroupId id, std::string why);
+  void ask_for_restart(const HostedGroup& group);
   [[nodiscard]] bool has_disk_space_for(const SnapshotOffer& offer, const HostedGroup& group);
   [[nodiscard]] bool has_room_for(const SnapshotOffer& offer, GroupId id);
   [[nodiscard]] bool keeps_transfer_slot(GroupId id, ProgressWatch& transfer) const;
@@ -167,6 +181,9 @@ class GroupLoop final : private HostedGroup::Listener {
   Quiescence quiescence_{groups_, links_, shared::SpaceBudget::min_free_bytes(options_.segment_bytes)};
   Balancer balancer_{groups_, links_};
   SpaceReclaimer reclaimer_{groups_, shared_.executor};
+  Rebuilder rebuilder_{options_, groups_, shared_.executor, std::bind_front(&GroupLoop::ask_for_restart, this)};
+  std::map<GroupId, std::shared_ptr<LeaderWork>> kept_work_;  // of the replicas that are being restarted
+  PeerWatch peer_watch_{links_};
   DiskReplicas disk_replicas_;
   RangeSplitter splitter_{shared_.executor, options_.election_timeout, std::bind_front(&GroupLoop::split_range, this),
                           std::bind_front(&GroupLoop::warn, this)};

@@ -32,7 +32,7 @@ std::size_t GroupStatusView::voters_up(const Listing& listing) const {
 // A host with a new disk is up before the catalogue knows of its loss. Until then its Beat::followed is 0.
 std::size_t GroupStatusView::voters_with_replica(const Listing& listing) const {
   return static_cast<std::size_t>(std::ranges::count_if(listing.voters, [&](NodeId host) {
-    if (!links_.is_up(host)) return false;
+    if (!links_.works(host)) return false;
     const Index followed = host == links_.self() ? reconciler_.followed() : links_.peers().at(host).last.followed;
     return followed >= listing.holders.at(host);
   }));

@@ -74,6 +74,8 @@ namespace {
 // A beat is the name in a DataRequest of this group, which travels in order with the groups' heartbeats. The request's
 // offset has the sender's free bytes, inverted. Version 0.3 sends 0 there, and ignores it.
 constexpr GroupId group_of_beats{~std::uint64_t{1}};
+// After such a stall a host is on probation, as after a crash.
+constexpr int timeouts_of_a_long_stall = 5;
 
 }  // namespace
 
@@ -94,6 +96,11 @@ bool HostLinks::is_up(NodeId host) const {
   return host == self_ || (peer != peers_.end() && peer->second.is_up);
 }
 
+HostTroubles HostLinks::troubles_of(NodeId host) const {
+  if (host == self_) return troubles_;
+  return peers_.contains(host) ? HostTroubles::in(peers_.at(host).last) : HostTroubles();
+}
+
 // A long pause of this host's own loop does not count as silence of the peers, because no beat could be received.
 void HostLinks::tick(std::span<const Member> hosts, Duration timeout) {
   const Instant now = executor_.now();
@@ -107,6 +114,9 @@ void HostLinks::tick(std::span<const Member> hosts, Duration timeout) {
     if (pause > timeout / 2) peer.heard_at = std::min(now, peer.heard_at + pause);
     if (now >= peer.heard_at + timeout) on_stopped(id);
     peer.probation.set_election_timeout(timeout);
+    const bool is_stalled = peer.is_up && HostTroubles::in(peer.last).is_stalled;
+    if (!is_stalled && peer.stalled_for >= timeouts_of_a_long_stall * timeout) peer.probation.fail(now);
+    peer.stalled_for = is_stalled ? peer.stalled_for + pause : Duration();
     while (!peer.handed_at.empty() && now >= peer.handed_at.front() + timeout)
       peer.handed_at.pop_front();
   }
@@ -118,7 +128,7 @@ void HostLinks::tick(std::span<const Member> hosts, Duration timeout) {
 void HostLinks::beat(const Beat& own, std::uint64_t free_bytes) {
   for (auto& [id, peer] : peers_) {
     const Beat beat{.run = run_,
-                    .lapses = peer.next.lapses,
+                    .lapses = peer.next.lapses | troubles_.bits(),
                     .leads = own.leads,
                     .followed = own.followed,
                     .is_draining = own.is_draining,

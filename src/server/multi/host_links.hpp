@@ -70,6 +70,20 @@ class Probation {
   int timeouts_ = 0;
 };
 
+// What is wrong with a host that still beats. It travels in the two highest bits of Beat::lapses, so that older versions
+// take each change for a lapse.
+struct HostTroubles {
+  bool is_stalled = false;    // its disk or one of its threads hangs
+  bool has_given_up = false;  // see Rebuilder::has_given_up
+
+  [[nodiscard]] static HostTroubles in(const Beat& beat) {
+    return {(beat.lapses >> 63) != 0, (beat.lapses >> 62) % 2 != 0};
+  }
+  [[nodiscard]] std::uint64_t bits() const {
+    return (std::uint64_t{is_stalled} << 63) | (std::uint64_t{has_given_up} << 62);
+  }
+};
+
 // What a host knows of another one, from its beats.
 struct PeerHost {
   Beat last = {};  // the peer's last beat, without `sleep` and `wake`
@@ -80,6 +94,7 @@ struct PeerHost {
   int rank = 0;    // the peer's priority minus this host's
   Beat next = {};  // `sleep`, `wake` and `lapses` for the next beat to the peer
   Probation probation = {};
+  Duration stalled_for{};
   // The times of recent leadership transfers to the peer, which its beats may not count yet.
   std::deque<Instant> handed_at = {};
 };
@@ -116,6 +131,12 @@ class HostLinks final : public GroupsReceiver {
   // While this host is cut off, no message of a group and no beat is sent or delivered.
   void set_cut_off(bool is_cut_off);
   [[nodiscard]] bool is_cut_off() const { return is_cut_off_; }
+
+  // For this host's next beats.
+  void set_troubles(HostTroubles troubles) { troubles_ = troubles; }
+  [[nodiscard]] HostTroubles troubles_of(NodeId host) const;
+  // Whether the host is up, and not stalled.
+  [[nodiscard]] bool works(NodeId host) const { return is_up(host) && !troubles_of(host).is_stalled; }
 
   // Call once per heartbeat interval. `hosts` are all hosts of the cluster.
   void tick(std::span<const Member> hosts, Duration timeout);
@@ -169,6 +190,7 @@ class HostLinks final : public GroupsReceiver {
   std::uint64_t sent_messages_ = 0;
   std::uint64_t dropped_queues_ = 0;
   Instant ticked_at_{};
+  HostTroubles troubles_;
   bool is_cut_off_ = false;
   bool is_flush_posted_ = false;
 };

@@ -89,7 +89,8 @@ void Loops::tick(bool is_draining) {
     tick.balances = &lane == &balancing;
     tell(lane, [&lane, tick](GroupLoop& loop) mutable {
       loop.tick(std::move(tick));
-      lane.bridge.to_host.send([&lane, totals = loop.totals()] {
+      lane.bridge.to_host.send([&lane, totals = loop.totals(), unfit = loop.unfit()]() mutable {
+        lane.unfit = std::move(unfit);
         lane.totals = totals;
         lane.open_ticks = 0;
         lane.waiting_bytes = 0;
@@ -132,6 +133,7 @@ GroupLoop::Totals Loops::totals() const {
   GroupLoop::Totals all{.is_drained = true};
   for (const Lane& lane : lanes_) {
     all.awake += lane.totals.awake;
+    all.has_given_up = all.has_given_up || lane.totals.has_given_up;
     all.is_busy = all.is_busy || lane.totals.is_busy || lane.open_ticks > 1 + (patience_ / 2);
     all.is_drained = all.is_drained && lane.totals.is_drained;
   }
@@ -142,6 +144,18 @@ std::uint64_t Loops::leads() const {
   std::uint64_t all = 0;
   for (const Lane& lane : lanes_)
     all += lane.loop.leads();
+  return all;
+}
+
+bool Loops::is_unfit(GroupId group) const {
+  return std::ranges::binary_search(lanes_[place_of(group)].unfit.own, group);
+}
+
+std::vector<UnfitPeer> Loops::unfit_peers() const {
+  std::vector<UnfitPeer> all;
+  for (const Lane& lane : lanes_) {
+    if (!is_stalled(lane)) all.insert(all.end(), lane.unfit.peers.begin(), lane.unfit.peers.end());
+  }
   return all;
 }
 

@@ -52,6 +52,9 @@ class Loops {
   void survey(bool publishes, Task then);
   [[nodiscard]] GroupLoop::Totals totals() const;
   [[nodiscard]] std::uint64_t leads() const;
+  // What the loops have found at their last tick: of a replica here, and of the followers of the leaders here.
+  [[nodiscard]] bool is_unfit(GroupId group) const;
+  [[nodiscard]] std::vector<UnfitPeer> unfit_peers() const;
 
   // A loop is stalled while it has not answered a tick for an election timeout.
   [[nodiscard]] std::size_t stalled() const;
@@ -72,6 +75,7 @@ class Loops {
     Bridge bridge;
     GroupLoop loop;  // apart from `shared` and `leads`, only for tasks on the bridge
     GroupLoop::Totals totals = {};
+    GroupLoop::Unfit unfit = {};
     std::uint64_t surveyed = 0;     // the number of the last survey that the loop has answered
     std::int64_t open_ticks = 0;    // ticks since the loop's unanswered tick, including that tick
     std::size_t waiting_bytes = 0;  // of the messages sent after the unanswered tick

@@ -189,10 +189,12 @@ void MultiHost::tick() {
     on_line(LogSubject::log, LogLevel::warn, "the disk is not responding: handing over all leaderships");
   watch_catalogue();
   parts_->loops.tick(parts_->management.is_draining() || is_stalled || misses_catalogue());
-  if (parts_->management.is_draining()) hand_over_catalogue();
+  if (parts_->management.is_draining() || is_stalled) hand_over_catalogue();
+  links_.set_troubles({is_stalled || core_.group().node().raft().is_stalled() || parts_->loops.stalled() > 0,
+                       parts_->loops.totals().has_given_up});
   beat();
   follow_soon();
-  parts_->placer.tick(!is_draining() && reported_capacity_ <= Capacity::only_commands);
+  parts_->placer.tick(!is_draining() && reported_capacity_ <= Capacity::only_commands, parts_->loops.unfit_peers());
 }
 
 // Only a group's leader carries out its moves and splits, so a host that does not hear of them must not lead.
@@ -341,6 +343,13 @@ void MultiHost::on_large_range(GroupId group, std::string key, Completion<void> 
 void MultiHost::on_machine(std::uint64_t kind, std::uint32_t version) {
   if (is_running_) parts_->versions.note(kind, version);
   if (version > 1) follow_soon();
+}
+
+// The work is posted, because the loop may be in the middle of its tick.
+void MultiHost::on_unfit_replica(GroupId group, Index since) {
+  executor_.post([this, group, since] {
+    if (is_running_) parts_->reconciler.restart(group, since);
+  });
 }
 
 void MultiHost::on_line(LogSubject subject, LogLevel level, const std::string& line) {

@@ -87,6 +87,7 @@ class MultiHost final : private HostLinks::Listener, private GroupLoop::Owner {
   void on_split(AppliedSplit split, Completion<SplitOutcome> done) override;
   void on_large_range(GroupId group, std::string key, Completion<void> done) override;
   void on_machine(std::uint64_t kind, std::uint32_t version) override;
+  void on_unfit_replica(GroupId group, Index since) override;
   void on_room_for_starts() override { follow_soon(); }
   void on_line(LogSubject subject, LogLevel level, const std::string& line) override;
 

@@ -310,7 +310,8 @@ void ReplicaReconciler::remove(GroupId id, Index since) {
   lock.unlock();
   undecided_.erase(id);
   if (removed) {
-    needs_.loops.tell(id, [id](GroupLoop& loop) { loop.remove(id); });
+    needs_.loops.tell(id,
+                      [id, is_moved = catalogue_.find(id) != nullptr](GroupLoop& loop) { loop.remove(id, is_moved); });
     removed.mapped().stores->close();
     last_removal_ = catalogue_.state().index;
     deleter_.await_machine(removed.mapped().group->label(), [this, id] {
@@ -324,6 +325,23 @@ void ReplicaReconciler::remove(GroupId id, Index since) {
   if (keeps_origin || old.origin.range) deleter_.add(old);
 }
 
+// The stopped replica stays listed until its successor is added. A node takes all that it finds in its log for durable.
+void ReplicaReconciler::restart(GroupId id, Index since) {
+  const auto found = replicas_.find(id);
+  if (found == replicas_.end() || found->second.group->label().since != since) return;
+  const std::shared_ptr<GroupStores> stores = found->second.stores;
+  needs_.loops.tell(id, [id](GroupLoop& loop) { loop.stop_for_restart(id); });
+  stores->close();
+  const auto add_again = [this, id, stores](const Result<void>& written) {
+    if (!written || is_stopped_ || !replicas_.contains(id) || replicas_.at(id).stores != stores) return;
+    add(replicas_.at(id).group->label());
+    needs_.moved_on();
+  };
+  needs_.loops.after(id, [this, add_again] {
+    if (!is_stopped_) log_.is_all_durable() ? add_again({}) : log_.when_durable(add_again);
+  });
+}
+
 void ReplicaReconciler::forget_origin(GroupId id, Index since) {
   log_.relabel(id, label_bytes({.state = Label::State::removed, .since = since, .origin = {.group = id}}));
   due_.insert(id);
@@ -335,7 +353,7 @@ void ReplicaReconciler::add(Label label) {
   auto stores = std::make_shared<GroupStores>(log_, id, needs_.loops.are_bridged());
   Replica replica{needs_.loops.add(std::move(label), stores), stores};
   const std::scoped_lock lock(mutex_);
-  replicas_.emplace(id, std::move(replica));
+  replicas_.insert_or_assign(id, std::move(replica));
 }
 
 // If the child runs on this host, its split was made, and replaying the split needs no catalogue.

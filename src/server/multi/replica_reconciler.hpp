@@ -47,6 +47,8 @@ class ReplicaReconciler {
   [[nodiscard]] Result<void> open_ranges(Incarnation directory);
   // Starts, creates and removes as many replicas as there is room for.
   void run();
+  // Stops the replica with this Label::since, and starts it again from what it has stored, as a restart of the host would.
+  void restart(GroupId id, Index since);
   // No replica writes after `stop`. May be called from any callback.
   void stop();
   // Releases all replicas. Call after `stop`.

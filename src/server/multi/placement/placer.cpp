@@ -115,7 +115,7 @@ void Placer::keep(NodeId host, Duration timeout, Completion<void> done) {
 
 // The replicas of a host that is down may share a zone with others: see `plan_moves`.
 Result<void> Placer::check_can_spare(const Hosts& hosts) const {
-  const bool is_any_up = std::ranges::any_of(hosts, [this](NodeId host) { return needs_.links.is_up(host); });
+  const bool is_any_up = std::ranges::any_of(hosts, [this](NodeId host) { return needs_.links.works(host); });
   Sites others = sites_;
   const auto leaves = [&](NodeId host) { return std::ranges::binary_search(hosts, host); };
   std::erase_if(others, [&](const Site& each) { return !each.is_eligible || each.is_dead || leaves(each.id); });
@@ -201,12 +201,14 @@ Sites Placer::observe_sites() const {
     const auto described = state().hosts.find(member.id);
     const auto peer = needs_.links.peers().find(member.id);
     const auto before = std::ranges::find(sites_, member.id, &Site::id);
-    Site& site = sites.emplace_back(Site{.id = member.id, .is_up = needs_.links.is_up(member.id), .is_well = is_well_});
+    Site& site = sites.emplace_back(Site{.id = member.id, .is_up = needs_.links.works(member.id), .is_well = is_well_});
     if (member.id != needs_.links.self()) {
       site.is_on_probation = site.is_up && needs_.links.is_on_probation(peer->second);
       site.is_well = site.is_up && !peer->second.last.is_draining && !site.is_on_probation &&
                      peer->second.last.capacity() <= Capacity::only_commands && peer->second.last.followed != Index();
     }
+    site.is_well = site.is_well && site.is_up;
+    site.has_given_up = needs_.links.troubles_of(member.id).has_given_up;
     site.is_leaving = state().leaving.contains(member.id);
     site.is_eligible = described != state().hosts.end() && !site.is_leaving && member.role != MemberRole::none &&
                        !needs_.management.may_be_leaving(member.id, true);
@@ -234,6 +236,16 @@ std::set<GroupId> Placer::find_overdue() {
   return overdue;
 }
 
+UnfitReplicas Placer::find_unfit() const {
+  UnfitReplicas unfit;
+  for (const UnfitPeer& each : unfit_peers_) {
+    const Listing* const listing = needs_.catalogue.find(each.group);
+    if (listing == nullptr || each.time < policy_->dead_after || !needs_.links.works(each.host)) continue;
+    if (!listing->is_moving() || each.host == listing->moved_to) unfit.emplace(each.group, each.host);
+  }
+  return unfit;
+}
+
 // Makes a new plan if anything that it depends on has changed.
 void Placer::refresh() {
   const Listings& catalogue = needs_.catalogue.state();
@@ -244,18 +256,20 @@ void Placer::refresh() {
   if (has_new_catalogue) count_replicas(catalogue, sites);
   watch_.judge(sites, needs_.executor.now(), policy_->dead_after);
   std::set<GroupId> overdue = find_overdue();
-  if (!has_new_catalogue && sites == sites_ && overdue == overdue_) return;
+  UnfitReplicas unfit = find_unfit();
+  if (!has_new_catalogue && sites == sites_ && overdue == overdue_ && unfit == unfit_) return;
   count_replicas(catalogue, sites);
   sites_ = std::move(sites);
   overdue_ = std::move(overdue);
-  plan_ = plan_moves(catalogue, sites_, overdue_, policy_->max_moves);
+  unfit_ = std::move(unfit);
+  plan_ = plan_moves(catalogue, sites_, overdue_, policy_->max_moves, unfit_);
 }
 
 // A host whose disk is full hears no beats and sends none, but may still lead the catalogue. The first host that is up
 // then plans in its place. Two planners at once are safe, because the catalogue refuses a plan that is out of date.
 bool Placer::is_in_charge() const {
   const NodeId leader = needs_.catalogue_raft.leader();
-  if (leader == nobody || needs_.links.is_up(leader)) return leader == needs_.links.self();
+  if (leader == nobody || needs_.links.works(leader)) return leader == needs_.links.self();
   const auto first = std::ranges::find_if(sites_, &Site::is_up);
   return first != sites_.end() && first->id == needs_.links.self();
 }
@@ -263,8 +277,8 @@ bool Placer::is_in_charge() const {
 // A new leader's catalogue may lack the moves that its predecessor has begun, so the plan is made again after a read.
 void Placer::carry_out_plan() {
   const auto has_work = [this] {
-    return !is_stopped_ && policy_ && !state().is_paused && !plan_.moves.empty() && plan_.moving < policy_->max_moves &&
-           is_in_charge();
+    return !is_stopped_ && policy_ && !state().is_paused && plan_.moving < policy_->max_moves &&
+           (!plan_.replacements.empty() || (!plan_.moves.empty() && is_in_charge()));
   };
   if (calls_ > 0 || !has_work()) return;
   ++calls_;
@@ -276,23 +290,32 @@ void Placer::carry_out_plan() {
 }
 
 void Placer::begin_moves() {
-  std::vector<PlannedMove> moves = plan_.moves;
-  moves.resize(std::min<std::size_t>(moves.size(), policy_.value_or(PlacementOptions()).max_moves - plan_.moving));
-  for (const PlannedMove& each : moves) {
-    const Request request{.kind = Request::Kind::move,
-                          .group = GroupId(each.group),
-                          .from = NodeId(each.move.from),
-                          .to = NodeId(each.move.to),
-                          .voters = needs_.catalogue.find(GroupId(each.group))->voters,
-                          .is_planned = true};
-    ++calls_;
-    needs_.management.record(request, CallOptions().timeout, [this, each](const Result<void>& begun) {
-      --calls_;
-      if (!begun) return;
-      needs_.log(LogLevel::info, fmt::format("moving group {} from host {} to host {}, because {}", each.group,
-                                             each.move.from, each.move.to, to_string(each.reason)));
-    });
+  const Plan plan = plan_;
+  const bool begins_all = is_in_charge();
+  const std::uint64_t most = policy_.value_or(PlacementOptions()).max_moves;
+  std::uint64_t moving = plan.moving;
+  for (const PlannedMove& each : plan.replacements) {
+    if (moving++ < most) begin_move(each, "that replica does not work");
   }
+  for (const PlannedMove& each : plan.moves) {
+    if (begins_all && moving++ < most) begin_move(each, to_string(each.reason));
+  }
+}
+
+void Placer::begin_move(const PlannedMove& planned, std::string_view reason) {
+  const Request request{.kind = Request::Kind::move,
+                        .group = GroupId(planned.group),
+                        .from = NodeId(planned.move.from),
+                        .to = NodeId(planned.move.to),
+                        .voters = needs_.catalogue.find(GroupId(planned.group))->voters,
+                        .is_planned = true};
+  ++calls_;
+  needs_.management.record(request, CallOptions().timeout, [this, planned, reason](const Result<void>& begun) {
+    --calls_;
+    if (!begun) return;
+    needs_.log(LogLevel::info, fmt::format("moving group {} from host {} to host {}, because {}", planned.group,
+                                           planned.move.from, planned.move.to, reason));
+  });
 }
 
 std::optional<Error> Placer::problem() const {
@@ -345,9 +368,10 @@ void Placer::end_calls() {
   }
 }
 
-void Placer::tick(bool is_well) {
+void Placer::tick(bool is_well, std::vector<UnfitPeer> unfit_peers) {
   if (!needs_.options.placement && state().hosts.empty() && !policy_ && removals_.empty()) return;
   is_well_ = is_well;
+  unfit_peers_ = std::move(unfit_peers);
   describe_self();
   if (const Instant now = needs_.executor.now(); now >= next_plan_) {
     const auto pauses = static_cast<int>(needs_.catalogue.state().groups.size() / groups_per_tick);

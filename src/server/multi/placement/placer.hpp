@@ -13,7 +13,8 @@ namespace keel::multi {
 [[nodiscard]] Result<void> check_placement(const PlacementOptions& options);
 
 // A host's part in placement. Every host records its options in the catalogue and keeps a plan, which it can show. Only
-// one host, usually the catalogue's leader, carries out its plan, a few moves at a time. Lives on the host's executor.
+// one host, usually the catalogue's leader, carries out its plan, a few moves at a time. But only a group's leader
+// knows of its unfit replicas, so each host begins the moves that replace those. Lives on the host's executor.
 class Placer {
  public:
   struct Needs {
@@ -41,7 +42,7 @@ class Placer {
   [[nodiscard]] PlacementStatus status() const;
 
   // Call once per heartbeat interval. `is_well` is this host's Site::is_well.
-  void tick(bool is_well);
+  void tick(bool is_well, std::vector<UnfitPeer> unfit_peers);
   void stop();
 
  private:
@@ -70,10 +71,12 @@ class Placer {
   void describe_self();
   [[nodiscard]] Sites observe_sites() const;
   [[nodiscard]] std::set<GroupId> find_overdue();
+  [[nodiscard]] UnfitReplicas find_unfit() const;
   void refresh();
   [[nodiscard]] bool is_in_charge() const;
   void carry_out_plan();
   void begin_moves();
+  void begin_move(const PlannedMove& planned, std::string_view reason);
   void report_problem();
   [[nodiscard]] bool try_to_end(Creation& creation);
   [[nodiscard]] bool try_to_end(Removal& removal);
@@ -85,6 +88,8 @@ class Placer {
   Sites sites_;
   std::map<GroupId, Move> moves_;  // in progress
   std::set<GroupId> overdue_;
+  std::vector<UnfitPeer> unfit_peers_;
+  UnfitReplicas unfit_;  // in the plan
   Plan plan_;
   Index planned_at_;  // the catalogue's index
   Instant next_plan_ = Instant::min();

@@ -41,7 +41,7 @@ class Planning {
   Planning(const Listings& catalogue, Sites sites, const std::set<GroupId>& overdue, std::size_t most)
       : catalogue_(catalogue), sites_(std::move(sites)), overdue_(overdue), most_(most) {}
 
-  Plan run();
+  Plan run(const UnfitReplicas& unfit);
 
  private:
   struct Fault {
@@ -62,6 +62,7 @@ class Planning {
   void find_lightest();
   [[nodiscard]] std::vector<Fault> survey();
   void repair(const Fault& fault);
+  void replace(const Listing& listing, NodeId host);
   void even_out(const Listing& listing);
   void add(const Listing& listing, NodeId from, Site& to, MoveReason reason);
   [[nodiscard]] std::optional<Error> problem() const;
@@ -136,7 +137,9 @@ bool Planning::fits(const Site& host, const Fault& fault, bool may_share_zone) {
 // The earlier targets of a move stay among the holders until it ends.
 Site* Planning::target_for(const Fault& fault, bool may_share_zone) {
   const Listing& listing = *fault.listing;
-  const auto cost = [this](const Site& each) { return std::pair(slow_.contains(each.id), each.replicas); };
+  const auto cost = [this](const Site& each) {
+    return std::pair(slow_.contains(each.id) || each.has_given_up, each.replicas);
+  };
   Site* best = nullptr;
   for (Site& each : sites_) {
     if (!each.is_well || (best != nullptr && cost(each) >= cost(*best))) continue;
@@ -156,7 +159,7 @@ Site* Planning::lightest_for(const Listing& listing, NodeId from) {
 void Planning::find_lightest() {
   std::vector<Site*> fit;
   for (Site& each : sites_) {
-    if (each.is_eligible && each.is_well && !slow_.contains(each.id)) fit.push_back(&each);
+    if (each.is_eligible && each.is_well && !each.has_given_up && !slow_.contains(each.id)) fit.push_back(&each);
   }
   std::ranges::sort(fit, {}, [](const Site* each) { return std::pair(each->replicas, each->id); });
   lightest_ = first_of_each_zone(fit);
@@ -199,6 +202,30 @@ void Planning::repair(const Fault& fault) {
   if (awaited == sites_.end()) return without_target_.add(fault.listing->origin.group);
   if (awaiting_probation_.count == 0) awaited_ = awaited->id;
   awaiting_probation_.add(fault.listing->origin.group);
+}
+
+// If the unfit replica is the target of a move, the move tries a host that it has not tried yet. With its first target, it
+// may also be cancelled.
+void Planning::replace(const Listing& listing, NodeId host) {
+  const std::uint64_t id = listing.origin.group.value();
+  if (listing.is_unborn || listing.child != GroupId() || !site(host).is_up || !has_majority(listing)) return;
+  const bool may_move =
+      listing.is_moving() ? host == listing.moved_to : std::ranges::binary_search(listing.voters, host);
+  if (!may_move || std::ranges::count(plan_.moves, id, &PlannedMove::group) > 0) return;
+  const Fault fault{MoveReason::host_has_failed, &listing, host};
+  const auto cost = [&](const Site& each) {
+    return std::tuple(shares_zone(listing, each, host), slow_.contains(each.id), each.replicas);
+  };
+  Site* best = nullptr;
+  for (Site& each : sites_) {
+    const bool was_tried = listing.holders.contains(each.id) && listing.holders.size() > listing.voters.size() + 1;
+    if (!each.is_well || each.has_given_up || was_tried || !fits(each, fault, true)) continue;
+    if (best == nullptr || cost(each) < cost(*best)) best = &each;
+  }
+  if (best == nullptr) return;
+  plan_.replacements.push_back({id, {host.value(), best->id.value()}, fault.reason});
+  if (listing.is_moving() && !overdue_.contains(listing.origin.group) && !worst_fault_of(listing)) --plan_.moving;
+  ++best->replicas;
 }
 
 // A host may have one replica more than another, or 5% more. A voter that is not eligible may be in any zone.
@@ -250,13 +277,17 @@ std::optional<Error> Planning::problem() const {
 }
 
 // Nothing is evened out while a host is down and may return, because the loads may be about to change.
-Plan Planning::run() {
+Plan Planning::run(const UnfitReplicas& unfit) {
   const std::vector<Fault> faults = survey();
   find_lightest();
   for (const Fault& fault : faults) {
     if (plan_.moves.size() < most_) repair(fault);
   }
-  if (std::ranges::all_of(sites_, [](const Site& each) { return each.is_up || each.is_dead || each.replicas == 0; })) {
+  for (const auto& [id, host] : unfit) {
+    if (plan_.replacements.size() < most_ && catalogue_.groups.contains(id)) replace(catalogue_.groups.at(id), host);
+  }
+  if (plan_.replacements.empty() &&
+      std::ranges::all_of(sites_, [](const Site& each) { return each.is_up || each.is_dead || each.replicas == 0; })) {
     for (auto each = catalogue_.groups.begin(); each != catalogue_.groups.end() && plan_.moves.size() < most_; ++each)
       even_out(each->second);
   }
@@ -303,7 +334,7 @@ std::optional<Hosts> choose_voters(Sites& sites, std::size_t count) {
     if (each.is_eligible) candidates.push_back(&each);
   }
   std::ranges::sort(candidates, {}, [](const Site* each) {
-    return std::tuple(!each->is_up, !each->is_well, each->replicas, each->id);
+    return std::tuple(!each->is_up, !each->is_well, each->has_given_up, each->replicas, each->id);
   });
   std::vector<Site*> chosen = first_of_each_zone(candidates);
   if (chosen.size() < count || !chosen[count / 2]->is_up) return std::nullopt;
@@ -317,8 +348,9 @@ std::optional<Hosts> choose_voters(Sites& sites, std::size_t count) {
   return voters;
 }
 
-Plan plan_moves(const Listings& catalogue, Sites sites, const std::set<GroupId>& overdue, std::size_t most) {
-  return Planning(catalogue, std::move(sites), overdue, most).run();
+Plan plan_moves(const Listings& catalogue, Sites sites, const std::set<GroupId>& overdue, std::size_t most,
+                const UnfitReplicas& unfit) {
+  return Planning(catalogue, std::move(sites), overdue, most).run(unfit);
 }
 
 }  // namespace keel::multi

@@ -1,6 +1,7 @@
 // Where replicas should be: pure functions of the catalogue and of what is known about the hosts.
 #pragma once
 
+#include <map>
 #include <optional>
 #include <set>
 #include <span>
@@ -14,14 +15,15 @@ namespace keel::multi {
 // A host, as the planner sees it.
 struct Site {
   NodeId id;
-  std::string zone = {};  // empty: the host is a zone of its own
-  bool is_up = true;
+  std::string zone = {};    // empty: the host is a zone of its own
+  bool is_up = true;        // it beats, and neither its disk nor one of its threads hangs
   bool is_well = true;      // it is up, has space, is not drained, and has not failed lately
   bool is_dead = false;     // it has been down for PlacementOptions::dead_after
   bool is_leaving = false;  // it is being emptied
   bool is_eligible = true;  // it was started with placement, and is not being removed
   std::uint64_t replicas = 0;
   bool is_on_probation = false;  // it is up, and has failed too recently to be well
+  bool has_given_up = false;     // an unfit replica was moved away from it lately
 
   [[nodiscard]] bool shares_zone_with(const Site& other) const {
     return id == other.id || (!zone.empty() && zone == other.zone);
@@ -30,11 +32,15 @@ struct Site {
 };
 using Sites = std::vector<Site>;  // by ascending id
 
+// For each group, a host whose replica has been unfit for PlacementOptions::dead_after.
+using UnfitReplicas = std::map<GroupId, NodeId>;
+
 struct Plan {
-  std::vector<PlannedMove> moves;  // the most urgent first, and at most one per group
-  std::uint64_t moving = 0;        // moves in progress that can advance, and are not overdue
-  std::optional<Error> problem;    // why some group cannot be placed as it should
-  bool only_waits = false;         // that problem ends by itself with a host's probation
+  std::vector<PlannedMove> moves;         // the most urgent first, and at most one per group
+  std::uint64_t moving = 0;               // moves in progress that can advance, and are not overdue
+  std::optional<Error> problem;           // why some group cannot be placed as it should
+  bool only_waits = false;                // that problem ends by itself with a host's probation
+  std::vector<PlannedMove> replacements;  // of unfit replicas, in other groups than `moves`
 };
 
 // The options that a majority of these hosts was started with, without a zone. Empty if placement is off.
@@ -57,9 +63,12 @@ void count_replicas(const Listings& catalogue, Sites& sites);
 // kinds still go there, and only for lack of another host. If the group has a replica on a dead or leaving host, the move
 // tries a host that it has not tried yet.
 //
+// An `unfit` replica is moved like one on a dead host, but never to a host that has given up on another. Nor does such a
+// host get the last two kinds of moves, which would bring its replica back.
+//
 // The plans come to rest while the hosts stay as they are. Each move of the first three kinds removes a fault, and adds
 // none of its own kind or an earlier one. Each move of the last kind lowers the sum of the squares of the hosts' loads.
 [[nodiscard]] Plan plan_moves(const Listings& catalogue, Sites sites, const std::set<GroupId>& overdue,
-                              std::size_t most);
+                              std::size_t most, const UnfitReplicas& unfit = {});
 
 }  // namespace keel::multi

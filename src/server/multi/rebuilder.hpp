@@ -1,0 +1,68 @@
+#pragma once
+
+#include <functional>
+#include <map>
+#include <optional>
+#include <vector>
+
+#include "server/multi/hosted_group.hpp"
+
+namespace keel::multi {
+
+// Rebuilds the replicas of one loop whose state machines have failed, hang, or could not be made. Such a replica first
+// fetches its leader's snapshot (LogRelief), and then starts again with a new machine. It keeps its vote and its
+// entries all the while, so a rebuild needs no catalogue and no spare host, and never costs the group a copy.
+//
+// The wait before a rebuild grows with each relapse: 5 s, 20 s, 80 s and so on, with an election timeout of 1 s.
+class Rebuilder {
+ public:
+  static constexpr int timeouts_before_first = 5;
+  static constexpr int most_attempts = 8;
+  // A hung machine may only be slow, so it also gets this many times `max_machine_stall`, or `dead_after`.
+  static constexpr int stalls_before_each = 5;
+  // A replica that has worked for so long begins again with the shortest wait.
+  static constexpr Duration time_to_forget = std::chrono::hours(1);
+
+  // `restart` must not act before it has returned.
+  Rebuilder(const HostOptions& options, const HostedGroups& groups, const Executor& executor,
+            std::function<void(const HostedGroup&)> restart)
+      : options_(options), groups_(groups), executor_(executor), restart_(std::move(restart)) {}
+
+  // Call this for each replica that fails, and on each tick for each that is awake. A stuck one never sleeps.
+  void look(HostedGroup& group);
+  // `is_paused`: whether a group's machine waits for its host in a split, which looks like a hang.
+  void tick(const std::function<bool(GroupId)>& is_paused);
+  // `is_moved`: the group lives on elsewhere.
+  void remove(GroupId group, bool is_moved);
+  // The replicas that were unfit at the last tick, ascending.
+  [[nodiscard]] std::vector<GroupId> unfit() const;
+  // Whether an unfit replica was moved away lately. Placement must then not even out the hosts by sending it back. The
+  // time is `time_to_forget` at first, and doubles with each relapse.
+  [[nodiscard]] bool has_given_up() const { return executor_.now() < given_up_until_; }
+
+ private:
+  struct Fetch {
+    LogPosition commit;  // the replica's term and commit index when the fetch began
+    Instant began;
+  };
+  struct Record {
+    Instant since;  // the last change of `is_unfit`, or the last attempt
+    bool is_unfit = true;
+    int attempts = 0;
+    std::optional<Fetch> fetch = {};
+  };
+
+  [[nodiscard]] std::optional<Duration> wait_of(HostedGroup& group, const Record& record) const;
+  [[nodiscard]] bool has_source(HostedGroup& group, Record& record) const;
+  void restart_if_due(HostedGroup& group, Record& record);
+
+  const HostOptions& options_;
+  const HostedGroups& groups_;
+  const Executor& executor_;
+  const std::function<void(const HostedGroup&)> restart_;
+  std::map<GroupId, Record> records_;
+  Instant given_up_until_ = Instant::min();
+  int times_given_up_ = 0;
+};
+
+}  // namespace keel::multi
