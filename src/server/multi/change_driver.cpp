@@ -323,7 +323,9 @@ void ChangeDriver::abort_split_if_overdue(const Listing& child) {
   if (!has_paused) pause.began = now;
   const auto counts = [&](NodeId host) {
     if (std::ranges::binary_search(child.born_on, host)) return true;
-    return needs_.links.is_up(host) && child.holders.at(host) == origin.created &&
+    // A replica that is unfit cannot be rebuilt while the split pauses its leader.
+    if (host == needs_.links.self() && needs_.loops.is_unfit(origin.parent)) return false;
+    return needs_.links.works(host) && child.holders.at(host) == origin.created &&
            !needs_.catalogue.has_refused(host, origin.group);
   };
   if (std::ranges::count_if(origin.founders, counts) > std::ssize(origin.founders) / 2) pause.last_possible = now;
