@@ -126,7 +126,7 @@ void split_without_majority(HostsScene& scene) {
   scene.site.journal().count("abandoned: splits without a majority");
 }
 
-// A machine that refuses what the majority has done stops until its host restarts.
+// A machine that refuses what the majority has done stops until it is rebuilt, or its host restarts.
 void dispute_split(HostsScene& scene) {
   HostSite& site = scene.site;
   if (scene.random.chance(0.25)) return refuse_split_beside_dead_host(scene);

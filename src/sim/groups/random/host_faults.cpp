@@ -64,6 +64,24 @@ void hang_host_machines(HostsScene& scene, std::uint64_t id) {
   scene.site.pass_up_to(3s);
 }
 
+namespace {
+
+void doom(HostsScene& scene, std::uint64_t id, std::uint64_t group) {
+  const bool hangs = scene.random.chance(0.5);
+  scene.site.tell(id, fmt::format("the machine of group {} {} for good", group, hangs ? "hangs" : "fails"));
+  scene.site.doom_machine(id, group, hangs ? RangeMachine::Fate::hangs : RangeMachine::Fate::fails);
+}
+
+}  // namespace
+
+// Once for each group: a rebuild needs a machine that works, and waits much longer after a relapse.
+void doom_any_machine(HostsScene& scene, std::uint64_t id) {
+  for (const auto& replica : scene.site.replicas_on(id)) {
+    const std::uint64_t group = replica->id().value();
+    if (!scene.site.was_doomed(group) && scene.random.chance(0.7)) doom(scene, id, group);
+  }
+}
+
 void slow_host_disk(HostsScene& scene, std::uint64_t id) {
   const bool hangs = scene.random.chance(0.4);
   scene.site.tell(id, hangs ? "the disk hangs" : "the disk takes 30 ms");
@@ -138,6 +156,23 @@ class WorkBesideFault {
   void erase(const KeyRange& group) {
     for (const std::string& key : group.keys)
       write(group, {KeyWrite::Kind::erase, key});
+  }
+  // Writes far more than any log should keep, and leaves the size of the state as it is.
+  void flood(const KeyRange& group, const std::vector<std::uint64_t>& hosts) {
+    erase(group);
+    for (int count = 0; count < 40; ++count) {
+      write(group, {.key = group.info.data, .padding = 25'000});
+      site_.pass_up_to(50ms);
+    }
+    const auto find_long_log = [&] {
+      for (const std::uint64_t id : hosts) {
+        const auto replica = site_.replica(id, group.info.id);
+        if (replica != nullptr && replica->node() != nullptr && replica->log_bytes() > 400'000)
+          return fmt::format("group {} has a log of {} bytes on host {}", group.info.id, replica->log_bytes(), id);
+      }
+      return std::string();
+    };
+    site_.await("disk use", find_long_log, 10s);
   }
   // The full host misses a move, and sleeps under a leader that it may not know as a member. That leader dies, and the
   // group needs the full host once it has some space again. No call reaches the full host, because that would wake it.
@@ -282,6 +317,56 @@ void work_beside_faulty_host(HostsScene& scene) {
   constexpr std::array faults{crash_host, hang_host_machines, slow_host_disk, fail_host_disk, fill_host_disk};
   scene.random.pick(faults)(scene, id);
   WorkBesideFault(scene, {id}).run();
+}
+
+// Nobody restarts the host, unless each new machine fails too.
+void work_beside_unfit_replica(HostsScene& scene) {
+  HostSite& site = scene.site;
+  const KeyRange group = scene.admin.splittable_group();
+  const std::uint64_t id = scene.random.pick(group.voters);
+  if (site.was_doomed(group.info.id)) {  // the host must forget the earlier rebuild
+    site.crash(id);
+    scene.admin.settle();
+  }
+  const bool relapses = scene.random.chance(0.4);
+  if (relapses) site.break_machines(id, group.info.id);
+  doom(scene, id, group.info.id);
+  WorkBesideFault work(scene, {id});
+  work.flood(group, group.voters);
+  if (relapses) {
+    site.pass_up_to(20s);
+    work.flood(group, group.voters);
+  }
+  work.run();
+  if (relapses) site.crash(id);
+  site.break_machines(0, 0);
+}
+
+// The disk never works again, and is replaced in the end.
+void work_beside_dead_disk(HostsScene& scene) {
+  const KeyRange group = scene.admin.splittable_group();
+  const std::uint64_t id = scene.random.pick(group.voters);
+  std::vector<std::uint64_t> others = group.voters;
+  std::erase(others, id);
+  scene.random.chance(0.7) ? scene.site.disk(id).hang(true) : fail_host_disk(scene, id);
+  WorkBesideFault work(scene, {id});
+  work.flood(group, others);
+  work.run();
+  join_with_empty_disk(scene.site, id);
+}
+
+// The restarts stand for a corrected release. The checks at the end of the run notice if a write has gone.
+void fail_all_replicas(HostsScene& scene) {
+  const KeyRange group = scene.admin.splittable_group();
+  for (const std::uint64_t id : group.voters)
+    doom(scene, id, group.info.id);
+  (void)scene.users.write(group.voters.front(), group.info.id, {.key = group.info.data}, 1s);
+  scene.site.pass_up_to(25s);
+  for (const KeyRange& other : scene.admin.groups()) {
+    if (other.info.id != group.info.id) WorkBesideFault(scene, {}).erase(other);
+  }
+  for (const std::uint64_t id : group.voters)
+    scene.site.crash(id);
 }
 
 // The host fills its disk itself, so it must keep running, and catch up without a restart when there is space again.

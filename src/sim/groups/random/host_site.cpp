@@ -50,15 +50,26 @@ std::unique_ptr<StateMachine> HostSite::make_machine(std::uint64_t id, const Gro
   hooks.refuses_split = [this, id](const GroupInfo& child) {
     return child.id == refusal_.first && refusal_.second.contains(id);
   };
+  if (!group.is_copy) {
+    hooks.fate = [this, replica = std::pair(id, group.id)] {
+      constexpr auto works = RangeMachine::Fate::works;
+      return fates_.contains(replica) ? std::exchange(fates_.at(replica), works) : works;
+    };
+  }
   hooks.has_digest = is_threaded(group);
   if (is_threaded(group)) return make_threaded_range(std::move(hooks), machine_thread(id));
   return std::make_unique<RangeMachine>(std::move(hooks));
 }
 
+bool HostSite::was_doomed(std::uint64_t group) const {
+  return std::ranges::any_of(fates_, [group](const auto& each) { return each.first.second == group; });
+}
+
 void HostSite::on_line(std::uint64_t id, const LogLine& line) {
   journal_.note(TraceKind::event, NodeId(id), {}, line.text);
   // A disk fault that may stop the host may also make a split fail.
-  const bool may_fail = may_stop_.contains(id) || refusal_.second.contains(id) || broken_.first == id;
+  const bool may_fail = may_stop_.contains(id) || refusal_.second.contains(id) || broken_.first == id ||
+                        line.text.contains(RangeMachine::fated_failure);
   const bool has_machine_failed = line.text.contains("MachineFailed") && !may_fail;
   if (has_machine_failed || line.text.contains("invariant") || line.text.contains("violation"))
     journal_.violate("assertion", fmt::format("host {}: {}", id, line.text));
@@ -168,6 +179,8 @@ void HostSite::start_stray(Server stray) {
 
 void HostSite::heal() {
   tell(0, "all faults end");
+  for (auto& [replica, fate] : fates_)
+    fate = RangeMachine::Fate::works;
   for (const std::uint64_t id : all_hosts()) {
     set_isolated(id, false);
     disk(id).heal();
@@ -212,6 +225,7 @@ std::string HostSite::why_unsettled(std::uint64_t id) {
     const auto here = replica(id, group.value());
     if (here == nullptr) return fmt::format("group {} is missing", group.value());
     if (const auto why = here->problem()) return fmt::format("group {} is not ready: {}", group.value(), why->message);
+    if (!range_in(here->machine().own()).works()) return fmt::format("group {} is not rebuilt", group.value());
   }
   return host(id).parts().reconciler.replicas() == expected ? "" : "a replica is left over";
 }

@@ -57,6 +57,10 @@ class HostSite : public HostFarm {
   SimThread& machine_thread(std::uint64_t id) { return machine_threads_.at(id - 1); }
   // The machines that this host makes for this group from now on fail. Replaces the earlier choice.
   void break_machines(std::uint64_t host, std::uint64_t group) { broken_ = {host, group}; }
+  // The next machine of this replica that gets a batch before `heal` meets this fate, and only a rebuild ends that.
+  void doom_machine(std::uint64_t host, std::uint64_t group, RangeMachine::Fate fate) { fates_[{host, group}] = fate; }
+  // Whether `doom_machine` was called for some replica of this group.
+  [[nodiscard]] bool was_doomed(std::uint64_t group) const;
   // The machines on `hosts` refuse the split that creates group `child`. Replaces the earlier refusal.
   void refuse_split(std::uint64_t child, std::set<std::uint64_t> hosts) { refusal_ = {child, std::move(hosts)}; }
 
@@ -93,6 +97,7 @@ class HostSite : public HostFarm {
   std::deque<SimThread> machine_threads_;
   std::pair<std::uint64_t, std::set<std::uint64_t>> refusal_;
   std::pair<std::uint64_t, std::uint64_t> broken_;
+  std::map<std::pair<std::uint64_t, std::uint64_t>, RangeMachine::Fate> fates_;  // by host and group
   // The hosts that may stop by themselves, each with its disk's fault counters at the call of `expect_failure`.
   std::map<std::uint64_t, SimMedia::Troubles> may_stop_;
   std::deque<Server> strays_;

@@ -28,6 +28,7 @@ void cut_host_links(HostsScene& scene, std::uint64_t id);
 void pause_host(HostsScene& scene, std::uint64_t id);
 void hang_host_loop(HostsScene& scene, std::uint64_t id);
 void hang_host_machines(HostsScene& scene, std::uint64_t id);
+void doom_any_machine(HostsScene& scene, std::uint64_t id);
 void slow_host_disk(HostsScene& scene, std::uint64_t id);
 void fail_host_disk(HostsScene& scene, std::uint64_t id);
 void fill_host_disk(HostsScene& scene, std::uint64_t id);
@@ -55,6 +56,9 @@ void burst_onto_small_disks(HostsScene& scene);
 void move_beside_dead_rebuild(HostsScene& scene);
 void work_beside_faulty_host(HostsScene& scene);
 void work_beside_small_disk(HostsScene& scene);
+void work_beside_unfit_replica(HostsScene& scene);
+void work_beside_dead_disk(HostsScene& scene);
+void fail_all_replicas(HostsScene& scene);
 
 // The checks at the end, when the hosts have settled and nobody calls.
 void check_group_states(HostsScene& scene);

@@ -23,6 +23,7 @@ constexpr auto host_faults = std::to_array<HostFault>({{"crash", crash_host},
                                                        {"pause", pause_host},
                                                        {"hung loop", hang_host_loop},
                                                        {"hung machines", hang_host_machines},
+                                                       {"machine lost for good", doom_any_machine},
                                                        {"slow disk", slow_host_disk},
                                                        {"failing disk", fail_host_disk},
                                                        {"full disk", fill_host_disk},
@@ -50,7 +51,10 @@ constexpr auto incidents = std::to_array<Incident>({{"flipped bits", flip_any_bi
                                                     {"burst onto small disks", burst_onto_small_disks},
                                                     {"move beside a dead rebuild", move_beside_dead_rebuild, 4},
                                                     {"work beside a faulty host", work_beside_faulty_host},
-                                                    {"work beside a small disk", work_beside_small_disk}});
+                                                    {"work beside a small disk", work_beside_small_disk},
+                                                    {"work beside an unfit replica", work_beside_unfit_replica},
+                                                    {"work beside a dead disk", work_beside_dead_disk},
+                                                    {"all replicas fail", fail_all_replicas}});
 
 // A seed has only a few kinds of faults, so that those kinds overlap often.
 struct HostsPlan {

@@ -41,6 +41,12 @@ KeyWrite KeyWrite::parse(std::string_view text) {
   return write;
 }
 
+void RangeMachine::apply(std::span<Command> commands, Index up_to, Completion<Replies> done) {
+  if (works() && hooks_.fate) fate_ = hooks_.fate();
+  if (fate_ == Fate::fails) throw std::runtime_error(std::string(fated_failure));
+  if (works()) SimpleMachine::apply(commands, up_to, std::move(done));
+}
+
 Reply RangeMachine::execute(const Command& command) {
   if (hooks_.is_broken) throw std::runtime_error("this host runs the wrong program");
   const KeyWrite write = KeyWrite::parse(command.text());

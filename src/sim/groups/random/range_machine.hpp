@@ -31,6 +31,10 @@ class RangeMachine final : public SimpleMachine, public Splittable {
   // The reply for a key that was given away. Any other reply is the key's count.
   static constexpr std::string_view elsewhere = "elsewhere";
 
+  // What becomes of a machine at its next batch. It never recovers.
+  enum class Fate : std::uint8_t { works, fails, hangs };
+  static constexpr std::string_view fated_failure = "this machine fails for good";
+
   struct Value {
     std::uint64_t count = 0;
     std::size_t bytes = 0;
@@ -40,9 +44,11 @@ class RangeMachine final : public SimpleMachine, public Splittable {
     std::function<bool(const GroupInfo&)> refuses_split = {};
     bool is_broken = false;  // the machine can neither apply commands nor load a snapshot
     bool has_digest = false;
+    std::function<Fate()> fate = {};
   };
   explicit RangeMachine(Hooks hooks) : hooks_(std::move(hooks)) {}
 
+  void apply(std::span<Command> commands, Index up_to, Completion<Replies> done) override;
   Reply execute(const Command& command) override;
   [[nodiscard]] bool frees_space(ByteView command) const override;
   [[nodiscard]] std::optional<std::string> save() const override;
@@ -50,6 +56,7 @@ class RangeMachine final : public SimpleMachine, public Splittable {
   bool load(std::string_view state) override;
   Result<std::unique_ptr<SnapshotSource>> split(const GroupInfo& info) override;
 
+  [[nodiscard]] bool works() const { return fate_ == Fate::works; }
   [[nodiscard]] Reply get(const std::string& key) const;
   [[nodiscard]] const std::map<std::string, Value>& values() const { return values_; }
   // The state in one line, without the stored bytes.
@@ -58,6 +65,7 @@ class RangeMachine final : public SimpleMachine, public Splittable {
 
  private:
   const Hooks hooks_;
+  Fate fate_ = Fate::works;
   std::string end_ = "~";
   std::map<std::string, Value> values_;
 };

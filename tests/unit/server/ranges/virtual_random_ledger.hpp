@@ -63,11 +63,17 @@ inline RangeOptions list_ranges(std::uint64_t split_bytes) {
 // A group that is not a range has one key, which is its GroupInfo::data.
 struct SingleList {
   std::string value;
+  std::function<void(const Command&)> before_command = {};
+
+  Reply append(const Command& command) {
+    if (before_command) before_command(command);
+    return ListAppend::parse(command.text()).apply(value, command);
+  }
 };
 
 class ListInMemory final : public SimpleMachine, public SingleList {
  public:
-  Reply execute(const Command& command) override { return ListAppend::parse(command.text()).apply(value, command); }
+  Reply execute(const Command& command) override { return append(command); }
   [[nodiscard]] std::optional<std::string> save() const override { return value; }
   bool load(std::string_view state) override { return value = state, true; }
 };
@@ -88,7 +94,7 @@ class ListOnDisk final : public DurableMachine, public Flushable, public SingleL
   void apply_with(std::span<Command> commands, Index up_to, Finish finish, Completion<Replies> done) override {
     Replies replies;
     for (Command& command : commands)
-      replies.push_back(command.claim() ? ListAppend::parse(command.text()).apply(value, command) : Reply());
+      replies.push_back(command.claim() ? append(command) : Reply());
     store(up_to, finish ? finish(replies) : Values());
     done(std::move(replies));
   }

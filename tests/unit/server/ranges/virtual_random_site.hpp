@@ -120,9 +120,22 @@ class RangeSite : public VirtualHosts {
     options.sessions.emplace();
     options.ranges = list_ranges(split_bytes_);
     if (has_placement_) options.placement = {{.dead_after = 5s, .max_moves = 2}};
-    options.make_machine = [this, id](const GroupInfo& group) -> std::unique_ptr<StateMachine> {
-      if (group.data == key_in_memory) return std::make_unique<ListInMemory>();
-      return std::make_unique<ListOnDisk>(files_[id][group.id]);
+    const auto may_fail = [this, id](const Command& command) {
+      if (id != failing_.host || failing_.times == 0 || !command.text().starts_with(failing_.key)) return;
+      --failing_.times;
+      throw std::bad_alloc();
+    };
+    options.ranges->execute = [may_fail, execute = options.ranges->execute](RangeBatch& batch, const Command& command) {
+      may_fail(command);
+      return execute(batch, command);
+    };
+    options.make_machine = [this, id, may_fail](const GroupInfo& group) {
+      const auto equipped = [&](auto machine) -> std::unique_ptr<StateMachine> {
+        machine->before_command = may_fail;
+        return machine;
+      };
+      if (group.data == key_in_memory) return equipped(std::make_unique<ListInMemory>());
+      return equipped(std::make_unique<ListOnDisk>(files_[id][group.id]));
     };
     options.delete_state = [this, id](const GroupInfo& group) { files_[id].erase(group.id); };
     options.answer = [](const GroupInfo&, const StateMachine& machine, std::string_view) {
@@ -130,7 +143,7 @@ class RangeSite : public VirtualHosts {
     };
     options.log = [this, id, write = options.log](const LogLine& line) {
       write(line);
-      const bool has_failed = line.text.contains("MachineFailed") && !may_stop_.contains(id);
+      const bool has_failed = line.text.contains("MachineFailed") && !may_stop_.contains(id) && id != failing_.host;
       if (has_failed || line.text.contains("invariant") || line.text.contains("violation"))
         violate(fmt::format("host {}: {}", id, line.text));
     };
@@ -223,6 +236,14 @@ class RangeSite : public VirtualHosts {
       revive(id);
   }
 
+  // So many more commands for this key run out of memory on this host.
+  struct Failing {
+    std::uint64_t host = 0;
+    std::string key = {};
+    int times = 0;
+  };
+
+  Failing failing_;
   sim::Random random_;
   const bool has_placement_ = random_.chance(0.7);
   const std::uint64_t split_bytes_ = random_.pick(std::array<std::uint64_t, 4>{0, 6000, 10'000, 16'000});

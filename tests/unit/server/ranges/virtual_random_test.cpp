@@ -113,6 +113,7 @@ class RangeRun : public RangeSite {
     const std::uint64_t id = random_.pick(alive_);
     if (random_.chance(0.15)) return back_up_last_survivor(id);
     if (random_.chance(0.15)) return put_back_old_database(id);
+    if (random_.chance(0.25)) return lose_replica();
     if (kind < 2) return replace_by_backup();
     // A cluster that was founded with four or five hosts needs three voters besides the one that is replaced.
     if (kind < 4 && (alive_.size() > 3 || server(1).options.hosts.size() == 3)) return replace_disk(id);
@@ -143,10 +144,52 @@ class RangeRun : public RangeSite {
     revive(size());
   }
   void lose_host(std::uint64_t id) {
-    announce(dead_ = id, "dead host");
-    kill(id);
+    const bool hangs = random_.chance(0.5);
+    announce(dead_ = id, hangs ? "disk hangs for good" : "dead host");
+    hangs ? disk(id).hang(true) : kill(id);
     std::erase(alive_, id);
     pass_up_to(7s);
+  }
+  // A replica fails once and is rebuilt. Or it fails again and again, or its database hangs, and it is moved if a host can
+  // take it.
+  void lose_replica() {
+    settle();
+    const std::string key{random_.pick(std::array{'a', 'f', key_in_memory.front(), key_on_disk.front()})};
+    const std::uint64_t id = random_.pick(listing_of(key).voters).value();
+    const bool lasts = random_.chance(0.6);
+    const bool hangs = lasts && key >= "a" && random_.chance(0.5);
+    announce(id, hangs ? "ranges hang for good" : lasts ? "replica fails for good" : "replica fails once");
+    failing_ = {id, key, hangs ? 0 : lasts ? 1000 : 1};
+    for (sim::SimThread* const thread : server(id).process->platform.threads())
+      thread->hang(hangs);
+    for (int count = 0; count < 30; ++count)
+      await_reply({.key = key, .padding = 20'000});
+    for (const auto& [each, ledger] : ledgers_)
+      await_reply({each});
+    if (lasts && has_placement_) {
+      await_no([&] {
+        await_reply({key});
+        return could_leave(listing_of(key), id) ? "an unfit replica stays" : "";
+      });
+    }
+    failing_.times = 0;
+    if (lasts) kill(id);
+  }
+  void await_reply(ListAppend append) {
+    await_no([&] {
+      append.item = next_item();
+      return why_no_reply(append);
+    });
+  }
+  Listing listing_of(const std::string& key) {
+    const std::vector<Listing> all = listings();
+    return *std::ranges::find_if(all, [&](const Listing& each) { return !each.is_unborn && has_key(each, key); });
+  }
+  bool could_leave(const Listing& group, std::uint64_t id) {
+    return group.holders.contains(NodeId(id)) && std::ranges::any_of(running(), [&](std::uint64_t other) {
+             const bool is_spare = !group.holders.contains(NodeId(other)) || group.is_moving();
+             return is_spare && !host(other).parts().loops.totals().has_given_up;
+           });
   }
   void remove_host(std::uint64_t id) {
     announce(leaving_ = id, "removed host");
