@@ -44,7 +44,7 @@ class Splittable {
   // two batches, at the same index on every replica and again in each replay, so it must depend on the state and `child` alone. The
   // source must own its bytes. An error refuses the split, and must leave the state as it was; the caller gets it.
   // If the machines disagree, the result of the majority counts. A machine that has split in vain is restored from a snapshot that was
-  // taken just before, and one that has refused in vain fails until its host restarts. From format level 3 on, an exception is a
+  // taken just before, and one that has refused in vain fails until it is rebuilt. From format level 3 on, an exception is a
   // refusal too.
   // It runs on the group's thread, also if the machine wraps a ThreadedMachine. Queries and snapshots on that machine's
   // thread have then ended. Tasks that the machine has posted there itself may still run, such as the steps of the
@@ -75,7 +75,7 @@ struct PlacementOptions {
   std::string zone = {};
   std::uint64_t replicas = 3;  // of a group that is created without voters; 1 to 64
   Duration dead_after =
-      std::chrono::minutes(10);  // a host that is down this long has its replicas rebuilt elsewhere; 1 s or more
+      std::chrono::minutes(10);  // a replica that is down or unfit this long is rebuilt elsewhere; 1 s or more
   std::uint64_t max_moves = 4;   // in progress in the whole cluster; 1 to 1,024
 
   bool operator==(const PlacementOptions&) const = default;
@@ -89,7 +89,7 @@ struct HostOptions {
   std::map<std::uint64_t, std::string> hosts;  // as ReplicaOptions::members; at most 64
   std::filesystem::path directory;
   TlsOptions tls = {};
-  // Makes an empty state machine for a replica on this host: when a group is created, split off or moved here, and after each restart.
+  // Makes an empty state machine for a replica on this host: when a group is created, split off, moved or rebuilt here, and after each restart.
   // See also GroupInfo::is_copy. Called on the group's thread. If it throws, or returns null, a SqliteStore or a RocksdbStore, that
   // replica fails. A machine on disk opens the files that it has for this group: see Flushable and `delete_state`.
   std::function<std::unique_ptr<StateMachine>(const GroupInfo&)> make_machine = {};
