@@ -33,8 +33,10 @@ void Raft::handle_append_request(const Message& message, AppendRequest& request)
   if (!append_missing(message, entries)) return;
   // Commit only what this message verified: our log may continue with entries of an old leader (H3).
   commit_to(std::min(request.commit, end));
-  // What a snapshot covers is committed, so the leader need not send it again.
-  send_when_durable(message.from, AppendReply{.accepted = true, .index = std::max(end, log_.base().index), .hint = {}});
+  // What a snapshot covers is committed, so the leader need not send it again. But a leader that has committed less
+  // may have lost those entries, and its next ones show that.
+  const Index covered = request.commit >= log_.base().index ? log_.base().index : Index();
+  send_when_durable(message.from, AppendReply{.accepted = true, .index = std::max(end, covered), .hint = {}});
 }
 
 // Deviation: Raft, section 5.3, goes back one entry per refusal, or one conflicting term of the follower. The hint lets

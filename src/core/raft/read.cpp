@@ -87,6 +87,9 @@ void Raft::handle_read_index_reply(const Message& message, const ReadIndexReply&
   auto* follower = std::get_if<Follower>(&role_);
   const bool ours = follower != nullptr && message.from == follower->leader && reply.context <= read_context_;
   if (!ours) return reject(message, RejectReason::stale);
+  // The index is that of an entry of the leader's term. A state that is already past it would answer the read at once.
+  if (reply.confirmed && reply.index <= std::max(commit_, protected_) && log_.last().term < hard_state_.term)
+    return report_committed_conflict(message, reply.index);
   std::erase_if(follower->reads, [&](const FollowerRead& read) {
     if (read.context == 0 || read.context > reply.context) return false;
     out_.reads_ready.push_back({read.id, reply.confirmed ? std::optional(reply.index) : std::nullopt});

@@ -126,12 +126,15 @@ TEST_P(LostEnd, IsRepairedByOneIntactPeerEvenIfStartsAndVotesAreLostToo) {
   EXPECT_EQ(read(*cluster[1]), "a b c ");
 }
 
-TEST_P(LostEnd, IsSuspectedOnlyAfterAPowerCut) {
+TEST_P(LostEnd, IsSuspectedOnlyAfterAPowerCutOrWithoutItsRecord) {
   const Cluster cluster = found_with_stores({1, 2, 3});
   submit(*cluster[0], {"b"});
   kill(*cluster[0]);
   cut_power(*cluster[1]);
-  start({cluster[0], cluster[1]});
+  kill(*cluster[2]);
+  cluster[2]->computer.media.erase(moved_log_file);
+  start(cluster);
+  EXPECT_EQ(cluster[2]->node().raft().doubt().end, LogEnd::torn);
   EXPECT_EQ(cluster[0]->node().raft().doubt().end, LogEnd::certain);
   EXPECT_EQ(cluster[1]->node().raft().doubt().end, LogEnd::torn);
 }
@@ -241,7 +244,7 @@ TEST_P(LostEnd, OfTheWriteAheadLogIsNoWorseAfterAStartWheneverThatEnds) {
 // Node 2 returns to an image of its whole disk, which nothing can notice, and elects node 3 without node 1's commands.
 class RolledBackPeer : public LostEnd {
  protected:
-  void expect_first_to_stop(int snapshots) {
+  void expect_first_to_stop(int snapshots, bool reads_at_once = false) {
     const Cluster cluster = found({1, 2, 3});
     cluster[2]->stop();
     settle({cluster[0], cluster[1]});
@@ -258,10 +261,13 @@ class RolledBackPeer : public LostEnd {
     cluster[1]->files = {};
     serve({cluster[1], cluster[2]});
     start({cluster[0]});
+    if (reads_at_once) {
+      EXPECT_THAT(read(*cluster[0]), testing::Not(HasSubstr("a b")));
+    }
     run_for(2s);
+    EXPECT_TRUE(cluster[0]->node().status().failure);
     submit(*cluster[2], std::vector<std::string>(10, "x"));
     run_for(5s);
-    EXPECT_TRUE(cluster[0]->node().status().failure);
     EXPECT_TRUE(own.starts_with(cluster[0]->files.text)) << cluster[0]->files.text;
   }
 };
@@ -272,6 +278,7 @@ TEST_P(RolledBackPeer, StopsANodeWhoseFilesHaveTheLostCommands) {
   expect_first_to_stop(0);
 }
 TEST_P(RolledBackPeer, StopsANodeWhoseSnapshotHasThem) { expect_first_to_stop(1); }
+TEST_P(RolledBackPeer, GetsNoReadFromANodeThatHasJustStarted) { expect_first_to_stop(3, true); }
 TEST_P(RolledBackPeer, StopsANodeThatHasCompactedThem) { expect_first_to_stop(3); }
 
 }  // namespace
