@@ -14,6 +14,13 @@ constexpr std::size_t kept_snapshots = 2;
 // A backup or a consumer reads at its own pace, and would have to begin again.
 constexpr Duration patience_with_callers = std::chrono::seconds(30);
 
+// A peer whose disk hangs still answers heartbeats, but stores nothing.
+bool has_stopped_storing(const Progress& peer, const Raft& raft) {
+  constexpr int timeouts = 5;
+  return !peer.is_fit && peer.standstill.since != Instant() && peer.standstill.match == peer.match &&
+         raft.now() >= peer.standstill.since + (timeouts * raft.options().election_timeout);
+}
+
 }  // namespace
 
 bool is_half_full(const LogStats& log) { return std::max(log.left, log.free_bytes) < log.bytes; }
@@ -164,6 +171,11 @@ bool SnapshotSet::is_steady() const {
 }
 
 void SnapshotSet::compact_held() {
+  const auto* leader = need_of_receivers_.first ? std::get_if<Leader>(&raft.role_state()) : nullptr;
+  const auto holds_in_vain = [this](const Progress& peer) {
+    return peer.match.next() == need_of_receivers_.first && has_stopped_storing(peer, raft);
+  };
+  if (leader != nullptr && std::ranges::any_of(leader->peers, holds_in_vain)) follow_receivers();
   if (has_held_entries_ && stored_.size() >= kept_snapshots && stored_.front().base.position.index <= state.reported())
     compact_unheld();
 }
@@ -213,6 +225,7 @@ std::optional<Index> SnapshotSet::first_needed_by_receivers() const {
     // A peer whose disk is full leaves probes unanswered. It may have space for a newer snapshot, but not for the
     // entries.
     if (peer.probing && !peer.is_fit) continue;
+    if (has_stopped_storing(peer, raft)) continue;
     if (is_alive && peer.match >= raft.log().base().index && peer.match < oldest_kept)
       first = std::min(peer.match.next(), first.value_or(peer.match.next()));
   }
