@@ -217,7 +217,7 @@ class Host {
   // Drains for two election timeouts at most, and stops: all pending calls are answered, the state machines are destroyed, and the
   // tasks of `while_leading` have returned. On one of the host's own threads it neither drains nor waits, and inside
   // a ThreadedMachine or a range's command or query it only begins to close.
-  // A state machine that makes no progress for HostOptions::max_machine_stall is left behind, and destroyed if it returns.
+  // The hung state machine of a replica that was removed, moved away or rebuilt is left behind, and destroyed if it returns.
   void close();
 
   // As Replica::change_user. Users and their roles count for all groups.

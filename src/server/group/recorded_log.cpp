@@ -54,6 +54,8 @@ Result<Recovered> RecordedLog::judge(Result<Recovered> opened) {
     if (opened->hard_state != stored) lost_vote_ = opened->hard_state;
     record_.version = record->version;
     slot_ = found->slot;
+  } else if (opened->last > Index(1) && platform_.has_file(directory_ / store_end_file)) {  // the record itself is lost
+    opened->doubt = {std::max(opened->doubt.end, LogEnd::torn), opened->hard_state.term};
   }
   record_.hard_state = opened->hard_state;
   record_.end = end_of(*opened);

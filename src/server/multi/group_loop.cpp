@@ -402,6 +402,7 @@ void GroupLoop::retire_replays() {
 }
 
 void GroupLoop::release() {
+  retired_.begin_close();
   next_hurry_.cancel();
   deliveries_.clear();
   ended_replays_.push_back(std::move(replay_));

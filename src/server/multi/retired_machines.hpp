@@ -43,6 +43,9 @@ class RetiredMachines {
   void when_replaceable(GroupId group, Task then);
   // Runs `then`, perhaps at once, when all of the group's machines are destroyed.
   void when_destroyed(GroupId group, Task then);
+  // The host waits without limit for the machines that are added from now on. They may only be slow, and the application
+  // expects that it can free what they use once the host has closed.
+  void begin_close() { is_closing_ = true; }
   // Call this after the last `add`. `report` gets each change, perhaps at once.
   void close(std::function<void(Remains)> report);
 
@@ -55,6 +58,7 @@ class RetiredMachines {
     bool may_overlap = false;  // with its successor
     bool holds_group = true;
     bool is_hung = false;
+    bool is_awaited = false;  // see `begin_close`
     std::uint64_t steps = 0;
     std::jthread destroyer = {};
   };
@@ -85,6 +89,7 @@ class RetiredMachines {
   std::map<GroupId, OfGroup> groups_;
   Duration pause_{};  // before the next look
   ScopedTimer next_look_{loop_};
+  bool is_closing_ = false;
   std::function<void(Remains)> report_;
   Remains reported_ = Remains::working_machines;
 };

@@ -77,7 +77,7 @@ class SurvivorData::Source final : public SnapshotSource {
   std::uint64_t offset_ = 0;
 };
 
-Result<void> SurvivorData::open(const Progress& progress) {
+Result<void> SurvivorData::open(const Progress& progress, std::optional<std::string_view> end_origin) {
   KEEL_ASSIGN(const auto identity, read_data_directory(disk_));
   if (identity.group == catalogue_group)
     return fail(ErrorCode::unsupported,
@@ -85,7 +85,7 @@ Result<void> SurvivorData::open(const Progress& progress) {
                 "If the host cannot start, `keelctl log salvage DIR NEW_DIR` makes a copy that can");
   info_.cluster = identity.cluster_name;
   info_.owner = {identity.cluster, identity.group, identity.node};
-  KEEL_TRY(open_log());
+  KEEL_TRY(open_log(end_origin));
   if (const auto notes = decode_notes(recovered_.notes); !notes && notes.error().code == ErrorCode::wrong_version)
     return std::unexpected(notes.error());
   KEEL_TRY(open_snapshots());
@@ -118,7 +118,7 @@ Result<void> SurvivorData::open(const Progress& progress) {
 }
 
 // A log that cannot be opened may still say up to where it went.
-Result<void> SurvivorData::open_log() {
+Result<void> SurvivorData::open_log(std::optional<std::string_view> end_origin) {
   // The log has not moved into the store from `make_log` yet.
   if (disk_.open(unstarted_file) && !disk_.open(moved_log_file)) make_log_ = nullptr;
   log_ = make_log_
@@ -128,7 +128,7 @@ Result<void> SurvivorData::open_log() {
   is_log_readable_ = opened.has_value();
   if (opened) {
     recovered_ = std::move(*opened);
-    KEEL_ASSIGN(const auto found, read_store_record(disk_));
+    KEEL_ASSIGN(const auto found, read_store_record(disk_, end_origin));
     if (found.record && !is_new_store(recovered_, *found.record)) {
       KEEL_TRY(judge_store(recovered_, *found.record));
     }

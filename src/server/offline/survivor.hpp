@@ -29,8 +29,8 @@ class SurvivorData {
   SurvivorData(Disk& disk, Executor& executor, RunUntil run, MakeLog make_log = {})
       : disk_(disk), executor_(executor), run_(std::move(run)), make_log_(std::move(make_log)) {}
 
-  // Errors are those of Survivor::open. Call it once, before the rest.
-  Result<void> open(const Progress& progress);
+  // Errors are those of Survivor::open. Call it once, before the rest. `end_origin`: as for `read_store_record`.
+  Result<void> open(const Progress& progress, std::optional<std::string_view> end_origin = {});
   [[nodiscard]] const SurvivorInfo& info() const { return info_; }
 
   // `genesis` has the new cluster's only member, which begins in `term`, or in the survivor's term if that is higher.
@@ -39,7 +39,7 @@ class SurvivorData {
  private:
   class Source;
 
-  Result<void> open_log();
+  Result<void> open_log(std::optional<std::string_view> end_origin);
   Result<void> open_snapshots();
   Result<void> read_entries();
   Result<void> salvage_entries(LogSalvage salvage);

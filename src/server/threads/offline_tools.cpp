@@ -5,6 +5,7 @@
 #include "keel/replica/recover.hpp"
 #include "keel/replica/restore.hpp"
 #include "keel/storage/posix_disk.hpp"
+#include "server/group/store_record.hpp"
 #include "server/offline/restore.hpp"
 #include "server/offline/survivor.hpp"
 #include "server/threads/system_platform.hpp"
@@ -35,7 +36,7 @@ Result<Survivor> Survivor::open_replica(const ReplicaOptions& options, const Pro
   state->disk = std::move(disk);
   state->data = std::make_unique<SurvivorData>(*state->disk, state->platform.executor(), state->platform.runner(),
                                                options.make_log);
-  if (auto opened = state->data->open(progress); !opened) {
+  if (auto opened = state->data->open(progress, state->platform.origin_of(directory / store_end_file)); !opened) {
     Error error = std::move(opened.error());
     if (error.code == ErrorCode::locked) error.message = "a node is running on this directory: stop it";
     error.message = fmt::format("{}: {}", directory.string(), error.message);

@@ -155,9 +155,12 @@ TEST_P(HungGroup, IsRemovedWhileTheOthersServe) {
   EXPECT_TRUE(trap_->host_is_gone.is_raised());
 }
 
-TEST_P(HungGroup, LetsItsHostCloseAndMayReturnLater) {
+TEST_P(HungGroup, ThatWasRemovedLetsItsHostCloseAndMayReturnLater) {
   max_stall_ = 200ms;
   hang();
+  ASSERT_TRUE(host_->remove_group(1, patient).get());
+  while (host_->group(1))
+    ASSERT_TRUE(host_->group(2)->submit("a", patient).get());
   host_.reset();
   EXPECT_FALSE(trap_->host_is_gone.is_raised());
   trap_->released.raise();
