@@ -13,16 +13,18 @@ namespace {
 
 constexpr Duration end_sync_interval = std::chrono::milliseconds(500);
 
+// The program may change its working directory later.
+std::filesystem::path whole_path(const std::filesystem::path& path) {
+  std::error_code ignored;
+  return std::filesystem::weakly_canonical(std::filesystem::absolute(path, ignored), ignored);
+}
+
 // A store within the data directory moves with it.
 StorePlace place_seen_from(const std::filesystem::path& directory, const LogStore& store) {
   StorePlace place = StorePlace::of(store);
   if (place.path.empty()) return place;
-  std::error_code ignored;
-  const auto whole = [&](const std::filesystem::path& path) {
-    return std::filesystem::weakly_canonical(std::filesystem::absolute(path, ignored), ignored);
-  };
-  place.path = whole(place.path);
-  const std::filesystem::path within = place.path.lexically_relative(whole(directory));
+  place.path = whole_path(place.path);
+  const std::filesystem::path within = place.path.lexically_relative(directory);
   if (!within.empty() && *within.begin() != "..") place.path = within;
   return place;
 }
@@ -30,11 +32,11 @@ StorePlace place_seen_from(const std::filesystem::path& directory, const LogStor
 }  // namespace
 
 RecordedLog::RecordedLog(std::unique_ptr<LogStore> store, Platform& platform, Disk& disk,
-                         std::filesystem::path directory)
+                         const std::filesystem::path& directory)
     : store_(std::move(store)),
       platform_(platform),
       disk_(disk),
-      directory_(std::move(directory)),
+      directory_(whole_path(directory)),
       worker_(std::make_unique<net::Worker>(platform.executor(), platform.worker_kind())) {}
 
 // Nothing is written here. The record stays as evidence until the node's first write, whose notes have the verdict.

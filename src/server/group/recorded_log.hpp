@@ -24,7 +24,7 @@ namespace keel {
 class RecordedLog final : public LogStore {
  public:
   // `disk` is that of `directory`, and is used until `close`.
-  RecordedLog(std::unique_ptr<LogStore> store, Platform& platform, Disk& disk, std::filesystem::path directory);
+  RecordedLog(std::unique_ptr<LogStore> store, Platform& platform, Disk& disk, const std::filesystem::path& directory);
 
   Result<Recovered> open() override { return judge(store_->open()); }
   Result<Recovered> open_corrected() override { return judge(store_->open_corrected()); }
