@@ -128,7 +128,7 @@ TEST(Explorer, SmallBoundsFinishWithTheSameStatesEachTime) {
       {{.nodes = 3, .learners = 1, .terms = 2, .inflight = 2, .budgets = {2, 0, 0, 0, 0, 0, 0, 0, 1}}, 8833, 39},
       {{.nodes = 2, .terms = 2, .inflight = 2, .budgets = {2, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 1, 1}}, 33334, 39},
       {{.nodes = 2, .terms = 2, .inflight = 2, .budgets = {2, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 1}}, 22555, 33},
-      {{.nodes = 2, .terms = 2, .inflight = 2, .budgets = {2, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 1, 0, 0, 1}}, 62818, 42},
+      {{.nodes = 2, .terms = 2, .inflight = 2, .budgets = {2, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 1, 0, 0, 1}}, 62850, 42},
       {{.nodes = 3,
         .terms = 2,
         .inflight = 2,

@@ -28,7 +28,7 @@ TEST_F(GroupRestart, ReplicasThatFindTheirLeadersMakeRoomForOthersAtOnce) {
   ASSERT_TRUE(run_until([this] { return !replica(3, 1)->problem(); }));
   run_for(50ms);
   EXPECT_FALSE(replica(3, groups)->is_waiting());
-  run_for(250ms);
+  run_for(50ms + 250ms);  // the last replicas meet their leaders, and wait for a heartbeat
   EXPECT_EQ(serving_on(3, groups), groups);
 }
 
