@@ -56,6 +56,22 @@ keel_app_store(keelctl sqlite KEELCTL_WITH_SQLITE)  # to recover a node whose lo
 keel_app_store(keelctl rocksdb KEELCTL_WITH_ROCKSDB)
 keel_app_store(keelctl lmdb KEELCTL_WITH_LMDB)
 
+# Python has no other store than SQLite, so the wheel's keelctl must not need the others' libraries. Its own stopped_store.cpp
+# takes the place of the one in app_keelctl.
+set_source_files_properties(keelctl/stopped_store.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+if(TARGET keel_rocksdb OR TARGET keel_lmdb)
+  add_executable(wheel_keelctl keelctl/main.cpp keelctl/stopped_store.cpp)
+  target_compile_definitions(wheel_keelctl PRIVATE KEEL_VERSION="${PROJECT_VERSION}" $<$<TARGET_EXISTS:keel_sqlite>:KEELCTL_WITH_SQLITE>)
+  target_link_libraries(wheel_keelctl PRIVATE app_keelctl Boost::headers)
+  target_link_options(wheel_keelctl PRIVATE LINKER:--as-needed)
+  keel_precompile(wheel_keelctl tools)
+  set_target_properties(wheel_keelctl PROPERTIES OUTPUT_NAME keelctl RUNTIME_OUTPUT_DIRECTORY wheel)
+  install(TARGETS wheel_keelctl COMPONENT wheel EXCLUDE_FROM_ALL)
+else()
+  add_custom_target(wheel_keelctl DEPENDS keelctl)
+  install(TARGETS keelctl COMPONENT wheel EXCLUDE_FROM_ALL)
+endif()
+
 if(KEEL_BUILD_BENCH AND KEEL_WITH_SIM AND KEEL_WITH_SQLITE AND KEEL_WITH_ROCKSDB AND KEEL_WITH_LMDB)
   add_subdirectory(keel-bench/etcd)
   keel_app(keel-bench server WITHOUT "etcd/|preload/"

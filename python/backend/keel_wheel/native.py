@@ -55,14 +55,15 @@ def build(work: Path) -> dict[str, Path]:
     if prerequisites.missing_programs():
         raise SystemExit(prerequisites.advice("a program to compile the engine is not on the PATH"))
     _configure(tree)
-    if not _cmake("--build", tree, "--parallel", _jobs(), "--target", "keel_c", "keelctl"):
+    if not _cmake("--build", tree, "--parallel", _jobs(), "--target", "keel_c", "wheel_keelctl"):
         raise SystemExit(prerequisites.advice("the engine did not compile"))
 
     prefix = work / "installed"
-    for component in ("c", "keelctl"):
+    for component in ("c", "wheel"):
         if not _cmake("--install", tree, "--component", component, "--strip", "--prefix", prefix):
             raise SystemExit(f"keel: cannot copy the engine from {tree}: see CMake's message above")
     files = {"libkeel-c.so.1": next(prefix.rglob("libkeel-c.so.1")), "keelctl": prefix / "bin/keelctl"}
     # Asks about the files in the build tree, which know where their libraries are.
-    needed = subprocess.check_output(["ldd", tree / "libkeel-c.so.1", tree / "bin/keelctl"], text=True)
+    keelctl = next(tree.glob("apps/wheel/keelctl"), tree / "bin/keelctl")
+    needed = subprocess.check_output(["ldd", tree / "libkeel-c.so.1", keelctl], text=True)
     return files | {name: Path(path) for name, path in _BUNDLED.findall(needed)}
