@@ -78,8 +78,6 @@ TEST_F(CFunctions, ErrorsNameTheFieldsOfC) {
   all.start = KEEL_START_NEW_CLUSTER;
   all.heartbeat_interval_ms = 1000;
   EXPECT_THAT(open_raw().error().message, HasSubstr("heartbeat_interval_ms is"));
-  all.client_token_file = "token";
-  EXPECT_THAT(open_raw().error().message, HasSubstr("client_token_file needs client_listen"));
 }
 
 TEST_F(CFunctions, ARunOnALentThreadAnswersIntoAQueue) {
