@@ -33,6 +33,8 @@ if(KEEL_SANITIZE MATCHES "thread")
   list(FILTER sources INCLUDE REGEX "/sim_(disk|files|ranges)\\.cpp$")
   set_target_properties(keel_sim PROPERTIES SOURCES "${sources}")
 else()
+  # The random runs throw through SessionMachine, in whose landing pad the fast register allocator loses a pointer.
+  target_compile_options(keel_port PRIVATE "SHELL:-mllvm -optimize-regalloc=1")
   set(left_out_apps keelctl keel-sim keel-check keel-demo)
   list(APPEND left_out_sources
        # The tools.
