@@ -85,12 +85,36 @@ void RecordedLog::write(WriteBatch batch, Completion<void> done) {
   }
   if (!status_) return record({}, std::move(done));
   Change change = change_of(batch);
+  if (record_.is_exact) take_back_mark(change);
+  ++writes_in_store_;
   store_->write(std::move(batch), [this, alive = std::weak_ptr(is_open_), change = std::move(change),
                                    done = std::move(done)](const Result<void>& written) mutable {
     if (alive.expired()) return;
+    --writes_in_store_;
+    last_written_ = platform_.executor().now();
     check(written);
     record(std::move(change), std::move(done));
   });
+}
+
+void RecordedLog::take_back_mark(const Change& cause) {
+  record_.is_exact = false;
+  to_sync_ = unmarked_ = ++record_.version;
+  if (platform_.executor().now() >= last_written_ + longest_pause) {
+    pause_before_mark_ = shortest_pause;
+  } else if (!cause.needs_sync) {
+    pause_before_mark_ = std::min(2 * pause_before_mark_, longest_pause);
+  }
+  if (!is_syncing_ && !cause.needs_sync) sync_record();
+}
+
+void RecordedLog::sync_on_time() {
+  if (writes_in_store_ == 0 && platform_.executor().now() >= last_written_ + pause_before_mark_) {
+    ++record_.version;
+    record_.is_exact = true;
+  }
+  to_sync_ = record_.version;
+  advance();
 }
 
 void RecordedLog::record(Change change, Completion<void> done) {
@@ -105,7 +129,7 @@ void RecordedLog::record(Change change, Completion<void> done) {
   }
   const std::uint64_t version = file_ == nullptr ? 0 : record_.version;
   if (change.needs_sync) to_sync_ = version;
-  waiting_.push_back({version, change.needs_sync ? version : 0, std::move(done)});
+  waiting_.push_back({version, change.needs_sync ? version : unmarked_, std::move(done)});
   advance();
 }
 
@@ -129,12 +153,7 @@ void RecordedLog::advance() {
   if (status_ && file_ != nullptr) {
     if (caching_ == nullptr && cached_ < record_.version) cache_end();
     if (!is_syncing_ && synced_ < to_sync_) sync_record();
-    if (to_sync_ < record_.version && !sync_timer_.is_set()) {
-      sync_timer_.after(end_sync_interval, [this] {
-        to_sync_ = record_.version;
-        advance();
-      });
-    }
+    if (!record_.is_exact && !sync_timer_.is_set()) sync_timer_.after(end_sync_interval, [this] { sync_on_time(); });
   }
   for (const std::weak_ptr alive = is_open_; !alive.expired() && !waiting_.empty();) {
     if (status_ && (waiting_.front().cached > cached_ || waiting_.front().synced > synced_)) return;

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <deque>
 #include <filesystem>
@@ -21,6 +22,10 @@ namespace keel {
 // rare, so their record is synced. An append only writes the log's new end to the system's cache, which costs no sync
 // and outlives a process that is killed. For a crash of the whole computer, the end is also synced twice a second, and
 // nothing waits for that.
+//
+// When writes pause, the synced end is marked as exact, so that a crash leaves no doubt about an idle store. The next
+// write takes the mark back, with a sync that runs beside the store's own. Commands that come one by one would each pay
+// for that, so the pause that is needed grows until it is longer than theirs.
 class RecordedLog final : public LogStore {
  public:
   // `disk` is that of `directory`, and is used until `close`.
@@ -39,6 +44,9 @@ class RecordedLog final : public LogStore {
   void close() override;
 
  private:
+  static constexpr Duration shortest_pause = std::chrono::milliseconds(250);
+  static constexpr Duration longest_pause = std::chrono::seconds(10);
+
   // What a batch changes in the record.
   struct Change {
     std::optional<HardState> hard_state;
@@ -57,6 +65,8 @@ class RecordedLog final : public LogStore {
   Result<Recovered> judge(Result<Recovered> opened);
   void record(Change change, Completion<void> done);
   Result<void> open_files();
+  void take_back_mark(const Change& cause);
+  void sync_on_time();
   void advance();
   void cache_end();
   void sync_record();
@@ -79,10 +89,15 @@ class RecordedLog final : public LogStore {
   std::uint64_t cached_ = 0;
   std::uint64_t synced_ = 0;
   std::uint64_t to_sync_ = 0;
+  std::uint64_t unmarked_ = 0;  // the one that has last taken the mark back
   bool is_syncing_ = false;
   net::Worker::Ticket caching_;
   std::unique_ptr<net::Worker> worker_;  // declared after `write_end_`, which its thread uses
   ScopedTimer sync_timer_{platform_.executor()};
+
+  std::size_t writes_in_store_ = 0;
+  Instant last_written_;
+  Duration pause_before_mark_ = shortest_pause;
 
   std::deque<Waiting> waiting_;
   Result<void> status_;

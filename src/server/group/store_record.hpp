@@ -10,7 +10,7 @@
 //   has everything                           LogEnd::certain                 LogEnd::torn
 //   was started since without the record     is trusted                      is trusted
 //
-// The end is exact unless the computer has crashed: see recorded_log.hpp.
+// The end is exact unless the computer has crashed during or just after writes: see recorded_log.hpp.
 #pragma once
 
 #include <cstddef>

@@ -63,7 +63,7 @@ class LostEnd : public Histories {
     submit(*cluster[0], {"b", "c"});
     return before;
   }
-  void expect_wait_for_first(const Cluster& cluster) {
+  void expect_wait_for_first(const Cluster& cluster, const std::string& state = "a b c ") {
     for (int starts = 0; starts < 2; ++starts) {
       start({cluster[1], cluster[2]});
       run_for(30s);
@@ -72,16 +72,17 @@ class LostEnd : public Histories {
     start({cluster[0]});
     settle(cluster);
     for (Server* server : cluster)
-      EXPECT_EQ(read(*server), "a b c ");
+      EXPECT_EQ(read(*server), state);
   }
 
-  LogPosition last_to_recover(Server& server) {
+  SurvivorInfo inspect(Server& server) {
     sim::SimPlatform reader(server.computer);
     const auto disk = must(reader.open_directory({}));
     SurvivorData data(*disk, reader.executor(), reader.runner(), server.options.make_log);
     must(data.open({}));
-    return data.info().last;
+    return data.info();
   }
+  LogPosition last_to_recover(Server& server) { return inspect(server).last; }
 
  private:
   std::map<const Server*, std::shared_ptr<LogImage>> images_;
@@ -106,11 +107,12 @@ TEST_P(LostEnd, OfAKilledProcessIsKnownToTheLastEntry) {
 TEST_P(LostEnd, AfterAPowerCutHoldsUpElectionsWithoutALimit) {
   const Cluster cluster = found_with_stores({1, 2, 3});
   const LogImage before = write_without_third(cluster);
-  run_for(1s);
+  for (int commands = 0; commands < 10; ++commands, run_for(100ms))
+    submit(*cluster[0], {"d"});
   cut_power(*cluster[0]);
   cut_power(*cluster[1]);
   store_of(*cluster[1]) = before;
-  expect_wait_for_first(cluster);
+  expect_wait_for_first(cluster, "a b c d d d d d d d d d d ");
 }
 
 TEST_P(LostEnd, IsRepairedByOneIntactPeerEvenIfStartsAndVotesAreLostToo) {
@@ -128,7 +130,8 @@ TEST_P(LostEnd, IsRepairedByOneIntactPeerEvenIfStartsAndVotesAreLostToo) {
 
 TEST_P(LostEnd, IsSuspectedOnlyAfterAPowerCutOrWithoutItsRecord) {
   const Cluster cluster = found_with_stores({1, 2, 3});
-  submit(*cluster[0], {"b"});
+  submit(*cluster[1], {"b"});
+  run_for(50ms);
   kill(*cluster[0]);
   cut_power(*cluster[1]);
   kill(*cluster[2]);
@@ -144,6 +147,64 @@ TEST_P(LostEnd, CostsNoSyncPerCommand) {
   const std::uint64_t before = server.computer.media.ops();
   submit(server, std::vector<std::string>(100, "b"));
   EXPECT_LE(server.computer.media.ops() - before, 5u);
+}
+
+TEST_P(LostEnd, CostsCommandsThatComeOneByOneOnlyTheSyncInTheBackground) {
+  Server& server = *found_with_stores({1, 2, 3})[0];
+  const auto operations_for = [&](int commands) {
+    const std::uint64_t before = server.computer.media.ops();
+    for (; commands > 0; --commands, run_for(2s))
+      submit(server, {"b"});
+    return server.computer.media.ops() - before;
+  };
+  run_for(1min);
+  const std::uint64_t with_mark = operations_for(1);
+  operations_for(4);
+  EXPECT_LE(operations_for(20), 10 * with_mark);
+}
+
+TEST_P(LostEnd, OfIdleStoresIsKnownToTheLastEntryAfterAPowerCut) {
+  const Cluster cluster = found_with_stores({1, 2, 3});
+  const std::array before{store_of(*cluster[0]), store_of(*cluster[1])};
+  submit(*cluster[0], {"b"});
+  run_for(2s);
+  for (Server* server : cluster)
+    cut_power(*server);
+  store_of(*cluster[0]) = before[0];
+  store_of(*cluster[1]) = before[1];
+  start(cluster);
+  for (Server* server : cluster)
+    ASSERT_EQ(server->node().raft().doubt().end, LogEnd::certain);
+  settle(cluster);
+  EXPECT_EQ(read(*cluster[0]), "a b ");
+}
+
+TEST_P(LostEnd, IsSuspectedAfterAPowerCutHoweverLongTheStoreWasIdleBeforeItsLastWrite) {
+  Server& server = *found_with_stores({1})[0];
+  for (Duration idle{}; idle < 1500ms; idle += 50ms) {
+    run_for(idle);
+    submit(server, {"b"});
+    cut_power(server);
+    {
+      sim::SimPlatform reader(server.computer);
+      const StoreRecord record =
+          must(read_store_record(*must(reader.open_directory({})))).record.value_or(StoreRecord());
+      ASSERT_GT(record.version, 0u);
+      ASSERT_FALSE(record.is_exact) << idle.count();
+    }
+    serve({&server});
+  }
+}
+
+TEST_P(LostEnd, IsReportedByARecovery) {
+  Server& server = *found_with_stores({1, 2, 3})[0];
+  const LogImage before = store_of(server);
+  for (int commands = 0; commands < 10; ++commands, run_for(100ms))
+    submit(server, {"b"});
+  cut_power(server);
+  EXPECT_THAT(inspect(server).problems, testing::IsEmpty());
+  store_of(server) = before;
+  EXPECT_THAT(inspect(server).problems, testing::SizeIs(1));
 }
 
 TEST_P(LostEnd, KeepsASoleMemberFromStarting) {
