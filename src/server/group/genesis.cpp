@@ -10,6 +10,13 @@
 #include "server/group/invitation.hpp"
 
 namespace keel {
+namespace {
+
+bool has_default_floor(const Genesis& genesis) {
+  return genesis.min_election_voters == make_genesis({}, genesis.configuration.members).min_election_voters;
+}
+
+}  // namespace
 
 std::string list_of(const std::vector<Member>& members) {
   std::string list;
@@ -100,9 +107,15 @@ Result<void> check_same_floor(const Genesis& genesis, const ReplicaOptions& opti
           options.min_election_voters, genesis.min_election_voters));
 }
 
+void inherit_floor(Genesis& restored, const Genesis& source) {
+  if (has_default_floor(source)) return;
+  const auto voters = static_cast<std::uint32_t>(restored.configuration.members.size());
+  restored.min_election_voters = std::min(source.min_election_voters, voters);
+}
+
 std::string describe_founders(const Genesis& genesis) {
   const std::vector<Member>& members = genesis.configuration.members;
-  if (genesis.min_election_voters == make_genesis({}, members).min_election_voters) return list_of(members);
+  if (has_default_floor(genesis)) return list_of(members);
   return fmt::format("{} with min_election_voters {}", list_of(members), genesis.min_election_voters);
 }
 

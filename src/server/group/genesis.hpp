@@ -34,6 +34,8 @@ using MemberAddresses = std::map<std::uint64_t, std::string>;
 
 // Error: `invalid` if the options ask for another `min_election_voters` than the cluster has.
 [[nodiscard]] Result<void> check_same_floor(const Genesis& genesis, const ReplicaOptions& options);
+// Takes over a `min_election_voters` that was not the default, as far as `restored` has that many members.
+void inherit_floor(Genesis& restored, const Genesis& source);
 // The first members, and `min_election_voters` unless it is the default.
 [[nodiscard]] std::string describe_founders(const Genesis& genesis);
 

@@ -29,8 +29,9 @@ Result<void> restore_directory(Platform& platform, const ReplicaOptions& options
   if (is_backup_of_group(backup))
     return fail(ErrorCode::unsupported,
                 "this is a backup of a group: import it on a keel::Host (docs/guide/groups.md)");
-  KEEL_ASSIGN(const auto genesis, genesis_of(options));
+  KEEL_ASSIGN(auto genesis, genesis_of(options));
   LogBase base = backup.snapshot.base;
+  if (options.min_election_voters == 0 && base.genesis != nullptr) inherit_floor(genesis, *base.genesis);
   KEEL_ASSIGN(const auto position, fenced_position(base.position, fencing));
   // The members are new, and the first leader records their directories.
   Configuration members = genesis.configuration;

@@ -70,6 +70,12 @@ TEST_F(RealFacts, ReplicasKeepTheFloorThatTheyWereFoundedWith) {
   ASSERT_TRUE(restore_replica(restored, SnapshotFile::open(folder_.path() / "backup").value()));
   restored.min_election_voters = 3;
   EXPECT_THAT(refusal_of(restored), HasSubstr("founded with 1"));
+
+  restored.directory = folder_.path() / "restored without the option";
+  restored.min_election_voters = 0;
+  ASSERT_TRUE(restore_replica(restored, SnapshotFile::open(folder_.path() / "backup").value()));
+  restored.min_election_voters = 3;
+  EXPECT_EQ(refusal_of(restored), "");
 }
 
 struct SecondRelease final : SimpleMachine {
