@@ -20,6 +20,13 @@ std::unexpected<Error> older_history() {
               "recovery: stop it; or open a new client if you do want that cluster");
 }
 
+std::unexpected<Error> bound_to_empty_history() {
+  return fail(ErrorCode::no_leader,
+              "this server has an older history than the cluster of the same name that has served this client, which "
+              "may have begun empty: if that one was started by mistake, stop it and open a new client; if not, stop "
+              "this server");
+}
+
 std::unexpected<Error> empty_history() {
   return fail(ErrorCode::no_leader,
               "this server belongs to another cluster of the same name that began empty: start it with its real data "
@@ -91,7 +98,7 @@ void KnownHistory::remember(HistoryId stored) {
 }
 
 Result<void> KnownHistory::check_move_to(const HistoryRecord& other) const {
-  if (is_outdated(other.id)) return older_history();
+  if (is_outdated(other.id)) return has_source(used_) ? older_history() : bound_to_empty_history();
   if (!has_source(other) && !may_return_to(other.id)) return empty_history();
   return {};
 }

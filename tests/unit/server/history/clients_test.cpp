@@ -287,6 +287,21 @@ TEST_P(OutlivingClient, IsNotBoundToAnEmptyClusterThatItHasOnlyGreeted) {
   EXPECT_EQ(must(call(caller, RequestKind::read)).body, "a ");
 }
 
+TEST_P(OutlivingClient, DoesNotBlameTheRealClusterIfOnlyAnEmptyOneHasServedIt) {
+  Server& own = *found({1})[0];
+  run_for(1min);
+  own.stop();
+  Server& mistake = *found({1})[0];
+  Caller& caller = connect({1});
+  must(call(caller, RequestKind::command, "a"));
+  mistake.stop();
+  serve({&own});
+  const auto refused = call(caller, RequestKind::read);
+  ASSERT_FALSE(refused);
+  EXPECT_THAT(refused.error().message, testing::Not(HasSubstr("before a restore")));
+  EXPECT_THAT(refused.error().message, HasSubstr("open a new client"));
+}
+
 TEST_P(OutlivingClient, StaysWithItsRecoveryThroughARestartWhileAnAbandonedOneRuns) {
   const Cluster old = found({1, 2, 3});
   stop(old);
