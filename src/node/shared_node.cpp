@@ -73,7 +73,7 @@ std::vector<NodeId> SharedNode::snapshot_receivers() const {
 bool SharedNode::lacks_space_for_snapshot() const { return impl_.jobs().snapshotter.lacks_space(); }
 
 bool SharedNode::keeps_log_for_receiver() const {
-  return impl_.jobs().snapshot_set.is_on_demand() && impl_.jobs().snapshot_set.has_receiver_behind();
+  return impl_.jobs().snapshot_set.is_on_demand() && impl_.jobs().retention.has_receiver_behind();
 }
 
 // A snapshot that the node cannot drop must not keep the other groups from taking theirs.

@@ -9,7 +9,7 @@ namespace {
 // In election timeouts: how long a snapshot stays after its last use, and how long while a peer needs it but does not
 // read it. Such a snapshot holds the log, and space that the snapshots of other groups wait for.
 constexpr int timeouts_after_use = 4;
-constexpr int timeouts_for_a_peer = SnapshotSet::timeouts_for_a_receiver;
+constexpr int timeouts_for_a_peer = Receivers::longest_patience;
 constexpr int timeouts_after_failure = 10;
 constexpr int timeouts_for_a_flush = 60;  // before a warning
 constexpr int most_unread_doublings = 4;
@@ -34,12 +34,12 @@ void LogTrimmer::run() {
   if (std::exchange(newest_, snapshot_set.newest()) != newest_) newest_since_ = node.now();
   if (!restorer.has_state() || state.is_broken()) {
     earlier_.reset();
-    held_back_.reset();
+    recoverable_.reset();
     durable_ = {};
     ++restores_;
     return;
   }
-  resume_compaction();
+  compact();
   drop_unused_snapshots();
   if (!has_base()) return;
   if (!earlier_) earlier_ = current_base();
@@ -107,48 +107,23 @@ void LogTrimmer::flushed(const LogBase& base, bool is_round, const Result<Index>
   if (!is_round) return;
   // The log must continue a snapshot that is still being saved, so the round is repeated after it.
   if (snapshot_set.is_saving()) return void(is_round_due_ = true);
-  if (const auto earlier = std::exchange(earlier_, base)) compact(*earlier);
+  recoverable_ = std::exchange(earlier_, base);
+  compact();
 }
 
 // A peer that is receiving a snapshot continues from the log afterwards.
-void LogTrimmer::compact(const LogBase& wanted) {
+bool LogTrimmer::is_held_by(const SnapshotInfo& snapshot) const {
+  return recoverable_ && snapshot.base.position.index < recoverable_->position.index;
+}
+
+// Runs in each turn, because a host that the log has filled applies nothing more, and so begins no further round.
+void LogTrimmer::compact() {
+  if (!recoverable_) return;
   const std::vector<SnapshotInfo>& stored = snapshot_set.stored();
-  const bool is_held = !stored.empty() && stored.front().base.position.index < wanted.position.index;
-  const LogBase& base = is_held ? stored.front().base : wanted;
-  held_back_ = is_held ? std::optional(HeldBack{wanted, base.position.index}) : std::nullopt;
-  if (base.position.index <= raft.log().base().index || base.position.index > state.reported()) return;
-  raft.compact(disk_->is_short_of_space() ? base : retention.limit(base, need_of_receivers(base.position.index)));
-}
-
-// Whoever has dropped the snapshot: a host that the log has filled applies nothing more, and so begins no further round.
-void LogTrimmer::resume_compaction() {
-  if (!held_back_) return;
-  const std::vector<SnapshotInfo>& stored = snapshot_set.stored();
-  if (stored.empty() || stored.front().base.position.index != held_back_->by) compact(LogBase(held_back_->wanted));
-}
-
-// The first entry up to `wanted` that a peer lacks, if a snapshot was sent and not all peers have caught up since.
-std::optional<Index> LogTrimmer::first_needed_by_receivers(Index wanted) const {
-  const auto* leader = std::get_if<Leader>(&raft.role_state());
-  if (leader == nullptr || snapshot_set.newest_sent() <= caught_up_after_) return std::nullopt;
-  std::optional<Index> first;
-  for (const Progress& peer : leader->peers) {
-    const bool is_alive = node.now() < peer.last_heard + timeouts_for_a_peer * raft.options().election_timeout;
-    if (is_alive && peer.match >= raft.log().base().index && peer.match < wanted)
-      first = std::min(peer.match.next(), first.value_or(peer.match.next()));
-  }
-  return first;
-}
-
-// A long transfer leaves its receiver many rounds behind. As in SnapshotSet::follow_receivers, it gets all that it
-// lacks unless it falls twice as far behind.
-Retention::Need LogTrimmer::need_of_receivers(Index wanted) {
-  const std::optional<Index> first = first_needed_by_receivers(wanted);
-  if (!first && snapshot_set.stored().empty()) caught_up_after_ = snapshot_set.newest_sent();
-  const std::uint64_t lag = first ? raft.log().last().index - *first : 0;
-  if (!first || first_lag_ == 0) first_lag_ = lag;
-  const bool may_catch_up = lag <= 2 * first_lag_ && !snapshot_set.is_disk_half_full();
-  return {first, may_catch_up ? ~std::uint64_t{0} : node.options().max_held_log_bytes};
+  const LogBase& base = !stored.empty() && is_held_by(stored.front()) ? stored.front().base : *recoverable_;
+  if (base.position.index > raft.log().base().index && base.position.index <= state.reported())
+    retention.compact(base, disk_->is_short_of_space());
+  if (raft.log().base().index >= recoverable_->position.index) recoverable_.reset();
 }
 
 void LogTrimmer::peer_asks(NodeId peer) {
@@ -182,7 +157,8 @@ bool LogTrimmer::has_expired(Index snapshot) const { return snapshot <= newest_ 
 // A slow reader must not fill this disk. Only space sets the limit: under a steady load, each transfer of a large state
 // would exceed a fixed one.
 bool LogTrimmer::holds_too_much(const SnapshotInfo& snapshot) const {
-  if (!held_back_ || state.log_bytes() <= std::max(node.options().min_free_bytes, 2 * snapshot.bytes)) return false;
+  if (!is_held_by(snapshot) || state.log_bytes() <= std::max(node.options().min_free_bytes, 2 * snapshot.bytes))
+    return false;
   return disk_->is_short_of_space() || snapshot_set.is_disk_half_full();
 }
 
@@ -195,7 +171,7 @@ void LogTrimmer::drop_unused_snapshots() {
     unread_snapshots_ = is_needed_by_peer() ? std::min(unread_snapshots_ + 1, most_unread_doublings) : 0;
     next_snapshot_ = node.now() + timeouts_after_use * ((1 << unread_snapshots_) - 1) * raft.options().election_timeout;
     snapshot_set.drop(oldest);
-    resume_compaction();
+    compact();
   }
 }
 

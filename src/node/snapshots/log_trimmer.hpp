@@ -22,7 +22,7 @@ struct LogTrimmerNeeds {
   const Founding& founding;
   const MachineState& state;
   Holds& holds;
-  const Retention& retention;
+  Retention& retention;
   SnapshotSet& snapshot_set;
   const Restorer& restorer;
   Raft& raft = node.raft();
@@ -60,21 +60,14 @@ class LogTrimmer : private LogTrimmerNeeds {
   [[nodiscard]] bool has_expired(Index snapshot) const;
 
  private:
-  struct HeldBack {
-    LogBase wanted;  // what the last round would have compacted without a snapshot
-    Index by;        // that snapshot
-  };
-
   [[nodiscard]] bool has_base() const;
   [[nodiscard]] LogBase current_base() const;
   [[nodiscard]] bool wants_flush() const { return is_round_due_ || snapshot_set.newest() > durable_; }
   void flush();
   void warn_of_late_flush();
   void flushed(const LogBase& base, bool is_round, const Result<Index>& durable);
-  void compact(const LogBase& wanted);
-  void resume_compaction();
-  [[nodiscard]] std::optional<Index> first_needed_by_receivers(Index wanted) const;
-  [[nodiscard]] Retention::Need need_of_receivers(Index wanted);
+  [[nodiscard]] bool is_held_by(const SnapshotInfo& snapshot) const;
+  void compact();
   [[nodiscard]] Instant expiry_of(Index snapshot) const;
   [[nodiscard]] bool holds_too_much(const SnapshotInfo& snapshot) const;
   void drop_unused_snapshots();
@@ -85,9 +78,7 @@ class LogTrimmer : private LogTrimmerNeeds {
   std::uint64_t restores_ = 0;      // a flush that began before a restore proves nothing
   Index newest_;                    // the newest snapshot at the last look
   Instant newest_since_{};
-  Index caught_up_after_;        // every peer that has received this snapshot or an older one has caught up
-  std::uint64_t first_lag_ = 0;  // in entries, of the peers that began to catch up after a snapshot; 0: none does
-  std::optional<HeldBack> held_back_;
+  std::optional<LogBase> recoverable_;  // what the last round allows to compact, until the log begins there
   NodeId asker_;
   Instant asked_until_{};
   Instant next_flush_{};     // the earliest retry after a failure

@@ -109,7 +109,7 @@ void SnapshotSender::answer_requests() {
     if (info == nullptr || info->checksum != due->request.id.checksum || snapshot_set.may_differ()) {
       send_part(due->peer, due->request, {});
     } else {
-      snapshot_set.mark_served(info->base.position.index);
+      snapshot_set.mark_served(info->base.position.index, due->peer);
       read_part(due->peer, due->request, {}, max_reads_per_part);
     }
   }

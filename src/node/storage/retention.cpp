@@ -24,6 +24,8 @@ std::uint64_t share_of(std::uint64_t amount, std::uint64_t part, std::uint64_t w
 
 }  // namespace
 
+bool is_half_full(const LogStats& log) { return std::max(log.left, log.free_bytes) < log.bytes; }
+
 // The sizes of the entries from before the start are not known, so each counts as the average.
 Retention::Retention(const RetentionNeeds& needs, Index covered, WallTime time) : RetentionNeeds(needs) {
   const Index base = raft.log().base().index;
@@ -102,19 +104,37 @@ Index Retention::base_for(const Need& need, Index wanted) const {
   return std::max({need.first->previous(), earliest_base_within(wanted, need.max_bytes), raft.log().base().index});
 }
 
-LogBase Retention::limit(const LogBase& wanted, const Need& of_peers) const {
-  const Index last = wanted.position.index;
-  if (last < marks_.front().index || last > last_.index) return wanted;
-  const Index index = std::min({base_for({holds.first_needed(), options.max_held_log_bytes}, last),
-                                base_for(need_of_machine(), last), base_for(of_peers, last)});
-  if (index >= last) return wanted;
-  LogBase base = wanted;
-  base.position = raft.log().base();
-  if (index == base.position.index) return base;
-  base.position = {raft.log().term_at(index).value(), index};
-  base.time = std::prev(std::ranges::upper_bound(marks_, index, {}, &Mark::index))->time;
-  base.configuration = configurations_.at(index);
-  return base;
+Receivers::Facts Retention::facts_for_receivers() const {
+  Receivers::Facts facts{{}, raft.log().base().index, raft.commit(), node.now(), raft.options().election_timeout};
+  const auto* const leader = std::get_if<Leader>(&raft.role_state());
+  if (leader != nullptr && !raft.is_asleep()) facts.peers = leader->peers;
+  return facts;
+}
+
+Index Retention::last_unheld(Index wanted) {
+  if (wanted < marks_.front().index || wanted > last_.index) return wanted;
+  const std::uint64_t bound = options.max_held_log_bytes;
+  const Receivers::Needs peers = receivers_.needs(wanted, facts_for_receivers());
+  return std::min({
+      base_for({holds.first_needed(), bound}, wanted),
+      base_for(need_of_machine(), wanted),
+      base_for({peers.catching_up, is_half_full(stats_of(log)) ? bound : ~std::uint64_t{0}}, wanted),
+      base_for({peers.falling_behind, bound}, wanted),
+  });
+}
+
+bool Retention::compact(const LogBase& recoverable, bool is_short_of_space) {
+  const Index wanted = recoverable.position.index;
+  const Index index = is_short_of_space ? wanted : last_unheld(wanted);
+  if (index >= wanted) {
+    raft.compact(recoverable);
+  } else if (index > raft.log().base().index) {
+    raft.compact({.position = {raft.log().term_at(index).value(), index},
+                  .time = std::prev(std::ranges::upper_bound(marks_, index, {}, &Mark::index))->time,
+                  .genesis = recoverable.genesis,
+                  .configuration = configurations_.at(index)});
+  }
+  return index >= wanted;
 }
 
 }  // namespace keel

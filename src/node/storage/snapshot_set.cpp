@@ -14,16 +14,7 @@ constexpr std::size_t kept_snapshots = 2;
 // A backup or a consumer reads at its own pace, and would have to begin again.
 constexpr Duration patience_with_callers = std::chrono::seconds(30);
 
-// A peer whose disk hangs still answers heartbeats, but stores nothing.
-bool has_stopped_storing(const Progress& peer, const Raft& raft) {
-  constexpr int timeouts = 5;
-  return !peer.is_fit && peer.standstill.since != Instant() && peer.standstill.match == peer.match &&
-         raft.now() >= peer.standstill.since + (timeouts * raft.options().election_timeout);
-}
-
 }  // namespace
-
-bool is_half_full(const LogStats& log) { return std::max(log.left, log.free_bytes) < log.bytes; }
 
 SnapshotSet::SnapshotSet(const SnapshotSetNeeds& needs, std::vector<SnapshotInfo> found, RemovalFailed removal_failed)
     : SnapshotSetNeeds(needs), removal_failed_(std::move(removal_failed)), stored_(std::move(found)) {}
@@ -146,7 +137,6 @@ void SnapshotSet::drop_old() {
   const bool is_short = is_disk_half_full();
   while (!is_short && stored_.size() > kept_snapshots && !unreadable_.empty())
     drop(*unreadable_.begin());  // drop an unreadable snapshot rather than an older one that can be read
-  follow_receivers();
   std::vector<Index> useless;
   for (std::size_t i = 0; i + kept_snapshots < stored_.size(); ++i) {
     const Index index = stored_[i].base.position.index;
@@ -157,13 +147,9 @@ void SnapshotSet::drop_old() {
   if (stored_.size() >= kept_snapshots) compact_unheld();
 }
 
-// With snapshots on demand, only the LogTrimmer knows what a receiver needs. It waits while one is being saved, so a row
-// of backups must compact the log itself.
+// Also with snapshots on demand: the LogTrimmer waits while one is being saved, so a row of backups must compact the log.
 void SnapshotSet::compact_unheld() {
-  if (is_on_demand_ && has_receiver_behind()) return void(has_held_entries_ = false);
-  const LogBase& oldest = stored_.front().base;
-  raft.compact(is_disk_half_full() ? oldest : retention.limit(oldest, need_of_receivers_));
-  has_held_entries_ = raft.log().base().index < oldest.position.index;
+  has_held_entries_ = !retention.compact(stored_.front().base, is_disk_half_full());
 }
 
 bool SnapshotSet::is_steady() const {
@@ -171,29 +157,14 @@ bool SnapshotSet::is_steady() const {
 }
 
 void SnapshotSet::compact_held() {
-  const auto* leader = need_of_receivers_.first ? std::get_if<Leader>(&raft.role_state()) : nullptr;
-  const auto holds_in_vain = [this](const Progress& peer) {
-    return peer.match.next() == need_of_receivers_.first && has_stopped_storing(peer, raft);
-  };
-  if (leader != nullptr && std::ranges::any_of(leader->peers, holds_in_vain)) follow_receivers();
   if (has_held_entries_ && stored_.size() >= kept_snapshots && stored_.front().base.position.index <= state.reported())
     compact_unheld();
 }
 
-void SnapshotSet::mark_served(Index index) {
+void SnapshotSet::mark_served(Index index, NodeId peer) {
+  retention.note_receiver(peer, index);
   served_[index] = node.now();
   newest_sent_ = std::max(newest_sent_, index);
-}
-
-bool SnapshotSet::has_receiver_behind() const {
-  const auto* leader = std::get_if<Leader>(&raft.role_state());
-  if (leader == nullptr || newest_sent_ == Index() || raft.is_asleep()) return false;
-  const Duration timeout = raft.options().election_timeout;
-  return std::ranges::any_of(leader->peers, [&](const Progress& peer) {
-    const bool is_alive = node.now() < peer.last_heard + timeouts_for_a_receiver * timeout;
-    const bool keeps_up = peer.match >= raft.commit() || (peer.synced_at && node.now() < *peer.synced_at + timeout);
-    return is_alive && !keeps_up;
-  });
 }
 
 Instant SnapshotSet::last_read_of(Index index) const {
@@ -209,37 +180,6 @@ Instant SnapshotSet::awaited_until(Index index) const {
 bool SnapshotSet::is_in_use(Index index) const {
   return node.now() < last_read_of(index) + 4 * raft.options().election_timeout ||
          (is_on_demand_ && node.now() < awaited_until(index));
-}
-
-// A peer that has received an older snapshot continues from the log. Under full load it may lag for long, so the log
-// keeps only what the peer still lacks, and the snapshot itself can go.
-std::optional<Index> SnapshotSet::first_needed_by_receivers() const {
-  const auto* leader = std::get_if<Leader>(&raft.role_state());
-  if (leader == nullptr || stored_.size() < kept_snapshots) return std::nullopt;
-  const Index oldest_kept = stored_[stored_.size() - kept_snapshots].base.position.index;
-  const bool has_sent_older = !served_.empty() && served_.begin()->first < oldest_kept;
-  if (!has_sent_older && !need_of_receivers_.first) return std::nullopt;
-  std::optional<Index> first;
-  for (const Progress& peer : leader->peers) {
-    const bool is_alive = node.now() < peer.last_heard + raft.options().election_timeout;
-    // A peer whose disk is full leaves probes unanswered. It may have space for a newer snapshot, but not for the
-    // entries.
-    if (peer.probing && !peer.is_fit) continue;
-    if (has_stopped_storing(peer, raft)) continue;
-    if (is_alive && peer.match >= raft.log().base().index && peer.match < oldest_kept)
-      first = std::min(peer.match.next(), first.value_or(peer.match.next()));
-  }
-  return first;
-}
-
-// How far a receiver lags after its transfer depends on how long that took, so no fixed bound would let each one catch
-// up. A receiver that lags twice as far as it did then is not catching up, and gets only what a named consumer would.
-void SnapshotSet::follow_receivers() {
-  const std::optional<Index> first = first_needed_by_receivers();
-  const std::uint64_t lag = first ? newest() - *first : 0;
-  if (!need_of_receivers_.first) first_lag_ = lag;
-  const bool is_catching_up = lag <= 2 * first_lag_;
-  need_of_receivers_ = {first, is_catching_up ? ~std::uint64_t{0} : node.options().max_held_log_bytes};
 }
 
 // Gives up everything before the stored snapshot with this base.

@@ -28,14 +28,12 @@ class FunctionSource final : public SnapshotSource {
   Read read_;
 };
 
-[[nodiscard]] bool is_half_full(const LogStats& log);
-
 struct SnapshotSetNeeds {
   Runtime& node;
   const LogStore& log;
   SnapshotStore* store;
   const MachineState& state;
-  const Retention& retention;
+  Retention& retention;
   Holds& holds;
   Raft& raft = node.raft();
 };
@@ -43,8 +41,6 @@ struct SnapshotSetNeeds {
 // The snapshots in this node's store: which ones can be read, which are in use, and when one may be removed.
 class SnapshotSet : private SnapshotSetNeeds {
  public:
-  // In election timeouts: how long a silent peer is expected to go on with its snapshot, and with the log after it.
-  static constexpr int timeouts_for_a_receiver = 30;
   // Called when the store cannot remove a snapshot. Returns whether the callback has reported the error.
   using RemovalFailed = std::function<bool(Index index, const Error& why)>;
   SnapshotSet(const SnapshotSetNeeds& needs, std::vector<SnapshotInfo> found, RemovalFailed removal_failed);
@@ -89,7 +85,7 @@ class SnapshotSet : private SnapshotSetNeeds {
   // For Node::read_snapshot.
   void read_for_caller(Index index, std::uint64_t offset, std::size_t max_bytes, Completion<Bytes> done);
   // A peer reads this snapshot, so it stays for a while.
-  void mark_served(Index index);
+  void mark_served(Index index, NodeId peer);
   // When a peer or a caller has last read this snapshot; Instant::min() if none has.
   [[nodiscard]] Instant last_read_of(Index index) const;
   // A caller has been given this snapshot, and will ask for its pieces.
@@ -98,15 +94,12 @@ class SnapshotSet : private SnapshotSetNeeds {
   [[nodiscard]] Instant awaited_until(Index index) const;
   // The newest snapshot that a peer has read; 0: none.
   [[nodiscard]] Index newest_sent() const { return newest_sent_; }
-  // Whether this leader has sent a snapshot, and a peer lags by more than an election timeout.
-  [[nodiscard]] bool has_receiver_behind() const;
   void end_all(const Error& why);
 
-  // Whether the log takes more space than is left for it.
   [[nodiscard]] bool is_disk_half_full() const;
   void drop(Index index);
   void drop_old();
-  // Compacts the entries that were kept for named consumers and are no longer needed. If space is short, the needed
+  // Compacts the entries that were kept for others (see Retention) and are no longer needed. If space is short, the needed
   // ones are compacted too.
   void compact_held();
   [[nodiscard]] bool is_needed(Index entry) const { return retention.is_needed(entry); }
@@ -133,19 +126,14 @@ class SnapshotSet : private SnapshotSetNeeds {
   void piece_was_read(Index index, bool is_last);
   void read_failed(Index index, const Error& why);
   [[nodiscard]] bool is_in_use(Index index) const;
-  [[nodiscard]] std::optional<Index> first_needed_by_receivers() const;
-  void follow_receivers();
 
   RemovalFailed removal_failed_;
   std::vector<SnapshotInfo> stored_;
   std::map<Index, Instant> served_;  // when each snapshot was last read, by a peer or a caller
   std::map<Index, Awaited> awaited_;
   Index newest_sent_;
-  Index received_;                     // the last snapshot that has come from a leader since the start
-  Retention::Need need_of_receivers_;  // as it was when the last snapshot was saved
-  std::uint64_t first_lag_ = 0;        // the receivers' lag in entries when `need_of_receivers_` began
-  bool has_held_entries_ =
-      retention.has_ever_held();  // the log may begin before the oldest snapshot, for named consumers
+  Index received_;                                     // the last snapshot that has come from a leader since the start
+  bool has_held_entries_ = retention.has_ever_held();  // the log may begin before the oldest snapshot
   std::set<Index> unreadable_;
   std::set<Index> unloadable_;
   std::set<Index> obsolete_;           // given up, and kept in the store until the state machine has their state

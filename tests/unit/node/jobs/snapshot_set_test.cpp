@@ -31,7 +31,7 @@ class SnapshotSetTest : public JobTest {
     start({.last = 70, .applied = 70, .snapshots = snapshots, .base = 3});
     apply(70);
     lead();
-    snapshot_set().mark_served(Index(3));
+    snapshot_set().mark_served(Index(3), NodeId(3));
     pass(5s);
     hear(AppendReply{.accepted = true, .index = Index(match), .hint = {}}, 3);
   }
@@ -61,7 +61,7 @@ TEST_F(SnapshotSetTest, KeepsAnUnreadableSnapshotThatIsOneOfTwo) {
 TEST_F(SnapshotSetTest, DropsTheOldestWhenSpaceIsShortEvenIfItIsInUse) {
   begin({3, 5, 7});
   fail_read(5, ErrorCode::io);
-  snapshot_set().mark_served(Index(3));
+  snapshot_set().mark_served(Index(3), NodeId(3));
   log.space.bytes = log.space.left + 1;
   snapshot_set().drop_old();
   EXPECT_EQ(stored(), (Numbers{5, 7}));
@@ -88,8 +88,9 @@ TEST_F(SnapshotSetTest, OnlyTheEntriesThatALiveReceiverLacksStayWhileItCatchesUp
   lead_with_peer_at(4);
   EXPECT_EQ(base_after_dropping(), 4u);
   EXPECT_EQ(stored(), (Numbers{5, 7}));
-  pass(1s);
-  EXPECT_EQ(base_after_dropping(), 5u);
+  pass(5s);
+  snapshot_set().compact_held();
+  EXPECT_EQ(raft().log().base().index.value(), 5u);
 }
 
 TEST_F(SnapshotSetTest, AReceiverKeepsMoreOfTheLogThanTheBoundOnlyWhileItCatchesUp) {
@@ -98,6 +99,10 @@ TEST_F(SnapshotSetTest, AReceiverKeepsMoreOfTheLogThanTheBoundOnlyWhileItCatches
   EXPECT_EQ(base_after_dropping(), 3u);
   snapshot_set().add(snapshot(40));
   EXPECT_EQ(base_after_dropping(), 3u);
+  for (int commands = 0; commands < 70; ++commands)
+    ASSERT_TRUE(raft().propose(EntryKind::command, Payload::with_size(0)));
+  settle();
+  acknowledge(2);
   snapshot_set().add(snapshot(70));
   EXPECT_EQ(base_after_dropping(), 40u);
 }
