@@ -6,6 +6,10 @@ namespace keel {
 
 // What remains of a node's promises when its log is damaged: its vote, its notes, and the last entry that it may have
 // acknowledged. `RecoveredLog::state` is an empty log, and `damaged` are the old segments. Changes nothing in them.
+//
+// That entry is the highest that `vote`, an intact record or an intact frame shows. If the newest records are missing,
+// the end counts as lost. The node stores the position in its notes before it writes anything else.
+//
 // Errors: as WriteAheadLog::open; `corrupt` also if the file `vote` is damaged, because then the last vote may be lost.
 Result<RecoveredLog> recover_damaged_log(Disk& disk, const LogIdentity& identity);
 
