@@ -11,6 +11,7 @@ namespace {
 
 // If the newest snapshot is damaged, the one before and the log give the same state.
 constexpr std::size_t kept_snapshots = 2;
+constexpr int timeouts_after_a_read = 4;  // election timeouts for which a snapshot counts as in use
 // A backup or a consumer reads at its own pace, and would have to begin again.
 constexpr Duration patience_with_callers = std::chrono::seconds(30);
 
@@ -144,6 +145,7 @@ void SnapshotSet::drop_old() {
   }
   for (const Index index : useless)
     drop(index);
+  has_extra_ = stored_.size() > kept_snapshots && !is_on_demand_;
   if (stored_.size() >= kept_snapshots) compact_unheld();
 }
 
@@ -156,7 +158,17 @@ bool SnapshotSet::is_steady() const {
   return !saving_ && obsolete_.empty() && (!has_held_entries_ || stored_.size() < kept_snapshots);
 }
 
+// When the oldest snapshot goes without waiting for the next one, which a group that has become idle never takes.
+std::optional<Instant> SnapshotSet::end_of_extra() const {
+  if (!has_extra_ || stored_.size() <= kept_snapshots) return std::nullopt;
+  const Index oldest = stored_.front().base.position.index;
+  return std::max(last_read_of(oldest) + timeouts_after_a_read * raft.options().election_timeout,
+                  awaited_until(oldest));
+}
+
 void SnapshotSet::compact_held() {
+  if (const auto end = end_of_extra(); end && node.now() >= *end && newest() <= state.reported() && !state.is_broken())
+    drop_old();
   if (has_held_entries_ && stored_.size() >= kept_snapshots && stored_.front().base.position.index <= state.reported())
     compact_unheld();
 }
@@ -178,7 +190,7 @@ Instant SnapshotSet::awaited_until(Index index) const {
 }
 
 bool SnapshotSet::is_in_use(Index index) const {
-  return node.now() < last_read_of(index) + 4 * raft.options().election_timeout ||
+  return node.now() < last_read_of(index) + timeouts_after_a_read * raft.options().election_timeout ||
          (is_on_demand_ && node.now() < awaited_until(index));
 }
 
@@ -229,7 +241,7 @@ void SnapshotSet::retry_removal() {
 }
 
 std::optional<Instant> SnapshotSet::next_removal() const {
-  std::optional<Instant> next;
+  std::optional<Instant> next = node.if_ahead(end_of_extra().value_or(Instant()));
   for (const auto& [index, due] : dropping_) {
     if (due != Instant::max()) next = earliest(next, due);
   }

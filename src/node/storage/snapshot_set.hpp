@@ -99,8 +99,7 @@ class SnapshotSet : private SnapshotSetNeeds {
   [[nodiscard]] bool is_disk_half_full() const;
   void drop(Index index);
   void drop_old();
-  // Compacts the entries that were kept for others (see Retention) and are no longer needed. If space is short, the needed
-  // ones are compacted too.
+  // Gives up the entries and snapshots that were kept for others and are no longer needed: see Retention.
   void compact_held();
   [[nodiscard]] bool is_needed(Index entry) const { return retention.is_needed(entry); }
   void compact_to(const LogBase& base);
@@ -126,6 +125,7 @@ class SnapshotSet : private SnapshotSetNeeds {
   void piece_was_read(Index index, bool is_last);
   void read_failed(Index index, const Error& why);
   [[nodiscard]] bool is_in_use(Index index) const;
+  [[nodiscard]] std::optional<Instant> end_of_extra() const;
 
   RemovalFailed removal_failed_;
   std::vector<SnapshotInfo> stored_;
@@ -141,6 +141,7 @@ class SnapshotSet : private SnapshotSetNeeds {
   std::optional<Origin> saving_;
   std::map<std::uint64_t, Completion<Bytes>> readers_;  // the pending calls of `read_for_caller`, by number
   std::uint64_t last_reader_ = 0;
+  bool has_extra_ = false;  // `drop_old` has left a snapshot because it was in use
   bool is_unsupported_ = false;
   bool is_on_demand_ = false;
 };

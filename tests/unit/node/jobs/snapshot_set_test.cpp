@@ -84,6 +84,17 @@ TEST_F(SnapshotSetTest, ASnapshotStaysForAWhileAfterItWasRead) {
   EXPECT_EQ(stored(), (Numbers{5, 7}));
 }
 
+TEST_F(SnapshotSetTest, ASnapshotThatWasInUseGoesAlthoughNoFurtherOneIsTaken) {
+  begin({3, 5, 7});
+  snapshot_set().mark_served(Index(3), NodeId(3));
+  EXPECT_EQ(base_after_dropping(), 3u);
+  EXPECT_EQ(snapshot_set().next_removal(), now() + 4s);
+  pass(4s);
+  snapshot_set().compact_held();
+  EXPECT_EQ(stored(), (Numbers{5, 7}));
+  EXPECT_EQ(raft().log().base().index.value(), 5u);
+}
+
 TEST_F(SnapshotSetTest, OnlyTheEntriesThatALiveReceiverLacksStayWhileItCatchesUp) {
   lead_with_peer_at(4);
   EXPECT_EQ(base_after_dropping(), 4u);
