@@ -138,6 +138,9 @@ class LogWatch {
       site_.fail("saturation", member.name() + " takes no snapshot under a saturating load");
     const Look* then = look_before(looks, longest_life_of_entry());
     if (then == nullptr || status.log.first > then->applied) return;
+    // A consumer that asks for tiny pieces reads its snapshot for long.
+    const Index oldest = member.node().snapshots().front().base.position.index;
+    if (admin_.ledger().was_read_since(oldest, site_.now() - longest_life_of_entry())) return;
     site_.fail("bounded log",
                fmt::format("under a saturating load, the log of {} has entries {} to {}; expected none up to {}",
                            member.name(), status.log.first.value(), status.log.last.value(), then->applied.value()));

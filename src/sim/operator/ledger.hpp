@@ -44,6 +44,11 @@ class Ledger {
   void read(Index index, Index earlier);
   // A consumer has received `batch`, which must hold exactly the commands executed in [from, next).
   void followed(Index from, Index next, const FollowedBatch& batch);
+  // A consumer has received a piece of the snapshot at this index.
+  void read_piece(Index snapshot, SimTime now) { last_pieces_[snapshot] = now; }
+  [[nodiscard]] bool was_read_since(Index snapshot, SimTime since) const {
+    return last_pieces_.contains(snapshot) && last_pieces_.at(snapshot) >= since;
+  }
 
   // The latest command that some user knows to be applied.
   [[nodiscard]] Index answered() const { return answered_; }
@@ -68,6 +73,7 @@ class Ledger {
   std::map<std::uint64_t, Index> effective_;  // by number: where the command took effect
   std::set<std::uint64_t> refused_;
   std::map<Term, std::string> leaders_;
+  std::map<Index, SimTime> last_pieces_;
   Index answered_;
   LogPosition given_out_;  // the previous cluster's last position, which new commands must exceed; see Raised
 };

@@ -222,6 +222,7 @@ void Subscribers::received(Subscriber& subscriber, const Result<FollowedBatch>& 
 
 void Subscribers::read_snapshot(Subscriber& subscriber) {
   subscriber.consumer->read_snapshot([this, &subscriber](const Result<SnapshotPiece>& piece) {
+    if (piece) subscriber.ledger->read_piece(piece->index, site_.now());
     if (piece && !piece->is_last) return site_.later({}, [this, &subscriber] { read_snapshot(subscriber); });
     if (piece) site_.journal().count("consumers: snapshots");
     if (piece) subscriber.position = piece->index.next();
