@@ -108,15 +108,17 @@ void Reads::expire(Instant now, CompletionQueue& completions) {
   });
 }
 
-void Reads::end_all(const Error& why, CompletionQueue& completions) {
+void Reads::end_all(const Error& why, CompletionQueue& completions, bool spares_stateless) {
+  const auto ends = [=](const auto& each) { return each.second.needs_state || !spares_stateless; };
   for (Batches* batches : {&confirmed_, &asked_}) {
-    for (auto& [first, batch] : *batches)
-      end(batch, std::unexpected(why), completions);
-    batches->clear();
+    for (auto& each : *batches) {
+      if (ends(each)) end(each.second, std::unexpected(why), completions);
+    }
+    std::erase_if(*batches, ends);
   }
   end(new_, std::unexpected(why), completions);
   new_ = {};
-  deadlines_.clear();
+  if (live_ == 0) deadlines_.clear();
 }
 
 std::optional<Error> Reader::refusal_of(ReadLevel level) const {
@@ -133,7 +135,7 @@ std::optional<Error> Reader::refusal_of(ReadLevel level) const {
 // The call gets a batch of its own.
 void Reader::confirm_leadership(Instant deadline, Completion<Index> done) {
   node.request_turn();
-  if (auto refused = refusal_of(ReadLevel::linearizable)) return node.refuse(std::move(done), std::move(*refused));
+  if (!node.runs()) return node.refuse(std::move(done), node.failed_error());
   ask_raft();
   reads_.add(std::move(done), deadline);
   reads_.skip_state();
@@ -184,7 +186,7 @@ void Reader::handle_ready(const ReadReady& ready) {
 void Reader::run() {
   if (reads_.size() == 0 && !reads_.next_deadline()) return;
   if (reads_.size() > 0) progress.query_may_follow();
-  if (const auto hung = health.why_hung()) end_all(*hung);
+  if (const auto hung = health.why_hung()) reads_.end_all(*hung, node.completions(), true);
   if (restorer.has_state() && !applier.is_recalling()) reads_.applied(applier.applied(), node.completions());
   reads_.expire(node.now(), node.completions());
 }

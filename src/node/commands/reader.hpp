@@ -46,7 +46,8 @@ class Reads {
 
   void expire(Instant now, CompletionQueue& completions);
   [[nodiscard]] std::optional<Instant> next_deadline() const { return deadlines_.next(); }
-  void end_all(const Error& why, CompletionQueue& completions);
+  // `spares_stateless`: the reads that do not wait for the state machine go on.
+  void end_all(const Error& why, CompletionQueue& completions, bool spares_stateless = false);
 
   // Batches held, confirmed or not. For tests that look for leaks.
   [[nodiscard]] std::size_t batches() const { return asked_.size() + confirmed_.size(); }
@@ -104,7 +105,7 @@ class Reader : private ReaderNeeds {
   explicit Reader(const ReaderNeeds& needs) : ReaderNeeds(needs) {}
 
   void read(const ReadOptions& wanted, Completion<Index> done);
-  // Like a linearizable read, but `done` gets the index at once, however far the state machine lags behind it.
+  // Like a linearizable read, but `done` gets the index at once, even if the state machine lags, hangs or has failed.
   void confirm_leadership(Instant deadline, Completion<Index> done);
   // Asks Raft for an index for the new reads. Call this after the turn's other inputs.
   void ask_raft();

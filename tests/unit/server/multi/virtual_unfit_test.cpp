@@ -149,6 +149,22 @@ TEST_P(UnfitReplicas, ACommandThatFailsEverywhereWaitsForACorrectedRelease) {
   EXPECT_EQ(add(1, 1, "a"), "2");
 }
 
+TEST_P(UnfitReplicas, AMoveIsCancelledAlthoughNoMachineWorks) {
+  begin(4, 2);
+  ASSERT_TRUE(wait<void>([&](auto done) { host(1).parts().placer.set_paused(true, 10s, std::move(done)); }));
+  for (std::uint64_t id = 1; id <= 4; ++id)
+    ailment(id, 1).hangs = ailment(id, 2).failures = always;
+  for (const std::uint64_t group : {1, 2}) {
+    const multi::Hosts voters = listings(1).groups.at(GroupId(group)).voters;
+    const std::uint64_t from = voters[0].value();
+    const std::uint64_t spare = 1 + 2 + 3 + 4 - from - voters[1].value() - voters[2].value();
+    EXPECT_NE(add(from, group, "a", 3s), "1");
+    EXPECT_EQ(code_of(move(group, {from, spare}, 5s)), ErrorCode::timed_out);
+    EXPECT_TRUE(move(group, {spare, from}, 5s));
+    EXPECT_EQ(replica(spare, group), nullptr);
+  }
+}
+
 TEST_P(UnfitReplicas, PlacementEmptiesAHostWhoseMachinesKeepFailingAndComesToRest) {
   begin(4, 4);
   for (std::uint64_t group = 1; group <= 4; ++group)
