@@ -36,6 +36,7 @@ struct VersionsOfHosts {
   std::map<NodeId, std::uint32_t> recorded = {};  // stands in for the report of a member that has sent none
   std::vector<NodeId> expected = {};              // the voters of an imported group, which may not be members yet
   bool may_expect_more = false;                   // the catalogue has not been read yet
+  std::vector<NodeId> untried = {};               // hosts that are down, and have run no such machine
 };
 
 // A state machine on disk, which takes the place of the node's regular snapshots: see LogTrimmer.

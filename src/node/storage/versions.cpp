@@ -43,11 +43,19 @@ void Versions::set_hosts(VersionsOfHosts hosts) {
   node.wake();
 }
 
-// The nodes that must have a version before the cluster rises to it.
+// The nodes that must have a version before the cluster rises to it. A minority that has never taken part, and of
+// which nothing is known, is not waited for. If such a node comes with an older program, it fails: see `check_own_version`.
 std::vector<NodeId> Versions::deciders() const {
   std::vector<NodeId> all = hosts_ == nullptr ? std::vector<NodeId>() : hosts_->expected;
   for (const Member& member : raft.configurations().current()->members)
-    all.push_back(member.id);
+    if (std::ranges::count(all, member.id) == 0) all.push_back(member.id);
+  if (hosts_ == nullptr) return all;
+  const auto is_unknown = [this](NodeId id) {
+    const Member* const member = raft.configurations().current()->find(id);
+    const bool has_taken_part = member != nullptr && member->directory != Incarnation();
+    return !has_taken_part && version_of(id) == 0 && std::ranges::count(hosts_->untried, id) > 0;
+  };
+  if (2 * std::ranges::count_if(all, is_unknown) < std::ssize(all)) std::erase_if(all, is_unknown);
   return all;
 }
 

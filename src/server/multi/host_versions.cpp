@@ -27,16 +27,23 @@ void HostVersions::run() {
   needs_.loops.tell_all([shared = table_](GroupLoop& loop) { loop.versions().set_table(shared); });
 }
 
-// Each start replaces the record, because the program may be an older one now.
+// Each start replaces the record, because the program may be an older one now. That of a program without versions is always
+// the same, so its starts write nothing.
+Program HostVersions::record() const {
+  if (has_versions_) return own_;
+  const bool has_classes = own_.has_classes() || (needs_.options.make_machine && needs_.reconciler.has_old_replicas());
+  return has_classes ? Program{.versions = {{Program::any_class, 1}}} : Program();
+}
+
 void HostVersions::announce() {
+  if (needs_.format.level() < format_with_host_facts || needs_.executor.now() < next_announcement_) return;
+  if (!has_versions_ && !needs_.reconciler.splits().has_caught_up()) return;
   const NodeId self = needs_.links.self();
   const auto& programs = needs_.catalogue.state().programs;
-  const bool is_recorded = programs.contains(self) ? programs.at(self) == own_ : !has_versions_;
-  if (is_recorded || needs_.format.level() < format_with_host_facts || needs_.executor.now() < next_announcement_)
-    return;
+  const Program program = record();
+  if (programs.contains(self) ? programs.at(self) == program : program.versions.empty()) return;
   next_announcement_ = Instant::max();
-  const Request request{
-      .kind = Request::Kind::announce, .from = self, .data = encode_record(has_versions_ ? own_ : Program())};
+  const Request request{.kind = Request::Kind::announce, .from = self, .data = encode_record(program)};
   needs_.catalogue_calls.submit(encode_record(request), CallOptions().timeout, [this](const Result<Applied>&) {
     next_announcement_ = needs_.executor.now() + needs_.options.heartbeat_interval;
   });
@@ -45,11 +52,14 @@ void HostVersions::announce() {
 VersionTable HostVersions::make_table() const {
   VersionTable table{.is_current = needs_.reconciler.splits().has_caught_up(), .own = own_};
   if (!table.is_current) return table;
-  for (const auto& [host, program] : needs_.catalogue.state().programs) {
-    const auto peer = needs_.links.peers().find(host);
-    if (peer == needs_.links.peers().end()) continue;
-    const bool has_restarted = peer->second.last.run != 0 && peer->second.last.run != program.run;
-    if (!has_restarted) table.others.emplace(host, program);
+  const Listings& state = needs_.catalogue.state();
+  for (const auto& [host, peer] : needs_.links.peers()) {
+    const Program* const program = state.programs.contains(host) ? &state.programs.at(host) : nullptr;
+    if (program != nullptr && (peer.last.run == 0 || peer.last.run == program->run))
+      table.others.emplace(host, *program);
+    if (peer.is_up || needs_.format.level() < format_with_host_facts) continue;
+    if (program == nullptr || !program->has_classes()) table.untried_with_classes.push_back(host);
+    if (!state.logs.contains(host)) table.untried_with_ranges.push_back(host);
   }
   for (const GroupId id : needs_.catalogue.changing()) {
     const Listing& listing = *needs_.catalogue.find(id);

@@ -9,7 +9,7 @@ namespace keel::multi {
 // loops. A group then need not wait for the report of a host that is down. Lives on the host's executor.
 //
 // Only a machine knows its version, and `make_machine` may have effects. So a host knows the versions in its options,
-// and those of the machines that it has had since its start.
+// and those of the machines that it has had since its start. New groups do not wait for a host that has had none.
 class HostVersions {
  public:
   struct Needs {
@@ -29,6 +29,7 @@ class HostVersions {
   void run();
 
  private:
+  [[nodiscard]] Program record() const;
   void announce();
   [[nodiscard]] VersionTable make_table() const;
 

@@ -49,6 +49,7 @@ void LoopVersions::inform(HostedGroup& group) const {
                                            group.is_range() ? 1 : program.version_of(Program::any_class));
     if (version > 1) hosts.recorded[host] = version;
   }
+  hosts.untried = group.is_range() ? table_->untried_with_ranges : table_->untried_with_classes;
   group.shared_node()->set_versions_of_hosts(std::move(hosts));
 }
 

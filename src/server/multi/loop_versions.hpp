@@ -14,6 +14,9 @@ struct VersionTable {
   Program own = {};
   std::map<NodeId, Program> others = {};
   std::map<GroupId, Hosts> imports = {};  // the voters of imported groups that may lack some of them
+  // The hosts that are down, and whose versions were never recorded.
+  Hosts untried_with_classes = {};
+  Hosts untried_with_ranges = {};
 
   bool operator==(const VersionTable&) const = default;
 };

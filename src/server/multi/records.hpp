@@ -185,13 +185,14 @@ struct Program {
   static constexpr std::uint64_t ranges = 1;
   static constexpr std::size_t max_kinds = 64;
 
-  std::uint64_t run = 0;  // as in Beat
+  std::uint64_t run = 0;  // as in Beat; 0 if no version is above 1
   // By kind of machine. A class whose machines differ in their versions has 1.
   std::map<std::uint64_t, std::uint32_t> versions = {};
 
   [[nodiscard]] std::uint32_t version_of(std::uint64_t kind) const {
     return versions.contains(kind) ? versions.at(kind) : 1;
   }
+  [[nodiscard]] bool has_classes() const { return versions.size() > versions.count(ranges); }
   bool operator==(const Program&) const = default;
 };
 
@@ -213,8 +214,8 @@ struct Listings {
   SessionChoice sessions = SessionChoice::unknown;
   std::map<NodeId, Retirement> retired = {};  // likewise
   PlacementState placement = {};              // likewise
-  // From format level 4 on, for the hosts that have a version above 1. Stored after the ranges, with the groups'
-  // `min_election_voters`.
+  // From format level 4 on, for the hosts that have a class of machines, or ranges above version 1. Stored after the ranges,
+  // with the groups' `min_election_voters`.
   std::map<NodeId, Program> programs = {};
 
   bool operator==(const Listings&) const = default;

@@ -127,6 +127,35 @@ TEST_P(HostFacts, NewGroupsBeginAtTheRecordedVersionOfAHostThatIsDown) {
   expect_catalogue_survives_a_snapshot();
 }
 
+TEST_P(HostFacts, NewGroupsDoNotWaitForAHostThatNeverHadAReplica) {
+  found(3, program(2));
+  kill(3);
+  for (const std::uint64_t group : {1, 2}) {
+    ASSERT_TRUE(create({group, {1, 2, 3}}));
+    EXPECT_EQ(add(2, group, "new"), "2");
+  }
+  ASSERT_TRUE(create({3, {1, 2, 3}, "other class"}));
+  for (int starts = 0; starts < 2; ++starts) {
+    restart(3, program(1));
+    EXPECT_THAT(replica(3, 1)->problem().value().message, testing::HasSubstr("start a newer program"));
+    EXPECT_THAT(add(3, 1, "old"), testing::HasSubstr("start a newer program"));
+    EXPECT_EQ(add(1, 1, "new"), "2");
+    EXPECT_EQ(add(3, 3, "old"), "1");
+  }
+  restart(3, program(2));
+  EXPECT_EQ(add(3, 1, "new"), "2");
+}
+
+TEST_P(HostFacts, NoGroupOutrunsAHostThatHasOnlyRunTheFirstVersion) {
+  found(3, [](HostOptions& options) { program(options.id == 3 ? 1 : 2)(options); });
+  create_many(1);
+  kill(3);
+  ASSERT_TRUE(create({2, {1, 2, 3}}));
+  run_for(3s);
+  restart(3, program(1));
+  EXPECT_EQ(add(3, 2, "old"), "1");
+}
+
 TEST_P(HostFacts, NoGroupOutrunsAHostThatWentBackToAnOlderProgram) {
   found(3, program(1));
   create_many(1);
