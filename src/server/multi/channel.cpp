@@ -9,10 +9,12 @@ void Channel::add(Task task) {
   batch_.push_back(std::move(task));
 }
 
-// If a user's callback throws, the remaining tasks of the batch must still run.
 void Channel::flush() {
-  if (batch_.empty()) return;
-  to_.post([tasks = std::exchange(batch_, {})]() mutable {
+  if (!batch_.empty()) post_batch(to_, std::exchange(batch_, {}));
+}
+
+void post_batch(Executor& to, std::vector<Task> batch) {
+  to.post([tasks = std::move(batch)]() mutable {
     std::exception_ptr thrown;
     for (Task& task : tasks) {
       try {

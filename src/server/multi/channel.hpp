@@ -9,6 +9,9 @@
 
 namespace keel::multi {
 
+// Posts the tasks as one. If a user's callback throws, the remaining tasks still run.
+void post_batch(Executor& to, std::vector<Task> batch);
+
 // Carries tasks from one executor to another, in order. All tasks of one round of the sender's loop travel together, so
 // threads meet once per batch. Use it on the sender's executor, whose tasks must be destroyed before it.
 class Channel {
@@ -46,8 +49,8 @@ struct Bridge {
 class HeldCompletions {
  public:
   // A function for the other thread, which runs `done` on the loop unless this object was cleared or destroyed.
-  template <class T>
-  [[nodiscard]] auto hold(Channel& to_loop, Completion<T> done) {
+  template <class T, class Sender>
+  [[nodiscard]] auto hold(Sender& to_loop, Completion<T> done) {
     const auto kept = std::make_shared<Completion<T>>(std::move(done));
     const auto place = held_.insert(held_.end(), kept);
     return [this, &to_loop, weak = std::weak_ptr(kept), place](Result<T> result) {

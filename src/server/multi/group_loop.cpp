@@ -167,11 +167,18 @@ void GroupLoop::tick(Tick tick) {
   const bool is_nearly_full = space() != Quiescence::Space::to_lead || links_.has_full_peer();
   reclaimer_.tick(share_of_log(), is_nearly_full);
   watch_states_on_disk();
+  if (shared_.ranges != nullptr) shared_.ranges->commands.tick([this](GroupId id) { return steps_of_range(id); });
   quiescence_.set_space(space());
   notices_.end_tick();
   quiescence_.tick(notices_.is_crowded());
   if (tick.balances || tick.is_draining) balancer_.tick(tick.leads_on_other_loops, tick.is_draining);
   if (cache_bytes > cache_budget()) trim_caches();
+}
+
+std::uint64_t GroupLoop::steps_of_range(GroupId id) const {
+  const HostedGroup* const group = find_in(groups_, id);
+  return group != nullptr && group->node() != nullptr && group->is_range() ? group->machine().range()->steps_finished()
+                                                                           : 0;
 }
 
 // A group may fall asleep between two ticks, so the sleeping ones get their turn too.

@@ -149,6 +149,7 @@ class GroupLoop final : private HostedGroup::Listener {
   void trim_caches();
   void hurry_children();
   void watch_states_on_disk();
+  [[nodiscard]] std::uint64_t steps_of_range(GroupId id) const;
   void split_range(GroupId group, std::string key, Completion<void> done);
   [[nodiscard]] Quiescence::Space space() const;
   void warn(const std::string& line) const { log_.write(LogSubject::replication, LogLevel::warn, line); }

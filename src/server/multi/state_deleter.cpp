@@ -23,7 +23,7 @@ void StateDeleter::add(const Label& removed) {
   });
 }
 
-// A range's successor works on the same thread, and so needs no waiting here.
+// The tasks of a range run in order, so its successor needs no waiting here.
 void StateDeleter::await_machine(const Label& removed, Task then) {
   if (removed.origin.range) return;
   const GroupId id = removed.origin.group;

@@ -23,15 +23,16 @@ constexpr std::uint64_t measure_divisor = 8;
 // The view is made in order with the commands. Its pieces are read on the thread for scans.
 class RangeMachine::Source final : public SnapshotSource {
  public:
-  Source(RangeLane& lane, const std::shared_ptr<RangeReplica>& replica) : lane_(lane) {
+  Source(RangeLane& lane, GroupId group, const std::shared_ptr<RangeReplica>& replica) : lane_(lane) {
     const auto begin = [replica]() -> Result<std::shared_ptr<RangeDump>> {
       KEEL_ASSIGN(auto walk, replica->walk());
       return std::make_shared<RangeDump>(std::move(walk));
     };
-    calls_.run<std::shared_ptr<RangeDump>>(lane_.commands, begin, [this](Result<std::shared_ptr<RangeDump>> dump) {
-      dump_ = std::move(dump);
-      if (first_read_) std::exchange(first_read_, nullptr)();
-    });
+    calls_.run<std::shared_ptr<RangeDump>>(lane_.commands, group, begin,
+                                           [this](Result<std::shared_ptr<RangeDump>> dump) {
+                                             dump_ = std::move(dump);
+                                             if (first_read_) std::exchange(first_read_, nullptr)();
+                                           });
   }
 
   void read(std::size_t max_bytes, Completion<RangePiece> done) override {
@@ -70,7 +71,7 @@ RangeMachine::RangeMachine(RangeLane& lane, GroupId group, StoredRange stored)
 }
 
 void RangeMachine::erase(RangeLane& lane, GroupId group, Index since) {
-  lane.commands.to_thread.send([table = lane.store.table(), group, since] { (void)table->remove(group, since); });
+  lane.commands.add(group, [table = lane.store.table(), group, since] { (void)table->remove(group, since); });
 }
 
 bool RangeMachine::try_halt() {
@@ -100,12 +101,13 @@ void RangeMachine::apply_with(std::span<Command> commands, Index up_to, Finish f
     KEEL_ASSIGN(auto replies, replica->apply(commands, up_to, finish));
     return Applied(std::move(replies), replica->progress());
   };
-  calls_.run<Applied>(lane_.commands, work, [this, commands, done = std::move(done)](Result<Applied> applied) mutable {
-    if (!applied) return done(std::unexpected(std::move(applied).error()));
-    progress_ = applied->second;
-    note_stray_timers(commands, applied->first);
-    done(std::move(applied->first));
-  });
+  calls_.run<Applied>(lane_.commands, group_, work,
+                      [this, commands, done = std::move(done)](Result<Applied> applied) mutable {
+                        if (!applied) return done(std::unexpected(std::move(applied).error()));
+                        progress_ = applied->second;
+                        note_stray_timers(commands, applied->first);
+                        done(std::move(applied->first));
+                      });
 }
 
 void RangeMachine::note_stray_timers(std::span<const Command> commands, const Replies& replies) {
@@ -126,14 +128,16 @@ void RangeMachine::run_read_query(ReadPoint point, std::move_only_function<void(
     replica->run_query(point, *query);
     return Result<void>();
   };
-  queries_.run<void>(lane_.commands, work,
+  queries_.run<void>(lane_.commands, group_, work,
                      [this, kept = std::move(kept), then = std::move(then)](const Result<void>&) mutable {
                        kept.reset();
                        if (!is_halted_) then();
                      });
 }
 
-Result<std::unique_ptr<SnapshotSource>> RangeMachine::snapshot() { return std::make_unique<Source>(lane_, replica_); }
+Result<std::unique_ptr<SnapshotSource>> RangeMachine::snapshot() {
+  return std::make_unique<Source>(lane_, group_, replica_);
+}
 
 void RangeMachine::restore_with(std::unique_ptr<SnapshotSource> source, Index index, Values values,
                                 Completion<void> done) {
@@ -176,7 +180,7 @@ void RangeMachine::install() {
     KEEL_TRY(load->end());
     return replica->install(*load, index, std::move(values));
   };
-  calls_.run<void>(lane_.commands, std::move(work), [this](Result<void> installed) {
+  calls_.run<void>(lane_.commands, group_, std::move(work), [this](Result<void> installed) {
     if (installed) progress_ = {restore_->index, restore_->load->bytes()};
     if (installed) own(restore_->load->range());
     end_restore(std::move(installed));
@@ -196,7 +200,7 @@ void RangeMachine::run_pass(Completion<T> done, const auto&... arguments) {
     return std::make_shared<Pass>(std::move(walk), arguments...);
   };
   calls_.run<std::shared_ptr<Pass>>(
-      lane_.commands, begin, [this, done = std::move(done)](Result<std::shared_ptr<Pass>> pass) mutable {
+      lane_.commands, group_, begin, [this, done = std::move(done)](Result<std::shared_ptr<Pass>> pass) mutable {
         pass ? step(std::move(*pass), std::move(done)) : done(std::unexpected(pass.error()));
       });
 }
@@ -237,12 +241,12 @@ void RangeMachine::open_split(const Origin& child, Index split, Values changed, 
     return RangeOffer{parent,
                       {{child.created, replica->record().space, *child.range}, {split, replica->progress().bytes}}};
   };
-  calls_.run(lane_.commands, work, std::move(done));
+  calls_.run(lane_.commands, group_, work, std::move(done));
 }
 
 void RangeMachine::end_split(bool is_made) {
   if (is_made) own({owned_.begin, std::exchange(cut_, {})});
-  lane_.commands.to_thread.send([replica = replica_, is_made] { replica->end_split(is_made); });
+  lane_.commands.add(group_, [replica = replica_, is_made] { replica->end_split(is_made); });
 }
 
 // The estimate of a range only grows: with each value that is overwritten, and in both halves of a split.
@@ -252,8 +256,9 @@ void RangeMachine::find_split_key(Completion<std::string> done) {
       [this, estimated = progress_.bytes, range = owned_, done = std::move(done)](Result<RangeSize> size) mutable {
         if (!size) return done(std::unexpected(std::move(size).error()));
         if (range != owned_) return done("");
-        lane_.commands.to_thread.send(
-            [replica = replica_, estimated, measured = size->bytes] { replica->correct_size(estimated, measured); });
+        lane_.commands.add(group_, [replica = replica_, estimated, measured = size->bytes] {
+          replica->correct_size(estimated, measured);
+        });
         progress_.bytes = size->bytes;
         measure_above_ = std::max(options_.split_bytes,
                                   size->bytes + (std::max(options_.split_bytes, size->bytes) / measure_divisor));

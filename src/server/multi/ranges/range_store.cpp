@@ -74,8 +74,10 @@ RangeStore::RangeStore(Platform& platform, const HostOptions& options, std::span
       scanner_(platform.make_thread()),
       flusher_(platform.make_thread()),
       sweeper_(platform.make_thread()) {
+  const Duration stall = options.max_machine_stall;
+  const std::int64_t patience = stall > Duration() ? std::max<std::int64_t>(stall / options.heartbeat_interval, 1) : 0;
   for (Executor* const loop : loops)
-    lanes_.emplace_back(*this, *loop, platform.make_thread(), scanner_, flusher_);
+    lanes_.emplace_back(*this, *loop, platform, patience, scanner_, flusher_);
 }
 
 RangeLane& RangeStore::lane_of(const Executor& loop) {
@@ -147,7 +149,7 @@ void RangeStore::close() {
   calls_.cancel();
   if (table_ != nullptr) table_->database().interrupt();
   for (RangeLane& lane : lanes_)
-    lane.thread.end();
+    lane.commands.end();
   for (StoreThread* const thread : {&scanner_, &flusher_, &sweeper_})
     thread->end();
   if (table_ != nullptr) table_->close();

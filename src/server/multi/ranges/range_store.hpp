@@ -8,6 +8,7 @@
 
 #include "server/group/platform.hpp"
 #include "server/multi/channel.hpp"
+#include "server/multi/ranges/command_threads.hpp"
 #include "server/multi/ranges/range_table.hpp"
 #include "server/multi/records.hpp"
 #include "stores/storage/shared/space_budget.hpp"
@@ -38,13 +39,10 @@ class StoreThread final : public Executor {
 
 // The channels between a loop and a StoreThread.
 struct StoreLink {
-  // `batches_answers`: the thread's tasks are short, so the results of several may travel together.
-  StoreLink(Executor& loop, Executor& thread, bool batches_answers)
-      : to_thread(loop, thread), to_loop(thread, loop), is_batched(batches_answers) {}
+  StoreLink(Executor& loop, Executor& thread) : to_thread(loop, thread), to_loop(thread, loop) {}
 
   Channel to_thread;
   Channel to_loop;
-  const bool is_batched;
 };
 
 // Work on StoreThreads whose results a loop waits for. Lives on that loop.
@@ -56,8 +54,14 @@ class StoreCalls {
   void run(StoreLink& link, Work work, Completion<T> done) {
     link.to_thread.send([&link, work = std::move(work), done = held_.hold(link.to_loop, std::move(done))]() mutable {
       done(work());
-      if (!link.is_batched) link.to_loop.flush();
+      link.to_loop.flush();
     });
+  }
+  // Likewise, in order with the commands of this range.
+  template <class T, class Work>
+  void run(CommandThreads& threads, GroupId range, Work work, Completion<T> done) {
+    threads.add(range,
+                [work = std::move(work), done = held_.hold(threads, std::move(done))]() mutable { done(work()); });
   }
   void cancel() { held_.clear(); }
 
@@ -69,18 +73,17 @@ class RangeStore;
 
 // What the ranges of one loop use of their host's database.
 struct RangeLane {
-  RangeLane(RangeStore& owner, Executor& own_loop, std::unique_ptr<Executor> own_thread, Executor& scanner,
+  RangeLane(RangeStore& owner, Executor& own_loop, Platform& platform, std::int64_t patience, Executor& scanner,
             Executor& flusher)
       : store(owner),
         loop(own_loop),
-        thread(std::move(own_thread)),
-        scans(loop, scanner, false),
-        flushes(loop, flusher, false) {}
+        commands(platform, loop, patience),
+        scans(loop, scanner),
+        flushes(loop, flusher) {}
 
   RangeStore& store;
   Executor& loop;
-  StoreThread thread;
-  StoreLink commands{loop, thread, true};  // also for queries, and all that must be in order with the commands
+  CommandThreads commands;
   StoreLink scans;
   StoreLink flushes;
 };
@@ -153,9 +156,9 @@ class RangeStore {
   StoreThread flusher_;
   StoreThread sweeper_;
   std::deque<RangeLane> lanes_;
-  StoreLink scans_{executor_, scanner_, false};
-  StoreLink flushes_{executor_, flusher_, false};
-  StoreLink sweeps_{executor_, sweeper_, false};
+  StoreLink scans_{executor_, scanner_};
+  StoreLink flushes_{executor_, flusher_};
+  StoreLink sweeps_{executor_, sweeper_};
   StoreCalls calls_;
   Index flushing_before_;  // the latest split for which a flush has begun
   Index flushed_before_;

@@ -108,7 +108,8 @@ class HungGroup : public RealReplica, public testing::WithParamInterface<std::tu
     };
     options.ranges.emplace().database = database_;
     options.ranges->execute = [trap = trap_](auto&, const Command& command) {
-      return trap->pass("range"), Reply(command.text());
+      if (command.text() == "command") trap->pass("range");
+      return Reply(command.text());
     };
     host_.emplace(Host::open(options).value());
   }
@@ -116,7 +117,7 @@ class HungGroup : public RealReplica, public testing::WithParamInterface<std::tu
     const std::string& place = trap_->place = std::get<0>(GetParam());
     open_host();
     NewGroup first{.id = 1, .voters = {1}};
-    if (place == "range") first.range.emplace();
+    if (place == "range") first.range = KeyRange{"", "m"};
     host_->create_group(first, patient).get().value();
     host_->create_group({.id = 2, .voters = {1}}, patient).get().value();
     if (place == "load") host_->group(1)->backup(folder_.path() / "first", {.timeout = 1min}).get().value();
@@ -153,6 +154,18 @@ TEST_P(HungGroup, IsRemovedWhileTheOthersServe) {
   trap_->released.raise();
   host_.reset();
   EXPECT_TRUE(trap_->host_is_gone.is_raised());
+}
+
+TEST_P(HungGroup, HoldsUpNoRange) {
+  max_stall_ = 200ms;
+  hang();
+  host_->create_group({.id = 3, .voters = {1}, .range = KeyRange{"m"}}, patient).get().value();
+  const auto end = std::chrono::steady_clock::now() + patient.timeout;
+  bool is_served = false;
+  while (!is_served && std::chrono::steady_clock::now() < end)
+    is_served = host_->group(3)->submit("a", patient).get().has_value();
+  EXPECT_TRUE(is_served);
+  trap_->released.raise();
 }
 
 TEST_P(HungGroup, ThatWasRemovedLetsItsHostCloseAndMayReturnLater) {

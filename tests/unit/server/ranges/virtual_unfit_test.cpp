@@ -1,0 +1,50 @@
+// Ranges whose commands hang or fail.
+#include "virtual_ranges.hpp"
+
+namespace keel::test {
+namespace {
+
+class UnfitRanges : public RangesTest {
+ protected:
+  void begin(std::uint64_t hosts) {
+    found(hosts, [this](HostOptions& options) {
+      with_ranges()(options);
+      options.max_machine_stall = 2s;
+      options.ranges->execute = [this, id = options.id](RangeBatch& batch, const Command& command) {
+        if (next_[id]) std::exchange(next_[id], nullptr)();
+        return execute_range_command(batch, command);
+      };
+    });
+  }
+
+  std::map<std::uint64_t, std::function<void()>> next_;  // by host: runs inside its next command
+};
+INSTANTIATE_TEST_SUITE_P(Threads, UnfitRanges, one_thread_and_three);
+
+TEST_P(UnfitRanges, OnlyTheRangeThatHangsWaits) {
+  begin(1);
+  for (std::uint64_t id = 1; id <= 6; ++id)
+    ASSERT_TRUE(create(new_range(id, {std::to_string(id), std::to_string(id + 1)}, {1})));
+  for (const std::string count : {"1", "2", "3"}) {
+    std::string seen;
+    const auto query = [&](const StateMachine& range) {
+      seen = dynamic_cast<const RangeReader&>(range).get("1").value_or("none");
+    };
+    next_[1] = [&] {  // time passes inside the command
+      replica(1, 1)->query(*replica(1, 1)->calls().value(), {.level = ReadLevel::local, .timeout = 1min}, query,
+                           [](const Result<void>&) {});
+      run_for(1s);
+      for (std::uint64_t id = 2; id <= 6; ++id)
+        EXPECT_EQ(run(1, id, fmt::format("add {}", id)), count);
+      EXPECT_EQ(seen, "");
+    };
+    (void)run(1, 1, "add 1");
+    run_for(2s);
+    EXPECT_EQ(seen, count);
+  }
+  EXPECT_EQ(server(1).process->platform.threads().size(), 3 + GetParam() + 1)
+      << "a thread that has returned is used again";
+}
+
+}  // namespace
+}  // namespace keel::test
