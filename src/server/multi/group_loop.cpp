@@ -51,12 +51,16 @@ void GroupLoop::ask_for_restart(const HostedGroup& group) {
       [&owner = owner_, id = group.id(), since = group.label().since] { owner.on_unfit_replica(id, since); });
 }
 
-void GroupLoop::stop_for_restart(GroupId id) {
+void GroupLoop::stop_for_restart(GroupId id, Task then) {
   HostedGroup* const group = find_in(groups_, id);
   if (group == nullptr) return;
+  CommandThreads* const threads = group->is_range() && shared_.ranges != nullptr ? &shared_.ranges->commands : nullptr;
   if (group->leads()) links_.lapse();
   if (auto work = group->take_leader_work()) kept_work_.emplace(id, std::move(work));
   take_out(id, fmt::format("this replica of group {} was replaced by a new one: get the group again", id.value()));
+  Task answer = [this, then = std::move(then)]() mutable { bridge_.to_host.send(std::move(then)); };
+  if (threads == nullptr) return retired_.when_replaceable(id, std::move(answer));
+  threads->add(id, [threads, answer = std::move(answer)]() mutable { threads->send(std::move(answer)); });
 }
 
 void GroupLoop::take_out(GroupId id, std::string why) {

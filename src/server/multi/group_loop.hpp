@@ -101,8 +101,9 @@ class GroupLoop final : private HostedGroup::Listener {
   void add(std::shared_ptr<HostedGroup> group);
   // Must not be called from a callback of the replica that is removed. `is_moved`: the group lives on elsewhere.
   void remove(GroupId id, bool is_moved);
-  // Likewise, for a replica that is about to be added again. Its tasks of `while_leading` wait for that.
-  void stop_for_restart(GroupId id);
+  // Likewise, for a replica that is about to be added again. Its tasks of `while_leading` wait for that. `then` runs on
+  // the host's executor, when the old machine can no longer change what the new one will find.
+  void stop_for_restart(GroupId id, Task then);
   // Erases the keys of a range's replica, which was removed.
   void erase_range(GroupId id, Index since) const { RangeMachine::erase(*shared_.ranges, id, since); }
   // Starts up to `most` replicas, as far as there is room for their elections.
@@ -182,7 +183,8 @@ class GroupLoop final : private HostedGroup::Listener {
   Quiescence quiescence_{groups_, links_, shared::SpaceBudget::min_free_bytes(options_.segment_bytes)};
   Balancer balancer_{groups_, links_};
   SpaceReclaimer reclaimer_{groups_, shared_.executor};
-  Rebuilder rebuilder_{options_, groups_, shared_.executor, std::bind_front(&GroupLoop::ask_for_restart, this)};
+  Rebuilder rebuilder_{options_, groups_, retired_, shared_.executor,
+                       std::bind_front(&GroupLoop::ask_for_restart, this)};
   std::map<GroupId, std::shared_ptr<LeaderWork>> kept_work_;  // of the replicas that are being restarted
   PeerWatch peer_watch_{links_};
   DiskReplicas disk_replicas_;

@@ -36,39 +36,38 @@ void Rebuilder::restart_if_due(HostedGroup& group, Record& record) {
   const std::optional<Duration> wait = wait_of(group, record);
   if (!wait || record.attempts == most_attempts) return;
   const Instant now = executor_.now();
-  if (now < record.since + *wait || !has_source(group, record)) return;
+  if (now < record.since + *wait || !has_source(group, record, now - record.since - *wait)) return;
   record = {now, true, record.attempts + 1};
   restart_(group);
 }
 
 // Empty if only a move can replace this replica. A state that differs is evidence, a failed node may have broken a rule
-// of Raft, and a hung machine may still write to its files. A range finds its keys only at its first start.
+// of Raft, and a hung machine may still write to its files.
 std::optional<Duration> Rebuilder::wait_of(HostedGroup& group, const Record& record) const {
   const Duration usual = (timeouts_before_first << (2 * record.attempts)) * options_.election_timeout;
-  if (group.node() == nullptr) return !group.is_range() || record.attempts > 0 ? std::optional(usual) : std::nullopt;
+  if (group.node() == nullptr) return usual;
   if (group.raft() == nullptr) return std::nullopt;
   const MachineFault fault = group.shared_node()->machine_fault();
   if (fault == MachineFault::failed) return usual;
-  if (fault != MachineFault::hung || group.is_range() || !group.may_be_copied()) return std::nullopt;
+  if (fault != MachineFault::hung || group.is_range() || !group.may_be_copied() || !retired_.has_room(group.id()))
+    return std::nullopt;
   return usual + std::min(stalls_before_each * options_.max_machine_stall,
                           options_.placement ? options_.placement->dead_after : Duration::max());
 }
 
-// Whether a new machine has something to start from, which another replica has shown to work. Without snapshots that is
-// the log, if the leader still commits entries. A machine that has hung would probably hang there again.
-bool Rebuilder::has_source(HostedGroup& group, Record& record) const {
+// Whether a new machine has something to start from. The leader's snapshot is best, because it is past the entry at fault.
+// A hung machine gets nothing else: it may only be slow, and would begin the same command again.
+bool Rebuilder::has_source(HostedGroup& group, Record& record, Duration waited) const {
   const Raft* const raft = group.raft();
   if (raft == nullptr) return true;
-  if (raft->leader() == nobody || group.leads()) return false;
-  const Instant now = executor_.now();
-  if (!record.fetch || record.fetch->commit.term != raft->term())
-    record.fetch = {{raft->term(), std::max(raft->commit(), Index(1))}, now};
   SharedNode& node = *group.shared_node();
-  if (node.fetch_state(record.fetch->commit.index)) return true;
-  if (group.is_range() || node.machine_fault() != MachineFault::failed) return false;
-  const bool has_new_entries = raft->commit() > record.fetch->commit.index.next();  // besides a new leader's own
-  return has_new_entries && now >= record.fetch->began + (timeouts_for_an_offer * options_.election_timeout) &&
-         group.node()->status().snapshot_bytes_wanted == 0;
+  if (raft->leader() != nobody && !group.leads()) {
+    if (record.wanted == Index()) record.wanted = std::max(raft->commit(), Index(1));
+    if (node.fetch_state(record.wanted)) return true;
+    if (group.node()->status().snapshot_bytes_wanted != 0) return false;
+  }
+  return node.machine_fault() == MachineFault::failed &&
+         (group.leads() || waited >= timeouts_for_an_offer * options_.election_timeout);
 }
 
 std::vector<GroupId> Rebuilder::unfit() const {

@@ -10,8 +10,9 @@
 namespace keel::multi {
 
 // Rebuilds the replicas of one loop whose state machines have failed, hang, or could not be made. Such a replica first
-// fetches its leader's snapshot (LogRelief), and then starts again with a new machine. It keeps its vote and its
-// entries all the while, so a rebuild needs no catalogue and no spare host, and never costs the group a copy.
+// asks for its leader's snapshot (LogRelief), and then starts again with a new machine. If none comes, a failed one starts
+// from its own state and log. It keeps its vote and its entries all the while, so a rebuild needs no majority and no spare
+// host, and never costs the group a copy.
 //
 // The wait before a rebuild grows with each relapse: 5 s, 20 s, 80 s and so on, with an election timeout of 1 s.
 class Rebuilder {
@@ -24,9 +25,9 @@ class Rebuilder {
   static constexpr Duration time_to_forget = std::chrono::hours(1);
 
   // `restart` must not act before it has returned.
-  Rebuilder(const HostOptions& options, const HostedGroups& groups, const Executor& executor,
-            std::function<void(const HostedGroup&)> restart)
-      : options_(options), groups_(groups), executor_(executor), restart_(std::move(restart)) {}
+  Rebuilder(const HostOptions& options, const HostedGroups& groups, const RetiredMachines& retired,
+            const Executor& executor, std::function<void(const HostedGroup&)> restart)
+      : options_(options), groups_(groups), retired_(retired), executor_(executor), restart_(std::move(restart)) {}
 
   // Call this for each replica that fails, and on each tick for each that is awake. A stuck one never sleeps.
   void look(HostedGroup& group);
@@ -41,23 +42,20 @@ class Rebuilder {
   [[nodiscard]] bool has_given_up() const { return executor_.now() < given_up_until_; }
 
  private:
-  struct Fetch {
-    LogPosition commit;  // the replica's term and commit index when the fetch began
-    Instant began;
-  };
   struct Record {
     Instant since;  // the last change of `is_unfit`, or the last attempt
     bool is_unfit = true;
     int attempts = 0;
-    std::optional<Fetch> fetch = {};
+    Index wanted = {};  // the entry that the leader's snapshot must have; 0 until the replica asks
   };
 
   [[nodiscard]] std::optional<Duration> wait_of(HostedGroup& group, const Record& record) const;
-  [[nodiscard]] bool has_source(HostedGroup& group, Record& record) const;
+  [[nodiscard]] bool has_source(HostedGroup& group, Record& record, Duration waited) const;
   void restart_if_due(HostedGroup& group, Record& record);
 
   const HostOptions& options_;
   const HostedGroups& groups_;
+  const RetiredMachines& retired_;
   const Executor& executor_;
   const std::function<void(const HostedGroup&)> restart_;
   std::map<GroupId, Record> records_;

@@ -329,17 +329,24 @@ void ReplicaReconciler::remove(GroupId id, Index since) {
 void ReplicaReconciler::restart(GroupId id, Index since) {
   const auto found = replicas_.find(id);
   if (found == replicas_.end() || found->second.group->label().since != since) return;
-  const std::shared_ptr<GroupStores> stores = found->second.stores;
-  needs_.loops.tell(id, [id](GroupLoop& loop) { loop.stop_for_restart(id); });
-  stores->close();
-  const auto add_again = [this, id, stores](const Result<void>& written) {
-    if (!written || is_stopped_ || !replicas_.contains(id) || replicas_.at(id).stores != stores) return;
+  const auto is_wanted = [this, id, stores = std::weak_ptr(found->second.stores)] {
+    return !is_stopped_ && replicas_.contains(id) && replicas_.at(id).stores == stores.lock();
+  };
+  const auto add_again = [this, id, is_wanted](const Result<void>& written) {
+    if (!written || !is_wanted()) return;
     add(replicas_.at(id).group->label());
     needs_.moved_on();
   };
-  needs_.loops.after(id, [this, add_again] {
-    if (!is_stopped_) log_.is_all_durable() ? add_again({}) : log_.when_durable(add_again);
-  });
+  const auto await_log = [this, is_wanted, add_again](const Result<void>& loaded) {
+    if (loaded && is_wanted()) log_.is_all_durable() ? add_again({}) : log_.when_durable(add_again);
+  };
+  const auto find_state = [this, id, is_wanted, await_log] {
+    if (!is_wanted()) return;
+    replicas_.at(id).stores->close();
+    const bool has_keys = replicas_.at(id).group->is_range() && needs_.ranges != nullptr;
+    has_keys ? needs_.ranges->find_again(id, await_log) : await_log({});
+  };
+  needs_.loops.tell(id, [id, find_state](GroupLoop& loop) { loop.stop_for_restart(id, find_state); });
 }
 
 void ReplicaReconciler::forget_origin(GroupId id, Index since) {

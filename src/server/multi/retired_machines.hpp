@@ -41,6 +41,10 @@ class RetiredMachines {
   void add(Retiree retiree);
   // Runs `then`, perhaps at once, when the group may get a new machine. One on disk must be destroyed first.
   void when_replaceable(GroupId group, Task then);
+  // Whether the group could still get a new machine if its present one were added, and never returned.
+  [[nodiscard]] bool has_room(GroupId group) const {
+    return !groups_.contains(group) || groups_.at(group).machines + 1 < max_per_group;
+  }
   // Runs `then`, perhaps at once, when all of the group's machines are destroyed.
   void when_destroyed(GroupId group, Task then);
   // The host waits without limit for the machines that are added from now on. They may only be slow, and the application

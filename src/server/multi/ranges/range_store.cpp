@@ -196,6 +196,10 @@ void RangeStore::adopt(GroupId child, RangeOffer offer, Completion<void> done) {
   calls_.run(flushes_, std::move(work), std::move(done));
 }
 
+void RangeStore::find_again(GroupId group, Completion<void> done) {
+  calls_.run(flushes_, [table = table_, group] { return table->find_again(group); }, std::move(done));
+}
+
 bool RangeStore::has_flushed_before(Index split, Task flushed) {
   if (split <= flushing_before_) return split <= flushed_before_;
   flushing_before_ = split;

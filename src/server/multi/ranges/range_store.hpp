@@ -139,6 +139,8 @@ class RangeStore {
   [[nodiscard]] bool take_growth();
   // Gives a child its record, durably.
   void adopt(GroupId child, RangeOffer offer, Completion<void> done);
+  // As RangeTable::find_again.
+  void find_again(GroupId group, Completion<void> done);
   // A split pauses its parent for a flush. That one is short if another has just ended. The first call for a split begins
   // the earlier flush, and `flushed` runs after it; from then on the result is true.
   [[nodiscard]] bool has_flushed_before(Index split, Task flushed);

@@ -39,17 +39,22 @@ RangeTable::Staging::~Staging() {
 Result<void> RangeTable::load() {
   for (const RangeTag tag :
        {RangeTag::identity, RangeTag::record, RangeTag::progress, RangeTag::value, RangeTag::garbage}) {
-    Result<void> loaded;
-    KEEL_TRY(database_->scan(span_of(tag), [&](std::string_view key, std::string_view value) {
-      loaded = load_key(key, value);
-      return loaded.has_value();
-    }));
-    if (!loaded) return loaded;
+    KEEL_TRY(load_span(span_of(tag)));
   }
   if (directory_ != Incarnation()) return {};
   bool has_keys = false;
   KEEL_TRY(database_->scan({"", "\xff\xff"}, [&](std::string_view, std::string_view) { return !(has_keys = true); }));
   return has_keys ? fail(ErrorCode::invalid, "this database has the data of another program") : Result<void>();
+}
+
+Result<void> RangeTable::load_span(const Span& span) {
+  Result<void> loaded;
+  KEEL_TRY(database_->scan(span, [&](std::string_view key, std::string_view value) {
+    const std::scoped_lock lock(mutex_);
+    loaded = load_key(key, value);
+    return loaded.has_value();
+  }));
+  return loaded;
 }
 
 Result<void> RangeTable::load_key(std::string_view key, std::string_view value) {
@@ -128,6 +133,19 @@ std::optional<StoredRange> RangeTable::take_found(GroupId group, Index since) {
   const auto found = found_.find(group);
   if (found == found_.end() || found->second.record.since != since) return std::nullopt;
   return std::move(found_.extract(found).mapped());
+}
+
+Result<void> RangeTable::find_again(GroupId group) {
+  KEEL_TRY(flush(writes_));
+  const std::scoped_lock lock(records_mutex_);
+  if (!records_.contains(group)) return {};
+  std::unique_lock inner(mutex_);
+  found_[group] = {records_.at(group)};
+  inner.unlock();
+  for (const RangeTag tag : {RangeTag::progress, RangeTag::value}) {
+    if (auto loaded = load_span(span_of(tag, group.value())); !loaded) return fail_with(std::move(loaded).error());
+  }
+  return {};
 }
 
 Result<void> RangeTable::write(const Changes& changes) {
@@ -223,7 +241,7 @@ std::vector<KeyRange> RangeTable::uncovered(const RangeRecord& old) const {
   return gaps;
 }
 
-// The caller holds `mutex_`, or is the only thread.
+// The caller holds `mutex_`.
 void RangeTable::add_garbage(std::uint64_t serial, Span span) {
   garbage_.emplace(serial, std::move(span));
   has_new_garbage_ = true;

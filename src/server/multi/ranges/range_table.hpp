@@ -73,6 +73,8 @@ class RangeTable {
 
   // What a replica that starts has stored; empty if nothing. Only the first call finds it.
   [[nodiscard]] std::optional<StoredRange> take_found(GroupId group, Index since);
+  // Lets `take_found` find what a stopped replica has stored, and makes that durable, as it is after a start.
+  [[nodiscard]] Result<void> find_again(GroupId group);
   [[nodiscard]] KeySpace new_space() { return KeySpace(++last_number_); }
 
   // Writes changes within a replica's record.
@@ -102,6 +104,7 @@ class RangeTable {
  private:
   using Span = RangeDatabase::Span;
 
+  [[nodiscard]] Result<void> load_span(const Span& span);
   [[nodiscard]] Result<void> load_key(std::string_view key, std::string_view value);
   [[nodiscard]] Result<void> replace(GroupId group, const RangeRecord* record, Changes changes);
   [[nodiscard]] std::vector<KeyRange> uncovered(const RangeRecord& old) const;

@@ -99,8 +99,18 @@ TEST_P(UnfitReplicas, AFailedLeaderAndAHungFollowerOfAnIdleGroupAreRebuiltInPlac
 TEST_P(UnfitReplicas, AMachineWithoutSnapshotsIsRebuiltFromItsLog) {
   begin(3, 1, false);
   ailment(2).failures = 1;
-  write_for(20s, 1);
+  write(1);
   EXPECT_TRUE(is_rebuilt(2));
+}
+
+TEST_P(UnfitReplicas, AGroupRecoversFromAFaultThatStrikesAllItsMachinesOnce) {
+  begin(3, 1);
+  fill(1, 1);
+  run_for(1s);
+  ailment(1).failures = ailment(2).failures = ailment(3).failures = 1;
+  EXPECT_NE(add(1, 1, "a"), "1");
+  ASSERT_TRUE(is_rebuilt(1) && is_rebuilt(2) && is_rebuilt(3));
+  EXPECT_EQ(add(1, 1, "a"), "2");
 }
 
 TEST_P(UnfitReplicas, ASplitThatNeedsAFailedReplicaIsSoonAbandoned) {
@@ -142,7 +152,7 @@ TEST_P(UnfitReplicas, ACommandThatFailsEverywhereWaitsForACorrectedRelease) {
   run_for(1min);
   EXPECT_EQ(listings(1).index, listed);
   for (std::uint64_t id = 1; id <= 3; ++id) {
-    EXPECT_EQ(std::exchange(ailment(id), {}).machines, 1);
+    EXPECT_EQ(std::exchange(ailment(id), {}).machines, id == 3 ? 1 : 3);
     start(id);
   }
   run_for(5s);

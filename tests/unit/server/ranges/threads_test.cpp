@@ -123,6 +123,16 @@ TEST_P(RealRanges, CloseUnderLoadAndKeepWhatWasAcknowledged) {
   }
 }
 
+TEST_P(RealRanges, ASoleReplicaRecoversFromAPassingLackOfMemory) {
+  options_.ranges->execute = [calls = std::make_shared<int>()](RangeBatch& batch, const Command& command) {
+    return ++*calls == 2 ? throw std::bad_alloc() : execute_range_command(batch, command);
+  };
+  found(1);
+  EXPECT_EQ(run(group(1, 1), "add a"), "1");
+  EXPECT_EQ(run(group(1, 1), "add a"), "failed");
+  EXPECT_TRUE(comes_true([&] { return read(group(1, 1), "a") == "2"; }));
+}
+
 TEST_P(RealRanges, ACommandOrAQueryMayCloseOrDestroyItsHost) {
   std::function<void()> once;
   options_.ranges->execute = [&](RangeBatch& batch, const Command& command) {

@@ -46,5 +46,22 @@ TEST_P(UnfitRanges, OnlyTheRangeThatHangsWaits) {
       << "a thread that has returned is used again";
 }
 
+TEST_P(UnfitRanges, ContinueFromTheirOwnKeysAndTimersIfAllReplicasFailOnce) {
+  begin(3);
+  ASSERT_TRUE(create(new_range(1)));
+  ASSERT_EQ(run(1, 1, "timer t 20 add a"), "1");
+  outlast_log(1, 1, "x");
+  run_for(1s);
+  next_[1] = next_[2] = next_[3] = [] { throw std::bad_alloc(); };
+  EXPECT_EQ(run(1, 1, "add a"), "failed");
+  run_for(25s);
+  for (const std::uint64_t id : {1, 2, 3})
+    EXPECT_EQ(read(id, 1, "a") + read(id, 1, "t"), "21");
+  restart_all();
+  run_for(3s);
+  EXPECT_EQ(run(1, 1, "add a"), "3");
+  EXPECT_EQ(verify_range(*this, 1, 1), CheckOutcome::equal);
+}
+
 }  // namespace
 }  // namespace keel::test
