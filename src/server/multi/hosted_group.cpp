@@ -230,6 +230,7 @@ void HostedGroup::stop(Error why) {
   if (work != nullptr) work->close();
   calls_.stop();
   has_open_batch_ = shared_node_ && shared_node_->is_applying() && !shared_.listener.is_paused(id());
+  was_hung_ = shared_node_ && shared_node_->machine_fault() == MachineFault::hung;
   if (node_ != nullptr) node_->stop();
   consumers_->stop();
 }
@@ -249,7 +250,7 @@ Result<void> HostedGroup::propose_split(const Origin& child) {
 }
 
 void HostedGroup::retire(const std::shared_ptr<HostedGroup>& group, RetiredMachines& retired) {
-  retired.add({group->id(), group->machine_, group->has_open_batch_, [group] { group->release(); }});
+  retired.add({group->id(), group->machine_, group->has_open_batch_, [group] { group->release(); }, group->was_hung_});
 }
 
 void HostedGroup::release() {

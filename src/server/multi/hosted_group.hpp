@@ -165,6 +165,7 @@ class HostedGroup final : private Observer {
   std::atomic<bool> seems_to_lead_ = false;
   bool has_failed_ = false;
   bool has_open_batch_ = false;  // set by `stop`
+  bool was_hung_ = false;        // likewise
   const Raft* raft_ = nullptr;   // owned by `node_`
   std::optional<SharedNode> shared_node_;
   CommitNotices::History notice_history_;

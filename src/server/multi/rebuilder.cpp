@@ -51,7 +51,7 @@ std::optional<Duration> Rebuilder::wait_of(HostedGroup& group, const Record& rec
   if (fault == MachineFault::failed) return usual;
   if (fault != MachineFault::hung || group.is_range() || !group.may_be_copied() || !retired_.has_room(group.id()))
     return std::nullopt;
-  return usual + std::min(stalls_before_each * options_.max_machine_stall,
+  return usual + std::min(RetiredMachines::stalls_of_grace * options_.max_machine_stall,
                           options_.placement ? options_.placement->dead_after : Duration::max());
 }
 

@@ -19,8 +19,6 @@ class Rebuilder {
  public:
   static constexpr int timeouts_before_first = 5;
   static constexpr int most_attempts = 8;
-  // A hung machine may only be slow, so it also gets this many times `max_machine_stall`, or `dead_after`.
-  static constexpr int stalls_before_each = 5;
   // A replica that has worked for so long begins again with the shortest wait.
   static constexpr Duration time_to_forget = std::chrono::hours(1);
 

@@ -27,11 +27,15 @@ class RetiredMachines {
   // Otherwise a command that hangs in every replay would cost a thread and a state for each new replica.
   static constexpr std::size_t max_per_group = 4;
 
+  // A hung machine may only be slow, so it gets this many times `max_machine_stall` more before it is given up.
+  static constexpr int stalls_of_grace = 5;
+
   struct Retiree {
     GroupId group;
     std::unique_ptr<SplitMachine>& machine;  // may be null; its node has stopped
     bool has_open_batch;                     // so its destructor may wait for a thread of the application
     Task release;                            // owns `machine` and its node, and destroys both
+    bool was_hung = false;                   // when its node stopped
   };
 
   RetiredMachines(Executor& loop, net::Worker::Kind kind, Duration max_stall, const EventLog& log)
@@ -47,8 +51,8 @@ class RetiredMachines {
   }
   // Runs `then`, perhaps at once, when all of the group's machines are destroyed.
   void when_destroyed(GroupId group, Task then);
-  // The host waits without limit for the machines that are added from now on. They may only be slow, and the application
-  // expects that it can free what they use once the host has closed.
+  // The application expects that it can free what its machines use once the host has closed. So the host waits without
+  // limit for those that are added from now on, and for `stalls_of_grace` if they hang already.
   void begin_close() { is_closing_ = true; }
   // Call this after the last `add`. `report` gets each change, perhaps at once.
   void close(std::function<void(Remains)> report);
@@ -62,7 +66,7 @@ class RetiredMachines {
     bool may_overlap = false;  // with its successor
     bool holds_group = true;
     bool is_hung = false;
-    bool is_awaited = false;  // see `begin_close`
+    int awaited_stalls = 1;  // without progress, before a closing host leaves it behind; 0: never
     std::uint64_t steps = 0;
     std::jthread destroyer = {};
   };

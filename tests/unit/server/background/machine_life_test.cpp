@@ -168,6 +168,17 @@ TEST_P(HungGroup, HoldsUpNoRange) {
   trap_->released.raise();
 }
 
+TEST_P(HungGroup, LetsItsHostCloseOnceItCountsAsHung) {
+  if (std::get<0>(GetParam()) == "destructor") GTEST_SKIP() << "it hangs only after the host has begun to close";
+  max_stall_ = 100ms;
+  hang();
+  while (!host_->group(1)->status().get()->not_ready.value_or(Error()).message.contains("max_machine_stall"))
+    std::this_thread::yield();
+  host_.reset();
+  trap_->released.raise();
+  trap_->host_is_gone.wait();
+}
+
 TEST_P(HungGroup, ThatWasRemovedLetsItsHostCloseAndMayReturnLater) {
   max_stall_ = 200ms;
   hang();

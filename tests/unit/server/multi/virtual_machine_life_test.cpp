@@ -67,6 +67,10 @@ class MachineLife : public HostsTest {
     ASSERT_TRUE(run_until([&] { return has_returned; }));
     run_for(2s);
   }
+  void close_third_host() {
+    host(3).stop();
+    host(3).release([this] { is_released_ = true; }, [this] { is_left_behind_ = true; });
+  }
   void expect_failure_of(std::uint64_t id) {
     run_for(3s);
     EXPECT_THAT(replica(id, 1)->node()->status().failure.value_or(Error()).message, testing::HasSubstr("bad luck"));
@@ -76,6 +80,8 @@ class MachineLife : public HostsTest {
   static void throw_bad_luck() { throw std::runtime_error("bad luck"); }
   const Machine& machine_on(std::uint64_t id) { return dynamic_cast<const Machine&>(replica(id, 1)->machine().own()); }
 
+  bool is_released_ = false;
+  bool is_left_behind_ = false;
   bool has_thread_ = true;
   bool is_in_memory_ = true;
   std::map<std::uint64_t, std::function<void()>> steps_;  // by host; each runs once
@@ -148,6 +154,30 @@ TEST_P(MachineLife, AGroupReturnsToAHostUntilTooManyOfItsMachinesHangThere) {
   hang(leave_and_return);
   EXPECT_EQ(machines_[3], 1);
   EXPECT_EQ(add(3, 1, "a"), "1");
+}
+
+TEST_P(MachineLife, AClosingHostWaitsForASlowMachine) {
+  begin();
+  hang([&] {
+    close_third_host();
+    run_for(70s);
+    EXPECT_FALSE(is_released_ || is_left_behind_);
+  });
+  EXPECT_TRUE(is_released_);
+  EXPECT_EQ(machines_[3], 0);
+}
+
+TEST_P(MachineLife, AClosingHostGivesUpAMachineThatHungBefore) {
+  begin();
+  hang([&] {
+    run_for(12s);
+    close_third_host();
+    run_for(45s);
+    EXPECT_FALSE(is_left_behind_);
+    run_for(10s);
+    EXPECT_TRUE(is_left_behind_);
+  });
+  EXPECT_TRUE(is_released_);
 }
 
 TEST_P(MachineLife, AMachineOnDiskGetsNoSuccessorWhileItRuns) {
