@@ -66,19 +66,18 @@ void hang_host_machines(HostsScene& scene, std::uint64_t id) {
 
 namespace {
 
-void doom(HostsScene& scene, std::uint64_t id, std::uint64_t group) {
-  const bool hangs = scene.random.chance(0.5);
+void doom(HostsScene& scene, std::uint64_t id, std::uint64_t group, bool hangs) {
   scene.site.tell(id, fmt::format("the machine of group {} {} for good", group, hangs ? "hangs" : "fails"));
   scene.site.doom_machine(id, group, hangs ? RangeMachine::Fate::hangs : RangeMachine::Fate::fails);
 }
 
 }  // namespace
 
-// Once for each group: a rebuild needs a machine that works, and waits much longer after a relapse.
+// A hung machine is rebuilt only from another, so those of a group must not all hang.
 void doom_any_machine(HostsScene& scene, std::uint64_t id) {
   for (const auto& replica : scene.site.replicas_on(id)) {
     const std::uint64_t group = replica->id().value();
-    if (!scene.site.was_doomed(group) && scene.random.chance(0.7)) doom(scene, id, group);
+    if (scene.random.chance(0.7)) doom(scene, id, group, !scene.site.is_doomed(group) && scene.random.chance(0.5));
   }
 }
 
@@ -324,13 +323,14 @@ void work_beside_unfit_replica(HostsScene& scene) {
   HostSite& site = scene.site;
   const KeyRange group = scene.admin.splittable_group();
   const std::uint64_t id = scene.random.pick(group.voters);
-  if (site.was_doomed(group.info.id)) {  // the host must forget the earlier rebuild
-    site.crash(id);
+  if (scene.random.chance(0.5)) {  // the replica has been rebuilt before
+    doom(scene, id, group.info.id, scene.random.chance(0.5));
+    WorkBesideFault(scene, {id}).erase(group);
     scene.admin.settle();
   }
   const bool relapses = scene.random.chance(0.4);
   if (relapses) site.break_machines(id, group.info.id);
-  doom(scene, id, group.info.id);
+  doom(scene, id, group.info.id, scene.random.chance(0.5));
   WorkBesideFault work(scene, {id});
   work.flood(group, group.voters);
   if (relapses) {
@@ -355,16 +355,19 @@ void work_beside_dead_disk(HostsScene& scene) {
   join_with_empty_disk(scene.site, id);
 }
 
-// The restarts stand for a corrected release. The checks at the end of the run notice if a write has gone.
+// A group recovers by itself unless all its machines hang. The checks at the end of the run notice if a write has gone.
 void fail_all_replicas(HostsScene& scene) {
   const KeyRange group = scene.admin.splittable_group();
+  const bool recovers = scene.random.chance(0.5);
+  const std::uint64_t failing = recovers ? scene.random.pick(group.voters) : 0;
   for (const std::uint64_t id : group.voters)
-    doom(scene, id, group.info.id);
+    doom(scene, id, group.info.id, id != failing && scene.random.chance(0.5));
   (void)scene.users.write(group.voters.front(), group.info.id, {.key = group.info.data}, 1s);
   scene.site.pass_up_to(25s);
   for (const KeyRange& other : scene.admin.groups()) {
     if (other.info.id != group.info.id) WorkBesideFault(scene, {}).erase(other);
   }
+  if (recovers) return;
   for (const std::uint64_t id : group.voters)
     scene.site.crash(id);
 }

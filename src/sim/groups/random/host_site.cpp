@@ -52,8 +52,10 @@ std::unique_ptr<StateMachine> HostSite::make_machine(std::uint64_t id, const Gro
   };
   if (!group.is_copy) {
     hooks.fate = [this, replica = std::pair(id, group.id)] {
-      constexpr auto works = RangeMachine::Fate::works;
-      return fates_.contains(replica) ? std::exchange(fates_.at(replica), works) : works;
+      const auto fate = fates_.extract(replica);
+      if (!fate) return RangeMachine::Fate::works;
+      if (++fates_met_[replica] > 1) journal_.count("hosts: replicas that lose another machine");
+      return fate.mapped();
     };
   }
   hooks.has_digest = is_threaded(group);
@@ -61,8 +63,12 @@ std::unique_ptr<StateMachine> HostSite::make_machine(std::uint64_t id, const Gro
   return std::make_unique<RangeMachine>(std::move(hooks));
 }
 
-bool HostSite::was_doomed(std::uint64_t group) const {
-  return std::ranges::any_of(fates_, [group](const auto& each) { return each.first.second == group; });
+bool HostSite::is_doomed(std::uint64_t group) {
+  return std::ranges::any_of(all_hosts(), [&](std::uint64_t id) {
+    const auto here = replica(id, group);
+    return fates_.contains({id, group}) ||
+           (here != nullptr && here->node() != nullptr && !range_in(here->machine().own()).works());
+  });
 }
 
 void HostSite::on_line(std::uint64_t id, const LogLine& line) {
@@ -179,8 +185,7 @@ void HostSite::start_stray(Server stray) {
 
 void HostSite::heal() {
   tell(0, "all faults end");
-  for (auto& [replica, fate] : fates_)
-    fate = RangeMachine::Fate::works;
+  fates_.clear();
   for (const std::uint64_t id : all_hosts()) {
     set_isolated(id, false);
     disk(id).heal();
@@ -194,7 +199,11 @@ void HostSite::heal() {
 
 void HostSite::settle() {
   heal();
-  await("recovery", [this] {
+  Duration backoff{};  // of the Rebuilder, after a relapse
+  for (const auto& [doomed, count] : fates_met_) {
+    if (count > 1) backoff = std::max<Duration>(backoff, 5s * (1 << (2 * (count - 1))));
+  }
+  const auto complaint = [this] {
     for (const std::uint64_t id : all_hosts()) {
       // After an error in the background, a host stops only with its next write, which may be long in coming.
       if (runs(id) && may_stop_.contains(id) && may_stop_.at(id).failed != disk(id).troubles().failed) crash(id);
@@ -204,7 +213,8 @@ void HostSite::settle() {
       if (const std::string why = why_unsettled(id); !why.empty()) return fmt::format("on host {}, {}", id, why);
     }
     return std::string();
-  });
+  };
+  await("recovery", complaint, 1min + backoff);
   tell(0, "all hosts serve");
 }
 

@@ -195,11 +195,11 @@ std::vector<std::string> hosts_must_reach(std::uint64_t seeds) {
   if (seeds < 2000) return names;
   for (const Incident& incident : incidents)
     names.push_back(fmt::format("incidents: {}", incident.name));
-  names.insert(names.end(),
-               {"abandoned: moves to a dead host", "abandoned: splits without a majority",
-                "abandoned: splits that most machines refuse", "abandoned: changes of removed groups",
-                "abandoned: splits that cannot be decided", "lost files: put back", "lost files: the host joins again",
-                "hosts: old machines started", "hosts: writes refused on full disks"});
+  names.insert(names.end(), {"abandoned: moves to a dead host", "abandoned: splits without a majority",
+                             "abandoned: splits that most machines refuse", "abandoned: changes of removed groups",
+                             "abandoned: splits that cannot be decided", "lost files: put back",
+                             "lost files: the host joins again", "hosts: old machines started",
+                             "hosts: writes refused on full disks", "hosts: replicas that lose another machine"});
   return names;
 }
 
