@@ -25,10 +25,11 @@ TEST_F(GroupRestart, ReplicasThatFindTheirLeadersMakeRoomForOthersAtOnce) {
   kill(3);
   run_for(3s);
   start(3);
+  const sim::SimTime started = now();
   ASSERT_TRUE(run_until([this] { return !replica(3, 1)->problem(); }));
   run_for(50ms);
   EXPECT_FALSE(replica(3, groups)->is_waiting());
-  run_for(50ms + 250ms);  // the last replicas meet their leaders, and wait for a heartbeat
+  run_for(started + 700ms - now());  // each of the two batches waits 250 ms for a heartbeat
   EXPECT_EQ(serving_on(3, groups), groups);
 }
 
