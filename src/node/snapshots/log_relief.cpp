@@ -76,7 +76,7 @@ void LogRelief::finish(LogPosition snapshot) {
 // Afterwards the node is as one that has lagged, has taken this snapshot in place of its log, and has not loaded it yet.
 void LogRelief::replace_log(const SnapshotInfo& info) {
   const Index index = info.base.position.index;
-  if (std::exchange(pieces_read_, restorer.pieces_read()) != pieces_read_ && restorer.is_installing())
+  if (std::exchange(pieces_read_, restorer.pieces_read()) != restorer.pieces_read() && restorer.is_installing())
     doublings_ = std::min(doublings_ + 1, most_relief_doublings);
   const Error unknown{ErrorCode::leadership_lost,
                       "this node took over a snapshot from the leader; the command may have been applied"};
