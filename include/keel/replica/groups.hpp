@@ -134,7 +134,7 @@ struct HostOptions {
   // this host until it has returned.
   std::function<void(const GroupInfo&)> delete_state = {};
   // No machine from `make_machine` has a lower StateMachine::machine_version than this. While this host is down, new groups
-  // can then begin at that version even if it had no such machine yet. 0: only the machines that it had count.
+  // rise that far. 0: only the machines that it had count, and if it had none, new groups do not wait for it.
   std::uint32_t machine_version = 0;
 };
 

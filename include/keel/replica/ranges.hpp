@@ -62,7 +62,8 @@ class RangeBatch : public RangeReader {
 // For HostOptions::ranges. `database` and `execute` are required.
 //
 // `execute`, `answer` and the queries of Group::read run beside the groups' threads, and may wait for the disk. Each of
-// HostOptions::threads has one such thread, so a slow call delays other ranges.
+// HostOptions::threads has one such thread, so a slow call delays other ranges. After HostOptions::max_machine_stall,
+// those continue on a new thread, beside that call.
 struct RangeOptions {
   // `keel::rocksdb_ranges()`, from keel/rocksdb/rocksdb_ranges.hpp. The database is the folder `ranges` in
   // HostOptions::directory. A sim::GroupWorld uses one of its own.
