@@ -321,10 +321,12 @@ void ChangeDriver::abort_split_if_overdue(const Listing& child) {
   Pause& pause = pauses_[origin.group];
   if (pause.created != origin.created) pause = {origin.created, now, now, now};
   if (!has_paused) pause.began = now;
+  // A replica that is unfit cannot be rebuilt while the split pauses its leader.
+  const NodeId self = needs_.links.self();
+  const bool is_unfit = needs_.loops.is_unfit(origin.parent);
   const auto counts = [&](NodeId host) {
     if (std::ranges::binary_search(child.born_on, host)) return true;
-    // A replica that is unfit cannot be rebuilt while the split pauses its leader.
-    if (host == needs_.links.self() && needs_.loops.is_unfit(origin.parent)) return false;
+    if (host == self && is_unfit) return false;
     return needs_.links.works(host) && child.holders.at(host) == origin.created &&
            !needs_.catalogue.has_refused(host, origin.group);
   };
@@ -334,11 +336,17 @@ void ChangeDriver::abort_split_if_overdue(const Listing& child) {
       std::min({pause.last_possible + patience_without_founders * timeout,
                 pause.began + patience_with_founders * timeout, pause.listed + patience_without_reports * timeout});
   const Goal goal{origin.group, Request::Kind::refuse, origin.created};
-  if (now < due || !begin(goal)) return;
-  report(goal,
-         Catalogue::refusal(origin, {ErrorCode::no_quorum,
-                                     "too few of the group's hosts have made the child, so the split was abandoned, "
-                                     "and nothing has changed: try again when they are up and have disk space"}));
+  // Each host knows only of its own replica, so the catalogue counts the unfit ones.
+  const bool withdraws = is_unfit && now >= pause.began + patience_without_founders * timeout &&
+                         std::ranges::binary_search(origin.founders, self) && !counts(self) &&
+                         !needs_.catalogue.has_refused(self, origin.group);
+  if ((now < due && !withdraws) || !begin(goal)) return;
+  Request request =
+      Catalogue::refusal(origin, {ErrorCode::no_quorum,
+                                  "too few of the group's hosts have made the child, so the split was abandoned, "
+                                  "and nothing has changed: try again when they are up and have disk space"});
+  if (now < due) request.from = self;
+  report(goal, request);
 }
 
 void ChangeDriver::report_birth(const Listing& child) {

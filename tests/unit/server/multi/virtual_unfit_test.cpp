@@ -124,6 +124,16 @@ TEST_P(UnfitReplicas, ASplitThatNeedsAFailedReplicaIsSoonAbandoned) {
   EXPECT_TRUE(split(1, {2, "m"}));
 }
 
+TEST_P(UnfitReplicas, ASplitBesideTwoHungReplicasIsSoonAbandoned) {
+  begin(3, 1);
+  const std::uint64_t leader = leader_of(1);
+  ailment((leader % 3) + 1).hangs = ailment(((leader + 1) % 3) + 1).hangs = 1;
+  EXPECT_EQ(add(leader, 1, "a"), "1");
+  EXPECT_EQ(code_of(split(1, {2, "m"})), ErrorCode::no_quorum);
+  ASSERT_TRUE(is_rebuilt((leader % 3) + 1));
+  EXPECT_TRUE(split(1, {2, "m"}));
+}
+
 TEST_P(UnfitReplicas, FillNoDiskAndAreRebuiltEverMoreRarely) {
   begin(3, 3);
   for (std::uint64_t id = 1; id <= 3; ++id) {
