@@ -218,7 +218,7 @@ class Host {
   // tasks of `while_leading` have returned. On one of the host's own threads it neither drains nor waits, and inside
   // a ThreadedMachine or a range's command or query it only begins to close.
   // The hung state machine of a replica that was removed, moved away or rebuilt is left behind, and destroyed if it returns.
-  // So is one that hung before this call, and makes no progress for five more times HostOptions::max_machine_stall.
+  // So is one that hung before this call, and makes no progress for HostOptions::max_machine_hang.
   void close();
 
   // As Replica::change_user. Users and their roles count for all groups.

@@ -151,7 +151,8 @@ struct Jobs {
   Snapshotter snapshotter{{node, pilot.log, pilot.machine, pilot.snapshots, applier, digester, room, state,
                            snapshot_set, digests, repair, restorer, pruner, founding, health, trimmer}};
   SnapshotSender sender{{node, pilot.snapshots, messenger, reports, snapshot_set, snapshotter, holds, trimmer}};
-  LogRelief relief{{node, pilot.log, applier, state, snapshot_set, space, restorer, progress, submitter, snapshotter}};
+  LogRelief relief{{node, pilot.log, applier, state, snapshot_set, space, restorer, progress, submitter, snapshotter,
+                    applied_reader}};
   SnapshotReceiver receiver{{node, pilot.snapshots, metadata, messenger, clock, applier, room, state, snapshot_set,
                              digests, restorer, pruner, snapshotter, member_changes, submitter, holds, progress,
                              relief}};

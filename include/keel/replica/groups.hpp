@@ -136,6 +136,9 @@ struct HostOptions {
   // No machine from `make_machine` has a lower StateMachine::machine_version than this. While this host is down, new groups
   // rise that far. 0: only the machines that it had count, and if it had none, new groups do not wait for it.
   std::uint32_t machine_version = 0;
+  // A state machine that counts as hung may only be slow. After this much more time without progress, the host gives it up:
+  // it rebuilds the replica if the state is in memory, and closes without waiting. Keep it above your longest call.
+  Duration max_machine_hang = std::chrono::minutes(10);
 };
 
 // For Host::create_group and Host::import_group.

@@ -46,6 +46,7 @@ Index Executed::first_with_known_skips() const {
 
 void AppliedReader::read(Index from, std::size_t max_bytes, Duration wait, Completion<AppliedEntries> done) {
   was_called_ = true;
+  last_call_ = node.now();
   if (!node.runs()) return node.refuse(std::move(done), node.failed_error());
   if (state.is_broken()) return node.refuse(std::move(done), state.why_stopped());
   if (calls_.size() >= max_calls) {

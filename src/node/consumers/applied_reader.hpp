@@ -69,6 +69,7 @@ class AppliedReader : private AppliedReaderNeeds {
   [[nodiscard]] std::optional<Instant> next_deadline() const { return next_look_; }
   // Whether a call waits, or has been made since this was last asked.
   [[nodiscard]] bool take_activity() { return std::exchange(was_called_, false) || !calls_.empty(); }
+  [[nodiscard]] Instant last_call() const { return last_call_; }
   void end_all(const Error& why);
 
  private:
@@ -100,6 +101,7 @@ class AppliedReader : private AppliedReaderNeeds {
   std::optional<Instant> next_look_;
   Index looked_at_;
   bool was_hung_ = false;
+  Instant last_call_ = Instant::min();
   bool was_called_ = false;
 };
 

@@ -1,6 +1,7 @@
 #include "node/snapshots/log_relief.hpp"
 
 #include <algorithm>
+#include <chrono>
 #include <utility>
 
 #include "node/state/old_log_store.hpp"
@@ -9,6 +10,7 @@ namespace keel {
 namespace {
 
 constexpr int most_relief_doublings = 20;
+constexpr Duration longest_pause_of_consumer = std::chrono::seconds(2);
 
 }  // namespace
 
@@ -33,14 +35,17 @@ bool LogRelief::is_stuck() const {
 
 bool LogRelief::is_short_of_space() const { return space.drops_entries() || snapshot_set.is_disk_half_full(); }
 
-bool LogRelief::keeps_for_consumers() const {
-  return snapshot_set.is_needed(raft.commit()) && stats_of(log).bytes < options.max_held_log_bytes &&
-         !is_short_of_space();
+// A machine that seems to hang may only be slow. A snapshot would then cost this node's callers their replies, and its
+// consumers their entries. Consumers are refused meanwhile, and keep asking.
+bool LogRelief::keeps_for_callers() const {
+  const bool is_awaited = submitter.waiting() > 0 || node.now() < consumers.last_call() + longest_pause_of_consumer;
+  const bool is_needed = snapshot_set.is_needed(raft.commit()) || (is_awaited && !state.is_broken());
+  return is_needed && stats_of(log).bytes < options.max_held_log_bytes && !is_short_of_space();
 }
 
 bool LogRelief::is_due() {
   const Index last = raft.log().last().index;
-  if (last == raft.log().base().index || raft.is_stalled() || keeps_for_consumers()) return false;
+  if (last == raft.log().base().index || raft.is_stalled() || keeps_for_callers()) return false;
   if (space.drops_entries() && !snapshot_set.is_on_demand()) return true;
   const std::uint64_t bytes = stats_of(log).bytes;
   stuck_->least_bytes = std::min(stuck_->least_bytes, bytes);
@@ -65,7 +70,7 @@ void LogRelief::finish(LogPosition snapshot) {
   const SnapshotInfo* const info = snapshot_set.find(snapshot);
   if (info != nullptr && raft.log().has(snapshot) && snapshot.index >= applier.applied()) {
     if (snapshot.index > std::min(raft.commit(), raft.log().stable()) || raft.has_output()) return;
-    if (snapshot.index > raft.log().base().index && !keeps_for_consumers()) replace_log(SnapshotInfo(*info));
+    if (snapshot.index > raft.log().base().index && !keeps_for_callers()) replace_log(SnapshotInfo(*info));
     stuck_->fetched = snapshot.index;
     stuck_->least_bytes = stats_of(log).bytes;
   }

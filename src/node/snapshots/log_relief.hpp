@@ -4,6 +4,7 @@
 #include <optional>
 
 #include "node/commands/submitter.hpp"
+#include "node/consumers/applied_reader.hpp"
 #include "node/snapshots/snapshotter.hpp"
 #include "node/storage/progress_watch.hpp"
 
@@ -20,6 +21,7 @@ struct LogReliefNeeds {
   const ProgressWatch& progress;
   Submitter& submitter;
   Snapshotter& snapshotter;
+  const AppliedReader& consumers;
   Raft& raft = node.raft();
   const NodeOptions& options = node.options();
 };
@@ -59,7 +61,7 @@ class LogRelief : private LogReliefNeeds {
 
   [[nodiscard]] bool is_stuck() const;
   [[nodiscard]] bool is_short_of_space() const;
-  [[nodiscard]] bool keeps_for_consumers() const;
+  [[nodiscard]] bool keeps_for_callers() const;
   [[nodiscard]] bool is_due();
   void finish(LogPosition snapshot);
   void replace_log(const SnapshotInfo& info);

@@ -22,7 +22,7 @@ GroupLoop::GroupLoop(const Common& common, Executor& executor, Bridge& bridge, s
           },
           options_.log_levels),
       links_(NodeId(options_.id), bridge.to_host, common.links),
-      retired_(executor, common.worker_kind, options_.max_machine_stall, log_),
+      retired_(executor, common.worker_kind, options_, log_),
       turns_(executor),
       shared_{executor, options_,     common.cluster,
               links_,   *this,        common.admission,

@@ -33,6 +33,8 @@ Result<void> MultiHost::check(const HostOptions& options) {
                 "make_machine is empty: a host needs it for each of its groups, unless all are HostOptions::ranges");
   if (options.delete_state && !options.make_machine)
     return fail(ErrorCode::invalid, "delete_state is for the machines of make_machine: Keel deletes ranges itself");
+  if (options.max_machine_hang <= Duration())
+    return fail(ErrorCode::invalid, "max_machine_hang must be positive: use Duration::max() to wait without limit");
   if (options.machine_version != 0 && !options.make_machine)
     return fail(ErrorCode::invalid, "machine_version is for the machines of make_machine: set ranges.versions instead");
   if (options.ranges) KEEL_TRY(check_ranges(*options.ranges));

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/base/timeout.hpp"
+
 namespace keel::multi {
 namespace {
 
@@ -51,7 +53,7 @@ std::optional<Duration> Rebuilder::wait_of(HostedGroup& group, const Record& rec
   if (fault == MachineFault::failed) return usual;
   if (fault != MachineFault::hung || group.is_range() || !group.may_be_copied() || !retired_.has_room(group.id()))
     return std::nullopt;
-  return usual + std::min(RetiredMachines::stalls_of_grace * options_.max_machine_stall,
+  return usual + std::min(bounded_timeout(options_.max_machine_hang),
                           options_.placement ? options_.placement->dead_after : Duration::max());
 }
 

@@ -18,7 +18,7 @@ void RetiredMachines::add(Retiree retiree) {
   ++group.machines;
   ++group.holding;
   const auto entry = busy_.insert(busy_.end(), Entry{std::move(retiree), loop_.now()});
-  if (is_closing_) entry->awaited_stalls = entry->retiree.was_hung ? stalls_of_grace : 0;
+  if (is_closing_) entry->awaited_for = entry->retiree.was_hung ? max_hang_ : Duration::max();
   entry->is_range = machine->range() != nullptr;
   entry->may_overlap = call_machine<bool>([machine] { return machine->own().state_is_in_memory(); }).value_or(false);
   look_at_busy(entry);
@@ -134,7 +134,7 @@ void RetiredMachines::proceed() {
 Remains RetiredMachines::remains() const {
   if (busy_.empty() && destroying_.empty()) return Remains::nothing;
   const auto is_given_up = [this](const Entry& each) {
-    return each.is_hung && each.awaited_stalls > 0 && loop_.now() - each.moved_at >= each.awaited_stalls * max_stall_;
+    return each.is_hung && loop_.now() - each.moved_at >= std::max(each.awaited_for, max_stall_);
   };
   const bool all_hang = std::ranges::all_of(busy_, is_given_up) && std::ranges::all_of(destroying_, is_given_up);
   if (!all_hang || !queued_.empty()) return Remains::working_machines;

@@ -8,6 +8,7 @@
 #include <thread>
 #include <vector>
 
+#include "keel/replica/groups.hpp"
 #include "runtime/net/worker.hpp"
 #include "runtime/port/scoped_timer.hpp"
 #include "server/multi/split_machine.hpp"
@@ -27,9 +28,6 @@ class RetiredMachines {
   // Otherwise a command that hangs in every replay would cost a thread and a state for each new replica.
   static constexpr std::size_t max_per_group = 4;
 
-  // A hung machine may only be slow, so it gets this many times `max_machine_stall` more before it is given up.
-  static constexpr int stalls_of_grace = 5;
-
   struct Retiree {
     GroupId group;
     std::unique_ptr<SplitMachine>& machine;  // may be null; its node has stopped
@@ -38,8 +36,12 @@ class RetiredMachines {
     bool was_hung = false;                   // when its node stopped
   };
 
-  RetiredMachines(Executor& loop, net::Worker::Kind kind, Duration max_stall, const EventLog& log)
-      : loop_(loop), kind_(kind), max_stall_(max_stall), log_(log) {}
+  RetiredMachines(Executor& loop, net::Worker::Kind kind, const HostOptions& options, const EventLog& log)
+      : loop_(loop),
+        kind_(kind),
+        max_stall_(options.max_machine_stall),
+        max_hang_(options.max_machine_hang),
+        log_(log) {}
 
   // Must not be called from a callback of the machine's node.
   void add(Retiree retiree);
@@ -52,7 +54,7 @@ class RetiredMachines {
   // Runs `then`, perhaps at once, when all of the group's machines are destroyed.
   void when_destroyed(GroupId group, Task then);
   // The application expects that it can free what its machines use once the host has closed. So the host waits without
-  // limit for those that are added from now on, and for `stalls_of_grace` if they hang already.
+  // limit for those that are added from now on, and for `max_machine_hang` if they hang already.
   void begin_close() { is_closing_ = true; }
   // Call this after the last `add`. `report` gets each change, perhaps at once.
   void close(std::function<void(Remains)> report);
@@ -66,7 +68,7 @@ class RetiredMachines {
     bool may_overlap = false;  // with its successor
     bool holds_group = true;
     bool is_hung = false;
-    int awaited_stalls = 1;  // without progress, before a closing host leaves it behind; 0: never
+    Duration awaited_for{};  // without progress, before a closing host leaves a hung machine behind
     std::uint64_t steps = 0;
     std::jthread destroyer = {};
   };
@@ -90,6 +92,7 @@ class RetiredMachines {
   Executor& loop_;
   const net::Worker::Kind kind_;
   const Duration max_stall_;
+  const Duration max_hang_;
   const EventLog& log_;
   Entries busy_;    // inside a call
   Entries queued_;  // for a thread that runs the destructor

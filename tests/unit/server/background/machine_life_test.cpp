@@ -99,6 +99,7 @@ class HungGroup : public RealReplica, public testing::WithParamInterface<std::tu
     options.segment_bytes = 1u << 20;
     options.threads = std::get<1>(GetParam());
     options.max_machine_stall = trap_->is_set ? max_stall_ : Duration();
+    options.max_machine_hang = 500ms;
     std::shared_ptr<void> life;
     if (trap_->is_set) life = {nullptr, [trap = trap_](void*) { trap->host_is_gone.raise(); }};
     options.make_machine = [trap = trap_, life](const GroupInfo& info) {

@@ -147,6 +147,39 @@ TEST_F(HungMember, WhoseBatchThenFailsEndsTheCallForASnapshot) {
   EXPECT_EQ((*taken)->error().code, ErrorCode::failed);
 }
 
+// One follower takes half a minute for a command, while the others go on and take snapshots.
+class SlowFollower : public Hosts {
+ protected:
+  Server& slow_down_follower() {
+    snapshot_log_bytes_ = 4096;
+    found(3);
+    Server& first = leader();
+    Server& slow = after(first);
+    slow.worker().pause();
+    for (Duration time = 1s; time < 25s; time += 1s)
+      wires_.at(wires_.now() + time,
+                [&first] { first.calls().submit(std::string(20'000, 'x'), 10s, [](const auto&) {}); });
+    wires_.at(wires_.now() + 30s, [&slow] { slow.worker().resume(); });
+    return slow;
+  }
+};
+
+TEST_F(SlowFollower, AnswersItsCaller) {
+  const Server& slow = slow_down_follower();
+  EXPECT_TRUE(await<Applied>([&](auto done) { slow.calls().submit("a", 90s, std::move(done)); }));
+}
+
+TEST_F(SlowFollower, KeepsTheEntriesThatItsConsumerWaitsFor) {
+  const Server& slow = slow_down_follower();
+  run_for(15500ms);
+  const Index base = slow.node().raft().log().base().index;
+  EXPECT_GT(base, Index(1)) << "nobody has waited so far";
+  Consumer consumer = slow.process->host.consumers().follow(base.next(), {.timeout = 90s});
+  consumer.next([](const auto&) {});
+  run_for(12s);
+  EXPECT_EQ(slow.node().raft().log().base().index, base);
+}
+
 // Each member takes 14 seconds or a little more for a command, and so seems to hang.
 class SlowCommand : public Hosts {
  protected:

@@ -46,6 +46,7 @@ class UnfitReplicas : public HostsTest {
     found(hosts, [=, this](HostOptions& options) {
       options.heartbeat_interval = 250ms;
       options.max_machine_stall = 2s;
+      options.max_machine_hang = max_hang_;
       if (hosts > 3) options.placement = {{.dead_after = 3s}};
       options.make_machine = [this, saves, id = options.id](const GroupInfo& group) {
         return std::make_unique<AilingCounters>(ailment(id, group.id), saves);
@@ -77,6 +78,8 @@ class UnfitReplicas : public HostsTest {
         [&] { return host((id % size()) + 1).parts().catalogue.check_removal({NodeId(id)}).has_value(); });
   }
 
+  Duration max_hang_ = 10s;
+
  private:
   std::map<std::pair<std::uint64_t, std::uint64_t>, Ailment> ailments_;
 };
@@ -94,6 +97,17 @@ TEST_P(UnfitReplicas, AFailedLeaderAndAHungFollowerOfAnIdleGroupAreRebuiltInPlac
   run_for(5s);
   EXPECT_EQ(add(failed, 1, "a"), "2");
   EXPECT_EQ(add(hung, 1, "a"), "3");
+}
+
+TEST_P(UnfitReplicas, AMachineThatMayOnlyBeSlowIsKeptForTenMinutes) {
+  max_hang_ = HostOptions().max_machine_hang;
+  begin(3, 1);
+  const std::uint64_t slow = (leader_of(1) % 3) + 1;
+  ailment(slow).hangs = 1;
+  write(1);
+  run_for(10min);
+  EXPECT_EQ(ailment(slow).machines, 1);
+  EXPECT_TRUE(is_rebuilt(slow));
 }
 
 TEST_P(UnfitReplicas, AMachineWithoutSnapshotsIsRebuiltFromItsLog) {
