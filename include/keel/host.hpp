@@ -34,6 +34,8 @@ inline constexpr CallOptions management_call{.timeout = std::chrono::minutes(1)}
 // One host's replica of a group: see Host::group. Calls that a Replica has too mean the same, and have the same rules for threads.
 // Copies refer to the same replica. Once that was removed or moved away, its calls fail with `not_found`; once the host is closed, with
 // `stopping`. Calls that are open at either moment end as those of a Replica that closes. A group may outlive its host.
+// If the host rebuilds the replica with a new state machine, calls fail in the same way for a moment. The Group then
+// works again, but its sessions and consumers have ended.
 class Group {
   struct OpenSession;
 
@@ -124,6 +126,7 @@ class Group {
   Group(std::shared_ptr<HostThread> host, std::shared_ptr<multi::HostedGroup> group)
       : host_(std::move(host)), group_(std::move(group)) {}
 
+  [[nodiscard]] const std::shared_ptr<multi::HostedGroup>& replica() const;
   void begin_read(const ReadOptions& options, std::move_only_function<void(const StateMachine&)> query,
                   Completion<void> done) const;
 

@@ -57,7 +57,9 @@ void GroupLoop::stop_for_restart(GroupId id, Task then) {
   CommandThreads* const threads = group->is_range() && shared_.ranges != nullptr ? &shared_.ranges->commands : nullptr;
   if (group->leads()) links_.lapse();
   if (auto work = group->take_leader_work()) kept_work_.emplace(id, std::move(work));
-  take_out(id, fmt::format("this replica of group {} was replaced by a new one: get the group again", id.value()));
+  take_out(id, fmt::format("this replica of group {} was stopped to be rebuilt: try again, with a new session or "
+                           "consumer if you use one",
+                           id.value()));
   Task answer = [this, then = std::move(then)]() mutable { bridge_.to_host.send(std::move(then)); };
   if (threads == nullptr) return retired_.when_replaceable(id, std::move(answer));
   threads->add(id, [threads, answer = std::move(answer)]() mutable { threads->send(std::move(answer)); });

@@ -253,6 +253,19 @@ void HostedGroup::retire(const std::shared_ptr<HostedGroup>& group, RetiredMachi
   retired.add({group->id(), group->machine_, group->has_open_batch_, [group] { group->release(); }, group->was_hung_});
 }
 
+const std::shared_ptr<HostedGroup>& HostedGroup::newest(const std::shared_ptr<HostedGroup>& group) {
+  const std::shared_ptr<HostedGroup>* found = &group;
+  while ((*found)->has_successor_)
+    found = &(*found)->successor_;
+  return *found;
+}
+
+void HostedGroup::set_successor(std::shared_ptr<HostedGroup> successor) {
+  KEEL_ASSERT(!has_successor_, "a replica is replaced only once");
+  successor_ = std::move(successor);
+  has_successor_ = true;
+}
+
 void HostedGroup::release() {
   shared_node_.reset();
   node_.reset();

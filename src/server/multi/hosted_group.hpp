@@ -89,6 +89,10 @@ class HostedGroup final : private Observer {
   [[nodiscard]] ReplicaState published() const;
   // Whether the replica was the leader at its last event.
   [[nodiscard]] bool seems_to_lead() const { return seems_to_lead_; }
+  // The replica that has taken the place of `group` after rebuilds, or else `group`, which keeps the result alive.
+  [[nodiscard]] static const std::shared_ptr<HostedGroup>& newest(const std::shared_ptr<HostedGroup>& group);
+  // Call this at most once.
+  void set_successor(std::shared_ptr<HostedGroup> successor);
   // Use the machine only where a query may run.
   [[nodiscard]] SplitMachine& machine() const { return *machine_; }
 
@@ -163,6 +167,7 @@ class HostedGroup final : private Observer {
   const GroupInfo info_ = label_.origin.info();
   std::atomic<State> state_ = State::waiting;
   std::atomic<bool> seems_to_lead_ = false;
+  std::atomic<bool> has_successor_ = false;
   bool has_failed_ = false;
   bool has_open_batch_ = false;  // set by `stop`
   bool was_hung_ = false;        // likewise
@@ -175,6 +180,8 @@ class HostedGroup final : private Observer {
   Index proposed_split_;  // Origin::created of the split whose entry is submitted and not yet applied
   Index saved_split_;     // the last split that has caused a snapshot
   Error why_stopped_{};   // set before `state_` becomes `stopped`
+
+  std::shared_ptr<HostedGroup> successor_;  // set before `has_successor_`
 
   mutable std::mutex mutex_;  // guards `published_` and `leader_work_`
   std::optional<ReplicaState> published_;

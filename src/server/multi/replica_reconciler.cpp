@@ -334,7 +334,9 @@ void ReplicaReconciler::restart(GroupId id, Index since) {
   };
   const auto add_again = [this, id, is_wanted](const Result<void>& written) {
     if (!written || !is_wanted()) return;
-    add(replicas_.at(id).group->label());
+    const std::shared_ptr<HostedGroup> stopped = replicas_.at(id).group;
+    add(stopped->label());
+    stopped->set_successor(replicas_.at(id).group);
     needs_.moved_on();
   };
   const auto await_log = [this, is_wanted, add_again](const Result<void>& loaded) {

@@ -155,6 +155,8 @@ struct Group::OpenSession {
   std::shared_ptr<CallQueue::Session> client;
 };
 
+const std::shared_ptr<multi::HostedGroup>& Group::replica() const { return multi::HostedGroup::newest(group_); }
+
 const GroupInfo& Group::info() const { return group_->info(); }
 
 std::future<Result<Applied>> Group::submit(std::string_view command, CallOptions options) const {
@@ -166,15 +168,16 @@ void Group::submit(std::string_view command, CallOptions options, Completion<App
 }
 
 void Group::submit(std::string_view command, Context context, CallOptions options, Completion<Applied> done) const {
-  with_calls(*group_, group_->decoding_reply(std::move(done)), [&](CallQueue& calls, Completion<Applied> answer) {
+  with_calls(*replica(), group_->decoding_reply(std::move(done)), [&](CallQueue& calls, Completion<Applied> answer) {
     calls.submit(command, options.timeout, std::move(answer), nullptr, std::move(context));
   });
 }
 
 void Group::begin_read(const ReadOptions& options, std::move_only_function<void(const StateMachine&)> query,
                        Completion<void> done) const {
-  with_calls(*group_, std::move(done), [&](CallQueue& calls, Completion<void> answer) {
-    group_->query(calls, options, std::move(query), std::move(answer));
+  multi::HostedGroup& group = *replica();
+  with_calls(group, std::move(done), [&](CallQueue& calls, Completion<void> answer) {
+    group.query(calls, options, std::move(query), std::move(answer));
   });
 }
 
@@ -196,7 +199,8 @@ void Group::Session::submit(std::string_view command, Context context, CallOptio
 }
 
 std::future<Result<Group::Session>> Group::open_session(CallOptions options) const {
-  return with_node<Session>(group_, [group = *this, options](Node&, Completion<Session> done) {
+  const Group group(host_, replica());
+  return with_node<Session>(group.group_, [group, options](Node&, Completion<Session> done) {
     CallQueue& calls = *group.group_->calls().value();
     if (!calls.has_sessions())
       return done(fail(ErrorCode::unsupported, "groups have no sessions: set HostOptions::sessions"));
@@ -208,20 +212,20 @@ std::future<Result<Group::Session>> Group::open_session(CallOptions options) con
   });
 }
 
-Consumer Group::follow(Index from, FollowOptions options) const { return group_->follow(from, std::move(options)); }
+Consumer Group::follow(Index from, FollowOptions options) const { return replica()->follow(from, std::move(options)); }
 
 std::future<Result<StateCheck>> Group::verify(CallOptions options) const {
   return with_node<StateCheck>(
-      group_, [options](Node& node, Completion<StateCheck> done) { node.verify(options.timeout, std::move(done)); });
+      replica(), [options](Node& node, Completion<StateCheck> done) { node.verify(options.timeout, std::move(done)); });
 }
 
 std::future<Result<NodeStatus>> Group::status() const {
-  return with_node<NodeStatus>(group_, [](const Node& node, Completion<NodeStatus> done) { done(node.status()); });
+  return with_node<NodeStatus>(replica(), [](const Node& node, Completion<NodeStatus> done) { done(node.status()); });
 }
 
 LeaderTask Group::while_leading(LeaderFunction task) const {
   KEEL_ASSERT(task, "the task of `while_leading` must not be empty");
-  const std::shared_ptr<LeaderWork> work = group_->leader_work();
+  const std::shared_ptr<LeaderWork> work = replica()->leader_work();
   return LeaderTask(host_->leader_threads().add(std::move(task), group_->executor(), *work, work));
 }
 
