@@ -255,7 +255,7 @@ void GroupLoop::publish() {
 GroupLoop::Totals GroupLoop::totals() const {
   const bool is_busy = unstarted_.size() > Quiescence::max_settling || backlog_.is_busy(shared_.executor.now());
   return {quiescence_.awake().size(), balancer_.is_drained(), is_busy || space() != Quiescence::Space::to_lead,
-          rebuilder_.has_given_up()};
+          rebuilder_.has_given_up(), rebuilder_.has_last_copy()};
 }
 
 void GroupLoop::on_group_message(PeerMessage&& message) {

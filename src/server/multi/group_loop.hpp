@@ -88,8 +88,9 @@ class GroupLoop final : private HostedGroup::Listener {
   struct Totals {
     std::uint64_t awake = 0;
     bool is_drained = false;
-    bool is_busy = false;       // too busy or too full for more leaderships
-    bool has_given_up = false;  // as in Rebuilder
+    bool is_busy = false;        // too busy or too full for more leaderships
+    bool has_given_up = false;   // as in Rebuilder
+    bool has_last_copy = false;  // likewise
   };
 
   GroupLoop(const Common& common, Executor& executor, Bridge& bridge, std::uint64_t seed);

@@ -70,17 +70,19 @@ class Probation {
   int timeouts_ = 0;
 };
 
-// What is wrong with a host that still beats. It travels in the two highest bits of Beat::lapses, so that older versions
+// What is wrong with a host that still beats. It travels in the three highest bits of Beat::lapses, so that older versions
 // take each change for a lapse.
 struct HostTroubles {
-  bool is_stalled = false;    // its disk or one of its threads hangs
-  bool has_given_up = false;  // see Rebuilder::has_given_up
+  bool is_stalled = false;     // its disk or one of its threads hangs
+  bool has_given_up = false;   // see Rebuilder::has_given_up
+  bool has_last_copy = false;  // see Rebuilder::has_last_copy
 
   [[nodiscard]] static HostTroubles in(const Beat& beat) {
-    return {(beat.lapses >> 63) != 0, (beat.lapses >> 62) % 2 != 0};
+    return {(beat.lapses >> 63) != 0, (beat.lapses >> 62) % 2 != 0, (beat.lapses >> 61) % 2 != 0};
   }
   [[nodiscard]] std::uint64_t bits() const {
-    return (std::uint64_t{is_stalled} << 63) | (std::uint64_t{has_given_up} << 62);
+    return (std::uint64_t{is_stalled} << 63) | (std::uint64_t{has_given_up} << 62) |
+           (std::uint64_t{has_last_copy} << 61);
   }
 };
 

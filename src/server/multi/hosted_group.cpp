@@ -337,6 +337,11 @@ void HostedGroup::raise_format(std::uint32_t level) {
 }
 
 void HostedGroup::on_event(const Event& event) {
+  if (const auto* of_raft = std::get_if<RaftEvent>(&event.what);
+      of_raft != nullptr && std::holds_alternative<ProtocolViolation>(*of_raft)) {
+    may_be_last_copy_ = true;
+    return;  // NodeFailed follows, with the same words
+  }
   has_failed_ = has_failed_ || std::holds_alternative<NodeFailed>(event.what);
   seems_to_lead_ = leads();
   unpublish();

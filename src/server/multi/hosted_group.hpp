@@ -114,6 +114,8 @@ class HostedGroup final : private Observer {
   [[nodiscard]] const Raft* raft() const { return node() == nullptr || has_failed_ ? nullptr : raft_; }
   [[nodiscard]] bool leads() const { return raft() != nullptr && raft()->role() == RoleName::leader; }
   [[nodiscard]] std::optional<Error> problem() const;
+  // Whether the node has stopped because its peers contradict what it knows to be committed.
+  [[nodiscard]] bool may_be_last_copy() const { return may_be_last_copy_; }
   // Whether a second machine for this group cannot get at the state of the first.
   [[nodiscard]] bool may_be_copied() const {
     return machine_ == nullptr || is_range() || machine_->own().state_is_in_memory();
@@ -159,7 +161,7 @@ class HostedGroup final : private Observer {
   Result<void> start_node();
   [[nodiscard]] bool is_worth_a_snapshot(const SnapshotSituation& now);
   [[nodiscard]] std::shared_ptr<client::ConsumerHub> make_consumers();
-  [[nodiscard]] EventMask wants() const override { return bit_of<RoleChanged>(); }
+  [[nodiscard]] EventMask wants() const override { return bit_of<RoleChanged>() | bit_of<ProtocolViolation>(); }
   void on_event(const Event& event) override;
 
   const Shared& shared_;
@@ -169,6 +171,7 @@ class HostedGroup final : private Observer {
   std::atomic<bool> seems_to_lead_ = false;
   std::atomic<bool> has_successor_ = false;
   bool has_failed_ = false;
+  bool may_be_last_copy_ = false;
   bool has_open_batch_ = false;  // set by `stop`
   bool was_hung_ = false;        // likewise
   const Raft* raft_ = nullptr;   // owned by `node_`

@@ -134,6 +134,7 @@ GroupLoop::Totals Loops::totals() const {
   for (const Lane& lane : lanes_) {
     all.awake += lane.totals.awake;
     all.has_given_up = all.has_given_up || lane.totals.has_given_up;
+    all.has_last_copy = all.has_last_copy || lane.totals.has_last_copy;
     all.is_busy = all.is_busy || lane.totals.is_busy || lane.open_ticks > 1 + (patience_ / 2);
     all.is_drained = all.is_drained && lane.totals.is_drained;
   }

@@ -192,8 +192,9 @@ void MultiHost::tick() {
   watch_catalogue();
   parts_->loops.tick(parts_->management.is_draining() || is_stalled || misses_catalogue());
   if (parts_->management.is_draining() || is_stalled) hand_over_catalogue();
+  const GroupLoop::Totals totals = parts_->loops.totals();
   links_.set_troubles({is_stalled || core_.group().node().raft().is_stalled() || parts_->loops.stalled() > 0,
-                       parts_->loops.totals().has_given_up});
+                       totals.has_given_up, totals.has_last_copy});
   beat();
   follow_soon();
   parts_->placer.tick(!is_draining() && reported_capacity_ <= Capacity::only_commands, parts_->loops.unfit_peers());

@@ -80,6 +80,13 @@ std::vector<GroupId> Rebuilder::unfit() const {
   return groups;
 }
 
+bool Rebuilder::has_last_copy() const {
+  return std::ranges::any_of(records_, [this](const auto& each) {
+    const HostedGroup* const group = find_in(groups_, each.first);
+    return group != nullptr && group->may_be_last_copy();
+  });
+}
+
 void Rebuilder::remove(GroupId group, bool is_moved) {
   const auto record = records_.extract(group);
   if (!record || !is_moved || has_given_up()) return;

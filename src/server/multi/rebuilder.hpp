@@ -38,6 +38,8 @@ class Rebuilder {
   // Whether an unfit replica was moved away lately. Placement must then not even out the hosts by sending it back. The
   // time is `time_to_forget` at first, and doubles with each relapse.
   [[nodiscard]] bool has_given_up() const { return executor_.now() < given_up_until_; }
+  // Whether a replica may have writes that its peers have lost. Placement must then take nothing from this host.
+  [[nodiscard]] bool has_last_copy() const;
 
  private:
   struct Record {

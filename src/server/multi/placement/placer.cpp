@@ -209,6 +209,7 @@ Sites Placer::observe_sites() const {
     }
     site.is_well = site.is_well && site.is_up;
     site.has_given_up = needs_.links.troubles_of(member.id).has_given_up;
+    site.has_last_copy = needs_.links.troubles_of(member.id).has_last_copy;
     site.is_leaving = state().leaving.contains(member.id);
     site.is_eligible = described != state().hosts.end() && !site.is_leaving && member.role != MemberRole::none &&
                        !needs_.management.may_be_leaving(member.id, true);

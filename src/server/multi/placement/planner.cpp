@@ -106,7 +106,7 @@ std::optional<Planning::Fault> Planning::worst_fault_of(const Listing& listing) 
   for (const NodeId voter : listing.voters) {
     const Site& host = site(voter);
     std::optional<MoveReason> reason = why_to_empty(host);
-    if (!reason && shares_zone(listing, host, voter)) reason = MoveReason::same_zone;
+    if (!reason && !host.has_last_copy && shares_zone(listing, host, voter)) reason = MoveReason::same_zone;
     if (reason &&
         (!worst || *reason < worst->reason || (*reason == worst->reason && host.replicas > site(worst->host).replicas)))
       worst = {*reason, &listing, voter};
@@ -211,7 +211,7 @@ void Planning::replace(const Listing& listing, NodeId host) {
   if (listing.is_unborn || listing.child != GroupId() || !site(host).is_up || !has_majority(listing)) return;
   const bool may_move =
       listing.is_moving() ? host == listing.moved_to : std::ranges::binary_search(listing.voters, host);
-  if (!may_move || std::ranges::count(plan_.moves, id, &PlannedMove::group) > 0) return;
+  if (!may_move || site(host).has_last_copy || std::ranges::count(plan_.moves, id, &PlannedMove::group) > 0) return;
   const Fault fault{MoveReason::host_has_failed, &listing, host};
   const auto cost = [&](const Site& each) {
     return std::tuple(shares_zone(listing, each, host), slow_.contains(each.id), each.replicas);
@@ -236,7 +236,7 @@ void Planning::even_out(const Listing& listing) {
   Site* to = nullptr;
   for (const NodeId voter : listing.voters) {
     const Site& host = site(voter);
-    if (!host.is_eligible) return;
+    if (!host.is_eligible || host.has_last_copy) return;
     const std::uint64_t load = host.replicas;
     Site* const target = lightest_for(listing, voter);
     const std::uint64_t gap = target == nullptr ? 0 : load - std::min(load, target->replicas);

@@ -24,6 +24,7 @@ struct Site {
   std::uint64_t replicas = 0;
   bool is_on_probation = false;  // it is up, and has failed too recently to be well
   bool has_given_up = false;     // an unfit replica was moved away from it lately
+  bool has_last_copy = false;    // of some writes, perhaps. It keeps its replicas unless it dies or is emptied
 
   [[nodiscard]] bool shares_zone_with(const Site& other) const {
     return id == other.id || (!zone.empty() && zone == other.zone);

@@ -1,6 +1,7 @@
 // Replicas and disks that fail or hang for good, and nobody repairs.
 #include <map>
 
+#include "damaged_media.hpp"
 #include "virtual_hosts.hpp"
 
 namespace keel::test {
@@ -208,6 +209,32 @@ TEST_P(UnfitReplicas, PlacementEmptiesAHostWhoseMachinesKeepFailingAndComesToRes
   const Index listed = listings(1).index;
   write_for(30s, 4);
   EXPECT_EQ(listings(1).index, listed);
+}
+
+// Host 2 returns to an image of its disk, and elects host 3 without the writes that it had shared with host 1.
+TEST_P(UnfitReplicas, PlacementLeavesTheLastCopyOfWritesToTheOperator) {
+  begin(4, 1);
+  ASSERT_TRUE(wait<void>([&](auto done) { host(1).parts().placer.set_paused(true, 10s, std::move(done)); }));
+  kill(3);
+  run_for(5s);
+  write(1);
+  run_for(2s);
+  const MediaFiles image = files_of(server(2).computer.media);
+  EXPECT_EQ(add(1, 1, "a"), "1");
+  ASSERT_TRUE(back_up(1, 1));
+  for (const std::uint64_t id : {1, 2, 4})
+    kill(id);
+  replace_files(server(2).computer.media, image);
+  for (const std::uint64_t id : {2, 3, 4})
+    start(id);
+  write(1);
+  start(1);
+  write_for(6s, 1);
+  ASSERT_TRUE(replica(1, 1)->may_be_last_copy());
+  ASSERT_TRUE(wait<void>([&](auto done) { host(2).parts().placer.set_paused(false, 10s, std::move(done)); }));
+  write_for(90s, 1);
+  ASSERT_NE(replica(1, 1), nullptr);
+  EXPECT_TRUE(move(1, {1, 4}));
 }
 
 TEST_P(UnfitReplicas, PlacementComesToRestIfTheOnlySpareHostFailsToo) {
