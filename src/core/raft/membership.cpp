@@ -96,7 +96,7 @@ Result<void> Raft::check_new_voters(const Leader& leader, const Configuration& j
   if (after.incoming().size() < genesis.min_election_voters) {
     return fail(ErrorCode::invalid, "only " + std::to_string(after.incoming().size()) +
                                         " voters would remain; this cluster was created with a minimum of " +
-                                        std::to_string(genesis.min_election_voters));
+                                        std::to_string(genesis.min_election_voters) + ": add another voter first");
   }
   const auto is_recent = [&](Instant moment) { return now_ < moment + options_.election_timeout; };
   const auto peer_of = [&](NodeId id) { return std::ranges::find(leader.peers, id, &Progress::id); };
