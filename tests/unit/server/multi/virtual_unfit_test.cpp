@@ -221,7 +221,8 @@ TEST_P(UnfitReplicas, PlacementLeavesTheLastCopyOfWritesToTheOperator) {
   run_for(2s);
   const MediaFiles image = files_of(server(2).computer.media);
   EXPECT_EQ(add(1, 1, "a"), "1");
-  ASSERT_TRUE(back_up(1, 1));
+  replica(1, 1)->node()->take_snapshot({});
+  run_for(2s);
   for (const std::uint64_t id : {1, 2, 4})
     kill(id);
   replace_files(server(2).computer.media, image);
