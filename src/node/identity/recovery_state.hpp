@@ -14,7 +14,7 @@ struct RecoveryState {
   std::optional<Duration>
       longest_promise;             // see Raft::limit_promises. Unset: the node has never had leases, or has no record
   bool is_alone = false;           // the node is a majority by itself, although it has met other nodes
-  bool distrusts_machine = false;  // the state machine's files are older than the directory: see machine_history.hpp
+  bool distrusts_machine = false;  // the state machine's files are older than the directory: see start_plan.cpp
   // The index that the state machine's distrusted files reported. A power cut may bring them back, if the machine has
   // not synced their replacement.
   Index distrusted_index = {};

@@ -1,7 +1,5 @@
 #include "node/state/stack_record.hpp"
 
-#include "runtime/machine/stack.hpp"
-
 namespace keel {
 namespace {
 
@@ -22,14 +20,6 @@ StackRecord stack_record_in(std::uint32_t bits) {
           .lacks_sessions = (bits & lacks_sessions_bit) != 0,
           .has_used_timers = (bits & used_timers_bit) != 0,
           .is_reloading = (bits & reloading_bit) != 0};
-}
-
-// Without a snapshot, adding sessions does no harm: the log is applied again, and has no commands that use sessions.
-Result<void> check_stack(const StackRecord& record, const MachineStack& stack, bool has_snapshot) {
-  if (record.has_sessions && !stack.has_sessions) return std::unexpected(missing_sessions_error());
-  if (record.lacks_sessions && stack.has_sessions && has_snapshot) return std::unexpected(added_sessions_error());
-  if (record.has_used_timers && !stack.offers_timers) return std::unexpected(missing_timers_error());
-  return {};
 }
 
 }  // namespace keel

@@ -4,11 +4,7 @@
 
 #include <cstdint>
 
-#include "keel/base/error.hpp"
-
 namespace keel {
-
-struct MachineStack;
 
 // A feature (sessions, timers) is recorded only when the machine has a state that was built with it. So a start with a
 // wrong program, which cannot load the state, does not lock out the right one.
@@ -27,8 +23,5 @@ struct StackRecord {
 // older than the last start.
 [[nodiscard]] std::uint32_t bits_of(const StackRecord& record);
 [[nodiscard]] StackRecord stack_record_in(std::uint32_t bits);
-
-// Error: `invalid`.
-[[nodiscard]] Result<void> check_stack(const StackRecord& record, const MachineStack& stack, bool has_snapshot);
 
 }  // namespace keel

@@ -72,7 +72,7 @@ Result<FoundLog> open_log(LogStore& store) {
   return FoundLog{std::move(*rest), std::move(recovered.error()), {}};
 }
 
-Result<void> give_up_damaged(FoundLog& found, const std::vector<SnapshotInfo>& snapshots, const Notes& notes) {
+void give_up_damaged(FoundLog& found, const std::vector<SnapshotInfo>& snapshots, const Notes& notes) {
   Recovered& log = found.recovered;
   if (found.damage) {
     // A leader's snapshot can become durable before its term does. Such a snapshot was never installed.
@@ -80,9 +80,8 @@ Result<void> give_up_damaged(FoundLog& found, const std::vector<SnapshotInfo>& s
       return each.base.position.term <= log.hard_state.term;
     });
     auto base = newest == snapshots.rend() ? base_after_genesis(notes) : newest->base;
-    if (!base) return std::unexpected(unrecoverable_error(*found.damage));
-    found.new_base = std::move(*base);
-    return {};
+    if (base) found.new_base = std::move(*base);
+    return;
   }
   found.is_shortened = has_lost_end(log);
   if (found.is_shortened) {
@@ -92,28 +91,24 @@ Result<void> give_up_damaged(FoundLog& found, const std::vector<SnapshotInfo>& s
                           log.last.value(), log.acknowledged.index.value())};
   }
   ignore_covered(log, snapshots);
-  if (log.untrusted.empty()) return {};
+  if (log.untrusted.empty()) return;
   const IndexRange first = log.untrusted.front();
   found.damage = Error{ErrorCode::corrupt, first.first == first.last
                                                ? fmt::format("entry {} in the log is damaged", first.first.value())
                                                : fmt::format("entries {} to {} in the log are damaged",
                                                              first.first.value(), first.last.value())};
-  return {};
 }
 
-Result<void> apply_recovery_state(FoundLog& found, const Notes& notes, NodeId self, Index applied) {
+void apply_recovery_state(FoundLog& found, const Notes& notes, NodeId self, Index applied) {
   Recovered& log = found.recovered;
   log.doubt = doubt_of(log, notes.recovery_state.doubt);
   log.acknowledged = std::max(is_end_of_term(log.acknowledged) ? LogPosition{} : log.acknowledged, notes.acknowledged);
   log.longest_promise = notes.recovery_state.longest_promise;
   if (found.new_base && !log.longest_promise) log.longest_promise = found.new_base->configuration->settings.lease;
-  if (was_alone(found, notes, self)) {
-    if (found.damage) return std::unexpected(unrecoverable_error(*found.damage));
-    log.doubt = {};  // no other node could resolve the doubt
-  }
+  found.was_alone = was_alone(found, notes, self);
+  if (found.was_alone) log.doubt = {};                       // no other node could resolve the doubt
   if (log.last == Index() && !found.damage) log.doubt = {};  // the node's very first write was interrupted
   if (log.doubt && applied > std::max(log.last, log.acknowledged.index)) log.doubt.end = LogEnd::lost;
-  return {};
 }
 
 std::vector<Index> take_replaceable(FoundLog& found) {

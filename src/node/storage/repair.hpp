@@ -31,6 +31,7 @@ struct FoundLog {
   std::optional<LogBase> new_base;      // the log must be replaced by an empty one after this position
   std::optional<Error> corrected = {};  // damage that the store has undone by itself
   bool is_shortened = false;            // the store has opened without its newest entries
+  bool was_alone = false;               // the node was a majority by itself, so no peer can repair its log
 };
 
 // The position of the last entry that the store has.
@@ -42,13 +43,12 @@ Result<LogBase> base_after_genesis(const Notes& notes);
 // Opens the log; if it is damaged, what is left of it. Errors: those of LogStore::open.
 Result<FoundLog> open_log(LogStore& store);
 
-// Decides what to start with. `snapshots` are all that the node has, oldest first. Fails with the damage if there is
-// nothing to start with.
-Result<void> give_up_damaged(FoundLog& found, const std::vector<SnapshotInfo>& snapshots, const Notes& notes);
+// Decides what to start with. `snapshots` are all that the node has, oldest first. A log that cannot be opened gets a
+// `new_base`, if one is left.
+void give_up_damaged(FoundLog& found, const std::vector<SnapshotInfo>& snapshots, const Notes& notes);
 
-// Adds what the notes know about the log and the node's promises. `applied`: the state machine's last entry. Fails with
-// the damage if the node was a majority by itself.
-Result<void> apply_recovery_state(FoundLog& found, const Notes& notes, NodeId self, Index applied);
+// Adds what the notes know about the log and the node's promises. `applied`: the state machine's last entry.
+void apply_recovery_state(FoundLog& found, const Notes& notes, NodeId self, Index applied);
 
 // The damaged entries that copies from peers are to replace, which the log then keeps. Empty if there are too many.
 [[nodiscard]] std::vector<Index> take_replaceable(FoundLog& found);

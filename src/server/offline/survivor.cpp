@@ -46,7 +46,7 @@ Configuration with_members_of(const Genesis& genesis, const HistoryRecord& histo
   return configuration;
 }
 
-// A survivor that has joined may not have replaced its state machine's old files yet: see machine_history.hpp.
+// A survivor that has joined may not have replaced its state machine's old files yet: see node/start_plan.cpp.
 std::vector<std::byte> with_distrust_of(ByteView survivors_notes, ByteView new_notes) {
   const RecoveryState old = decode_notes(survivors_notes).value_or(Notes()).recovery_state;
   Notes notes = decode_notes(new_notes).value();

@@ -14,7 +14,7 @@ class RepairTest : public JobTest {
     FoundLog copy = found;
     copy.recovered.doubt.end = of_store;
     notes.recovery_state.doubt = noted;
-    EXPECT_TRUE(apply_recovery_state(copy, notes, NodeId(1), Index(applied)));
+    apply_recovery_state(copy, notes, NodeId(1), Index(applied));
     return copy.recovered.doubt.end;
   }
 
@@ -52,15 +52,17 @@ TEST_F(RepairTest, OnlyTheNotesTellWhetherALogThatWasCutBackWasAlone) {
   notes.recovery_state.is_alone = true;
   EXPECT_TRUE(doubt(LogEnd::torn) == LogEnd::certain);
   found.damage = Error{};
-  EXPECT_TRUE(apply_recovery_state(found, notes, NodeId(1), {}));
+  apply_recovery_state(found, notes, NodeId(1), {});
+  EXPECT_FALSE(found.was_alone);
   found.new_base = snapshot(4).base;
-  EXPECT_FALSE(apply_recovery_state(found, notes, NodeId(1), {}));
+  apply_recovery_state(found, notes, NodeId(1), {});
+  EXPECT_TRUE(found.was_alone);
 }
 
 TEST_F(RepairTest, TheRecordedPromiseCountsAlsoWhenTheLogIsReplaced) {
   notes.recovery_state.longest_promise = 5s;
   found.new_base = snapshot(4).base;
-  ASSERT_TRUE(apply_recovery_state(found, notes, NodeId(1), {}));
+  apply_recovery_state(found, notes, NodeId(1), {});
   EXPECT_TRUE(found.recovered.longest_promise == 5s);
 }
 
@@ -68,20 +70,21 @@ TEST_F(RepairTest, OnlyASnapshotThatTheLogContinuesCoversDamage) {
   SnapshotInfo foreign = snapshot(8);
   foreign.base.position.term = Term(1);
   found.recovered.untrusted = {{Index(3), Index(6)}, {Index(8), Index(8)}};
-  ASSERT_TRUE(give_up_damaged(found, {snapshot(4), foreign}, notes));
+  give_up_damaged(found, {snapshot(4), foreign}, notes);
   EXPECT_TRUE(take_replaceable(found) == (std::vector{Index(5), Index(6), Index(8)}));
 }
 
 TEST_F(RepairTest, ALogThatCannotBeOpenedNeedsASnapshotOrTheGenesis) {
   found.damage = error_of(ErrorCode::corrupt);
-  EXPECT_FALSE(give_up_damaged(found, {}, notes));
+  give_up_damaged(found, {}, notes);
+  EXPECT_FALSE(found.new_base);
 }
 
 TEST_F(RepairTest, ADamagedLogDoesNotBeginAgainAtASnapshotOfATermThatItNeverStored) {
   found.damage = error_of(ErrorCode::corrupt);
   SnapshotInfo early = snapshot(9);
   early.base.position.term = found.recovered.hard_state.term + 1;
-  ASSERT_TRUE(give_up_damaged(found, {snapshot(4), early}, notes));
+  give_up_damaged(found, {snapshot(4), early}, notes);
   EXPECT_TRUE(found.new_base->position.index == Index(4));
 }
 
@@ -107,7 +110,7 @@ TEST_F(RepairTest, AMajorityOfOneIsNotAloneWhileItsLogMayBeIncomplete) {
 TEST_F(RepairTest, ANotedDoubtKeepsItsTerm) {
   notes.recovery_state.doubt = {LogEnd::torn, Term(2)};
   found.recovered.hard_state.term = Term(5);
-  ASSERT_TRUE(apply_recovery_state(found, notes, NodeId(1), {}));
+  apply_recovery_state(found, notes, NodeId(1), {});
   EXPECT_TRUE(found.recovered.doubt == notes.recovery_state.doubt);
 }
 
