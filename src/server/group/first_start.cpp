@@ -6,7 +6,6 @@
 
 #include "core/base/try.hpp"
 #include "keel/storage/read_only_disk.hpp"
-#include "stores/storage/snapshot/snapshot_format.hpp"
 #include "stores/storage/wal/wal_format.hpp"
 
 namespace keel {
@@ -99,13 +98,12 @@ Result<void> open_unused_store(LogStore& store, ByteView own_notes) {
 }
 
 Result<void> move_unstarted_log(Platform& platform, const ReplicaOptions& options) {
-  if (!platform.has_file(options.directory / unstarted_file)) return {};
   const auto waiting = platform.aside();
   KEEL_ASSIGN(const auto opened, StartingDirectory::open(*waiting, options, waiting->runner()));
   if (opened == nullptr) return {};
   StartingDirectory& directory = *opened;
   KEEL_ASSIGN(const auto names, directory.disk().list());
-  if (std::ranges::find(names, moved_log_file) == names.end()) {
+  if (!classify_files(names).has_used_store) {
     if (!options.make_log) return directory.remove(unstarted_file);
     KEEL_TRY(fill_store(directory, options));
     KEEL_TRY(directory.disk().replace_now(moved_log_file, {}));
@@ -115,20 +113,6 @@ Result<void> move_unstarted_log(Platform& platform, const ReplicaOptions& option
     KEEL_TRY(directory.remove(name));
   }
   return directory.remove(unstarted_file);
-}
-
-Result<void> check_never_had_data(Disk& disk) {
-  KEEL_ASSIGN(const auto names, disk.list());
-  const auto sign = std::ranges::find_if(names, [](const std::string& name) {
-    return name == moved_log_file || name == next_index_file || snapshot_number(name);
-  });
-  if (sign == names.end()) return {};
-  return fail(
-      ErrorCode::invalid,
-      fmt::format("this replica has had data (see the file '{}'), but its log store is empty: start it with the "
-                  "`make_log` and the database that it had. If its log is lost, let it join with an empty "
-                  "directory, or restore a backup",
-                  *sign));
 }
 
 }  // namespace keel

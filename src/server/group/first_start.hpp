@@ -1,11 +1,5 @@
 // What a restore or a recovery leaves to the first start, because only the program has the log store and the state
-// machine. Files in the data directory say how far that is (docs/guide/backup-and-recovery.md):
-//
-//   unstarted    the log is a write-ahead log that no node has used. It moves into the store from `make_log`,
-//                if there is one
-//   moved-log    it has moved: a log store without data is the wrong one. See store_record.hpp for its contents
-//   next-index   the log has entries of the old cluster. They are applied, and the state continues at this index:
-//                see replay.hpp
+// machine. The files in directory_plan.hpp say how far that is.
 #pragma once
 
 #include <memory>
@@ -13,13 +7,11 @@
 
 #include "keel/replica/options.hpp"
 #include "keel/storage/data_directory.hpp"
+#include "server/group/directory_plan.hpp"
 #include "server/group/platform.hpp"
 #include "server/group/store_record.hpp"
 
 namespace keel {
-
-inline constexpr std::string_view unstarted_file = "unstarted";
-inline constexpr std::string_view next_index_file = "next-index";
 
 // A replica's directory, locked, before the replica starts.
 class StartingDirectory {
@@ -52,11 +44,8 @@ class StartingDirectory {
 // move of this member's log can have written. Errors: `exists`, and those of LogStore::open.
 Result<void> open_unused_store(LogStore& store, ByteView own_notes = {});
 
-// Moves the log of a restored or recovered directory into the store from `options.make_log`. Does nothing for other
-// directories. After a crash at any point, the next call completes it.
+// Moves the log into the store from `options.make_log`, if there is one. The directory must have the file `unstarted`.
+// After a crash at any point, the next call completes the move.
 Result<void> move_unstarted_log(Platform& platform, const ReplicaOptions& options);
-
-// Fails with `invalid` if the directory shows that its replica has had data. Call it when the log store has none.
-Result<void> check_never_had_data(Disk& disk);
 
 }  // namespace keel

@@ -11,7 +11,6 @@
 #include "server/group/recorded_log.hpp"
 #include "server/group/replay.hpp"
 #include "stores/storage/catalogue_group.hpp"
-#include "stores/storage/wal/wal_recovery.hpp"
 
 namespace keel {
 namespace {
@@ -21,20 +20,18 @@ constexpr int election_timeouts_until_told = 10;
 constexpr Duration start_grace = std::chrono::seconds(10);  // for the other members to start too
 constexpr Duration shortest_watch_interval = std::chrono::milliseconds(100);
 
-std::unexpected<Error> other_genesis() {
-  return fail(ErrorCode::wrong_cluster,
-              "this directory was created for a cluster with other initial members or addresses, and has no log. "
-              "If it had another log store, start with that `make_log`. If its first start "
-              "did not finish, start the replica with those members, or with an empty directory");
+GenesisFit fit_of_genesis(const GroupCore::Parts& parts) {
+  if (!parts.genesis) return GenesisFit::unknown;
+  return parts.genesis->cluster_id() == parts.identity.cluster ? GenesisFit::same : GenesisFit::other;
 }
 
 }  // namespace
 
-Result<void> GroupCore::prepare(const ReplicaOptions& options, const ReplicaSettings& settings, StateMachine& machine) {
-  if (auto moved = move_unstarted_log(platform_, options); !moved) return in_directory(options, moved.error());
-  auto resumed = replay_recovered_log(options, settings, machine, platform_, announcer_.log());
-  if (!resumed) return in_directory(options, std::move(resumed).error());
-  resumed_ = std::move(*resumed);
+Result<void> GroupCore::prepare(Preparation due, const ReplicaOptions& options, const ReplicaSettings& settings,
+                                StateMachine& machine) {
+  if (due.moves_log) KEEL_TRY(move_unstarted_log(platform_, options));
+  if (!due.replays_log) return {};
+  KEEL_ASSIGN(resumed_, replay_recovered_log(options, settings, machine, platform_, announcer_.log()));
   return {};
 }
 
@@ -53,36 +50,26 @@ Result<void> GroupCore::start(const ReplicaOptions& options, const ReplicaSettin
 
 // On a member's first start the genesis becomes the first entry of its log; every later start finds it there.
 Result<void> GroupCore::start_node(const ReplicaOptions& options, const ReplicaSettings& settings, Parts parts) {
-  const bool may_found = options.join_through.empty();
-  if (!options.make_log && !has_log_files(parts.disk).value_or(true)) {  // before an empty log is created
-    // With a forgotten store, a member that has joined would join again and replace itself.
-    if (may_found || parts.disk.open(moved_log_file)) KEEL_TRY(check_never_had_data(parts.disk));
-    if (may_found && parts.genesis && parts.identity.cluster != parts.genesis->cluster_id()) return other_genesis();
-  }
-  auto node = open_node(options, settings, parts, nullptr);
-  if (!node && node.error().code == ErrorCode::not_found) {
-    if (options.make_log && has_log_files(parts.disk).value_or(false)) {
-      return fail(ErrorCode::invalid,
-                  "this directory has a write-ahead log, and the store from `make_log` is empty: start without "
-                  "`make_log`. To change the store, let this node join with an empty directory. If it was just "
-                  "restored, restore it again");
+  bool is_log_empty = false;
+  while (node_ == nullptr) {  // each step changes the fact that has led to it, so none is taken twice
+    KEEL_ASSIGN(const auto names, parts.disk.list());
+    KEEL_ASSIGN(const auto step,
+                plan_opening({intent_of(options), classify_files(names), fit_of_genesis(parts), is_log_empty}));
+    if (step == OpeningStep::ask) {
+      KEEL_ASSIGN(parts.genesis, ask_for_genesis(platform_, options));
+    } else if (auto node = open_node(options, settings, parts, step)) {
+      node_ = std::move(*node);
+    } else if (step == OpeningStep::resume && node.error().code == ErrorCode::not_found) {
+      is_log_empty = true;
+    } else {
+      return std::unexpected(std::move(node).error());
     }
-    KEEL_TRY(may_found ? check_never_had_data(parts.disk) : Result<void>());
-    if (!parts.genesis) {  // the first start was interrupted before it wrote a log
-      KEEL_ASSIGN(auto told, ask_for_genesis(platform_, options));
-      parts.genesis = std::move(told);
-    }
-    if (parts.identity.cluster != parts.genesis->cluster_id()) return other_genesis();
-    node = open_node(options, settings, parts, &*parts.genesis);
   }
-  if (!node) return std::unexpected(node.error());
-  node_ = std::move(*node);
   return {};
 }
 
-// `first`: the genesis for an empty log; null if the log should have it.
 Result<std::unique_ptr<Node>> GroupCore::open_node(const ReplicaOptions& options, const ReplicaSettings& settings,
-                                                   const Parts& parts, const Genesis* first) {
+                                                   const Parts& parts, OpeningStep step) {
   const LogIdentity owner{
       .cluster = parts.identity.cluster, .group = parts.identity.group, .node = parts.identity.node};
   log_.reset();  // a log can be opened only once
@@ -99,9 +86,9 @@ Result<std::unique_ptr<Node>> GroupCore::open_node(const ReplicaOptions& options
                     .observer = &announcer_,
                     .gate = options.gate,
                     .timers = resumed_ ? resumed_->timers() : nullptr};
-  if (first == nullptr) return Node::start(settings.node, pilot, executor_);
-  return options.join_through.empty() ? Node::bootstrap(*first, settings.node, pilot, executor_)
-                                      : Node::join(*first, settings.node, pilot, executor_);
+  if (step == OpeningStep::found) return Node::bootstrap(*parts.genesis, settings.node, pilot, executor_);
+  if (step == OpeningStep::join) return Node::join(*parts.genesis, settings.node, pilot, executor_);
+  return Node::start(settings.node, pilot, executor_);
 }
 
 Result<void> GroupCore::run(const ReplicaOptions& options, const ReplicaSettings& settings,

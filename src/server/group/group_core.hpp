@@ -12,6 +12,7 @@
 #include "server/group/backup_call.hpp"
 #include "server/group/call_queue.hpp"
 #include "server/group/cluster_watch.hpp"
+#include "server/group/directory_plan.hpp"
 #include "server/group/joiner.hpp"
 #include "server/group/platform.hpp"
 #include "server/group/resumed_machine.hpp"
@@ -37,10 +38,11 @@ class GroupCore {
   GroupCore(const GroupCore&) = delete;
   GroupCore& operator=(const GroupCore&) = delete;
 
-  // The three steps of a start. Their errors are those of Replica::open.
+  // The three steps of a start. Their errors are those of Replica::open, but `prepare` does not name the directory.
 
   // Does what a restore or a recovery has left to the first start, before the host opens the directory. Blocks.
-  Result<void> prepare(const ReplicaOptions& options, const ReplicaSettings& settings, StateMachine& machine);
+  Result<void> prepare(Preparation due, const ReplicaOptions& options, const ReplicaSettings& settings,
+                       StateMachine& machine);
   // Opens the stores and starts the node. Founds or joins the cluster if the log is empty.
   Result<void> start(const ReplicaOptions& options, const ReplicaSettings& settings, Parts parts);
   // Begins to ask for the join, through `protect`, and to watch the cluster.
@@ -67,7 +69,7 @@ class GroupCore {
 
  private:
   Result<std::unique_ptr<Node>> open_node(const ReplicaOptions& options, const ReplicaSettings& settings,
-                                          const Parts& parts, const Genesis* first);
+                                          const Parts& parts, OpeningStep step);
   Result<void> start_node(const ReplicaOptions& options, const ReplicaSettings& settings, Parts parts);
   void warn_of_other_members(const ReplicaOptions& options);
   void watch();

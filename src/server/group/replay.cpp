@@ -203,7 +203,6 @@ std::vector<std::byte> encode_next_index(Index index) {
 Result<std::unique_ptr<ResumedMachine>> replay_recovered_log(const ReplicaOptions& options,
                                                              const ReplicaSettings& settings, StateMachine& machine,
                                                              Platform& platform, EventLog& log) {
-  if (!platform.has_file(options.directory / next_index_file)) return nullptr;
   const auto borrowed = platform.borrow();
   if (borrowed == nullptr) {
     return fail(

@@ -23,7 +23,7 @@ namespace keel {
 // The contents of the file `next-index`.
 [[nodiscard]] std::vector<std::byte> encode_next_index(Index index);
 
-// Replays the log if the directory was recovered, and runs the platform's loop meanwhile: the state machine may
+// Replays the log of a directory with that file, and runs the platform's loop meanwhile: the state machine may
 // complete its calls there. Returns what the replica's node must use in place of `machine`; null if the machine was not
 // called.
 [[nodiscard]] Result<std::unique_ptr<ResumedMachine>> replay_recovered_log(const ReplicaOptions& options,

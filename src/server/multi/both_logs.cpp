@@ -8,6 +8,7 @@
 #include "core/base/try.hpp"
 #include "core/raft/bytes.hpp"
 #include "keel/storage/data_directory.hpp"
+#include "server/group/directory_plan.hpp"
 #include "stores/storage/shared/log_survey.hpp"
 #include "stores/storage/shared/stopped_log.hpp"
 #include "stores/storage/wal/wal_recovery.hpp"
@@ -25,8 +26,7 @@ bool lacks_catalogue(const std::vector<std::string>& names) {
   const auto is_of_groups = [](const std::string& name) {
     return name.starts_with(prefix_of_shared_log) || name == shared::mark_file;
   };
-  const auto is_of_catalogue = [](const std::string& name) { return name == vote_file_name || segment_sequence(name); };
-  return std::ranges::any_of(names, is_of_groups) && std::ranges::none_of(names, is_of_catalogue);
+  return std::ranges::any_of(names, is_of_groups) && !classify_files(names).has_log;
 }
 
 // Returns the name of the newest segment of the catalogue's log if that file is missing. A repair would count the end
@@ -48,7 +48,7 @@ std::optional<std::string> missing_segment_of_catalogue(Disk& disk, const LogIde
 
 // The catalogue's own start reports a directory that cannot be used, or is not a host's.
 Result<void> check_both_logs(Platform& platform, const std::filesystem::path& directory) {
-  if (!platform.has_file(directory / "identity") || platform.has_file(directory / correcting_file)) return {};
+  if (const DirectoryMarkers has = find_markers(platform, directory); !has.identity || has.correcting) return {};
   const auto waiting = platform.aside();
   const auto opened = waiting->open_directory(directory);
   if (!opened) return fail(ErrorCode::invalid, opened.error().message);

@@ -35,8 +35,9 @@ std::optional<UnusedLog> read_unused_log(StartingDirectory& directory) {
   const auto shows_use = [](const std::string& name) {
     return segment_sequence(name) > last_unused_segment || is_set_aside(name);
   };
-  if (!names || std::ranges::any_of(*names, shows_use) || !check_never_had_data(directory.disk())) return std::nullopt;
-  if (!has_log_files(directory.disk()).value_or(false)) return std::nullopt;  // the log may be in another store
+  if (!names || std::ranges::any_of(*names, shows_use)) return std::nullopt;
+  const DirectoryFiles files = classify_files(*names);
+  if (!files.sign_of_data.empty() || !files.has_log) return std::nullopt;  // the log may be in another store
   ReadOnlyDisk disk(directory.disk());
   WriteAheadLog log(disk, directory.executor(), {.salt_seed = 1}, directory.owner());
   const auto found = log.open();
@@ -160,16 +161,8 @@ Result<void> begin_again(Disk& disk, const RunUntil& run, const DirectoryIdentit
   return remove(correcting_file);
 }
 
-// If the directory has an identity, the correction has either removed nothing yet, or is complete.
-Result<void> finish_interrupted(Platform& waiting, const ReplicaOptions& options, const DirectoryIdentity& identity,
-                                SurveyGroups survey) {
-  KEEL_ASSIGN(const auto disk, waiting.open_directory(options.directory));
-  const auto found = read_data_directory(*disk);
-  if (!found && found.error().code != ErrorCode::not_found) return std::unexpected(found.error());
-  KEEL_TRY(found ? Result<void>() : check_no_groups_are_left(*disk, survey));
-  if (!found) return begin_again(*disk, waiting.runner(), identity);
-  return wait_for<void>(waiting.runner(),
-                        [&](Completion<void> done) { disk->remove(std::string(correcting_file), std::move(done)); });
+DirectoryIdentity corrected_identity(const Genesis& genesis, const ReplicaOptions& options, GroupId group) {
+  return {.cluster = genesis.cluster_id(), .cluster_name = options.cluster, .group = group, .node = NodeId(options.id)};
 }
 
 }  // namespace
@@ -179,16 +172,23 @@ Result<void> record_first_ids(Disk& disk, const Genesis& genesis) {
   return disk.replace_now(first_ids_file, as_bytes(ids));
 }
 
+// If the directory has an identity, the correction has either removed nothing yet, or is complete.
+Result<void> finish_correction(Platform& platform, const ReplicaOptions& options, GroupId group, SurveyGroups survey) {
+  KEEL_ASSIGN(const auto corrected, genesis_of(options));
+  const auto waiting = platform.aside();
+  KEEL_ASSIGN(const auto disk, waiting->open_directory(options.directory));
+  const auto found = read_data_directory(*disk);
+  if (!found && found.error().code != ErrorCode::not_found) return std::unexpected(found.error());
+  KEEL_TRY(found ? Result<void>() : check_no_groups_are_left(*disk, survey));
+  if (!found) return begin_again(*disk, waiting->runner(), corrected_identity(corrected, options, group));
+  return wait_for<void>(waiting->runner(),
+                        [&](Completion<void> done) { disk->remove(std::string(correcting_file), std::move(done)); });
+}
+
 Result<void> correct_first_members(Platform& platform, const ReplicaOptions& options, GroupId group,
                                    SurveyGroups survey, const TcpOptions& tcp, const EventLog& log) {
-  if (!options.join_through.empty() || options.make_log) return {};
   KEEL_ASSIGN(const auto corrected, genesis_of(options));
-  const DirectoryIdentity identity{
-      .cluster = corrected.cluster_id(), .cluster_name = options.cluster, .group = group, .node = NodeId(options.id)};
-  if (platform.has_file(options.directory / correcting_file)) {
-    KEEL_TRY(finish_interrupted(*platform.aside(), options, identity, survey));
-  }
-  if (!platform.has_file(options.directory / "identity")) return {};
+  const DirectoryIdentity identity = corrected_identity(corrected, options, group);
   const auto waiting = platform.aside();
   const auto opened = StartingDirectory::open(*waiting, options, waiting->runner());
   if (!opened || *opened == nullptr || (*opened)->owner().cluster == identity.cluster ||

@@ -15,10 +15,6 @@
 
 namespace keel {
 
-// Names the file that exists while a correction resets the directory. If the directory has it but no identity, the log
-// is being removed.
-inline constexpr std::string_view correcting_file = "correcting";
-
 // Names the file with the ids of the first members, because a first start may end before its genesis is written.
 inline constexpr std::string_view first_ids_file = "member-ids";
 
@@ -46,9 +42,10 @@ using SurveyGroups = Result<SurveyedGroups> (*)(Disk& directory, const LogIdenti
 // Call this at a founder's first start with a write-ahead log, before the log is created.
 Result<void> record_first_ids(Disk& disk, const Genesis& genesis);
 
+// Completes a correction that a crash has interrupted at any point. `survey` is null unless `group` is a host's catalogue.
+Result<void> finish_correction(Platform& platform, const ReplicaOptions& options, GroupId group, SurveyGroups survey);
 // Resets a directory that has promised nothing, if `options` has the same ids at other addresses; leaves every other
-// directory alone. Blocks, and waits at most a second for the other members. After a crash at any point, the next call
-// completes the correction. `survey` is null unless `group` is a host's catalogue.
+// directory alone. Blocks, and waits at most a second for the other members.
 Result<void> correct_first_members(Platform& platform, const ReplicaOptions& options, GroupId group,
                                    SurveyGroups survey, const TcpOptions& tcp, const EventLog& log);
 

@@ -97,12 +97,18 @@ ReplicaSettings HostCore::settings_for(const ReplicaOptions& options) {
   return {.node = std::move(node), .log = {.salt_seed = platform_.random_number()}, .tcp = std::move(tcp)};
 }
 
+Result<void> HostCore::prepare_directory(const ReplicaOptions& options, const ReplicaSettings& settings,
+                                         StateMachine& machine) {
+  const Preparation due = plan_preparation(intent_of(options), find_markers(platform_, options.directory));
+  const SurveyGroups survey = parts_.survey_groups;
+  if (due.finishes_correction) KEEL_TRY(finish_correction(platform_, options, parts_.group, survey));
+  if (due.tries_correction)
+    KEEL_TRY(correct_first_members(platform_, options, parts_.group, survey, settings.tcp, announcer_.log()));
+  return group_.prepare(due, options, settings, machine);
+}
+
 Result<void> HostCore::start_group(ReplicaOptions& options, ReplicaSettings& settings, StateMachine& machine) {
-  if (auto corrected =
-          correct_first_members(platform_, options, parts_.group, parts_.survey_groups, settings.tcp, announcer_.log());
-      !corrected)
-    return in_directory(options, corrected.error());
-  KEEL_TRY(group_.prepare(options, settings, machine));
+  if (auto ready = prepare_directory(options, settings, machine); !ready) return in_directory(options, ready.error());
   auto disk = platform_.open_directory(options.directory);
   // The error is `invalid` because the directory is at fault, not the disk.
   if (!disk) return fail(ErrorCode::invalid, disk.error().message);

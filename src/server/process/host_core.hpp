@@ -91,6 +91,7 @@ class HostCore {
 
  private:
   ReplicaSettings settings_for(const ReplicaOptions& options);
+  Result<void> prepare_directory(const ReplicaOptions& options, const ReplicaSettings& settings, StateMachine& machine);
   Result<void> start_group(ReplicaOptions& options, ReplicaSettings& settings, StateMachine& machine);
   Result<void> open_guard(const ReplicaOptions& options);
   void prefer_changed_addresses(const MemberAddresses& given);

@@ -1,0 +1,83 @@
+// Decides what the start of a Replica, or of a Host's catalogue, does with its data directory. The `plan` functions are
+// pure. A start can be refused in these places, in this order:
+//
+//   multi/both_logs.hpp    a host lacks one of its two logs
+//   plan_preparation       refuses nothing, but the work that it names can fail
+//   genesis.hpp            the options and the other members name no cluster to found or join
+//   data_directory.hpp     the directory is locked, or belongs to another node
+//   plan_opening           the directory does not fit its empty log
+//   store_record.hpp       the store from `make_log` belongs to another directory
+//   node/start_plan.hpp    log, snapshots and state machine do not fit together
+//   genesis.hpp            the log's first members are not those of the options
+#pragma once
+
+#include <cstdint>
+#include <filesystem>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "keel/replica/options.hpp"
+#include "server/group/platform.hpp"
+
+namespace keel {
+
+// Exists while a correction resets the directory. If the directory has no identity then, the log is being removed.
+inline constexpr std::string_view correcting_file = "correcting";
+// A restore or recovery has left a write-ahead log that no node has used. It moves into the store from `make_log`.
+inline constexpr std::string_view unstarted_file = "unstarted";
+// The log has entries of the old cluster. They are applied, and the state continues at this index: see replay.hpp.
+inline constexpr std::string_view next_index_file = "next-index";
+
+// Which files exist. This is known before the directory is created or locked.
+struct DirectoryMarkers {
+  bool identity = false;
+  bool correcting = false;
+  bool unstarted = false;
+  bool next_index = false;
+};
+[[nodiscard]] DirectoryMarkers find_markers(Platform& platform, const std::filesystem::path& directory);
+
+// What the names in a locked directory say about its log.
+struct DirectoryFiles {
+  bool has_log = false;           // a write-ahead log
+  bool has_used_store = false;    // its log is in a store from `make_log`: see store_record.hpp
+  std::string sign_of_data = {};  // a file that only a replica with data has; empty if there is none
+};
+[[nodiscard]] DirectoryFiles classify_files(const std::vector<std::string>& names);
+
+// What the options ask for.
+struct StartIntent {
+  bool joins = false;       // ReplicaOptions::join_through
+  bool uses_store = false;  // ReplicaOptions::make_log
+};
+[[nodiscard]] StartIntent intent_of(const ReplicaOptions& options);
+
+// The work that comes before the directory is opened, in its order.
+struct Preparation {
+  bool finishes_correction = false;
+  bool tries_correction = false;
+  bool moves_log = false;
+  bool replays_log = false;
+};
+[[nodiscard]] Preparation plan_preparation(StartIntent intent, DirectoryMarkers found);
+
+// How the genesis from the options or from the other members compares with the directory's identity.
+enum class GenesisFit : std::uint8_t { unknown, same, other };
+
+struct DirectoryFacts {
+  StartIntent intent;
+  DirectoryFiles files;
+  GenesisFit genesis = GenesisFit::unknown;
+  bool is_log_empty = false;  // OpeningStep::resume has found that
+};
+
+enum class OpeningStep : std::uint8_t {
+  resume,  // plan again if the log turns out to be empty
+  ask,     // the other members for the genesis, and plan again
+  found,
+  join,
+};
+[[nodiscard]] Result<OpeningStep> plan_opening(const DirectoryFacts& facts);
+
+}  // namespace keel
