@@ -200,6 +200,7 @@ void record_obligations(const NodeFacts& facts, StartPlan& plan) {
   const bool has_applied_this_log = facts.machine->stack.has_database || raft.log().last().term == raft.term() ||
                                     (!raft.doubt() && !raft.lacks_entries());
   raft.protect_applied(std::max(newest_of(plan.found.snapshots), has_applied_this_log ? plan.found.applied : Index()));
+  if (notes.recovery_state.was_contradicted) raft.protect_applied(raft.log().last().index);
 }
 
 }  // namespace

@@ -32,6 +32,13 @@ void MetadataStore::note_format_level(std::uint32_t level) {
   if (level >= format_with_directories && !std::exchange(peers_.notes().has_level_two, true)) write();
 }
 
+// The node does not wait for the write, because it could answer reads meanwhile.
+void MetadataStore::fail_as_contradicted(const ProtocolViolation& violation) {
+  const bool may_record = raft.configurations().current()->format_level >= format_with_host_facts;
+  if (may_record && !std::exchange(edit().recovery_state.was_contradicted, true)) write();
+  node.fail_node({ErrorCode::failed, "Raft safety violation: " + violation.what}, ErrorCode::failed);
+}
+
 // The entry that proposes the founding may have been replaced since `set_proposal`.
 std::optional<MetadataStore::Proposal> MetadataStore::proposal() const {
   if (proposal_.founding == 0 || !is_provisional(notes().founding) || !raft.log().has(proposal_.entry))

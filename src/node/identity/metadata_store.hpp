@@ -32,6 +32,8 @@ class MetadataStore : private MetadataStoreNeeds {
   // Gives `peers` the configuration in force.
   void follow_directories();
   void note_format_level(std::uint32_t level);
+  // Fails the node, and records that for its next start: see RecoveryState::was_contradicted.
+  void fail_as_contradicted(const ProtocolViolation& violation);
 
   // While the founding is provisional: the complete founding that an entry of the log proposes. The log keeps it, not
   // the notes.

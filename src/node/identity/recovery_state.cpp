@@ -14,6 +14,7 @@ constexpr std::uint32_t torn_bit = 1u << 18;
 constexpr std::uint32_t lost_bit = 1u << 19;
 constexpr std::uint32_t distrust_bit = 1u << 20;  // versions 0.2 and 0.3 ignore both distrust bits
 constexpr std::uint32_t distrusted_index_bit = 1u << 21;
+constexpr std::uint32_t contradicted_bit = 1u << 22;  // from format level 4 on
 
 Duration as_recorded(Duration promise) {
   return std::min(std::chrono::ceil<std::chrono::milliseconds>(promise), std::chrono::milliseconds(promise_mask));
@@ -37,6 +38,7 @@ StoredRecoveryState pack(const RecoveryState& recovery_state, std::uint32_t star
                                                                std::chrono::milliseconds(1));
   }
   if (recovery_state.is_alone) stored.bits |= alone_bit;
+  if (recovery_state.was_contradicted) stored.bits |= contradicted_bit;
   if (recovery_state.distrusts_machine) stored.bits |= distrust_bit;
   if (recovery_state.distrusted_index != Index()) {
     const bool has_place = recovery_state.doubt.end != LogEnd::lost;
@@ -54,6 +56,7 @@ StoredRecoveryState pack(const RecoveryState& recovery_state, std::uint32_t star
 
 RecoveryState unpack(const StoredRecoveryState& stored, std::uint32_t starts, LogPosition& acknowledged) {
   RecoveryState recovery_state;
+  recovery_state.was_contradicted = (stored.bits & contradicted_bit) != 0;
   recovery_state.distrusts_machine = (stored.bits & distrust_bit) != 0;
   if ((stored.bits & distrusted_index_bit) != 0) recovery_state.distrusted_index = stored.acknowledged;
   if (stored.starts == starts) {
@@ -79,7 +82,8 @@ RecoveryState recovery_state_of(const Raft& raft, const RecoveryState& recorded,
           .longest_promise = promise_to_record(raft, recorded.longest_promise),
           .is_alone = has_met_others && is_alone(raft),
           .distrusts_machine = recorded.distrusts_machine,
-          .distrusted_index = recorded.distrusted_index};
+          .distrusted_index = recorded.distrusted_index,
+          .was_contradicted = recorded.was_contradicted};
 }
 
 }  // namespace keel

@@ -90,7 +90,7 @@ bool RaftOutput::has_uncommitted_join(NodeId peer) const {
 
 void RaftOutput::handle_event(const RaftEvent& event) {
   if (const auto* violation = std::get_if<ProtocolViolation>(&event)) {
-    node.fail_node({ErrorCode::failed, "Raft safety violation: " + violation->what}, ErrorCode::failed);
+    metadata.fail_as_contradicted(*violation);
   } else if (const auto* lost = std::get_if<EntriesLost>(&event)) {
     repair.entries_lost(*lost);
   } else if (const auto* joined = std::get_if<JoinedLog>(&event)) {

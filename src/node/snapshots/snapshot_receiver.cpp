@@ -57,6 +57,13 @@ void SnapshotReceiver::handle_offer(NodeId from, const SnapshotOffer& offer) {
   const bool is_new = index > raft.commit() || (state.is_lost() && index >= raft.log().base().index);
   const bool is_needed = from == raft.leader() && (is_new || relief.wants(index));
   if (store == nullptr || !is_needed || waits_for_restore(index)) return;
+  if (metadata.notes().recovery_state.was_contradicted && !raft.log().has(offer.id.position)) {
+    const ProtocolViolation violation{
+        "a peer has contradicted this node's log before, and a snapshot would now replace it. The other members may "
+        "have lost acknowledged writes: keep this node's files (docs/guide/troubleshooting.md)"};
+    node.record(RaftEvent(violation));
+    return metadata.fail_as_contradicted(violation);
+  }
   auto offered = base_of(offer);
   if (offered && raft.is_possible(offered->names.entry)) holds.take(offered->names.entry, offered->names.table);
   // This node's own snapshot at this position has the same state, even if the bytes differ.

@@ -13,6 +13,10 @@ void MachineHistory::run() {
     metadata.edit().recovery_state.distrusts_machine = false;
     metadata.write();
   }
+  if (notes.recovery_state.was_contradicted && node.raft().commit() > node.last_index_at_start()) {
+    metadata.edit().recovery_state.was_contradicted = false;
+    metadata.write();
+  }
   tell_machine();
 }
 

@@ -17,12 +17,13 @@ struct MachineHistoryNeeds {
 };
 
 // Tells the machine its history, and ends the distrust from start_plan.cpp once a snapshot has replaced its state.
+// Likewise ends RecoveryState::was_contradicted.
 class MachineHistory : private MachineHistoryNeeds {
  public:
   explicit MachineHistory(const MachineHistoryNeeds& needs) : MachineHistoryNeeds(needs) {}
 
   void run();
-  [[nodiscard]] static bool is_steady() { return true; }
+  [[nodiscard]] bool is_steady() const { return !metadata.notes().recovery_state.was_contradicted; }
   // Call this before the machine gets commands.
   void tell_machine();
 

@@ -306,7 +306,7 @@ TEST_P(LostEnd, OfTheWriteAheadLogIsNoWorseAfterAStartWheneverThatEnds) {
 class RolledBackPeer : public LostEnd {
  protected:
   void expect_first_to_stop(int snapshots, bool reads_at_once = false) {
-    const Cluster cluster = found({1, 2, 3});
+    const Cluster& cluster = cluster_ = found({1, 2, 3});
     cluster[2]->stop();
     settle({cluster[0], cluster[1]});
     const MediaFiles image = files_of(cluster[1]->computer.media);
@@ -331,6 +331,8 @@ class RolledBackPeer : public LostEnd {
     run_for(5s);
     EXPECT_TRUE(own.starts_with(cluster[0]->files.text)) << cluster[0]->files.text;
   }
+
+  Cluster cluster_;
 };
 INSTANTIATE_TEST_SUITE_P(Level, RolledBackPeer, testing::Values(std::uint16_t{3}));
 
@@ -341,6 +343,27 @@ TEST_P(RolledBackPeer, StopsANodeWhoseFilesHaveTheLostCommands) {
 TEST_P(RolledBackPeer, StopsANodeWhoseSnapshotHasThem) { expect_first_to_stop(1); }
 TEST_P(RolledBackPeer, GetsNoReadFromANodeThatHasJustStarted) { expect_first_to_stop(3, true); }
 TEST_P(RolledBackPeer, StopsANodeThatHasCompactedThem) { expect_first_to_stop(3); }
+
+using ContradictedNode = RolledBackPeer;
+INSTANTIATE_TEST_SUITE_P(Level, ContradictedNode, testing::Values(std::uint16_t{4}));
+
+TEST_P(ContradictedNode, KeepsItsWritesForARecoveryAfterTheOthersHaveCompacted) {
+  expect_first_to_stop(1);
+  cluster_[0]->stop();
+  for (int snapshots = 0; snapshots < 4; ++snapshots, run_for(10s)) {
+    submit(*cluster_[2], {"y"});
+    back_up(*cluster_[1]);
+    back_up(*cluster_[2]);
+  }
+  start({cluster_[0]});
+  run_for(10s);
+  EXPECT_THAT(cluster_[0]->node().status().failure.value_or(Error()).message,
+              HasSubstr("a snapshot would now replace"));
+  stop(cluster_);
+  Server& heir = recover(*cluster_[0]);
+  serve({&heir});
+  EXPECT_EQ(read(heir), "a b c ");
+}
 
 }  // namespace
 }  // namespace keel::test
