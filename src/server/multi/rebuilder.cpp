@@ -53,8 +53,7 @@ std::optional<Duration> Rebuilder::wait_of(HostedGroup& group, const Record& rec
   if (fault == MachineFault::failed) return usual;
   if (fault != MachineFault::hung || group.is_range() || !group.may_be_copied() || !retired_.has_room(group.id()))
     return std::nullopt;
-  return usual + std::min(bounded_timeout(options_.max_machine_hang),
-                          options_.placement ? options_.placement->dead_after : Duration::max());
+  return usual + bounded_timeout(options_.max_machine_hang);
 }
 
 // Whether a new machine has something to start from. The leader's snapshot is best, because it is past the entry at fault.
