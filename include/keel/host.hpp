@@ -34,8 +34,8 @@ inline constexpr CallOptions management_call{.timeout = std::chrono::minutes(1)}
 // One host's replica of a group: see Host::group. Calls that a Replica has too mean the same, and have the same rules for threads.
 // Copies refer to the same replica. Once that was removed or moved away, its calls fail with `not_found`; once the host is closed, with
 // `stopping`. Calls that are open at either moment end as those of a Replica that closes. A group may outlive its host.
-// If the host rebuilds the replica with a new state machine, calls fail in the same way for a moment. The Group then
-// works again, but its sessions and consumers have ended.
+// If its state machine fails, commands get `not_leader` and reads `failed`, and briefly `not_found` while the host rebuilds
+// the replica. The Group then works again, but its sessions and consumers have ended.
 class Group {
   struct OpenSession;
 

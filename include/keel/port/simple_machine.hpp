@@ -19,7 +19,7 @@ class SimpleMachine : public StateMachine {
  public:
   // Applies one committed command and returns its reply. Called for every command, in log order, on every replica, so
   // state and reply must depend on the commands alone: no clock except `Command::time`, no randomness, no threads of
-  // its own. An exception stops this replica's state machine permanently, and that of every other replica, because each
+  // its own. An exception stops this replica's state machine, and normally that of every other replica, because each
   // applies the same command. Answer a malformed command with a reply that says so.
   virtual Reply execute(const Command& command) = 0;
 
