@@ -105,30 +105,5 @@ TEST_F(RealFacts, AGroupTakesNewCommandsAlthoughAHostWasDownAtItsCreation) {
   EXPECT_EQ(applied ? applied->reply : applied.error().message, "2");
 }
 
-TEST_F(RealFacts, AGroupThatTheProgramKeepsWorksAgainAfterARebuild) {
-  struct FailsFirst final : SimpleMachine {
-    explicit FailsFirst(int number) : fails(number == 1) {}
-    Reply execute(const Command& /*command*/) override { return fails ? throw std::bad_alloc() : "done"; }
-    bool fails;
-  };
-  HostOptions options{.cluster = "shop", .id = 1, .hosts = {{1, address_of(1)}}, .directory = folder_.path() / "1"};
-  int machines = 0;
-  options.make_machine = [&machines](const GroupInfo&) { return std::make_unique<FailsFirst>(++machines); };
-  options.log_levels = LogLevel::off;
-  options.segment_bytes = 1u << 20;
-  options.election_timeout = std::chrono::milliseconds(200);
-  options.heartbeat_interval = std::chrono::milliseconds(20);
-  Host host = Host::open(options).value();
-  ASSERT_TRUE(host.create_group({.id = 1, .voters = {1}}, patient).get());
-  const Group group = host.group(1).value();
-  Result<Applied> applied = group.submit("a", patient).get();
-  ASSERT_FALSE(applied);
-  for (const auto end = std::chrono::steady_clock::now() + patient.timeout;
-       !applied && std::chrono::steady_clock::now() < end;)
-    applied = group.submit("b", patient).get();
-  ASSERT_TRUE(applied) << applied.error().message;
-  EXPECT_EQ(group.read<FailsFirst>([](const FailsFirst& machine) { return machine.fails; }).get(), false);
-}
-
 }  // namespace
 }  // namespace keel::test

@@ -53,8 +53,9 @@ TEST(RealRebuild, AFailedReplicaServesAgainAndKeepsItsTasks) {
   EXPECT_FALSE(failed.submit("a", patient).get());
   (void)hosts[0].drain(patient);
   ASSERT_TRUE(leads_again.try_acquire_for(patient.timeout));
-  EXPECT_EQ(failed.submit("a").get().error().code, ErrorCode::not_found);
-  EXPECT_EQ(hosts[1].group(7)->submit("a", patient).get().value().reply, "2");
+  EXPECT_EQ(failed.submit("a", patient).get().value().reply, "2");
+  EXPECT_FALSE(failed.status().get().value().failure);
+  EXPECT_EQ(hosts[1].group(7)->submit("a", patient).get().value().reply, "3");
 }
 
 }  // namespace
