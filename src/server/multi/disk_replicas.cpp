@@ -21,9 +21,12 @@ constexpr int patience_with_flushes = 5;
 
 TrimRounds::TrimRounds(std::uint64_t log_bytes) : bytes_per_round_(std::max(log_bytes, least_log_budget) / 2) {}
 
+// A round keeps the entries of the one before. So a burst that exceeds the whole budget, as when a host catches up,
+// counts as two rounds.
 std::uint64_t TrimRounds::add(std::uint64_t bytes) {
   std::uint64_t all = bytes_ += bytes;
-  return all >= bytes_per_round_ && bytes_.compare_exchange_strong(all, 0) ? ++round_ : round_.load();
+  const std::uint64_t rounds = std::min<std::uint64_t>(all / bytes_per_round_, 2);
+  return rounds > 0 && bytes_.compare_exchange_strong(all, 0) ? round_ += rounds : round_.load();
 }
 
 void DiskReplicas::Replica::flush(Completion<Index> done) {
@@ -157,7 +160,8 @@ void DiskReplicas::tick(bool is_short_of_space) {
 void DiskReplicas::trim_if_due() {
   if (grown_bytes_ > 0) rounds_to_empty_ = 2;
   const std::uint64_t round = rounds_.add(std::exchange(grown_bytes_, 0));
-  if (std::exchange(round_, round) == round && (!is_short_of_space_ || rounds_to_empty_ == 0)) return;
+  if (round_ == round && (!is_short_of_space_ || rounds_to_empty_ == 0)) return;
+  round_ = round > round_ + 1 ? round - 1 : round;
   rounds_to_empty_ = std::max(rounds_to_empty_ - 1, 0);
   for (const auto& [id, replica] : replicas_) {
     if (SharedNode* const node = replica->node()) node->trim_log();

@@ -62,7 +62,7 @@ bool SpaceReclaimer::is_due(const HostedGroup& group, std::uint64_t share_of_log
   const std::uint64_t small_bytes = is_nearly_full ? 1u << 10 : std::max(share_of_log / 8, least_log_bytes);
   const std::vector<SnapshotInfo> stored = group.node()->snapshots();
   if (is_nearly_full) ask_to_drop_replaced(group, stored);
-  // A snapshot that was kept for a reader pins the log after it, and is dropped only when another snapshot is saved.
+  // A snapshot that was kept for a reader pins the log after it. After a restart, only saving another drops it.
   const bool has_extra = stored.size() > 2 || retains_large_log(group, stored, share_of_log) ||
                          (!stored.empty() && keeps_entries_of_full_peer(group, stored.back().base.position.index));
   if (largest_of(stored) <= small_bytes && !has_extra) {
