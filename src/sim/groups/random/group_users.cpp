@@ -120,6 +120,7 @@ void GroupUsers::begin_read(std::uint64_t host, std::uint64_t group, const std::
 void GroupUsers::follow_soon() {
   site_.later(random_.between(Duration(), Duration(600ms)), [this] {
     if (is_stopped_) return;
+    if (is_consumer_paused_) return follow_soon();
     if (!reader_.consumer || random_.chance(0.2)) subscribe();
     if (!reader_.consumer) return follow_soon();
     reader_.consumer->next([this](const Result<FollowedBatch>& batch) { received(batch); });

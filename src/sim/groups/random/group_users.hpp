@@ -13,6 +13,7 @@ class GroupUsers {
 
   void start();
   void set_paused(bool is_paused) { is_paused_ = is_paused; }
+  void set_consumer_paused(bool is_paused) { is_consumer_paused_ = is_paused; }
   // Begins no further call.
   void stop();
   // Calls `stop`, and ends the pending calls of the client.
@@ -49,6 +50,7 @@ class GroupUsers {
   const ReadLevel reads_;
   Random random_ = site_.random().fork(100);
   bool is_stopped_ = false;
+  bool is_consumer_paused_ = false;
   bool is_paused_ = false;
   std::size_t unanswered_ = 0;
   std::optional<GroupClient> client_;

@@ -166,12 +166,15 @@ class WorkBesideFault {
     const auto find_long_log = [&] {
       for (const std::uint64_t id : hosts) {
         const auto replica = site_.replica(id, group.info.id);
-        if (replica != nullptr && replica->node() != nullptr && replica->log_bytes() > 400'000)
-          return fmt::format("group {} has a log of {} bytes on host {}", group.info.id, replica->log_bytes(), id);
+        if (replica == nullptr || replica->node() == nullptr || replica->log_bytes() <= 400'000) continue;
+        // A hung machine may only be slow, so its log stays for as long as a consumer waits there.
+        if (replica->shared_node()->machine_fault() == MachineFault::hung) scene_.users.set_consumer_paused(true);
+        return fmt::format("group {} has a log of {} bytes on host {}", group.info.id, replica->log_bytes(), id);
       }
       return std::string();
     };
     site_.await("disk use", find_long_log, 10s);
+    scene_.users.set_consumer_paused(false);
   }
   // The full host misses a move, and sleeps under a leader that it may not know as a member. That leader dies, and the
   // group needs the full host once it has some space again. No call reaches the full host, because that would wake it.
