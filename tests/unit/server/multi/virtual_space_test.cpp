@@ -41,7 +41,7 @@ TEST_P(GroupSpace, DisksThatTheGroupsHaveFilledComeToRestAndTakeADeletion) {
   for (std::uint64_t id = 1; id <= 3; ++id)
     leave_free(id, 20 * segment);
   fill_disks(3);
-  run_for(30s);
+  run_for(multi::SpaceReclaimer::wait_after_change + 20s);  // by then each group has tried whether its state has shrunk
   const std::uint64_t written = host(1).parts().log.stats().bytes_written;
   run_for(20s);
   EXPECT_LT(host(1).parts().log.stats().bytes_written - written, segment / 4);

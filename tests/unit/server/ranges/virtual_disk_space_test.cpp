@@ -248,6 +248,7 @@ TEST_P(RangeDiskSpace, SnapshotsThatArriveTogetherShareTheFreeSpace) {
     fill_range(id, id, key_of(id), 4);
     outlast_log(id, id, key_of(id));
   }
+  run_for(5s);  // the senders finish trimming
   const std::uint64_t capacity = disk(7).used_bytes() + 4'400'000;
   disk(7).set_capacity(capacity);
   for (std::uint64_t id = 1; id <= 6; ++id)
