@@ -4,6 +4,7 @@
 
 #include "client/node_source.hpp"
 #include "core/base/try.hpp"
+#include "keel/base/assert.hpp"
 #include "keel/port/call_options.hpp"
 #include "runtime/machine/stack.hpp"
 
