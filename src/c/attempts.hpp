@@ -6,7 +6,7 @@
 #include "c/calls.hpp"
 #include "keel/asio/tcp_transport.hpp"
 #include "runtime/transport/tcp/tcp_hub.hpp"
-#include "server/process/host_core.hpp"
+#include "server/process/server_core.hpp"
 
 namespace keel::c {
 
@@ -34,7 +34,7 @@ class Attempts : public std::enable_shared_from_this<Attempts> {
   }
 
  protected:
-  [[nodiscard]] HostCore& host() const { return host_; }
+  [[nodiscard]] ServerCore& host() const { return host_; }
   [[nodiscard]] Duration time_left() const { return deadline_ - executor_.now(); }
 
   void finish(Result<Value> result) {
@@ -50,7 +50,7 @@ class Attempts : public std::enable_shared_from_this<Attempts> {
  private:
   virtual void attempt() = 0;
 
-  HostCore& host_;
+  ServerCore& host_;
   Executor& executor_;
   const Duration timeout_;
   Instant deadline_;

@@ -4,7 +4,7 @@
 #include "c/calls.hpp"
 #include "c/handles.hpp"
 #include "keel/replica/restore.hpp"
-#include "server/process/host_core.hpp"
+#include "server/process/server_core.hpp"
 
 namespace keel::c {
 namespace {

@@ -8,7 +8,7 @@
 #include "c/settings.hpp"
 #include "c/sql.hpp"
 #include "c/tuning.hpp"
-#include "server/process/host_core.hpp"
+#include "server/process/server_core.hpp"
 
 namespace keel::c {
 namespace {

@@ -5,7 +5,7 @@
 #include "c/calls.hpp"
 #include "c/handles.hpp"
 #include "server/admin/configuration_text.hpp"
-#include "server/process/host_core.hpp"
+#include "server/process/server_core.hpp"
 
 namespace keel::c {
 namespace {
@@ -15,7 +15,7 @@ static_assert(static_cast<int>(RoleName::leader) == KEEL_LEADER);
 // A keel_status with all that it points to.
 class Status : public keel_status {
  public:
-  explicit Status(HostCore& host)
+  explicit Status(ServerCore& host)
       : keel_status(),
         status_(host.group().node().status()),
         admin_(host.admin_address()),

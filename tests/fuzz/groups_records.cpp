@@ -2,7 +2,7 @@
 #include <cstdlib>
 
 #include "replay/accepted.hpp"
-#include "server/multi/catalogue.hpp"
+#include "server/multi/catalogue/catalogue.hpp"
 #include "stores/storage/shared/stored_group.hpp"
 
 namespace {

@@ -13,7 +13,7 @@
 
 #include "keelkv/server/kv_connection.hpp"
 #include "keelkv/server/kv_server.hpp"
-#include "server/process/host_core.hpp"
+#include "server/process/server_core.hpp"
 #include "sim/operator/sim_platform.hpp"
 
 namespace keelkv {
@@ -172,10 +172,10 @@ class VirtualKeelkv : public sim::SimCluster {
     KvMachine machine;
     VersionedMachine versioned;
     spdlog::logger log{"test", std::make_shared<spdlog::sinks::null_sink_st>()};
-    HostCore host{{.platform = platform, .open_peers = [this](TcpOptions options) {
-                     const auto hub = std::make_shared<TcpHub>(platform.network(), std::move(options));
-                     return HostCore::Peers{hub, hub.get()};
-                   }}};
+    ServerCore host{{.platform = platform, .open_peers = [this](TcpOptions options) {
+                       const auto hub = std::make_shared<TcpHub>(platform.network(), std::move(options));
+                       return ServerCore::Peers{hub, hub.get()};
+                     }}};
     std::optional<NodeReplica> replica;
     std::optional<KvServer> server;
   };

@@ -13,7 +13,7 @@
 #include "keelkv/server/info.hpp"
 #include "keelkv/server/resource_limits.hpp"
 #include "runtime/net/system/system_resolver.hpp"
-#include "server/process/host_core.hpp"
+#include "server/process/server_core.hpp"
 
 namespace keelkv {
 
@@ -180,7 +180,7 @@ Result<void> KvProcess::open_replica() {
   }
   replica_.emplace(std::move(*opened));
   if (trace_) trace_->watch(replica_->node());
-  HostCore& host = host_of(*replica_);
+  ServerCore& host = host_of(*replica_);
   node_ = std::make_unique<NodeReplica>(replica_->node(), host.guard(), host.editor(), executor_);
   server_ = std::make_unique<KvServer>(executor_, settings_, *node_, machine_, logs_.of(LogSubject::client));
   server_->on_settings_changed([this] { apply_log_levels(); });

@@ -35,7 +35,7 @@
 
 namespace keel {
 
-class HostCore;
+class ServerCore;
 class TcpTransport;
 
 // One replica of a cluster that runs your state machine: a Node with a write-ahead log, TCP connections to its peers,
@@ -320,7 +320,7 @@ class Replica {
   [[nodiscard]] std::string client_address() const;
 
  private:
-  friend HostCore& host_of(const Replica& replica);
+  friend ServerCore& host_of(const Replica& replica);
 
   explicit Replica(std::shared_ptr<Core> core);
   static Result<Replica> open_on(const ReplicaLoop* loop, ReplicaOptions options, StateMachine& machine);

@@ -4,7 +4,7 @@
 #include <cstdint>
 
 #include "keel/raft/options.hpp"
-#include "server/multi/disk_budget.hpp"
+#include "server/multi/space/disk_budget.hpp"
 #include "stores/storage/shared/shared_log.hpp"
 
 namespace keel::multi {

@@ -1,13 +1,13 @@
 #pragma once
 
 #include "server/group/group_core.hpp"
-#include "server/multi/change_driver.hpp"
+#include "server/multi/backups/log_backups.hpp"
+#include "server/multi/catalogue/change_driver.hpp"
+#include "server/multi/catalogue/host_versions.hpp"
+#include "server/multi/catalogue/imports.hpp"
 #include "server/multi/disk_watch.hpp"
-#include "server/multi/group_status_view.hpp"
-#include "server/multi/host_versions.hpp"
-#include "server/multi/imports.hpp"
-#include "server/multi/log_backups.hpp"
 #include "server/multi/placement/placer.hpp"
+#include "server/multi/ports/group_status_view.hpp"
 
 namespace keel::multi {
 

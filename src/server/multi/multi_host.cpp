@@ -46,7 +46,7 @@ Result<void> MultiHost::check(const HostOptions& options) {
     return fail(ErrorCode::invalid, "heartbeat_interval is too short; it must be 1 ms or more");
   if (options.threads == 0 || options.threads > max_threads)
     return fail(ErrorCode::invalid, fmt::format("threads is {}; it must be 1 to {}", options.threads, max_threads));
-  if (options.memory_bytes < Budget::least_bytes)
+  if (options.memory_bytes < MemoryBudget::least_bytes)
     return fail(ErrorCode::invalid,
                 fmt::format("memory_bytes is {}; it must be 128 MiB or more", options.memory_bytes));
   if (options.clients.answer)
@@ -66,7 +66,7 @@ MultiHost::MultiHost(Platform& platform, HostOptions options, std::vector<Execut
                    const auto hub = std::make_shared<TcpHub>(platform_.network(), std::move(tcp));
                    hub->attach_others(links_);
                    hub_ = hub.get();
-                   return HostCore::Peers{hub, hub_};
+                   return ServerCore::Peers{hub, hub_};
                  },
              .stopped = [this] { on_core_stopped(); },
              .group = catalogue_group,

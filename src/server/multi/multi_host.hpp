@@ -5,10 +5,10 @@
 #include <optional>
 
 #include "server/multi/both_logs.hpp"
-#include "server/multi/budget.hpp"
-#include "server/multi/group_routes.hpp"
-#include "server/multi/group_service.hpp"
-#include "server/process/host_core.hpp"
+#include "server/multi/ports/group_routes.hpp"
+#include "server/multi/ports/group_service.hpp"
+#include "server/multi/space/memory_budget.hpp"
+#include "server/process/server_core.hpp"
 #include "stores/storage/disk/prefixed_disk.hpp"
 
 namespace keel::multi {
@@ -35,7 +35,7 @@ class MultiHost final : private HostLinks::Listener, private GroupLoop::Owner {
 
   // For the simulator, whose hosts have few groups: see CommitNotices. Call it before `open`.
   void set_crowd(std::size_t groups) { crowd_ = groups; }
-  // Blocks like HostCore::open, and then reads the shared log on the executor. `done` may run at once. After an error,
+  // Blocks like ServerCore::open, and then reads the shared log on the executor. `done` may run at once. After an error,
   // call `stop`.
   void open(Completion<void> done);
   // Hands over the leaderships, and stops.
@@ -51,7 +51,7 @@ class MultiHost final : private HostLinks::Listener, private GroupLoop::Owner {
   // The parts exist only after `open` has succeeded.
   [[nodiscard]] HostParts& parts() { return *parts_; }
   [[nodiscard]] const EventLog& log() { return core_.log(); }
-  [[nodiscard]] HostCore& core() { return core_; }
+  [[nodiscard]] ServerCore& core() { return core_; }
   // From any thread. Errors: `not_found`, `stopping`.
   [[nodiscard]] Result<std::shared_ptr<HostedGroup>> group(GroupId id) const;
 
@@ -105,7 +105,7 @@ class MultiHost final : private HostLinks::Listener, private GroupLoop::Owner {
   Platform& platform_;
   Executor& executor_ = platform_.executor();
   const HostOptions options_;
-  const Budget budget_{options_.memory_bytes};
+  const MemoryBudget budget_{options_.memory_bytes};
   std::vector<Executor*> executors_;  // of the loops
   const std::function<void()> stopped_;
   Catalogue catalogue_{[this] { follow_soon(); }};
@@ -114,7 +114,7 @@ class MultiHost final : private HostLinks::Listener, private GroupLoop::Owner {
   GroupService service_;
   GroupRoutes routes_;
   TcpHub* hub_ = nullptr;  // the core owns it
-  HostCore core_;
+  ServerCore core_;
   std::optional<PrefixedDisk> disk_;
   std::shared_ptr<shared::SharedLog> log_;
   std::unique_ptr<LogMarkWriter> mark_;

@@ -14,7 +14,7 @@
 #include "core/base/units.hpp"
 #include "core/base/words.hpp"
 #include "keel/base/assert.hpp"
-#include "server/process/host_core.hpp"
+#include "server/process/server_core.hpp"
 #include "server/threads/default_log.hpp"
 #include "server/threads/server_threads.hpp"
 
@@ -99,11 +99,11 @@ class Replica::Core final : public ServerThreads {
   }
 
   // Use the results of these functions on the replica's thread.
-  [[nodiscard]] HostCore& host() { return host_; }
+  [[nodiscard]] ServerCore& host() { return host_; }
   [[nodiscard]] TcpTransport& transport() { return *transport_; }
 
  private:
-  HostCore::Peers open_peers(TcpOptions options);
+  ServerCore::Peers open_peers(TcpOptions options);
   void begin_closing() override { close_later({}); }
   void stop_server() override { host_.stop(); }
   void release_server(Task then) override;
@@ -113,7 +113,7 @@ class Replica::Core final : public ServerThreads {
   const ReplicaLoop callback_loop_{loop()};
   PostedAnswers answers_{loop()};
   TcpTransport* transport_ = nullptr;  // owned by `host_`
-  HostCore host_;
+  ServerCore host_;
 };
 
 // What the copies of a Session share. `client` refers to the core, and is destroyed first.
@@ -132,7 +132,7 @@ Result<void> Replica::Core::open(ReplicaOptions options, StateMachine& machine) 
   return {};
 }
 
-HostCore::Peers Replica::Core::open_peers(TcpOptions options) {
+ServerCore::Peers Replica::Core::open_peers(TcpOptions options) {
   auto transport = std::make_shared<TcpTransport>(platform().executor(), std::move(options));
   transport_ = transport.get();
   return {std::move(transport), &hub_of(*transport_)};
@@ -258,7 +258,7 @@ std::future<Result<void>> Replica::change_user(UserChange change, CallOptions op
   return std::move(future);
 }
 
-HostCore& host_of(const Replica& replica) { return replica.core_->host(); }
+ServerCore& host_of(const Replica& replica) { return replica.core_->host(); }
 
 std::future<Result<StateCheck>> Replica::verify(CallOptions options) {
   auto [done, future] = make_future<StateCheck>();

@@ -3,7 +3,7 @@
 #include <fmt/format.h>
 
 #include "keel/sim/register_machine.hpp"
-#include "server/process/host_core.hpp"
+#include "server/process/server_core.hpp"
 #include "sim/host.hpp"
 #include "sim/slow_machine.hpp"
 #include "sim/watched.hpp"
@@ -93,10 +93,10 @@ struct Server::Process {
   MachineCounts counts;
   SlowMachine slow;
   ReportingMachine reporting;
-  HostCore host{{.platform = platform, .open_peers = [this](TcpOptions options) {
-                   const auto hub = std::make_shared<TcpHub>(platform.network(), std::move(options));
-                   return HostCore::Peers{hub, hub.get()};
-                 }}};
+  ServerCore host{{.platform = platform, .open_peers = [this](TcpOptions options) {
+                     const auto hub = std::make_shared<TcpHub>(platform.network(), std::move(options));
+                     return ServerCore::Peers{hub, hub.get()};
+                   }}};
   std::shared_ptr<CallQueue::Session> session;
   std::optional<Error> failure;
   bool is_closing = false;

@@ -4,7 +4,7 @@
 #include <list>
 #include <map>
 
-#include "server/multi/management.hpp"
+#include "server/multi/catalogue/management.hpp"
 #include "server/multi/placement/host_watch.hpp"
 
 namespace keel::multi {
@@ -41,7 +41,7 @@ class Placer {
   void keep(NodeId host, Duration timeout, Completion<void> done);
   [[nodiscard]] PlacementStatus status() const;
 
-  // Call once per heartbeat interval. `is_well` is this host's Site::is_well.
+  // Call once per heartbeat interval. `is_well` is this host's HostFacts::is_well.
   void tick(bool is_well, std::vector<UnfitPeer> unfit_peers);
   void stop();
 

@@ -5,7 +5,7 @@
 #include <system_error>
 #include <utility>
 
-#include "server/multi/channel.hpp"
+#include "server/multi/replicas/channel.hpp"
 
 namespace keel::multi {
 

@@ -5,7 +5,7 @@
 #include <string_view>
 #include <vector>
 
-#include "server/multi/records.hpp"
+#include "server/multi/catalogue/records.hpp"
 
 namespace keel::multi {
 

@@ -4,7 +4,7 @@
 #include <map>
 #include <string>
 
-#include "server/multi/hosted_group.hpp"
+#include "server/multi/replicas/hosted_group.hpp"
 
 namespace keel::multi {
 

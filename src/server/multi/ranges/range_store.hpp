@@ -7,10 +7,10 @@
 #include <span>
 
 #include "server/group/platform.hpp"
-#include "server/multi/channel.hpp"
+#include "server/multi/catalogue/records.hpp"
 #include "server/multi/ranges/command_threads.hpp"
 #include "server/multi/ranges/range_table.hpp"
-#include "server/multi/records.hpp"
+#include "server/multi/replicas/channel.hpp"
 #include "stores/storage/shared/space_budget.hpp"
 
 namespace keel::multi {

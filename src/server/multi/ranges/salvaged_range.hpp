@@ -1,8 +1,8 @@
 #pragma once
 
 #include "keel/raft/configurations.hpp"
+#include "server/multi/catalogue/records.hpp"
 #include "server/multi/ranges/range_table.hpp"
-#include "server/multi/records.hpp"
 #include "stores/storage/shared/shared_log.hpp"
 
 namespace keel::multi {

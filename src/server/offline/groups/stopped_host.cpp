@@ -3,7 +3,7 @@
 #include "core/base/try.hpp"
 #include "keel/raft/configurations.hpp"
 #include "node/identity/peers.hpp"
-#include "server/multi/records.hpp"
+#include "server/multi/catalogue/records.hpp"
 #include "stores/storage/wal/wal_recovery.hpp"
 
 namespace keel {

@@ -258,7 +258,7 @@ TEST_F(Following, RolesAndAuthorizeApplyAndARemovedUserGetsNothingMore) {
   EXPECT_EQ(next_text(consumer), "hello\n");
   // The command is applied together with the removal, while the consumer waits.
   timeline_.post(0, timeline_.now() + 500ms, [this] {
-    HostCore& host = servers_[0].process->host;
+    ServerCore& host = servers_[0].process->host;
     host.editor().change_user({.name = "reader", .remove = true}, 10s, [](const Result<bool>&) {});
     host.group().calls().submit("secret", 10s, [](const Result<Applied>&) {});
   });

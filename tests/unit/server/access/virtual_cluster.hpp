@@ -14,7 +14,7 @@
 #include "keel/port/session_machine.hpp"
 #include "keel/port/simple_machine.hpp"
 #include "server/group/invitation.hpp"
-#include "server/process/host_core.hpp"
+#include "server/process/server_core.hpp"
 #include "sim/operator/sim_platform.hpp"
 #include "temporary_directory.hpp"
 
@@ -64,11 +64,11 @@ class VirtualCluster : public testing::Test, public sim::SimCluster {
     sim::SimPlatform platform;
     Journal machine;
     SessionMachine sessions{machine};
-    HostCore host{{.platform = platform, .open_peers = [this](TcpOptions options) {
-                     const auto made = std::make_shared<TcpHub>(platform.network(), std::move(options));
-                     hub = made.get();
-                     return HostCore::Peers{made, hub};
-                   }}};
+    ServerCore host{{.platform = platform, .open_peers = [this](TcpOptions options) {
+                       const auto made = std::make_shared<TcpHub>(platform.network(), std::move(options));
+                       hub = made.get();
+                       return ServerCore::Peers{made, hub};
+                     }}};
     TcpHub* hub = nullptr;
     std::shared_ptr<void> own_port;  // that a program has added
   };

@@ -9,7 +9,7 @@
 #include "keel/port/session_machine.hpp"
 #include "keel/port/threaded_machine.hpp"
 #include "machines.hpp"
-#include "server/process/host_core.hpp"
+#include "server/process/server_core.hpp"
 #include "sim/operator/sim_platform.hpp"
 
 namespace keel::test {
@@ -57,10 +57,10 @@ class Hosts : public testing::Test, public sim::SimCluster {
     ThreadedMachine threaded;
     SessionMachine outside;
     StateMachine& machine;
-    HostCore host{{.platform = platform, .open_peers = [this](TcpOptions options) {
-                     const auto hub = std::make_shared<TcpHub>(platform.network(), std::move(options));
-                     return HostCore::Peers{hub, hub.get()};
-                   }}};
+    ServerCore host{{.platform = platform, .open_peers = [this](TcpOptions options) {
+                       const auto hub = std::make_shared<TcpHub>(platform.network(), std::move(options));
+                       return ServerCore::Peers{hub, hub.get()};
+                     }}};
   };
   struct Server {
     sim::Computer computer;

@@ -24,10 +24,10 @@ struct ReplicaProcess {
   sim::SimPlatform platform;
   std::unique_ptr<StateMachine> machine;
   std::optional<SessionMachine> sessions;
-  HostCore core{{.platform = platform, .open_peers = [this](TcpOptions options) {
-                   const auto hub = std::make_shared<TcpHub>(platform.network(), std::move(options));
-                   return HostCore::Peers{hub, hub.get()};
-                 }}};
+  ServerCore core{{.platform = platform, .open_peers = [this](TcpOptions options) {
+                     const auto hub = std::make_shared<TcpHub>(platform.network(), std::move(options));
+                     return ServerCore::Peers{hub, hub.get()};
+                   }}};
 };
 
 ReplicaOptions replica_options_like(const HostOptions& host) {

@@ -19,7 +19,7 @@
 #include "server/group/backup_call.hpp"
 #include "server/offline/restore.hpp"
 #include "server/offline/survivor.hpp"
-#include "server/process/host_core.hpp"
+#include "server/process/server_core.hpp"
 #include "sim/operator/sim_platform.hpp"
 
 namespace keel::test {
@@ -125,10 +125,10 @@ class Histories : public testing::TestWithParam<std::uint16_t>, public sim::SimC
     Tape tape;
     DurableTape durable;
     SessionMachine sessions{tape};
-    HostCore host{{.platform = platform, .open_peers = [this](TcpOptions options) {
-                     const auto hub = std::make_shared<TcpHub>(platform.network(), std::move(options));
-                     return HostCore::Peers{hub, hub.get()};
-                   }}};
+    ServerCore host{{.platform = platform, .open_peers = [this](TcpOptions options) {
+                       const auto hub = std::make_shared<TcpHub>(platform.network(), std::move(options));
+                       return ServerCore::Peers{hub, hub.get()};
+                     }}};
   };
   // One data directory, at the address of its id.
   struct Server {

@@ -2,7 +2,7 @@
 #include "../../stores/shared/shared_disk.hpp"
 #include "keel/conformance/log_store.hpp"
 #include "keel/conformance/snapshot_store.hpp"
-#include "server/multi/bridged_stores.hpp"
+#include "server/multi/replicas/bridged_stores.hpp"
 
 namespace keel::conformance {
 namespace {

@@ -335,7 +335,7 @@ TEST_P(GroupLife, AReplicaRefusesAHostsDirectory) {
   kill(1);
   sim::SimPlatform platform(server(1).computer);
   Counters machine;
-  HostCore replica({.platform = platform, .open_peers = {}});
+  ServerCore replica({.platform = platform, .open_peers = {}});
   const auto opened =
       replica.open({.cluster = "shop", .id = 1, .members = server(1).options.hosts, .directory = "data"}, machine);
   replica.stop();

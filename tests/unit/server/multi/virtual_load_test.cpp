@@ -1,6 +1,6 @@
 // What busy groups leave for the others, and what more hosts cost.
 #include "seeds.hpp"
-#include "server/multi/host_links.hpp"
+#include "server/multi/links/host_links.hpp"
 #include "virtual_hosts.hpp"
 
 namespace keel::test {
@@ -47,7 +47,7 @@ class GroupLoad : public HostsTest {
 
   void begin(std::uint64_t groups) {
     found(2, [](HostOptions& options) {
-      options.memory_bytes = multi::Budget::least_bytes;
+      options.memory_bytes = multi::MemoryBudget::least_bytes;
       options.log_bytes = 1u << 30;
       options.segment_bytes = 8u << 20;
     });
@@ -101,7 +101,7 @@ TEST(GroupMemory, TheCachesOfBusyGroupsShareTheirBudget) {
   constexpr std::uint64_t groups = 48;
   VirtualHosts hosts;
   hosts.found(1, [](HostOptions& options) {
-    options.memory_bytes = multi::Budget::least_bytes;
+    options.memory_bytes = multi::MemoryBudget::least_bytes;
     options.log_bytes = 1u << 30;
     options.segment_bytes = 8u << 20;
   });
@@ -116,7 +116,7 @@ TEST(GroupMemory, TheCachesOfBusyGroupsShareTheirBudget) {
     ASSERT_FALSE(hosts.replica(1, group)->raft()->is_asleep());
     cached += hosts.replica(1, group)->raft()->log().cache_bytes();
   }
-  EXPECT_LE(cached, multi::Budget(multi::Budget::least_bytes).caches);
+  EXPECT_LE(cached, multi::MemoryBudget(multi::MemoryBudget::least_bytes).caches);
 }
 
 TEST(GroupMemory, AHostReceivesFewLargeSnapshotsAtATime) {

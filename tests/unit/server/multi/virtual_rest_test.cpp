@@ -144,7 +144,7 @@ TEST_P(GroupRest, ADrainedHostDoesNotLeadTheCatalogue) {
 }
 
 TEST_P(GroupRest, AGroupWithoutAMajorityLeavesRoomForTheCallsOfOthers) {
-  found(5, [](HostOptions& options) { options.memory_bytes = multi::Budget::least_bytes; });
+  found(5, [](HostOptions& options) { options.memory_bytes = multi::MemoryBudget::least_bytes; });
   ASSERT_TRUE(create({1, {1, 4, 5}}));
   ASSERT_TRUE(create({2, {1, 2, 3}}));
   Remote& client = add_client(false);
@@ -164,7 +164,7 @@ TEST_P(GroupRest, AGroupWithoutAMajorityLeavesRoomForTheCallsOfOthers) {
 }
 
 TEST_P(GroupRest, ManyGroupsWithoutAMajorityLeaveRoomToo) {
-  found(5, [](HostOptions& options) { options.memory_bytes = multi::Budget::least_bytes; });
+  found(5, [](HostOptions& options) { options.memory_bytes = multi::MemoryBudget::least_bytes; });
   create_many(12, {1, 4, 5});
   ASSERT_TRUE(create({20, {1, 2, 3}}));
   Remote& client = add_client(false);

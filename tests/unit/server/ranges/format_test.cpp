@@ -5,8 +5,8 @@
 #include "client/range_protocol.hpp"
 #include "core/base/byte_text.hpp"
 #include "core/wire/fields.hpp"
+#include "server/multi/catalogue/records.hpp"
 #include "server/multi/ranges/range_snapshot.hpp"
-#include "server/multi/records.hpp"
 #include "sim/groups/sim_ranges.hpp"
 
 namespace keel::multi::format_test {

@@ -1,4 +1,4 @@
-#include "server/multi/snapshot_slots.hpp"
+#include "server/multi/space/snapshot_slots.hpp"
 
 #include <gtest/gtest.h>
 

@@ -1,0 +1,250 @@
+// A beat counts lapses, such as a lost message or a failed replica, and the receiver then wakes the groups that the
+// sender leads. A digest of all sleeping groups would need a comparison instead. A beat also vouches for threads that
+// it cannot see, so a loop that misses its ticks for an election timeout counts as a lapse.
+#include "server/multi/links/host_links.hpp"
+
+#include <algorithm>
+
+#include "keel/raft/log.hpp"
+#include "node/state/shared_parts.hpp"
+#include "runtime/transport/tcp/tcp_peer.hpp"
+
+namespace keel::multi {
+
+std::size_t weight_of(const PeerMessage& message) {
+  std::size_t bytes = sizeof(PeerMessage);
+  if (const auto* raft = std::get_if<Message>(&message.body)) {
+    if (const auto* append = std::get_if<AppendRequest>(&raft->body)) {
+      for (const Entry& entry : append->entries)
+        bytes += Log::cost(entry);
+    }
+  } else if (const auto* forward = std::get_if<ForwardRequest>(&message.body)) {
+    bytes += forward->command.size();
+  } else if (const auto* snapshot = std::get_if<SnapshotPart>(&message.body)) {
+    bytes += snapshot->bytes.size();
+  } else if (const auto* data = std::get_if<DataPart>(&message.body)) {
+    bytes += data->bytes.size();
+  }
+  return bytes;
+}
+
+void FairQueue::push(PeerMessage message) {
+  const auto [queue, is_new] = queues_.try_emplace(message.group);
+  if (is_new) turns_.push_back(message.group);
+  const std::size_t weight = weight_of(message);
+  queue->second.bytes += weight;
+  bytes_ += weight;
+  queue->second.messages.push_back(std::move(message));
+}
+
+PeerMessage FairQueue::pop() {
+  for (;; turns_.pop_front()) {
+    const GroupId group = turns_.front();
+    Queue& queue = queues_.at(group);
+    const std::size_t weight = weight_of(queue.messages.front());
+    if (weight > queue.credit && turns_.size() > 1) {
+      queue.credit += bytes_per_turn;
+      turns_.push_back(group);
+      continue;
+    }
+    queue.credit -= std::min(queue.credit, weight);
+    queue.bytes -= weight;
+    bytes_ -= weight;
+    PeerMessage next = std::move(queue.messages.front());
+    queue.messages.pop_front();
+    if (queue.messages.empty()) {
+      queues_.erase(group);
+      turns_.pop_front();
+    }
+    return next;
+  }
+}
+
+GroupId FairQueue::drop_largest() {
+  const auto largest = std::ranges::max_element(queues_, {}, [](const auto& each) { return each.second.bytes; });
+  const GroupId group = largest->first;
+  bytes_ -= largest->second.bytes;
+  queues_.erase(largest);
+  std::erase(turns_, group);
+  return group;
+}
+
+namespace {
+
+// A beat is the name in a DataRequest of this group, which travels in order with the groups' heartbeats. The request's
+// offset has the sender's free bytes, inverted. Version 0.3 sends 0 there, and ignores it.
+constexpr GroupId group_of_beats{~std::uint64_t{1}};
+// After such a stall a host is on probation, as after a crash.
+constexpr int timeouts_of_a_long_stall = 5;
+
+}  // namespace
+
+void HostLinks::start(TcpHub& connections, NodeId self, ClusterId cluster, Incarnation directory, std::uint64_t run) {
+  connections_ = &connections;
+  connections.when_bulk_is_written([this] {
+    if (!queues_.empty()) flush();
+  });
+  self_ = self;
+  sender_.cluster = cluster;
+  sender_.incarnation = directory;
+  run_ = run;
+  ticked_at_ = executor_.now();
+}
+
+bool HostLinks::is_up(NodeId host) const {
+  const auto peer = peers_.find(host);
+  return host == self_ || (peer != peers_.end() && peer->second.is_up);
+}
+
+HostTroubles HostLinks::troubles_of(NodeId host) const {
+  if (host == self_) return troubles_;
+  return peers_.contains(host) ? HostTroubles::in(peers_.at(host).last) : HostTroubles();
+}
+
+// A long pause of this host's own loop does not count as silence of the peers, because no beat could be received.
+void HostLinks::tick(std::span<const Member> hosts, Duration timeout) {
+  const Instant now = executor_.now();
+  const Duration pause = now - std::exchange(ticked_at_, now);
+  const auto own = std::ranges::find(hosts, self_, &Member::id);
+  sender_.added = own != hosts.end() && own->directory == sender_.incarnation ? own->added : Index();
+  for (const Member& host : hosts) {
+    if (host.id != self_) peers_[host.id].rank = host.priority - (own == hosts.end() ? 0 : own->priority);
+  }
+  for (auto& [id, peer] : peers_) {
+    if (pause > timeout / 2) peer.heard_at = std::min(now, peer.heard_at + pause);
+    if (now >= peer.heard_at + timeout) on_stopped(id);
+    peer.probation.set_election_timeout(timeout);
+    const bool is_stalled = peer.is_up && HostTroubles::in(peer.last).is_stalled;
+    if (!is_stalled && peer.stalled_for >= timeouts_of_a_long_stall * timeout) peer.probation.fail(now);
+    peer.stalled_for = is_stalled ? peer.stalled_for + pause : Duration();
+    while (!peer.handed_at.empty() && now >= peer.handed_at.front() + timeout)
+      peer.handed_at.pop_front();
+  }
+  std::erase_if(peers_, [&](const auto& peer) {
+    return !peer.second.is_up && std::ranges::find(hosts, peer.first, &Member::id) == hosts.end();
+  });
+}
+
+void HostLinks::beat(const Beat& own, std::uint64_t free_bytes) {
+  for (auto& [id, peer] : peers_) {
+    const Beat beat{.run = run_,
+                    .lapses = peer.next.lapses | troubles_.bits(),
+                    .leads = own.leads,
+                    .followed = own.followed,
+                    .is_draining = own.is_draining,
+                    .sleep = std::exchange(peer.next.sleep, {}),
+                    .wake = std::exchange(peer.next.wake, {}),
+                    .clock = clock_.report_for(id)};
+    send({group_of_beats, self_, id,
+          DataRequest{.offset = ~free_bytes, .name = Payload::copy_of(bytes_in(encode_record(beat)))}, sender_});
+  }
+  flush();
+}
+
+// However short the break was, both sides may have missed that a sleeping group has lost its leader.
+void HostLinks::set_cut_off(bool is_cut_off) {
+  if (!std::exchange(is_cut_off_, is_cut_off) || is_cut_off) return;
+  lapse();
+  for (const auto& [id, peer] : peers_)
+    listener_.on_lapse(id);
+}
+
+void HostLinks::lapse() {
+  for (auto& [id, peer] : peers_)
+    ++peer.next.lapses;
+}
+
+void HostLinks::send(PeerMessage&& message) {
+  if (connections_ == nullptr || is_cut_off_) return;
+  ++sent_messages_;
+  const bool waits = is_bulk(message) && is_window_full(message.to);
+  waits ? enqueue(std::move(message)) : connections_->enqueue(message);
+}
+
+void HostLinks::send(Message&& message, const Sender& sender) {
+  if (connections_ == nullptr || is_cut_off_) return;
+  ++sent_messages_;
+  const bool waits = is_bulk(message) && is_window_full(message.to);
+  waits ? enqueue(with_sender(std::move(message), sender)) : connections_->enqueue(message, sender);
+}
+
+bool HostLinks::is_window_full(NodeId host) const {
+  return queues_.contains(host) || connections_->bulk_backlog(host) >= window_bytes;
+}
+
+// The group that loses its messages may be the sender, which is in the middle of its turn. So it is told later.
+void HostLinks::enqueue(PeerMessage message) {
+  FairQueue& queue = queues_[message.to];
+  queue.push(std::move(message));
+  std::size_t bytes = 0;
+  for (const auto& [host, each] : queues_)
+    bytes += each.bytes();
+  if (bytes <= max_queued_bytes_) return;
+  const auto fullest = std::ranges::max_element(queues_, {}, [](const auto& each) { return each.second.bytes(); });
+  ++dropped_queues_;
+  executor_.post([this, host = fullest->first, group = fullest->second.drop_largest()] {
+    if (connections_ != nullptr) listener_.on_dropped_queue(host, group);
+  });
+  if (fullest->second.empty()) queues_.erase(fullest);
+}
+
+void HostLinks::fill_windows() {
+  for (auto each = queues_.begin(); each != queues_.end();) {
+    auto& [host, queue] = *each;
+    while (!queue.empty() && connections_->bulk_backlog(host) < window_bytes)
+      connections_->enqueue(queue.pop());
+    each = queue.empty() ? queues_.erase(each) : std::next(each);
+  }
+}
+
+void HostLinks::flush() {
+  if (std::exchange(is_flush_posted_, true)) return;
+  executor_.post([this] {
+    is_flush_posted_ = false;
+    if (connections_ == nullptr) return;
+    fill_windows();
+    connections_->flush();
+  });
+}
+
+void HostLinks::receive(PeerMessage&& message) {
+  if (connections_ == nullptr || is_cut_off_) return;
+  if (message.group != group_of_beats) return listener_.on_group_message(std::move(message));
+  const auto* carrier = std::get_if<DataRequest>(&message.body);
+  if (carrier == nullptr) return;
+  peers_[message.from].free_bytes = ~carrier->offset;
+  if (auto beat = decode_record<Beat>(carrier->name.bytes())) take_beat(message.from, std::move(*beat));
+}
+
+void HostLinks::take_beat(NodeId host, Beat beat) {
+  PeerHost& peer = peers_[host];
+  if (peer.last.run != beat.run) on_stopped(host);
+  const bool has_lapsed = peer.is_up && peer.last.lapses != beat.lapses;
+  if (!std::exchange(peer.is_up, true)) listener_.on_host_back(host);
+  peer.probation.hear(executor_.now(), executor_.now() - peer.heard_at);
+  peer.heard_at = executor_.now();
+  if (has_lapsed) listener_.on_lapse(host);
+  listener_.on_notes(host, beat);
+  if (beat.clock) clock_.hear(host, *beat.clock);
+  beat.sleep = {};
+  beat.wake = {};
+  peer.last = std::move(beat);
+}
+
+// A lost message may have been the last sign of a leader that has stepped down since, so the loss counts as a lapse.
+void HostLinks::on_unreachable(NodeId peer) {
+  queues_.erase(peer);
+  const auto found = peers_.find(peer);
+  if (connections_ == nullptr || found == peers_.end()) return;
+  ++found->second.next.lapses;
+  if (found->second.is_up) listener_.on_lost_messages(peer);
+}
+
+void HostLinks::on_stopped(NodeId peer) {
+  const auto found = peers_.find(peer);
+  if (connections_ == nullptr || found == peers_.end() || !std::exchange(found->second.is_up, false)) return;
+  found->second.probation.fail(executor_.now());
+  listener_.on_host_gone(peer);
+}
+
+}  // namespace keel::multi

@@ -1,0 +1,101 @@
+#include "server/multi/ports/group_service.hpp"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "client/range_protocol.hpp"
+
+namespace keel::multi {
+namespace {
+
+constexpr std::size_t ranges_per_answer = 128;
+
+client::Answer refusal_for(std::uint64_t id, Error why) {
+  return {.id = id, .error = why.code, .body = std::move(why.message)};
+}
+
+client::Answer not_running_answer(std::uint64_t id) {
+  return refusal_for(id, {ErrorCode::stopping, "this host is starting or closing"});
+}
+
+}  // namespace
+
+void GroupService::handle(client::Request request, Reply reply) {
+  const std::uint64_t id = request.id;
+  if (request.kind == client::RequestKind::ping) return reply({.id = id});
+  if (request.group == GroupId())
+    return reply(refusal_for(
+        id, {ErrorCode::invalid,
+             "this server is a keel::Host: name a group with Client::group, or a key with Client::for_key"}));
+  if (host_ == nullptr) return reply(not_running_answer(id));
+  if (client::asks_for_range(request)) return find_ranges(request, std::move(reply));
+  const GroupId group = request.group;
+  const Duration timeout = request.timeout;
+  host_->loops.ask<client::Answer>(
+      group,
+      [request = std::move(request)](HostedGroup& replica, Completion<client::Answer> done) mutable {
+        replica.handle(std::move(request), std::move(done));
+      },
+      [this, id, group, timeout, reply = std::move(reply)](Result<client::Answer> answer) mutable {
+        if (answer) return reply(std::move(*answer));
+        if (answer.error().code == ErrorCode::not_found) return redirect_client(id, group, timeout, std::move(reply));
+        reply(refusal_for(id, std::move(answer).error()));
+      });
+}
+
+void GroupService::find_ranges(const client::Request& request, Reply reply) {
+  auto question = client::decode_range_question(request.body);
+  if (!question) return reply(refusal_for(request.id, {ErrorCode::invalid, question.error().message}));
+  host_->find_ranges(std::move(question->key), ranges_per_answer, question->needs_fresh, request.timeout,
+                     [id = request.id, reply = std::move(reply)](const Result<HostParts::Ranges>& ranges) mutable {
+                       if (!ranges) return reply(refusal_for(id, ranges.error()));
+                       client::FoundRanges found;
+                       for (const Listing* const each : *ranges)
+                         found.push_back({each->origin.group, each->range->begin, each->range->end});
+                       reply({.id = id, .body = client::encode_body(found)});
+                     });
+}
+
+// This copy of the catalogue may lag, so a group that it has never listed is reported as missing only after a
+// linearizable read.
+void GroupService::redirect_client(std::uint64_t id, GroupId group, Duration timeout, Reply reply) {
+  if (host_ == nullptr) return reply(not_running_answer(id));
+  if (host_->catalogue.find(group) != nullptr || host_->catalogue.state().removed.contains(group))
+    return reply(hint_for(id, group));
+  host_->catalogue_calls.read(
+      {.timeout = std::min(timeout / 2, host_->options.election_timeout)},
+      [this, id, group, reply = std::move(reply)](const Result<ReadPoint>& fresh) mutable {
+        if (host_ == nullptr) return reply(not_running_answer(id));
+        reply(fresh ? hint_for(id, group)
+                    : refusal_for(id, {ErrorCode::no_leader,
+                                       fmt::format("group {} is not known here, and the catalogue has no leader",
+                                                   group.value())}));
+      });
+}
+
+// Different requests are redirected to different voters, because the client may not reach all of them.
+client::Answer GroupService::hint_for(std::uint64_t id, GroupId group) const {
+  const Listing* const listing = host_->catalogue.find(group);
+  if (listing == nullptr) return refusal_for(id, host_->catalogue.why_missing(group));
+  Hosts others = listing->voters;
+  std::erase_if(others, [this](NodeId host) { return host == NodeId(host_->options.id) || !host_->links.is_up(host); });
+  client::Answer hint = refusal_for(
+      id,
+      {ErrorCode::no_leader, fmt::format("group {} is not on this host, and none of its hosts is up", group.value())});
+  if (others.empty()) return hint;
+  hint.leader = others[id % others.size()];
+  hint.error = ErrorCode::not_leader;
+  hint.body = fmt::format("group {} is on other hosts, such as {}; ClientOptions::servers must name them",
+                          group.value(), hint.leader.value());
+  return hint;
+}
+
+bool GroupService::has_imported_group() const {
+  return host_ != nullptr && std::ranges::any_of(host_->catalogue.state().groups, [](const auto& each) {
+           const Listing& listing = each.second;
+           return listing.origin.parent == GroupId() && listing.birth != Birth() && !listing.is_unborn;
+         });
+}
+
+}  // namespace keel::multi

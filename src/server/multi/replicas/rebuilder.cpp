@@ -1,0 +1,96 @@
+#include "server/multi/replicas/rebuilder.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "core/base/timeout.hpp"
+
+namespace keel::multi {
+namespace {
+
+constexpr int timeouts_for_an_offer = 10;
+
+bool is_unfit_replica(HostedGroup& group) {
+  return group.raft() == nullptr || group.shared_node()->machine_fault() != MachineFault::none;
+}
+
+}  // namespace
+
+void Rebuilder::look(HostedGroup& group) {
+  if (is_unfit_replica(group)) records_.try_emplace(group.id(), Record{executor_.now()});
+}
+
+void Rebuilder::tick(const std::function<bool(GroupId)>& is_paused) {
+  const Instant now = executor_.now();
+  for (auto& [id, record] : records_) {
+    HostedGroup* const group = find_in(groups_, id);
+    if (group == nullptr || group->is_waiting()) continue;  // it is being restarted
+    const bool is_unfit = is_unfit_replica(*group) && !is_paused(id);
+    if (is_unfit != record.is_unfit) record = {now, is_unfit, record.attempts};
+    if (is_unfit) restart_if_due(*group, record);
+  }
+  std::erase_if(records_, [now](const auto& each) {
+    return !each.second.is_unfit && (each.second.attempts == 0 || now >= each.second.since + time_to_forget);
+  });
+}
+
+void Rebuilder::restart_if_due(HostedGroup& group, Record& record) {
+  const std::optional<Duration> wait = wait_of(group, record);
+  if (!wait || record.attempts == most_attempts) return;
+  const Instant now = executor_.now();
+  if (now < record.since + *wait || !has_source(group, record, now - record.since - *wait)) return;
+  record = {now, true, record.attempts + 1};
+  restart_(group);
+}
+
+// Empty if only a move can replace this replica. A state that differs is evidence, a failed node may have broken a rule
+// of Raft, and a hung machine may still write to its files.
+std::optional<Duration> Rebuilder::wait_of(HostedGroup& group, const Record& record) const {
+  const Duration usual = (timeouts_before_first << (2 * record.attempts)) * options_.election_timeout;
+  if (group.node() == nullptr) return usual;
+  if (group.raft() == nullptr) return std::nullopt;
+  const MachineFault fault = group.shared_node()->machine_fault();
+  if (fault == MachineFault::failed) return usual;
+  if (fault != MachineFault::hung || group.is_range() || !group.may_be_copied() || !retired_.has_room(group.id()))
+    return std::nullopt;
+  return usual + bounded_timeout(options_.max_machine_hang);
+}
+
+// Whether a new machine has something to start from. The leader's snapshot is best, because it is past the entry at fault.
+// A hung machine gets nothing else: it may only be slow, and would begin the same command again.
+bool Rebuilder::has_source(HostedGroup& group, Record& record, Duration waited) const {
+  const Raft* const raft = group.raft();
+  if (raft == nullptr) return true;
+  SharedNode& node = *group.shared_node();
+  if (raft->leader() != nobody && !group.leads()) {
+    if (record.wanted == Index()) record.wanted = std::max(raft->commit(), Index(1));
+    if (node.fetch_state(record.wanted)) return true;
+    if (group.node()->status().snapshot_bytes_wanted != 0) return false;
+  }
+  return node.machine_fault() == MachineFault::failed &&
+         (group.leads() || waited >= timeouts_for_an_offer * options_.election_timeout);
+}
+
+std::vector<GroupId> Rebuilder::unfit() const {
+  std::vector<GroupId> groups;
+  for (const auto& [id, record] : records_) {
+    if (record.is_unfit) groups.push_back(id);
+  }
+  return groups;
+}
+
+bool Rebuilder::has_last_copy() const {
+  return std::ranges::any_of(records_, [this](const auto& each) {
+    const HostedGroup* const group = find_in(groups_, each.first);
+    return group != nullptr && group->may_be_last_copy();
+  });
+}
+
+void Rebuilder::remove(GroupId group, bool is_moved) {
+  const auto record = records_.extract(group);
+  if (!record || !is_moved || has_given_up()) return;
+  given_up_until_ = executor_.now() + (time_to_forget * (1 << times_given_up_));
+  times_given_up_ = std::min(times_given_up_ + 1, most_attempts);
+}
+
+}  // namespace keel::multi

@@ -1,0 +1,149 @@
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <utility>
+#include <variant>
+
+#include "keel/port/executor.hpp"
+#include "keel/port/forwarding_machine.hpp"
+#include "runtime/machine/machine_executor.hpp"
+#include "runtime/machine/stack.hpp"
+#include "server/multi/catalogue/records.hpp"
+#include "server/multi/ranges/range_machine.hpp"
+
+namespace keel::multi {
+
+// The first state of a child or of an imported group: a snapshot, or keys that are in the host's database already.
+using InitialState = std::variant<std::unique_ptr<SnapshotSource>, RangeOffer>;
+
+// Calls HostOptions::make_machine. Errors: `failed`, `invalid`, `unsupported`.
+[[nodiscard]] Result<std::unique_ptr<StateMachine>> make_own_machine(const HostOptions& options, const GroupInfo& info);
+
+// All that a host puts around a user's machine: the sessions, and the entries that split the group.
+//
+// A split entry may be in the log twice, so the last one that was applied is part of the state.
+//
+// The catalogue decides each split from the results of the founders' machines. Until then the parent applies nothing
+// more, and so saves no snapshot, and the child does not start. No caller has therefore seen a split that is still
+// open, and it can always be given up.
+//
+//   the split was  and this machine    so the replica
+//   -------------  ------------------  ----------------------------------------
+//   refused        has not come to it  skips the entry
+//   refused        has split           rolls back to a checkpoint
+//   made           has refused         fails, and tries again after a restart
+//
+// A range needs no checkpoint, because it changes nothing before the decision. It knows a repeated entry by its keys.
+class SplitMachine final : public ForwardingMachine {
+ public:
+  // A snapshot begins with the last split's Origin::created.
+  static constexpr std::size_t head_bytes = sizeof(std::uint64_t);
+
+  // What a split needs of the host.
+  class SplitListener {
+   public:
+    virtual ~SplitListener() = default;
+    // Whether a refusal is only one vote. This depends on the format level of the hosts: a group's own level may be
+    // lower.
+    [[nodiscard]] virtual bool counts_refusals() const = 0;
+    // Asks what is known of the split, before the machine is called. `done` may run at once.
+    virtual void ask_to_split(GroupId parent, const Origin& child, Completion<SplitOutcome> done) = 0;
+    // Gives this host's replica of the child its state, unless it has or had one. An error in place of the state is the
+    // machine's refusal. `done` runs when the split is decided, perhaps at once.
+    virtual void deliver(GroupId parent, const Origin& child, const Birth& birth, Result<InitialState> state,
+                         Completion<SplitOutcome> done) = 0;
+  };
+
+  // `own` is a RangeMachine, or from `make_own_machine`.
+  static std::unique_ptr<SplitMachine> make(std::unique_ptr<StateMachine> own, const HostOptions& options,
+                                            GroupId group, SplitListener& split_listener, const Executor& executor,
+                                            const EventLog& log);
+  ~SplitMachine() override;
+  SplitMachine(const SplitMachine&) = delete;
+  SplitMachine& operator=(const SplitMachine&) = delete;
+
+  [[nodiscard]] const StateMachine& own() const;
+  // The same machine, or null if it is of another kind.
+  [[nodiscard]] RangeMachine* range() const { return range_; }
+  [[nodiscard]] Flushable* flushable() const { return flushable_; }
+  // About how much of the log was applied since the last call.
+  [[nodiscard]] std::uint64_t take_applied_bytes() { return std::exchange(applied_bytes_, 0); }
+  // How many pieces were asked of the latest snapshot of a Flushable machine.
+  [[nodiscard]] std::uint64_t snapshot_reads() const { return snapshot_reads_ == nullptr ? 0 : *snapshot_reads_; }
+  // Error: `unsupported`.
+  [[nodiscard]] Result<void> check_splittable() const;
+  // Origin::created of the last child.
+  [[nodiscard]] Index last_split() const { return last_split_; }
+  // The last entry since the start that may have changed the state (`changed_at`), that may have made the state smaller
+  // (`shrunk_at`), and that was a split, made or refused (`split_at`).
+  [[nodiscard]] Index changed_at() const { return changed_at_; }
+  [[nodiscard]] Index shrunk_at() const { return shrunk_at_; }
+  [[nodiscard]] Index split_at() const { return split_at_; }
+
+  void apply(std::span<Command> commands, Index up_to, Completion<Replies> done) override;
+  Result<std::unique_ptr<SnapshotSource>> snapshot() override;
+  [[nodiscard]] bool takes_timer_batches() const override { return inner().takes_timer_batches(); }
+  void restore(std::unique_ptr<SnapshotSource> source, Index index, Completion<void> done) override;
+  [[nodiscard]] bool frees_space(ByteView command) const override;
+  void run_read_query(ReadPoint point, std::move_only_function<void(ReadPoint)> query, Task then) override;
+  // Never waits for another thread, so the inner machine may not have heard yet that its node has stopped.
+  void use_node_executor(Executor* executor) override;
+  // Tells it so, unless it is inside a call on another thread. Until this returns true, neither this object nor the
+  // stopped node may be destroyed.
+  [[nodiscard]] bool try_detach();
+  [[nodiscard]] bool has_threads() const { return !threads_.empty(); }
+
+ private:
+  struct Stack;
+  struct Batch;
+  // The result of a split on this replica's machine.
+  struct Attempt {
+    Index index;
+    Result<void> result = {};
+    bool is_unchanged = false;  // Splittable::split has returned an error
+  };
+  struct HeldQuery {
+    ReadPoint point;
+    std::move_only_function<void(ReadPoint)> query;
+    Task then;
+  };
+
+  SplitMachine(std::unique_ptr<Stack> stack, const HostOptions& options, GroupId group, SplitListener& split_listener);
+  void resume(const std::shared_ptr<Batch>& batch);
+  void note_changes(std::span<const Command> commands);
+  template <class Call>
+  void guarded(const std::shared_ptr<Batch>& batch, Call call);
+  void split(const std::shared_ptr<Batch>& batch, const Command& command);
+  void after_other_calls(const std::shared_ptr<Batch>& batch, const Birth& birth, Task then);
+  void call_split(const std::shared_ptr<Batch>& batch, const Origin& child, const Birth& birth);
+  void end_split(const std::shared_ptr<Batch>& batch, const Attempt& own, SplitOutcome outcome);
+  void split_range(const std::shared_ptr<Batch>& batch, const Origin& child, const Birth& birth, TimerTable* timers);
+  void offer_range(const std::shared_ptr<Batch>& batch, const Origin& child, const Birth& birth, TimerTable* timers);
+  void end_range_split(const std::shared_ptr<Batch>& batch, Index split, bool is_made);
+  void resume_after(const std::shared_ptr<Batch>& batch, Index split);
+  void end_part(const std::shared_ptr<Batch>& batch, Result<Replies> replies);
+
+  std::shared_ptr<MachineExecutor> tasks_;  // outlives the application's machine, whose destructor may use it
+  const std::unique_ptr<Stack> stack_;
+  RangeMachine* const range_;
+  Flushable* const flushable_;
+  const HostOptions& options_;
+  const GroupId group_;
+  SplitListener& split_listener_;
+  Index last_split_;
+  Index changed_at_;
+  Index shrunk_at_;
+  Index split_at_;
+  std::uint64_t applied_bytes_ = 0;
+  std::shared_ptr<std::uint64_t> snapshot_reads_;
+  WallTime split_time_;        // of the entry of the last split that has begun
+  bool is_splitting_ = false;  // the state may be rolled back, so no query may see it
+  bool is_stopped_ = false;
+  bool is_detached_ = false;
+  MachineWorkers workers_;
+  std::vector<OutdatedFlag> threads_;  // of each ThreadedMachine that is somewhere inside
+  std::vector<HeldQuery> held_queries_;
+};
+
+}  // namespace keel::multi

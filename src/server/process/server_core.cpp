@@ -1,0 +1,213 @@
+#include "server/process/server_core.hpp"
+
+#include <utility>
+
+#include "core/base/try.hpp"
+#include "server/access/guard.hpp"
+#include "server/process/correction.hpp"
+#include "stores/storage/wal/wal_recovery.hpp"
+
+namespace keel {
+namespace {
+
+constexpr Duration listen_interval = std::chrono::seconds(1);
+
+}  // namespace
+
+Result<void> ServerCore::open(ReplicaOptions options, StateMachine& machine) {
+  KEEL_TRY(check_start(options));
+  if (!options.admin.listen.empty()) events_ = std::make_unique<EventRecord>(NodeId(options.id), executor_);
+  std::vector<Observer*> observers{events_.get(), options.observer};
+  std::erase(observers, nullptr);
+  announcer_.start(EventLog(options.log, options.log_levels), std::move(observers));
+  KEEL_TRY(open_guard(options));
+
+  ReplicaSettings settings = settings_for(options);
+  if (options.tune) options.tune(settings);
+  KEEL_TRY(validate(settings.tcp));
+  StallWatch& watch = stall_watch_.emplace(machine, executor_, announcer_.log());
+  group_.calls().run_queries_on(machine_.emplace(watch, executor_));
+  KEEL_TRY(start_group(options, settings, *machine_));
+
+  Node& node = group_.node();
+  watch.start([&in_force = node.raft()] {
+    return StallWatch::Timeouts{in_force.options().heartbeat_interval, in_force.options().election_timeout};
+  });
+  leader_work_.serve(node);
+  const auto confirm = [&node](Completion<Index> done) {
+    node.read({.timeout = 2 * node.raft().options().election_timeout}, std::move(done));
+  };
+  KEEL_TRY(guard_->follow(node.status().members, options.cluster, confirm));
+  node.add_observer(*guard_);
+  if (peer_access_) peer_access_->watch(*peers_.hub);
+  prefer_changed_addresses(options.members);
+  if (settings.tcp.silence_timeout == options.election_timeout)  // not if it was tuned
+    node.add_observer(shared_timeout_.emplace(*peers_.hub, options.election_timeout, *node.status().members));
+  RefusedLeader& refused = refused_leader_.emplace(node, executor_, announcer_.log());
+  peers_.hub->on_shut_out([&refused](NodeId peer) { refused.refused_by(peer); });
+  KEEL_TRY(open_ports(options, *machine_));
+  KEEL_TRY(group_.run(options, settings, guard_->joining()));
+  return listen(options.listen.empty() ? options.members.at(options.id) : options.listen);
+}
+
+Result<void> ServerCore::open_guard(const ReplicaOptions& options) {
+  KEEL_TRY(check_security_options(options));
+  KEEL_ASSIGN(auto guard, Guard::open(options, platform_, announcer_.log()));
+  guard_ = std::move(guard);
+  editor_.emplace(executor_, group_, *guard_);
+  if (guard_->has_tls()) peer_access_.emplace(*guard_, executor_, [this] { return group_.newer_members(); });
+  return {};
+}
+
+ReplicaSettings ServerCore::settings_for(const ReplicaOptions& options) {
+  NodeOptions node{.raft = {.id = NodeId(options.id), .group = parts_.group, .seed = platform_.random_number()}};
+  node.contacts = members_of(options.members);
+  node.asks_to_join = !options.join_through.empty();
+  node.start = node.asks_to_join ? Start::existing : options.start;
+  node.raft.election_timeout = options.election_timeout;
+  node.raft.heartbeat_interval = options.heartbeat_interval;
+  node.check_interval = options.check_interval;
+  node.max_machine_stall = options.max_machine_stall;
+  node.skip_entry = options.skip_entry;
+  node.why_unreachable = [this] { return peers_.hub == nullptr ? std::string() : peers_.hub->why_unreachable(); };
+  node.requires_tls = guard_->requires_tls();
+  // A leader without TLS revokes too, because the other members may have certificates already. But level 2 has space
+  // for only so many revocations, and a cluster that never uses TLS must not reach that limit.
+  node.revoke_until = [this](NodeId) {
+    const bool revokes =
+        guard_->access().requires_tls || guard_->trust().configuration.format_level >= format_with_histories;
+    return revokes ? executor_.wall_now() : WallTime();
+  };
+  if (peer_access_) node.revoke_until = [this](NodeId member) { return peer_access_->revoke_until(member); };
+  TcpOptions tcp;
+  tcp.self.cluster_name = options.cluster;
+  tcp.self.node = NodeId(options.id);
+  for (const auto& [id, address] : options.members) {
+    tcp.addresses[NodeId(id)] = tcp.fallback_addresses[NodeId(id)] = address;
+    if (id == options.id) tcp.self.address = address;
+  }
+  tcp.silence_timeout = options.election_timeout;
+  tcp.log = [this](LogLevel level, std::string_view line) {
+    announcer_.log().write(LogSubject::transport, level, line);
+  };
+  tcp.how_to_join = [this]() -> std::string {
+    const std::string first = group_.first_members();
+    return first.empty() ? first : "to join, start with an empty directory and the first members " + first;
+  };
+  return {.node = std::move(node), .log = {.salt_seed = platform_.random_number()}, .tcp = std::move(tcp)};
+}
+
+Result<void> ServerCore::prepare_directory(const ReplicaOptions& options, const ReplicaSettings& settings,
+                                           StateMachine& machine) {
+  const Preparation due = plan_preparation(intent_of(options), find_markers(platform_, options.directory));
+  const SurveyGroups survey = parts_.survey_groups;
+  if (due.finishes_correction) KEEL_TRY(finish_correction(platform_, options, parts_.group, survey));
+  if (due.tries_correction)
+    KEEL_TRY(correct_first_members(platform_, options, parts_.group, survey, settings.tcp, announcer_.log()));
+  return group_.prepare(due, options, settings, machine);
+}
+
+Result<void> ServerCore::start_group(ReplicaOptions& options, ReplicaSettings& settings, StateMachine& machine) {
+  if (auto ready = prepare_directory(options, settings, machine); !ready) return in_directory(options, ready.error());
+  auto disk = platform_.open_directory(options.directory);
+  // The error is `invalid` because the directory is at fault, not the disk.
+  if (!disk) return fail(ErrorCode::invalid, disk.error().message);
+  disk_ = std::move(*disk);
+  KEEL_ASSIGN(auto genesis, find_genesis(platform_, *disk_, options));
+  const auto identity = open_data_directory(*disk_, {.cluster = genesis ? genesis->cluster_id() : ClusterId(),
+                                                     .cluster_name = options.cluster,
+                                                     .group = parts_.group,
+                                                     .node = NodeId(options.id)});
+  if (!identity) return in_directory(options, identity.error());
+
+  const bool founds = genesis && options.join_through.empty() && identity->cluster == genesis->cluster_id();
+  if (founds && !options.make_log && !has_log_files(*disk_).value_or(true)) {
+    if (auto recorded = record_first_ids(*disk_, *genesis); !recorded) return in_directory(options, recorded.error());
+  }
+
+  // The stored id, not that of the genesis: an address may have changed since the first start.
+  settings.tcp.self.cluster = identity->cluster;
+  settings.tcp.self.cluster_name = identity->cluster_name;
+  peers_ = parts_.open_peers(settings.tcp);
+  if (peer_access_) peers_.hub->set_guard(*peer_access_);
+  Transport& transport = settings.wrap ? settings.wrap(*peers_.transport) : *peers_.transport;
+  return group_.start(options, settings, {*disk_, *identity, std::move(genesis), transport, machine});
+}
+
+// An address that was changed here since the cluster was founded takes precedence over the one in the log. But one that
+// was left as it was must not hide that the member has moved by `change_members`. For members that came later nothing
+// says which of the two is newer, so the one given here is only a fallback.
+void ServerCore::prefer_changed_addresses(const MemberAddresses& given) {
+  std::map<NodeId, std::string> changed;
+  for (const auto& [id, address] : given) {
+    const Member* first = group_.node().raft().genesis()->configuration.find(NodeId(id));
+    if (first != nullptr && first->address != address) changed[NodeId(id)] = address;
+  }
+  peers_.hub->set_addresses(std::move(changed));
+}
+
+Result<void> ServerCore::open_ports(const ReplicaOptions& options, StateMachine& machine) {
+  if (!options.clients.listen.empty()) {
+    KEEL_ASSIGN(auto clients, ClientPort::open(options.clients, {options.cluster, group_.node(), platform_, *guard_,
+                                                                 machine, parts_.responder}));
+    clients_ = std::move(clients);
+  }
+  if (options.admin.listen.empty()) return {};
+  KEEL_ASSIGN(auto admin, Admin::open(options.admin, {options.cluster, group_, *peers_.hub, *events_, platform_,
+                                                      *guard_, *editor_, clients_.get(), parts_.groups}));
+  admin_ = std::move(admin);
+  return {};
+}
+
+// A container may start before the name service knows it, so a name without an address is tried again.
+Result<void> ServerCore::listen(const std::string& address) {
+  const auto listening = peers_.hub->listen(address);
+  if (listening || listening.error().code != ErrorCode::not_found) return listening;
+  const auto tell = [this](const std::string& line) {
+    announcer_.log().write(LogSubject::transport, LogLevel::warn, line);
+  };
+  tell(listening.error().message + "; retrying every second");
+  listen_again_ = executor_.at(executor_.now() + listen_interval, [this, address, tell] {
+    listen_again_ = TimerId();
+    if (const auto later = listen(address); !later) tell(later.error().message);
+  });
+  return {};
+}
+
+void ServerCore::close(Completion<void> done) {
+  if (done) closing_.push_back(std::move(done));
+  if (is_stopped_) return stop();
+  if (std::exchange(is_closing_, true)) return;
+  if (admin_) admin_->begin_closing();
+  if (clients_) clients_->begin_closing();
+  group_.calls().close();
+  leader_work_.close();
+  if (is_stopped_) return;  // a task's stop callback may have called `stop`
+  group_.hand_over([this] {
+    if (!is_stopped_ && machine_) machine_->drain([this] { stop(); });
+  });
+}
+
+void ServerCore::stop() {
+  if (!std::exchange(is_stopped_, true)) {
+    executor_.cancel(std::exchange(listen_again_, TimerId()));
+    if (editor_) editor_->stop();
+    leader_work_.close();
+    group_.stop();
+    consumers_->stop();
+    if (admin_) admin_->stop();
+    if (clients_) clients_->stop();
+    if (peers_.hub != nullptr) peers_.hub->stop();
+    if (peer_access_) peer_access_->stop();
+    if (guard_) guard_->stop();
+    if (disk_) disk_->stop();  // the directory can be opened again at once
+    if (parts_.stopped) parts_.stopped();
+  }
+  if (closing_.empty()) return;
+  leader_work_.when_ended([closing = std::exchange(closing_, {})]() mutable {
+    for (Completion<void>& done : closing)
+      done({});
+  });
+}
+
+}  // namespace keel
