@@ -22,24 +22,24 @@ namespace keel {
 
 // What `Client::open` needs. The first two members are required.
 struct ClientOptions {
-  // Where the replicas listen for clients ("host:port", ClientPortOptions::listen). Name all of them: the client uses the
-  // leader, and any other one while that is lost.
+  // Where the replicas listen for clients ("host:port", ClientPortOptions::listen). Name all of them: the client uses
+  // the leader, and any other one while that is lost.
   std::vector<std::string> servers;
   // The cluster's name (ReplicaOptions::cluster).
   std::string cluster;
   // A file with the token that the replicas require of clients on other machines.
   std::string token_file = {};
-  // Commands belong to a session, which the client opens and keeps. So each of them is applied once, even if it is repeated
-  // after its outcome was unknown. Requires a SessionMachine on every replica.
+  // Commands belong to a session, which the client opens and keeps. So each of them is applied once, even if it is
+  // repeated after its outcome was unknown. Requires a SessionMachine on every replica.
   bool exactly_once = false;
-  // Receives a line for each connection that is lost or refused, and for each server that stops answering. Called on the
-  // client's thread.
+  // Receives a line for each connection that is lost or refused, and for each server that stops answering. Called on
+  // the client's thread.
   std::function<void(std::string_view line)> log = {};
-  // `{.directory = "certs"}`. Each server's certificate must name its host in `servers`. Like the token and the password, the files
-  // are read again for each connection.
+  // `{.directory = "certs"}`. Each server's certificate must name its host in `servers`. Like the token and the
+  // password, the files are read again for each connection.
   TlsOptions tls = {};
-  // Signs in with the password in `password_file`; without one, with this user's certificate. If there is neither a user nor a
-  // token, the only user's certificate in the directory is shown.
+  // Signs in with the password in `password_file`; without one, with this user's certificate. If there is neither a
+  // user nor a token, the only user's certificate in the directory is shown.
   std::string user = {};
   std::string password_file = {};
 };
@@ -51,15 +51,15 @@ struct ClientOptions {
 //   Result<Applied> bought = client->submit("buy 3").get();
 //   Result<std::string> price = client->read("price").get();
 //
-// Every call is safe from any thread. It returns a future, or takes a callback or any other Asio completion token. Callbacks
-// run on the client's thread, so they must not block; never wait for a future there.
+// Every call is safe from any thread. It returns a future, or takes a callback or any other Asio completion token.
+// Callbacks run on the client's thread, so they must not block; never wait for a future there.
 //
-// The client finds the leader, and looks for it again when the connection is lost, with growing and random pauses. Until its
-// timeout a call waits for a server and is repeated, as long as that is safe.
+// The client finds the leader, and looks for it again when the connection is lost, with growing and random pauses.
+// Until its timeout a call waits for a server and is repeated, as long as that is safe.
 //
-// A server that owes an answer and is silent for a second is left for one that answers, and calls that are safe to repeat
-// move there. Other commands wait for the silent server until the cluster has replaced it as leader, at most for five
-// seconds; then their outcome is unknown.
+// A server that owes an answer and is silent for a second is left for one that answers, and calls that are safe to
+// repeat move there. Other commands wait for the silent server until the cluster has replaced it as leader, at most for
+// five seconds; then their outcome is unknown.
 //
 // A restore or recovery begins a new history (HistoryId). The client moves on to a newer one, and from then
 // on takes the servers of an older one for unreachable. If the newer one does not come from the client's own, it first
@@ -76,8 +76,9 @@ class Client {
   };
 
  public:
-  // A part of a cluster of hosts (keel/host.hpp): see `group` and `for_key`. Its calls are those of the client, which must outlive
-  // it. They have one more error: `not_found` if the group was removed or never created, or no range has the key.
+  // A part of a cluster of hosts (keel/host.hpp): see `group` and `for_key`. Its calls are those of the client, which
+  // must outlive it. They have one more error: `not_found` if the group was removed or never created, or no range has
+  // the key.
   class Target {
    public:
     [[nodiscard]] std::future<Result<Applied>> submit(std::string_view command, CallOptions options = {}) const {
@@ -129,7 +130,8 @@ class Client {
     Group(Core& core, GroupId id) : Target(core, {id}) {}
   };
 
-  // Connects at the first call, so it does not matter which servers run now. Errors: `invalid` options; `unsupported`: no TLS in this build.
+  // Connects at the first call, so it does not matter which servers run now. Errors: `invalid` options; `unsupported`:
+  // no TLS in this build.
   static Result<Client> open(ClientOptions options);
   // Runs on your own event loop instead of a new thread. One thread must run the loop; it must outlive the client.
   static Result<Client> open(ClientOptions options, boost::asio::io_context& loop);
@@ -139,14 +141,15 @@ class Client {
   // Pending calls end with an error, and the session ends; on your own event loop, when that runs next.
   ~Client();
 
-  // Replicates a command and returns the state machine's reply. `outcome_of(error.code)` says what became of a command that
-  // failed: with `unknown` it may still be applied; otherwise it never will be. Codes:
-  // - `invalid`: no server accepts this client (wrong cluster, token, password, certificate or version), or there are no sessions;
+  // Replicates a command and returns the state machine's reply. `outcome_of(error.code)` says what became of a command
+  // that failed: with `unknown` it may still be applied; otherwise it never will be. Codes:
+  // - `invalid`: no server accepts this client (wrong cluster, token, password, certificate or version), or there are
+  //   no sessions;
   // - `denied`: the user's role, or ReplicaOptions::authorize, does not allow it;
   // - `too_large`: longer than ClientPortOptions::max_request_bytes;
   // - `no_leader`, `overloaded`: nobody could take it before the timeout;
-  // - `timed_out`, `io` (connection lost), `leadership_lost`: unknown. With `exactly_once` the command was repeated until
-  //   the timeout.
+  // - `timed_out`, `io` (connection lost), `leadership_lost`: unknown. With `exactly_once` the command was repeated
+  //   until the timeout.
   [[nodiscard]] std::future<Result<Applied>> submit(std::string_view command, CallOptions options = {}) {
     return group(0).submit(command, options);
   }
@@ -155,8 +158,8 @@ class Client {
     return group(0).submit(command, options, std::forward<Token>(token));
   }
 
-  // Asks ClientPortOptions::answer on a replica, and returns what it returns. Unless `options` ask for less, its state holds
-  // every write that was acknowledged before this call. Errors: as for `submit`; repeating a read is always safe.
+  // Asks ClientPortOptions::answer on a replica, and returns what it returns. Unless `options` ask for less, its state
+  // holds every write that was acknowledged before this call. Errors: as for `submit`; repeating a read is always safe.
   [[nodiscard]] std::future<Result<std::string>> read(std::string_view query, ReadOptions options = {}) {
     return group(0).read(query, options);
   }
@@ -165,17 +168,19 @@ class Client {
     return group(0).read(query, options, std::forward<Token>(token));
   }
 
-  // Follows the commands that the cluster executes, from the index `from` on; 0 and 1 both mean the beginning. Any server will
-  // do, and another one takes over when it is lost. Each consumer has a connection of its own. Errors come from its calls.
+  // Follows the commands that the cluster executes, from the index `from` on; 0 and 1 both mean the beginning. Any
+  // server will do, and another one takes over when it is lost. Each consumer has a connection of its own. Errors come
+  // from its calls.
   [[nodiscard]] Consumer follow(Index from, FollowOptions options = {});
 
-  // If the servers are hosts: `client.group(7).submit("buy 3")`. The client finds each group's leader among `servers`, also after a move,
-  // and has one connection to a host for all groups. With `exactly_once` it keeps a session with each group. Costs nothing, and checks
-  // nothing.
+  // If the servers are hosts: `client.group(7).submit("buy 3")`. The client finds each group's leader among `servers`,
+  // also after a move, and has one connection to a host for all groups. With `exactly_once` it keeps a session with
+  // each group. Costs nothing, and checks nothing.
   [[nodiscard]] Group group(std::uint64_t id) { return {*core_, GroupId(id)}; }
-  // If the hosts have ranges: `client.for_key("pear").submit("buy pear")`. Each call goes to the range that has the key, and is
-  // repeated in the new one after a split. It ends with `wrong_range` if it uses a key of another range too, and with `rejected` as
-  // RangeOptions::execute says. With `exactly_once` a command is applied once, also across splits.
+  // If the hosts have ranges: `client.for_key("pear").submit("buy pear")`. Each call goes to the range that has the
+  // key, and is repeated in the new one after a split. It ends with `wrong_range` if it uses a key of another range
+  // too, and with `rejected` as RangeOptions::execute says. With `exactly_once` a command is applied once, also across
+  // splits.
   [[nodiscard]] Target for_key(std::string_view key) { return {*core_, {GroupId(), std::string(key)}}; }
 
  private:

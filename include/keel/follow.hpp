@@ -24,27 +24,29 @@ class ConsumerCore;
 // Options of `Replica::follow` and `Client::follow`. Invalid ones make each call of the consumer fail with `invalid`.
 struct FollowOptions {
   // With a name, all members keep the commands that this consumer still needs, also while it is away, up to
-  // NodeOptions::max_held_log_bytes. That begins with its first call and ends with `Consumer::release`. At most 64 letters, digits
-  // and `-_.:/`; a cluster has at most 64 names. Needs format level 2, and for a Client a role that may write.
+  // NodeOptions::max_held_log_bytes. That begins with its first call and ends with `Consumer::release`. At most 64
+  // letters, digits and `-_.:/`; a cluster has at most 64 names. Needs format level 2, and for a Client a role that may
+  // write.
   std::string name = {};
   // How long `next` waits for a new command before it returns an empty batch. May be 0.
   Duration wait = std::chrono::seconds(10);
-  // How much longer a call may take: to find a server or a leader that records the name, or for a command that seems to hang.
+  // How much longer a call may take: to find a server or a leader that records the name, or for a command that seems to
+  // hang.
   Duration timeout = std::chrono::seconds(30);
   // Limits a batch and a piece of a snapshot; more than 4 MiB counts as 4 MiB. A larger command comes alone.
   std::size_t max_bytes = 1u << 20;
-  // After a batch that was less than half full, the next one waits this long, so that a consumer that keeps up does not cost a
-  // wake-up for each command. The first command after a pause comes at once.
+  // After a batch that was less than half full, the next one waits this long, so that a consumer that keeps up does not
+  // cost a wake-up for each command. The first command after a pause comes at once.
   Duration linger = std::chrono::milliseconds(5);
-  // The history that the first index belongs to: `Consumer::history`, as you have stored it with the position. Without it, the
-  // consumer cannot notice a restore or recovery that happened while it was away.
+  // The history that the first index belongs to: `Consumer::history`, as you have stored it with the position. Without
+  // it, the consumer cannot notice a restore or recovery that happened while it was away.
   HistoryId history = {};
   // The consumer gets the commands of the recipes (keel/recipes.hpp) in place of those of your state machine.
   bool of_recipes = false;
 };
 
-// A command that the state machine has executed, or a timer that has fired. Cheap to copy, and valid on any thread for as long
-// as you keep it.
+// A command that the state machine has executed, or a timer that has fired. Cheap to copy, and valid on any thread for
+// as long as you keep it.
 struct FollowedCommand {
   Index index;  // rises, but not always by one: the log also has entries that are no commands
   Term term;
@@ -62,7 +64,8 @@ struct FollowedCommand {
 // Commands in log order.
 using FollowedBatch = std::vector<FollowedCommand>;
 
-// A part of a snapshot, as the state machine has written it (`SimpleMachine::save`), without Keel's sessions, timers and recipes.
+// A part of a snapshot, as the state machine has written it (`SimpleMachine::save`), without Keel's sessions, timers
+// and recipes.
 struct SnapshotPiece {
   Index index;               // the snapshot has the effects of all commands up to this one
   std::uint64_t offset = 0;  // of `bytes`. 0 begins a snapshot: drop the pieces that you got before
@@ -77,12 +80,12 @@ struct SnapshotPiece {
 //     for (const FollowedCommand& command : *batch) export_row(command.index, command.text());
 //   }
 //
-// Nothing is read before you ask for it, so a slow consumer costs nothing and delays nobody. An error changes nothing: the next
-// call tries the same again.
+// Nothing is read before you ask for it, so a slow consumer costs nothing and delays nobody. An error changes nothing:
+// the next call tries the same again.
 //
-// Every call is safe from any thread, but only one may be pending; another one fails with `conflict`. Callbacks run on the thread
-// of the replica or client, so they must not block; never wait for a future there. A consumer may outlive its replica or client.
-// Its calls then fail with `stopping`, and their callbacks run before they return.
+// Every call is safe from any thread, but only one may be pending; another one fails with `conflict`. Callbacks run on
+// the thread of the replica or client, so they must not block; never wait for a future there. A consumer may outlive
+// its replica or client. Its calls then fail with `stopping`, and their callbacks run before they return.
 class Consumer {
  public:
   // Only for `Replica::follow` and `Client::follow`.
@@ -92,10 +95,11 @@ class Consumer {
   // Calls `close`.
   ~Consumer();
 
-  // The next commands; none if FollowOptions::wait has passed without any. With a name, the call also says that you do not need the
-  // earlier batches again. Errors:
+  // The next commands; none if FollowOptions::wait has passed without any. With a name, the call also says that you do
+  // not need the earlier batches again. Errors:
   // - `compacted`: the log begins later, at Error::first_available. Follow from there, or use `read_snapshot`. With
-  //   Error::other_history, the cluster was restored or recovered, and may lack commands that you have got: use `read_snapshot`.
+  //   Error::other_history, the cluster was restored or recovered, and may lack commands that you have got: use
+  //   `read_snapshot`.
   // - `wrong_cluster`: the replica has an older history than FollowOptions::history. A Client tries others.
   // - `stopping`: the consumer, its replica or its client is closed.
   // - `failed`: the replica has failed, was removed, or its state differs. A Client tries others.
@@ -105,21 +109,24 @@ class Consumer {
   [[nodiscard]] std::future<Result<FollowedBatch>> next();
   void next(Completion<FollowedBatch> done);
 
-  // The next piece of a recent snapshot; one is taken if necessary. After the last piece, `next` goes on with the command that
-  // follows the snapshot. If the snapshot is replaced or its server is lost meanwhile, the pieces may begin again at offset 0.
+  // The next piece of a recent snapshot; one is taken if necessary. After the last piece, `next` goes on with the
+  // command that follows the snapshot. If the snapshot is replaced or its server is lost meanwhile, the pieces may
+  // begin again at offset 0.
   // Errors: as for `next`; `unsupported` if the state machine has no snapshots.
   [[nodiscard]] std::future<Result<SnapshotPiece>> read_snapshot();
   void read_snapshot(Completion<SnapshotPiece> done);
 
-  // Lets the cluster forget FollowOptions::name, and keep nothing for it any more. A later `next` records the name again.
+  // Lets the cluster forget FollowOptions::name, and keep nothing for it any more. A later `next` records the name
+  // again.
   // Errors: as for `next`; `invalid` without a name.
   [[nodiscard]] std::future<Result<void>> release();
   void release(Completion<void> done);
 
-  // Where the next batch begins. Store it with the effects of the batches so far, and follow from there after a restart.
+  // Where the next batch begins. Store it with the effects of the batches so far, and follow from there after a
+  // restart.
   [[nodiscard]] Index position() const;
-  // The history that `position` belongs to. Store it with the position, for FollowOptions::history. Its number is 0 until a
-  // server of Keel 0.4 or later has answered.
+  // The history that `position` belongs to. Store it with the position, for FollowOptions::history. Its number is 0
+  // until a server of Keel 0.4 or later has answered.
   [[nodiscard]] HistoryId history() const;
 
   // Ends a pending call, and all later ones, with `stopping`. Does not block. A name stays in force.

@@ -1,26 +1,30 @@
 // Keel for C99 and every language that can call it. Link libkeel-c: `pkg-config keel-c`, or CMake's keel::c.
 // docs/reference/c.md
 //
-// Errors. A function that can fail returns NULL, or a keel_error that you free. After an error its output is NULL. A NULL or
-// invalid argument gives KEEL_INVALID. No C++ exception leaves the library.
+// Errors. A function that can fail returns NULL, or a keel_error that you free. After an error its output is NULL. A
+// NULL or invalid argument gives KEEL_INVALID. No C++ exception leaves the library.
 //
-// Ownership. Keel copies what you pass before the function returns, except functions and `user` pointers. What you get through a
-// `**` parameter is yours: free it with the function of its type, which accepts NULL. What a callback gets is valid until it
-// returns, unless its type says otherwise. Text ends with a 0 byte; commands, replies and states are any bytes with a size.
+// Ownership. Keel copies what you pass before the function returns, except functions and `user` pointers. What you get
+// through a `**` parameter is yours: free it with the function of its type, which accepts NULL. What a callback gets is
+// valid until it returns, unless its type says otherwise. Text ends with a 0 byte; commands, replies and states are any
+// bytes with a size.
 //
-// Threads. Every function may be called from any thread, also at the same time, except that freeing a handle is its last use. A
-// function marked "Blocks" fails with KEEL_INVALID inside a callback, where it could wait for itself; its `_async` form works
-// there. A callback must return: no longjmp, no pthread_exit. Keel's threads block signals; see keel_thread.
+// Threads. Every function may be called from any thread, also at the same time, except that freeing a handle is its
+// last use. A function marked "Blocks" fails with KEEL_INVALID inside a callback, where it could wait for itself; its
+// `_async` form works there. A callback must return: no longjmp, no pthread_exit. Keel's threads block signals; see
+// keel_thread.
 //
-// Forks. A program may fork at any time. The child keeps none of Keel's locks, ports or connections. It can open replicas and
-// clients of its own, but must not use its parent's handles, except to close or free a replica or client, which does nothing there.
+// Forks. A program may fork at any time. The child keeps none of Keel's locks, ports or connections. It can open
+// replicas and clients of its own, but must not use its parent's handles, except to close or free a replica or client,
+// which does nothing there.
 //
-// Calls with a callback. If an `_async` function returns an error, `done` is never called. Otherwise it is called exactly once,
-// on the thread of the replica or client, which it must not block. `done` may be NULL.
+// Calls with a callback. If an `_async` function returns an error, `done` is never called. Otherwise it is called
+// exactly once, on the thread of the replica or client, which it must not block. `done` may be NULL.
 //
-// Compatibility. A program that was built with this header runs with every later libkeel-c.so.1. Structs gain fields at their
-// end. Those that you fill begin with `struct_size`: clear the struct, and set that to its `sizeof`. 0 and NULL then select the
-// defaults. A field that the library does not know must be 0, or the call fails with KEEL_UNSUPPORTED. Enums gain values.
+// Compatibility. A program that was built with this header runs with every later libkeel-c.so.1. Structs gain fields at
+// their end. Those that you fill begin with `struct_size`: clear the struct, and set that to its `sizeof`. 0 and NULL
+// then select the defaults. A field that the library does not know must be 0, or the call fails with KEEL_UNSUPPORTED.
+// Enums gain values.
 #ifndef KEEL_KEEL_H
 #define KEEL_KEEL_H
 
@@ -101,9 +105,9 @@ typedef struct keel_pair {
 
 // ---- Lending a thread
 
-// A thread of yours, on which one replica or client calls your functions. A language with a runtime needs that to keep the state
-// of its threads, and a program to choose their signal masks. Open the handle, call `keel_thread_run` on a new thread, name the
-// handle in one field of the options, open the replica or client, and call `keel_thread_stop`.
+// A thread of yours, on which one replica or client calls your functions. A language with a runtime needs that to keep
+// the state of its threads, and a program to choose their signal masks. Open the handle, call `keel_thread_run` on a
+// new thread, name the handle in one field of the options, open the replica or client, and call `keel_thread_stop`.
 typedef struct keel_thread keel_thread;
 
 keel_error* keel_thread_open(keel_thread** thread);
@@ -134,9 +138,10 @@ typedef struct keel_command {
   const void* internal;
 } keel_command;
 
-// Sets a timer, or replaces the one with this id. When the log's time has reached `time_ms`, `execute` gets a command with this
-// id and data: once, at the same index on every replica. Call it while `execute` has `command`. These errors are the same on every
-// replica, and change nothing: KEEL_INVALID (empty id), KEEL_TOO_LARGE, KEEL_OVERLOADED, KEEL_WRONG_VERSION (format level 1).
+// Sets a timer, or replaces the one with this id. When the log's time has reached `time_ms`, `execute` gets a command
+// with this id and data: once, at the same index on every replica. Call it while `execute` has `command`. These errors
+// are the same on every replica, and change nothing: KEEL_INVALID (empty id), KEEL_TOO_LARGE, KEEL_OVERLOADED,
+// KEEL_WRONG_VERSION (format level 1).
 keel_error* keel_command_schedule(const keel_command* command, const void* id, size_t id_size, int64_t time_ms,
                                   const void* data, size_t size);
 // Removes the timer with this id. Returns 1, or 0 if there is none or an argument is invalid.
@@ -151,44 +156,49 @@ typedef struct keel_run {
   size_t size;
 } keel_run;
 
-// A state in memory, and the functions that work on it. They and the queries of reads run one at a time, and return 0 for success.
-// After a failure, what they have appended is the reason. Only `execute` is required.
+// A state in memory, and the functions that work on it. They and the queries of reads run one at a time, and return 0
+// for success. After a failure, what they have appended is the reason. Only `execute` is required.
 typedef struct keel_machine {
   size_t struct_size;
   void* user;  // passed to each function
-  // Applies a command, and appends its reply. Every replica gets the same commands in the same order, so state and reply must
-  // depend on nothing else. A failure stops this machine for good, and those of the other replicas too: answer a malformed command
-  // with a reply that says so.
+  // Applies a command, and appends its reply. Every replica gets the same commands in the same order, so state and
+  // reply must depend on nothing else. A failure stops this machine for good, and those of the other replicas too:
+  // answer a malformed command with a reply that says so.
   int (*execute)(void* user, const keel_command* command, keel_buffer* reply);
-  // Snapshots: `save` appends the whole state, and `load` replaces the state with such bytes, from any replica. Without the two, the
-  // log grows until the disk is full.
+  // Snapshots: `save` appends the whole state, and `load` replaces the state with such bytes, from any replica. Without
+  // the two, the log grows until the disk is full.
   int (*save)(void* user, keel_buffer* state);
   int (*load)(void* user, const char* state, size_t size, keel_buffer* reason);
   // Answers keel_client_read. A failure becomes the client's error. NULL: such reads are refused.
   int (*answer)(void* user, const char* query, size_t size, keel_buffer* reply);
-  // A hash of the state, within a few milliseconds. A replica whose hash differs from the majority's stops serving. NULL: replicas
-  // compare their snapshots, which only raises an alarm.
+  // A hash of the state, within a few milliseconds. A replica whose hash differs from the majority's stops serving.
+  // NULL: replicas compare their snapshots, which only raises an alarm.
   int (*digest)(void* user, uint64_t* hash, keel_buffer* reason);
   uint64_t version;  // the newest version of the machine that this program has, below 2^32. Default: 1
 
-  // Replaces `execute`, for a language that is costly to enter. Applies the first command and as many more as it likes, and appends
-  // each reply after its size, as a uint64_t. Return within a few milliseconds if you can: only that counts as progress.
+  // Replaces `execute`, for a language that is costly to enter. Applies the first command and as many more as it likes,
+  // and appends each reply after its size, as a uint64_t. Return within a few milliseconds if you can: only that counts
+  // as progress.
   int (*execute_run)(void* user, const keel_run* run, keel_buffer* replies);
-  // Replaces `save`, for a state that is too large to copy. Appends the bytes from `offset` on, as many as it likes, and none at the
-  // end. Offset 0 begins a snapshot of the state as it is then: commands run between the pieces, and must not show in them.
+  // Replaces `save`, for a state that is too large to copy. Appends the bytes from `offset` on, as many as it likes,
+  // and none at the end. Offset 0 begins a snapshot of the state as it is then: commands run between the pieces, and
+  // must not show in them.
   int (*save_piece)(void* user, uint64_t offset, keel_buffer* piece);
   // Optional. Called when a snapshot that `save_piece` has begun is finished or given up, before the next one begins.
   void (*save_end)(void* user);
-  // Replaces `load`. Offset 0 begins a snapshot, so drop earlier pieces then. Pieces have any size, and an empty one is the end.
+  // Replaces `load`. Offset 0 begins a snapshot, so drop earlier pieces then. Pieces have any size, and an empty one is
+  // the end.
   int (*load_piece)(void* user, uint64_t offset, const char* piece, size_t size, keel_buffer* reason);
-  // Sets the lowest version that understands this command, which may be any bytes. While the cluster's version is lower, the
-  // command fails with KEEL_WRONG_VERSION; if this function fails, with KEEL_INVALID. It must be quick and must not use the state:
-  // it is called at any time, on the replica's thread or keel_replica_options::versions_on.
+  // Sets the lowest version that understands this command, which may be any bytes. While the cluster's version is
+  // lower, the command fails with KEEL_WRONG_VERSION; if this function fails, with KEEL_INVALID. It must be quick and
+  // must not use the state: it is called at any time, on the replica's thread or keel_replica_options::versions_on.
   int (*version_needed_for)(void* user, const char* command, size_t size, uint64_t* version, keel_buffer* reason);
-  // The highest version that `version_needed_for` ever sets, or 0. Once the cluster has it, that function is no longer called.
+  // The highest version that `version_needed_for` ever sets, or 0. Once the cluster has it, that function is no longer
+  // called.
   uint64_t max_version_needed;
-  // For a machine without `digest` whose snapshots differ although the states are equal: a hash that is compared in their place. It
-  // may take long, and a difference only raises an alarm. Return KEEL_UNSUPPORTED to have the snapshots compared after all.
+  // For a machine without `digest` whose snapshots differ although the states are equal: a hash that is compared in
+  // their place. It may take long, and a difference only raises an alarm. Return KEEL_UNSUPPORTED to have the snapshots
+  // compared after all.
   int (*loose_digest)(void* user, uint64_t* hash, keel_buffer* reason);
 } keel_machine;
 
@@ -222,12 +232,14 @@ typedef struct keel_rows {
   int64_t last_rowid;  // of the latest row that this command has inserted
 } keel_rows;
 
-// Runs one or more statements, which take their `?` from `parameters` in turn. Call it in `execute`, or to read in a query,
-// `answer` or `metrics`. `rows` may be NULL. docs/reference/sqlite.md says which SQL is allowed. Errors: KEEL_CONFLICT (a constraint), KEEL_INVALID
-// (any other fault of the SQL), KEEL_TOO_LARGE (also for 256 MiB of rows), and KEEL_IO, which in `execute` stops this replica.
+// Runs one or more statements, which take their `?` from `parameters` in turn. Call it in `execute`, or to read in a
+// query, `answer` or `metrics`. `rows` may be NULL. docs/reference/sqlite.md says which SQL is allowed. Errors:
+// KEEL_CONFLICT (a constraint), KEEL_INVALID (any other fault of the SQL), KEEL_TOO_LARGE (also for 256 MiB of rows),
+// and KEEL_IO, which in `execute` stops this replica.
 keel_error* keel_sql(const char* statements, const keel_value* parameters, size_t count, keel_rows** rows);
 void keel_rows_free(keel_rows* rows);
-// The `sqlite3*` that `keel_sql` uses here, for SQLite's own functions. NULL elsewhere, and in an `execute` on `machine_on`.
+// The `sqlite3*` that `keel_sql` uses here, for SQLite's own functions. NULL elsewhere, and in an `execute` on
+// `machine_on`.
 void* keel_sql_connection(void);
 
 // ---- Your program's metrics
@@ -235,8 +247,8 @@ void* keel_sql_connection(void);
 // Collects the metrics for one request to the admin port.
 typedef struct keel_metrics keel_metrics;
 
-// Add a sample: of a value that goes up and down, or of one that only grows, whose name should end in "_total". At most 8 labels, and
-// 10,000 samples for one request. What Prometheus would not accept in a name is replaced by "_".
+// Add a sample: of a value that goes up and down, or of one that only grows, whose name should end in "_total". At most
+// 8 labels, and 10,000 samples for one request. What Prometheus would not accept in a name is replaced by "_".
 keel_error* keel_metrics_gauge(keel_metrics* metrics, const char* name, const char* help, double value,
                                const keel_pair* labels, size_t count);
 keel_error* keel_metrics_counter(keel_metrics* metrics, const char* name, const char* help, uint64_t value,
@@ -286,7 +298,8 @@ typedef struct keel_member {
   const char* address;
 } keel_member;
 
-// Whether an empty directory may found a cluster. In production: NEW_CLUSTER for the very first start, EXISTING ever after.
+// Whether an empty directory may found a cluster. In production: NEW_CLUSTER for the very first start, EXISTING ever
+// after.
 enum keel_start { KEEL_START_AUTOMATIC = 0, KEEL_START_NEW_CLUSTER = 1, KEEL_START_EXISTING = 2 };
 // Whether a replica with certificates still speaks plain text: see docs/guide/security.md.
 enum keel_tls_mode { KEEL_TLS_REQUIRED = 0, KEEL_TLS_OPTIONAL = 1, KEEL_TLS_OFF = 2 };
@@ -324,10 +337,11 @@ typedef struct keel_replica_options {
 
   int start;     // a keel_start
   int sessions;  // 1: the cluster has sessions. Use it from the cluster's beginning, on every replica
-  // 1: the machine and the queries run on a thread of their own, so that a slow one causes no election. 0: on the replica's thread.
+  // 1: the machine and the queries run on a thread of their own, so that a slow one causes no election. 0: on the
+  // replica's thread.
   int machine_thread;
-  // 1: `log` and the `done` of all calls run on another thread, in order, and may be slow. While 65,536 results wait there, calls
-  // fail with KEEL_OVERLOADED; while 10,000 lines wait, further ones are dropped and counted.
+  // 1: `log` and the `done` of all calls run on another thread, in order, and may be slow. While 65,536 results wait
+  // there, calls fail with KEEL_OVERLOADED; while 10,000 lines wait, further ones are dropped and counted.
   int callback_thread;
 
   int64_t election_timeout_ms;    // default: 1 s
@@ -337,8 +351,8 @@ typedef struct keel_replica_options {
   uint64_t snapshot_log_bytes;  // of commands between two snapshots. Default: 64 MiB
   uint64_t max_held_log_bytes;  // that named consumers keep from compaction. Default: 1 GiB
 
-  // The admin port and the port for clients: "host:port", where 0 picks a port. NULL: there is none. Each needs a file with a
-  // token, unless it is on a loopback address or there is TLS.
+  // The admin port and the port for clients: "host:port", where 0 picks a port. NULL: there is none. Each needs a file
+  // with a token, unless it is on a loopback address or there is TLS.
   const char* admin_listen;
   const char* admin_token_file;
   const char* client_listen;
@@ -351,59 +365,64 @@ typedef struct keel_replica_options {
 
   const char* log_levels;  // such as "warn,election=debug". Default: "info"
   keel_log log;            // must not block. NULL: warnings and errors go to standard error
-  // Called once when the replica has closed, after all other callbacks, so it may free what they use. Not called if `open` fails.
+  // Called once when the replica has closed, after all other callbacks, so it may free what they use. Not called if
+  // `open` fails.
   void (*closed)(void* user);
   void* user;  // for `log` and `closed`
 
-  // With `machine_thread`: a machine that has work and finishes none of it for this long counts as hung. The replica is then not
-  // ready, and hands its leadership over. Set it above the time of your slowest call, or to KEEL_NONE. Default: 10 s.
+  // With `machine_thread`: a machine that has work and finishes none of it for this long counts as hung. The replica is
+  // then not ready, and hands its leadership over. Set it above the time of your slowest call, or to KEEL_NONE.
+  // Default: 10 s.
   int64_t max_machine_stall_ms;
 
   // Like `machine_thread` and `callback_thread`, with threads that you lend.
   keel_thread* machine_on;
   keel_thread* callbacks_on;
-  // Runs keel_machine::version_needed_for. If slow answers have cost the replica's thread 250 ms within one second, the commands in
-  // the rest of that second count as needing the machine's own version.
+  // Runs keel_machine::version_needed_for. If slow answers have cost the replica's thread 250 ms within one second, the
+  // commands in the rest of that second count as needing the machine's own version.
   keel_thread* versions_on;
 
   // Further options, such as {"max_log_bytes", "10 GiB"}. docs/reference/c.md lists them.
   const keel_pair* tuning;
   size_t tuning_count;
 
-  // Keeps the log and the state in this SQLite database, best inside `directory`. `execute` and queries use `keel_sql`. If `execute`
-  // fails, its changes are undone, and what it has appended is the reply. It may be called again for a command whose changes were
-  // undone, so keep no other state. It runs on `machine_on` or on the database's thread. The machine has no snapshot or digest
-  // functions and no `execute_run`. KEEL_UNSUPPORTED if the library was built without SQLite.
+  // Keeps the log and the state in this SQLite database, best inside `directory`. `execute` and queries use `keel_sql`.
+  // If `execute` fails, its changes are undone, and what it has appended is the reply. It may be called again for a
+  // command whose changes were undone, so keep no other state. It runs on `machine_on` or on the database's thread. The
+  // machine has no snapshot or digest functions and no `execute_run`. KEEL_UNSUPPORTED if the library was built without
+  // SQLite.
   const char* sqlite_file;
   const char* sqlite_schema;  // creates the first tables; the same on every replica, and never changed
 
-  // Adds your metrics to those of the admin port, and gets `user`. It runs where queries do, so it may read a state in memory. If
-  // that thread is busy for 250 ms or a quarter of the election timeout, the request gets the previous values.
+  // Adds your metrics to those of the admin port, and gets `user`. It runs where queries do, so it may read a state in
+  // memory. If that thread is busy for 250 ms or a quarter of the election timeout, the request gets the previous
+  // values.
   void (*metrics)(void* user, keel_metrics* metrics);
 
-  // 1: the cluster has the maps, locks, queues and counters of keel/recipes.h, beside your machine, which may then be NULL. Set it
-  // on every replica. It does not work with `sqlite_file`.
+  // 1: the cluster has the maps, locks, queues and counters of keel/recipes.h, beside your machine, which may then be
+  // NULL. Set it on every replica. It does not work with `sqlite_file`.
   int64_t recipes;
 
-  // The cluster never has fewer voters than this. It must be the same on all first members, and cannot change later. Default: a
-  // majority of the first members, or whatever an existing cluster has.
+  // The cluster never has fewer voters than this. It must be the same on all first members, and cannot change later.
+  // Default: a majority of the first members, or whatever an existing cluster has.
   uint64_t min_election_voters;
 } keel_replica_options;
 
-// Starts a replica. The machine's functions may be called before this returns. Blocks, for a few seconds at most besides reading the
-// log. Errors: KEEL_INVALID options, KEEL_LOCKED (the directory is in use), KEEL_IO (an address), KEEL_WRONG_CLUSTER, KEEL_WRONG_NODE,
-// KEEL_CORRUPT and others, with messages for the person who starts the server.
+// Starts a replica. The machine's functions may be called before this returns. Blocks, for a few seconds at most
+// besides reading the log. Errors: KEEL_INVALID options, KEEL_LOCKED (the directory is in use), KEEL_IO (an address),
+// KEEL_WRONG_CLUSTER, KEEL_WRONG_NODE, KEEL_CORRUPT and others, with messages for the person who starts the server.
 keel_error* keel_replica_open(const keel_replica_options* options, const keel_machine* machine, keel_replica** replica);
-// Hands over leadership, answers all pending calls, ends the tasks and unlocks the directory. Afterwards no callback runs, and calls
-// with this handle, its sessions and its consumers fail with KEEL_STOPPING. May be repeated. Blocks, and also fails inside a task.
+// Hands over leadership, answers all pending calls, ends the tasks and unlocks the directory. Afterwards no callback
+// runs, and calls with this handle, its sessions and its consumers fail with KEEL_STOPPING. May be repeated. Blocks,
+// and also fails inside a task.
 keel_error* keel_replica_close(keel_replica* replica);
-// Closes the replica, and frees the handle. Inside a callback or a task it returns at once, and the replica closes in the background:
-// `closed` says when. Sessions, consumers and tasks are freed separately, before or after.
+// Closes the replica, and frees the handle. Inside a callback or a task it returns at once, and the replica closes in
+// the background: `closed` says when. Sessions, consumers and tasks are freed separately, before or after.
 void keel_replica_free(keel_replica* replica);
 
-// Replicates a command, on any member. The result has the machine's reply, and the command's `index` and `term`. While there is no
-// leader, the command waits. After an error, keel_error::outcome says whether it may still be applied. At most 65,536 calls and
-// 128 MiB of commands may be pending; further ones fail with KEEL_OVERLOADED. Blocks.
+// Replicates a command, on any member. The result has the machine's reply, and the command's `index` and `term`. While
+// there is no leader, the command waits. After an error, keel_error::outcome says whether it may still be applied. At
+// most 65,536 calls and 128 MiB of commands may be pending; further ones fail with KEEL_OVERLOADED. Blocks.
 keel_error* keel_replica_submit(keel_replica* replica, const void* command, size_t size,
                                 const keel_call_options* options, keel_result** result);
 keel_error* keel_replica_submit_async(keel_replica* replica, const void* command, size_t size,
@@ -420,25 +439,25 @@ void keel_results_free(keel_results* results);
 // Gets either an error or the outcomes; the other is NULL.
 typedef void (*keel_results_done)(void* user, const keel_error* error, const keel_results* results);
 
-// Submits many commands with one call, which is faster. They are separate commands: others may come between them, and each can fail
-// alone. An error of the call itself means that none was submitted. Blocks.
+// Submits many commands with one call, which is faster. They are separate commands: others may come between them, and
+// each can fail alone. An error of the call itself means that none was submitted. Blocks.
 keel_error* keel_replica_submit_all(keel_replica* replica, const char* const* commands, const size_t* sizes,
                                     size_t count, const keel_call_options* options, keel_results** results);
 keel_error* keel_replica_submit_all_async(keel_replica* replica, const char* const* commands, const size_t* sizes,
                                           size_t count, const keel_call_options* options, keel_results_done done,
                                           void* user);
 
-// Waits until keel_status::not_ready is NULL. KEEL_TIMED_OUT says why it is not; a replica that has failed gives KEEL_FAILED at
-// once. At most 1,024 calls may wait. Blocks.
+// Waits until keel_status::not_ready is NULL. KEEL_TIMED_OUT says why it is not; a replica that has failed gives
+// KEEL_FAILED at once. At most 1,024 calls may wait. Blocks.
 keel_error* keel_replica_wait_until_ready(keel_replica* replica, const keel_call_options* options);
 keel_error* keel_replica_wait_until_ready_async(keel_replica* replica, const keel_call_options* options, keel_done done,
                                                 void* user);
 
-// Reads the state, and appends an answer. The state is that after the entry `index`, whose time is `time_ms`. Returns 0, or another
-// number to end the read with KEEL_FAILED.
+// Reads the state, and appends an answer. The state is that after the entry `index`, whose time is `time_ms`. Returns
+// 0, or another number to end the read with KEEL_FAILED.
 typedef int (*keel_query)(void* user, uint64_t index, int64_t time_ms, keel_buffer* answer);
-// Calls `query` between two commands, when the state is as fresh as `options` ask. The result has its answer and `index`. Retrying is
-// always safe. Blocks.
+// Calls `query` between two commands, when the state is as fresh as `options` ask. The result has its answer and
+// `index`. Retrying is always safe. Blocks.
 keel_error* keel_replica_read(keel_replica* replica, keel_query query, void* user, const keel_call_options* options,
                               keel_result** result);
 // `query` and `done` get the same `user`.
@@ -474,20 +493,21 @@ typedef struct keel_leadership keel_leadership;
 // Does the work of one time of leadership.
 typedef void (*keel_task_function)(void* user, keel_leadership* leadership);
 
-// Calls `function` on a thread of its own, each time this replica becomes ready to lead. It may block and use blocking functions, and
-// must return soon after the leadership has ended. `ended` may be NULL; it is called once, when the task or the replica has ended and
-// `function` has returned for the last time.
+// Calls `function` on a thread of its own, each time this replica becomes ready to lead. It may block and use blocking
+// functions, and must return soon after the leadership has ended. `ended` may be NULL; it is called once, when the task
+// or the replica has ended and `function` has returned for the last time.
 keel_error* keel_replica_while_leading(keel_replica* replica, keel_task_function function, void (*ended)(void* user),
                                        void* user, keel_task** task);
-// The fencing token: higher than that of every earlier run on any member. A deposed leader may not know it yet, so send the token with
-// each write to another system, and let that refuse a lower one than it has seen.
+// The fencing token: higher than that of every earlier run on any member. A deposed leader may not know it yet, so send
+// the token with each write to another system, and let that refuse a lower one than it has seen.
 uint64_t keel_leadership_token(const keel_leadership* leadership);
-// Waits until the function should return, but at most `timeout_ms`: 0 only asks, and KEEL_NONE has no limit. Returns 1 if it should.
+// Waits until the function should return, but at most `timeout_ms`: 0 only asks, and KEEL_NONE has no limit. Returns 1
+// if it should.
 int keel_leadership_wait(keel_leadership* leadership, int64_t timeout_ms);
 // Ends this run's part in the leadership: `keel_leadership_wait` returns 1 on all threads.
 void keel_leadership_end(keel_leadership* leadership);
-// Call it before the function returns after an error. The reason is logged, and the function is called again after a pause of 1 to
-// 32 s. Otherwise it is called again with the next leadership.
+// Call it before the function returns after an error. The reason is logged, and the function is called again after a
+// pause of 1 to 32 s. Otherwise it is called again with the next leadership.
 void keel_leadership_fail(keel_leadership* leadership, const char* reason);
 // Asks the function to return, and does not call it again. Does not wait: `ended` says when it has returned.
 void keel_task_stop(keel_task* task);
@@ -561,29 +581,31 @@ typedef struct keel_member_change {
   int priority;  // 0 to 255; the member with the highest should lead. Members begin with 100
 } keel_member_change;
 
-// Makes an array of changes, all at once. Unless `expected` is 0, keel_status::members_index must still have that value, or the call
-// fails with KEEL_CONFLICT. The result has the `index` of the change. docs/guide/membership.md has the other errors.
-// Blocks.
+// Makes an array of changes, all at once. Unless `expected` is 0, keel_status::members_index must still have that
+// value, or the call fails with KEEL_CONFLICT. The result has the `index` of the change. docs/guide/membership.md has
+// the other errors. Blocks.
 keel_error* keel_replica_change_members(keel_replica* replica, const keel_member_change* changes, size_t count,
                                         uint64_t expected, const keel_call_options* options, keel_result** result);
 keel_error* keel_replica_change_members_async(keel_replica* replica, const keel_member_change* changes, size_t count,
                                               uint64_t expected, const keel_call_options* options, keel_done done,
                                               void* user);
 
-// Changes settings that all members share, such as {"election_timeout", "2s"}; the value "default" returns to each member's own
-// option. docs/guide/membership.md describes them. Repeating a change does no harm. The result has the `index` of the change. Blocks.
+// Changes settings that all members share, such as {"election_timeout", "2s"}; the value "default" returns to each
+// member's own option. docs/guide/membership.md describes them. Repeating a change does no harm. The result has the
+// `index` of the change. Blocks.
 keel_error* keel_replica_change_settings(keel_replica* replica, const keel_pair* settings, size_t count,
                                          const keel_call_options* options, keel_result** result);
 keel_error* keel_replica_change_settings_async(keel_replica* replica, const keel_pair* settings, size_t count,
                                                const keel_call_options* options, keel_done done, void* user);
 
-// Makes the member `to` the leader; with 0, the other member that has the most complete log. Works on any member, and takes a few
-// election timeouts at most. Errors: KEEL_NO_LEADER, KEEL_INVALID (it cannot lead), KEEL_NO_QUORUM (no other can), KEEL_TIMED_OUT,
-// KEEL_LEADERSHIP_LOST (another one leads now). Blocks.
+// Makes the member `to` the leader; with 0, the other member that has the most complete log. Works on any member, and
+// takes a few election timeouts at most. Errors: KEEL_NO_LEADER, KEEL_INVALID (it cannot lead), KEEL_NO_QUORUM (no
+// other can), KEEL_TIMED_OUT, KEEL_LEADERSHIP_LOST (another one leads now). Blocks.
 keel_error* keel_replica_transfer_leadership(keel_replica* replica, uint64_t to);
 keel_error* keel_replica_transfer_leadership_async(keel_replica* replica, uint64_t to, keel_done done, void* user);
 
-// What a comparison of states says about the cluster. INCOMPLETE: no difference was found, but some member was not compared.
+// What a comparison of states says about the cluster. INCOMPLETE: no difference was found, but some member was not
+// compared.
 enum keel_check_outcome { KEEL_CHECK_EQUAL = 0, KEEL_CHECK_INCOMPLETE = 1, KEEL_CHECK_DIFFER = 2 };
 // What it says about one member, relative to a majority of the voters.
 enum keel_verdict { KEEL_VERDICT_UNKNOWN = 0, KEEL_VERDICT_AGREES = 1, KEEL_VERDICT_DIFFERS = 2 };
@@ -607,7 +629,8 @@ void keel_check_free(keel_check* check);
 // Gets either an error or a check; the other is NULL.
 typedef void (*keel_check_done)(void* user, const keel_error* error, const keel_check* check);
 
-// Lets all members compare their states now. After the timeout, a minute by default, the check has what is known then. Blocks.
+// Lets all members compare their states now. After the timeout, a minute by default, the check has what is known then.
+// Blocks.
 keel_error* keel_replica_verify(keel_replica* replica, const keel_call_options* options, keel_check** check);
 keel_error* keel_replica_verify_async(keel_replica* replica, const keel_call_options* options, keel_check_done done,
                                       void* user);
@@ -629,17 +652,17 @@ keel_error* keel_replica_change_user(keel_replica* replica, const keel_user_chan
 keel_error* keel_replica_change_user_async(keel_replica* replica, const keel_user_change* change,
                                            const keel_call_options* options, keel_done done, void* user);
 
-// Writes a backup into a new file, while the replica serves. It has every write that was acknowledged before; with KEEL_READ_LOCAL,
-// what this replica has applied, which needs no leader. The timeout does not limit the copying. The result has the `index` and `term`
-// of its last entry. Errors: KEEL_EXISTS, KEEL_UNSUPPORTED (no `save`), and more in docs/guide/backup-and-recovery.md.
-// Blocks.
+// Writes a backup into a new file, while the replica serves. It has every write that was acknowledged before; with
+// KEEL_READ_LOCAL, what this replica has applied, which needs no leader. The timeout does not limit the copying. The
+// result has the `index` and `term` of its last entry. Errors: KEEL_EXISTS, KEEL_UNSUPPORTED (no `save`), and more in
+// docs/guide/backup-and-recovery.md. Blocks.
 keel_error* keel_replica_backup(keel_replica* replica, const char* path, const keel_call_options* options,
                                 keel_result** result);
 keel_error* keel_replica_backup_async(keel_replica* replica, const char* path, const keel_call_options* options,
                                       keel_done done, void* user);
-// Makes the empty directory of one member of a new cluster from a backup. Do it for every member, and open each with the same options.
-// Name or members must differ from the old cluster's. `above` is 0, or an index of the latest cluster that was restored from this
-// backup before, so that fencing tokens still rise. Blocks.
+// Makes the empty directory of one member of a new cluster from a backup. Do it for every member, and open each with
+// the same options. Name or members must differ from the old cluster's. `above` is 0, or an index of the latest cluster
+// that was restored from this backup before, so that fencing tokens still rise. Blocks.
 keel_error* keel_restore(const keel_replica_options* options, const char* path, uint64_t above);
 
 // ---- The client
@@ -672,8 +695,8 @@ keel_error* keel_client_open(const keel_client_options* options, keel_client** c
 keel_error* keel_client_close(keel_client* client);
 void keel_client_free(keel_client* client);
 
-// As `keel_replica_submit`, with at most 10,000 calls and 64 MiB pending. KEEL_INVALID: no server accepts this client. KEEL_DENIED:
-// its role does not allow it. Blocks.
+// As `keel_replica_submit`, with at most 10,000 calls and 64 MiB pending. KEEL_INVALID: no server accepts this client.
+// KEEL_DENIED: its role does not allow it. Blocks.
 keel_error* keel_client_submit(keel_client* client, const void* command, size_t size, const keel_call_options* options,
                                keel_result** result);
 keel_error* keel_client_submit_async(keel_client* client, const void* command, size_t size,
@@ -686,8 +709,8 @@ keel_error* keel_client_read_async(keel_client* client, const void* query, size_
 
 // ---- Commands without callbacks
 
-// Collects the answers to commands, for an event loop or a language that is costly to enter. Replicas, sessions and clients may share
-// one. Only one thread at a time may take from it.
+// Collects the answers to commands, for an event loop or a language that is costly to enter. Replicas, sessions and
+// clients may share one. Only one thread at a time may take from it.
 typedef struct keel_queue keel_queue;
 
 // Commands for a queue. They have consecutive tickets, by which you know their answers.
@@ -721,25 +744,26 @@ typedef struct keel_answers {
 keel_error* keel_queue_open(keel_queue** queue);
 // A file descriptor for `poll`, which is readable while there are answers. Only Keel reads and closes it.
 keel_error* keel_queue_descriptor(keel_queue* queue, int* descriptor);
-// Takes all answers, which are valid until the next call. If there is none, waits for one at most `timeout_ms`, which may be 0; inside
-// a callback it does not wait. Returns NULL if there is none then.
+// Takes all answers, which are valid until the next call. If there is none, waits for one at most `timeout_ms`, which
+// may be 0; inside a callback it does not wait. Returns NULL if there is none then.
 const keel_answers* keel_queue_take(keel_queue* queue, int64_t timeout_ms);
 // Answers that arrive later are dropped.
 void keel_queue_free(keel_queue* queue);
 
-// Like the `submit_async` of each handle, for each command. Unless the call fails, each gets exactly one answer. While 65,536 answers
-// wait in the queue, it fails with KEEL_OVERLOADED.
+// Like the `submit_async` of each handle, for each command. Unless the call fails, each gets exactly one answer. While
+// 65,536 answers wait in the queue, it fails with KEEL_OVERLOADED.
 keel_error* keel_replica_submit_to(keel_replica* replica, keel_queue* queue, const keel_submission* commands);
 keel_error* keel_session_submit_to(keel_session* session, keel_queue* queue, const keel_submission* commands);
 keel_error* keel_client_submit_to(keel_client* client, keel_queue* queue, const keel_submission* commands);
 
 // ---- Following the log
 
-// Reads the commands and timers that the machine has executed: in order, each once, without gaps, and only when you ask. An error
-// changes nothing. Only one call may be pending; another fails with KEEL_CONFLICT.
+// Reads the commands and timers that the machine has executed: in order, each once, without gaps, and only when you
+// ask. An error changes nothing. Only one call may be pending; another fails with KEEL_CONFLICT.
 typedef struct keel_consumer keel_consumer;
 
-// Identifies one sequence of commands, which begins when a cluster is founded, restored or recovered. Never gains fields.
+// Identifies one sequence of commands, which begins when a cluster is founded, restored or recovered. Never gains
+// fields.
 typedef struct keel_history {
   uint64_t number;  // 0: not known
   uint64_t rank;    // higher in a newer history
@@ -772,12 +796,14 @@ keel_error* keel_replica_follow(keel_replica* replica, uint64_t from, const keel
                                 keel_consumer** consumer);
 keel_error* keel_client_follow(keel_client* client, uint64_t from, const keel_follow_options* options,
                                keel_consumer** consumer);
-// The next batch. With a name, the call also says that you no longer need the earlier ones. KEEL_COMPACTED: the log begins at
-// keel_error::first_available; follow from there, or read a snapshot. With keel_error::other_history, read a snapshot. Blocks.
+// The next batch. With a name, the call also says that you no longer need the earlier ones. KEEL_COMPACTED: the log
+// begins at keel_error::first_available; follow from there, or read a snapshot. With keel_error::other_history, read a
+// snapshot. Blocks.
 keel_error* keel_consumer_next(keel_consumer* consumer, keel_batch** batch);
 keel_error* keel_consumer_next_async(keel_consumer* consumer, keel_batch_done done, void* user);
-// The next piece of what `save` has written. The result has the bytes, their `offset`, `is_last`, and the snapshot's `index`. Offset 0
-// begins a snapshot, so drop earlier pieces then. After the last one, batches go on with the command after the snapshot. Blocks.
+// The next piece of what `save` has written. The result has the bytes, their `offset`, `is_last`, and the snapshot's
+// `index`. Offset 0 begins a snapshot, so drop earlier pieces then. After the last one, batches go on with the command
+// after the snapshot. Blocks.
 keel_error* keel_consumer_read_snapshot(keel_consumer* consumer, keel_result** piece);
 keel_error* keel_consumer_read_snapshot_async(keel_consumer* consumer, keel_done done, void* user);
 // Lets the cluster forget the consumer's name. Blocks.

@@ -1,11 +1,12 @@
 // Keel for C++17: RAII and std::function over keel/keel.h, which has the full contract of each call. Link libkeel-c.
 // docs/reference/c.md
 //
-// Objects can be moved, and used from any thread. A call without a callback blocks, and fails with KEEL_INVALID inside a callback. A
-// callback is called exactly once: on Keel's thread, or before the call returns if that is refused at once.
+// Objects can be moved, and used from any thread. A call without a callback blocks, and fails with KEEL_INVALID inside
+// a callback. A callback is called exactly once: on Keel's thread, or before the call returns if that is refused at
+// once.
 //
-// No exception of your functions reaches the library. One from the machine stops it, one from a query fails the read, one from a
-// task makes it run again after a pause, and one from a callback is written to standard error.
+// No exception of your functions reaches the library. One from the machine stops it, one from a query fails the read,
+// one from a task makes it run again after a pause, and one from a callback is written to standard error.
 #pragma once
 
 #include <chrono>

@@ -1,9 +1,9 @@
-// The recipes for C: replicated maps, locks, work queues and counters. They are part of libkeel-c, and the rules at the top of
-// keel.h apply. docs/guide/recipes.md explains them, and keel/recipes.hpp has their errors and limits.
+// The recipes for C: replicated maps, locks, work queues and counters. They are part of libkeel-c, and the rules at the
+// top of keel.h apply. docs/guide/recipes.md explains them, and keel/recipes.hpp has their errors and limits.
 //
-// Each call has one function for both forms. It blocks, unless keel_recipe_options::done is set; then `result` must be NULL.
-// Each function names the options that it uses besides `timeout_ms`, and the fields of the result that it sets. Any other
-// option gives KEEL_INVALID.
+// Each call has one function for both forms. It blocks, unless keel_recipe_options::done is set; then `result` must be
+// NULL. Each function names the options that it uses besides `timeout_ms`, and the fields of the result that it sets.
+// Any other option gives KEEL_INVALID.
 #ifndef KEEL_RECIPES_H
 #define KEEL_RECIPES_H
 
@@ -20,8 +20,8 @@ typedef struct keel_recipes keel_recipes;
 // Error: KEEL_UNSUPPORTED without keel_replica_options::recipes.
 keel_error* keel_replica_recipes(keel_replica* replica, keel_recipes** recipes);
 keel_error* keel_client_recipes(keel_client* client, keel_recipes** recipes);
-// Ends the pending calls, and waits up to two seconds until its locks are released; so avoid it in callbacks. Closing the
-// replica or client does the same.
+// Ends the pending calls, and waits up to two seconds until its locks are released; so avoid it in callbacks. Closing
+// the replica or client does the same.
 void keel_recipes_free(keel_recipes* recipes);
 
 // Ends calls that wait, with KEEL_STOPPING. Keel gives back a lock or job that such a call still gets.
@@ -108,8 +108,8 @@ keel_error* keel_map_put(keel_recipes* recipes, const char* map, const void* key
 // Options: if_value, if_version. Result: ok.
 keel_error* keel_map_erase(keel_recipes* recipes, const char* map, const void* key, size_t key_size,
                            const keel_recipe_options* options, keel_recipe_result** result);
-// One page of the items with this prefix, from the key `from` on. Result: items, has_more, revision, and the size of the
-// whole map as count.
+// One page of the items with this prefix, from the key `from` on. Result: items, has_more, revision, and the size of
+// the whole map as count.
 keel_error* keel_map_list(keel_recipes* recipes, const char* map, const void* prefix, size_t prefix_size,
                           const void* from, size_t from_size, const keel_recipe_options* options,
                           keel_recipe_result** result);
@@ -126,17 +126,18 @@ keel_error* keel_lock_acquire(keel_recipes* recipes, const char* lock, const voi
 // Result: ok, token, and the holder's value as data.
 keel_error* keel_lock_holder(keel_recipes* recipes, const char* lock, const keel_recipe_options* options,
                              keel_recipe_result** result);
-// Waits until the holder has another token than `known`, where 0 stands for nobody. Options: wait_ms, stop. Result: as for
-// keel_lock_holder.
+// Waits until the holder has another token than `known`, where 0 stands for nobody. Options: wait_ms, stop. Result: as
+// for keel_lock_holder.
 keel_error* keel_lock_next_holder(keel_recipes* recipes, const char* lock, uint64_t known,
                                   const keel_recipe_options* options, keel_recipe_result** result);
 
 // 0 for good once the lock is released, or its lease may have run out; and for NULL.
 int keel_held_lock_is_held(const keel_held_lock* lock);
-// Waits until the lock is released or lost, but at most `timeout_ms`; KEEL_NONE has no limit. Returns 1 if it is. Inside a
-// callback it does not wait.
+// Waits until the lock is released or lost, but at most `timeout_ms`; KEEL_NONE has no limit. Returns 1 if it is.
+// Inside a callback it does not wait.
 int keel_held_lock_wait(const keel_held_lock* lock, int64_t timeout_ms);
-// Calls `done` when the lock is released or lost, or with an error when the handle is freed before. Only once for each lock.
+// Calls `done` when the lock is released or lost, or with an error when the handle is freed before. Only once for each
+// lock.
 keel_error* keel_held_lock_when_ended(keel_held_lock* lock, keel_recipe_done done, void* user);
 // After an error, the next waiter gets the lock when the lease runs out. May be repeated.
 keel_error* keel_held_lock_release(keel_held_lock* lock, const keel_recipe_options* options,
@@ -153,7 +154,8 @@ keel_error* keel_work_queue_put(keel_recipes* recipes, const char* queue, const 
 // Result: ok, job, data, deliveries.
 keel_error* keel_work_queue_take(keel_recipes* recipes, const char* queue, const keel_recipe_options* options,
                                  keel_recipe_result** result);
-// The next three set ok, which is 0 if the job is gone, was returned, or has been delivered again. This one removes the job.
+// The next three set ok, which is 0 if the job is gone, was returned, or has been delivered again. This one removes the
+// job.
 keel_error* keel_work_queue_acknowledge(keel_recipes* recipes, const char* queue, keel_receipt job,
                                         const keel_recipe_options* options, keel_recipe_result** result);
 // Returns the job to the queue. Options: delay_ms.

@@ -1,11 +1,12 @@
 // Ready-made replicated objects: maps, locks, work queues and counters. Link keel::recipes. docs/guide/recipes.md
 //
-// Every call is safe from any thread. It returns a future, or takes a callback. Callbacks run on the thread of the Recipes
-// object, which also renews its leases, so they must not block; never wait for a future there.
+// Every call is safe from any thread. It returns a future, or takes a callback. Callbacks run on the thread of the
+// Recipes object, which also renews its leases, so they must not block; never wait for a future there.
 //
-// All calls are linearizable. A call that changes something is repeated until its timeout, and takes effect at most once.
-// Errors, which `outcome_of` sorts as for any command:
-// - `invalid`, `too_large`: an argument, or the cluster has no recipes. `overloaded`: a limit of RecipeBounds is reached.
+// All calls are linearizable. A call that changes something is repeated until its timeout, and takes effect at most
+// once. Errors, which `outcome_of` sorts as for any command:
+// - `invalid`, `too_large`: an argument, or the cluster has no recipes. `overloaded`: a limit of RecipeBounds is
+//   reached.
 // - `no_leader`: nothing has changed. `timed_out`, `failed`: the change may still be made.
 // - `stopping`: the call was stopped, or the Recipes object, its replica or its client is closed.
 // - `failed` also ends the calls of a replica that has failed, or was removed from its cluster.
@@ -45,8 +46,8 @@ template <class T>
   return std::move(future);
 }
 
-// One named object of a cluster. Cheap to copy. It may outlive its Recipes; then its calls fail with `stopping`, and their
-// callbacks run before they return.
+// One named object of a cluster. Cheap to copy. It may outlive its Recipes; then its calls fail with `stopping`, and
+// their callbacks run before they return.
 class Object {
  public:
   // Only for Recipes.
@@ -65,7 +66,8 @@ class Object {
 // Options of a call that waits for something to happen. Such a call follows the log, and does not poll.
 struct WaitOptions {
   Duration wait = Duration::max();  // then the call ends with an empty result. 0 looks once
-  // How much longer the call may take, to get an answer from the cluster. Until `wait` has passed, it outlasts any outage.
+  // How much longer the call may take, to get an answer from the cluster. Until `wait` has passed, it outlasts any
+  // outage.
   Duration timeout = std::chrono::seconds(10);
   std::stop_token stop = {};  // ends the call with `stopping`, and gives back what it gets afterwards
 };
@@ -108,7 +110,8 @@ class Map : public recipes::Object {
     return recipes::future_of<std::optional<MapItem>>([&](auto done) { get(key, options, std::move(done)); });
   }
 
-  // Sets an item, and returns its new version; empty if a condition does not hold. With a condition, this is compare-and-set.
+  // Sets an item, and returns its new version; empty if a condition does not hold. With a condition, this is
+  // compare-and-set.
   void put(std::string_view key, std::string_view value, const MapWriteOptions& options,
            Completion<std::optional<std::uint64_t>> done) const;
   [[nodiscard]] auto put(std::string_view key, std::string_view value, const MapWriteOptions& options = {}) const {
@@ -122,15 +125,16 @@ class Map : public recipes::Object {
     return recipes::future_of<bool>([&](auto done) { erase(key, options, std::move(done)); });
   }
 
-  // The items whose keys begin with `prefix`, from the key `from` on. The next page begins at the last key followed by a 0
-  // byte. Each page is of its own moment, so watch from the revision of the first one.
+  // The items whose keys begin with `prefix`, from the key `from` on. The next page begins at the last key followed by
+  // a 0 byte. Each page is of its own moment, so watch from the revision of the first one.
   void list(std::string_view prefix, std::string_view from, CallOptions options, Completion<MapPage> done) const;
   [[nodiscard]] auto list(std::string_view prefix = {}, std::string_view from = {}, CallOptions options = {}) const {
     return recipes::future_of<MapPage>([&](auto done) { list(prefix, from, options, std::move(done)); });
   }
 
-  // Watches a prefix: waits for changes after a MapPage::revision or MapItem::version, and returns them in order. An item that
-  // expires is a change too. Error: `compacted` if those changes are no longer kept, or were lost in a restore; call `list` then.
+  // Watches a prefix: waits for changes after a MapPage::revision or MapItem::version, and returns them in order. An
+  // item that expires is a change too. Error: `compacted` if those changes are no longer kept, or were lost in a
+  // restore; call `list` then.
   void changes(std::string_view prefix, std::uint64_t after, const WaitOptions& options,
                Completion<MapPage> done) const;
   [[nodiscard]] auto changes(std::string_view prefix, std::uint64_t after, const WaitOptions& options = {}) const {
@@ -150,8 +154,8 @@ class HeldLock {
   // Releases the lock in the background.
   ~HeldLock();
 
-  // The fencing token: higher than that of every earlier holder. A holder that is paused may lose the lock without knowing,
-  // so send the token with each write to another system, and let that refuse a lower one than it has seen.
+  // The fencing token: higher than that of every earlier holder. A holder that is paused may lose the lock without
+  // knowing, so send the token with each write to another system, and let that refuse a lower one than it has seen.
   [[nodiscard]] std::uint64_t token() const;
   // False for good once the lock is released, or the lease may have run out by this process's clock.
   [[nodiscard]] bool is_held() const;
@@ -170,8 +174,8 @@ class HeldLock {
 
 // Options of Lock::acquire, besides those of waiting.
 struct LockOptions {
-  // How long the lock stays taken after its holder has died; at least 100 ms. A holder also loses the lock if the cluster has
-  // no leader for half of this time.
+  // How long the lock stays taken after its holder has died; at least 100 ms. A holder also loses the lock if the
+  // cluster has no leader for half of this time.
   Duration lease = std::chrono::seconds(10);
   std::string value = {};  // what others see as LockHolder::value, such as a leader's address
 };
@@ -184,8 +188,8 @@ struct LockHolder {
   bool operator==(const LockHolder&) const = default;
 };
 
-// A lock that waiters get in the order of their arrival. It is not reentrant. It is also a leader election: the candidates
-// acquire it with their address as its value, and everybody can see and watch who leads.
+// A lock that waiters get in the order of their arrival. It is not reentrant. It is also a leader election: the
+// candidates acquire it with their address as its value, and everybody can see and watch who leads.
 class Lock : public recipes::Object {
  public:
   using Object::Object;
@@ -235,8 +239,8 @@ struct QueueSize {
 };
 
 // Jobs, which are any bytes, in the order in which they become ready. A job stays until it is acknowledged, so it is
-// delivered at least once. The calls with a receipt return false, and change nothing, if the job is gone, was returned, or has been
-// delivered again.
+// delivered at least once. The calls with a receipt return false, and change nothing, if the job is gone, was returned,
+// or has been delivered again.
 class WorkQueue : public recipes::Object {
  public:
   using Object::Object;
@@ -247,8 +251,8 @@ class WorkQueue : public recipes::Object {
     return recipes::future_of<std::uint64_t>([&](auto done) { put(payload, delay, options, std::move(done)); });
   }
 
-  // Takes the next job; empty if none is ready within WaitOptions::wait. Unless it is acknowledged within `lease`, which is at
-  // least 100 ms, it is ready again.
+  // Takes the next job; empty if none is ready within WaitOptions::wait. Unless it is acknowledged within `lease`,
+  // which is at least 100 ms, it is ready again.
   void take(Duration lease, const WaitOptions& options, Completion<std::optional<Job>> done) const;
   [[nodiscard]] auto take(Duration lease = std::chrono::seconds(30), const WaitOptions& options = {}) const {
     return recipes::future_of<std::optional<Job>>([&](auto done) { take(lease, options, std::move(done)); });
@@ -299,16 +303,16 @@ class SharedCounter : public recipes::Object {
 
 // ---- The entry
 
-// The recipes of a cluster whose replicas run a RecipeMachine. An object exists as soon as you use its name, and takes no
-// space while it is empty. Each kind has names of its own.
+// The recipes of a cluster whose replicas run a RecipeMachine. An object exists as soon as you use its name, and takes
+// no space while it is empty. Each kind has names of its own.
 //
 //   keel::Recipes recipes(*client);
 //   auto lease = recipes.lock("report").acquire().get();
 //   if (lease && *lease) write_report((*lease)->token());
 class Recipes {
  public:
-  // Both start a thread, and throw std::system_error if there is none. The replica or client must outlive this object, and
-  // must not be moved meanwhile.
+  // Both start a thread, and throw std::system_error if there is none. The replica or client must outlive this object,
+  // and must not be moved meanwhile.
   Recipes(Replica& replica, const RecipeMachine& machine);
   // `group`: if the servers are hosts, the group whose machine is a RecipeMachine.
   explicit Recipes(Client& client, std::uint64_t group = 0);
@@ -323,8 +327,8 @@ class Recipes {
   [[nodiscard]] WorkQueue queue(std::string name) const { return {mailbox_, std::move(name)}; }
   [[nodiscard]] SharedCounter counter(std::string name) const { return {mailbox_, std::move(name)}; }
 
-  // Ends all calls and leases, and waits up to two seconds until the locks are released. In a callback of this object it does
-  // not wait, and the locks stay taken until their leases run out. May be repeated.
+  // Ends all calls and leases, and waits up to two seconds until the locks are released. In a callback of this object
+  // it does not wait, and the locks stay taken until their leases run out. May be repeated.
   void close();
 
  private:

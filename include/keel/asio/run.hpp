@@ -19,8 +19,8 @@ namespace keel {
 // Returns, and throws, as io_context::run does. Only one thread at a time may call it.
 void run(boost::asio::io_context& context, Duration spin);
 
-// Starts an operation and runs the loop until it has ended: for programs that wait for each operation. The loop must not
-// be stopped meanwhile.
+// Starts an operation and runs the loop until it has ended: for programs that wait for each operation. The loop must
+// not be stopped meanwhile.
 template <class T, class Begin>
 Result<T> run_until_done(boost::asio::io_context& context, Begin begin) {
   const auto result = std::make_shared<std::optional<Result<T>>>();

@@ -27,10 +27,10 @@ class TcpHub;
 // Hello; the dialler sends a Welcome. Either side may refuse, and says why. Then length-prefixed messages follow,
 // encoded by wire::encode. Everything sent since the last flush leaves in one write. Both sides send
 // keepalives. A connection that breaks or falls silent is redialled, with backoff and jitter, at most a quarter of the
-// silence timeout later, and at most 500 ms. Malformed data closes its connection and has no other effect. A second machine
-// that claims the id and the address of a connected peer (a clone) is refused. But a machine that was replaced must not keep its
-// successor out: with another address, or if the connected one is not the directory that the configuration names, both may connect.
-// Messages then go to the member, and the node decides whose it accepts.
+// silence timeout later, and at most 500 ms. Malformed data closes its connection and has no other effect. A second
+// machine that claims the id and the address of a connected peer (a clone) is refused. But a machine that was replaced
+// must not keep its successor out: with another address, or if the connected one is not the directory that the
+// configuration names, both may connect. Messages then go to the member, and the node decides whose it accepts.
 //
 // Create, use and destroy it on the executor's thread. Do not destroy it from inside a receiver's call; `stop` is
 // allowed there.
@@ -59,8 +59,8 @@ class TcpTransport final : public Transport {
   // Replaces TcpOptions::addresses.
   void set_addresses(std::map<NodeId, std::string> addresses);
   // Replaces TcpOptions::silence_timeout, within its limits: call it when the members share another election timeout. A
-  // connection to a peer that does not do the same may be redialled once. Handshakes never get less time than at first, so a
-  // node whose log ends with a timeout that is too short for its network can still connect and learn the next.
+  // connection to a peer that does not do the same may be redialled once. Handshakes never get less time than at first,
+  // so a node whose log ends with a timeout that is too short for its network can still connect and learn the next.
   void set_silence_timeout(Duration timeout);
 
   // Closes every socket. After it returns, no receiver is called, nor `on_hello` or `log`.

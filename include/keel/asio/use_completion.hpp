@@ -51,8 +51,8 @@ auto use_completion(AsioExecutor& executor, Call&& call, Token&& token) {
       std::forward<Call>(call));
 }
 
-// The same for an object that users may move, such as a Replica: Asio may start the operation later (co_await does). So the
-// operation holds `target`, what `begin` is called with.
+// The same for an object that users may move, such as a Replica: Asio may start the operation later (co_await does). So
+// the operation holds `target`, what `begin` is called with.
 template <class T, class Target, class Begin, class Token>
 auto start_call(const boost::asio::io_context::executor_type& loop, std::shared_ptr<Target> target, Begin begin,
                 Token&& token) {

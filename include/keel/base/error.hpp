@@ -67,7 +67,8 @@ struct Error {
   std::uint64_t leader = 0;  // with `not_leader`: the leader's NodeId, 0 if not known
   std::uint64_t first_available =
       0;  // with `compacted`, for a consumer that follows the log: the lowest index that it can ask for
-  // With `compacted`: the consumer's position is from another history, so it may have got commands that this cluster lacks.
+  // With `compacted`: the consumer's position is from another history, so it may have got commands that this cluster
+  // lacks.
   bool other_history = false;
 
   bool operator==(const Error&) const = default;
@@ -77,7 +78,8 @@ struct Error {
 template <class T>
 using Result = std::expected<T, Error>;
 
-// For `return fail(...)` in a function that returns a Result. The compiler moves such branches away from the usual path.
+// For `return fail(...)` in a function that returns a Result. The compiler moves such branches away from the usual
+// path.
 [[nodiscard, gnu::cold]] inline std::unexpected<Error> fail(ErrorCode code, std::string message) {
   return std::unexpected(Error{code, std::move(message)});
 }

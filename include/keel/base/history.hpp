@@ -7,8 +7,8 @@
 
 namespace keel {
 
-// Identifies one sequence of commands. A history begins when a cluster is founded, restored or recovered. Two histories can have
-// the same name and the same indexes, so an index means something only together with its history.
+// Identifies one sequence of commands. A history begins when a cluster is founded, restored or recovered. Two histories
+// can have the same name and the same indexes, so an index means something only together with its history.
 struct HistoryId {
   // Random, and the same on all members for as long as the history lasts. 0: not known yet.
   std::uint64_t number = 0;

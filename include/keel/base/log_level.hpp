@@ -10,8 +10,8 @@ namespace keel {
 enum class LogSubject : std::uint8_t { election, replication, membership, snapshot, log, transport, client, audit };
 inline constexpr std::size_t log_subjects = 8;
 
-// `warn` is for what an operator should look at, and for the end of such a condition: a healthy cluster has no such lines.
-// `info` tells what happens seldom, such as changes of leader; `debug` and `trace` what the protocol does.
+// `warn` is for what an operator should look at, and for the end of such a condition: a healthy cluster has no such
+// lines. `info` tells what happens seldom, such as changes of leader; `debug` and `trace` what the protocol does.
 enum class LogLevel : std::uint8_t { trace, debug, info, warn, error, off };
 
 }  // namespace keel

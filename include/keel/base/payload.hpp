@@ -16,8 +16,8 @@ class Block {
  public:
   // A new block with one reference, uninitialised. Throws std::bad_alloc.
   [[nodiscard]] static Block* make(std::size_t size);
-  // The same in the caller's memory, which includes this object and is aligned for it. `give_back` gets the memory's address
-  // when the last reference is gone.
+  // The same in the caller's memory, which includes this object and is aligned for it. `give_back` gets the memory's
+  // address when the last reference is gone.
   using GiveBack = void (*)(void* memory);
   [[nodiscard]] static Block* make_in(std::span<std::byte> memory, GiveBack give_back);
 

@@ -29,8 +29,8 @@ struct SubmitOptions {
   std::optional<Duration> timeout = {};
   std::optional<Instant> deadline = {};
   bool forward = true;  // on a follower: forward to the leader; otherwise fail with `not_leader`
-  // Stored with the command and passed to every state machine. With a SessionMachine a command that is submitted again is
-  // applied once: `keel/port/session_machine.hpp` says what to set. 0: no session.
+  // Stored with the command and passed to every state machine. With a SessionMachine a command that is submitted again
+  // is applied once: `keel/port/session_machine.hpp` says what to set. 0: no session.
   std::uint64_t session = 0;
   std::uint64_t sequence = 0;
   // Called with the command's log position once it is appended, before it is committed.
@@ -46,11 +46,11 @@ struct Applied {
 
 // Options of a change of the members.
 struct ChangeOptions {
-  // The configuration that the caller has seen (NodeStatus::members_index). If another one is in force, nothing changes:
-  // so two operators cannot undo each other's work unnoticed.
+  // The configuration that the caller has seen (NodeStatus::members_index). If another one is in force, nothing
+  // changes: so two operators cannot undo each other's work unnoticed.
   std::optional<Index> expected = {};
-  // Changes what all members share, in the same step. A new format level is refused with `wrong_version` unless all members can
-  // read it.
+  // Changes what all members share, in the same step. A new format level is refused with `wrong_version` unless all
+  // members can read it.
   ClusterChange cluster = {};
   Duration timeout = std::chrono::minutes(1);  // for new voters to catch up, and for the change to be committed
 };
@@ -58,13 +58,13 @@ struct ChangeOptions {
 // How fresh a read must be.
 enum class ReadLevel : std::uint8_t {
   linearizable,  // sees every write that was acknowledged, by any node, before the read was requested
-  // Likewise, but the leader answers at once, as long as its lease lasts (RaftOptions::lease). Relies on clocks: none may run
-  // more than a tenth faster than another, and no machine may be suspended without its clock noticing. Without a lease, and on
-  // other nodes, the same as `linearizable`.
+  // Likewise, but the leader answers at once, as long as its lease lasts (RaftOptions::lease). Relies on clocks: none
+  // may run more than a tenth faster than another, and no machine may be suspended without its clock noticing. Without
+  // a lease, and on other nodes, the same as `linearizable`.
   lease,
   bounded,  // sees every write that was acknowledged up to ReadOptions::max_age ago. Most such reads ask no other node
-  // Sees what this node has applied so far, which may be arbitrarily old. Waits while the state machine is being restored from a
-  // snapshot.
+  // Sees what this node has applied so far, which may be arbitrarily old. Waits while the state machine is being
+  // restored from a snapshot.
   local,
 };
 
@@ -83,7 +83,8 @@ inline constexpr std::size_t reject_reasons = static_cast<std::size_t>(RejectRea
 enum class NodeState : std::uint8_t { running, failed, stopping, stopped };
 [[nodiscard]] std::string_view to_string(NodeState state);
 
-// How much more a cluster can lose, as its leader sees it. A voter counts if it answers, has caught up and can store entries.
+// How much more a cluster can lose, as its leader sees it. A voter counts if it answers, has caught up and can store
+// entries.
 struct Redundancy {
   std::size_t failures_tolerated =
       0;                         // so many of these voters, whichever they are, may fail, and the rest is a majority
@@ -116,8 +117,8 @@ struct NodeStatus {
   std::uint64_t rejected_messages = 0;
   std::array<std::uint64_t, reject_reasons> rejected{};  // `rejected_messages` by RejectReason
   std::uint64_t caught_exceptions = 0;  // thrown by observers, completions or the transport, and ignored
-  // Why a command that is submitted here now would be refused, or wait for long; empty if the node can serve. Limits that
-  // only a burst of commands reaches do not count.
+  // Why a command that is submitted here now would be refused, or wait for long; empty if the node can serve. Limits
+  // that only a burst of commands reaches do not count.
   std::optional<Error> not_ready = {};
   std::optional<Redundancy> redundancy = {};  // only a leader knows it
   Incarnation directory = {};                 // identifies this node's data: see Member::directory
@@ -135,8 +136,8 @@ struct NodeStatus {
   return leader.last > peer.match ? leader.last - peer.match : 0;
 }
 
-// What a node knows when it decides whether to take a snapshot. It asks after each batch of commands that it has applied, and
-// otherwise about once per heartbeat interval.
+// What a node knows when it decides whether to take a snapshot. It asks after each batch of commands that it has
+// applied, and otherwise about once per heartbeat interval.
 struct SnapshotSituation {
   std::uint64_t log_bytes = 0;       // of the entries applied since the newest snapshot
   std::uint64_t snapshot_bytes = 0;  // size of the newest snapshot; 0: there is none
@@ -151,8 +152,8 @@ struct NodeOptions {
   // replacing a peer's disk, and remove it afterwards: as long as it is set, another loss of that peer's data can go
   // unnoticed.
   std::vector<NodeId> forget = {};
-  // Members to connect to, besides those in the log, until this node is a member. A joining node needs them if the first
-  // members have moved or are gone.
+  // Members to connect to, besides those in the log, until this node is a member. A joining node needs them if the
+  // first members have moved or are gone.
   std::vector<Member> contacts = {};
   std::size_t max_waiting_commands = 1u << 16;  // above this: `overloaded`
   // Bytes of commands that were forwarded to a leader and have no result yet; above this: `overloaded`. A single
@@ -163,21 +164,21 @@ struct NodeOptions {
   std::size_t max_apply_bytes = 1u << 20;  // per batch for the state machine
   std::size_t max_apply_entries = 4096;
   // A snapshot is taken when this many bytes of entries were applied since the last one, or as many as its state has if
-  // that is more; earlier if the log store is half full, whether its own limit or the disk's free space is the reason; and
-  // if commands were applied after the last one, when `snapshot_interval` has passed (0: never).
+  // that is more; earlier if the log store is half full, whether its own limit or the disk's free space is the reason;
+  // and if commands were applied after the last one, when `snapshot_interval` has passed (0: never).
   std::uint64_t snapshot_log_bytes = 64u << 20;
   Duration snapshot_interval = std::chrono::hours(24);
   // Replaces these three rules: true if a snapshot is worth taking. The node still takes one if a peer may need it or
   // `take_snapshot` asks for it, and waits after a failure.
   std::function<bool(const SnapshotSituation&)> snapshot_policy = {};
-  // Bytes of snapshots that this node sends to all peers together, each second; 0: no limit. Other messages never wait for
-  // them, but share the network.
+  // Bytes of snapshots that this node sends to all peers together, each second; 0: no limit. Other messages never wait
+  // for them, but share the network.
   std::uint64_t snapshot_bytes_per_second = 0;
-  // The node reads through its own log and snapshots once in this time, in small pieces, to find damage while other nodes
-  // still have what is lost. 0: never.
+  // The node reads through its own log and snapshots once in this time, in small pieces, to find damage while other
+  // nodes still have what is lost. 0: never.
   Duration scrub_interval = std::chrono::hours(24);
-  // The newest format that this program reads. A node that finds a newer one in use fails, or does not start. Change it only in
-  // tests, to play another version of Keel.
+  // The newest format that this program reads. A node that finds a newer one in use fails, or does not start. Change it
+  // only in tests, to play another version of Keel.
   std::uint16_t newest_format = keel::newest_format;
   std::uint64_t min_free_bytes = 4u << 20;  // the log store must have this many free bytes to accept a command
   // Repairs a log whose time is far ahead because a clock was wrong: while this node leads and the log's time is more
@@ -187,41 +188,44 @@ struct NodeOptions {
   // Makes it safe to call `bootstrap` whenever the log is empty. If this is set, a new cluster records its members'
   // directories at once (format level 2); otherwise with its first change of the configuration.
   std::optional<Start> start = {};
-  // With `start`: somebody asks the cluster to let this node join, so until then it is normal that the members refuse it.
+  // With `start`: somebody asks the cluster to let this node join, so until then it is normal that the members refuse
+  // it.
   bool asks_to_join = false;
-  // While this node leads, the members compare their states this often, if the log has grown. Less often if that would use more
-  // than a hundredth of the time. 0: only on request (`verify`).
+  // While this node leads, the members compare their states this often, if the log has grown. Less often if that would
+  // use more than a hundredth of the time. 0: only on request (`verify`).
   Duration check_interval = std::chrono::minutes(5);
-  // The index of a command that crashes every replica; 0: none. The node stops applying before it. When a majority of the voters
-  // waits there, the leader records that in the log, and every member goes on after the command. See "Skip a command that
-  // crashes" in docs/guide/troubleshooting.md.
+  // The index of a command that crashes every replica; 0: none. The node stops applying before it. When a majority of
+  // the voters waits there, the leader records that in the log, and every member goes on after the command. See "Skip a
+  // command that crashes" in docs/guide/troubleshooting.md.
   Index skip_entry = {};
   // To find that index: if set, commands are applied one at a time, and this is called before each.
   std::function<void(Index)> before_command = {};
-  // Says why the transport does not reach some members, or returns nothing. The text is added to `no_leader` errors. Must not call
-  // the node.
+  // Says why the transport does not reach some members, or returns nothing. The text is added to `no_leader` errors.
+  // Must not call the node.
   std::function<std::string()> why_unreachable = {};
 
   // For programs of 0.1.
   std::uint64_t min_room = 4u << 20;  // deprecated: replaces `min_free_bytes` if it is changed
 
-  // For a transport with certificates; a Replica sets both. A cluster that this node founds records AccessList::requires_tls.
+  // For a transport with certificates; a Replica sets both. A cluster that this node founds records
+  // AccessList::requires_tls.
   bool requires_tls = false;
-  // If set, a member that this node removes loses the certificates that were issued up to the time that it returns. Must not
-  // call the node.
+  // If set, a member that this node removes loses the certificates that were issued up to the time that it returns.
+  // Must not call the node.
   std::function<WallTime(NodeId)> revoke_until = {};
 
   // Named consumers keep at most this many bytes of entries from compaction, and none when the log store is half full.
   std::uint64_t max_held_log_bytes = 1ull << 30;
 
-  // A state machine that has work and finishes none of it for this long counts as hung. The node is then not ready, and hands
-  // its leadership over. Set this above the time of your slowest batch of commands. 0: no limit.
+  // A state machine that has work and finishes none of it for this long counts as hung. The node is then not ready, and
+  // hands its leadership over. Set this above the time of your slowest batch of commands. 0: no limit.
   Duration max_machine_stall = std::chrono::seconds(10);
 
-  // A new cluster whose first leader is this node gets at most this format level, so that older versions can still run in it.
+  // A new cluster whose first leader is this node gets at most this format level, so that older versions can still run
+  // in it.
   std::uint16_t founding_format = keel::newest_format;
-  // For nodes whose stores share one budget of space, as in a keel::Host. A full log then causes no snapshot beyond those of
-  // `snapshot_policy`, and the node keeps no space for its next one, because the others would take it.
+  // For nodes whose stores share one budget of space, as in a keel::Host. A full log then causes no snapshot beyond
+  // those of `snapshot_policy`, and the node keeps no space for its next one, because the others would take it.
   bool shares_space = false;
 };
 
@@ -252,9 +256,10 @@ class Node final : private TransportReceiver {
  public:
   // Opens the log and starts the node. Errors: those of LogStore::open; `invalid` for invalid options, or if the state
   // machine is ahead of the log; those of SnapshotStore::open; `not_found` if the log is empty (see
-  // `bootstrap`); `wrong_version` if the program is too old for the cluster; `failed` if a part throws. What is damaged is no error if other nodes can replace it (RepairStarted).
-  // Otherwise: `corrupt`; `compacted` if the log starts after the state machine's next entry and there is no snapshot to
-  // restore it from.
+  // `bootstrap`); `wrong_version` if the program is too old for the cluster; `failed` if a part throws. What is damaged
+  // is no error if other nodes can replace it (RepairStarted).
+  // Otherwise: `corrupt`; `compacted` if the log starts after the state machine's next entry and there is no snapshot
+  // to restore it from.
   //
   // Options are checked before the log store is opened. After an error, a log store that was opened is closed again;
   // one whose `open` failed is not touched.
@@ -267,9 +272,9 @@ class Node final : private TransportReceiver {
   // way.
   static Result<std::unique_ptr<Node>> bootstrap(const Genesis& genesis, const NodeOptions& options, Pilot pilot,
                                                  Executor& executor);
-  // First start of a node that joins an existing cluster, with an empty log. `genesis` is the cluster's first entry. The node
-  // waits until the leader adds it (`change_members`), and then gets the log or a snapshot. This is also how a member that
-  // lost its disk comes back under its old id, after it was removed. Errors: as for `bootstrap`.
+  // First start of a node that joins an existing cluster, with an empty log. `genesis` is the cluster's first entry.
+  // The node waits until the leader adds it (`change_members`), and then gets the log or a snapshot. This is also how a
+  // member that lost its disk comes back under its old id, after it was removed. Errors: as for `bootstrap`.
   static Result<std::unique_ptr<Node>> join(const Genesis& genesis, const NodeOptions& options, Pilot pilot,
                                             Executor& executor);
   ~Node() override;
@@ -293,16 +298,16 @@ class Node final : private TransportReceiver {
   // `leadership_lost`, `overloaded`, `timed_out`, `stopping`, `failed`. A read can always be retried safely.
   void read(ReadOptions options, Completion<Index> done);
 
-  // Reads the log from the entry `from` on, as far as this node has applied it: about `max_bytes` of entries, but at least one.
-  // If `from` is not applied yet, waits up to `wait` for that, and then returns no entries. Errors: `compacted`, with
-  // Error::first_available; `corrupt`, `io`, `overloaded`, `stopping`, `failed`.
+  // Reads the log from the entry `from` on, as far as this node has applied it: about `max_bytes` of entries, but at
+  // least one. If `from` is not applied yet, waits up to `wait` for that, and then returns no entries. Errors:
+  // `compacted`, with Error::first_available; `corrupt`, `io`, `overloaded`, `stopping`, `failed`.
   void read_applied(Index from, std::size_t max_bytes, Duration wait, Completion<AppliedEntries> done);
-  // Makes all members keep the entries from `from` on for this consumer, up to NodeOptions::max_held_log_bytes. Index(0) ends
-  // that. Works on any member. Errors: as for `submit`.
+  // Makes all members keep the entries from `from` on for this consumer, up to NodeOptions::max_held_log_bytes.
+  // Index(0) ends that. Works on any member. Errors: as for `submit`.
   void hold_log(std::string consumer, Index from, Duration timeout, Completion<void> done);
 
-  // Transfers leadership to `target`, or to the member with the most complete log if that is `nobody`; completes when this
-  // node hears that it leads. Works on any member, which asks the leader. Errors:
+  // Transfers leadership to `target`, or to the member with the most complete log if that is `nobody`; completes when
+  // this node hears that it leads. Works on any member, which asks the leader. Errors:
   // - `not_leader`, `no_leader`: no leader is known, or it has changed. Try again.
   // - `invalid`: the target cannot lead, or leads already; or a newer transfer has replaced this one.
   // - `not_found`: the target has left the cluster.
@@ -313,16 +318,18 @@ class Node final : private TransportReceiver {
   // - `stopping`, `failed`.
   void transfer_leadership(NodeId target, Completion<void> done);
 
-  // Changes the members of the cluster. Works on any member, which asks the leader. All changes take effect together. New
-  // voters are first added as learners, and promoted when they have caught up. `done` gets the index of the new configuration once it is
-  // committed. A leader may remove itself: it hands over its leadership first. While a change waits for a new voter, others can
-  // be made. A join (MemberChange::directory) waits for its turn, and is done when the node is a learner.
+  // Changes the members of the cluster. Works on any member, which asks the leader. All changes take effect together.
+  // New voters are first added as learners, and promoted when they have caught up. `done` gets the index of the new
+  // configuration once it is committed. A leader may remove itself: it hands over its leadership first. While a change
+  // waits for a new voter, others can be made. A join (MemberChange::directory) waits for its turn, and is done when
+  // the node is a learner.
   // Errors after which nothing has changed:
-  // - `not_leader`, `no_leader`, `leadership_lost`: no leader is known, or it has changed. Try again. After the last one, new
-  //   voters may remain as learners.
-  // - `conflict`: another change is in progress or has removed the new voter, or ChangeOptions::expected is out of date.
-  // - `invalid`: an unknown member, nothing to change, no voter left, fewer voters than Genesis::min_election_voters, an
-  //   address that another member has.
+  // - `not_leader`, `no_leader`, `leadership_lost`: no leader is known, or it has changed. Try again. After the last
+  //   one, new voters may remain as learners.
+  // - `conflict`: another change is in progress or has removed the new voter, or ChangeOptions::expected is out of
+  //   date.
+  // - `invalid`: an unknown member, nothing to change, no voter left, fewer voters than Genesis::min_election_voters,
+  //   an address that another member has.
   // - `exists`: a join under the id of a member that has answered within two election timeouts.
   // - `wrong_version`: a join at format level 1, or a format level that some member cannot read.
   // - `no_quorum`: no majority of the voters before or after the change is alive.
@@ -331,9 +338,9 @@ class Node final : private TransportReceiver {
   // Otherwise the change may still be completed: `timed_out` (also if the leader did not answer), `stopping`, `failed`.
   void change_members(std::vector<MemberChange> changes, ChangeOptions options, Completion<Index> done);
 
-  // Lets all members compare their states now. Works on any member. `done` gets the result when each has reported or does not
-  // answer, or after `timeout` with what is known then. Errors: `timed_out` (no member has finished), `wrong_version` (format
-  // level 1), `overloaded`, `stopping`, `failed`.
+  // Lets all members compare their states now. Works on any member. `done` gets the result when each has reported or
+  // does not answer, or after `timeout` with what is known then. Errors: `timed_out` (no member has finished),
+  // `wrong_version` (format level 1), `overloaded`, `stopping`, `failed`.
   void verify(Duration timeout, Completion<StateCheck> done);
 
   // Replaces NodeOptions::contacts.
@@ -341,17 +348,17 @@ class Node final : private TransportReceiver {
   // Makes a node fail with this error (NodeFailed) if the cluster has refused for good to let it join.
   void give_up_joining(const Error& why);
 
-  // Takes a snapshot now, in addition to those that the node takes by itself. `done` gets the index of the last entry in
-  // it once it is durable. It includes everything that this node had applied before the call. Errors: `unsupported` (no
-  // snapshot store, or the state machine has no snapshots), `no_leader` (the cluster is being founded, a restarted node
-  // hears of no commit, or the state machine hangs: see NodeOptions::max_machine_stall), those of
+  // Takes a snapshot now, in addition to those that the node takes by itself. `done` gets the index of the last entry
+  // in it once it is durable. It includes everything that this node had applied before the call. Errors: `unsupported`
+  // (no snapshot store, or the state machine has no snapshots), `no_leader` (the cluster is being founded, a restarted
+  // node hears of no commit, or the state machine hangs: see NodeOptions::max_machine_stall), those of
   // SnapshotStore::save, `stopping`, `failed`.
   void take_snapshot(Completion<Index> done);
   // The snapshots that this node has, oldest first.
   [[nodiscard]] std::vector<SnapshotInfo> snapshots() const;
   // Reads bytes of a snapshot's state, like SnapshotStore::read: for a backup while the node serves. A snapshot that is
-  // being read is kept for a few election timeouts when newer ones replace it, unless the log is short of space. Errors:
-  // `not_found` (it was replaced), `corrupt`, `io`, `stopping`, `failed`.
+  // being read is kept for a few election timeouts when newer ones replace it, unless the log is short of space.
+  // Errors: `not_found` (it was replaced), `corrupt`, `io`, `stopping`, `failed`.
   void read_snapshot(Index index, std::uint64_t offset, std::size_t max_bytes, Completion<std::vector<std::byte>> done);
 
   // Acts as if the timer had expired, whether it is armed or not. For tests, and to start an election early.
@@ -359,8 +366,9 @@ class Node final : private TransportReceiver {
   // Makes a leader step down at once. Does nothing on other nodes.
   void step_down();
 
-  // For programs with many nodes; a keel::Host does this itself. Lets an idle node sleep, as Raft::sleep, whose rules the caller must
-  // follow. False if the node has work to do. Otherwise `woken` runs once, when a call, a message or `wake` has ended the sleep.
+  // For programs with many nodes; a keel::Host does this itself. Lets an idle node sleep, as Raft::sleep, whose rules
+  // the caller must follow. False if the node has work to do. Otherwise `woken` runs once, when a call, a message or
+  // `wake` has ended the sleep.
   [[nodiscard]] bool sleep(Task woken);
   // The same for a follower that cannot catch up for now. It is not ready until it has applied `leader_commit`.
   [[nodiscard]] bool sleep_while_lagging(Index leader_commit, Task woken);

@@ -25,43 +25,43 @@ class GateHost {
   [[nodiscard]] virtual Executor& loop() = 0;
   // The members to ask for data, in this order. The leader is last: it has the most to send.
   [[nodiscard]] virtual std::vector<NodeId> sources() const = 0;
-  // Gets a part of the data with this name from that member's gate (AppendGate::read): from `offset` on, at most `max_bytes`
-  // and at most 1 MiB. It travels as snapshots do, so heartbeats and votes never wait for it. `done` is never called from
-  // inside the call. Errors: those of the other gate, `timed_out` after an election timeout (it may be slow: ask for less),
-  // `stopping`.
+  // Gets a part of the data with this name from that member's gate (AppendGate::read): from `offset` on, at most
+  // `max_bytes` and at most 1 MiB. It travels as snapshots do, so heartbeats and votes never wait for it. `done` is
+  // never called from inside the call. Errors: those of the other gate, `timed_out` after an election timeout (it may
+  // be slow: ask for less), `stopping`.
   virtual void read_from(NodeId member, std::string_view name, std::uint64_t offset, std::size_t max_bytes,
                          Completion<DataPiece> done) = 0;
 };
 
-// Keeps data outside the log, to which commands refer. An entry enters a node's log only when the node has its data, so a
-// committed entry has its data on a majority, and a new leader has that of every entry in its log. Votes and heartbeats
-// never wait for data. ContentStore is a ready-made gate.
+// Keeps data outside the log, to which commands refer. An entry enters a node's log only when the node has its data, so
+// a committed entry has its data on a majority, and a new leader has that of every entry in its log. Votes and
+// heartbeats never wait for data. ContentStore is a ready-made gate.
 //
 //   leader    the command waits until its data is there, and is then appended; without data it ends with `no_data`
 //   follower  gets the data, then stores the entry and acknowledges it; the others do not wait for it
 //   restart   data that a crash has taken is fetched again before the entry is applied
 //
-// A leader without a gate cannot check commands. Once it has heard from a voter with a gate that can lead, it refuses them
-// with `no_leader`, and hands over.
+// A leader without a gate cannot check commands. Once it has heard from a voter with a gate that can lead, it refuses
+// them with `no_leader`, and hands over.
 //
-// Data must be durable before `has` returns true for it. All calls are made on the node's executor, and only `started` may
-// block. An exception fails the node. Only commands and entries of the application's own kinds have data.
+// Data must be durable before `has` returns true for it. All calls are made on the node's executor, and only `started`
+// may block. An exception fails the node. Only commands and entries of the application's own kinds have data.
 class AppendGate {
  public:
   virtual ~AppendGate() = default;
 
-  // The node starts, and `host` can be used until `stopped`. This call may block. With an error the node does not start;
-  // `stopped` follows even then.
+  // The node starts, and `host` can be used until `stopped`. This call may block. With an error the node does not
+  // start; `stopped` follows even then.
   virtual Result<void> started(GateHost& host) { return (void)host, Result<void>(); }
   virtual void stopped() {}
 
-  // Whether this node has all data that the entry refers to; true if it refers to none. Asked whenever an entry is about to
-  // enter the log or to be applied, and for what the log has at a start. A command that is not in the log yet has the index
-  // that it would get. After it has returned true, the data must stay: see `log_starts_at`.
+  // Whether this node has all data that the entry refers to; true if it refers to none. Asked whenever an entry is
+  // about to enter the log or to be applied, and for what the log has at a start. A command that is not in the log yet
+  // has the index that it would get. After it has returned true, the data must stay: see `log_starts_at`.
   virtual bool has(const Entry& entry) = 0;
-  // Gets the missing data. `from` is a member that probably has it; `nobody`: not known. Calls `done` when `has` is true, or
-  // with an error; then the node tries again after an election timeout, as long as it needs the entry. Several entries may be
-  // waiting, also with the same data.
+  // Gets the missing data. `from` is a member that probably has it; `nobody`: not known. Calls `done` when `has` is
+  // true, or with an error; then the node tries again after an election timeout, as long as it needs the entry. Several
+  // entries may be waiting, also with the same data.
   virtual void fetch(const Entry& entry, NodeId from, Completion<void> done) = 0;
   // Reads data for another member, which has asked with `read_from`. Errors: `not_found`, `corrupt`, `io`.
   virtual void read(std::string_view name, std::uint64_t offset, std::size_t max_bytes, Completion<DataPiece> done) {

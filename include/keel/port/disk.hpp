@@ -76,8 +76,8 @@ class Disk {
   // its directory entry are synced. `exists` if there already is one. A crash before completion may leave no file, or
   // one of any size up to `size`.
   virtual void create(std::string name, std::uint64_t size, Completion<std::unique_ptr<File>> done) = 0;
-  // Like `create`, but the blocks need only be allocated. They read as zeros. That is faster, but the first write to each
-  // is slower: for files that get few, large writes.
+  // Like `create`, but the blocks need only be allocated. They read as zeros. That is faster, but the first write to
+  // each is slower: for files that get few, large writes.
   virtual void reserve(std::string name, std::uint64_t size, Completion<std::unique_ptr<File>> done) {
     create(std::move(name), size, std::move(done));
   }

@@ -10,8 +10,9 @@
 
 namespace keel {
 
-// A state machine that keeps its state on disk, and stores some values for others in the same transactions: a SessionMachine
-// keeps its table there, and the node the machine's timers. SqliteStore and RocksdbStore are such machines.
+// A state machine that keeps its state on disk, and stores some values for others in the same transactions: a
+// SessionMachine keeps its table there, and the node the machine's timers. SqliteStore and RocksdbStore are such
+// machines.
 class DurableMachine : public StateMachine {
  public:
   // Values by name. A name is text, a value any bytes. To store an empty value removes it.
@@ -19,8 +20,8 @@ class DurableMachine : public StateMachine {
 
   // Gets the replies to a batch, which it may change, and returns values to store.
   using Finish = std::move_only_function<Values(Replies& replies)>;
-  // Like `apply`. After the last command and before the commit, calls `finish`, on any thread, and stores what it returns in
-  // the same transaction as the commands' effects and `up_to`. There may be no commands.
+  // Like `apply`. After the last command and before the commit, calls `finish`, on any thread, and stores what it
+  // returns in the same transaction as the commands' effects and `up_to`. There may be no commands.
   virtual void apply_with(std::span<Command> commands, Index up_to, Finish finish, Completion<Replies> done) = 0;
   // Like `restore`. These values replace all others in the transaction that completes the state.
   virtual void restore_with(std::unique_ptr<SnapshotSource> source, Index index, Values values,

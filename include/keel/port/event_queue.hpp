@@ -32,8 +32,8 @@ class EventQueue final : public Observer {
   // `wanted`: which events of the protocol to keep; those of the node always are. At most `capacity` events wait.
   explicit EventQueue(EventMask wanted = all_events, std::size_t capacity = 4096);
 
-  // From any thread. Waits for an event, at most for `timeout`. Returns nothing after that, and at once when the node has
-  // stopped and its last event, NodeStopped, was taken.
+  // From any thread. Waits for an event, at most for `timeout`. Returns nothing after that, and at once when the node
+  // has stopped and its last event, NodeStopped, was taken.
   [[nodiscard]] std::optional<QueuedEvent> take(Duration timeout = {});
 
   [[nodiscard]] EventMask wants() const override { return wanted_; }

@@ -42,7 +42,8 @@ class Executor {
   // the executor. A Node checks this at each call. An executor that cannot tell returns true, which disables the check.
   [[nodiscard]] virtual bool is_here() const { return true; }
 
-  // Optional: null if this executor cannot watch the descriptor. If it can, a PosixDisk needs no thread for most writes.
+  // Optional: null if this executor cannot watch the descriptor. If it can, a PosixDisk needs no thread for most
+  // writes.
   [[nodiscard]] virtual std::unique_ptr<DescriptorWatch> watch(int /*descriptor*/) { return nullptr; }
 };
 

@@ -52,14 +52,15 @@ class ForwardedHooks : public Base {
 
 }  // namespace detail
 
-// The base of a state machine that wraps another. It passes on every function of StateMachine, including those that later
-// releases add. Override the ones that the wrapper changes, and call `inner()` there.
+// The base of a state machine that wraps another. It passes on every function of StateMachine, including those that
+// later releases add. Override the ones that the wrapper changes, and call `inner()` there.
 //
-// A wrapper is not a DurableMachine, even if the inner machine is one. So put a SessionMachine directly around a store, and
-// your wrapper around that.
+// A wrapper is not a DurableMachine, even if the inner machine is one. So put a SessionMachine directly around a store,
+// and your wrapper around that.
 class ForwardingMachine : public detail::ForwardedHooks<StateMachine> {
  public:
-  // `inner` must outlive this object. A template, so that another wrapper is wrapped and not taken for an object to copy.
+  // `inner` must outlive this object. A template, so that another wrapper is wrapped and not taken for an object to
+  // copy.
   template <std::derived_from<StateMachine> Machine>
   explicit ForwardingMachine(Machine& inner) : ForwardedHooks(static_cast<StateMachine&>(inner)) {}
   ForwardingMachine(const ForwardingMachine&) = delete;
@@ -73,8 +74,9 @@ class ForwardingMachine : public detail::ForwardedHooks<StateMachine> {
   void restore(std::unique_ptr<SnapshotSource> source, Index index, Completion<void> done) override {
     inner().restore(std::move(source), index, std::move(done));
   }
-  // The one function that is not passed on: in such a batch a wrapper sees timers that then do not fire, and not the same ones on
-  // every replica. If yours passes all timers on and keeps nothing of them, return `inner().takes_timer_batches()`.
+  // The one function that is not passed on: in such a batch a wrapper sees timers that then do not fire, and not the
+  // same ones on every replica. If yours passes all timers on and keeps nothing of them, return
+  // `inner().takes_timer_batches()`.
   [[nodiscard]] bool takes_timer_batches() const override { return false; }
 };
 

@@ -29,7 +29,8 @@ struct LogStats {
   std::uint64_t bytes_written = 0;
   LatencyHistogram sync_times = {};  // since open: how long each write of the log took, until it was durable
 
-  // For programs of 0.1. Keel sets this and `room` to `free_bytes`. `room` counts only while `free_bytes` still has this value.
+  // For programs of 0.1. Keel sets this and `room` to `free_bytes`. `room` counts only while `free_bytes` still has
+  // this value.
   std::uint64_t room_from_keel = 0;
 };
 
@@ -67,9 +68,9 @@ class LogStore {
   virtual Result<Recovered> open() = 0;
 
   // After `open` has failed with `corrupt`: returns what is still certain. The log counts as empty, `hard_state` is the
-  // last one that was reported as durable, and `acknowledged` the last entry that may have been, or a later position. The
-  // first write other than of notes must have a `reset_to`, which replaces the damaged log. Until then nothing in it is
-  // changed, so a caller may also close the store and leave it to an operator. May block.
+  // last one that was reported as durable, and `acknowledged` the last entry that may have been, or a later position.
+  // The first write other than of notes must have a `reset_to`, which replaces the damaged log. Until then nothing in
+  // it is changed, so a caller may also close the store and leave it to an operator. May block.
   // Errors: `unsupported`; `corrupt` if vote or notes may be lost as well, and then the node must not start.
   virtual Result<Recovered> open_damaged() {
     return fail(ErrorCode::unsupported, "this log store cannot replace a damaged log");
@@ -90,12 +91,12 @@ class LogStore {
   // After `open` has failed with `corrupt`, and before `open_damaged`: undoes damage that the store's own checksums can
   // locate, and opens the whole log like `open`. May block. Errors: `unsupported`; `corrupt` if that was not enough.
   virtual Result<Recovered> open_corrected() { return fail(ErrorCode::unsupported, "this log store corrects nothing"); }
-  // Whether the store has `replace`. Without it, a node gives up the entries after a damaged one too, and needs a leader to
-  // get them back.
+  // Whether the store has `replace`. Without it, a node gives up the entries after a damaged one too, and needs a
+  // leader to get them back.
   [[nodiscard]] virtual bool can_replace() const { return false; }
-  // Writes an intact copy over a durable entry that is damaged: the same index, term and frame. Changes nothing else, even in
-  // a crash. One call at a time; `done` runs when the copy is durable. Errors are not final: `corrupt` (the damage is not in
-  // this entry alone), `compacted`, `not_found`, `io`, `unsupported`.
+  // Writes an intact copy over a durable entry that is damaged: the same index, term and frame. Changes nothing else,
+  // even in a crash. One call at a time; `done` runs when the copy is durable. Errors are not final: `corrupt` (the
+  // damage is not in this entry alone), `compacted`, `not_found`, `io`, `unsupported`.
   virtual void replace(Entry /*entry*/, Completion<void> done) {
     done(fail(ErrorCode::unsupported, "this log store cannot replace a single entry"));
   }

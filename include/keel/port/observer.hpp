@@ -46,7 +46,8 @@ struct StorageFull {
   std::uint64_t free_bytes = 0;     // bytes that the log store can still take
   std::uint64_t room = free_bytes;  // deprecated: its name in 0.1
 };
-// An entry of a kind that this build does not know, or a command that the cluster skips (NodeOptions::skip_entry). It stays in the log, but the state machine does not see it.
+// An entry of a kind that this build does not know, or a command that the cluster skips (NodeOptions::skip_entry). It
+// stays in the log, but the state machine does not see it.
 struct EntrySkipped {
   Index index;
   EntryKind kind;
@@ -88,8 +89,8 @@ struct SnapshotRestored {
 struct SnapshotFailed {
   Error error;
 };
-// An entry from the log or the leader refers to data that this node could not get (AppendGate). It tries again. Reported
-// once for each entry.
+// An entry from the log or the leader refers to data that this node could not get (AppendGate). It tries again.
+// Reported once for each entry.
 struct DataMissing {
   Index index;
   Error error;
@@ -104,7 +105,8 @@ struct StatesDiffer {
   Index index;    // of the check
   NodeId member;  // differs from a majority of the voters; `nobody`: no state has a majority
   bool
-      stops;  // that member stops serving. False if only hashes of snapshots were compared, which may differ for equal states
+      // That member stops serving. False if only hashes of snapshots were compared, which may differ for equal states.
+      stops;
 };
 
 // Everything that a node reports.

@@ -14,13 +14,13 @@ namespace keel {
 
 class SessionTable;
 
-// Bounds of a SessionMachine's table. They decide which sessions exist, and so which commands are applied, so they are part of
-// the replicated state: from format level 2 on, each new session brings the leader's limits into force on every replica. At
-// level 1 every replica must have the same ones.
+// Bounds of a SessionMachine's table. They decide which sessions exist, and so which commands are applied, so they are
+// part of the replicated state: from format level 2 on, each new session brings the leader's limits into force on every
+// replica. At level 1 every replica must have the same ones.
 struct SessionLimits {
   std::uint64_t sessions = 10'000;  // above this, a new session replaces the one that was not used for the longest time
-  // Of replies that clients still wait for. Above this, the sessions that were not used for the longest time are dropped.
-  // Checked every 256 log entries.
+  // Of replies that clients still wait for. Above this, the sessions that were not used for the longest time are
+  // dropped. Checked every 256 log entries.
   std::uint64_t reply_bytes = 64u << 20;
   Duration idle = std::chrono::hours(24);  // a session that is not used for so long ends; in log time
 };
@@ -37,9 +37,9 @@ struct SessionLimits {
 //
 // Commands without a session pass through unchanged. Use it from a cluster's beginning, on every replica.
 //
-// The inner machine must reply to every command, also if its context is null. If it keeps its state on disk, it must be a
-// DurableMachine, such as SqliteStore: state and table must be of the same moment after a restart too. Otherwise the node does
-// not start.
+// The inner machine must reply to every command, also if its context is null. If it keeps its state on disk, it must be
+// a DurableMachine, such as SqliteStore: state and table must be of the same moment after a restart too. Otherwise the
+// node does not start.
 //
 // With a Node, submit these and pass each reply to `session_reply`:
 //
@@ -93,15 +93,16 @@ class SessionMachine final : public ForwardingMachine {
 // The greatest distance between the numbers of two commands of a session that wait for their replies.
 inline constexpr std::uint64_t max_session_window = 0xffff;
 
-// SubmitOptions::sequence for a session's command. `number` counts the session's commands from 1. `oldest` is the lowest
-// number whose reply the client still waits for, at most `number`: the replies before it are dropped.
+// SubmitOptions::sequence for a session's command. `number` counts the session's commands from 1. `oldest` is the
+// lowest number whose reply the client still waits for, at most `number`: the replies before it are dropped.
 [[nodiscard]] constexpr std::uint64_t session_sequence(std::uint64_t number, std::uint64_t oldest) {
   return number << 16 | (number - oldest);
 }
 
 // What a SessionMachine has replied to a command with a session. Errors: `session_expired`: it has no such session, and
-// this submission was not applied (an earlier one of the same command may have been). `exists`: the client has said that it
-// has the reply. `invalid`: not a number of `session_sequence`. `unsupported`: the reply is not from a SessionMachine.
+// this submission was not applied (an earlier one of the same command may have been). `exists`: the client has said
+// that it has the reply. `invalid`: not a number of `session_sequence`. `unsupported`: the reply is not from a
+// SessionMachine.
 [[nodiscard]] Result<Reply> session_reply(Reply reply);
 
 }  // namespace keel

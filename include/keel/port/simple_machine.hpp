@@ -14,7 +14,8 @@ namespace keel {
 // A state machine that is one function, for state in memory and commands that are answered immediately. Override `save`
 // and `load` too, so that snapshots can replace the beginning of the log; without them the log grows forever, and is
 // replayed as a whole after a restart. For more state than you want to copy at once, override `snapshot` and `restore`
-// instead (keel/port/snapshot_source.hpp). Derive from StateMachine itself for state on disk. For slow work, see ThreadedMachine.
+// instead (keel/port/snapshot_source.hpp). Derive from StateMachine itself for state on disk. For slow work, see
+// ThreadedMachine.
 class SimpleMachine : public StateMachine {
  public:
   // Applies one committed command and returns its reply. Called for every command, in log order, on every replica, so
@@ -23,10 +24,11 @@ class SimpleMachine : public StateMachine {
   // applies the same command. Answer a malformed command with a reply that says so.
   virtual Reply execute(const Command& command) = 0;
 
-  // The whole state as bytes; nullopt if the machine has no snapshots. Called every few million commands, and nothing else
-  // is done meanwhile.
+  // The whole state as bytes; nullopt if the machine has no snapshots. Called every few million commands, and nothing
+  // else is done meanwhile.
   virtual std::optional<std::string> save() const { return std::nullopt; }
-  // Replaces the whole state with what `save` has returned, here or on another replica. False if the bytes are not valid.
+  // Replaces the whole state with what `save` has returned, here or on another replica. False if the bytes are not
+  // valid.
   virtual bool load(std::string_view state) {
     (void)state;
     return false;
@@ -37,7 +39,8 @@ class SimpleMachine : public StateMachine {
   void apply(std::span<Command> commands, Index up_to, Completion<Replies> done) override;
   Result<std::unique_ptr<SnapshotSource>> snapshot() override;
   void restore(std::unique_ptr<SnapshotSource> source, Index index, Completion<void> done) override;
-  // False if you override `apply`, which would see timers that then do not fire. If yours only passes them on, return true.
+  // False if you override `apply`, which would see timers that then do not fire. If yours only passes them on, return
+  // true.
   [[nodiscard]] bool takes_timer_batches() const override;
   [[nodiscard]] std::uint64_t steps_finished() const override {
     return std::atomic_ref(commands_finished_).load(std::memory_order_relaxed);

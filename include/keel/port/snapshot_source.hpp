@@ -10,9 +10,9 @@
 
 namespace keel {
 
-// Makes a source of what `next` returns: the next piece of the state, of any size, or an empty one at the end. `next` is
-// called on the node's executor while the snapshot is saved, with commands in between, so no call should take longer than
-// a few milliseconds.
+// Makes a source of what `next` returns: the next piece of the state, of any size, or an empty one at the end. `next`
+// is called on the node's executor while the snapshot is saved, with commands in between, so no call should take longer
+// than a few milliseconds.
 [[nodiscard]] std::unique_ptr<SnapshotSource> make_snapshot_source(std::move_only_function<Result<std::string>()> next);
 
 // Reads a source to its end and gives each piece to `take`. Then calls `done`, with the first error of the source or of

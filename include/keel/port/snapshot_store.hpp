@@ -45,9 +45,9 @@ class SnapshotStore {
   // existing snapshots are unchanged.
   virtual void save(LogBase base, std::unique_ptr<SnapshotSource> source, Completion<SnapshotInfo> done) = 0;
 
-  // Reads bytes of a snapshot's state, from `offset` on: at most `max_bytes` (at least 1), fewer only if the store finds
-  // that convenient, none only at the end. Several reads may be outstanding. Errors: `not_found` (dropped meanwhile),
-  // `corrupt`, `io`.
+  // Reads bytes of a snapshot's state, from `offset` on: at most `max_bytes` (at least 1), fewer only if the store
+  // finds that convenient, none only at the end. Several reads may be outstanding. Errors: `not_found` (dropped
+  // meanwhile), `corrupt`, `io`.
   virtual void read(Index /*index*/, std::uint64_t /*offset*/, std::size_t /*max_bytes*/,
                     Completion<std::vector<std::byte>> done) {
     done(lacks("read"));
@@ -59,12 +59,13 @@ class SnapshotStore {
   // No completion runs after this returns. A save that is still running is abandoned.
   virtual void close() {}
 
-  // For a store that keeps disk space in reserve for the log: later saves need to leave no more than `bytes` free. The node
-  // calls this before each save, and lowers it after one has not fitted, because only a snapshot lets the log shrink.
+  // For a store that keeps disk space in reserve for the log: later saves need to leave no more than `bytes` free. The
+  // node calls this before each save, and lowers it after one has not fitted, because only a snapshot lets the log
+  // shrink.
   virtual void limit_reserve(std::uint64_t bytes) { (void)bytes; }
 
-  // For programs of 0.1, whose stores have these instead of `open()`, `read` and `close`. As in 0.1, a node refuses such a
-  // store with `unsupported`.
+  // For programs of 0.1, whose stores have these instead of `open()`, `read` and `close`. As in 0.1, a node refuses
+  // such a store with `unsupported`.
   [[deprecated("use open()")]] virtual Result<std::vector<SnapshotInfo>> list() { return lacks("list"); }
   [[deprecated("use read")]] virtual Result<std::unique_ptr<SnapshotSource>> open(Index /*index*/) {
     return lacks("open(Index)");

@@ -10,7 +10,8 @@
 
 namespace keel {
 
-// A state machine that can take back its latest commands. After each `execute`, either `undo` or `confirm` is called once.
+// A state machine that can take back its latest commands. After each `execute`, either `undo` or `confirm` is called
+// once.
 class UndoableMachine : public SimpleMachine {
  public:
   // Takes back the latest command that is neither taken back nor confirmed.
@@ -19,20 +20,21 @@ class UndoableMachine : public SimpleMachine {
   virtual void confirm() = 0;
 };
 
-// Executes each command as soon as it is in this node's log, one round trip and one sync before it is committed, and takes
-// it back if the log loses it. For work that is worth starting early, such as rendering or reserving.
+// Executes each command as soon as it is in this node's log, one round trip and one sync before it is committed, and
+// takes it back if the log loses it. For work that is worth starting early, such as rendering or reserving.
 //
 //   Bookings bookings;  // an UndoableMachine
 //   SpeculativeMachine machine(bookings);
 //   auto replica = Replica::open(options, machine);
 //
-// Callers get their replies after the commit, as always. But whoever looks at the state sees commands that may still be taken
-// back, in `Replica::read` too. Effects outside of the state, such as a message that was sent, cannot be taken back.
+// Callers get their replies after the commit, as always. But whoever looks at the state sees commands that may still be
+// taken back, in `Replica::read` too. Effects outside of the state, such as a message that was sent, cannot be taken
+// back.
 //
-// Commands that were in the log when the node started are executed when they are committed, and so are all commands inside a
-// SessionMachine. `execute` gets no context. To take a snapshot or a digest, the commands that are not committed are taken back and
-// executed again. Snapshots are made with the inner machine's `save` and `load`; if it has no `save`, with its `snapshot` and
-// `restore`.
+// Commands that were in the log when the node started are executed when they are committed, and so are all commands
+// inside a SessionMachine. `execute` gets no context. To take a snapshot or a digest, the commands that are not
+// committed are taken back and executed again. Snapshots are made with the inner machine's `save` and `load`; if it has
+// no `save`, with its `snapshot` and `restore`.
 class SpeculativeMachine final : public detail::ForwardedHooks<SimpleMachine> {
  public:
   // `inner` must outlive this object.

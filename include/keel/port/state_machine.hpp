@@ -31,7 +31,8 @@ class Executor;
 class PassedOver;
 class TimerTable;
 
-// One committed entry that is not Raft's own: a command, a timer that fires, or an entry of a kind that the application defines.
+// One committed entry that is not Raft's own: a command, a timer that fires, or an entry of a kind that the application
+// defines.
 struct Command {
   Index index;
   Term term;
@@ -53,10 +54,11 @@ struct Command {
   // previous command. The only clock that a state machine may use.
   [[nodiscard]] WallTime time() const { return envelope.wall_time; }
 
-  // Sets a timer, or replaces the one with this id. When the log's time has reached `when`, the state machine gets a command of
-  // its own for it, with this `timer_id` and these bytes: once, at the same index on every replica, also if nobody writes. Timers
-  // fire in the order of their times, but may pass a few timers that keep setting each other and never reach the
-  // present (docs/guide/timers.md). They are replicated state, which Keel keeps in snapshots and stores.
+  // Sets a timer, or replaces the one with this id. When the log's time has reached `when`, the state machine gets a
+  // command of its own for it, with this `timer_id` and these bytes: once, at the same index on every replica, also if
+  // nobody writes. Timers fire in the order of their times, but may pass a few timers that keep setting each other and
+  // never reach the present (docs/guide/timers.md). They are replicated state, which Keel keeps in snapshots and
+  // stores.
   //
   // Call it while this command is executed, on any thread. Errors are the same on every replica, and change nothing:
   // - `invalid`: the id is empty. `too_large`: it has more than 1 KiB, or `data` more than 1 MiB.
@@ -68,8 +70,9 @@ struct Command {
   bool cancel(std::string_view id) const;
   // Whether this is a timer that fires. The timer is gone then, and its id is free again.
   [[nodiscard]] bool is_timer() const { return kind == EntryKind::timer; }
-  // For a machine whose `takes_timer_batches` is true: call this right before each command is executed, and before its bytes are
-  // read. False for a timer that an earlier command has cancelled or overtaken: do not execute that one, and give it an empty reply.
+  // For a machine whose `takes_timer_batches` is true: call this right before each command is executed, and before its
+  // bytes are read. False for a timer that an earlier command has cancelled or overtaken: do not execute that one, and
+  // give it an empty reply.
   [[nodiscard]] bool claim() { return !is_timer() || claim_timer(); }
   // Only `claim` calls this.
   [[nodiscard]] bool claim_timer();
@@ -85,8 +88,8 @@ struct ReadPoint {
 // One reply for each command of the batch, in order.
 using Replies = std::vector<Reply>;
 
-// A stream of bytes that holds a machine's state at one index. Read piece by piece on the node's executor, one read at a
-// time. May be destroyed before its end.
+// A stream of bytes that holds a machine's state at one index. Read piece by piece on the node's executor, one read at
+// a time. May be destroyed before its end.
 class SnapshotSource {
  public:
   virtual ~SnapshotSource() = default;
@@ -97,8 +100,8 @@ class SnapshotSource {
 
 // A hash of a machine's whole state. Equal states must give equal values, whatever their history and order in memory.
 struct StateDigest {
-  // Names the way in which `value` is computed, from 1 to 2^31 - 1; change it when that changes. Digests are compared only if
-  // their methods are equal, so a release with another one raises no false alarm.
+  // Names the way in which `value` is computed, from 1 to 2^31 - 1; change it when that changes. Digests are compared
+  // only if their methods are equal, so a release with another one raises no false alarm.
   std::uint32_t method = 1;
   std::uint64_t value = 0;
 
@@ -113,8 +116,9 @@ class StateMachine {
   virtual ~StateMachine() = default;
 
   // Called once, before anything else. Returns the index up to which the machine already holds all effects; those
-  // entries are not delivered again. A machine that keeps nothing on disk returns Index(0). In a new data directory, a snapshot
-  // replaces any such state; a node that joins with a state, and whose machine has no snapshots, does not start.
+  // entries are not delivered again. A machine that keeps nothing on disk returns Index(0). In a new data directory, a
+  // snapshot replaces any such state; a node that joins with a state, and whose machine has no snapshots, does not
+  // start.
   virtual Index applied() = 0;
 
   // Applies a batch of commands; only one batch is outstanding at a time. An error (or an exception) means that the
@@ -135,71 +139,76 @@ class StateMachine {
   // `restore` may be called again with another source. A machine that keeps its state on disk must not return a higher
   // `applied` after a crash than what it really contains.
   //
-  // An error or exception of the machine never counts as damage. The node keeps the snapshot and tries the one before; if none
-  // loads, it reports MachineFailed and removes nothing, so that another release can start from the same directory.
+  // An error or exception of the machine never counts as damage. The node keeps the snapshot and tries the one before;
+  // if none loads, it reports MachineFailed and removes nothing, so that another release can start from the same
+  // directory.
   virtual void restore(std::unique_ptr<SnapshotSource> source, Index index, Completion<void> done) {
     (void)source, (void)index;
     done(fail(ErrorCode::unsupported, "this state machine cannot restore snapshots"));
   }
 
-  // For machines that act as soon as a command is in this node's log, before it is durable or committed; most should not.
-  // See SpeculativeMachine.
+  // For machines that act as soon as a command is in this node's log, before it is durable or committed; most should
+  // not. See SpeculativeMachine.
   //
   // Whether to call `appended`.
   [[nodiscard]] virtual bool wants_appended() const { return false; }
   // The entries in `range` are in the log from now on. These are the commands among them, without context; the span and
-  // its bytes are valid during the call. Entries that the log has when the node starts, or that a snapshot covers, are not
-  // announced. Also called while a batch is being applied or a snapshot restored, and again for entries that were already
-  // applied, if the disk had lost them.
+  // its bytes are valid during the call. Entries that the log has when the node starts, or that a snapshot covers, are
+  // not announced. Also called while a batch is being applied or a snapshot restored, and again for entries that were
+  // already applied, if the disk had lost them.
   virtual void appended(std::span<Command> commands, IndexRange range) { (void)commands, (void)range; }
   // These entries were removed from the end of this node's log before they were committed here. They may return:
   // another node may still have them and become leader. Undo their effects, starting with the last entry.
   virtual void truncated(IndexRange range) { (void)range; }
 
-  // Whether this command can only make the state smaller. A leader that refuses other commands for lack of space still accepts
-  // such a one, from its reserve: so a state that has outgrown the disk can be deleted. `command` may be any bytes.
+  // Whether this command can only make the state smaller. A leader that refuses other commands for lack of space still
+  // accepts such a one, from its reserve: so a state that has outgrown the disk can be deleted. `command` may be any
+  // bytes.
   [[nodiscard]] virtual bool frees_space(ByteView command) const { return (void)command, false; }
 
   // For upgrades: see docs/guide/upgrades.md. A machine that wraps another passes on all of the following.
   //
-  // The newest version of the machine that this program has, 1 or more; constant. When all members have a higher one than the
-  // cluster, the cluster's version rises through the log, for good. A node with a lower one then fails with `wrong_version`.
+  // The newest version of the machine that this program has, 1 or more; constant. When all members have a higher one
+  // than the cluster, the cluster's version rises through the log, for good. A node with a lower one then fails with
+  // `wrong_version`.
   [[nodiscard]] virtual std::uint32_t machine_version() const { return 1; }
-  // The lowest version that understands this command, which may be any bytes. While the cluster's is lower, the command is
-  // refused with `wrong_version`, and is not appended. Must not depend on the state.
+  // The lowest version that understands this command, which may be any bytes. While the cluster's is lower, the command
+  // is refused with `wrong_version`, and is not appended. Must not depend on the state.
   [[nodiscard]] virtual std::uint32_t version_needed_for(ByteView command) const { return (void)command, 1; }
 
   // For noticing that replicas differ: see docs/guide/state-machines.md. A machine with neither function is compared by
   // the hash of its snapshot, which raises an alarm but stops no member.
   //
-  // The digest of the state after the last applied batch, if that takes a few milliseconds at most. Called between two batches.
-  // Each snapshot is also stored with it, and a restore must give the same one.
+  // The digest of the state after the last applied batch, if that takes a few milliseconds at most. Called between two
+  // batches. Each snapshot is also stored with it, and a restore must give the same one.
   [[nodiscard]] virtual std::optional<StateDigest> quick_digest() const { return std::nullopt; }
-  // The same for a state that takes longer. Called between two batches, one call at a time. Further commands are applied and
-  // snapshots are taken meanwhile, and must not show in the result. After a call of `restore`, `done` is still called, with any
-  // result. A machine without a digest reports `unsupported` before it returns.
+  // The same for a state that takes longer. Called between two batches, one call at a time. Further commands are
+  // applied and snapshots are taken meanwhile, and must not show in the result. After a call of `restore`, `done` is
+  // still called, with any result. A machine without a digest reports `unsupported` before it returns.
   virtual void compute_digest(Completion<StateDigest> done) {
     const std::optional<StateDigest> digest = quick_digest();
     if (digest) return done(*digest);
     done(fail(ErrorCode::unsupported, "this state machine has no digest"));
   }
 
-  // Whether the whole state ends with the process, so that `applied` always returns 0; constant. Timers need a machine that says
-  // so, as a SimpleMachine does, or a DurableMachine: any other could keep its state over a restart and lose its timers.
+  // Whether the whole state ends with the process, so that `applied` always returns 0; constant. Timers need a machine
+  // that says so, as a SimpleMachine does, or a DurableMachine: any other could keep its state over a restart and lose
+  // its timers.
   [[nodiscard]] virtual bool state_is_in_memory() const { return false; }
 
-  // Whether `apply` calls Command::claim for each command; constant. Then a batch may have many timers. Otherwise each timer begins
-  // a batch of its own, because any command before it may cancel it. A SimpleMachine and the database stores do so.
+  // Whether `apply` calls Command::claim for each command; constant. Then a batch may have many timers. Otherwise each
+  // timer begins a batch of its own, because any command before it may cancel it. A SimpleMachine and the database
+  // stores do so.
   [[nodiscard]] virtual bool takes_timer_batches() const { return false; }
-  // For a machine that works beside the node's executor: a number that rises with each command or other piece of work that it
-  // finishes. While it rises, a long batch does not count as hung (NodeOptions::max_machine_stall). Called at any time, also while
-  // another thread runs the machine. A SimpleMachine and the database stores count their commands.
+  // For a machine that works beside the node's executor: a number that rises with each command or other piece of work
+  // that it finishes. While it rises, a long batch does not count as hung (NodeOptions::max_machine_stall). Called at
+  // any time, also while another thread runs the machine. A SimpleMachine and the database stores count their commands.
   [[nodiscard]] virtual std::uint64_t steps_finished() const { return 0; }
 
   // For Keel's own machines.
   //
-  // The cluster's format level at the last applied entry. Called before each `snapshot`, which must then write only what every
-  // release that reads this level can load.
+  // The cluster's format level at the last applied entry. Called before each `snapshot`, which must then write only
+  // what every release that reads this level can load.
   virtual void use_format_level(std::uint32_t level) { (void)level; }
   // What a leader puts into an entry that opens a session, from format level 2 on.
   [[nodiscard]] virtual std::string session_terms() const { return {}; }
@@ -207,24 +216,27 @@ class StateMachine {
   [[nodiscard]] virtual DurableMachine* durable_part() { return nullptr; }
   // The commands that a SessionMachine has not applied; null without one.
   [[nodiscard]] virtual const PassedOver* commands_passed_over() const { return nullptr; }
-  // An executor for the machine's own tasks, before the node calls anything else; null when the node has stopped, and the executor
-  // must not be used any more. An exception in a task, timer or watch fails the machine like one in `apply`. No task runs after
-  // that, or after the stop.
+  // An executor for the machine's own tasks, before the node calls anything else; null when the node has stopped, and
+  // the executor must not be used any more. An exception in a task, timer or watch fails the machine like one in
+  // `apply`. No task runs after that, or after the stop.
   virtual void use_node_executor(Executor* executor) { (void)executor; }
-  // Runs `query` where the state may be read, with the point that the state has reached there, which is `point` or later. Then
-  // runs `then` on the node's executor. Neither throws.
+  // Runs `query` where the state may be read, with the point that the state has reached there, which is `point` or
+  // later. Then runs `then` on the node's executor. Neither throws.
   virtual void run_read_query(ReadPoint point, std::move_only_function<void(ReadPoint)> query, Task then) {
     query(point);
     then();
   }
 
-  // For machines that keep their state in files of their own, so that a node notices files from before a restore or recovery.
+  // For machines that keep their state in files of their own, so that a node notices files from before a restore or
+  // recovery.
   //
-  // Everything that the machine gets from now on belongs to this history (HistoryId::number). Store the number with each
-  // later batch or restored snapshot. Called soon after the start, and once more in a cluster that has just been restored.
+  // Everything that the machine gets from now on belongs to this history (HistoryId::number). Store the number with
+  // each later batch or restored snapshot. Called soon after the start, and once more in a cluster that has just been
+  // restored.
   virtual void use_history(std::uint64_t number) { (void)number; }
-  // The number that was stored with the state that `applied` has reported; 0 if there is none. Called once, after `applied`.
-  // From format level 3 on, a node whose log is of another history then fails to start, with `wrong_cluster`.
+  // The number that was stored with the state that `applied` has reported; 0 if there is none. Called once, after
+  // `applied`. From format level 3 on, a node whose log is of another history then fails to start, with
+  // `wrong_cluster`.
   [[nodiscard]] virtual std::uint64_t applied_history() { return 0; }
 };
 

@@ -21,39 +21,40 @@ class HasOwnThread {};
 
 }  // namespace detail
 
-// Runs a state machine on a thread of its own, so that a slow command, snapshot, restore, digest or read query does not stop
-// heartbeats and commits, and causes no election.
+// Runs a state machine on a thread of its own, so that a slow command, snapshot, restore, digest or read query does not
+// stop heartbeats and commits, and causes no election.
 //
 //   Renderer renderer;  // any StateMachine
 //   ThreadedMachine machine(renderer);
 //   auto replica = Replica::open(options, machine);
 //
-// The inner machine needs no locks: it gets one call at a time, in the node's order, and the queries of `Replica::read` run
-// between two batches on the same thread. Look at its state only there. Commands and queries must not wait for the replica or
-// destroy it: use the calls that take a callback. `Replica::close` and `Host::close` return there before all has stopped.
+// The inner machine needs no locks: it gets one call at a time, in the node's order, and the queries of `Replica::read`
+// run between two batches on the same thread. Look at its state only there. Commands and queries must not wait for the
+// replica or destroy it: use the calls that take a callback. `Replica::close` and `Host::close` return there before all
+// has stopped.
 //
 // These functions are still called on the node's executor, and must be quick:
 // - `applied`, during the start.
-// - `frees_space`, while the thread is idle. While it is busy, the answer is false, and the thread is asked in its turn: a Replica
-//   repeats the command, and then gets that answer.
-// - `machine_version`, `version_needed_for`, `wants_appended`, `state_is_in_memory`, `takes_timer_batches` and `steps_finished`, at
-//   any time. They must not use the state.
+// - `frees_space`, while the thread is idle. While it is busy, the answer is false, and the thread is asked in its
+//   turn: a Replica repeats the command, and then gets that answer.
+// - `machine_version`, `version_needed_for`, `wants_appended`, `state_is_in_memory`, `takes_timer_batches` and
+//   `steps_finished`, at any time. They must not use the state.
 //
-// Unless the machine has a quick digest, `compute_digest` is called once more, at the start, to learn whether it has any.
-// `quick_digest` is called after each batch, as far as that costs under 2 % of the time. `appended` leaves out entries while 64 MiB
-// wait for the thread.
+// Unless the machine has a quick digest, `compute_digest` is called once more, at the start, to learn whether it has
+// any. `quick_digest` is called after each batch, as far as that costs under 2 % of the time. `appended` leaves out
+// entries while 64 MiB wait for the thread.
 //
-// When the node stops, calls that have not begun are dropped, and the one that runs is finished. `Replica::close` lets the loop
-// run meanwhile; `Node::stop` waits for it. Then another node may use this object. A Host does not wait: it destroys the
-// group's machine later, on another thread.
+// When the node stops, calls that have not begun are dropped, and the one that runs is finished. `Replica::close` lets
+// the loop run meanwhile; `Node::stop` waits for it. Then another node may use this object. A Host does not wait: it
+// destroys the group's machine later, on another thread.
 //
-// It may be inside or around a SessionMachine, and around a SpeculativeMachine. Around a SqliteStore or RocksdbStore, which have a
-// thread for their commands, it moves only the queries. It derives from DurableMachine only to pass on
-// a SessionMachine's table to an inner machine that is one.
+// It may be inside or around a SessionMachine, and around a SpeculativeMachine. Around a SqliteStore or RocksdbStore,
+// which have a thread for their commands, it moves only the queries. It derives from DurableMachine only to pass on a
+// SessionMachine's table to an inner machine that is one.
 class ThreadedMachine final : public detail::ForwardedHooks<DurableMachine> {
  public:
-  // Starts the thread; throws std::system_error if there is none. `inner` must outlive this object. A template, so that another
-  // wrapper is wrapped and not taken for an object to copy.
+  // Starts the thread; throws std::system_error if there is none. `inner` must outlive this object. A template, so that
+  // another wrapper is wrapped and not taken for an object to copy.
   template <std::derived_from<StateMachine> Machine>
   explicit ThreadedMachine(Machine& inner) : ThreadedMachine(static_cast<StateMachine&>(inner), nullptr) {}
   // Uses `executor` in place of a thread. On one of the simulator's it is deterministic. It must outlive this object.
@@ -66,7 +67,8 @@ class ThreadedMachine final : public detail::ForwardedHooks<DurableMachine> {
   // An exception in a task fails the restore that is in progress, or else the machine.
   [[nodiscard]] Executor& executor() const;
 
-  // Throws std::logic_error if a wrapper around this one has not passed on `use_node_executor`. The node then does not start.
+  // Throws std::logic_error if a wrapper around this one has not passed on `use_node_executor`. The node then does not
+  // start.
   Index applied() override;
   void apply_with(std::span<Command> commands, Index up_to, Finish finish, Completion<Replies> done) override;
   Result<std::unique_ptr<SnapshotSource>> snapshot() override;

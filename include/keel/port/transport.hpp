@@ -16,8 +16,9 @@ class TransportReceiver {
   // A message to `peer` was dropped on this side (its queue was full, its connection broke): Raft should probe the
   // peer, because it may be missing entries. Only a hint: it may come late, repeatedly or never.
   virtual void on_unreachable(NodeId peer) = 0;
-  // The process of `peer` seems to have ended: no connection from it is left, and its machine refuses a new one. If it led, an
-  // election begins without waiting for the timeout. Only a hint: it may come repeatedly or never, and a wrong one is safe.
+  // The process of `peer` seems to have ended: no connection from it is left, and its machine refuses a new one. If it
+  // led, an election begins without waiting for the timeout. Only a hint: it may come repeatedly or never, and a wrong
+  // one is safe.
   virtual void on_stopped(NodeId /*peer*/) {}
 };
 
@@ -39,9 +40,9 @@ class Transport {
   virtual void flush() = 0;
 
   // The group's current members, including this node, with their addresses. Called whenever they change. Peers that no
-  // group names any more may be disconnected. While a node lacks entries, it may name old addresses: a transport should also
-  // try the one at which a peer that connects says it is reached. It may also not name a new member, even its leader: a
-  // transport must be able to send to a node from which it receives.
+  // group names any more may be disconnected. While a node lacks entries, it may name old addresses: a transport should
+  // also try the one at which a peer that connects says it is reached. It may also not name a new member, even its
+  // leader: a transport must be able to send to a node from which it receives.
   virtual void members(GroupId group, std::span<const Member> members) = 0;
 };
 

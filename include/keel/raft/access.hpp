@@ -40,7 +40,8 @@ struct Revocation {
   NodeId node = nobody;   // either this is set,
   std::string user = {};  // or this. With a `removed_at` of 1, a prefix and `*`: a full list has merged names
   WallTime issued_until = {};
-  // The entry that began to remove the node. The member that it removes keeps its certificate until it has left. 0: at once.
+  // The entry that began to remove the node. The member that it removes keeps its certificate until it has left. 0: at
+  // once.
   Index removed_at = {};
 
   bool operator==(const Revocation&) const = default;

@@ -21,8 +21,8 @@ enum class MemberRole : std::uint8_t {
   none = 0,     // not a member of this half of the configuration
   learner = 1,  // receives the log but has no vote
   voter = 2,
-  // Votes and stores entries like a voter. Leads only when no other node can, until it has given one the entries that it
-  // lacked.
+  // Votes and stores entries like a voter. Leads only when no other node can, until it has given one the entries that
+  // it lacked.
   witness = 3,
 };
 
@@ -38,17 +38,17 @@ struct Member {
   // The configuration entry that added this member; 0 for first members. A member that was removed and added again has
   // a new value: its old data directory no longer counts. Set by Raft.
   Index added = {};
-  // The member with the highest priority should lead: a leader hands over to one with a higher priority that is alive and
-  // up to date. Elections ignore it, so it never delays one. A member that should not lead at all is a witness.
+  // The member with the highest priority should lead: a leader hands over to one with a higher priority that is alive
+  // and up to date. Elections ignore it, so it never delays one. A member that should not lead at all is a witness.
   std::uint8_t priority = default_priority;
 
   // The rest is set by Raft, from format level 2 on.
 
-  // The data directory that is this member (NodeStatus::directory). Votes and acknowledgements count only from that one.
-  // 0: not recorded yet; the leader records the first one that answers at `address`.
+  // The data directory that is this member (NodeStatus::directory). Votes and acknowledgements count only from that
+  // one. 0: not recorded yet; the leader records the first one that answers at `address`.
   Incarnation directory = {};
-  // Of a learner that is joining: the role that it gets, from whichever leader, when it has caught up. A change that names
-  // a role for the member cancels this.
+  // Of a learner that is joining: the role that it gets, from whichever leader, when it has caught up. A change that
+  // names a role for the member cancels this.
   MemberRole wanted_role = MemberRole::none;
   // While joint: the old half had another directory under this id, which counts as absent there.
   bool replaced = false;
@@ -63,10 +63,10 @@ struct MemberChange {
   std::optional<std::string> address = {};
   std::optional<std::string> data = {};
   std::optional<std::uint8_t> priority = {};
-  // Makes the change a join of this data directory (NodeStatus::directory of a node that was started with Node::join). Needs
-  // format level 2. The node becomes a learner, and any leader gives it `role` once it has caught up: by default that of a
-  // voter. If another directory has this id, the new one takes its place and by default its role, priority and data.
-  // Repeating a join changes nothing.
+  // Makes the change a join of this data directory (NodeStatus::directory of a node that was started with Node::join).
+  // Needs format level 2. The node becomes a learner, and any leader gives it `role` once it has caught up: by default
+  // that of a voter. If another directory has this id, the new one takes its place and by default its role, priority
+  // and data. Repeating a join changes nothing.
   std::optional<Incarnation> directory = {};
 
   bool operator==(const MemberChange&) const = default;
@@ -96,25 +96,28 @@ inline constexpr std::uint16_t format_with_host_facts = 4;
 struct Configuration {
   std::vector<Member> members;  // sorted by id, no duplicates
   bool joint = false;
-  // The newest format that may be written to logs and sent to members. It rises by command, once all members run a version
-  // that can read it; until then they can go back to the version before.
+  // The newest format that may be written to logs and sent to members. It rises by command, once all members run a
+  // version that can read it; until then they can go back to the version before.
   std::uint32_t format_level = 1;
   ClusterSettings settings = {};
   // The entry that last changed anything but the Records. Set by Raft from format level 2 on; otherwise 0.
   Index changed_at = {};
-  // The version of the state machine that all members have had (StateMachine::machine_version). Rises from format level 2 on.
+  // The version of the state machine that all members have had (StateMachine::machine_version). Rises from format level
+  // 2 on.
   std::uint32_t machine_version = 1;
   // Commands that no member applies (NodeOptions::skip_entry), ascending: the latest `max_skipped_entries`.
   std::vector<Index> skipped = {};
   AccessList access = {};
-  // Set from format level 3 on. A restore or recovery writes the source and the lowest rank, and the first leader the rest.
+  // Set from format level 3 on. A restore or recovery writes the source and the lowest rank, and the first leader the
+  // rest.
   HistoryRecord history = {};
 
   [[nodiscard]] const Member* find(NodeId id) const;
   bool operator==(const Configuration&) const = default;
 };
 
-// What a leader writes into the configuration without being asked. It changes no majority, so it needs no joint configuration.
+// What a leader writes into the configuration without being asked. It changes no majority, so it needs no joint
+// configuration.
 struct Records {
   // The data directory with which the leader has met a member.
   struct Directory {
@@ -159,8 +162,8 @@ inline constexpr std::size_t max_name_bytes = 255;  // for a cluster name, an ad
 [[nodiscard]] Result<void> validate(const Genesis& genesis);
 
 // The joint configuration that leads from `current`, which is not joint, with these changes. `index`: of
-// the entry that will contain it. Fails with `invalid` if nothing changes, the result would not be valid, or a member would
-// get the address of another; with `wrong_version` for a join below format level 2.
+// the entry that will contain it. Fails with `invalid` if nothing changes, the result would not be valid, or a member
+// would get the address of another; with `wrong_version` for a join below format level 2.
 [[nodiscard]] Result<Configuration> joint_configuration(const Configuration& current,
                                                         std::span<const MemberChange> changes, Index index,
                                                         const ClusterChange& cluster = {});

@@ -22,8 +22,8 @@ class Configurations {
   [[nodiscard]] const Cluster& cluster() const { return cluster_; }
   [[nodiscard]] const std::shared_ptr<const Configuration>& current() const { return known_.back().configuration; }
   [[nodiscard]] Index current_index() const { return known_.back().index; }
-  // The entry that last changed the members or what they share. From format level 2 on it is the same on every member; before
-  // that, a log that starts after the entry has its base instead.
+  // The entry that last changed the members or what they share. From format level 2 on it is the same on every member;
+  // before that, a log that starts after the entry has its base instead.
   [[nodiscard]] Index changed_at() const {
     return current()->changed_at == Index() ? current_index() : current()->changed_at;
   }

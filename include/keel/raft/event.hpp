@@ -101,8 +101,8 @@ struct EntriesAppended {
 struct EntriesTruncated {
   IndexRange range;
 };
-// This configuration, from the entry at `index`, applies from now on. While the node falls back to its own timeouts (see
-// Fallback), the settings show those, and the event is repeated when that begins or ends.
+// This configuration, from the entry at `index`, applies from now on. While the node falls back to its own timeouts
+// (see Fallback), the settings show those, and the event is repeated when that begins or ends.
 struct ConfigurationInForce {
   Index index;
   std::shared_ptr<const Configuration> configuration;
@@ -138,16 +138,17 @@ struct FetchFailed {
   IndexRange range;
   Error error;
 };
-// This node's log ends before `acknowledged`, which it may have reported to a leader as durable: its disk lost or damaged
-// entries. The node does not lead until its log reaches that position again, and votes for nobody whose log does not.
+// This node's log ends before `acknowledged`, which it may have reported to a leader as durable: its disk lost or
+// damaged entries. The node does not lead until its log reaches that position again, and votes for nobody whose log
+// does not.
 struct EntriesLost {
   Index last;
   LogPosition acknowledged;
   Index given_up_from =
       {};  // the node itself has cut its log here, at a damaged entry; 0: the entries were gone before
 };
-// This node has joined the cluster, and the leader had written to it for the first time when its log ended at `until`. The
-// node neither votes nor campaigns before it has that entry.
+// This node has joined the cluster, and the leader had written to it for the first time when its log ended at `until`.
+// The node neither votes nor campaigns before it has that entry.
 struct JoinedLog {
   LogPosition until;
 };

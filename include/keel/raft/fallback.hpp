@@ -8,7 +8,8 @@ namespace keel {
 
 // The way back from ClusterSettings whose timeouts are so short that no leader lasts long enough to change them. A node
 // whose timeouts expire again and again, although its peers or its disk do answer, uses its own options where those are
-// longer. It does so until the settings change, or for 600 of its own election timeouts; then it tries the settings again.
+// longer. It does so until the settings change, or for 600 of its own election timeouts; then it tries the settings
+// again.
 class Fallback {
  public:
   // The options in force for a node with the options `own`. Other settings than before end the fallback.

@@ -41,8 +41,8 @@ enum class Fitness : std::uint8_t {
   fit = 4,
 };
 
-// A granted pre-vote carries the requested term; every other reply carries the voter's own term. A reply that both has a
-// refusal and names the candidate in `voted_for` is a vote under reservation: see src/core/raft/doubt.cpp.
+// A granted pre-vote carries the requested term; every other reply carries the voter's own term. A reply that both has
+// a refusal and names the candidate in `voted_for` is a vote under reservation: see src/core/raft/doubt.cpp.
 struct VoteReply {
   bool pre_vote = false;
   bool granted = false;

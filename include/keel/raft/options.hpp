@@ -17,8 +17,8 @@ namespace keel {
 struct RaftOptions {
   NodeId id{};
   GroupId group{};
-  // Seeds all randomness in the protocol, mainly the election timeouts. The node id is mixed in, so nodes that are given
-  // the same seed by mistake still get different timeouts. Set it to repeat a test exactly.
+  // Seeds all randomness in the protocol, mainly the election timeouts. The node id is mixed in, so nodes that are
+  // given the same seed by mistake still get different timeouts. Set it to repeat a test exactly.
   Seed seed = Seed::draw();
 
   // A follower campaigns if it hears no leader for a random time in [election_timeout, 2 × election_timeout).
@@ -28,9 +28,9 @@ struct RaftOptions {
   // 0 disables the check; at most one hour.
   Duration write_stall_timeout = std::chrono::milliseconds(4000);
 
-  // With leases, a leader serves ReadLevel::lease without asking its followers. They promise for this long after a heartbeat
-  // not to elect another leader, so a longer lease than the election timeout delays elections. After a restart a node votes for
-  // nobody during this time. 0: no leases; at most one minute.
+  // With leases, a leader serves ReadLevel::lease without asking its followers. They promise for this long after a
+  // heartbeat not to elect another leader, so a longer lease than the election timeout delays elections. After a
+  // restart a node votes for nobody during this time. 0: no leases; at most one minute.
   // All members must know it, so only ClusterSettings can set it; a value given to a node is ignored.
   Duration lease{};
 
@@ -42,10 +42,10 @@ struct RaftOptions {
   bool stickiness = true;    // ignore vote requests while a leader is heard (thesis 4.2.3); needs check_quorum
   bool split_vote_detection = true;
   bool eager_commit = true;  // send the new commit index at once, not with the next message
-  // A command that is proposed while the leader writes to its disk must wait for the next write, and on followers with the
-  // same disks too. So it may as well be sent later, together with others: when that write ends, 64 KiB have gathered, or
-  // the write has taken this long. With many independent clients that saves most messages. It delays commits only where
-  // the followers' disks are faster than the leader's. 0: commands are sent at once; at most 100 ms.
+  // A command that is proposed while the leader writes to its disk must wait for the next write, and on followers with
+  // the same disks too. So it may as well be sent later, together with others: when that write ends, 64 KiB have
+  // gathered, or the write has taken this long. With many independent clients that saves most messages. It delays
+  // commits only where the followers' disks are faster than the leader's. 0: commands are sent at once; at most 100 ms.
   Duration max_append_delay{};
 
   std::size_t max_entry_bytes = 8u << 20;
@@ -64,20 +64,21 @@ struct RaftOptions {
   EventMask events = all_events;
 
   // A log that ends in an interrupted write (LogEnd::torn) may instead be damaged, and lack acknowledged entries. If an
-  // election depends on such a node while other voters are absent, it waits this long for them, from the moment a majority
-  // is there. Longer is safer; shorter brings service back sooner after a power cut that some members do not survive.
+  // election depends on such a node while other voters are absent, it waits this long for them, from the moment a
+  // majority is there. Longer is safer; shorter brings service back sooner after a power cut that some members do not
+  // survive.
   // Unset: 15 election timeouts. 0: no waiting; at most one day.
   std::optional<Duration> absent_member_wait = {};
-  // Followers may hold back appends for any time, as they do while they fetch data that is kept outside the log. Then their
-  // silence alone does not make a leader give way. A Node with an AppendGate sets it.
+  // Followers may hold back appends for any time, as they do while they fetch data that is kept outside the log. Then
+  // their silence alone does not make a leader give way. A Node with an AppendGate sets it.
   bool peers_hold_appends = false;
 };
 
 // Fails with `invalid` and names the field, its value and the allowed range.
 [[nodiscard]] Result<void> validate(const RaftOptions& options);
 
-// Calls `visit(name, setting, option)` for each setting, with the option that it replaces. The order is part of the wire and
-// disk formats: add new ones at the end.
+// Calls `visit(name, setting, option)` for each setting, with the option that it replaces. The order is part of the
+// wire and disk formats: add new ones at the end.
 template <class Settings, class Options, class Visitor>
 void for_each_setting(Settings& settings, Options& options, Visitor visit) {
   visit("election_timeout", settings.election_timeout, options.election_timeout);

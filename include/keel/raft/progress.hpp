@@ -62,8 +62,8 @@ struct Progress {
   std::uint64_t promised_round = 0;  // likewise, but only rounds with the full promise; leases count them
   Instant last_heard{};              // the last reply of any kind; CheckQuorum counts by it
   // The peer has everything that the leader's log had at this time, so it lags by no more than the time since then. A
-  // learner is promoted only if that is less than an election timeout (thesis 4.2.1). The next two belong to it: the log's
-  // end at a later heartbeat, which the peer has yet to reach, and the time of that heartbeat.
+  // learner is promoted only if that is less than an election timeout (thesis 4.2.1). The next two belong to it: the
+  // log's end at a later heartbeat, which the peer has yet to reach, and the time of that heartbeat.
   std::optional<Instant> synced_at = {};
   Index sync_goal;
   Instant sync_began{};

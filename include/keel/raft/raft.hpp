@@ -63,8 +63,8 @@ struct RaftStatus {
 //   * `write` goes to the log store; call `written` with its id once it is durable. Writes become durable in order. If
 //     one fails, discard the messages that wait for it and this object; start again from what the store then finds.
 //   * `send` may be sent at once; each message in `send_after_write` only once its write is durable.
-//   * `apply` is a range of entries that are committed and durable here; call `applied` when they are applied. Each range
-//     starts after the one before it, or after the snapshot given to `install`.
+//   * `apply` is a range of entries that are committed and durable here; call `applied` when they are applied. Each
+//     range starts after the one before it, or after the snapshot given to `install`.
 //   * `fetch`: read each range from the store and call `fetched` or `fetch_failed`, at any later time.
 //   * `send_snapshot`: send this node's newest snapshot to each of these peers by any means; Raft detects completion.
 //   * `reads_ready` completes reads requested with `read`, each id once, possibly in a later turn.
@@ -78,9 +78,9 @@ struct RaftStatus {
 // Hazard ids such as (H13) refer to docs/internals/hazards.md.
 class Raft {
  public:
-  // Continues from what the store found; `now` is the current time. If entries are damaged, the log ends before the first
-  // of them, as after `lose_from`. Fails with `invalid` if the options are invalid, and with `corrupt` if the recovered
-  // state contradicts itself.
+  // Continues from what the store found; `now` is the current time. If entries are damaged, the log ends before the
+  // first of them, as after `lose_from`. Fails with `invalid` if the options are invalid, and with `corrupt` if the
+  // recovered state contradicts itself.
   static Result<Raft> make(RaftOptions options, const Recovered& recovered, Instant now);
   // First start of a founding voter with an empty log: its first write holds term 1 and the genesis entry. Call it only
   // once in a voter's life: a voter that has lost its log must not vote again. Only members of the genesis bootstrap;
@@ -89,8 +89,9 @@ class Raft {
   static Result<Raft> bootstrap(RaftOptions options, const Genesis& genesis, Instant now);
 
   // First start of a node that joins a cluster later, or again after it was removed and lost its disk. `genesis` is the
-  // cluster's first entry, and becomes this log's. The node neither votes nor campaigns before it has the entries that the
-  // leader had when it first wrote to this node; its directory may have had an earlier life under the same id (H30).
+  // cluster's first entry, and becomes this log's. The node neither votes nor campaigns before it has the entries that
+  // the leader had when it first wrote to this node; its directory may have had an earlier life under the same id
+  // (H30).
   // Errors: `invalid` if options or genesis are invalid.
   static Result<Raft> join(RaftOptions options, const Genesis& genesis, Instant now);
 
@@ -115,15 +116,15 @@ class Raft {
   // then this returns true, the next write has a `reset_to`, and once that is durable the caller must restore its state
   // machine from the snapshot. Otherwise it returns false; the entries up to `base` may then be committed.
   bool install(const LogBase& base);
-  // The entries from `first` on, which is not applied yet, cannot be read from the store any more. Removes them from the
-  // log, even if they are committed: the leader will send them again. Until then this node does not campaign, and votes
-  // only for candidates that have them.
+  // The entries from `first` on, which is not applied yet, cannot be read from the store any more. Removes them from
+  // the log, even if they are committed: the leader will send them again. Until then this node does not campaign, and
+  // votes only for candidates that have them.
   // Discard all messages that wait for a write before this call: they may acknowledge these entries.
   // Does nothing if the log ends before `first`.
   void lose_from(Index first);
-  // After a restart: the state machine's files, or a snapshot, contain the effects of this log's entries up to `last`. A leader
-  // that would replace one of them causes a ProtocolViolation, as for a committed entry. The commit index stays: if the files
-  // are the wrong ones, that must not make other nodes apply anything.
+  // After a restart: the state machine's files, or a snapshot, contain the effects of this log's entries up to `last`.
+  // A leader that would replace one of them causes a ProtocolViolation, as for a committed entry. The commit index
+  // stays: if the files are the wrong ones, that must not make other nodes apply anything.
   void protect_applied(Index last);
   // Requests a linearizable read (thesis 6.4), answered in Output::reads_ready. Ids must be unique.
   // Errors: `no_leader`, `overloaded`.
@@ -132,13 +133,14 @@ class Raft {
   // an election timeout. Errors: `not_leader`, `no_leader`, `invalid` (a non-member, this node, or a member that cannot
   // lead).
   Result<void> transfer_leadership(NodeId target);
-  // Changes the members; leader only. All changes take effect together (thesis 4.3), and the leader of the moment completes
-  // them: they are done when a configuration after the returned position, and not joint, is committed. A new voter must be
-  // a learner that has caught up. `expected` is Configurations::changed_at as the caller has seen it last.
-  // Errors, after which nothing was appended: `not_leader`; `no_leader` (a transfer is in progress, or the leader is new:
-  // try again); `conflict` (another change is in progress, or `expected` is not in force); `invalid` (also for timeouts
-  // that the measured round trips and writes rule out); `no_quorum` (a new voter has not caught up, or no majority of the
-  // voters before or after the change is alive).
+  // Changes the members; leader only. All changes take effect together (thesis 4.3), and the leader of the moment
+  // completes them: they are done when a configuration after the returned position, and not joint, is committed. A new
+  // voter must be a learner that has caught up. `expected` is Configurations::changed_at as the caller has seen it
+  // last.
+  // Errors, after which nothing was appended: `not_leader`; `no_leader` (a transfer is in progress, or the leader is
+  // new: try again); `conflict` (another change is in progress, or `expected` is not in force); `invalid` (also for
+  // timeouts that the measured round trips and writes rule out); `no_quorum` (a new voter has not caught up, or no
+  // majority of the voters before or after the change is alive).
   // For a join also `exists` (the directory that has the id answers) and `wrong_version` (format level 1).
   // `changes` may be empty if `cluster` changes something; both take effect together, and so do `records`.
   Result<LogPosition> change_members(std::span<const MemberChange> changes,
@@ -148,33 +150,35 @@ class Raft {
   Result<LogPosition> record(const Records& records);
   // This node starts no campaign before `until`, unless it hears a leader or votes first.
   void delay_campaign(Instant until);
-  // While this is set the node does not campaign, but votes as usual: it cannot read an entry that it would have to replicate.
+  // While this is set the node does not campaign, but votes as usual: it cannot read an entry that it would have to
+  // replicate.
   void suspend_campaigns(bool suspended) { is_suspended_ = suspended; }
-  // From now on this node is like one that was started with `join`: it neither leads nor votes before a leader has sent it the
-  // log.
+  // From now on this node is like one that was started with `join`: it neither leads nor votes before a leader has sent
+  // it the log.
   void wait_to_be_added();
   // Makes this node give up leadership at once; does nothing if it does not lead.
   void step_down();
   // Messages to this peer may have been lost: a leader probes it again.
   void unreachable(NodeId id);
-  // This peer's process seems to have ended. If it is this follower's leader, the follower forgets it, and soon asks for
-  // pre-votes. Safe if it is wrong: members that hear the leader refuse, and every promise for a lease is kept.
+  // This peer's process seems to have ended. If it is this follower's leader, the follower forgets it, and soon asks
+  // for pre-votes. Safe if it is wrong: members that hear the leader refuse, and every promise for a lease is kept.
   void peer_stopped(NodeId id);
-  // From now on this node makes no longer promise for a lease. The caller has recorded the time durably, and passes it to
-  // the next start as Recovered::longest_promise, so that the promise outlasts whatever happens to the log. Record at
-  // least `longest_promise`. Without this call there is no limit.
+  // From now on this node makes no longer promise for a lease. The caller has recorded the time durably, and passes it
+  // to the next start as Recovered::longest_promise, so that the promise outlasts whatever happens to the log. Record
+  // at least `longest_promise`. Without this call there is no limit.
   void limit_promises(Duration longest) { promise_limit_ = longest; }
-  // Stops heartbeats and the election timer of an idle group, and drops the cached entries. Does nothing unless `is_idle`. Input that
-  // needs work wakes it again. The caller must `wake` a follower whose leader has failed or does not sleep in the same term, and a
-  // leader that cannot reach a quorum; otherwise the group may stay without a leader. No mistake in that is unsafe.
+  // Stops heartbeats and the election timer of an idle group, and drops the cached entries. Does nothing unless
+  // `is_idle`. Input that needs work wakes it again. The caller must `wake` a follower whose leader has failed or does
+  // not sleep in the same term, and a leader that cannot reach a quorum; otherwise the group may stay without a leader.
+  // No mistake in that is unsafe.
   void sleep();
   // The same for a follower that cannot catch up for now. It need not know that its entries are committed.
   void sleep_while_lagging();
   void wake();
   // While this is set, followers learn of several commits at once, with an append or a heartbeat, and at most two
-  // heartbeat intervals late. They still hear at once of entries of other kinds, and of those that their reads wait for.
-  // Without leases, appends that all peers acknowledge also replace up to three heartbeats in a row. The deferral ends with the
-  // leadership and with sleep. Other nodes ignore the call.
+  // heartbeat intervals late. They still hear at once of entries of other kinds, and of those that their reads wait
+  // for. Without leases, appends that all peers acknowledge also replace up to three heartbeats in a row. The deferral
+  // ends with the leadership and with sleep. Other nodes ignore the call.
   void defer_commit_notices(bool defers);
   // The commits of the entries that the log has now are announced at once, because a follower waits for one of them.
   void hasten_commit_notices();
@@ -187,8 +191,9 @@ class Raft {
   void take_output(Output& output);
   // Whether there was any input since the last `take_output`. `applied` only counts if it has consequences.
   [[nodiscard]] bool has_output() const { return has_input_; }
-  // A cheap substitute for `take_output` after inputs that usually have no consequence, such as `written` on a follower.
-  // If it returns true, the output would have been empty, and counts as taken. Otherwise it has changed nothing.
+  // A cheap substitute for `take_output` after inputs that usually have no consequence, such as `written` on a
+  // follower. If it returns true, the output would have been empty, and counts as taken. Otherwise it has changed
+  // nothing.
   [[nodiscard]] bool skip_empty_output();
   [[nodiscard]] std::optional<Instant> next_deadline() const;
   // The oldest of the last few sentences for an operator that have not been taken yet.
@@ -203,8 +208,8 @@ class Raft {
   // not know the log's time.
   [[nodiscard]] LogBase base_at(Index index) const;
 
-  // What a read must see that is served under this leader's lease: its commit index. Empty if this node has no lease at `now`,
-  // which must be a fresh time of its clock.
+  // What a read must see that is served under this leader's lease: its commit index. Empty if this node has no lease at
+  // `now`, which must be a fresh time of its clock.
   [[nodiscard]] std::optional<Index> lease_index(Instant now) const;
   // Whether this node votes for nobody else for a while, because another one may have a lease.
   [[nodiscard]] bool has_promised_other_than(NodeId candidate) const;
@@ -215,14 +220,14 @@ class Raft {
   [[nodiscard]] RaftStatus status() const;
   [[nodiscard]] Instant now() const { return now_; }  // the time of the last `advance`
   [[nodiscard]] bool is_asleep() const { return is_asleep_; }
-  // Whether it knows a leader, has committed its whole log, and has nothing in progress. A follower may still be applying, and a
-  // leader's peers may still lag.
+  // Whether it knows a leader, has committed its whole log, and has nothing in progress. A follower may still be
+  // applying, and a leader's peers may still lag.
   [[nodiscard]] bool is_idle() const;
   [[nodiscard]] bool is_stalled() const { return stalled_; }  // its oldest write exceeds write_stall_timeout
   // Whether the log lacks entries that this node may have acknowledged, so that it must not lead.
   [[nodiscard]] bool lacks_entries() const { return log_.last() < vote_floor_ || doubt_.end == LogEnd::lost; }
-  // While this is set, pass no Heartbeat to `receive` that was sent when its sender could still accept an AppendReply from
-  // before this node's start.
+  // While this is set, pass no Heartbeat to `receive` that was sent when its sender could still accept an AppendReply
+  // from before this node's start.
   [[nodiscard]] const Doubt& doubt() const { return doubt_; }
   // Whether this node is a member, as far as it knows. If it was removed while it was away, the first member that it
   // reaches tells it (H26).
@@ -232,8 +237,8 @@ class Raft {
   [[nodiscard]] LogPosition removed_at() const { return removed_at_; }
   [[nodiscard]] Term term() const { return hard_state_.term; }
   [[nodiscard]] NodeId leader() const;
-  // The best target for a transfer: of the peers that can lead, also after a change in progress, and were heard within an
-  // election timeout, the one with the longest matching log, and a fit one among equals.
+  // The best target for a transfer: of the peers that can lead, also after a change in progress, and were heard within
+  // an election timeout, the one with the longest matching log, and a fit one among equals.
   // `nobody` if there is none or this node does not lead.
   [[nodiscard]] NodeId best_successor() const;
   // Whether any member's log can have come this far. Check an index from another node before you store it or pass it to
@@ -430,9 +435,9 @@ class Raft {
   Index applied_;      // set by `applied`
   Index apply_until_;  // the last entry that was ever put into Output::apply; at least `applied_`
   Index protected_;    // set by `protect_applied`
-  // The last entry that this node may have acknowledged before it lost it. Set at start from Recovered::acknowledged, by
-  // `lose_from`, and when a heartbeat shows a loss. Until the log reaches this position the node does not
-  // campaign, and it never votes for a candidate whose log ends before it.
+  // The last entry that this node may have acknowledged before it lost it. Set at start from Recovered::acknowledged,
+  // by `lose_from`, and when a heartbeat shows a loss. Until the log reaches this position the node does not campaign,
+  // and it never votes for a candidate whose log ends before it.
   LogPosition vote_floor_;
   Doubt doubt_;                         // about entries after `vote_floor_`
   std::vector<NodeId> present_;         // with a torn log: the voters that were heard in an election

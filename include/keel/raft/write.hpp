@@ -86,8 +86,8 @@ enum class LogEnd : std::uint8_t {
   lost,  // damage has destroyed the end, and nothing shows how far the log reached
 };
 
-// A node may have acknowledged entries of `term`, or of earlier terms, that it knows nothing about. Its votes then do not
-// show that a candidate has all committed entries: see src/core/raft/doubt.cpp.
+// A node may have acknowledged entries of `term`, or of earlier terms, that it knows nothing about. Its votes then do
+// not show that a candidate has all committed entries: see src/core/raft/doubt.cpp.
 struct Doubt {
   LogEnd end = LogEnd::certain;
   Term term;
@@ -112,8 +112,9 @@ struct Recovered {
   LogPosition acknowledged;
   std::vector<std::byte> notes = {};  // the last notes written; empty if there are none
   std::optional<TornTail> torn_tail = {};
-  // Set by a store that is not sure of the log's end, with the term of `hard_state`. The evidence is gone after the next
-  // write, so the caller of Raft::make keeps Raft::doubt durably, and passes it here again. A Node does so in its notes.
+  // Set by a store that is not sure of the log's end, with the term of `hard_state`. The evidence is gone after the
+  // next write, so the caller of Raft::make keeps Raft::doubt durably, and passes it here again. A Node does so in its
+  // notes.
   Doubt doubt = {};
   // Not set by stores: what the caller has recorded for Raft::limit_promises. Unset: the log's settings must tell.
   std::optional<Duration> longest_promise = {};

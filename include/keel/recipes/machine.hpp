@@ -52,8 +52,8 @@ class RecipeMachine final : public ForwardingMachine {
   explicit RecipeMachine(StateMachine& inner);
   ~RecipeMachine() override;
 
-  // For ClientPortOptions::answer. The result answers the queries of the recipes, and passes all others to `own`. It is safe
-  // on any thread, while this object exists.
+  // For ClientPortOptions::answer. The result answers the queries of the recipes, and passes all others to `own`. It is
+  // safe on any thread, while this object exists.
   [[nodiscard]] Answerer answerer(Answerer own = {}) const;
 
   Index applied() override;

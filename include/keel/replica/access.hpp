@@ -49,7 +49,8 @@ struct AccessRequest {
 struct UserChange {
   std::string name;
   std::optional<UserRole> role = {};  // a new user needs one. It replaces User::rules, which needs `force`
-  // Replaces all passwords, and closes the connections that signed in with them. One line of at most 512 bytes, without blanks around it. Empty: the user has none.
+  // Replaces all passwords, and closes the connections that signed in with them. One line of at most 512 bytes, without
+  // blanks around it. Empty: the user has none.
   std::optional<std::string> password = {};
   std::optional<bool> is_enabled = {};
   bool remove = false;  // with TLS, also revokes the certificates that the user has now

@@ -14,10 +14,11 @@ struct AdminOptions {
   // Where to listen: "127.0.0.1:9101"; port 0 picks a free port. Empty: there is no admin port.
   std::string listen = {};
   // A file with the token that requests must carry, at least 16 characters. Required unless `listen` is a loopback
-  // address, or there is TLS. Read again when it changes; while clients move to a new token, each of its lines may have one.
+  // address, or there is TLS. Read again when it changes; while clients move to a new token, each of its lines may have
+  // one.
   std::string token_file = {};
-  // The host names by which requests without a token may address this port. Numeric addresses and "localhost" are always
-  // accepted; other names could be those of a web page that was directed here (DNS rebinding).
+  // The host names by which requests without a token may address this port. Numeric addresses and "localhost" are
+  // always accepted; other names could be those of a web page that was directed here (DNS rebinding).
   std::vector<std::string> host_names = {};
   // Shown in the status: your program's version. Empty: Keel's.
   std::string version = {};

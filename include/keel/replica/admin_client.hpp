@@ -18,8 +18,8 @@ struct AdminAddress {
   std::string port;
   std::string token = {};
   TlsOptions tls = {};  // the node's certificate must name `host`
-  // Signs in with `password`; without one, with this user's certificate. If there is neither a user nor a token, the only
-  // user's certificate in the directory is shown.
+  // Signs in with `password`; without one, with this user's certificate. If there is neither a user nor a token, the
+  // only user's certificate in the directory is shown.
   std::string user = {};
   std::string password = {};
 };
@@ -31,15 +31,16 @@ struct AdminReply {
 };
 
 // Sends one request to an admin port and waits for the reply: GET, or POST if there is a `change`, which is JSON. For
-// tools and tests; it blocks. Errors: `io`, `timed_out`, `corrupt` (no HTTP, or more than 16 MiB). With TLS also `denied` (either
-// side refuses the other's certificate), `unsupported` (the port or this build has no TLS) and `invalid` (the directory).
+// tools and tests; it blocks. Errors: `io`, `timed_out`, `corrupt` (no HTTP, or more than 16 MiB). With TLS also
+// `denied` (either side refuses the other's certificate), `unsupported` (the port or this build has no TLS) and
+// `invalid` (the directory).
 [[nodiscard]] Result<AdminReply> ask_admin(const AdminAddress& address, std::string_view target,
                                            std::optional<std::string_view> change = {},
                                            Duration timeout = std::chrono::seconds(5));
 
 // Like Replica::backup, for the replica with this admin port; the file is written here. It blocks. Errors: those of
-// Replica::backup; `io` also if the port cannot be reached, `failed` also if it refuses the token, `denied` if it refuses the
-// certificate or the role.
+// Replica::backup; `io` also if the port cannot be reached, `failed` also if it refuses the token, `denied` if it
+// refuses the certificate or the role.
 [[nodiscard]] Result<BackupInfo> back_up_through(const AdminAddress& address, const std::filesystem::path& path,
                                                  const BackupOptions& options = {},
                                                  const BackupProgress& progress = {});

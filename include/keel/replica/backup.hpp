@@ -17,8 +17,8 @@ namespace keel {
 struct BackupOptions {
   // Saves what this replica has applied, which may be old, without asking the others: for a cluster without a leader.
   bool local = false;
-  // A backup has the state, but not the data that a gate keeps beside the log, such as the files of a ContentStore. So a
-  // replica with a gate refuses it, unless this says that you save that data yourself
+  // A backup has the state, but not the data that a gate keeps beside the log, such as the files of a ContentStore. So
+  // a replica with a gate refuses it, unless this says that you save that data yourself
   // (docs/guide/backup-and-recovery.md).
   bool without_gate_data = false;
   // How long to wait for a leader, and for this replica to catch up. Saving and copying take as long as they need,
@@ -27,11 +27,12 @@ struct BackupOptions {
   Duration timeout = std::chrono::seconds(10);
   // Only for `back_up_through` the admin port of a keel::Host, which must have a replica of this group.
   std::uint64_t group = 0;
-  // Only for a group of a keel::Host, when its majority is lost: saves the effect of every entry in this replica's log, without asking
-  // the others. So it has the writes that were acknowledged at the last moment or before a restart, which `local` lacks, and perhaps some
-  // that never were. The replica does not change. A second machine applies them (GroupInfo::is_copy), so the state must be in memory
-  // (StateMachine::state_is_in_memory). Errors: `corrupt` if entries are damaged or known to be missing; `no_data`; `overloaded` if
-  // another such backup is in progress, or the group's log and snapshots exceed HostOptions::memory_bytes; `unsupported`.
+  // Only for a group of a keel::Host, when its majority is lost: saves the effect of every entry in this replica's log,
+  // without asking the others. So it has the writes that were acknowledged at the last moment or before a restart,
+  // which `local` lacks, and perhaps some that never were. The replica does not change. A second machine applies them
+  // (GroupInfo::is_copy), so the state must be in memory (StateMachine::state_is_in_memory). Errors: `corrupt` if
+  // entries are damaged or known to be missing; `no_data`; `overloaded` if another such backup is in progress, or the
+  // group's log and snapshots exceed HostOptions::memory_bytes; `unsupported`.
   bool whole_log = false;
   // With `whole_log`: takes no entry after this one, and accepts that later ones are lost. 0: all. Error: `compacted`.
   std::uint64_t last_index = 0;
@@ -43,8 +44,8 @@ struct BackupInfo {
   LogIdentity from;  // the node that saved it
 };
 
-// A running node from which `write_backup` copies. Both calls may block. Their error `not_found` means that newer snapshots
-// have replaced this one.
+// A running node from which `write_backup` copies. Both calls may block. Their error `not_found` means that newer
+// snapshots have replaced this one.
 class BackupSource {
  public:
   virtual ~BackupSource() = default;
@@ -57,8 +58,9 @@ class BackupSource {
 // Gets the number of bytes copied so far, and how many there are.
 using BackupProgress = std::function<void(std::uint64_t done, std::uint64_t total)>;
 
-// Copies a snapshot into a new file, piece by piece, and blocks until that is durable. If the snapshot is replaced meanwhile,
-// it begins again, five times at most. After an error there is no file. Errors: those of the source and of SnapshotFileWriter.
+// Copies a snapshot into a new file, piece by piece, and blocks until that is durable. If the snapshot is replaced
+// meanwhile, it begins again, five times at most. After an error there is no file. Errors: those of the source and of
+// SnapshotFileWriter.
 [[nodiscard]] Result<BackupInfo> write_backup(BackupSource& source, const std::filesystem::path& path,
                                               const BackupProgress& progress = {});
 

@@ -53,8 +53,8 @@ Completion<T> callback_of(Token&& token) {
 }  // namespace detail
 
 // Calls `begin` with a completion that posts the callback to `loop`. An empty function is not called.
-// keel/replica.hpp adds a better match for all of Asio's tokens. It must do the same for a plain callback, because one program
-// may use both headers.
+// keel/replica.hpp adds a better match for all of Asio's tokens. It must do the same for a plain callback, because one
+// program may use both headers.
 template <class T, class Loop, class Target, class Begin, class Token>
 void start_replica_call(const Loop& loop, std::shared_ptr<Target> target, Begin begin, Token&& token) {
   using Callback = std::decay_t<Token>;

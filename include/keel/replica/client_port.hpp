@@ -14,12 +14,13 @@ struct ClientPortOptions {
   // Answers `Client::read`: called on the state machine's thread when that has what the client wants to see. It must
   // not block. What it throws becomes the client's error. Empty: reads are refused.
   std::function<std::string(std::string_view query)> answer = {};
-  // A file with the token that clients must present, at least 16 characters. Required unless `listen` is a loopback address,
-  // or there is TLS. Read again when it changes; while clients move to a new token, each of its lines may have one.
+  // A file with the token that clients must present, at least 16 characters. Required unless `listen` is a loopback
+  // address, or there is TLS. Read again when it changes; while clients move to a new token, each of its lines may have
+  // one.
   std::string token_file = {};
   std::size_t max_connections = 1000;  // further clients are refused with `overloaded`
-  // The longest command or query; longer ones are refused with `too_large`. At most 16 MiB less 4 KiB. A connection can hold
-  // a few times as much memory, and 16 MiB of replies that its client does not read.
+  // The longest command or query; longer ones are refused with `too_large`. At most 16 MiB less 4 KiB. A connection can
+  // hold a few times as much memory, and 16 MiB of replies that its client does not read.
   std::size_t max_request_bytes = 1u << 20;
 };
 

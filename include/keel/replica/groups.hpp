@@ -29,8 +29,8 @@ struct GroupInfo {
   std::uint64_t id = 0;
   std::string data = {};     // yours: a range of keys, for example
   std::uint64_t parent = 0;  // the group that it was split from; 0: none
-  // Only for `make_machine`: this machine is for a backup with BackupOptions::whole_log. It runs for a moment beside the replica's, and
-  // may get commands that were never committed, so let it have no effects outside itself.
+  // Only for `make_machine`: this machine is for a backup with BackupOptions::whole_log. It runs for a moment beside
+  // the replica's, and may get commands that were never committed, so let it have no effects outside itself.
   bool is_copy = false;
 };
 
@@ -40,20 +40,20 @@ class Splittable {
  public:
   virtual ~Splittable() = default;
 
-  // Removes the child's part from the state, and returns it as a snapshot, from which the child's machine is restored. Called between
-  // two batches, at the same index on every replica and again in each replay, so it must depend on the state and `child` alone. The
-  // source must own its bytes. An error refuses the split, and must leave the state as it was; the caller gets it.
-  // If the machines disagree, the result of the majority counts. A machine that has split in vain is restored from a snapshot that was
-  // taken just before, and one that has refused in vain fails until it is rebuilt. From format level 3 on, an exception is a
-  // refusal too.
+  // Removes the child's part from the state, and returns it as a snapshot, from which the child's machine is restored.
+  // Called between two batches, at the same index on every replica and again in each replay, so it must depend on the
+  // state and `child` alone. The source must own its bytes. An error refuses the split, and must leave the state as it
+  // was; the caller gets it. If the machines disagree, the result of the majority counts. A machine that has split in
+  // vain is restored from a snapshot that was taken just before, and one that has refused in vain fails until it is
+  // rebuilt. From format level 3 on, an exception is a refusal too.
   // It runs on the group's thread, also if the machine wraps a ThreadedMachine. Queries and snapshots on that machine's
   // thread have then ended. Tasks that the machine has posted there itself may still run, such as the steps of the
   // `compute_digest` that follows each start.
   virtual Result<std::unique_ptr<SnapshotSource>> split(const GroupInfo& child) = 0;
 };
 
-// A second base class for a group's state machine that keeps its state on disk. Keel then takes no regular snapshots of the
-// machine, only those that a peer, a backup or a consumer asks for. It drops the log once the machine has flushed.
+// A second base class for a group's state machine that keeps its state on disk. Keel then takes no regular snapshots of
+// the machine, only those that a peer, a backup or a consumer asks for. It drops the log once the machine has flushed.
 //
 // The machine also gets batches without commands, so that it can store their `up_to`.
 class Flushable {
@@ -61,17 +61,17 @@ class Flushable {
   virtual ~Flushable() = default;
 
   // Makes the state after the last finished batch or restore survive a power cut. `done` gets the index of that state:
-  // StateMachine::applied must never return less from then on, unless a `restore` was interrupted. Called on the group's
-  // thread, also during a batch, one call at a time. Must not block; any thread may call `done`. After an error the log stays,
-  // and the call is repeated later.
+  // StateMachine::applied must never return less from then on, unless a `restore` was interrupted. Called on the
+  // group's thread, also during a batch, one call at a time. Must not block; any thread may call `done`. After an error
+  // the log stays, and the call is repeated later.
   virtual void flush(Completion<Index> done) = 0;
 };
 
-// Lets the hosts decide where replicas are: docs/guide/groups.md. The values that a majority of the hosts was started with
-// apply to all, apart from `zone`.
+// Lets the hosts decide where replicas are: docs/guide/groups.md. The values that a majority of the hosts was started
+// with apply to all, apart from `zone`.
 struct PlacementOptions {
-  // Hosts that can fail together have the same zone: up to 64 ASCII characters, without spaces and commas. Empty: this host is a
-  // zone of its own.
+  // Hosts that can fail together have the same zone: up to 64 ASCII characters, without spaces and commas. Empty: this
+  // host is a zone of its own.
   std::string zone = {};
   std::uint64_t replicas = 3;  // of a group that is created without voters; 1 to 64
   Duration dead_after =
@@ -81,20 +81,22 @@ struct PlacementOptions {
   bool operator==(const PlacementOptions&) const = default;
 };
 
-// What `Host::open` needs. `cluster`, `id`, `hosts` and `directory` are required, and `make_machine` or `ranges`. Members that ReplicaOptions has too
-// mean the same, with a host in place of a member.
+// What `Host::open` needs. `cluster`, `id`, `hosts` and `directory` are required, and `make_machine` or `ranges`.
+// Members that ReplicaOptions has too mean the same, with a host in place of a member.
 struct HostOptions {
   std::string cluster;
   std::uint64_t id = 0;
   std::map<std::uint64_t, std::string> hosts;  // as ReplicaOptions::members; at most 64
   std::filesystem::path directory;
   TlsOptions tls = {};
-  // Makes an empty state machine for a replica on this host: when a group is created, split off, moved or rebuilt here, and after each restart.
-  // See also GroupInfo::is_copy. Called on the group's thread. If it throws, or returns null, a SqliteStore or a RocksdbStore, that
-  // replica fails. A machine on disk opens the files that it has for this group: see Flushable and `delete_state`.
+  // Makes an empty state machine for a replica on this host: when a group is created, split off, moved or rebuilt here,
+  // and after each restart. See also GroupInfo::is_copy. Called on the group's thread. If it throws, or returns null, a
+  // SqliteStore or a RocksdbStore, that replica fails. A machine on disk opens the files that it has for this group:
+  // see Flushable and `delete_state`.
   std::function<std::unique_ptr<StateMachine>(const GroupInfo&)> make_machine = {};
-  // If set, each machine gets a SessionMachine around it. It must be the same on all hosts, from the cluster's beginning. A host
-  // that differs from the majority in having it stops; if it has run correctly before, `Host::open` fails with `invalid`.
+  // If set, each machine gets a SessionMachine around it. It must be the same on all hosts, from the cluster's
+  // beginning. A host that differs from the majority in having it stops; if it has run correctly before, `Host::open`
+  // fails with `invalid`.
   std::optional<SessionLimits> sessions = {};
   std::vector<std::string> join_through = {};
   std::string listen = {};
@@ -106,18 +108,21 @@ struct HostOptions {
   LogLevels log_levels = LogLevel::info;
   // Of the whole cluster. This host refuses to create or split a group beyond it.
   std::uint64_t max_groups = 100'000;
-  // A group takes a snapshot when its log has grown by its share of this, but by 16 KiB and the size of its state at least.
-  // Ranges and Flushable machines together keep between half of this and all of it, for replicas that lag.
+  // A group takes a snapshot when its log has grown by its share of this, but by 16 KiB and the size of its state at
+  // least. Ranges and Flushable machines together keep between half of this and all of it, for replicas that lag.
   std::uint64_t log_bytes = 256u << 20;
-  // Of the files of the log that all groups share: 64 KiB to 1 GiB, a multiple of 4 KiB. Commands need five times this free on the disk,
-  // and a share of the stored data that is larger with small files: 2 % by default, and an eighth at 4 MiB and below.
+  // Of the files of the log that all groups share: 64 KiB to 1 GiB, a multiple of 4 KiB. Commands need five times this
+  // free on the disk, and a share of the stored data that is larger with small files: 2 % by default, and an eighth at
+  // 4 MiB and below.
   std::uint64_t segment_bytes = 32u << 20;
-  // That run the groups: 1 to 256. Each group stays on one, which its id decides; the number may change with a restart. With more than
-  // one, a further thread has the log, the connections and the ports, and `make_machine` and `answer` run on several threads at once.
+  // That run the groups: 1 to 256. Each group stays on one, which its id decides; the number may change with a restart.
+  // With more than one, a further thread has the log, the connections and the ports, and `make_machine` and `answer`
+  // run on several threads at once.
   std::size_t threads = 1;
-  // For what waits or is cached, in all groups together: half for the commands of this program's calls, a quarter for applied entries,
-  // an eighth each for messages to and from other hosts. At least 128 MiB. State machines and each group's fixed cost come on top,
-  // and so does up to a quarter for entries that are read ahead while groups replay or catch up.
+  // For what waits or is cached, in all groups together: half for the commands of this program's calls, a quarter for
+  // applied entries, an eighth each for messages to and from other hosts. At least 128 MiB. State machines and each
+  // group's fixed cost come on top, and so does up to a quarter for entries that are read ahead while groups replay or
+  // catch up.
   std::uint64_t memory_bytes = 1u << 30;
   // For Client::group. Leave its `answer` empty, and set the next member.
   ClientPortOptions clients = {};
@@ -129,15 +134,15 @@ struct HostOptions {
   Duration max_machine_stall = std::chrono::seconds(10);
   std::optional<PlacementOptions> placement = {};  // set it on every host, or on none
   std::optional<RangeOptions> ranges = {};         // likewise
-  // Deletes the files of a machine from `make_machine`, once its replica was removed or moved away and the machine destroyed.
-  // Called on a thread of its own, so it may block, and again after a crash or an exception. The group gets no new replica on
-  // this host until it has returned.
+  // Deletes the files of a machine from `make_machine`, once its replica was removed or moved away and the machine
+  // destroyed. Called on a thread of its own, so it may block, and again after a crash or an exception. The group gets
+  // no new replica on this host until it has returned.
   std::function<void(const GroupInfo&)> delete_state = {};
-  // No machine from `make_machine` has a lower StateMachine::machine_version than this. While this host is down, new groups
-  // rise that far. 0: only the machines that it had count, and if it had none, new groups do not wait for it.
+  // No machine from `make_machine` has a lower StateMachine::machine_version than this. While this host is down, new
+  // groups rise that far. 0: only the machines that it had count, and if it had none, new groups do not wait for it.
   std::uint32_t machine_version = 0;
-  // A state machine that counts as hung may only be slow. After this much more time without progress, the host gives it up:
-  // it rebuilds the replica if the state is in memory, and closes without waiting. Keep it above your longest call.
+  // A state machine that counts as hung may only be slow. After this much more time without progress, the host gives it
+  // up: it rebuilds the replica if the state is in memory, and closes without waiting. Keep it above your longest call.
   Duration max_machine_hang = std::chrono::minutes(10);
 };
 
@@ -149,8 +154,8 @@ struct NewGroup {
   std::string data = {};  // GroupInfo::data; at most 1 KiB
   // Makes the group a range with these keys, which no other range may have. An import takes the range from its backup.
   std::optional<KeyRange> range = {};
-  // As ReplicaOptions::min_election_voters; the children of splits inherit it. If it equals the number of voters, a lost
-  // replica must be moved to another host, and hosts with placement refuse that value. Needs format level 4.
+  // As ReplicaOptions::min_election_voters; the children of splits inherit it. If it equals the number of voters, a
+  // lost replica must be moved to another host, and hosts with placement refuse that value. Needs format level 4.
   std::uint32_t min_election_voters = 0;
 };
 
@@ -218,8 +223,8 @@ struct PlacementStatus {
   std::vector<PlannedMove> next = {};       // at most PlacementOptions::max_moves
   std::vector<std::uint64_t> dead = {};     // hosts that have been down for PlacementOptions::dead_after
   std::vector<std::uint64_t> leaving = {};  // hosts that are being emptied
-  // `no_quorum`: too many hosts are down. `overloaded`: no host can take a replica. `timed_out`: a move takes very long.
-  // `conflict`: the hosts' options differ. `wrong_version`: the format level is below 3.
+  // `no_quorum`: too many hosts are down. `overloaded`: no host can take a replica. `timed_out`: a move takes very
+  // long. `conflict`: the hosts' options differ. `wrong_version`: the format level is below 3.
   std::optional<Error> problem = {};
 };
 
@@ -233,8 +238,8 @@ struct GroupList {
   std::uint64_t awake = 0;
   std::uint64_t log_bytes = 0;  // of the log that they share, with their snapshots
   std::uint64_t syncs = 0;      // of that log, since the start
-  // Why this host's copy of the catalogue may be old: after a start without a majority it may be empty. Replicas that it lacks are
-  // listed all the same, with the voters in their own logs.
+  // Why this host's copy of the catalogue may be old: after a start without a majority it may be empty. Replicas that
+  // it lacks are listed all the same, with the voters in their own logs.
   std::optional<Error> catalogue_problem = {};
   PlacementStatus placement = {};
 };

@@ -15,9 +15,9 @@ class LeaderThread;
 
 // What one run of a task knows about the leadership under which it has started.
 struct Leadership {
-  // A fencing token: higher than that of every earlier run of any task on any member, also before a restart, a restore or a
-  // recovery (keel/replica/fencing.hpp). A deposed leader may not know it yet, so send the token with each write to another system,
-  // and let that refuse a token below the highest that it has seen from this task.
+  // A fencing token: higher than that of every earlier run of any task on any member, also before a restart, a restore
+  // or a recovery (keel/replica/fencing.hpp). A deposed leader may not know it yet, so send the token with each write
+  // to another system, and let that refuse a token below the highest that it has seen from this task.
   std::uint64_t token = 0;
   Term term;
 };
@@ -36,8 +36,8 @@ class [[nodiscard]] LeaderTask {
 
   // Asks the current run to stop, and starts no other. Does not wait. Safe from any thread.
   void request_stop();
-  // The same, and waits until the run has returned and the function is destroyed. It cannot wait in the task itself, on the
-  // replica's thread, or while no thread runs the replica's loop: there it only asks.
+  // The same, and waits until the run has returned and the function is destroyed. It cannot wait in the task itself, on
+  // the replica's thread, or while no thread runs the replica's loop: there it only asks.
   void stop();
   // Leaves the task registered until the replica is closed. This handle is empty afterwards.
   void detach() { thread_.reset(); }

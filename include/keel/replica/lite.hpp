@@ -52,9 +52,11 @@ class TcpTransport;
 // (`co_await replica.submit(..., use_awaitable)`).
 // Callbacks run on the replica's thread, so they must not block; never wait for a future there.
 //
-// The state machine also runs on the replica's thread, unless it is inside a ThreadedMachine. It must outlive the replica.
+// The state machine also runs on the replica's thread, unless it is inside a ThreadedMachine. It must outlive the
+// replica.
 //
-// At most 65,536 calls and 128 MiB of commands may be pending; further calls fail with `overloaded`: see `wait_for_room`.
+// At most 65,536 calls and 128 MiB of commands may be pending; further calls fail with `overloaded`: see
+// `wait_for_room`.
 class Replica {
   class Core;
   struct OpenSession;
@@ -64,7 +66,8 @@ class Replica {
   // options, `locked` (another process uses the directory), `wrong_cluster`, `wrong_node`, `wrong_incarnation` (an old
   // copy of the data), `corrupt`, `storage_failed` (the disk), `io` (the address to listen at), `overloaded` (the disk
   // is full), `not_found` (no replica in `join_through` helped; or the only member has no data, and may not found a
-  // cluster), `exists` (one with this id runs, or another member has this address), `unsupported` (no TLS in this build), and those of Node::start.
+  // cluster), `exists` (one with this id runs, or another member has this address), `unsupported` (no TLS in this
+  // build), and those of Node::start.
   static Result<Replica> open(ReplicaOptions options, StateMachine& machine);
   // Starts a replica on your own `boost::asio::io_context`, which must be run by one thread and outlive the replica.
   // Call it on that thread, or before the loop runs. If you stop the loop, join its thread before you destroy the
@@ -81,8 +84,8 @@ class Replica {
 
   Replica(Replica&&) noexcept = default;
   Replica& operator=(Replica&& other) noexcept;
-  // Calls `close`. On the replica's own thread it cannot wait for the tasks of `while_leading`, which must not use the replica
-  // afterwards: there, destroy it in the callback of `close`.
+  // Calls `close`. On the replica's own thread it cannot wait for the tasks of `while_leading`, which must not use the
+  // replica afterwards: there, destroy it in the callback of `close`.
   ~Replica();
 
   // Replicates a command and returns the state machine's reply. While there is no leader, or the cluster is overloaded,
@@ -99,13 +102,14 @@ class Replica {
     return submit(command, Context(), options, std::forward<Token>(token));
   }
 
-  // Submits a command with an object of yours. This replica's state machine finds it in Command::context, also if another member
-  // leads or the command is retried, and it returns in Applied::context. It is never sent or stored, so the state must not depend on
-  // it. Command::context is null on other replicas, in a replay, in a SpeculativeMachine, and once the call has ended or this
-  // replica has loaded a snapshot. After an error, a machine on another thread may still be using the object, and keeps it alive.
+  // Submits a command with an object of yours. This replica's state machine finds it in Command::context, also if
+  // another member leads or the command is retried, and it returns in Applied::context. It is never sent or stored, so
+  // the state must not depend on it. Command::context is null on other replicas, in a replay, in a SpeculativeMachine,
+  // and once the call has ended or this replica has loaded a snapshot. After an error, a machine on another thread may
+  // still be using the object, and keeps it alive.
   //
-  // The context is not in CallOptions, because a Client could not use it, and because GCC 12 destroys options twice if they are
-  // written inside a co_await.
+  // The context is not in CallOptions, because a Client could not use it, and because GCC 12 destroys options twice if
+  // they are written inside a co_await.
   template <class Object>
   [[nodiscard]] std::future<Result<Applied>> submit(std::string_view command, std::shared_ptr<Object> context,
                                                     CallOptions options = {}) {
@@ -126,9 +130,10 @@ class Replica {
     }
   }
 
-  // Submits many commands with one call, which is faster, and returns the result of each when all have one. They are separate
-  // commands: others may come between them, and one that fails or is retried does not hold back the next. An error in place of the
-  // list means that none was submitted: `overloaded`, `stopping`, or `too_large` (more than may ever be pending).
+  // Submits many commands with one call, which is faster, and returns the result of each when all have one. They are
+  // separate commands: others may come between them, and one that fails or is retried does not hold back the next. An
+  // error in place of the list means that none was submitted: `overloaded`, `stopping`, or `too_large` (more than may
+  // ever be pending).
   using Results = std::vector<Result<Applied>>;
   [[nodiscard]] std::future<Result<Results>> submit_all(std::vector<std::string> commands, CallOptions options = {}) {
     auto [done, future] = make_future<Results>();
@@ -145,8 +150,9 @@ class Replica {
         std::forward<Token>(token));
   }
 
-  // For callers that can be faster than the cluster: completes as soon as at most half of the limits on pending calls and
-  // their bytes are used, perhaps at once. Others may fill them again first. Every pending call has a timeout, so this ends too.
+  // For callers that can be faster than the cluster: completes as soon as at most half of the limits on pending calls
+  // and their bytes are used, perhaps at once. Others may fill them again first. Every pending call has a timeout, so
+  // this ends too.
   // Errors: `stopping`, `overloaded` (65,536 callers wait).
   [[nodiscard]] std::future<Result<void>> wait_for_room() {
     auto [done, future] = make_future<void>();
@@ -163,9 +169,10 @@ class Replica {
   // Commands that are applied exactly once. See `open_session`.
   class Session {
    public:
-    // Like Replica::submit, but an attempt with an unknown outcome is repeated too, until the timeout: the state machine
-    // recognizes the command. `session_expired`: the cluster has dropped the session, because it was not used for a day or
-    // there were too many newer ones (SessionLimits). The command is not applied; open another session and try again.
+    // Like Replica::submit, but an attempt with an unknown outcome is repeated too, until the timeout: the state
+    // machine recognizes the command. `session_expired`: the cluster has dropped the session, because it was not used
+    // for a day or there were too many newer ones (SessionLimits). The command is not applied; open another session and
+    // try again.
     [[nodiscard]] std::future<Result<Applied>> submit(std::string_view command, CallOptions options = {}) {
       auto [done, future] = make_future<Applied>();
       begin_submit(*session_, std::string(command), options, std::move(done));
@@ -200,10 +207,10 @@ class Replica {
     std::shared_ptr<OpenSession> session_;
   };
 
-  // Opens a session. It can be used from any thread, for many commands at once, and copies of it are the same session. When
-  // the last copy is destroyed and all its commands are answered, it is closed, without blocking. Use it only while the
-  // replica exists. Errors: as for `submit`, and `unsupported` if the replica was not opened with a SessionMachine,
-  // or a ForwardingMachine around one.
+  // Opens a session. It can be used from any thread, for many commands at once, and copies of it are the same session.
+  // When the last copy is destroyed and all its commands are answered, it is closed, without blocking. Use it only
+  // while the replica exists. Errors: as for `submit`, and `unsupported` if the replica was not opened with a
+  // SessionMachine, or a ForwardingMachine around one.
   [[nodiscard]] std::future<Result<Session>> open_session(CallOptions options = {}) {
     auto [done, future] = make_future<Session>();
     begin_session(*core_, options, std::move(done));
@@ -217,10 +224,11 @@ class Replica {
         std::forward<Token>(token));
   }
 
-  // A read: calls `query` on the state machine's thread and returns its result. Unless `options` ask for less, the state machine then
-  // holds every write that was acknowledged anywhere before this call. `query` may take a ReadPoint. Errors: `no_leader` or
-  // `timed_out` (no majority answered in time), `overloaded`, `stopping`, `failed` (the query threw). Retrying a read is always
-  // safe. The timeout also ends a query that waits for a ThreadedMachine, but not one that has begun.
+  // A read: calls `query` on the state machine's thread and returns its result. Unless `options` ask for less, the
+  // state machine then holds every write that was acknowledged anywhere before this call. `query` may take a ReadPoint.
+  // Errors: `no_leader` or `timed_out` (no majority answered in time), `overloaded`, `stopping`, `failed` (the query
+  // threw). Retrying a read is always safe. The timeout also ends a query that waits for a ThreadedMachine, but not one
+  // that has begun.
   template <class Query>
   [[nodiscard]] auto read(Query query, ReadOptions options = {}) {
     using T = Answer<Query>;
@@ -239,42 +247,47 @@ class Replica {
         std::forward<Token>(token));
   }
 
-  // Follows the commands that this replica's state machine executes, from the index `from` on; 0 and 1 both mean the beginning.
-  // Works on any member, and goes on when the leader changes. Errors come from the consumer's calls.
+  // Follows the commands that this replica's state machine executes, from the index `from` on; 0 and 1 both mean the
+  // beginning. Works on any member, and goes on when the leader changes. Errors come from the consumer's calls.
   [[nodiscard]] Consumer follow(Index from, FollowOptions options = {});
 
-  // Runs `task` on a thread of its own whenever this replica becomes ready to lead: its first entry is committed, and the state
-  // machine has applied all before it. Each run gets a higher fencing token. It is asked to stop when leadership ends or is being
-  // handed over, and when the replica closes or fails; a std::stop_callback then runs on the replica's thread, and must not block.
+  // Runs `task` on a thread of its own whenever this replica becomes ready to lead: its first entry is committed, and
+  // the state machine has applied all before it. Each run gets a higher fencing token. It is asked to stop when
+  // leadership ends or is being handed over, and when the replica closes or fails; a std::stop_callback then runs on
+  // the replica's thread, and must not block.
   //
   //   auto job = replica.while_leading([&](std::stop_token stop, const keel::Leadership& lead) {
   //     while (!stop.stop_requested()) export_next(lead.token);
   //   });
   //
-  // The next run begins only when the last has returned. A task that returns by itself runs again with the next leadership. One that
-  // throws is logged, and runs again after a pause of 1 to 32 s. The task ends for good with its handle, or with `close`. It may close
-  // or destroy the replica itself.
+  // The next run begins only when the last has returned. A task that returns by itself runs again with the next
+  // leadership. One that throws is logged, and runs again after a pause of 1 to 32 s. The task ends for good with its
+  // handle, or with `close`. It may close or destroy the replica itself.
   LeaderTask while_leading(LeaderFunction task);
 
-  // Changes the members, all changes at once; see Node::change_members for what happens and the errors. While there is no
-  // leader, the change waits. `{{.id = NodeId(4), .role = MemberRole::none}}` removes a member. New ones add themselves:
+  // Changes the members, all changes at once; see Node::change_members for what happens and the errors. While there is
+  // no leader, the change waits. `{{.id = NodeId(4), .role = MemberRole::none}}` removes a member. New ones add
+  // themselves:
   // ReplicaOptions::join_through.
   [[nodiscard]] std::future<Result<Index>> change_members(std::vector<MemberChange> changes,
                                                           ChangeOptions options = {});
 
-  // Adds, changes or removes a user on all members. Repeating a change does no harm. `status().members->access` lists the users.
-  // Errors: `invalid`, also if it would remove the last administrator; `wrong_version` below format level 2; `unsupported` for a
-  // password in a build without OpenSSL; `no_leader`, `overloaded`, `stopping`; `timed_out`, after which it may still be made.
+  // Adds, changes or removes a user on all members. Repeating a change does no harm. `status().members->access` lists
+  // the users.
+  // Errors: `invalid`, also if it would remove the last administrator; `wrong_version` below format level 2;
+  // `unsupported` for a password in a build without OpenSSL; `no_leader`, `overloaded`, `stopping`; `timed_out`, after
+  // which it may still be made.
   [[nodiscard]] std::future<Result<void>> change_user(UserChange change, CallOptions options = {});
 
-  // Writes a backup into a new file, from which `restore_replica` or `keelctl restore` makes a new cluster. It has every
-  // command that was acknowledged anywhere before this call. The replica takes a snapshot and goes on serving, while another
-  // thread copies it, a few MiB at a time. The file appears when it is complete, checked and durable; until then it is
-  // `path`.part. Errors:
+  // Writes a backup into a new file, from which `restore_replica` or `keelctl restore` makes a new cluster. It has
+  // every command that was acknowledged anywhere before this call. The replica takes a snapshot and goes on serving,
+  // while another thread copies it, a few MiB at a time. The file appears when it is complete, checked and durable;
+  // until then it is `path`.part. Errors:
   // - `exists`: there is a file `path`, which is never replaced. `locked`: another backup is being written there.
   // - `no_leader`, `timed_out`: as for a read. BackupOptions::local needs no leader.
   // - `unsupported`: the state machine has no snapshots, or there is a gate (BackupOptions::without_gate_data).
-  // - `failed`: this replica or its state machine has failed, or its state differs from that of the others. Use another one.
+  // - `failed`: this replica or its state machine has failed, or its state differs from that of the others. Use another
+  //   one.
   // - `not_found`: the directory does not exist, or newer snapshots kept replacing the one that was being copied.
   // - `overloaded` (no space, or eight backups are in progress), `corrupt`, `io`, `stopping`.
   [[nodiscard]] std::future<Result<BackupInfo>> backup(std::filesystem::path path, BackupOptions options = {}) {
@@ -299,10 +312,11 @@ class Replica {
   [[nodiscard]] std::future<Result<NodeStatus>> status() const;
 
   // Transfers leadership if this replica leads, which takes at most a few election timeouts, and stops: all pending
-  // calls are answered, and the state machine is not called again. Returns when that is done, and the tasks of `while_leading` have
-  // returned; in such a task it does not wait for them. On the replica's own thread, which must not block, it stops at once without
-  // transferring leadership, and inside a ThreadedMachine or a store's command it only begins to close; there, use the second form,
-  // which calls `done` at the end. Callbacks go on until the replica is destroyed.
+  // calls are answered, and the state machine is not called again. Returns when that is done, and the tasks of
+  // `while_leading` have returned; in such a task it does not wait for them. On the replica's own thread, which must
+  // not block, it stops at once without transferring leadership, and inside a ThreadedMachine or a store's command it
+  // only begins to close; there, use the second form, which calls `done` at the end. Callbacks go on until the replica
+  // is destroyed.
   void close();
   void close(Completion<void> done);
 

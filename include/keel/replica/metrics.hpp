@@ -13,11 +13,11 @@
 
 namespace keel {
 
-// Writes metrics in the text format of Prometheus, which drops a whole scrape for one bad line. So the text is valid for any
-// arguments, in any order:
+// Writes metrics in the text format of Prometheus, which drops a whole scrape for one bad line. So the text is valid
+// for any arguments, in any order:
 //   * In names, `_` replaces what is not allowed there. Control characters and invalid UTF-8 in texts are escaped.
-//   * A sample is left out, with a comment, if it repeats another's name and labels, has a label twice, or its name is in
-//     use for another type of metric.
+//   * A sample is left out, with a comment, if it repeats another's name and labels, has a label twice, or its name is
+//     in use for another type of metric.
 //
 //   metrics.counter("shop_orders_total", "Orders taken.", 17);
 //   metrics.gauge("shop_stock", "Pieces in stock.", 3, {{"item", "cup"}});

@@ -39,24 +39,27 @@ struct ReplicaSettings {
 struct ReplicaOptions {
   // The cluster's name. Replicas of clusters with different names refuse each other.
   std::string cluster;
-  // This replica's id, one of `members`. A member is one data directory; another one takes its id only by `join_through`.
+  // This replica's id, one of `members`. A member is one data directory; another one takes its id only by
+  // `join_through`.
   std::uint64_t id = 0;
   // All members, each with the address "host:port" at which the others reach it. On the first start the list must be
-  // the same on every member; a mistyped address can be corrected until the cluster has committed its first entry. After that the log knows the members (`change_members`), and an address here is tried
-  // if the member does not answer at the log's. It is tried first if it is not the one that a first member had then.
+  // the same on every member; a mistyped address can be corrected until the cluster has committed its first entry.
+  // After that the log knows the members (`change_members`), and an address here is tried if the member does not answer
+  // at the log's. It is tried first if it is not the one that a first member had then.
   std::map<std::uint64_t, std::string> members;
-  // Where log and snapshots are kept; created if it does not exist. It belongs to this replica alone and is locked while it runs.
+  // Where log and snapshots are kept; created if it does not exist. It belongs to this replica alone and is locked
+  // while it runs.
   std::filesystem::path directory;
 
-  // The list that `members` was at the cluster's very first start, if addresses or members have changed since. Needed only when
-  // this replica starts with an empty directory. If empty, `members` is used.
+  // The list that `members` was at the cluster's very first start, if addresses or members have changed since. Needed
+  // only when this replica starts with an empty directory. If empty, `members` is used.
   std::map<std::uint64_t, std::string> first_members = {};
-  // Joins an existing cluster instead of founding one: the admin ports ("host:port") of some of its replicas, which are asked
-  // one after the other, with this replica's certificate, or the token in `admin.token_file`. `members` then need only contain this replica, and `cluster`
-  // may be empty. If the cluster has a member with this id that is dead or has lost its directory, this replica takes its
-  // place, role and priority. `open` waits a few seconds at most for an answer. The replica then gets the data, and a new member
-  // becomes a voter; `log` says how far it is. If the id turns out to be taken, the replica fails with `exists`. Has no effect
-  // once the replica has joined.
+  // Joins an existing cluster instead of founding one: the admin ports ("host:port") of some of its replicas, which are
+  // asked one after the other, with this replica's certificate, or the token in `admin.token_file`. `members` then need
+  // only contain this replica, and `cluster` may be empty. If the cluster has a member with this id that is dead or has
+  // lost its directory, this replica takes its place, role and priority. `open` waits a few seconds at most for an
+  // answer. The replica then gets the data, and a new member becomes a voter; `log` says how far it is. If the id turns
+  // out to be taken, the replica fails with `exists`. Has no effect once the replica has joined.
   std::vector<std::string> join_through = {};
   // Where to listen for the other members, if not at this member's own address (behind NAT, in a container):
   // "0.0.0.0:7101".
@@ -66,19 +69,19 @@ struct ReplicaOptions {
   // How often a leader shows that it is alive: at most a third of the election timeout.
   Duration heartbeat_interval = std::chrono::milliseconds(100);
 
-  // Makes the log store, if it is not a write-ahead log in `directory`: SqliteStore::log returns such a function. Called
-  // by `open`, perhaps several times, one store after the other. The last is destroyed with the replica. An existing replica
-  // must keep the kind of log that it has; to change it, let it join again with an empty directory.
+  // Makes the log store, if it is not a write-ahead log in `directory`: SqliteStore::log returns such a function.
+  // Called by `open`, perhaps several times, one store after the other. The last is destroyed with the replica. An
+  // existing replica must keep the kind of log that it has; to change it, let it join again with an empty directory.
   std::function<std::unique_ptr<LogStore>(Executor& executor, const LogIdentity& owner)> make_log = {};
-  // Keeps data outside the log, to which commands refer: a ContentStore for files, or your own. All replicas need one. Must
-  // outlive the replica.
+  // Keeps data outside the log, to which commands refer: a ContentStore for files, or your own. All replicas need one.
+  // Must outlive the replica.
   AppendGate* gate = nullptr;
   // Health checks, metrics, status and commands over HTTP: `{.listen = "127.0.0.1:9101"}`. Off by default.
   AdminOptions admin = {};
   // Serves programs outside the cluster, which use a keel::Client: `{.listen = "127.0.0.1:7201"}`. Off by default.
   ClientPortOptions clients = {};
-  // Receives the replica's log, line by line: changes of leader, lost connections, a member that lags, a full disk. Called
-  // on the replica's thread, so it must not block. A healthy cluster has nothing above `info`. Without this,
+  // Receives the replica's log, line by line: changes of leader, lost connections, a member that lags, a full disk.
+  // Called on the replica's thread, so it must not block. A healthy cluster has nothing above `info`. Without this,
   // warnings and errors go to standard error, from another thread and at most 100 per minute.
   //
   //   .log = [](const keel::LogLine& line) { std::clog << to_string(line.subject) << ": " << line.text << "\n"; }
@@ -89,26 +92,27 @@ struct ReplicaOptions {
   Observer* observer = nullptr;
   // Changes any other option before the components are created.
   std::function<void(ReplicaSettings&)> tune = {};
-  // Whether an empty directory may found a cluster. The safe way: `new_cluster` for the very first start, `existing` ever after,
-  // so that a lost disk can never begin a second cluster. `join_through` implies `existing`.
+  // Whether an empty directory may found a cluster. The safe way: `new_cluster` for the very first start, `existing`
+  // ever after, so that a lost disk can never begin a second cluster. `join_through` implies `existing`.
   Start start = Start::automatic;
   // How often the members compare their states: see NodeOptions::check_interval. 0: only on request (Replica::verify).
   Duration check_interval = std::chrono::minutes(5);
-  // The index of a command that crashes every replica: see NodeOptions::skip_entry. The environment variable KEEL_SKIP_ENTRY
-  // overrides it. With KEEL_SKIP_ENTRY=find, the replica writes each command's index to standard error before it applies it.
+  // The index of a command that crashes every replica: see NodeOptions::skip_entry. The environment variable
+  // KEEL_SKIP_ENTRY overrides it. With KEEL_SKIP_ENTRY=find, the replica writes each command's index to standard error
+  // before it applies it.
   Index skip_entry = {};
   // Encrypts all ports, and makes peers and callers prove who they are: `{.directory = "certs"}`. Off by default.
   TlsOptions tls = {};
-  // Can refuse a request to the admin port or the port for clients that the caller's role allows: return false, or throw. Called on
-  // the replica's thread before anything is proposed, so it must not block, and members need not agree. Calls of this program's own
-  // are not checked.
+  // Can refuse a request to the admin port or the port for clients that the caller's role allows: return false, or
+  // throw. Called on the replica's thread before anything is proposed, so it must not block, and members need not
+  // agree. Calls of this program's own are not checked.
   std::function<bool(const AccessRequest&)> authorize = {};
   // How long the state machine may make no progress before it counts as hung: see NodeOptions::max_machine_stall.
   Duration max_machine_stall = std::chrono::seconds(10);
   // A floor under the number of voters, running or not: no change of members goes below it, and no node campaigns with
-  // fewer. At most the number of first members, and the same on all of them. It is fixed when the cluster is founded, restored or
-  // recovered, and a later start or join with another value fails with `invalid`. 0: a majority of the first members, or
-  // whatever an existing cluster has.
+  // fewer. At most the number of first members, and the same on all of them. It is fixed when the cluster is founded,
+  // restored or recovered, and a later start or join with another value fails with `invalid`. 0: a majority of the
+  // first members, or whatever an existing cluster has.
   std::uint32_t min_election_voters = 0;
 };
 

@@ -42,13 +42,13 @@ class RangeReader {
   [[nodiscard]] virtual const KeyRange& range() const = 0;
   // The value of a key, if it exists.
   [[nodiscard]] virtual std::optional<std::string> get(std::string_view key) const = 0;
-  // The first `max` keys from `from` on and before `end`, with their values. An empty `end` means the end of this range;
-  // any other must not lie beyond it. To continue, start from the last key with a zero byte added, or from `range().end`
-  // in the next range.
+  // The first `max` keys from `from` on and before `end`, with their values. An empty `end` means the end of this
+  // range; any other must not lie beyond it. To continue, start from the last key with a zero byte added, or from
+  // `range().end` in the next range.
   [[nodiscard]] virtual Pairs scan(std::string_view from, std::string_view end, std::size_t max) const = 0;
   // The first error of this object's calls, which find and change nothing after it. You need not ask: the caller of the
-  // command or query gets the error in place of your result. Errors: `wrong_range`; `rejected` (a key or all writes together
-  // are too large); `failed` (the database has failed, and the host stops).
+  // command or query gets the error in place of your result. Errors: `wrong_range`; `rejected` (a key or all writes
+  // together are too large); `failed` (the database has failed, and the host stops).
   [[nodiscard]] virtual Result<void> status() const = 0;
 };
 
@@ -68,8 +68,8 @@ struct RangeOptions {
   // `keel::rocksdb_ranges()`, from keel/rocksdb/rocksdb_ranges.hpp. The database is the folder `ranges` in
   // HostOptions::directory. A sim::GroupWorld uses one of its own.
   OpenRangeDatabase database = {};
-  // Runs one committed command or timer, and returns its reply. Called in log order, on every replica, and after a crash
-  // again for the commands whose effects were lost. What it writes and returns must depend on the commands alone.
+  // Runs one committed command or timer, and returns its reply. Called in log order, on every replica, and after a
+  // crash again for the commands whose effects were lost. What it writes and returns must depend on the commands alone.
   //
   // If it returns an error or throws, the command changes no key and no timer, and its caller gets `rejected` with the
   // message. A timer whose id is a key of the range stays with that key in a split.
@@ -83,9 +83,9 @@ struct RangeOptions {
   // As StateMachine::frees_space. Called on the group's thread.
   std::function<bool(ByteView command)> frees_space = {};
   StoreVersions versions = {};
-  // Returns how many bytes at the beginning of a key name what belongs together, such as "ann/" in "ann/balance". Splits
-  // never part keys with the same such prefix, so one command can use them all: a bound that you choose inside a prefix
-  // fails with `invalid`. Return 0 for a key that belongs with no other. Called on several threads.
+  // Returns how many bytes at the beginning of a key name what belongs together, such as "ann/" in "ann/balance".
+  // Splits never part keys with the same such prefix, so one command can use them all: a bound that you choose inside a
+  // prefix fails with `invalid`. Return 0 for a key that belongs with no other. Called on several threads.
   std::function<std::size_t(std::string_view key)> prefix_bytes = {};
 };
 

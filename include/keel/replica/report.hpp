@@ -95,8 +95,8 @@ struct NodeReport {
 [[nodiscard]] std::string to_json(const NodeReport& report);
 [[nodiscard]] Result<NodeReport> parse_report(std::string_view json);
 
-// The members of a cluster and what they share, for example to keep it in a file or to compare two of them. Everything in
-// the struct is in the JSON but the access list, which has password hashes.
+// The members of a cluster and what they share, for example to keep it in a file or to compare two of them. Everything
+// in the struct is in the JSON but the access list, which has password hashes.
 //
 //   {"members":[{"id":1,"role":"voter","address":"10.0.0.1:7101"}],"settings":{"election_timeout":"2s"}}
 [[nodiscard]] std::string to_json(const Configuration& configuration);

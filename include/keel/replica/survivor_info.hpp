@@ -18,8 +18,8 @@ struct SurvivorInfo {
   LogIdentity owner;                             // cluster id and node
   std::shared_ptr<const Configuration> members;  // the newest in its log
   Term term;                                     // the latest that it has heard of
-  // The last entry that a recovered cluster has. Of several survivors, recover the one where this is the highest: it has
-  // every committed entry that any of them has.
+  // The last entry that a recovered cluster has. Of several survivors, recover the one where this is the highest: it
+  // has every committed entry that any of them has.
   LogPosition last;
   Index committed;                       // certainly committed; later entries may be, too
   std::optional<SnapshotInfo> snapshot;  // the newest that is intact; the entries after it come from the log

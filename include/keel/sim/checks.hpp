@@ -144,8 +144,9 @@ class SafetyChecks {
   [[nodiscard]] std::optional<Term> durable_term(NodeId node, Index index) const;
   // Every command that was applied on some node, once each, in log order.
   [[nodiscard]] std::vector<AppliedCommand> applied_commands() const;
-  // From now on `applied_commands` has what the machine inside a SessionMachine has seen: no repetitions, no entries that open or
-  // close sessions, and that machine's replies. A random run calls this, because it chooses to use sessions itself.
+  // From now on `applied_commands` has what the machine inside a SessionMachine has seen: no repetitions, no entries
+  // that open or close sessions, and that machine's replies. A random run calls this, because it chooses to use
+  // sessions itself.
   void hide_sessions() { hides_sessions_ = true; }
   [[nodiscard]] const std::map<Term, NodeId>& leaders() const { return leaders_; }
   // How many batches were pending at a crash and not completely there at the next start; and how many were.

@@ -24,9 +24,9 @@ struct GroupWorldOptions {
   std::uint64_t seed = 1;
   // A machine must start no thread, so leave out a ThreadedMachine.
   std::function<std::unique_ptr<StateMachine>(const GroupInfo&)> make_machine = {};  // as in HostOptions
-  // Changes the options of each host, such as `sessions`. Leave its id, addresses, TLS and `log` alone. `log_bytes` and `segment_bytes` are as
-  // small as can be, so that short runs have snapshots. `ranges` needs no `database`: each host gets a simulated one, which
-  // loses some of its unflushed writes whenever the host ends.
+  // Changes the options of each host, such as `sessions`. Leave its id, addresses, TLS and `log` alone. `log_bytes` and
+  // `segment_bytes` are as small as can be, so that short runs have snapshots. `ranges` needs no `database`: each host
+  // gets a simulated one, which loses some of its unflushed writes whenever the host ends.
   std::function<void(HostOptions&)> tune = {};
 };
 
@@ -36,9 +36,9 @@ struct GroupWorldOptions {
 //   world.crash(world.group(7).leader());
 //   Result<Applied> applied = world.group(7).submit("buy 3");
 //
-// Time advances only in calls that return a result, in `restart` and in the two that run. Calls mean what they do on a Host and a Group,
-// with the same errors, and wait ten minutes at most. An id that is no host throws Failed. Unlike a World, it checks nothing by itself:
-// use `verify`, and your own rules. Not thread-safe.
+// Time advances only in calls that return a result, in `restart` and in the two that run. Calls mean what they do on a
+// Host and a Group, with the same errors, and wait ten minutes at most. An id that is no host throws Failed. Unlike a
+// World, it checks nothing by itself: use `verify`, and your own rules. Not thread-safe.
 class GroupWorld {
   class Impl;
 
@@ -48,12 +48,14 @@ class GroupWorld {
    public:
     // The host that leads in the highest term; 0: none.
     [[nodiscard]] std::uint64_t leader() const;
-    // Calls through this host's replica. Otherwise each call goes to the leader, or else to the first host with a replica.
+    // Calls through this host's replica. Otherwise each call goes to the leader, or else to the first host with a
+    // replica.
     [[nodiscard]] Group on(std::uint64_t host) const;
 
     [[nodiscard]] Result<Applied> submit(std::string_view command, CallOptions options = {}) const;
-    // Does not wait. `done` runs while time advances, and what it throws leaves that call. It may submit in this way, but must call
-    // nothing else that changes the world. The world's destructor ends the pending calls, and ignores new ones.
+    // Does not wait. `done` runs while time advances, and what it throws leaves that call. It may submit in this way,
+    // but must call nothing else that changes the world. The world's destructor ends the pending calls, and ignores new
+    // ones.
     void submit(std::string_view command, CallOptions options, Completion<Applied> done) const;
     // With a context, as in Replica::submit.
     template <class Object>

@@ -23,7 +23,8 @@ enum class Fault : std::uint32_t {
   losses = 512,  // directories lost or replaced by an older copy; synced writes lost
   // Not together with `losses`, whose limits assume that the members stay the same.
   members = 1024,  // nodes join, leave, change their roles, and lose their disks
-  // Clocks that drift as much as leases allow. The nodes have leases, and clients read under them. Not together with `clocks`.
+  // Clocks that drift as much as leases allow. The nodes have leases, and clients read under them. Not together with
+  // `clocks`.
   leases = 2048,
 };
 [[nodiscard]] constexpr Fault operator|(Fault a, Fault b) {
@@ -43,8 +44,8 @@ struct Profile {
   // Each seed draws one to seven nodes, and which of `faults` it uses: all, one, or a random subset.
   bool swarm = false;
   bool all_reads = false;  // clients read at all levels, and have sessions
-  // Runs the code of keel::Replica and keel::Client with their connections, and an operator who changes the cluster. There is no
-  // World, and sizes and faults are its own.
+  // Runs the code of keel::Replica and keel::Client with their connections, and an operator who changes the cluster.
+  // There is no World, and sizes and faults are its own.
   bool whole_replicas = false;
 };
 

@@ -32,8 +32,8 @@ struct RunOptions {
 
   // Your state machine, and a function that makes commands for it; set both or neither. Every node must give the same
   // replies and, if the machine is Digestible, end with the same digest. Without them clients use a RegisterMachine,
-  // and their history is checked for linearizability. If the machine is a SessionMachine, or a ForwardingMachine around one,
-  // the clients of the profiles `clients` and `operator` use sessions.
+  // and their history is checked for linearizability. If the machine is a SessionMachine, or a ForwardingMachine around
+  // one, the clients of the profiles `clients` and `operator` use sessions.
   MachineFactory machine = {};
   std::function<std::string(Random&)> command = {};
 
@@ -51,12 +51,13 @@ struct RunOptions {
   // Called before the run. Must reset whatever `machine` and `make_log` keep outside the nodes, such as databases that
   // survive a restart: `shrink` runs many schedules with the same options.
   std::function<void()> setup = {};
-  // Like `check`, for the state machine of each member. A profile with `whole_replicas` has no World and several disks for one id,
-  // so it refuses `check`, `make_log` and `make_gate`, and the machine must keep nothing outside itself.
+  // Like `check`, for the state machine of each member. A profile with `whole_replicas` has no World and several disks
+  // for one id, so it refuses `check`, `make_log` and `make_gate`, and the machine must keep nothing outside itself.
   std::function<std::string(StateMachine&)> check_machine = {};
-  // Set this if `machine` calls Command::schedule. Then every cluster has format level 2 from its beginning, and the simulator never
-  // keeps the state of a machine in memory over a restart (WorldOptions::durable_machine), which would lose its timers. Each timer
-  // that fires is a call of `apply`, so the simulated machine takes at most 2 ms for a call.
+  // Set this if `machine` calls Command::schedule. Then every cluster has format level 2 from its beginning, and the
+  // simulator never keeps the state of a machine in memory over a restart (WorldOptions::durable_machine), which would
+  // lose its timers. Each timer that fires is a call of `apply`, so the simulated machine takes at most 2 ms for a
+  // call.
   bool uses_timers = false;
   // For keel-sim: makes the stores that keel::sim does not link (StoreKind).
   const Databases* databases = nullptr;

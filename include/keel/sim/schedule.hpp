@@ -75,13 +75,13 @@ struct PlannedFault {
   DiskOp op{};                   // break_disk
   std::uint64_t nth = 0;         // break_disk: which of these operations fails
   // break_disk: the node restarts first, so that the operation fails while it starts. lose_writes: the node and the
-  // leader lose power as soon as the leader has told the node what it lacks. cut_log: `other` loses power, then all do, and
-  // these two are back first.
+  // leader lose power as soon as the leader has told the node what it lacks. cut_log: `other` loses power, then all do,
+  // and these two are back first.
   bool power_cut = false;
   std::uint64_t room = 0;  // fill_disk: free bytes that remain
   std::uint64_t rate = 0;  // clock_rate: in parts per million of true time
-  // slow_disk, clock_jump. crash: if the node receives a snapshot within this time after its return, it loses power again
-  // during the transfer or soon after it.
+  // slow_disk, clock_jump. crash: if the node receives a snapshot within this time after its return, it loses power
+  // again during the transfer or soon after it.
   Duration by{};
   std::uint64_t place = 0;  // a random number. rot: selects the bit; cut_log: the damage; change_settings: the settings
   // Any fault of one node: these others are told that its process has ended, whether it has or not. Bit n-1 is node n.
@@ -140,7 +140,8 @@ enum class StepKind : std::uint8_t {
 inline constexpr std::size_t step_kinds = 25;
 [[nodiscard]] std::string_view to_string(StepKind kind);
 
-// One step of the operator. It begins when the one before has ended, and is skipped if the cluster is too small or too large.
+// One step of the operator. It begins when the one before has ended, and is skipped if the cluster is too small or too
+// large.
 struct PlannedStep {
   StepKind kind{};
   bool calm = false;         // no fault is active meanwhile
@@ -151,7 +152,8 @@ struct PlannedStep {
 enum class StoreKind : std::uint8_t {
   memory,
   files,  // of the machine's own, beside the replica's directory
-  // These two keep the log too. keel::sim does not link them: only keel-sim has them, and other programs use `files` instead.
+  // These two keep the log too. keel::sim does not link them: only keel-sim has them, and other programs use `files`
+  // instead.
   sqlite,
   rocksdb,
 };
@@ -161,8 +163,8 @@ enum class StoreKind : std::uint8_t {
 enum class ThreadPlace : std::uint8_t { none, inside, outside };
 [[nodiscard]] std::string_view to_string(ThreadPlace place);
 
-// The parts of the state machine of whole replicas, besides Schedule::sessions. RunOptions::machine takes the place of the store,
-// the timers and the sessions.
+// The parts of the state machine of whole replicas, besides Schedule::sessions. RunOptions::machine takes the place of
+// the store, the timers and the sessions.
 struct PlannedMachine {
   StoreKind store = StoreKind::memory;
   ThreadPlace thread = ThreadPlace::none;
@@ -181,8 +183,8 @@ struct Schedule {
   std::vector<PlannedFault> faults;          // ordered by time
   std::vector<PlannedOperation> operations;  // ordered by time
   bool automatic_start = false;              // the nodes use Start::automatic, as a Replica does
-  // Profile::whole_replicas. `world.nodes` found the cluster, and the operator takes these steps. There are no `operations`, and
-  // PlannedFault::place selects among the servers that run.
+  // Profile::whole_replicas. `world.nodes` found the cluster, and the operator takes these steps. There are no
+  // `operations`, and PlannedFault::place selects among the servers that run.
   bool whole_replicas = false;
   std::vector<PlannedStep> steps = {};
   PlannedMachine machine = {};

@@ -91,7 +91,8 @@ class SimMedia {
 
 // A Disk in virtual time, for one run of a process. Synced data survives `crash`. An incomplete write survives
 // completely, in some of its 512-byte sectors, or not at all, independently of other writes. An incomplete directory
-// operation has either happened or not; a file that was being created may have any part of its contents. All randomness comes from the media's seed.
+// operation has either happened or not; a file that was being created may have any part of its contents. All randomness
+// comes from the media's seed.
 class SimDisk final : public Disk {
  public:
   // `executor` measures how long operations take, so it must not follow a node's clock that can be made wrong. An

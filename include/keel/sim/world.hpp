@@ -210,8 +210,8 @@ class World : private NetworkWatcher {
   void revert_disk(NodeArg node, SimMedia earlier);
   // Gives a node that is down, and has left the cluster, an empty disk. It can join again.
   void renew_disk(NodeArg node);
-  // Puts another disk into a node that is down, and returns the one that it had: for a machine that was replaced and returns, or
-  // a volume that is not mounted. Unlike after `replace_disk`, the first disk may come back.
+  // Puts another disk into a node that is down, and returns the one that it had: for a machine that was replaced and
+  // returns, or a volume that is not mounted. Unlike after `replace_disk`, the first disk may come back.
   SimMedia swap_disk(NodeArg node, SimMedia media);
   [[nodiscard]] const Clock& clock(NodeArg node) const;
   void set_clock_rate(NodeArg node, std::int64_t parts_per_million);

@@ -9,9 +9,9 @@
 
 namespace keel {
 
-// For TcpOptions::admit: accepts a member, and remembers it in `book`, once this node's first entry is durable. So a directory
-// that remembers peers and has no log has lost it. Errors: `not_found` (the peer tries again), `wrong_node`, and those of
-// PeerBook::admit.
+// For TcpOptions::admit: accepts a member, and remembers it in `book`, once this node's first entry is durable. So a
+// directory that remembers peers and has no log has lost it. Errors: `not_found` (the peer tries again), `wrong_node`,
+// and those of PeerBook::admit.
 [[deprecated("a Node checks its peers itself")]] [[nodiscard]] Result<void> admit(const Raft& raft, PeerBook& book,
                                                                                   NodeId peer, Incarnation incarnation);
 

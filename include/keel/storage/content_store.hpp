@@ -22,9 +22,9 @@
 
 namespace keel {
 
-// Names content by its bytes: their XXH3-128. Contents that differ by accident never have the same name. But it is not a
-// cryptographic hash: whoever wants to can make two contents with one name. If you store what strangers choose, put a hash
-// such as SHA-256 into the command too and compare it.
+// Names content by its bytes: their XXH3-128. Contents that differ by accident never have the same name. But it is not
+// a cryptographic hash: whoever wants to can make two contents with one name. If you store what strangers choose, put a
+// hash such as SHA-256 into the command too and compare it.
 struct ContentId {
   std::uint64_t high = 0;
   std::uint64_t low = 0;
@@ -45,29 +45,29 @@ struct ContentOptions {
   std::uint64_t max_bytes = 64ull << 30;      // of all contents; above this `put` fails with `overloaded`
   std::size_t max_content_bytes = 64u << 20;  // of one: at most 1 GiB; it must fit into memory a few times
   std::uint64_t reserve_bytes = 64u << 20;  // `put` also fails if it would leave less free disk space: the log needs it
-  // Gets a missing content in your own way, such as from a file server, instead of from the other members. Its bytes are
-  // checked.
+  // Gets a missing content in your own way, such as from a file server, instead of from the other members. Its bytes
+  // are checked.
   std::function<void(ContentId id, Completion<std::vector<std::byte>> done)> fetch = {};
   // Opens another disk than `directory`. Called at each start of a node.
   std::function<Result<std::unique_ptr<Disk>>(Executor& executor)> open_disk = {};
 };
 
-// Files of megabytes that are replicated without being in the log: a command only has their ids. See AppendGate for what this
-// guarantees.
+// Files of megabytes that are replicated without being in the log: a command only has their ids. See AppendGate for
+// what this guarantees.
 //
 //   ContentStore files({.directory = "data/files", .references = ids_in});
 //   auto replica = Replica::open({…, .gate = &files}, machine);
 //   const auto id = files.put(picture).get();
 //   replica->submit("add cat.png " + to_string(*id)).get();
 //
-// A content is on disk as a whole or not at all, and its name is checked whenever it is read or arrives from another member. A
-// damaged one counts as missing, and is fetched again.
+// A content is on disk as a whole or not at all, and its name is checked whenever it is read or arrives from another
+// member. A damaged one counts as missing, and is fetched again.
 //
 // Removal is up to the application: see `release`.
 //
-// It belongs to one node at a time and must outlive it. `put`, `get` and `fetch` may be called from any thread while the
-// node runs; before and after they fail with `stopping`. Completions run on the node's executor, where no future may be waited
-// for. The other calls are made on that executor, as those of a state machine are.
+// It belongs to one node at a time and must outlive it. `put`, `get` and `fetch` may be called from any thread while
+// the node runs; before and after they fail with `stopping`. Completions run on the node's executor, where no future
+// may be waited for. The other calls are made on that executor, as those of a state machine are.
 class ContentStore final : public AppendGate {
  public:
   explicit ContentStore(ContentOptions options);
@@ -79,21 +79,22 @@ class ContentStore final : public AppendGate {
   // (max_bytes, or no disk space), `io`, `stopping`.
   void put(ByteView bytes, Completion<ContentId> done);
   [[nodiscard]] std::future<Result<ContentId>> put(std::string_view bytes);
-  // Reads content, from another member if it is not here. Errors: `not_found` (no member that answers has it), `overloaded`,
-  // `io`, `stopping`.
+  // Reads content, from another member if it is not here. Errors: `not_found` (no member that answers has it),
+  // `overloaded`, `io`, `stopping`.
   void get(ContentId id, Completion<Payload> done);
   [[nodiscard]] std::future<Result<std::string>> get(ContentId id);
-  // Gets those that are missing. For a state machine that was restored from another member's snapshot: it calls the `done` of
-  // `restore` when the contents that its state refers to are here. Errors: as for `get`.
+  // Gets those that are missing. For a state machine that was restored from another member's snapshot: it calls the
+  // `done` of `restore` when the contents that its state refers to are here. Errors: as for `get`.
   void fetch(std::vector<ContentId> ids, Completion<void> done);
 
   [[nodiscard]] bool has(ContentId id) const { return contents_.contains(id); }
-  // The state no longer refers to this content since the command at `since`, which is being applied. The content is removed
-  // when this node's log starts after that command: until then a member that lags may need it. If it is stored again, or a
-  // later command refers to it, it stays.
+  // The state no longer refers to this content since the command at `since`, which is being applied. The content is
+  // removed when this node's log starts after that command: until then a member that lags may need it. If it is stored
+  // again, or a later command refers to it, it stays.
   void release(ContentId id, Index since);
-  // All that are here, in no useful order, also those that no command has referred to yet. After a restart, release what the
-  // state does not refer to: earlier releases are forgotten, and some contents were stored but never submitted.
+  // All that are here, in no useful order, also those that no command has referred to yet. After a restart, release
+  // what the state does not refer to: earlier releases are forgotten, and some contents were stored but never
+  // submitted.
   [[nodiscard]] std::vector<ContentId> contents() const;
   [[nodiscard]] std::uint64_t bytes() const { return bytes_; }
 

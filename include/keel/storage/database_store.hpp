@@ -24,31 +24,31 @@ struct StoreVersions {
   std::function<std::uint32_t(ByteView command)> version_needed_for = {};
 };
 
-// A state machine whose state is in a database, and the log store in the same database: the common part of SqliteStore and
-// RocksdbStore. Log, applied index and state always fit together, whenever the process or the power ends: a restart applies
-// only commands that the state does not have.
+// A state machine whose state is in a database, and the log store in the same database: the common part of SqliteStore
+// and RocksdbStore. Log, applied index and state always fit together, whenever the process or the power ends: a restart
+// applies only commands that the state does not have.
 //
 // Rounds. One thread works on the database. It runs the commands that wait in one transaction, and with them writes the
-// applied index. Then it writes the entries that wait in another. What arrives meanwhile waits for the next round, so one
-// sync serves many commands and entries.
+// applied index. Then it writes the entries that wait in another. What arrives meanwhile waits for the next round, so
+// one sync serves many commands and entries.
 //
-// Durability. Both transactions go to the database's own write-ahead log, and the second is synced before an entry counts as
-// written. The first needs no sync of its own, because its commands are in the log: if a power cut takes it, they are applied
-// again, to a state without them.
+// Durability. Both transactions go to the database's own write-ahead log, and the second is synced before an entry
+// counts as written. The first needs no sync of its own, because its commands are in the log: if a power cut takes it,
+// they are applied again, to a state without them.
 //
 // Lost ends. A database takes damage in its write-ahead log for an interrupted write, and opens without what follows. A
 // Replica notices that, because it records the log's end in its data directory. A Node of your own does not.
 //
-// Sessions. With a SessionMachine around the store, commands are applied exactly once; what that needs is stored in the same
-// transactions.
+// Sessions. With a SessionMachine around the store, commands are applied exactly once; what that needs is stored in the
+// same transactions.
 class DatabaseStore : public DurableMachine, public detail::HasOwnThread {
  public:
-  // Makes the log store, for ReplicaOptions::make_log. For a Node of your own call the result yourself: once for each start,
-  // and open the log before the state machine is used. At most one may be open, and not longer than this object lives.
-  // `open` fails with `locked` while the database is in use, and with `invalid` if it has data of others.
+  // Makes the log store, for ReplicaOptions::make_log. For a Node of your own call the result yourself: once for each
+  // start, and open the log before the state machine is used. At most one may be open, and not longer than this object
+  // lives. `open` fails with `locked` while the database is in use, and with `invalid` if it has data of others.
   [[nodiscard]] std::function<std::unique_ptr<LogStore>(Executor&, const LogIdentity&)> log();
-  // The same for a simulation: the rounds are tasks of `worker`, and the store has no thread. `worker` must run on the thread of
-  // the node's executor, and outlive the log store.
+  // The same for a simulation: the rounds are tasks of `worker`, and the store has no thread. `worker` must run on the
+  // thread of the node's executor, and outlive the log store.
   [[nodiscard]] std::function<std::unique_ptr<LogStore>(Executor&, const LogIdentity&)> log_on(Executor& worker);
 
   Index applied() override;

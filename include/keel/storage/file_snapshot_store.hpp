@@ -30,8 +30,8 @@ struct FileSnapshotOptions {
 // each part once.
 //
 // Damage. `open` checks each head, and the presence and size of each part. It ignores and reports a damaged snapshot,
-// whose files stay until another one is saved, or does not fit. A damaged part is found when it is read: `corrupt`. A head
-// with a good checksum is never damaged: if this build cannot read it, `open` fails with `wrong_version`.
+// whose files stay until another one is saved, or does not fit. A damaged part is found when it is read: `corrupt`. A
+// head with a good checksum is never damaged: if this build cannot read it, `open` fails with `wrong_version`.
 class FileSnapshotStore final : public SnapshotStore {
  public:
   FileSnapshotStore(Disk& disk, Executor& executor, LogIdentity identity, FileSnapshotOptions options = {});

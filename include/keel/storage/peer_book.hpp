@@ -10,18 +10,19 @@
 
 namespace keel {
 
-// The DirectoryIdentity::incarnation with which each peer first came, kept in the data directory. Every change waits for the
-// disk.
+// The DirectoryIdentity::incarnation with which each peer first came, kept in the data directory. Every change waits
+// for the disk.
 class PeerBook {
  public:
   // Errors: `corrupt`, `wrong_version`, `io`.
   [[deprecated("a Node checks its peers itself")]] static Result<PeerBook> open(Disk& disk);
 
-  // Remembers a new peer, and checks a known one. An incarnation of 0 is unknown, and left to the node's own check. Errors:
-  // `wrong_incarnation`, `overloaded` (above `max_peers`), `io`.
+  // Remembers a new peer, and checks a known one. An incarnation of 0 is unknown, and left to the node's own check.
+  // Errors: `wrong_incarnation`, `overloaded` (above `max_peers`), `io`.
   Result<void> admit(NodeId peer, Incarnation incarnation);
-  // Accepts the peer's next directory, after its disk was replaced. Call it before the node starts. It reaches the node through a
-  // WriteAheadLog on the same disk; with another log store, also set NodeOptions::forget. Errors: `not_found`, `io`.
+  // Accepts the peer's next directory, after its disk was replaced. Call it before the node starts. It reaches the node
+  // through a WriteAheadLog on the same disk; with another log store, also set NodeOptions::forget. Errors:
+  // `not_found`, `io`.
   Result<void> forget(NodeId peer);
 
   [[nodiscard]] const std::map<NodeId, Incarnation>& peers() const { return peers_; }

@@ -10,13 +10,14 @@ namespace keel {
 
 class DiskThreads;
 
-// A directory of a real file system. Up to three threads, one per busy lane, run the calls that may block. The lock is held on the
-// file LOCK, which `list` omits. Destruction stops the disk: it waits for running system calls and for all writes
-// already requested, but abandons a file that is still being created.
+// A directory of a real file system. Up to three threads, one per busy lane, run the calls that may block. The lock is
+// held on the file LOCK, which `list` omits. Destruction stops the disk: it waits for running system calls and for all
+// writes already requested, but abandons a file that is still being created.
 //
-// Small durable writes go from the executor straight to the kernel, with io_uring, which never waits for the device. The
-// thread does them instead if the executor cannot watch descriptors, before Linux 6.12, under a seccomp filter (as in most
-// containers), on other file systems than ext4 and XFS, and if the environment variable KEEL_NO_IO_URING is set.
+// Small durable writes go from the executor straight to the kernel, with io_uring, which never waits for the device.
+// The thread does them instead if the executor cannot watch descriptors, before Linux 6.12, under a seccomp filter (as
+// in most containers), on other file systems than ext4 and XFS, and if the environment variable KEEL_NO_IO_URING is
+// set.
 class PosixDisk final : public Disk {
  public:
   // Creates the directory and its missing parents, and syncs their entries. Errors: `io`.

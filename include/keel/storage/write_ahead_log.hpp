@@ -24,14 +24,15 @@ struct WriteAheadLogOptions {
   // At this size `stats().free_bytes` is 0. The log still accepts writes, so that a vote never fails for lack of a few
   // hundred bytes.
   std::uint64_t max_log_bytes = ~std::uint64_t{0};
-  // How many of the files freed by compaction are kept for reuse. A reused file need not be filled with zeros first, so more
-  // of them make a busy log faster. But in such a file, damage to the last record before a crash looks like a torn write
-  // (docs/reference/guarantees.md). None is kept while the disk has room for fewer than four segments.
+  // How many of the files freed by compaction are kept for reuse. A reused file need not be filled with zeros first, so
+  // more of them make a busy log faster. But in such a file, damage to the last record before a crash looks like a torn
+  // write (docs/reference/guarantees.md). None is kept while the disk has room for fewer than four segments.
   std::uint32_t spare_segments = 1;
   // Source of the salts that mark the records of a segment. It must be secret, or a client could write a payload that
   // looks like a record.
   Seed salt_seed;
-  // A new log starts with a file of this size, and doubles it from file to file, up to `segment_bytes`. A multiple of 4 KiB.
+  // A new log starts with a file of this size, and doubles it from file to file, up to `segment_bytes`. A multiple of 4
+  // KiB.
   std::uint64_t first_segment_bytes = 256u << 10;
 };
 
@@ -42,10 +43,10 @@ struct WriteAheadLogOptions {
 // Group commit: one write is outstanding; the batches that arrive meanwhile form the next one, as a single record. A
 // record is in the log completely or not at all, so a prefix of the batches survives a crash.
 //
-// Segments. They start small. The next segment is prepared ahead of time, if possible by recycling one that compaction freed. The old
-// records in a recycled file still have valid checksums. A random salt in the header and in each record, and a checksum
-// chained from record to record, distinguish new records from old ones. A full segment ends in a footer with everything
-// that `open` needs, so only the last segment is read completely.
+// Segments. They start small. The next segment is prepared ahead of time, if possible by recycling one that compaction
+// freed. The old records in a recycled file still have valid checksums. A random salt in the header and in each record,
+// and a checksum chained from record to record, distinguish new records from old ones. A full segment ends in a footer
+// with everything that `open` needs, so only the last segment is read completely.
 //
 // Votes. A batch that changes the hard state is done when two files have it: first the log, then one of the two slots
 // of the file `vote`, which alternate. `open` takes the newer copy: the higher term, and within a term the one with a
@@ -84,10 +85,10 @@ struct WriteAheadLogOptions {
 //
 // `corrupt` names file and offset. Segments with a footer are not read through at open, so `read` is what finds damage
 // in their entries. An untrusted entry has a known index and term but lost its payload; writing it again (a truncation
-// and the entries after it) repairs the log. After any other damage, `open_damaged` and a reset begin a new log; the old
-// segments are kept under another name until the next compaction. After a cut the segment is
-// closed, so that the rest of the torn record can never become valid again. So damage can cost an acknowledged write
-// only in a recycled file, when the process was killed within 200 ms of that write.
+// and the entries after it) repairs the log. After any other damage, `open_damaged` and a reset begin a new log; the
+// old segments are kept under another name until the next compaction. After a cut the segment is closed, so that the
+// rest of the torn record can never become valid again. So damage can cost an acknowledged write only in a recycled
+// file, when the process was killed within 200 ms of that write.
 //
 // Disk space. What `stats().free_bytes` promises fits into segments that exist or can be created. The next segment is
 // created long before it is needed. If the disk is too full for that, `free_bytes` is what is left of the current

@@ -16,7 +16,8 @@ namespace keel {
 
 // Who this node is, how it finds its peers, and the limits of its connections.
 struct TcpOptions {
-  // How this node introduces itself. The transport fills in `expects`, `bulk`, `silence_timeout` and, if empty, `address`.
+  // How this node introduces itself. The transport fills in `expects`, `bulk`, `silence_timeout` and, if empty,
+  // `address`.
   wire::Hello self;
 
   // Addresses that override those in the configuration: "host:port" or "[::1]:port".
@@ -36,12 +37,12 @@ struct TcpOptions {
   // node id. The node itself decides whether the peer may take part, from what each message says about its sender.
   std::function<void(const wire::Hello&)> on_hello = {};
 
-  // Returns what an operator must do so that a node can join this cluster, or nothing. Called when a node is refused whose
-  // cluster has the same name but different first members. Both sides log the answer.
+  // Returns what an operator must do so that a node can join this cluster, or nothing. Called when a node is refused
+  // whose cluster has the same name but different first members. Both sides log the answer.
   std::function<std::string()> how_to_join = {};
 
-  // For programs of 0.1, and here because they set them before `log`. `admit` may refuse a peer for which `on_hello` would be
-  // called; `refused_by` is called each time that a peer refuses a connection.
+  // For programs of 0.1, and here because they set them before `log`. `admit` may refuse a peer for which `on_hello`
+  // would be called; `refused_by` is called each time that a peer refuses a connection.
   std::function<Result<void>(const wire::Hello&)> admit = {};          // deprecated: the node checks its peers
   std::function<void(NodeId peer, const Error& why)> refused_by = {};  // deprecated: see RefusedByPeer
 

@@ -7,11 +7,11 @@ namespace keel {
 
 // Whether a replica still speaks plain text.
 enum class TlsMode : std::uint8_t {
-  // With a directory, every port takes only TLS. Without one, all is plain text, and the replica does not start if its cluster
-  // requires TLS (AccessList::requires_tls).
+  // With a directory, every port takes only TLS. Without one, all is plain text, and the replica does not start if its
+  // cluster requires TLS (AccessList::requires_tls).
   required,
-  // To turn TLS on node by node: every port takes both, and a peer is dialled in plain text if it has no TLS. This protects
-  // nothing yet. It counts as `required` once the cluster requires TLS.
+  // To turn TLS on node by node: every port takes both, and a peer is dialled in plain text if it has no TLS. This
+  // protects nothing yet. It counts as `required` once the cluster requires TLS.
   optional,
   off,  // plain text, whatever the directory has and the cluster requires: the way out that needs no leader
 };

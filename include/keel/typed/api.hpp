@@ -24,7 +24,8 @@ template <class Codec>
   requires requires { typename Codec::ForCalls; }
 struct CallCodec<Codec> : std::type_identity<typename Codec::ForCalls> {};
 
-// False if the codec refuses a value, as it then does on every replica. Others may have enough memory, so that is no refusal.
+// False if the codec refuses a value, as it then does on every replica. Others may have enough memory, so that is no
+// refusal.
 template <class Encode>
 bool try_encoding(Encode encode) {
   try {
@@ -69,15 +70,15 @@ struct TypedQuery : TypedCommand<Name, T, R> {
 //   using BankApi = keel::TypedApi<keel::CerealCodec, 1, keel::TypedCommand<"deposit", Deposit, std::int64_t>,
 //                                  keel::TypedQuery<"balance", Balance, std::int64_t>>;
 //
-// `Codec` turns commands, queries, results and the state into bytes. Use CerealCodec (keel/typed/cereal.hpp), or a class of
-// your own with these functions for each of those types:
+// `Codec` turns commands, queries, results and the state into bytes. Use CerealCodec (keel/typed/cereal.hpp), or a
+// class of your own with these functions for each of those types:
 //
 //   // The highest machine version among the fields that `value` uses, and 1 if there is none.
 //   static std::uint32_t version_needed_for(const T& value);
 //   // Appends to `bytes`, without the fields of later versions. Equal values must give equal bytes.
 //   static void encode(const T& value, std::uint32_t version, std::string& bytes);
-//   // Replaces `value`. `bytes` may be anything: return false if they are not valid, with the same verdict on every replica.
-//   static bool decode(std::string_view bytes, std::uint32_t version, T& value);
+//   // Replaces `value`. `bytes` may be anything: return false if they are not valid, with the same verdict on every
+//   replica. static bool decode(std::string_view bytes, std::uint32_t version, T& value);
 //
 // If the codec has a member type `ForCalls`, that is the codec of commands and queries, which can so have lower limits.
 template <class Codec, std::uint32_t Version, class... Calls>
@@ -112,9 +113,9 @@ class TypedApi {
     return encode_for(value, needed_for(value), Version);
   }
 
-  // The result in the reply to a `T`. These errors mean that the machine has not changed: `unsupported` (it does not know
-  // the name), `invalid` (it cannot decode the value), `wrong_version`. With `failed`, the call has run and its result
-  // could not be encoded, or the reply is not that of a `T`.
+  // The result in the reply to a `T`. These errors mean that the machine has not changed: `unsupported` (it does not
+  // know the name), `invalid` (it cannot decode the value), `wrong_version`. With `failed`, the call has run and its
+  // result could not be encoded, or the reply is not that of a `T`.
   template <class T>
   [[nodiscard]] static Result<ResultOf<T>> decode_reply(std::string_view reply) {
     const auto value = detail::parse_reply(reply, CallOf<T>::name);

@@ -80,11 +80,13 @@ void start_typed_call(Operation /*operation*/, Begin /*begin*/, Token&& /*token*
 
 }  // namespace detail
 
-// The commands and queries of `Api` as calls of a `Target`: a Replica, a Replica::Session, a Client, or a group of a client or
-// a host. `typed` makes one. Copy it freely. It only points to a target that is no temporary, which must stay where it is.
+// The commands and queries of `Api` as calls of a `Target`: a Replica, a Replica::Session, a Client, or a group of a
+// client or a host. `typed` makes one. Copy it freely. It only points to a target that is no temporary, which must stay
+// where it is.
 //
-// Threads, options and errors are those of the target's own calls, and those of TypedApi::decode_reply. Each call returns a
-// future, or takes a callback after its options. What the codec throws for a value that it cannot encode reaches the caller.
+// Threads, options and errors are those of the target's own calls, and those of TypedApi::decode_reply. Each call
+// returns a future, or takes a callback after its options. What the codec throws for a value that it cannot encode
+// reaches the caller.
 template <class Api, class Target, class Machine = void>
 class TypedCaller {
   template <class T>
@@ -175,14 +177,16 @@ class TypedCaller {
   const Machine* machine_;  // only for a Replica
 };
 
-// For a client, its group or a session: `keel::typed<BankApi>(client).submit(Deposit{"ann", 5}).get()`. A session has no reads.
+// For a client, its group or a session: `keel::typed<BankApi>(client).submit(Deposit{"ann", 5}).get()`. A session has
+// no reads.
 template <class Api, class Target>
   requires requires { typename Api::Encoding; }
 [[nodiscard]] auto typed(Target&& target) {
   return TypedCaller<Api, std::remove_reference_t<Target>>(detail::hold(std::forward<Target>(target)));
 }
 
-// For a host's group, whose machine is this TypedMachine or derives from it: `keel::typed<BankMachine>(*host.group(7))`.
+// For a host's group, whose machine is this TypedMachine or derives from it:
+// `keel::typed<BankMachine>(*host.group(7))`.
 template <class Machine, detail::TakesOnlyCompletions Target>
   requires requires { typename Machine::Calls; }
 [[nodiscard]] auto typed(Target group) {

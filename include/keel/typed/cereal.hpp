@@ -1,4 +1,5 @@
-// A codec for a TypedApi that uses cereal (Debian: libcereal-dev; conda-forge: cereal). No other part of Keel needs that library.
+// A codec for a TypedApi that uses cereal (Debian: libcereal-dev; conda-forge: cereal). No other part of Keel needs
+// that library.
 //
 //   struct Deposit {
 //     std::string account;
@@ -7,10 +8,10 @@
 //     void serialize(auto& archive) { archive(account, amount, keel::since(2, note)); }
 //   };
 //
-// cereal's own binary archives allocate whatever size their input names, and accept any byte as a bool. So the archives here
-// check their input. Their bytes are the same on every platform, and never change: the fields follow each other without names;
-// types of one byte are that byte; other integers and sizes are LEB128, with zigzag if signed; floating-point numbers are
-// IEEE 754, the lowest byte first.
+// cereal's own binary archives allocate whatever size their input names, and accept any byte as a bool. So the archives
+// here check their input. Their bytes are the same on every platform, and never change: the fields follow each other
+// without names; types of one byte are that byte; other integers and sizes are LEB128, with zigzag if signed;
+// floating-point numbers are IEEE 754, the lowest byte first.
 #pragma once
 
 #include <algorithm>
@@ -307,8 +308,8 @@ void load(ArchiveReader& archive, std::expected<T, E>& value) {
   }
 }
 
-// cereal would create all elements before it reads one, so a wrong size would cost that many times `sizeof(T)`. It would also
-// load into the old elements, which keep the members that are not archived.
+// cereal would create all elements before it reads one, so a wrong size would cost that many times `sizeof(T)`. It
+// would also load into the old elements, which keep the members that are not archived.
 template <class Sequence>
 void load_sequence(ArchiveReader& archive, Sequence& items) {
   items.clear();
@@ -418,19 +419,20 @@ struct CerealCodecWith {
 
 }  // namespace detail
 
-// Marks a field that the machine version `version` has added, at any place and depth of a command, a result or the state.
-// Data of earlier versions gives it the value `before`, which must equal the member's initializer. A command in which it has that
-// value needs no new version.
+// Marks a field that the machine version `version` has added, at any place and depth of a command, a result or the
+// state. Data of earlier versions gives it the value `before`, which must equal the member's initializer. A command in
+// which it has that value needs no new version.
 template <class T>
 [[nodiscard]] detail::LaterField<T> since(std::uint32_t version, T& field, std::type_identity_t<T> before = {}) {
   return {.version = version, .field = &field, .before = std::move(before)};
 }
 
-// Encodes numbers, enums, strings, chrono's types, ordered containers, pairs, tuples, optional, variant, expected, and structs
-// with cereal's `serialize` function. Decoding creates at most one element of a container for each byte of its input.
+// Encodes numbers, enums, strings, chrono's types, ordered containers, pairs, tuples, optional, variant, expected, and
+// structs with cereal's `serialize` function. Decoding creates at most one element of a container for each byte of its
+// input.
 //
-// Encoding throws cereal::Exception for what could not be decoded: containers of structs without fields, and more than 1,024
-// levels, or 256 in a command or a query. A `serialize` function may throw a std::exception to refuse a value.
+// Encoding throws cereal::Exception for what could not be decoded: containers of structs without fields, and more than
+// 1,024 levels, or 256 in a command or a query. A `serialize` function may throw a std::exception to refuse a value.
 struct CerealCodec : detail::CerealCodecWith<detail::rules_for_state> {
   using ForCalls = detail::CerealCodecWith<detail::rules_for_calls>;
 };

@@ -16,8 +16,8 @@
 namespace keel {
 namespace detail {
 
-// Whether `version_needed_for` or TypedApi::schedule has decoded this call before, in whichever release accepted it. Neither
-// sees a timer that was set with plain bytes, or an entry of Keel's own.
+// Whether `version_needed_for` or TypedApi::schedule has decoded this call before, in whichever release accepted it.
+// Neither sees a timer that was set with plain bytes, or an entry of Keel's own.
 inline bool was_accepted(const Command& command, const TypedCall& call) {
   if (command.is_timer()) return call.callers_version == checked_timer;
   return command.kind == EntryKind::command || command.kind >= EntryKind::application;
@@ -41,9 +41,9 @@ inline std::string unreadable_message(const Command& command, const TypedCall& c
 // The rules of SimpleMachine::execute apply: an exception stops the machine, so return a refusal as a result, such as a
 // std::expected. A snapshot is the `State` in the encoding of the API's codec.
 //
-// `version_needed_for` keeps unknown and malformed commands out of the log, so a wrapper or an override must call it. If one is
-// in the log, another release has accepted it, and the machine stops rather than lose it. Bytes that are no typed call at all get
-// an error reply.
+// `version_needed_for` keeps unknown and malformed commands out of the log, so a wrapper or an override must call it.
+// If one is in the log, another release has accepted it, and the machine stops rather than lose it. Bytes that are no
+// typed call at all get an error reply.
 template <class Api, class State>
 class TypedMachine : public SimpleMachine {
   using Codec = Api::Encoding;
@@ -51,8 +51,8 @@ class TypedMachine : public SimpleMachine {
  public:
   using Calls = Api;
 
-  // Throws std::logic_error if a field of a later version starts with another value than an old snapshot gives it. A replica
-  // that replays the log would then differ from one that loads the snapshot.
+  // Throws std::logic_error if a field of a later version starts with another value than an old snapshot gives it. A
+  // replica that replays the log would then differ from one that loads the snapshot.
   TypedMachine() {
     if (Codec::version_needed_for(state_) > 1)
       throw std::logic_error(
@@ -91,8 +91,8 @@ class TypedMachine : public SimpleMachine {
                            [&](const auto& value) -> decltype(auto) { return state_.answer(value); });
   }
 
-  // A field of a later version is left out while no such field is in use, so that the earlier release can load the snapshot.
-  // Throws std::logic_error if the state uses a field of a later version than the API has.
+  // A field of a later version is left out while no such field is in use, so that the earlier release can load the
+  // snapshot. Throws std::logic_error if the state uses a field of a later version than the API has.
   [[nodiscard]] std::optional<std::string> save() const override {
     const std::uint32_t needed = Codec::version_needed_for(state_);
     if (needed > Api::version)
@@ -120,12 +120,13 @@ class TypedMachine : public SimpleMachine {
   }
 
  protected:
-  // For Splittable::split, which takes the child's part from here and returns `TypedMachine(std::move(part)).snapshot()`.
+  // For Splittable::split, which takes the child's part from here and returns
+  // `TypedMachine(std::move(part)).snapshot()`.
   [[nodiscard]] State& mutable_state() { return state_; }
 
  private:
-  // Passes the call's declaration and value to `use`. A call is read as the release of its own version would read it, so all
-  // releases give the same verdict.
+  // Passes the call's declaration and value to `use`. A call is read as the release of its own version would read it,
+  // so all releases give the same verdict.
   template <bool IsCommand, class Use>
   static detail::ReplyStatus decode(const detail::TypedCall& call, Use use) {
     using enum detail::ReplyStatus;

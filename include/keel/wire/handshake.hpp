@@ -27,7 +27,8 @@ struct Hello {
   bool bulk = false;
   // Each side closes the connection when it receives nothing for the longer of the two timeouts.
   Duration silence_timeout{};
-  // Deprecated: for programs of 0.1, which check it with a PeerBook. Sent only if it is not 0, since 0.2.0 cannot read it.
+  // Deprecated: for programs of 0.1, which check it with a PeerBook. Sent only if it is not 0, since 0.2.0 cannot read
+  // it.
   detail::HelloIncarnation incarnation = {};
   std::string member_data = {};
   // Where other nodes reach the sender. A node that does not know the present members yet answers there,

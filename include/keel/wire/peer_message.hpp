@@ -33,8 +33,8 @@ struct ForwardReply {
   bool operator==(const ForwardReply&) const = default;
 };
 
-// Asks the leader to change the members, or to hand over its leadership, for one of the sender's callers. Repeated until
-// there is a reply. The leader carries it out at most once, and only in `term`.
+// Asks the leader to change the members, or to hand over its leadership, for one of the sender's callers. Repeated
+// until there is a reply. The leader carries it out at most once, and only in `term`.
 struct ChangeRequest {
   std::uint64_t tag = 0;  // chosen by the sender; returned in the reply
   Term term = {};         // in which the sender knew the receiver as the leader
@@ -90,8 +90,8 @@ struct SnapshotOffer {
   Payload members;  // the encoded genesis, then the encoded configuration at `id.position`
   bool operator==(const SnapshotOffer&) const = default;
 };
-// Asks the leader for the next piece of the state, from `offset` on. If `max_bytes` is 0, it asks for an offer: the sender
-// has lost its state, and needs that at `id.position` or later.
+// Asks the leader for the next piece of the state, from `offset` on. If `max_bytes` is 0, it asks for an offer: the
+// sender has lost its state, and needs that at `id.position` or later.
 struct SnapshotRequest {
   SnapshotId id;
   std::uint64_t offset = 0;
