@@ -71,7 +71,10 @@ class Collector {
       notify(function, user, &metrics);
       return metrics;
     };
-    if (machine_ == nullptr) return void(latest_ = collect());
+    if (machine_ == nullptr) {
+      latest_ = collect();
+      return;
+    }
     if (pending_.valid() && !take_within({})) return;
     pending_ = LentThread::begin_on(*machine_, collect);
     take_within(patience_);

@@ -84,7 +84,10 @@ extern "C" int keel_leadership_wait(keel_leadership* leadership, int64_t timeout
     std::unique_lock lock(mutex);
     std::condition_variable_any stopped;
     const auto never = [] { return false; };
-    if (timeout_ms == KEEL_NONE) return void(stopped.wait(lock, leadership->stop.get_token(), never));
+    if (timeout_ms == KEEL_NONE) {
+      stopped.wait(lock, leadership->stop.get_token(), never);
+      return;
+    }
     stopped.wait_for(lock, leadership->stop.get_token(), duration_of(timeout_ms, {}, "timeout_ms"), never);
   }));
   return leadership->stop.stop_requested() ? 1 : 0;

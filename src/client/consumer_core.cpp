@@ -137,7 +137,10 @@ void ConsumerCore::call(Call call) {
   std::unique_lock lock(mutex_);
   if (!is_closed_ && !pending_) {
     Task task = [self = shared_from_this(), wanted = static_cast<Wanted>(call.index())] { self->begin(wanted); };
-    if (hub_->post(task)) return void(pending_ = std::move(call));
+    if (hub_->post(task)) {
+      pending_ = std::move(call);
+      return;
+    }
     is_closed_ = true;
   }
   const Error why =

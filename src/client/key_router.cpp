@@ -125,7 +125,10 @@ bool KeyRouter::narrows_route(const FoundRange& range, std::string_view key) con
 void KeyRouter::look_up() {
   if (waiting_.empty() || is_closed_ || std::exchange(is_looking_up_, true)) return;
   next_lookup_ = executor_.at(executor_.now(), [this] {
-    if (waiting_.empty()) return void(is_looking_up_ = false);
+    if (waiting_.empty()) {
+      is_looking_up_ = false;
+      return;
+    }
     const auto next = waiting_.upper_bound(asked_for_);
     asked_for_ = next == waiting_.end() ? *waiting_.begin() : *next;
     const Call& call = calls_.at(asked_for_);

@@ -145,7 +145,11 @@ void call_script(ScriptContext& context, const CachedScript& script, ScriptCall:
 }
 
 void report_missing(ScriptContext& context, RespWriter& reply) {
-  context.is_transaction ? void(context.limit_error = transaction_lacks_script) : reply.error(no_script);
+  if (context.is_transaction) {
+    context.limit_error = transaction_lacks_script;
+  } else {
+    reply.error(no_script);
+  }
 }
 
 // Notes how many steps a call takes, also if it is stopped. A script whose work varies is remembered for its worst calls.
@@ -179,7 +183,10 @@ void eval(ScriptContext& context, Args args, RespWriter& reply) {
   within_limits(context, name, args[1], [&](StepBudget& budget) {
     const CachedScript* const script = by_name ? context.store.scripts().use(name->text(), false)
                                                : cache_script(context, args[1], false, budget, reply);
-    if (script == nullptr) return by_name ? report_missing(context, reply) : void();
+    if (script == nullptr) {
+      if (by_name) report_missing(context, reply);
+      return;
+    }
     const StepMeter meter(*script, budget);
     call_script(context, *script, {{}, rest.first(*keys), rest.subspan(*keys), is_read_only}, budget, reply);
   });

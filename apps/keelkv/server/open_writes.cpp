@@ -34,7 +34,11 @@ std::size_t OpenWrites::remove(Place place, bool may_have_effect) {
     if (std::exchange(writes_[before - 1].is_overtaken, true)) break;
   }
   const std::size_t bytes = writes_[position].admission.bytes;
-  position == 0 ? writes_.pop_front() : void(writes_.erase(writes_.begin() + static_cast<std::ptrdiff_t>(position)));
+  if (position == 0) {
+    writes_.pop_front();
+  } else {
+    writes_.erase(writes_.begin() + static_cast<std::ptrdiff_t>(position));
+  }
   if (writes_.empty() && copies_.capacity() > usual_copies) release(copies_);
   return bytes;
 }

@@ -15,8 +15,8 @@
 //   class MyHarness {
 //    public:
 //     Executor& executor();
-//     // Runs the executor on the calling thread until `condition` holds. Returns false after the harness's own timeout,
-//     // which fails the test: choose a long one if time is real.
+//     // Runs the executor on the calling thread until `condition` holds. Returns false after the harness's own
+//     // timeout, which fails the test: choose a long one if time is real.
 //     bool run_until(const std::function<bool()>& condition);
 //     // Whether other threads may post. Return false only for programs with a single thread, such as simulations.
 //     bool has_threads();

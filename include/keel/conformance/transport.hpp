@@ -37,8 +37,8 @@
 //   INSTANTIATE_TYPED_TEST_SUITE_P(Mine, TransportConformance, MyHarness);
 //
 // A transport may lose messages, so the suite resends what has not arrived, every 20 ms of its executor's time. Its
-// entries are framed for `transport_cluster`. Some tests tell a node only of a part of the members, so a harness must not
-// give its transports the addresses of their peers in another way.
+// entries are framed for `transport_cluster`. Some tests tell a node only of a part of the members, so a harness must
+// not give its transports the addresses of their peers in another way.
 
 namespace keel::conformance {
 

@@ -59,8 +59,8 @@ struct AppliedCommand {
 //   log matching             an entry's index and term determine its contents and all entries before it
 //   leader completeness      a leader has every entry that was committed in an earlier term
 //   state machine safety     all nodes apply the same command at an index, and reply the same
-//   equal states             state machines that are Digestible have equal digests at an index, whether they applied all
-//                            commands or were restored from a snapshot; and snapshots of equal states are equal
+//   equal states             state machines that are Digestible have equal digests at an index, whether they applied
+//                            all commands or were restored from a snapshot; and snapshots of equal states are equal
 //   commit                   an entry is committed only when it is durable on a quorum; a leader counts replicas only
 //                            for entries of its own term
 //   monotony                 term, commit index and applied index never decrease; a vote never changes within its term

@@ -35,7 +35,8 @@ inline std::string unreadable_message(const Command& command, const TypedCall& c
 
 // Decodes the commands and queries of a TypedApi, and passes them to a `State`, which has one function for each:
 //
-//   std::int64_t execute(const Deposit& deposit);  // a second parameter may take the keel::Command, for its time and timers
+//   // A second parameter may take the keel::Command, for its time and timers.
+//   std::int64_t execute(const Deposit& deposit);
 //   std::int64_t answer(const Balance& query) const;
 //
 // The rules of SimpleMachine::execute apply: an exception stops the machine, so return a refusal as a result, such as a

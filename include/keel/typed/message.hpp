@@ -1,8 +1,10 @@
 // The bytes around typed calls, replies and snapshots. They are stored, so they never change. Numbers have four bytes,
 // the lowest first. Only Keel's own headers use what is declared here.
 //
-//   call      'T', the version that it needs, the caller's version, the length of the name in one byte, the name, the value
-//   reply     'R', a ReplyStatus, the version of the value, the value; or version 0 alone if the result could not be encoded
+//   call      'T', the version that it needs, the caller's version, the length of the name in one byte, the name,
+//             the value
+//   reply     'R', a ReplyStatus, the version of the value, the value; or version 0 alone if the result could not
+//             be encoded
 //   snapshot  'S', the version of the value, the value
 #pragma once
 

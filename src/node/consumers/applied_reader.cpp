@@ -70,7 +70,10 @@ void AppliedReader::run() {
   next_look_.reset();
   bytes_left_ = bytes_per_turn;
   for (auto call = calls_.begin(); call != calls_.end();) {
-    if (bytes_left_ == 0) return void(next_look_ = now);
+    if (bytes_left_ == 0) {
+      next_look_ = now;
+      return;
+    }
     Answer answer = serve(*call);
     if (!node.runs()) return;  // the store has stopped the node, and all calls have ended
     if (answer) node.completions().add(std::move(call->done), std::move(*answer));

@@ -106,7 +106,10 @@ void LogTrimmer::flushed(const LogBase& base, bool is_round, const Result<Index>
   }
   if (!is_round) return;
   // The log must continue a snapshot that is still being saved, so the round is repeated after it.
-  if (snapshot_set.is_saving()) return void(is_round_due_ = true);
+  if (snapshot_set.is_saving()) {
+    is_round_due_ = true;
+    return;
+  }
   recoverable_ = std::exchange(earlier_, base);
   compact();
 }

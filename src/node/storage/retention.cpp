@@ -58,7 +58,11 @@ void Retention::keep_configuration(const Entry& entry) {
   // Raft has decoded the configuration before, and still has it unless a snapshot has replaced the log meanwhile.
   const bool is_known = entry.index > std::max(raft.log().base().index, raft.status().applied) &&
                         raft.log().has({entry.term, entry.index});
-  is_known ? configurations_.append_from(raft.configurations(), entry.index) : void(configurations_.append(entry));
+  if (is_known) {
+    configurations_.append_from(raft.configurations(), entry.index);
+  } else {
+    (void)configurations_.append(entry);
+  }
   forget_compacted();
 }
 

@@ -111,8 +111,15 @@ void SnapshotSet::mark_awaited(Index index) {
 
 void SnapshotSet::piece_was_read(Index index, bool is_last) {
   Awaited& awaited = awaited_[index];
-  if (!is_last) return void(awaited.since = node.now());
-  awaited.callers > 1 ? void(--awaited.callers) : void(awaited_.erase(index));
+  if (!is_last) {
+    awaited.since = node.now();
+    return;
+  }
+  if (awaited.callers > 1) {
+    --awaited.callers;
+  } else {
+    awaited_.erase(index);
+  }
 }
 
 void SnapshotSet::end_all(const Error& why) {
@@ -229,7 +236,10 @@ void SnapshotSet::remove_from_store(Index index) {
   const bool is_first_try = dropping_.insert_or_assign(index, Instant::max()).second;
   store->drop(index, node.completion([this, index, is_first_try](const Result<void>& dropped) {
     node.wake();
-    if (dropped || dropped.error().code == ErrorCode::not_found) return void(dropping_.erase(index));
+    if (dropped || dropped.error().code == ErrorCode::not_found) {
+      dropping_.erase(index);
+      return;
+    }
     dropping_[index] = node.now() + raft.options().election_timeout;
     if (!removal_failed_(index, dropped.error()) && is_first_try) node.record(SnapshotFailed{dropped.error()});
   }));

@@ -165,7 +165,10 @@ bool Holding::end(Executor& executor) {
 void Holding::release(const std::shared_ptr<Holding>& holding, Duration timeout, Completion<void> done) {
   if (holding->is_released_.exchange(true) && !done) return;
   holding->mailbox_->post([holding, timeout, done = std::move(done)](Calls* calls) mutable {
-    if (calls == nullptr) return done ? done(stopped()) : void();
+    if (calls == nullptr) {
+      if (done) done(stopped());
+      return;
+    }
     calls->send(release_of(holding->renewal_), timeout,
                 [then = calls->in_own_task(std::move(done))](const Result<Answer>& answer) mutable {
                   then(answer ? Result<void>() : std::unexpected(answer.error()));

@@ -46,7 +46,10 @@ void AuditLog::refusal(std::string_view port, const net::Address& from, std::str
 
 void AuditLog::change(std::string_view line) {
   open_window();
-  if (++changes_told_ > max_changes) return void(++changes_left_out_);
+  if (++changes_told_ > max_changes) {
+    ++changes_left_out_;
+    return;
+  }
   log_.write(LogSubject::audit, LogLevel::info, escape_controls(line.substr(0, longest_audit_line)));
 }
 

@@ -16,7 +16,11 @@ namespace keel {
   std::string text;
   for (const char c : key) {
     const bool is_plain = c > ' ' && c <= '~' && c != '%' && c != '"';
-    is_plain ? text.push_back(c) : void(text += fmt::format("%{:02X}", static_cast<unsigned char>(c)));
+    if (is_plain) {
+      text.push_back(c);
+    } else {
+      text += fmt::format("%{:02X}", static_cast<unsigned char>(c));
+    }
   }
   return text;
 }

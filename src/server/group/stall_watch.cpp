@@ -165,7 +165,10 @@ void StallWatch::took(Duration time, Activity activity, IndexRange entries) cons
   const Timeouts timeouts = timeouts_();
   if (time < std::max(timeouts.heartbeat, (timeouts.election - timeouts.heartbeat) / 2)) return;
   const Instant now = executor_.now();
-  if (now < quiet_until_ && time < 2 * last_reported_) return void(++unreported_);
+  if (now < quiet_until_ && time < 2 * last_reported_) {
+    ++unreported_;
+    return;
+  }
   quiet_until_ = now + quiet_time;
   last_reported_ = time;
 

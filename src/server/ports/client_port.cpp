@@ -178,7 +178,10 @@ void ClientPort::Connection::recheck() {
   list_version_ = port_.parts_.guard.list_version();
   if (!is_known_ || is_expelled_) return;
   auto caller = port_.identify(login_);
-  if (caller) return void(caller_ = std::move(*caller));
+  if (caller) {
+    caller_ = std::move(*caller);
+    return;
+  }
   port_.parts_.guard.audit().refusal(client_port_name, login_.from,
                                      "closing its connection: " + caller.error().message);
   is_expelled_ = true;

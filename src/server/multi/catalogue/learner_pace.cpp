@@ -26,7 +26,10 @@ std::uint64_t entries_between(Index from, Index to) { return to.value() - std::m
 
 void LearnerPace::look(const Raft& leader, Instant now) {
   const Progress* const learner = learner_of(leader);
-  if (learner == nullptr) return void(*this = {});
+  if (learner == nullptr) {
+    *this = {};
+    return;
+  }
   const Sample sample{leader.term(), learner->id, learner->match, leader.log().last().index, now};
   if (!period_ || period_->term != sample.term || period_->learner != sample.learner) {
     period_ = sample;

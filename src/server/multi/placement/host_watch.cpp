@@ -11,7 +11,7 @@ namespace keel::multi {
 void HostWatch::judge(Sites& sites, Instant now, Duration dead_after) {
   std::set<NodeId> dead;
   std::vector<std::uint64_t> missed;  // hosts that are down, and whose replicas would be rebuilt
-  for (const HostFacts& each : sites) {
+  for (const PlacementHost& each : sites) {
     if (each.is_up) continue;
     if (dead_.contains(each.id)) {
       dead.insert(each.id);
@@ -19,7 +19,7 @@ void HostWatch::judge(Sites& sites, Instant now, Duration dead_after) {
       missed.push_back(each.id.value());
     }
   }
-  const bool is_cut_off = 2 * std::ranges::count_if(sites, &HostFacts::is_up) <= std::ssize(sites);
+  const bool is_cut_off = 2 * std::ranges::count_if(sites, &PlacementHost::is_up) <= std::ssize(sites);
   const bool had_alarm = std::exchange(alarm_, std::nullopt).has_value();
   if (missed.size() > 1 && 3 * missed.size() > sites.size()) {
     const std::string_view advice =
@@ -29,7 +29,7 @@ void HostWatch::judge(Sites& sites, Instant now, Duration dead_after) {
                                                 fmt::join(missed, ", "), advice)};
   }
   std::map<NodeId, Absence> absences;
-  for (HostFacts& each : sites) {
+  for (PlacementHost& each : sites) {
     const Absence before = absences_.contains(each.id) ? absences_.at(each.id) : Absence{Duration(), now};
     const Duration passed = had_alarm || alarm_ || is_cut_off ? Duration() : now - before.judged_at;
     const Duration time = std::min(before.time + (each.is_up ? -passed : passed), dead_after);

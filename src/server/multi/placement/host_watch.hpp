@@ -11,7 +11,7 @@ namespace keel::multi {
 // the catalogue need not begin again.
 class HostWatch {
  public:
-  // Sets HostFacts::is_dead. Call it regularly.
+  // Sets PlacementHost::is_dead. Call it regularly.
   void judge(Sites& sites, Instant now, Duration dead_after);
   // Set while so many hosts are missing that a partition is more likely than their death. No further host dies then, and
   // that time counts for nobody. The time before does, or brief absences of other hosts could keep a dead one alive.

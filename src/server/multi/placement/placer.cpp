@@ -85,7 +85,7 @@ bool Placer::try_to_end(Creation& creation) {
         creation.group.voters.push_back(voter.value());
       return needs_.management.create(std::move(creation.group), left, std::move(creation.done), true), true;
     }
-    const auto is_known = [](const HostFacts& each) { return each.is_eligible || each.is_leaving; };
+    const auto is_known = [](const PlacementHost& each) { return each.is_eligible || each.is_leaving; };
     if (count_zones(sites_) < policy_->replicas && std::ranges::all_of(sites_, is_known)) {
       return refuse({ErrorCode::invalid,
                      fmt::format("a group needs {} zones, and the hosts are in {}: add a host in another zone",
@@ -118,7 +118,8 @@ Result<void> Placer::check_can_spare(const Hosts& hosts) const {
   const bool is_any_up = std::ranges::any_of(hosts, [this](NodeId host) { return needs_.links.works(host); });
   Sites others = sites_;
   const auto leaves = [&](NodeId host) { return std::ranges::binary_search(hosts, host); };
-  std::erase_if(others, [&](const HostFacts& each) { return !each.is_eligible || each.is_dead || leaves(each.id); });
+  std::erase_if(others,
+                [&](const PlacementHost& each) { return !each.is_eligible || each.is_dead || leaves(each.id); });
   const auto too_few = [](std::string_view places, std::size_t needed, std::size_t left) {
     return fail(ErrorCode::conflict,
                 fmt::format("a group needs {} {}, and only {} would be left: add a host first", needed, places, left));
@@ -166,7 +167,7 @@ void Placer::begin(Removal removal) {
 bool Placer::try_to_end(Removal& removal) {
   const auto end = [&](Result<void> result) { return removal.done(std::move(result)), true; };
   const bool may_wait = needs_.executor.now() < removal.deadline && !state().is_paused;
-  for (const HostFacts& each : sites_) {
+  for (const PlacementHost& each : sites_) {
     if (!std::ranges::binary_search(removal.hosts, each.id)) continue;
     if (!state().leaving.contains(each.id))
       return end(fail(ErrorCode::conflict, fmt::format("the removal of host {} was cancelled", each.id.value())));
@@ -194,15 +195,15 @@ void Placer::describe_self() {
   needs_.management.record(request, CallOptions().timeout, [this](const Result<void>&) { is_describing_ = false; });
 }
 
-// Leaves HostFacts::is_dead unset, and keeps the last counts of replicas.
+// Leaves PlacementHost::is_dead unset, and keeps the last counts of replicas.
 Sites Placer::observe_sites() const {
   Sites sites;
   for (const Member& member : members()) {
     const auto described = state().hosts.find(member.id);
     const auto peer = needs_.links.peers().find(member.id);
-    const auto before = std::ranges::find(sites_, member.id, &HostFacts::id);
-    HostFacts& site =
-        sites.emplace_back(HostFacts{.id = member.id, .is_up = needs_.links.works(member.id), .is_well = is_well_});
+    const auto before = std::ranges::find(sites_, member.id, &PlacementHost::id);
+    PlacementHost& site =
+        sites.emplace_back(PlacementHost{.id = member.id, .is_up = needs_.links.works(member.id), .is_well = is_well_});
     if (member.id != needs_.links.self()) {
       site.is_on_probation = site.is_up && needs_.links.is_on_probation(peer->second);
       site.is_well = site.is_up && !peer->second.last.is_draining && !site.is_on_probation &&
@@ -217,7 +218,7 @@ Sites Placer::observe_sites() const {
     if (described != state().hosts.end()) site.zone = described->second.zone;
     if (before != sites_.end()) site.replicas = before->replicas;
   }
-  std::ranges::sort(sites, {}, &HostFacts::id);
+  std::ranges::sort(sites, {}, &PlacementHost::id);
   return sites;
 }
 
@@ -252,7 +253,12 @@ UnfitReplicas Placer::find_unfit() const {
 void Placer::refresh() {
   const Listings& catalogue = needs_.catalogue.state();
   policy_ = policy_of(state(), members());
-  if (!policy_) return void(plan_ = {}), void(watch_ = {}), sites_.clear();
+  if (!policy_) {
+    plan_ = {};
+    watch_ = {};
+    sites_.clear();
+    return;
+  }
   const bool has_new_catalogue = std::exchange(planned_at_, catalogue.index) != catalogue.index || sites_.empty();
   Sites sites = observe_sites();
   if (has_new_catalogue) count_replicas(catalogue, sites);
@@ -272,7 +278,7 @@ void Placer::refresh() {
 bool Placer::is_in_charge() const {
   const NodeId leader = needs_.catalogue_raft.leader();
   if (leader == nobody || needs_.links.works(leader)) return leader == needs_.links.self();
-  const auto first = std::ranges::find_if(sites_, &HostFacts::is_up);
+  const auto first = std::ranges::find_if(sites_, &PlacementHost::is_up);
   return first != sites_.end() && first->id == needs_.links.self();
 }
 
@@ -329,7 +335,7 @@ std::optional<Error> Placer::problem() const {
   }
   if (watch_.alarm()) return watch_.alarm();
   if (plan_.problem) return plan_.problem;
-  for (const HostFacts& each : sites_) {
+  for (const PlacementHost& each : sites_) {
     if (each.is_well && !state().hosts.contains(each.id)) {
       return Error{ErrorCode::conflict,
                    fmt::format("host {} gets no replicas until it runs with HostOptions::placement", each.id.value())};
@@ -352,7 +358,7 @@ void Placer::report_problem() {
 PlacementStatus Placer::status() const {
   PlacementStatus status{.is_on = policy_.has_value(), .is_paused = state().is_paused, .next = plan_.moves};
   status.moving = policy_ ? moves_.size() : 0;
-  for (const HostFacts& each : sites_) {
+  for (const PlacementHost& each : sites_) {
     if (each.is_leaving) status.leaving.push_back(each.id.value());
     if (each.is_dead) status.dead.push_back(each.id.value());
   }

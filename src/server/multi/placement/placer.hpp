@@ -41,7 +41,7 @@ class Placer {
   void keep(NodeId host, Duration timeout, Completion<void> done);
   [[nodiscard]] PlacementStatus status() const;
 
-  // Call once per heartbeat interval. `is_well` is this host's HostFacts::is_well.
+  // Call once per heartbeat interval. `is_well` is this host's PlacementHost::is_well.
   void tick(bool is_well, std::vector<UnfitPeer> unfit_peers);
   void stop();
 

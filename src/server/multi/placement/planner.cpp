@@ -8,21 +8,21 @@
 namespace keel::multi {
 namespace {
 
-HostFacts* find_site(Sites& sites, NodeId id) {
-  const auto found = std::ranges::lower_bound(sites, id, {}, &HostFacts::id);
+PlacementHost* find_site(Sites& sites, NodeId id) {
+  const auto found = std::ranges::lower_bound(sites, id, {}, &PlacementHost::id);
   return found != sites.end() && found->id == id ? &*found : nullptr;
 }
 
-std::vector<HostFacts*> first_of_each_zone(const std::vector<HostFacts*>& sites) {
-  std::vector<HostFacts*> first;
-  for (HostFacts* const each : sites) {
-    if (std::ranges::none_of(first, [each](const HostFacts* other) { return other->shares_zone_with(*each); }))
+std::vector<PlacementHost*> first_of_each_zone(const std::vector<PlacementHost*>& sites) {
+  std::vector<PlacementHost*> first;
+  for (PlacementHost* const each : sites) {
+    if (std::ranges::none_of(first, [each](const PlacementHost* other) { return other->shares_zone_with(*each); }))
       first.push_back(each);
   }
   return first;
 }
 
-std::optional<MoveReason> why_to_empty(const HostFacts& host) {
+std::optional<MoveReason> why_to_empty(const PlacementHost& host) {
   if (host.is_dead || (host.is_leaving && !host.is_up)) return MoveReason::host_has_failed;
   return host.is_leaving ? std::optional(MoveReason::host_is_leaving) : std::nullopt;
 }
@@ -51,20 +51,20 @@ class Planning {
     bool is_retry = false;  // `host` is the target of an overdue move, and seems well
   };
 
-  [[nodiscard]] HostFacts& site(NodeId id);
+  [[nodiscard]] PlacementHost& site(NodeId id);
   [[nodiscard]] bool has_majority(const Listing& listing);
-  [[nodiscard]] bool shares_zone(const Listing& listing, const HostFacts& with, NodeId except);
+  [[nodiscard]] bool shares_zone(const Listing& listing, const PlacementHost& with, NodeId except);
   [[nodiscard]] std::optional<Fault> worst_fault_of(const Listing& listing);
   [[nodiscard]] std::optional<Fault> fault_of_move(const Listing& listing);
-  [[nodiscard]] bool fits(const HostFacts& host, const Fault& fault, bool may_share_zone);
-  [[nodiscard]] HostFacts* target_for(const Fault& fault, bool may_share_zone);
-  [[nodiscard]] HostFacts* lightest_for(const Listing& listing, NodeId from);
+  [[nodiscard]] bool fits(const PlacementHost& host, const Fault& fault, bool may_share_zone);
+  [[nodiscard]] PlacementHost* target_for(const Fault& fault, bool may_share_zone);
+  [[nodiscard]] PlacementHost* lightest_for(const Listing& listing, NodeId from);
   void find_lightest();
   [[nodiscard]] std::vector<Fault> survey();
   void repair(const Fault& fault);
   void replace(const Listing& listing, NodeId host);
   void even_out(const Listing& listing);
-  void add(const Listing& listing, NodeId from, HostFacts& to, MoveReason reason);
+  void add(const Listing& listing, NodeId from, PlacementHost& to, MoveReason reason);
   [[nodiscard]] std::optional<Error> problem() const;
 
   const Listings& catalogue_;
@@ -72,9 +72,10 @@ class Planning {
   const std::set<GroupId>& overdue_;
   const std::size_t most_;
   // Stands for each host that has replicas and is no longer a member.
-  HostFacts removed_{.id = nobody, .is_up = false, .is_well = false, .is_dead = true, .is_eligible = false};
-  std::set<NodeId> slow_;             // the targets of overdue moves
-  std::vector<HostFacts*> lightest_;  // of each zone, the least loaded host that is fit and not slow; by ascending load
+  PlacementHost removed_{.id = nobody, .is_up = false, .is_well = false, .is_dead = true, .is_eligible = false};
+  std::set<NodeId> slow_;  // the targets of overdue moves
+  std::vector<PlacementHost*>
+      lightest_;  // of each zone, the least loaded host that is fit and not slow; by ascending load
   Plan plan_;
   Affected without_majority_;
   Affected without_target_;
@@ -82,8 +83,8 @@ class Planning {
   NodeId awaited_;               // such a target of the first of them
 };
 
-HostFacts& Planning::site(NodeId id) {
-  HostFacts* const found = find_site(sites_, id);
+PlacementHost& Planning::site(NodeId id) {
+  PlacementHost* const found = find_site(sites_, id);
   return found == nullptr ? removed_ : *found;
 }
 
@@ -95,7 +96,7 @@ bool Planning::has_majority(const Listing& listing) {
   return 2 * std::ranges::count_if(listing.holders, votes) > std::ssize(listing.voters);
 }
 
-bool Planning::shares_zone(const Listing& listing, const HostFacts& with, NodeId except) {
+bool Planning::shares_zone(const Listing& listing, const PlacementHost& with, NodeId except) {
   return std::ranges::any_of(listing.voters,
                              [&](NodeId voter) { return voter != except && site(voter).shares_zone_with(with); });
 }
@@ -104,7 +105,7 @@ std::optional<Planning::Fault> Planning::worst_fault_of(const Listing& listing) 
   if (listing.is_moving()) return fault_of_move(listing);
   std::optional<Fault> worst;
   for (const NodeId voter : listing.voters) {
-    const HostFacts& host = site(voter);
+    const PlacementHost& host = site(voter);
     std::optional<MoveReason> reason = why_to_empty(host);
     if (!reason && !host.has_last_copy && shares_zone(listing, host, voter)) reason = MoveReason::same_zone;
     if (reason &&
@@ -116,7 +117,7 @@ std::optional<Planning::Fault> Planning::worst_fault_of(const Listing& listing) 
 
 // A move in progress can only be given another target.
 std::optional<Planning::Fault> Planning::fault_of_move(const Listing& listing) {
-  const HostFacts& target = site(listing.moved_to);
+  const PlacementHost& target = site(listing.moved_to);
   const bool is_overdue = overdue_.contains(listing.origin.group);
   const auto own = is_overdue && !target.is_well ? MoveReason::host_has_failed : why_to_empty(target);
   if (own) return Fault{*own, &listing, listing.moved_to};
@@ -129,19 +130,19 @@ std::optional<Planning::Fault> Planning::fault_of_move(const Listing& listing) {
   return worst;
 }
 
-bool Planning::fits(const HostFacts& host, const Fault& fault, bool may_share_zone) {
+bool Planning::fits(const PlacementHost& host, const Fault& fault, bool may_share_zone) {
   return host.is_eligible && !std::ranges::binary_search(fault.listing->voters, host.id) &&
          (may_share_zone || !shares_zone(*fault.listing, host, fault.host));
 }
 
 // The earlier targets of a move stay among the holders until it ends.
-HostFacts* Planning::target_for(const Fault& fault, bool may_share_zone) {
+PlacementHost* Planning::target_for(const Fault& fault, bool may_share_zone) {
   const Listing& listing = *fault.listing;
-  const auto cost = [this](const HostFacts& each) {
+  const auto cost = [this](const PlacementHost& each) {
     return std::pair(slow_.contains(each.id) || each.has_given_up, each.replicas);
   };
-  HostFacts* best = nullptr;
-  for (HostFacts& each : sites_) {
+  PlacementHost* best = nullptr;
+  for (PlacementHost& each : sites_) {
     if (!each.is_well || (best != nullptr && cost(each) >= cost(*best))) continue;
     if (fault.is_retry && (slow_.contains(each.id) || listing.holders.contains(each.id))) continue;
     if (fits(each, fault, may_share_zone)) best = &each;
@@ -150,18 +151,18 @@ HostFacts* Planning::target_for(const Fault& fault, bool may_share_zone) {
 }
 
 // This runs for every group, so it looks only at as many hosts as the group has voters. The result may be `from`.
-HostFacts* Planning::lightest_for(const Listing& listing, NodeId from) {
+PlacementHost* Planning::lightest_for(const Listing& listing, NodeId from) {
   const auto found =
-      std::ranges::find_if(lightest_, [&](const HostFacts* each) { return !shares_zone(listing, *each, from); });
+      std::ranges::find_if(lightest_, [&](const PlacementHost* each) { return !shares_zone(listing, *each, from); });
   return found == lightest_.end() ? nullptr : *found;
 }
 
 void Planning::find_lightest() {
-  std::vector<HostFacts*> fit;
-  for (HostFacts& each : sites_) {
+  std::vector<PlacementHost*> fit;
+  for (PlacementHost& each : sites_) {
     if (each.is_eligible && each.is_well && !each.has_given_up && !slow_.contains(each.id)) fit.push_back(&each);
   }
-  std::ranges::sort(fit, {}, [](const HostFacts* each) { return std::pair(each->replicas, each->id); });
+  std::ranges::sort(fit, {}, [](const PlacementHost* each) { return std::pair(each->replicas, each->id); });
   lightest_ = first_of_each_zone(fit);
 }
 
@@ -191,14 +192,14 @@ std::vector<Planning::Fault> Planning::survey() {
 }
 
 void Planning::repair(const Fault& fault) {
-  HostFacts* target =
+  PlacementHost* target =
       fault.reason == MoveReason::same_zone ? lightest_for(*fault.listing, fault.host) : target_for(fault, false);
   const bool may_share_zone = fault.reason == MoveReason::host_has_failed;
   if (target == nullptr && may_share_zone) target = target_for(fault, true);
   if (target != nullptr) return add(*fault.listing, fault.host, *target, fault.reason);
   if (fault.is_retry) return;
   const auto awaited = std::ranges::find_if(
-      sites_, [&](const HostFacts& each) { return each.is_on_probation && fits(each, fault, may_share_zone); });
+      sites_, [&](const PlacementHost& each) { return each.is_on_probation && fits(each, fault, may_share_zone); });
   if (awaited == sites_.end()) return without_target_.add(fault.listing->origin.group);
   if (awaiting_probation_.count == 0) awaited_ = awaited->id;
   awaiting_probation_.add(fault.listing->origin.group);
@@ -213,11 +214,11 @@ void Planning::replace(const Listing& listing, NodeId host) {
       listing.is_moving() ? host == listing.moved_to : std::ranges::binary_search(listing.voters, host);
   if (!may_move || site(host).has_last_copy || std::ranges::count(plan_.moves, id, &PlannedMove::group) > 0) return;
   const Fault fault{MoveReason::host_has_failed, &listing, host};
-  const auto cost = [&](const HostFacts& each) {
+  const auto cost = [&](const PlacementHost& each) {
     return std::tuple(shares_zone(listing, each, host), slow_.contains(each.id), each.replicas);
   };
-  HostFacts* best = nullptr;
-  for (HostFacts& each : sites_) {
+  PlacementHost* best = nullptr;
+  for (PlacementHost& each : sites_) {
     const bool was_tried = listing.holders.contains(each.id) && listing.holders.size() > listing.voters.size() + 1;
     if (!each.is_well || each.has_given_up || was_tried || !fits(each, fault, true)) continue;
     if (best == nullptr || cost(each) < cost(*best)) best = &each;
@@ -233,12 +234,12 @@ void Planning::even_out(const Listing& listing) {
   if (listing.is_changing()) return;
   std::uint64_t widest_gap = 0;
   NodeId from;
-  HostFacts* to = nullptr;
+  PlacementHost* to = nullptr;
   for (const NodeId voter : listing.voters) {
-    const HostFacts& host = site(voter);
+    const PlacementHost& host = site(voter);
     if (!host.is_eligible || host.has_last_copy) return;
     const std::uint64_t load = host.replicas;
-    HostFacts* const target = lightest_for(listing, voter);
+    PlacementHost* const target = lightest_for(listing, voter);
     const std::uint64_t gap = target == nullptr ? 0 : load - std::min(load, target->replicas);
     if (gap > std::max({std::uint64_t{1}, load / 20, widest_gap}))
       std::tie(widest_gap, from, to) = std::tuple(gap, voter, target);
@@ -246,9 +247,9 @@ void Planning::even_out(const Listing& listing) {
   if (to != nullptr && !worst_fault_of(listing)) add(listing, from, *to, MoveReason::uneven);
 }
 
-void Planning::add(const Listing& listing, NodeId from, HostFacts& to, MoveReason reason) {
+void Planning::add(const Listing& listing, NodeId from, PlacementHost& to, MoveReason reason) {
   plan_.moves.push_back({listing.origin.group.value(), {from.value(), to.id.value()}, reason});
-  if (HostFacts* const source = find_site(sites_, from)) --source->replicas;
+  if (PlacementHost* const source = find_site(sites_, from)) --source->replicas;
   ++to.replicas;
   find_lightest();
 }
@@ -286,7 +287,7 @@ Plan Planning::run(const UnfitReplicas& unfit) {
   for (const auto& [id, host] : unfit) {
     if (plan_.replacements.size() < most_ && catalogue_.groups.contains(id)) replace(catalogue_.groups.at(id), host);
   }
-  if (plan_.replacements.empty() && std::ranges::all_of(sites_, [](const HostFacts& each) {
+  if (plan_.replacements.empty() && std::ranges::all_of(sites_, [](const PlacementHost& each) {
         return each.is_up || each.is_dead || each.replicas == 0;
       })) {
     for (auto each = catalogue_.groups.begin(); each != catalogue_.groups.end() && plan_.moves.size() < most_; ++each)
@@ -312,36 +313,36 @@ std::optional<PlacementOptions> policy_of(const PlacementState& state, std::span
 }
 
 void count_replicas(const Listings& catalogue, Sites& sites) {
-  for (HostFacts& each : sites)
+  for (PlacementHost& each : sites)
     each.replicas = 0;
   for (const auto& [id, listing] : catalogue.groups) {
     for (const NodeId voter : listing.voters) {
-      if (HostFacts* const site = find_site(sites, voter)) ++site->replicas;
+      if (PlacementHost* const site = find_site(sites, voter)) ++site->replicas;
     }
   }
 }
 
 std::size_t count_zones(const Sites& sites) {
   std::set<std::pair<std::string_view, NodeId>> zones;
-  for (const HostFacts& each : sites) {
+  for (const PlacementHost& each : sites) {
     if (each.is_eligible) zones.emplace(each.zone, each.zone.empty() ? each.id : nobody);
   }
   return zones.size();
 }
 
 std::optional<Hosts> choose_voters(Sites& sites, std::size_t count) {
-  std::vector<HostFacts*> candidates;
-  for (HostFacts& each : sites) {
+  std::vector<PlacementHost*> candidates;
+  for (PlacementHost& each : sites) {
     if (each.is_eligible) candidates.push_back(&each);
   }
-  std::ranges::sort(candidates, {}, [](const HostFacts* each) {
+  std::ranges::sort(candidates, {}, [](const PlacementHost* each) {
     return std::tuple(!each->is_up, !each->is_well, each->has_given_up, each->replicas, each->id);
   });
-  std::vector<HostFacts*> chosen = first_of_each_zone(candidates);
+  std::vector<PlacementHost*> chosen = first_of_each_zone(candidates);
   if (chosen.size() < count || !chosen[count / 2]->is_up) return std::nullopt;
   chosen.resize(count);
   Hosts voters;
-  for (HostFacts* const each : chosen) {
+  for (PlacementHost* const each : chosen) {
     voters.push_back(each->id);
     ++each->replicas;
   }

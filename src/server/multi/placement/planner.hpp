@@ -13,7 +13,7 @@
 namespace keel::multi {
 
 // A host, as the planner sees it.
-struct HostFacts {
+struct PlacementHost {
   NodeId id;
   std::string zone = {};    // empty: the host is a zone of its own
   bool is_up = true;        // it beats, and neither its disk nor one of its threads hangs
@@ -26,12 +26,12 @@ struct HostFacts {
   bool has_given_up = false;     // an unfit replica was moved away from it lately
   bool has_last_copy = false;    // of some writes, perhaps. It keeps its replicas unless it dies or is emptied
 
-  [[nodiscard]] bool shares_zone_with(const HostFacts& other) const {
+  [[nodiscard]] bool shares_zone_with(const PlacementHost& other) const {
     return id == other.id || (!zone.empty() && zone == other.zone);
   }
-  bool operator==(const HostFacts&) const = default;
+  bool operator==(const PlacementHost&) const = default;
 };
-using Sites = std::vector<HostFacts>;  // by ascending id
+using Sites = std::vector<PlacementHost>;  // by ascending id
 
 // For each group, a host whose replica has been unfit for PlacementOptions::dead_after.
 using UnfitReplicas = std::map<GroupId, NodeId>;
@@ -47,7 +47,7 @@ struct Plan {
 // The options that a majority of these hosts was started with, without a zone. Empty if placement is off.
 [[nodiscard]] std::optional<PlacementOptions> policy_of(const PlacementState& state, std::span<const Member> hosts);
 
-// Sets HostFacts::replicas. A replica that is being moved counts for its target.
+// Sets PlacementHost::replicas. A replica that is being moved counts for its target.
 void count_replicas(const Listings& catalogue, Sites& sites);
 
 // How many zones the eligible hosts are in.

@@ -117,7 +117,11 @@ void GroupRoutes::add_metrics(MetricsText& out) const {
 std::uint64_t GroupRoutes::count() const { return host_ == nullptr ? 0 : host_->catalogue.state().groups.size(); }
 
 void GroupRoutes::limit(Redundancy& redundancy) const {
-  host_ == nullptr ? void(redundancy = {}) : host_->status_view.limit(redundancy);
+  if (host_ == nullptr) {
+    redundancy = {};
+  } else {
+    host_->status_view.limit(redundancy);
+  }
 }
 
 std::string GroupRoutes::why_not_ready() const {

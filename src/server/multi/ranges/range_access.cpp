@@ -79,7 +79,11 @@ void RangeAccess::end_command(bool keeps_writes) {
   if (keeps_writes) undo_.clear();
   for (; !undo_.empty(); undo_.pop_back()) {
     auto& [write, before] = undo_.back();
-    before ? void(write->second = std::move(*before)) : void(writes_.erase(write));
+    if (before) {
+      write->second = std::move(*before);
+    } else {
+      writes_.erase(write);
+    }
   }
   written_bytes_ = 0;
   status_ = {};

@@ -50,7 +50,11 @@ Result<bool> RangeWalk::step(const Visit& visit) {
     return true;
   });
   if (!scanned) return table_->fail_with(std::move(scanned).error());
-  next ? void(left_.begin = std::move(*next)) : view_.reset();
+  if (next) {
+    left_.begin = std::move(*next);
+  } else {
+    view_.reset();
+  }
   return view_ != nullptr;
 }
 

@@ -20,7 +20,10 @@ void RangeSplitter::look(const HostedGroup& group) {
   const GroupId id = group.id();
   if (group.raft() == nullptr) return remove(id);
   RangeMachine* const range = group.machine().range();
-  if (range == nullptr || !range->may_be_large() || !group.leads()) return void(waiting_.erase(id));
+  if (range == nullptr || !range->may_be_large() || !group.leads()) {
+    waiting_.erase(id);
+    return;
+  }
   if (const auto retry = retries_.find(id); retry != retries_.end() && executor_.now() < retry->second.at) return;
   if (!take_turn(id)) return;
   measured_ = id;
@@ -63,7 +66,10 @@ void RangeSplitter::end(GroupId group, Instant began, const Result<void>& result
   const Duration shortest = shortest_split_pause * timeout_;
   const Duration longest = longest_split_pause * timeout_;
   std::erase_if(retries_, [&](const auto& each) { return each.second.at + longest <= now; });
-  if (result) return void(retries_.erase(group));
+  if (result) {
+    retries_.erase(group);
+    return;
+  }
   Retry& retry = retries_.try_emplace(group, Retry{began}).first->second;
   const bool is_indivisible = result.error().code == ErrorCode::unsupported;
   const bool was_free = is_indivisible || result.error().code == ErrorCode::conflict;

@@ -26,7 +26,11 @@ bool can_transfer(const Raft& raft) {
 }  // namespace
 
 void Balancer::set_leading(GroupId group, bool leads) {
-  leads ? void(led_.try_emplace(group, groups_.at(group)->executor().now())) : void(led_.erase(group));
+  if (leads) {
+    led_.try_emplace(group, groups_.at(group)->executor().now());
+  } else {
+    led_.erase(group);
+  }
   leads_ = led_.size();
 }
 

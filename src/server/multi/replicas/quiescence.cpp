@@ -259,7 +259,11 @@ void Quiescence::on_host_gone(NodeId host) {
     const Raft* const raft = group->raft();
     if (raft == nullptr) continue;
     if (raft->leader() == host) {  // a follower that lags may not know its leader as a member
-      raft->is_asleep() ? void(alarms_[id] = Alarm::leader_is_gone) : ring(id, Alarm::leader_is_gone);
+      if (raft->is_asleep()) {
+        alarms_[id] = Alarm::leader_is_gone;
+      } else {
+        ring(id, Alarm::leader_is_gone);
+      }
     } else if (group->leads() && raft->cluster().is_member(host) && !has_quorum(*raft)) {
       alarms_.try_emplace(id, Alarm::check);
     }

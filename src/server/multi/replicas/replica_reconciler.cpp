@@ -67,7 +67,13 @@ Result<void> ReplicaReconciler::open() {
     KEEL_ASSIGN(auto label, decode_record<Label>(stored.label()));
     const bool is_undecided = label.birth != Birth() && stored.hard_state() == mark_of_undecided(label, needs_.self);
     if (label.state == Label::State::removed && label.origin.created != Index()) deleter_.add(label);
-    if (label.state == Label::State::live) is_undecided ? void(undecided_.insert(id)) : add(std::move(label));
+    if (label.state == Label::State::live) {
+      if (is_undecided) {
+        undecided_.insert(id);
+      } else {
+        add(std::move(label));
+      }
+    }
     due_.insert(id);
   }
   has_old_replicas_ = !replicas_.empty();
@@ -271,9 +277,15 @@ void ReplicaReconciler::follow(GroupId id) {
   }
   const bool is_new =
       !label || wanted > label->since || (wanted == label->since && label->state == Label::State::unborn);
-  if (wanted == Index() || !is_new || deleter_.is_deleting(id) || deleter_.awaits_machine(id))
-    return void(awaited_parents_.erase(id));
-  log_.room_for_snapshots() > 0 && !awaits_parent(*listing) ? create(*listing, wanted) : void(postponed_.insert(id));
+  if (wanted == Index() || !is_new || deleter_.is_deleting(id) || deleter_.awaits_machine(id)) {
+    awaited_parents_.erase(id);
+    return;
+  }
+  if (log_.room_for_snapshots() > 0 && !awaits_parent(*listing)) {
+    create(*listing, wanted);
+  } else {
+    postponed_.insert(id);
+  }
 }
 
 // The parent's replica here may be about to apply the split, which saves a transfer of the child's keys.
@@ -497,7 +509,11 @@ void ReplicaReconciler::finish_birth(Label label, Completion<void> done) {
     needs_.moved_on();
     if (done) done(std::move(written));
   });
-  label.origin.parent == GroupId() ? add(std::move(label)) : void(undecided_.insert(id));
+  if (label.origin.parent == GroupId()) {
+    add(std::move(label));
+  } else {
+    undecided_.insert(id);
+  }
 }
 
 LogBase ReplicaReconciler::base_of(const Label& child) const {

@@ -118,7 +118,10 @@ GroupOperator::Pending GroupOperator::remove(const KeyRange& group) {
 
 void GroupOperator::begin_any_change() {
   const std::optional<KeyRange> group = any_group();
-  if (!group) return void(create());
+  if (!group) {
+    create();
+    return;
+  }
   const std::uint64_t target = host_outside(*group);
   if (random_.chance(0.15)) {
     remove(*group);

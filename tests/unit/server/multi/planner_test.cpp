@@ -26,7 +26,7 @@ class PlannerTest : public testing::Test {
     }
     return listing;
   }
-  HostFacts& site(std::uint64_t id) { return sites_.at(id - 1); }
+  PlacementHost& site(std::uint64_t id) { return sites_.at(id - 1); }
   void stop(std::uint64_t id, bool is_dead) {
     site(id).is_up = site(id).is_well = false;
     site(id).is_dead = is_dead;
@@ -97,7 +97,7 @@ TEST_F(PlannerTest, NewHostsGetTheirShareWithoutNeedlessMoves) {
   for (int count = 0; count < 20; ++count)
     add_group({1, 2, 3});
   EXPECT_EQ(come_to_rest(), 24u);
-  EXPECT_THAT(sites(), testing::Each(testing::Field(&HostFacts::replicas, 12)));
+  EXPECT_THAT(sites(), testing::Each(testing::Field(&PlacementHost::replicas, 12)));
 }
 
 TEST_F(PlannerTest, EvensOutNothingWhileAHostMayReturn) {
@@ -213,7 +213,7 @@ TEST_F(PlannerTest, AnyClusterComesToRestWithNothingLeftThatAMoveCouldRepair) {
     if (plan().problem) continue;
     for (const auto& [id, listing] : catalogue().groups) {
       for (const NodeId voter : listing.voters) {
-        const HostFacts& host = site(voter.value());
+        const PlacementHost& host = site(voter.value());
         const auto is_beside = [&](NodeId other) { return site(other.value()).shares_zone_with(host); };
         EXPECT_TRUE(!host.is_dead && !host.is_leaving && std::ranges::count_if(listing.voters, is_beside) == 1)
             << "seed " << seed;
@@ -230,7 +230,7 @@ TEST_F(PlannerTest, HostsThatVanishTogetherDoNotDieAndLaterGetTheirWholeTime) {
   HostWatch watch;
   const auto dead_at = [&](int time) {
     watch.judge(sites(), Instant(seconds(time)), seconds(10));
-    return std::ranges::count_if(sites(), &HostFacts::is_dead);
+    return std::ranges::count_if(sites(), &PlacementHost::is_dead);
   };
   stop(1, false);
   stop(2, false);
