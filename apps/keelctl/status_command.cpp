@@ -121,6 +121,28 @@ void print_machines(const Nodes& nodes) {
   }
 }
 
+// For each use of disk space, what it may still take on each node, and who keeps more of a log than its node needs.
+void print_space(const Nodes& nodes) {
+  std::string heading = fmt::format("{:<21}", "disk space left for");
+  std::vector<std::string> lines;
+  for (const auto& node : nodes) {
+    if (!node || node->space.empty()) continue;
+    heading += fmt::format(" {:>10}", fmt::format("node {}", node->id));
+    for (std::size_t row = 0; row < node->space.size(); ++row) {
+      const keel::SpaceRow& space = node->space[row];
+      if (row == lines.size()) lines.push_back(fmt::format("  {:<19}", space.use));
+      lines[row] += fmt::format(" {:>10}", space.room_bytes == 0 ? "none" : size_text(space.room_bytes));
+    }
+  }
+  if (!lines.empty()) say("\n" + heading);
+  for (const std::string& each : lines)
+    say_line(each);
+  for (const auto& node : nodes) {
+    if (node && node->log_holder)
+      say_line(fmt::format("node {} keeps its log from entry {} for {}", node->id, node->first, *node->log_holder));
+  }
+}
+
 // Each node's line also has what only the leader knows about it.
 void print_json(const Nodes& nodes) {
   const NodeReport& leader = best_informed(nodes);
@@ -174,6 +196,7 @@ int show(const AdminNodes& admin, const StatusFlags& flags) {
     print_machines(nodes);
     if (const std::string mixed = mixed_histories(nodes); !mixed.empty()) say_line(mixed);
     if (const std::string tls = tls_summary(nodes); !tls.empty()) say_line(tls);
+    print_space(nodes);
   }
   const bool is_well = std::ranges::all_of(nodes, [](const auto& node) { return node && node->ready; });
   return is_well && mixed_histories(nodes).empty() ? 0 : found_problem;

@@ -107,11 +107,11 @@ struct Jobs {
                        machine_stopped(why);
                      }};
   Holds holds{{node, metadata}};
-  Retention retention{{node, pilot.log, holds, applier, timed.stack()}, found->last_known(), found->log_time};
-  SnapshotSet snapshot_set{{node, pilot.log, pilot.snapshots, state, retention, holds},
+  LogSpace space{{node, pilot.log, pilot.machine, room}};
+  Retention retention{{node, pilot.log, space, holds, applier, timed.stack()}, found->last_known(), found->log_time};
+  SnapshotSet snapshot_set{{node, pilot.snapshots, state, retention, holds},
                            std::move(found->snapshots),
                            [this](Index index, const Error& why) { return snapshotter.removal_failed(index, why); }};
-  LogSpace space{{node, pilot.log, pilot.machine, room}};
   Versions versions{{node, pilot.machine, applier, reports, catch_up, founding, state, timed.stack()},
                     found->machine_version};
   DataExchange exchange{{node, pilot.gate, messenger}};

@@ -68,6 +68,8 @@ NodeStatus Node::Impl::status() {
   status.check = jobs_.checker.latest();
   status.machine_version = jobs_.versions.own();
   status.timers = jobs_.timed.table().size();
+  status.space = jobs_.space.rows(status.log);
+  status.log_holder = jobs_.snapshot_set.log_holder();
   return status;
 }
 

@@ -98,6 +98,8 @@ TEST_F(AdminCluster, KeelctlShowsTheClusterAndMovesItsLeadership) {
   EXPECT_THAT(status.out, ContainsRegex("^ node  role +term +commit +lag +disk +free  version   state\n"
                                         "    1  (leader|follower) .* ready\n    2  .* ready\n    3  .* ready\n"
                                         "\nfailures tolerated: [01]\ncan be stopped now"));
+  EXPECT_THAT(status.out,
+              ContainsRegex("\ndisk space left for +node 1 +node 2 +node 3\n.*\n  command( +[0-9.]+ [MG]B){3}\n"));
   const Ended members = keelctl({"members"});
   EXPECT_EQ(members.status, 0) << members.err;
   EXPECT_THAT(members.out, ContainsRegex("^ node  role     priority  address +state\n"

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "keel/base/latency.hpp"
+#include "keel/node/space_row.hpp"
 #include "keel/node/state_check.hpp"
 #include "keel/port/executor.hpp"
 #include "keel/port/pilot.hpp"
@@ -129,6 +130,8 @@ struct NodeStatus {
   std::uint64_t timers = 0;                     // of the state machine, which have not fired yet
   std::map<std::string, Index> consumers = {};  // that hold the log here, each with the first entry that it needs
   HistoryRecord history = {};                   // see Node::history
+  std::vector<SpaceRow> space = {};             // how `log.left` is divided; empty for a group, which shares its host's
+  std::string log_holder = {};  // for people: who keeps entries that this node no longer needs; empty if nobody does
 };
 
 // How many entries of a leader's log this peer does not have yet, as far as the leader knows.
@@ -214,7 +217,8 @@ struct NodeOptions {
   // Must not call the node.
   std::function<WallTime(NodeId)> revoke_until = {};
 
-  // Named consumers keep at most this many bytes of entries from compaction, and none when the log store is half full.
+  // Named consumers keep at most this many bytes of entries from compaction, and none when the log store is half full,
+  // or a host's disk is nearly full.
   std::uint64_t max_held_log_bytes = 1ull << 30;
 
   // A state machine that has work and finishes none of it for this long counts as hung. The node is then not ready, and

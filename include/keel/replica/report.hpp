@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "keel/base/error.hpp"
+#include "keel/node/space_row.hpp"
 #include "keel/raft/configuration.hpp"
 
 namespace keel {
@@ -89,6 +90,8 @@ struct NodeReport {
   std::optional<std::uint64_t> certificate_expires_ms = {};
   std::optional<std::uint64_t> groups = {};  // in the cluster; only a keel::Host has this
   std::optional<std::string> history = {};   // HistoryId::number in hexadecimal, once the node knows it
+  std::vector<SpaceRow> space = {};          // a keel::Host reports the space of its groups
+  std::optional<std::string> log_holder = {};
 
   bool operator==(const NodeReport&) const = default;
 };

@@ -116,7 +116,7 @@ bool Checker::is_steady() const {
 bool Checker::needs_check() {
   if (node.now() < schedule_.retry_at() || !is_check_wanted(raft.log().last().index)) return false;
   const Index last = last_check();
-  if (digester.is_busy() || space.free_bytes_for_commands() < options.min_free_bytes) return false;
+  if (digester.is_busy() || !space.fits(SpaceUse::command)) return false;
   return last != schedule_.appended_in(raft.term()) || last == Index() ||
          results_.is_settled(last, checked_members()) || node.now() >= patience_ends_at();
 }

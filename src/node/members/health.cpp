@@ -74,7 +74,7 @@ std::optional<Error> Health::why_not_ready() {
       return wait("this node is taking over as leader");
     if (leader->is_cut_off) return wait("this leader does not hear a majority");
     if (gate.gated_voter() != nobody) return wait("this leader has no gate for the data of commands");
-    if (space.is_full() && space.free_bytes_for_commands() < options.min_free_bytes)
+    if (space.is_full() && !space.fits(SpaceUse::command))
       return Error{ErrorCode::overloaded, "this node's log store is full"};
     return std::nullopt;
   }

@@ -26,21 +26,19 @@ void LogRelief::run() {
 }
 
 // The other groups of a host cannot wait for `max_machine_stall` while this log takes their space. States on disk leave
-// them space by themselves: see DiskBudget.
+// them space by themselves: see Shortage::machine_behind.
 bool LogRelief::is_stuck() const {
   if (state.is_broken() || progress.is_hung()) return true;
   return options.shares_space && !snapshot_set.is_on_demand() &&
-         progress.stalled_for() >= raft.options().election_timeout && is_short_of_space();
+         progress.stalled_for() >= raft.options().election_timeout && space.pressure() >= Pressure::high;
 }
-
-bool LogRelief::is_short_of_space() const { return space.drops_entries() || snapshot_set.is_disk_half_full(); }
 
 // A machine that seems to hang may only be slow. A snapshot would then cost this node's callers their replies, and its
 // consumers their entries. Consumers are refused meanwhile, and keep asking.
 bool LogRelief::keeps_for_callers() const {
   const bool is_awaited = submitter.waiting() > 0 || node.now() < consumers.last_call() + longest_pause_of_consumer;
   const bool is_needed = snapshot_set.is_needed(raft.commit()) || (is_awaited && !state.is_broken());
-  return is_needed && stats_of(log).bytes < options.max_held_log_bytes && !is_short_of_space();
+  return is_needed && stats_of(log).bytes < options.max_held_log_bytes && space.pressure() == Pressure::low;
 }
 
 bool LogRelief::is_due() {

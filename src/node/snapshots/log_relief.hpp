@@ -60,7 +60,6 @@ class LogRelief : private LogReliefNeeds {
   };
 
   [[nodiscard]] bool is_stuck() const;
-  [[nodiscard]] bool is_short_of_space() const;
   [[nodiscard]] bool keeps_for_callers() const;
   [[nodiscard]] bool is_due();
   void finish(LogPosition snapshot);

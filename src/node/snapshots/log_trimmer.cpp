@@ -124,8 +124,7 @@ void LogTrimmer::compact() {
   if (!recoverable_) return;
   const std::vector<SnapshotInfo>& stored = snapshot_set.stored();
   const LogBase& base = !stored.empty() && is_held_by(stored.front()) ? stored.front().base : *recoverable_;
-  if (base.position.index > raft.log().base().index && base.position.index <= state.reported())
-    retention.compact(base, disk_->is_short_of_space());
+  if (base.position.index > raft.log().base().index && base.position.index <= state.reported()) retention.compact(base);
   if (raft.log().base().index >= recoverable_->position.index) recoverable_.reset();
 }
 
@@ -162,7 +161,7 @@ bool LogTrimmer::has_expired(Index snapshot) const { return snapshot <= newest_ 
 bool LogTrimmer::holds_too_much(const SnapshotInfo& snapshot) const {
   if (!is_held_by(snapshot) || state.log_bytes() <= std::max(node.options().min_free_bytes, 2 * snapshot.bytes))
     return false;
-  return disk_->is_short_of_space() || snapshot_set.is_disk_half_full();
+  return !retention.keeps_for_others();
 }
 
 // A start that finds the machine at or below `distrusted_index` loads the snapshot again.

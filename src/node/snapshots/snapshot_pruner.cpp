@@ -9,7 +9,7 @@ namespace keel {
 
 void SnapshotPruner::make_room_if_needed(bool may_save) {
   if (!may_make_room()) return;
-  if (space.free_bytes() < options.min_free_bytes) room.log_refused(node.now());
+  if (!space.has_reserve()) room.log_refused(node.now());
   const bool has_more_to_save = applier.position() > snapshot_set.newest() && may_save && !options.shares_space;
   if (room.is_log_full() && !has_more_to_save) room.want_room();
   if (room.wants_room()) make_room();
@@ -19,13 +19,8 @@ std::optional<Instant> SnapshotPruner::next_deadline() const {
   return may_make_room() ? room.next_deadline(node.now()) : std::nullopt;
 }
 
-// A host's policy needs only the free bytes, which cost much less to find than the rest.
-LogStats SnapshotPruner::log_for_policy() {
-  if (!space.is_shared()) return stats_of(log);
-  LogStats stats;
-  stats.free_bytes = space.free_bytes();
-  return stats;
-}
+// A host's policy asks the ledger, which costs much less.
+LogStats SnapshotPruner::log_for_policy() { return space.is_shared() ? LogStats() : stats_of(log); }
 
 bool SnapshotPruner::may_make_room() const {
   return !snapshot_set.is_saving() && !snapshot_set.is_receiving() && !restorer.is_installing() && !state.is_broken();
@@ -69,8 +64,8 @@ void SnapshotPruner::prepare_save() {
   room.save_begins(node.now(), space.free_bytes());
   std::uint64_t reserve = std::numeric_limits<std::uint64_t>::max();
   if (room.needs_reserve()) {
-    const bool takes_commands = !space.is_full() && space.free_bytes_for_commands() >= options.min_free_bytes;
-    reserve = takes_commands ? options.min_free_bytes : options.min_free_bytes / 4;
+    const bool takes_commands = !space.is_full() && space.fits(SpaceUse::command);
+    reserve = space.floor(takes_commands ? SpaceUse::command : SpaceUse::snapshot);
   }
   store->limit_reserve(reserve);
 }
@@ -85,8 +80,7 @@ void SnapshotPruner::set_space_aside() {
   std::uint64_t older = 0;
   for (std::size_t i = 0; i + 1 < snapshot_set.stored().size(); ++i)
     older += snapshot_set.stored()[i].bytes;
-  const auto beyond_older = [older](std::uint64_t bytes) { return bytes - std::min(bytes, older); };
-  room.set_aside(beyond_older(newest) > stats.left ? 0 : beyond_older(newest + state.log_bytes()));
+  room.set_aside(above(newest, older) > stats.left ? 0 : above(newest + state.log_bytes(), older));
 }
 
 }  // namespace keel

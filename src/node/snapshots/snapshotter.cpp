@@ -23,7 +23,7 @@ bool is_worth_a_snapshot(const SnapshotSituation& now, std::size_t stored, const
   if (options.snapshot_interval > Duration() && now.age >= options.snapshot_interval) return true;
   if (now.log_bytes < options.snapshot_log_bytes / 64) return false;
   if (stored == 1 && std::max(now.log.left, now.log.free_bytes) / 2 < now.snapshot_bytes) return true;
-  return is_half_full(now.log) && now.log_bytes >= now.log.bytes / 8;
+  return pressure_on(now.log) >= Pressure::high && now.log_bytes >= now.log.bytes / 8;
 }
 
 std::unexpected<Error> abandoned_for_leader() {
@@ -103,7 +103,7 @@ void Snapshotter::commit_applied() {
 // Warns first when a snapshot would have been due, and then whenever the log has doubled.
 void Snapshotter::warn_of_growth() {
   const LogStats stats = stats_of(log);
-  const bool is_due = state.log_bytes() >= options.snapshot_log_bytes || is_half_full(stats);
+  const bool is_due = state.log_bytes() >= options.snapshot_log_bytes || pressure_on(stats) >= Pressure::high;
   if (!is_due || (warned_at_bytes_ && stats.bytes <= 2 * *warned_at_bytes_)) return;
   warned_at_bytes_ = stats.bytes;
   node.record(OptionsWarning{fmt::format(

@@ -4,12 +4,14 @@
 #pragma once
 
 #include <map>
+#include <optional>
 #include <span>
 #include <utility>
 #include <vector>
 
 #include "keel/port/completion.hpp"
 #include "keel/wire/peer_message.hpp"
+#include "runtime/port/disk_space.hpp"
 
 namespace keel {
 
@@ -31,6 +33,23 @@ class SharedLogStore {
   virtual void append(std::span<const Entry> entries, Completion<void>&& done) = 0;
 };
 
+// A log store also implements this if other nodes spend the same space. A node accepts entries some time before it writes
+// them, so each node would otherwise promise all of that space to its own entries.
+class SharedSpace {
+ public:
+  virtual ~SharedSpace() = default;
+  // Why this node has no space for `bytes` of entries.
+  [[nodiscard]] virtual Shortage shortage(SpaceUse use, std::uint64_t bytes) const = 0;
+  // Whether a majority is expected to store a command for which this leader has the space.
+  [[nodiscard]] virtual bool majority_stores(SpaceUse use, std::uint64_t bytes) const = 0;
+  // Why a leader must not append an entry until it has replicated more of the earlier ones.
+  [[nodiscard]] virtual std::optional<Error> check_backlog(EntryKind kind) const = 0;
+  [[nodiscard]] virtual Pressure pressure() const = 0;
+  // Keeps the space for entries that the node has accepted.
+  virtual void reserve(std::uint64_t bytes) = 0;
+  virtual void end_turn() = 0;
+};
+
 // What the catalogue knows about the versions of a group's state machine on other hosts.
 struct VersionsOfHosts {
   std::map<NodeId, std::uint32_t> recorded = {};  // stands in for the report of a member that has sent none
@@ -47,7 +66,6 @@ class StateOnDisk {
   virtual void flush(Completion<Index> done) = 0;
   // Whether the node may now begin a snapshot for a peer. The host limits how many there are.
   [[nodiscard]] virtual bool admit_snapshot() = 0;
-  [[nodiscard]] virtual bool is_short_of_space() const = 0;
 };
 
 }  // namespace keel

@@ -1,9 +1,7 @@
 #include "node/storage/log_space.hpp"
 
 #include <algorithm>
-#include <limits>
-
-#include <fmt/format.h>
+#include <string>
 
 #include "keel/wire/frame.hpp"
 #include "node/state/call_machine.hpp"
@@ -22,7 +20,6 @@ constexpr std::uint64_t bytes_for_elections = 16u << 10;
 
 // The store is asked once per turn; what the turn accepts is subtracted.
 std::uint64_t LogSpace::free_bytes() {
-  if (shared_ != nullptr) return shared_->free_bytes();
   if (!free_bytes_left_) free_bytes_left_ = stats_of(log).free_bytes;
   return *free_bytes_left_;
 }
@@ -32,38 +29,43 @@ void LogSpace::end_turn() {
   if (shared_ != nullptr && node.runs()) shared_->end_turn();
 }
 
-// The state machine is asked whether a command frees space only if that matters.
-std::optional<Error> LogSpace::check_command(EntryKind kind, ByteView command) {
-  auto refusal = check_own_space(kind, command);
-  if (refusal || shared_ == nullptr) return refusal;
-  refusal = shared_->check_command(command.size(), Purpose::other);
-  if (refusal) refusal = shared_->check_command(command.size(), purpose_of(kind, command));
-  // A split is the way out for a group with too much load.
-  return refusal || kind == EntryKind::split ? refusal : shared_->check_backlog();
+Pressure LogSpace::pressure() const {
+  if (drops_entries()) return Pressure::full;
+  return std::max(pressure_on(stats_of(log)), is_shared() ? shared_->pressure() : Pressure::low);
 }
 
-std::optional<Error> LogSpace::check_own_space(EntryKind kind, ByteView command) {
-  const auto fits = [&](std::uint64_t free, std::uint64_t reserve) {
-    return free >= reserve && free - reserve >= command.size();
-  };
-  if (fits(free_bytes_for_commands(), options.min_free_bytes)) return std::nullopt;
-  set_full(true);
-  room.log_refused(node.now());
-  const Purpose purpose = purpose_of(kind, command);
-  if (purpose != Purpose::other && fits(free_bytes(), kept_by(purpose))) return std::nullopt;
-  if (shared_ != nullptr) {
-    return Error{ErrorCode::overloaded,
-                 "the disk of this host, or of a majority of the group, is full; free disk space, delete data, or move "
-                 "or remove groups"};
+// The rows are in bytes of the disk, like `left`. A store may promise only half of those as `free_bytes`.
+std::vector<SpaceRow> LogSpace::rows(const LogStats& stats) const {
+  std::vector<SpaceRow> all;
+  if (is_shared()) return all;
+  const std::uint64_t scale = stats.left / 2 >= stats.free_bytes ? 2 : 1;
+  const std::uint64_t kept_by_store = above(stats.left, scale * stats.free_bytes);
+  for (const SpaceUse use :
+       {SpaceUse::leadership, SpaceUse::command, SpaceUse::session, SpaceUse::deletion, SpaceUse::replicated_command})
+    all.push_back({std::string(to_string(use)), kept_by_store + (scale * floor(use)),
+                   scale * above(usable_by(use, stats.free_bytes), floor(use))});
+  return all;
+}
+
+std::optional<Error> LogSpace::check_command(EntryKind kind, ByteView command) {
+  if (!fits(SpaceUse::command, command.size()) ||
+      (is_shared() && !shared_->majority_stores(SpaceUse::command, command.size()))) {
+    if (auto refusal = check_reserves(kind, command)) return refusal;
   }
-  if (fits(free_bytes(), options.min_free_bytes)) {
-    return Error{ErrorCode::overloaded,
-                 "the remaining disk space is kept for a snapshot, which does not fit yet; free disk space or delete "
-                 "data"};
+  return is_shared() ? shared_->check_backlog(kind) : std::nullopt;
+}
+
+// The state machine is asked whether a command frees space only when an ordinary command would not fit.
+std::optional<Error> LogSpace::check_reserves(EntryKind kind, ByteView command) {
+  if (!fits(SpaceUse::command, command.size())) {
+    set_full(true);
+    room.log_refused(node.now());
   }
-  return Error{ErrorCode::overloaded, fmt::format("the log store has {} free bytes, and {} are kept in reserve "
-                                                  "(min_free_bytes); free disk space or raise the store's limit",
-                                                  free_bytes(), options.min_free_bytes)};
+  const SpaceUse use = use_of(kind, command);
+  Shortage why = shortage(use, command.size());
+  if (why == Shortage::none && is_shared() && !shared_->majority_stores(use, command.size())) why = Shortage::majority;
+  if (why == Shortage::none) return std::nullopt;
+  return refusal_for(why, free_bytes(), options.min_free_bytes);
 }
 
 // Counts the reserves as available, because revoking access must work on a full disk too.
@@ -95,7 +97,7 @@ std::uint64_t LogSpace::bytes_beyond_reserve(const AppendRequest& append) const 
 void LogSpace::appended(std::uint64_t bytes) {
   room.log_grew(bytes);
   if (shared_ != nullptr) return shared_->reserve(bytes);
-  free_bytes_left_ = free_bytes() - std::min(free_bytes(), bytes);
+  free_bytes_left_ = above(free_bytes(), bytes);
 }
 
 // A follower whose disk is full drops commands as if the network had lost them, because a full disk must never become a
@@ -117,85 +119,65 @@ bool LogSpace::admits(Message& message) {
   // once.
   if (drops_entries() && append->previous.index > raft.log().last().index) bytes = 0;
   if (bytes == 0 && !drops_entries()) return true;
-  const std::uint64_t wanted = bytes == 0 ? free_bytes_wanted_ : free_bytes_for(*append, bytes);
-  const bool fits = free_bytes_for_commands() >= wanted;
-  if (fits) appended(bytes);
-  if (!fits) set_full(true);
-  free_bytes_wanted_ = fits ? 0 : wanted;
-  refused_at_ = {raft.term(), raft.log().last()};
-  return fits || refuse_entries(*append);
-}
-
-std::uint64_t LogSpace::free_bytes_for(const AppendRequest& append, std::uint64_t bytes) {
-  const std::uint64_t least = (options.min_free_bytes / 2) + bytes;
-  if (shared_ == nullptr) return least;
-  const std::uint64_t usual =
-      std::min(SharedSpace::kept_by_followers(options.min_free_bytes) + shared_->cost_of(bytes),
-               SharedSpace::enough_to_follow(options.min_free_bytes, options.raft.max_entry_bytes));
-  return free_bytes_for_commands() < usual && has_deletion(append) ? least : usual;
+  if (bytes == 0 || !fits(SpaceUse::replicated_command, bytes)) {
+    const bool may_go_deeper = is_shared() && has_deletion(*append);
+    if (bytes != 0) dropped_ = {may_go_deeper ? SpaceUse::replicated_deletion : SpaceUse::replicated_command, bytes};
+    if (!has_space_for_dropped()) return refuse_entries(*append);
+  }
+  dropped_.reset();
+  appended(bytes);
+  return true;
 }
 
 // Sessions and splits count too, because they would hold up a deletion after them.
 bool LogSpace::has_deletion(const AppendRequest& append) {
   return std::ranges::any_of(append.entries, [this](const Entry& each) {
-    return purpose_of(each.kind, each.payload.bytes()) != Purpose::other;
+    return use_of(each.kind, each.payload.bytes()) != SpaceUse::command;
   });
 }
 
 // A refusal holds only while the term and the last entry stay the same. A snapshot may have replaced the dropped
 // commands, or a new leader may lack them.
-bool LogSpace::drops_entries() const {
-  return free_bytes_wanted_ != 0 && refused_at_ == std::pair(raft.term(), raft.log().last());
-}
+bool LogSpace::drops_entries() const { return dropped_ && refused_at_ == std::pair(raft.term(), raft.log().last()); }
 
 // Only committed entries can be compacted, so the commit index must get through. Returns whether the request, which has
 // no entries afterwards, raises it.
 bool LogSpace::refuse_entries(AppendRequest& append) {
+  set_full(true);
+  refused_at_ = {raft.term(), raft.log().last()};
   room.log_refused(node.now());
   if (has_deletion(append)) room.deletion_refused();
   append.entries.clear();
   return raft.log().has(append.previous) && std::min(append.commit, append.previous.index) > raft.commit();
 }
 
-Purpose LogSpace::purpose_of(EntryKind kind, ByteView command) {
+SpaceUse LogSpace::use_of(EntryKind kind, ByteView command) {
   // The timer of the recipes removes items, and hands locks and jobs to those who can remove more.
   if (kind == EntryKind::timer && decode_timer_entry(command).value_or(TimerEntry()).id == recipe_mark)
-    return Purpose::deletion;
-  if (kind == EntryKind::split && !machine.state_is_in_memory()) return Purpose::split;
-  if (kind == EntryKind::session) return Purpose::session;
+    return SpaceUse::deletion;
+  if (kind == EntryKind::split && !machine.state_is_in_memory()) return SpaceUse::split;
+  if (kind == EntryKind::session) return SpaceUse::session;
   const bool frees_space =
       is_for_machine(kind) && call_machine<bool>([&] { return machine.frees_space(command); }).value_or(false);
-  return frees_space ? Purpose::deletion : Purpose::other;
+  return frees_space ? SpaceUse::deletion : SpaceUse::command;
 }
 
-// Deletions may use a quarter of the reserve, and sessions an eighth. Followers accept entries until half of it is left.
-std::uint64_t LogSpace::kept_by(Purpose purpose) const {
-  const std::uint64_t reserve = options.min_free_bytes;
-  if (shared_ != nullptr) return SharedSpace::kept_by(purpose, reserve);
-  return reserve - (reserve / (purpose == Purpose::deletion ? 4 : 8));
-}
-
-std::uint64_t LogSpace::free_bytes_to_lead() const {
-  const std::uint64_t spare = std::max<std::uint64_t>(options.min_free_bytes, options.raft.max_entry_bytes);
-  return options.min_free_bytes + std::min(spare, std::numeric_limits<std::uint64_t>::max() - options.min_free_bytes);
-}
-
-// A log whose own limit is too low for `free_bytes_to_lead` has space while it is less than half full.
+// A log whose own limit is too low for the floor of leadership has space while it is less than half full.
 bool LogSpace::has_space_to_lead() {
-  const std::uint64_t free = free_bytes_for_commands();
-  if (free >= free_bytes_to_lead()) return true;
+  if (fits(SpaceUse::leadership)) return true;
+  if (is_shared()) return false;
   const LogStats stats = log.stats();
-  const bool is_small = !stats.disk_limits && stats.bytes + stats.left < free_bytes_to_lead();
-  return is_small && free > options.min_free_bytes && stats.bytes < stats.left;
+  const bool is_small = !stats.disk_limits && stats.bytes + stats.left < floor(SpaceUse::leadership);
+  return is_small && fits(SpaceUse::command, 1) && stats.bytes < stats.left;
 }
 
 // Reports a full disk before the first command is refused, and reports when there is space again.
 void LogSpace::check_free_bytes() {
   // The refused request may have been a duplicate, and then no append request follows.
-  if (drops_entries() && free_bytes_for_commands() >= free_bytes_wanted_) free_bytes_wanted_ = 0;
+  if (drops_entries() && has_space_for_dropped()) dropped_.reset();
   if (disk_full_) {
     if (has_space_to_lead()) set_full(false);
-  } else if (raft.role() == RoleName::leader && free_bytes_for_commands() < options.min_free_bytes) {
+  } else if (raft.role() == RoleName::leader && !fits(SpaceUse::command)) {
     set_full(true);
   }
 }

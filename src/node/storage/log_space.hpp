@@ -3,10 +3,11 @@
 #include <cstdint>
 #include <optional>
 #include <utility>
+#include <vector>
 
 #include "node/state/runtime.hpp"
+#include "node/state/shared_parts.hpp"
 #include "node/state/snapshot_space.hpp"
-#include "node/storage/shared_space.hpp"
 
 namespace keel {
 
@@ -19,15 +20,25 @@ struct LogSpaceNeeds {
   const NodeOptions& options = node.options();
 };
 
-// Decides which commands still fit into the log, on a leader and on a follower.
+// Holds a node's entries against the floors in disk_space.hpp, on a leader and on a follower. A node with its own log
+// store has its ledger here, and the groups of a host ask the host's.
 class LogSpace : private LogSpaceNeeds {
  public:
   explicit LogSpace(const LogSpaceNeeds& needs) : LogSpaceNeeds(needs) {}
 
+  // LogStats::free_bytes, less what this turn has accepted.
   [[nodiscard]] std::uint64_t free_bytes();
-  // The free bytes without the space that is kept for a snapshot.
-  [[nodiscard]] std::uint64_t free_bytes_for_commands() { return room.allowed(free_bytes()); }
-  [[nodiscard]] bool has_reserve() { return free_bytes() >= options.min_free_bytes; }
+  [[nodiscard]] std::uint64_t floor(SpaceUse use) const {
+    return floor_of(use, ReplicaDisk{options.min_free_bytes, options.raft.max_entry_bytes});
+  }
+  [[nodiscard]] bool fits(SpaceUse use, std::uint64_t bytes = 0) { return shortage(use, bytes) == Shortage::none; }
+  // Whether commands would fit if no space were kept for a snapshot.
+  [[nodiscard]] bool has_reserve() {
+    return is_shared() ? fits(SpaceUse::command) : free_bytes() >= floor(SpaceUse::command);
+  }
+  [[nodiscard]] Pressure pressure() const;
+  // NodeStatus::space.
+  [[nodiscard]] std::vector<SpaceRow> rows(const LogStats& stats) const;
   [[nodiscard]] bool is_shared() const { return shared_ != nullptr; }
   void end_turn();
 
@@ -47,22 +58,34 @@ class LogSpace : private LogSpaceNeeds {
   void check_free_bytes();
 
  private:
-  [[nodiscard]] std::optional<Error> check_own_space(EntryKind kind, ByteView command);
+  struct Demand {
+    SpaceUse use;
+    std::uint64_t bytes;
+  };
+
+  // A leader's ways to free space may take what is kept for a snapshot.
+  [[nodiscard]] std::uint64_t usable_by(SpaceUse use, std::uint64_t free) const {
+    return use >= SpaceUse::split && use <= SpaceUse::deletion ? free : room.allowed(free);
+  }
+  [[nodiscard]] Shortage shortage(SpaceUse use, std::uint64_t bytes) {
+    if (shared_ != nullptr) return shared_->shortage(use, bytes);
+    const std::uint64_t free = free_bytes();
+    if (fits_above(usable_by(use, free), floor(use), bytes)) return Shortage::none;
+    return fits_above(free, floor(use), bytes) ? Shortage::snapshot : Shortage::log_store;
+  }
+  [[nodiscard, gnu::cold]] std::optional<Error> check_reserves(EntryKind kind, ByteView command);
   [[nodiscard]] bool has_left(std::uint64_t bytes) const;
   [[nodiscard]] std::uint64_t bytes_beyond_reserve(const AppendRequest& append) const;
+  [[nodiscard]] bool has_space_for_dropped() { return !dropped_ || fits(dropped_->use, dropped_->bytes); }
   bool refuse_entries(AppendRequest& append);
-  [[nodiscard]] std::uint64_t free_bytes_for(const AppendRequest& append, std::uint64_t bytes);
   bool has_deletion(const AppendRequest& append);
-  Purpose purpose_of(EntryKind kind, ByteView command);
-  [[nodiscard]] std::uint64_t kept_by(Purpose purpose) const;
-  [[nodiscard]] std::uint64_t free_bytes_to_lead() const;
+  SpaceUse use_of(EntryKind kind, ByteView command);
   void set_full(bool now_full);
 
   // Other stores are not cast, because a program's own store may have been compiled with -fno-rtti.
   SharedSpace* const shared_ = options.shares_space ? dynamic_cast<SharedSpace*>(&log) : nullptr;
   std::optional<std::uint64_t> free_bytes_left_;  // in this turn
-  // The free bytes that the last dropped append request needs; no request is answered before they are free.
-  std::uint64_t free_bytes_wanted_ = 0;
+  std::optional<Demand> dropped_;            // the last dropped append request; no request is answered before it fits
   std::pair<Term, LogPosition> refused_at_;  // this node's term and last entry when it dropped a request
   bool disk_full_ = false;
 };

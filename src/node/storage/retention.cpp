@@ -1,8 +1,10 @@
 #include "node/storage/retention.hpp"
 
 #include <algorithm>
+#include <array>
 #include <iterator>
 
+#include "keel/base/assert.hpp"
 #include "keel/wire/envelope.hpp"
 #include "keel/wire/frame.hpp"
 #include "node/state/old_log_store.hpp"
@@ -24,7 +26,15 @@ std::uint64_t share_of(std::uint64_t amount, std::uint64_t part, std::uint64_t w
 
 }  // namespace
 
-bool is_half_full(const LogStats& log) { return std::max(log.left, log.free_bytes) < log.bytes; }
+CompactionPoint compaction_point(Index recoverable, std::span<const LogPin> pins, Pressure pressure) {
+  CompactionPoint point{recoverable};
+  if (pressure >= Pressure::high) return point;
+  for (const LogPin& pin : pins) {
+    const Index base = pin.first ? std::max(pin.first->previous(), pin.earliest_base) : recoverable;
+    if (base < point.base) point = {base, pin.holder};
+  }
+  return point;
+}
 
 // The sizes of the entries from before the start are not known, so each counts as the average.
 Retention::Retention(const RetentionNeeds& needs, Index covered, WallTime time) : RetentionNeeds(needs) {
@@ -96,16 +106,17 @@ Index Retention::earliest_base_within(Index last, std::uint64_t max_bytes) const
 
 // Every configuration that the log keeps is in memory too, so less of the log is held for the machine than for a named
 // consumer. Two marks cover the error of `earliest_base_within`.
-Retention::Need Retention::need_of_machine() const {
+LogPin Retention::pin_of_machine(Index recoverable) const {
   const Index machine = applier.machine_index();
   if (!stack.may_be_on_disk || machine == Index() || machine < raft.log().base().index) return {};
   const std::uint64_t bound = options.max_held_log_bytes;
-  return {machine.next(), std::max(2 * (bound / marks_per_bound), std::min(bound, least_bytes_for_machine))};
+  return pin(LogHolder::machine, machine.next(), recoverable,
+             std::max(2 * (bound / marks_per_bound), std::min(bound, least_bytes_for_machine)));
 }
 
-Index Retention::base_for(const Need& need, Index wanted) const {
-  if (!need.first || *need.first > wanted || need.max_bytes == 0) return wanted;
-  return std::max({need.first->previous(), earliest_base_within(wanted, need.max_bytes), raft.log().base().index});
+LogPin Retention::pin(LogHolder holder, std::optional<Index> first, Index recoverable, std::uint64_t max_bytes) const {
+  if (!first || max_bytes == 0) return {};
+  return {holder, first, std::max(earliest_base_within(recoverable, max_bytes), raft.log().base().index)};
 }
 
 Receivers::Facts Retention::facts_for_receivers() const {
@@ -115,21 +126,33 @@ Receivers::Facts Retention::facts_for_receivers() const {
   return facts;
 }
 
-Index Retention::last_unheld(Index wanted) {
-  if (wanted < marks_.front().index || wanted > last_.index) return wanted;
+CompactionPoint Retention::find_point(Index recoverable) {
+  if (recoverable < marks_.front().index || recoverable > last_.index) return {recoverable};
   const std::uint64_t bound = options.max_held_log_bytes;
-  const Receivers::Needs peers = receivers_.needs(wanted, facts_for_receivers());
-  return std::min({
-      base_for({holds.first_needed(), bound}, wanted),
-      base_for(need_of_machine(), wanted),
-      base_for({peers.catching_up, is_half_full(stats_of(log)) ? bound : ~std::uint64_t{0}}, wanted),
-      base_for({peers.falling_behind, bound}, wanted),
-  });
+  const Receivers::Needs peers = receivers_.needs(recoverable, facts_for_receivers());
+  const std::array pins = {
+      pin(LogHolder::consumer, holds.first_needed(), recoverable, bound),
+      pin_of_machine(recoverable),
+      pin(LogHolder::receiver, peers.catching_up, recoverable, ~std::uint64_t{0}),
+      pin(LogHolder::receiver, peers.falling_behind, recoverable, bound),
+  };
+  return compaction_point(recoverable, pins, space.pressure());
 }
 
-bool Retention::compact(const LogBase& recoverable, bool is_short_of_space) {
+std::string Retention::holder() const {
+  if (point_.base != raft.log().base().index) return {};
+  if (point_.holder == LogHolder::machine) return "the state machine";
+  if (point_.holder == LogHolder::receiver) return "a node that catches up after a snapshot";
+  if (point_.holder == LogHolder::none || holds.table().empty()) return {};
+  return "the consumer " + std::ranges::min_element(holds.table(), {}, &HoldTable::value_type::second)->first;
+}
+
+bool Retention::compact(const LogBase& recoverable) {
   const Index wanted = recoverable.position.index;
-  const Index index = is_short_of_space ? wanted : last_unheld(wanted);
+  point_ = find_point(wanted);
+  const Index index = point_.base;
+  KEEL_ASSERT(index <= wanted, "the log keeps the entries that the node needs to get its state back");
+  KEEL_ASSERT((index < wanted) == (point_.holder != LogHolder::none), "all other entries stay only for a holder");
   if (index >= wanted) {
     raft.compact(recoverable);
   } else if (index > raft.log().base().index) {

@@ -1,11 +1,15 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
+#include <span>
+#include <string>
 #include <vector>
 
 #include "node/state/applier.hpp"
 #include "node/state/runtime.hpp"
 #include "node/storage/holds.hpp"
+#include "node/storage/log_space.hpp"
 #include "node/storage/receivers.hpp"
 #include "runtime/machine/stack.hpp"
 
@@ -14,6 +18,7 @@ namespace keel {
 struct RetentionNeeds {
   Runtime& node;
   const LogStore& log;
+  const LogSpace& space;
   const Holds& holds;
   const Applier& applier;
   const MachineStack& stack;
@@ -21,21 +26,36 @@ struct RetentionNeeds {
   const NodeOptions& options = node.options();
 };
 
-// Whether the log takes more space than is left for it.
-[[nodiscard]] bool is_half_full(const LogStats& log);
+// Who holds the log. A node always keeps the entries from which it can get its own state back: those after the older of
+// its two snapshots, or after the last flush but one of a machine on disk. All before them is `recoverable`, and stays
+// only for these holders:
+//
+//   holder                              from                 at most the last
+//   ----------------------------------  -------------------  ---------------------------------------------------
+//   a named consumer                    the entry it needs   `max_held_log_bytes`
+//   a machine on disk                   its last batch       a small part of that
+//   a peer that has got a snapshot      the entry it lacks   all; as a consumer if it falls behind: see Receivers
+//   a snapshot that is being read       its index            all: `recoverable` does not pass a stored snapshot
+//
+// Under Pressure::high, none of them holds anything. The machine is a holder because a snapshot may end in entries that
+// the machine does not see. The log must still continue the machine's state then, or the next start would have to replace
+// that. NodeStatus::log_holder names the holder.
+enum class LogHolder : std::uint8_t { none, consumer, machine, receiver };
+struct LogPin {
+  LogHolder holder = LogHolder::none;
+  std::optional<Index> first = {};  // the first entry that the holder needs
+  Index earliest_base = {};         // that its bound in bytes allows
+};
+struct CompactionPoint {
+  Index base;
+  LogHolder holder = LogHolder::none;  // who keeps `base` before `recoverable`
+  bool operator==(const CompactionPoint&) const = default;
+};
+[[nodiscard]] CompactionPoint compaction_point(Index recoverable, std::span<const LogPin> pins, Pressure pressure);
 
-// Decides how much of the log stays although a snapshot, or a machine on disk, could replace it:
+// The only part of a node that compacts the log.
 //
-//   who holds the log                  from                  at most the last
-//   ---------------------------------  --------------------  ------------------------------------------------
-//   a named consumer                   the entry it needs    `max_held_log_bytes`
-//   a machine on disk                  its last batch        a small part of that
-//   a peer that has got a snapshot     the entry it lacks    see Receivers; as a consumer on a half-full disk
-//
-// Nobody holds it when space is short. The machine does because a snapshot may end in entries that the machine does not
-// see. The log must still continue the machine's state then, or the next start would have to replace that.
-//
-// The log can then begin between two snapshots. So this class keeps what Raft forgets about applied entries: their
+// A held log can begin between two snapshots. So this class keeps what Raft forgets about applied entries: their
 // configurations, and at marks between them the bytes and the time.
 class Retention : private RetentionNeeds {
  public:
@@ -54,14 +74,14 @@ class Retention : private RetentionNeeds {
 
   // The node needs no entry up to `recoverable` to get its state back. Compacts those that nobody holds, and returns
   // whether that was all of them. If not, call this again in later turns.
-  bool compact(const LogBase& recoverable, bool is_short_of_space);
+  bool compact(const LogBase& recoverable);
+  // Compacts whoever holds the entries: they cannot be read or applied, or the disk is full.
+  void give_up(const LogBase& base) { raft.compact(base); }
+  [[nodiscard]] bool keeps_for_others() const { return space.pressure() == Pressure::low; }
+  // Who has kept the log's first entry from the last compaction; empty if nobody has.
+  [[nodiscard]] std::string holder() const;
 
  private:
-  // A request to keep the entries from `first` on, but only the last `max_bytes` of them.
-  struct Need {
-    std::optional<Index> first;
-    std::uint64_t max_bytes = 0;
-  };
   struct Mark {
     Index index;
     std::uint64_t bytes = 0;  // the running total of entry sizes up to `index`; only differences matter
@@ -72,16 +92,18 @@ class Retention : private RetentionNeeds {
   [[gnu::cold]] void add_mark(const Entry& entry);
   void begin_at(Index index, WallTime time);
   void forget_compacted();
-  [[nodiscard]] Need need_of_machine() const;
+  [[nodiscard]] LogPin pin_of_machine(Index recoverable) const;
   [[nodiscard]] Index earliest_base_within(Index last, std::uint64_t max_bytes) const;
-  [[nodiscard]] Index base_for(const Need& need, Index wanted) const;
+  [[nodiscard]] LogPin pin(LogHolder holder, std::optional<Index> first, Index recoverable,
+                           std::uint64_t max_bytes) const;
   [[nodiscard]] Receivers::Facts facts_for_receivers() const;
-  [[nodiscard]] Index last_unheld(Index wanted);
+  [[nodiscard]] CompactionPoint find_point(Index recoverable);
 
   Configurations configurations_;  // from the first mark to `last_`
   std::vector<Mark> marks_;        // never empty
   Mark last_;                      // the last applied entry; without a time
   Receivers receivers_;
+  CompactionPoint point_{};  // of the last compaction
 };
 
 }  // namespace keel

@@ -4,8 +4,6 @@
 
 #include <fmt/format.h>
 
-#include "node/state/old_log_store.hpp"
-
 namespace keel {
 namespace {
 
@@ -127,8 +125,6 @@ void SnapshotSet::end_all(const Error& why) {
     node.completions().add<Bytes>(std::move(done), std::unexpected(why));
 }
 
-bool SnapshotSet::is_disk_half_full() const { return is_half_full(stats_of(log)); }
-
 // The node no longer uses this snapshot. It stays in the store until `remove_obsolete`.
 void SnapshotSet::drop(Index index) {
   served_.erase(index);
@@ -142,7 +138,7 @@ void SnapshotSet::drop(Index index) {
 // Keeps the newest two snapshots, and those that are in use unless space is short. The log keeps everything after the
 // oldest that stays, so a peer that receives any of them can continue from the log.
 void SnapshotSet::drop_old() {
-  const bool is_short = is_disk_half_full();
+  const bool is_short = !retention.keeps_for_others();
   while (!is_short && stored_.size() > kept_snapshots && !unreadable_.empty())
     drop(*unreadable_.begin());  // drop an unreadable snapshot rather than an older one that can be read
   std::vector<Index> useless;
@@ -157,8 +153,13 @@ void SnapshotSet::drop_old() {
 }
 
 // Also with snapshots on demand: the LogTrimmer waits while one is being saved, so a row of backups must compact the log.
-void SnapshotSet::compact_unheld() {
-  has_held_entries_ = !retention.compact(stored_.front().base, is_disk_half_full());
+void SnapshotSet::compact_unheld() { has_held_entries_ = !retention.compact(stored_.front().base); }
+
+std::string SnapshotSet::log_holder() const {
+  std::string holder = retention.holder();
+  const bool is_extra = stored_.size() > (is_on_demand_ ? 0 : kept_snapshots);
+  if (!holder.empty() || !is_extra || stored_.front().base.position.index != raft.log().base().index) return holder;
+  return "a snapshot that is being read";
 }
 
 bool SnapshotSet::is_steady() const {
@@ -205,7 +206,7 @@ bool SnapshotSet::is_in_use(Index index) const {
 void SnapshotSet::compact_to(const LogBase& base) {
   while (stored_.front().base.position.index < base.position.index)
     drop(stored_.front().base.position.index);
-  raft.compact(base);
+  retention.give_up(base);
 }
 
 // An entry that cannot be read, or is skipped, is not needed any more once a snapshot contains it: a peer then gets the

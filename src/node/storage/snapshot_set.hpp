@@ -6,6 +6,7 @@
 #include <map>
 #include <optional>
 #include <set>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -30,7 +31,6 @@ class FunctionSource final : public SnapshotSource {
 
 struct SnapshotSetNeeds {
   Runtime& node;
-  const LogStore& log;
   SnapshotStore* store;
   const MachineState& state;
   Retention& retention;
@@ -96,7 +96,8 @@ class SnapshotSet : private SnapshotSetNeeds {
   [[nodiscard]] Index newest_sent() const { return newest_sent_; }
   void end_all(const Error& why);
 
-  [[nodiscard]] bool is_disk_half_full() const;
+  // NodeStatus::log_holder.
+  [[nodiscard]] std::string log_holder() const;
   void drop(Index index);
   void drop_old();
   // Gives up the entries and snapshots that were kept for others and are no longer needed: see Retention.

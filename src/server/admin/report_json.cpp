@@ -19,6 +19,13 @@ void for_each_field(Report& report, Field&& field) {
   field("counts", report.counts);
 }
 
+template <SameAs<SpaceRow> Row, class Field>
+void for_each_field(Row& row, Field&& field) {
+  field("use", row.use);
+  field("floor_bytes", row.floor_bytes);
+  field("room_bytes", row.room_bytes);
+}
+
 template <SameAs<MemberReport> Report, class Field>
 void for_each_field(Report& report, Field&& field) {
   field("id", report.id);
@@ -79,6 +86,8 @@ void for_each_field(Report& report, Field&& field) {
   field("certificate_expires_ms", report.certificate_expires_ms);
   field("groups", report.groups);
   field("history", report.history);
+  field("space", report.space);
+  field("log_holder", report.log_holder);
 }
 
 namespace {

@@ -4,7 +4,6 @@
 #include <cstdint>
 
 #include "keel/raft/options.hpp"
-#include "server/multi/space/disk_budget.hpp"
 #include "stores/storage/shared/shared_log.hpp"
 
 namespace keel::multi {
@@ -18,26 +17,24 @@ class DiskWatch {
   static constexpr Duration probe_interval = std::chrono::seconds(5);
   static constexpr Duration look_interval = std::chrono::seconds(1);
 
-  DiskWatch(shared::SharedLog& log, DiskBudget& budget, Duration tick)
+  DiskWatch(shared::SharedLog& log, Duration tick)
       : log_(log),
-        budget_(budget),
         ticks_to_look_(std::max<std::int64_t>(look_interval / tick, 1)),
         ticks_to_probe_(probe_interval / tick),
         patience_(RaftOptions{.seed = 0}.write_stall_timeout / tick) {}
 
   void tick() {
-    if (++ticks_ % ticks_to_look_ == 0 && budget_.take_use()) log_.look_at_disk();
+    if (++ticks_ % ticks_to_look_ == 0 && log_.ledger().take_note_of_other_files()) log_.look_at_disk();
     const LogStats stats = log_.stats();
     if (std::exchange(syncs_, stats.syncs) != stats.syncs) idle_ticks_ = 0;
     writing_ticks_ = log_.is_writing() && idle_ticks_ > 0 ? writing_ticks_ + 1 : 0;
-    if (++idle_ticks_ > ticks_to_probe_ && !log_.is_writing() && log_.room_for_snapshots() > 0)
+    if (++idle_ticks_ > ticks_to_probe_ && !log_.is_writing() && log_.ledger().room_for(SpaceUse::snapshot) > 0)
       log_.when_durable([](const Result<void>&) {});  // an error stops the host
   }
   [[nodiscard]] bool is_stalled() const { return writing_ticks_ > patience_; }
 
  private:
   shared::SharedLog& log_;
-  DiskBudget& budget_;
   const std::int64_t ticks_to_look_;
   const std::int64_t ticks_to_probe_;
   const std::int64_t patience_;

@@ -33,8 +33,7 @@ std::optional<Error> HostParts::stall() const {
 }
 
 bool HostParts::is_full() const {
-  const std::uint64_t reserve = shared::SpaceBudget::min_free_bytes(options.segment_bytes);
-  return log.stats().free_bytes < (loops.leads() > 0 ? reserve : reserve / 16 * 9);
+  return !log.ledger().fits(loops.leads() > 0 ? SpaceUse::command : SpaceUse::deletion);
 }
 
 void HostParts::find_ranges(std::string key, std::size_t most, bool needs_fresh, Duration timeout,

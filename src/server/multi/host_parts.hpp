@@ -45,11 +45,11 @@ struct HostParts {
   HostLinks& links = common.links;
   CallQueue& catalogue_calls = catalogue_replica.calls();
   Random random{platform.random_number()};
-  DiskWatch disk_watch{log, common.disk_budget, options.heartbeat_interval};
+  DiskWatch disk_watch{log, options.heartbeat_interval};
   Loops loops{common, executor, executors, random.next()};
   ReplicaReconciler reconciler{{NodeId(options.id), common.cluster, log, catalogue, catalogue_calls, loops, random,
-                                options, common.format, moved_on, common.ranges, common.disk_budget,
-                                platform.worker_kind(), std::bind_front(log_line, LogLevel::warn)}};
+                                options, common.format, moved_on, common.ranges, platform.worker_kind(),
+                                std::bind_front(log_line, LogLevel::warn)}};
   ChangeDriver driver{{executor, options, catalogue, catalogue_calls, reconciler, links, loops,
                        catalogue_replica.node().raft(), common.format, common.ranges, moved_on}};
   Management management{{executor, options, catalogue, catalogue_calls, catalogue_replica.node().raft(), reconciler,

@@ -143,17 +143,17 @@ void MultiHost::open(Completion<void> done) {
 }
 
 Result<void> MultiHost::start(ClusterId cluster) {
+  log_->ledger().set_planned_log_bytes(options_.log_bytes);
   // NOLINTNEXTLINE(modernize-make-unique): it cannot pass braces on
-  parts_.reset(new HostParts{
-      platform_,
-      {options_, cluster, links_, *this, admission_, log_->gauge(), format_, crowd_, trim_rounds_,
-       disk_budget_.emplace(log_->gauge(), options_.segment_bytes), ranges_.get(), platform_.worker_kind()},
-      executors_,
-      catalogue_,
-      core_.group(),
-      *log_,
-      [this] { follow_soon(); },
-      std::bind_front(&MultiHost::on_line, this, LogSubject::membership)});
+  parts_.reset(new HostParts{platform_,
+                             {options_, cluster, links_, *this, admission_, log_->ledger(), format_, crowd_,
+                              trim_rounds_, ranges_.get(), platform_.worker_kind()},
+                             executors_,
+                             catalogue_,
+                             core_.group(),
+                             *log_,
+                             [this] { follow_soon(); },
+                             std::bind_front(&MultiHost::on_line, this, LogSubject::membership)});
   if (auto opened = parts_->reconciler.open(); !opened)
     return std::unexpected(of_shared_log(opened.error(), options_.directory));
   const Incarnation directory = core_.group().node().status().directory;
@@ -175,12 +175,12 @@ void MultiHost::tick() {
   next_tick_ = executor_.at(executor_.now() + options_.heartbeat_interval, [this] { tick(); });
   links_.tick(core_.group().node().raft().configurations().current()->members, options_.election_timeout);
   if (ranges_ != nullptr) {
-    log_->budget().set_working_space(ranges_->working_space());
-    log_->budget().set_flush_space(ranges_->flush_space());
+    log_->set_needs_of_ranges(ranges_->flush_space(), ranges_->working_space());
     if (ranges_->take_growth()) log_->look_at_disk();  // small commands may write much
-    disk_budget_->note_use();                          // also before the first range arrives
+    log_->ledger().note_other_files();                 // also before the first range arrives
   }
   log_->update_space();
+  log_->ledger().check_invariants();
   watch_space();
   report_damage();
   if (format_.level() >= format_with_host_facts) links_.clock().tick(core_.group().node().raft(), links_.run());
@@ -224,11 +224,12 @@ void MultiHost::watch_catalogue() {
 // Votes and Raft's own entries are never refused, and a write that finds no space stops the host. So its groups are cut
 // off before that, as by a partition, in which they write nothing. The catalogue goes on, and can take groups away.
 void MultiHost::watch_space() {
-  const bool is_exhausted = log_->spare_bytes() == 0;
+  const SpaceLedger& ledger = log_->ledger();
+  const bool is_exhausted = ledger.room_for(SpaceUse::vote) == 0;
   if (is_exhausted && !links_.is_cut_off())
     on_line(LogSubject::log, LogLevel::error, HostParts::no_space_error().message);
   links_.set_cut_off(is_exhausted);
-  is_nearly_full_ = log_->stats().free_bytes < budget_.incoming + options_.segment_bytes;
+  is_nearly_full_ = !ledger.fits(SpaceUse::leadership, 2 * budget_.incoming);
 }
 
 void MultiHost::report_damage() {
@@ -257,9 +258,9 @@ void MultiHost::hand_over_catalogue() {
 }
 
 Capacity MultiHost::capacity() const {
-  const std::uint64_t reserve = shared::SpaceBudget::min_free_bytes(options_.segment_bytes);
-  const std::uint64_t free = log_->stats().free_bytes;
-  if (free < reserve) return free < SharedSpace::kept_by_deletions(reserve) ? Capacity::none : Capacity::only_deletions;
+  const SpaceLedger& ledger = log_->ledger();
+  if (!ledger.fits(SpaceUse::command))
+    return ledger.fits(SpaceUse::deletion) ? Capacity::only_deletions : Capacity::none;
   return parts_->loops.totals().is_busy ? Capacity::only_commands : Capacity::all;
 }
 
@@ -269,7 +270,7 @@ void MultiHost::beat() {
   links_.beat({.leads = Beat::leads_with(reported_capacity_, parts_->loops.leads()),
                .followed = reported_followed_,
                .is_draining = is_draining()},
-              log_->gauge().free_bytes());
+              log_->ledger().reported_bytes());
 }
 
 // The work is posted, because the caller may be a callback of a node that the reconciler destroys.

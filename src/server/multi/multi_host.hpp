@@ -122,8 +122,7 @@ class MultiHost final : private HostLinks::Listener, private GroupLoop::Owner {
   std::size_t crowd_ = CommitNotices::usual_crowd;
   Admission admission_{max_calls, budget_.calls};
   TrimRounds trim_rounds_{options_.log_bytes};
-  std::optional<DiskBudget> disk_budget_;  // set when the shared log is open
-  std::unique_ptr<RangeStore> ranges_;     // null without HostOptions::ranges
+  std::unique_ptr<RangeStore> ranges_;  // null without HostOptions::ranges
   std::unique_ptr<HostParts> parts_;
   Completion<void> opened_;  // set while the shared log is read
   TimerId next_tick_;

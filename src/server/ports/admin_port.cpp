@@ -264,7 +264,7 @@ AdminAnswer Admin::ready(const AdminRequest&) { return yes_or_no(why_not_ready(n
 
 AdminAnswer Admin::status(const AdminRequest&) {
   NodeReport report = report_of(view());
-  if (parts_.groups != nullptr) report.groups = parts_.groups->count();
+  if (parts_.groups != nullptr) parts_.groups->add_to(report);
   return {.body = to_json(report) + "\n"};
 }
 

@@ -7,6 +7,7 @@
 #include "keel/node/node.hpp"
 #include "keel/replica/backup.hpp"
 #include "keel/replica/metrics.hpp"
+#include "keel/replica/report.hpp"
 #include "server/admin/request.hpp"
 
 namespace keel {
@@ -21,8 +22,8 @@ class GroupAdmin {
   // The JSON for GET /groups.
   [[nodiscard]] virtual Result<std::string> list(const AdminRequest& request) const = 0;
   virtual void add_metrics(MetricsText& out) const = 0;
-  // The number of groups in the cluster.
-  [[nodiscard]] virtual std::uint64_t count() const = 0;
+  // Puts the number of groups and their disk space into the catalogue's report.
+  virtual void add_to(NodeReport& report) const = 0;
   // Lowers the catalogue's `redundancy` to the failures that every group tolerates.
   virtual void limit(Redundancy& redundancy) const = 0;
   // Why the groups make this host unready; empty if they do not.

@@ -79,6 +79,8 @@ NodeReport report_of(const NodeView& view) {
   report.last = raft.last.value();
   report.log_bytes = status.log.bytes;
   report.log_free_bytes = status.log.left;
+  report.space = status.space;
+  if (!status.log_holder.empty()) report.log_holder = status.log_holder;
   report.snapshot = status.snapshot.value();
   report.snapshot_bytes = status.snapshot_bytes;
   report.memory_bytes = view.memory;

@@ -89,7 +89,7 @@ struct HostTroubles {
 // What a host knows of another one, from its beats.
 struct PeerHost {
   Beat last = {};  // the peer's last beat, without `sleep` and `wake`
-  // The free space of the peer's shared log. Version 0.3 reports none, which counts as unlimited.
+  // The peer's SpaceLedger::reported_bytes. Version 0.3 reports none, which counts as unlimited.
   std::uint64_t free_bytes = ~std::uint64_t{0};
   Instant heard_at{};
   bool is_up = false;

@@ -114,7 +114,16 @@ void GroupRoutes::add_metrics(MetricsText& out) const {
               host_->links.dropped_queues());
 }
 
-std::uint64_t GroupRoutes::count() const { return host_ == nullptr ? 0 : host_->catalogue.state().groups.size(); }
+void GroupRoutes::add_to(NodeReport& report) const {
+  report.groups = host_ == nullptr ? 0 : host_->catalogue.state().groups.size();
+  report.space.clear();
+  if (host_ == nullptr) return;
+  const SpaceLedger& ledger = host_->log.ledger();
+  for (std::size_t row = 0; row < space_uses; ++row) {
+    const auto use = static_cast<SpaceUse>(row);
+    report.space.push_back({std::string(to_string(use)), ledger.floor(use), ledger.room_for(use)});
+  }
+}
 
 void GroupRoutes::limit(Redundancy& redundancy) const {
   if (host_ == nullptr) {

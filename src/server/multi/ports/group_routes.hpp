@@ -14,7 +14,7 @@ class GroupRoutes final : public GroupAdmin {
   void survey(Task then) override;
   [[nodiscard]] Result<std::string> list(const AdminRequest& request) const override;
   void add_metrics(MetricsText& out) const override;
-  [[nodiscard]] std::uint64_t count() const override;
+  void add_to(NodeReport& report) const override;
   void limit(Redundancy& redundancy) const override;
   [[nodiscard]] std::string why_not_ready() const override;
   void prepare_removal(std::vector<NodeId> hosts, Duration timeout, Completion<std::vector<NodeId>> done) override;

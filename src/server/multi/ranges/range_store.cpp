@@ -86,7 +86,7 @@ RangeLane& RangeStore::lane_of(const Executor& loop) {
 
 // The copy for a backup must leave the working space too.
 bool RangeStore::has_space_to_load(GroupId group) const {
-  const bool is_full = gauge_->free_bytes() < shared::SpaceBudget::min_free_bytes(options_.segment_bytes);
+  const bool is_full = ledger_->pressure() == Pressure::full;
   return table_->database().has_space_to_flush() && (group.value() < first_copy || !is_full);
 }
 
@@ -130,7 +130,7 @@ Result<void> RangeStore::open() {
 
 // A database without replicas belongs to nobody: a first start may end before its directory's identity is final.
 Result<void> RangeStore::start(const Expected& expected) {
-  gauge_ = &expected.gauge;
+  ledger_ = &expected.ledger;
   const bool is_own = table_ != nullptr && table_->directory() == expected.directory;
   if (!is_own && (expected.must_exist || (table_ != nullptr && !table_->replicas().empty()))) {
     const std::string_view what = table_ == nullptr ? "this host has ranges, and their database is missing"
@@ -167,11 +167,11 @@ std::optional<Error> RangeStore::tick() {
   if (auto failure = table_->failure()) return located(std::move(*failure));
   const Instant now = executor_.now();
   const bool is_due = now >= next_look_;
-  if (is_due || gauge_->free_bytes() < options_.log_bytes) watch_disk();
+  if (is_due || ledger_->room_for(SpaceUse::command) / 2 < options_.log_bytes) watch_disk();
   if (!is_due) return std::nullopt;
   next_look_ = now + time_between_looks;
-  const bool is_short_of_space = gauge_->free_bytes() < std::max(options_.log_bytes / 4, options_.segment_bytes);
-  const bool is_full = gauge_->free_bytes() < shared::SpaceBudget::min_free_bytes(options_.segment_bytes);
+  const bool is_short_of_space = ledger_->pressure() >= Pressure::high;
+  const bool is_full = ledger_->pressure() == Pressure::full;
   const Duration pause = is_full ? time_between_sweeps_if_full : time_between_sweeps;
   if (is_sweeping_ || (!table_->has_new_garbage() && now < swept_at_ + pause)) return std::nullopt;
   is_sweeping_ = true;

@@ -11,7 +11,7 @@
 #include "server/multi/ranges/command_threads.hpp"
 #include "server/multi/ranges/range_table.hpp"
 #include "server/multi/replicas/channel.hpp"
-#include "stores/storage/shared/space_budget.hpp"
+#include "stores/storage/shared/space_ledger.hpp"
 
 namespace keel::multi {
 
@@ -114,7 +114,7 @@ class RangeStore {
     Incarnation directory;
     bool must_exist = false;  // ranges have been stored for this log, and some are still on this host
     std::function<bool(GroupId group, Index since)> has_left;
-    const shared::LogGauge& gauge;
+    const shared::SpaceLedger& ledger;
   };
   // Creates the database if need be, and removes the replicas that have left. Errors: `corrupt` (the database is missing
   // or of another directory), and those of the database.
@@ -153,7 +153,7 @@ class RangeStore {
   const HostOptions& options_;
   Executor& executor_;
   std::shared_ptr<RangeTable> table_;  // null unless the database is open
-  const shared::LogGauge* gauge_ = nullptr;
+  const shared::SpaceLedger* ledger_ = nullptr;
   StoreThread scanner_;
   StoreThread flusher_;
   StoreThread sweeper_;

@@ -54,15 +54,16 @@ std::unique_ptr<SnapshotSource> make_bridged_source(Bridge& bridge, std::weak_pt
   return std::make_unique<BridgedSource>(bridge, std::move(source));
 }
 
-BridgedLog::BridgedLog(Bridge& bridge, LogGauge& gauge, std::shared_ptr<GroupStores> stores)
-    : bridge_(bridge), gauge_(gauge), stores_(std::move(stores)), stats_(stores_->contents->stats) {}
+BridgedLog::BridgedLog(Bridge& bridge, SpaceLedger& ledger, std::shared_ptr<GroupStores> stores)
+    : bridge_(bridge), ledger_(ledger), stores_(std::move(stores)), stats_(stores_->contents->stats) {}
 
 // The host closes the stores of a replica that it removes. A write that was on its way must not follow the removal.
 void BridgedLog::write(WriteBatch batch, Completion<void> done) {
   std::uint64_t bytes = 0;
   for (const Entry& entry : batch.entries)
     bytes += entry.payload.frame().size();
-  gauge_.reserve(bytes);
+  SpaceLedger::Reservation reserved = ledger_.reserve_entries();
+  reserved.set(bytes);
   if (batch.reset_to) stats_.last = batch.reset_to->position.index;
   if (batch.truncate_from) stats_.last = std::min(stats_.last, batch.truncate_from->previous());
   stats_.last += batch.entries.size();
@@ -73,15 +74,15 @@ void BridgedLog::write(WriteBatch batch, Completion<void> done) {
     }
     done(after ? Result<void>() : std::unexpected(std::move(after).error()));
   });
-  bridge_.to_host.send(
-      [&gauge = gauge_, stores = stores_, bytes, batch = std::move(batch), written = std::move(written)]() mutable {
-        shared::GroupLog& log = stores->log;
-        if (!log.is_open()) return gauge.release(bytes);
-        log.write(std::move(batch), [&log, written = std::move(written)](const Result<void>& result) mutable {
-          written(result ? Result<LogStats>(log.stats()) : std::unexpected(result.error()));
-        });
-        gauge.release(bytes);
-      });
+  bridge_.to_host.send([reserved = std::move(reserved), stores = stores_, batch = std::move(batch),
+                        written = std::move(written)]() mutable {
+    shared::GroupLog& log = stores->log;
+    if (!log.is_open()) return;
+    log.write(std::move(batch), [&log, written = std::move(written)](const Result<void>& result) mutable {
+      written(result ? Result<LogStats>(log.stats()) : std::unexpected(result.error()));
+    });
+    reserved.set(0);
+  });
 }
 
 void BridgedLog::read(IndexRange range, std::size_t max_bytes, Completion<std::vector<Entry>> done) {
@@ -100,7 +101,7 @@ void BridgedLog::replace(Entry entry, Completion<void> done) {
 
 LogStats BridgedLog::stats() const {
   LogStats stats = stats_;
-  stats.room = stats.room_from_keel = stats.left = stats.free_bytes = gauge_.free_bytes();
+  stats.room = stats.room_from_keel = stats.left = stats.free_bytes = ledger_.reported_bytes();
   return stats;
 }
 

@@ -8,7 +8,7 @@
 
 namespace keel::multi {
 
-using shared::LogGauge;
+using shared::SpaceLedger;
 
 // A replica's part of the shared log. Lives on the host's executor; once it is closed there, any thread may destroy it.
 struct GroupStores {
@@ -36,7 +36,7 @@ struct GroupStores {
 // Forwards a replica's log calls to its GroupStores on the host's executor. Lives on the loop.
 class BridgedLog final : public LogStore {
  public:
-  BridgedLog(Bridge& bridge, LogGauge& gauge, std::shared_ptr<GroupStores> stores);
+  BridgedLog(Bridge& bridge, SpaceLedger& ledger, std::shared_ptr<GroupStores> stores);
   ~BridgedLog() override = default;
   BridgedLog(const BridgedLog&) = delete;
   BridgedLog& operator=(const BridgedLog&) = delete;
@@ -52,7 +52,7 @@ class BridgedLog final : public LogStore {
 
  private:
   Bridge& bridge_;
-  LogGauge& gauge_;
+  SpaceLedger& ledger_;
   const std::shared_ptr<GroupStores> stores_;
   HeldCompletions held_;
   LogStats stats_;

@@ -22,14 +22,15 @@ GroupLoop::GroupLoop(const Common& common, Executor& executor, Bridge& bridge, s
           },
           options_.log_levels),
       links_(NodeId(options_.id), bridge.to_host, common.links),
+      ledger_(common.ledger),
       retired_(executor, common.worker_kind, options_, log_),
       turns_(executor),
-      shared_{executor, options_,     common.cluster,
-              links_,   *this,        common.admission,
-              bridge,   common.gauge, peer_space_,
-              log_,     turns_,       common.ranges == nullptr ? nullptr : &common.ranges->lane_of(executor)},
+      shared_{executor, options_,      common.cluster,
+              links_,   *this,         common.admission,
+              bridge,   common.ledger, peer_space_,
+              log_,     turns_,        common.ranges == nullptr ? nullptr : &common.ranges->lane_of(executor)},
       notices_(links_, common.crowd),
-      disk_replicas_(options_, executor, common.trim_rounds, common.disk_budget) {}
+      disk_replicas_(options_, executor, common.trim_rounds, common.ledger) {}
 
 void GroupLoop::add(std::shared_ptr<HostedGroup> group) {
   const GroupId id = group->id();
@@ -166,15 +167,15 @@ void GroupLoop::tick(Tick tick) {
     group.pace_learner();
     peer_space_.count_backlog(*group.raft());
     if (peer_space_.is_blocked(id, *group.raft(), shared_.executor.now())) group.node()->step_down();
-    if (group.leads()) balancer_.look_for_space(group, shared_.gauge.free_bytes(), shared_.executor.now());
+    if (group.leads()) balancer_.look_for_space(group, ledger_.reported_bytes(), shared_.executor.now());
   }
   rebuilder_.tick([this](GroupId id) { return is_paused(id); });
   backlog_.end_tick(shared_.executor.now());
-  const bool is_nearly_full = space() != Quiescence::Space::to_lead || links_.has_full_peer();
+  const bool is_nearly_full = !ledger_.fits(SpaceUse::leadership) || links_.has_full_peer();
   reclaimer_.tick(share_of_log(), is_nearly_full);
   watch_states_on_disk();
   if (shared_.ranges != nullptr) shared_.ranges->commands.tick([this](GroupId id) { return steps_of_range(id); });
-  quiescence_.set_space(space());
+  quiescence_.watch_space();
   notices_.end_tick();
   quiescence_.tick(notices_.is_crowded());
   if (tick.balances || tick.is_draining) balancer_.tick(tick.leads_on_other_loops, tick.is_draining);
@@ -206,7 +207,7 @@ void GroupLoop::watch_states_on_disk() {
     looked_at_ = next->first;
     look(*next->second);
   }
-  disk_replicas_.tick(space() != Quiescence::Space::to_lead || shared_.gauge.free_bytes() < options_.log_bytes / 4);
+  disk_replicas_.tick();
 }
 
 void GroupLoop::split_range(GroupId group, std::string key, Completion<void> done) {
@@ -216,15 +217,6 @@ void GroupLoop::split_range(GroupId group, std::string key, Completion<void> don
   bridge_.to_host.send([&owner = owner_, group, key = std::move(key), answer = std::move(answer)]() mutable {
     owner.on_large_range(group, std::move(key), std::move(answer));
   });
-}
-
-// The limits are those of a node: see LogSpace.
-Quiescence::Space GroupLoop::space() const {
-  const std::uint64_t free_bytes = shared_.gauge.free_bytes();
-  const std::uint64_t reserve = shared::SpaceBudget::min_free_bytes(options_.segment_bytes);
-  if (free_bytes < reserve) return Quiescence::Space::none;
-  const std::uint64_t to_lead = reserve + std::max<std::uint64_t>(reserve, RaftOptions{.seed = 0}.max_entry_bytes);
-  return free_bytes < to_lead ? Quiescence::Space::to_follow : Quiescence::Space::to_lead;
 }
 
 std::size_t GroupLoop::cache_budget() const { return MemoryBudget(options_.memory_bytes).caches / options_.threads; }
@@ -254,7 +246,7 @@ void GroupLoop::publish() {
 
 GroupLoop::Totals GroupLoop::totals() const {
   const bool is_busy = unstarted_.size() > Quiescence::max_settling || backlog_.is_busy(shared_.executor.now());
-  return {quiescence_.awake().size(), balancer_.is_drained(), is_busy || space() != Quiescence::Space::to_lead,
+  return {quiescence_.awake().size(), balancer_.is_drained(), is_busy || !ledger_.fits(SpaceUse::leadership),
           rebuilder_.has_given_up(), rebuilder_.has_last_copy()};
 }
 
@@ -276,17 +268,15 @@ void GroupLoop::on_group_message(PeerMessage&& message) {
 // The bytes that a snapshot adds to its group must not come out of the reserve. The store would detect the shortage
 // only while receiving the snapshot.
 bool GroupLoop::has_disk_space_for(const SnapshotOffer& offer, const HostedGroup& group) {
-  const std::uint64_t reserve = shared::SpaceBudget::min_free_bytes(options_.segment_bytes);
-  const std::uint64_t free_bytes = shared_.gauge.free_bytes();
   if (offer.bytes <= (4u << 10)) return true;
   if (group.machine().flushable() != nullptr) return disk_replicas_.accept_snapshot(group.id(), offer.bytes);
-  if (free_bytes >= reserve + offer.bytes) return true;
+  if (offer.bytes <= ledger_.room_to_grow()) return true;
   const NodeStatus status = group.node()->status();
   std::uint64_t own_bytes = status.log.bytes;
   for (const SnapshotInfo& each : group.node()->snapshots())
     own_bytes += each.bytes;
   if (offer.bytes <= own_bytes || status.snapshot_bytes_wanted != 0) return true;
-  return free_bytes >= reserve + shared::SpaceBudget::free_bytes_to_grow(offer.bytes - own_bytes);
+  return offer.bytes - own_bytes <= ledger_.room_to_grow();
 }
 
 bool GroupLoop::has_room_for(const SnapshotOffer& offer, GroupId id) {
@@ -379,7 +369,7 @@ NodeOptions GroupLoop::node_options() {
                             .seed = random_.next(),
                             .election_timeout = options_.election_timeout,
                             .heartbeat_interval = heartbeat_interval_of_groups(options_)}};
-  // The entries in flight when a follower's disk becomes full must fit into that follower's reserve: see SpaceBudget.
+  // The entries in flight when a follower's disk becomes full must fit into that follower's reserve.
   node.raft.max_append_bytes = std::min<std::size_t>(256u << 10, options_.segment_bytes / 8);
   constexpr std::size_t for_a_split = 64u << 10;
   node.raft.max_uncommitted_bytes =
@@ -390,7 +380,7 @@ NodeOptions GroupLoop::node_options() {
   node.max_apply_bytes = 256u << 10;
   node.max_apply_entries = 512;
   node.max_machine_stall = options_.max_machine_stall;
-  node.min_free_bytes = shared::SpaceBudget::min_free_bytes(options_.segment_bytes);
+  node.min_free_bytes = ledger_.mark_of(SpaceUse::command);
   node.founding_format = format_.level();
   node.shares_space = true;
   return node;

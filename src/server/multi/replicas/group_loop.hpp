@@ -66,11 +66,10 @@ class GroupLoop final : private HostedGroup::Listener {
     HostLinks& links;
     Owner& owner;
     Admission& admission;
-    LogGauge& gauge;
+    SpaceLedger& ledger;
     const HostsFormat& format;
     std::size_t crowd;  // see CommitNotices
     TrimRounds& trim_rounds;
-    DiskBudget& disk_budget;
     RangeStore* ranges;  // null without HostOptions::ranges
     net::Worker::Kind worker_kind;
   };
@@ -153,7 +152,6 @@ class GroupLoop final : private HostedGroup::Listener {
   void watch_states_on_disk();
   [[nodiscard]] std::uint64_t steps_of_range(GroupId id) const;
   void split_range(GroupId group, std::string key, Completion<void> done);
-  [[nodiscard]] Quiescence::Space space() const;
   void warn(const std::string& line) const { log_.write(LogSubject::replication, LogLevel::warn, line); }
 
   void ask_to_split(GroupId parent, const Origin& child, Completion<SplitOutcome> done) override;
@@ -174,14 +172,15 @@ class GroupLoop final : private HostedGroup::Listener {
   Random random_;
   const EventLog log_;
   LoopLinks links_;
-  PeerSpace peer_space_{links_, options_.threads, shared::SpaceBudget::min_free_bytes(options_.segment_bytes)};
+  const SpaceLedger& ledger_;
+  PeerSpace peer_space_{links_, options_.threads, ledger_};
   RetiredMachines retired_;
   TurnQueue turns_;
   const HostedGroup::Shared shared_;
   HostedGroups groups_;
   boost::unordered_flat_map<std::uint64_t, HostedGroup*> by_id_;  // the same groups: each message needs one
   CommitNotices notices_;
-  Quiescence quiescence_{groups_, links_, shared::SpaceBudget::min_free_bytes(options_.segment_bytes)};
+  Quiescence quiescence_{groups_, links_, ledger_};
   Balancer balancer_{groups_, links_};
   SpaceReclaimer reclaimer_{groups_, shared_.executor};
   Rebuilder rebuilder_{options_, groups_, retired_, shared_.executor,

@@ -181,10 +181,10 @@ Result<void> HostedGroup::start_node() {
   LogStore* log = &stores_->log;
   SnapshotStore* snapshots = &stores_->snapshots;
   if (!shared_.bridge.to_host.is_direct()) {
-    log = (bridged_log_ = std::make_unique<BridgedLog>(shared_.bridge, shared_.gauge, stores_)).get();
+    log = (bridged_log_ = std::make_unique<BridgedLog>(shared_.bridge, shared_.ledger, stores_)).get();
     snapshots = (bridged_snapshots_ = std::make_unique<BridgedSnapshots>(shared_.bridge, stores_)).get();
   }
-  BudgetedLog& budgeted = log_.emplace(*log, shared_.gauge, shared_.peer_space, shared_.options.segment_bytes);
+  BudgetedLog& budgeted = log_.emplace(*log, shared_.ledger, shared_.peer_space);
   if (label_.needs_other_voters) budgeted.need_other_voters();
   const Pilot pilot{
       .transport = shared_.transport, .log = budgeted, .machine = *machine_, .snapshots = snapshots, .observer = this};
@@ -209,10 +209,12 @@ void HostedGroup::repair(const shared::SharedLog::Loss& loss) const {
 }
 
 bool HostedGroup::is_worth_a_snapshot(const SnapshotSituation& now) {
-  const std::uint64_t least_bytes = now.log.free_bytes < shared_.options.segment_bytes ? 2u << 10 : 16u << 10;
-  const bool is_short_of_space = now.log.free_bytes < shared_.options.log_bytes / 4;
-  const std::uint64_t enough =
-      is_short_of_space ? now.snapshot_bytes / 2 : std::max(now.snapshot_bytes, shared_.listener.share_of_log());
+  // A smaller snapshot from here may be what lets full peers catch up.
+  const Pressure pressure = log_->is_majority_full() ? Pressure::full : log_->pressure();
+  const std::uint64_t least_bytes = pressure >= Pressure::critical ? 2u << 10 : 16u << 10;
+  const std::uint64_t enough = pressure >= Pressure::high
+                                   ? now.snapshot_bytes / 2
+                                   : std::max(now.snapshot_bytes, shared_.listener.share_of_log());
   if (now.log_bytes >= std::max(least_bytes, enough)) return true;
   // After a split, a snapshot saves a restart from replaying the split, which could need the catalogue. It also begins
   // to free the space of the child's keys.

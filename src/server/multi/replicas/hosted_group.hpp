@@ -55,7 +55,7 @@ class HostedGroup final : private Observer {
     Listener& listener;
     Admission& admission;
     Bridge& bridge;
-    LogGauge& gauge;
+    SpaceLedger& ledger;
     PeerSpace& peer_space;
     const EventLog& log;
     TurnQueue& turns;
@@ -122,9 +122,9 @@ class HostedGroup final : private Observer {
   }
   // Requires that `node()` is not null.
   [[nodiscard]] std::uint64_t log_bytes() const { return log_->stats().bytes; }
-  // As BudgetedLog::leave_free.
-  void leave_disk_space(std::uint64_t bytes) {
-    if (log_) log_->leave_free(bytes);
+  // As BudgetedLog::set_machine_behind.
+  void set_machine_behind(bool is_behind) {
+    if (log_) log_->set_machine_behind(is_behind);
   }
   // As BudgetedLog::pace_learner. Requires that this replica leads.
   void pace_learner() {

@@ -136,7 +136,8 @@ bool Quiescence::is_short_of_space(const Progress& peer, const HostedGroup& grou
   const bool needs_snapshot = peer.state == ReplicationState::snapshot;
   if (peer.is_fit && !needs_snapshot) return false;
   const NodeStatus status = group.node()->status();
-  if (peer.is_fit) return links_.peers().at(peer.id).free_bytes < reserve_ + status.snapshot_bytes;
+  if (peer.is_fit)
+    return !ledger_.fits_on_peer(links_.peers().at(peer.id).free_bytes, SpaceUse::command, 2 * status.snapshot_bytes);
   return status.peer_fitness.contains(peer.id) && status.peer_fitness.at(peer.id) == Fitness::full;
 }
 
@@ -163,7 +164,10 @@ void Quiescence::schedule_retry(const HostedGroup& group) {
 
 // The leaders of groups that are awake now may still go to sleep on an old report, so more space counts only after a
 // while.
-void Quiescence::set_space(Space space) {
+void Quiescence::watch_space() {
+  const Space space = ledger_.fits(SpaceUse::leadership) ? Space::to_lead
+                      : ledger_.fits(SpaceUse::command)  ? Space::to_follow
+                                                         : Space::none;
   ticks_with_more_space_ = space > space_ ? ticks_with_more_space_ + 1 : 0;
   if (space > space_ && ticks_with_more_space_ < ticks_to_trust_space) return;
   if (space <= std::exchange(space_, space)) return;

@@ -80,8 +80,8 @@ class Quiescence {
   // What the space on this host's disk is enough for.
   enum class Space : std::uint8_t { none, to_follow, to_lead };
 
-  Quiescence(const HostedGroups& groups, LoopLinks& links, std::uint64_t reserve)
-      : groups_(groups), links_(links), reserve_(reserve) {}
+  Quiescence(const HostedGroups& groups, LoopLinks& links, const SpaceLedger& ledger)
+      : groups_(groups), links_(links), ledger_(ledger) {}
 
   // Call when the group's replica has just started.
   void add(GroupId group);
@@ -94,7 +94,7 @@ class Quiescence {
   }
   void note_snapshot_offer(GroupId group) { offered_.insert(group); }
   // Call before each `tick`.
-  void set_space(Space space);
+  void watch_space();
   // Call once per heartbeat interval, before the beat. On a crowded loop, groups that were written stay awake for a
   // while: they will probably be written again, and waking costs as much as a second of heartbeats.
   void tick(bool is_crowded);
@@ -142,7 +142,7 @@ class Quiescence {
 
   const HostedGroups& groups_;
   LoopLinks& links_;
-  const std::uint64_t reserve_;  // the `min_free_bytes` of each replica
+  const SpaceLedger& ledger_;
   CatchUpRetries retries_;
   std::set<GroupId> offered_;  // followers that were offered a snapshot since they last slept with the whole log
   std::map<GroupId, Awake> awake_;

@@ -98,7 +98,7 @@ Result<void> ReplicaReconciler::open_ranges(Incarnation directory) {
     const std::optional<Label> label = label_of(id);
     return label && (label->since > since || (label->since == since && label->state == Label::State::removed));
   };
-  KEEL_TRY(needs_.ranges->start({directory, must_exist, has_left, log_.gauge()}));
+  KEEL_TRY(needs_.ranges->start({directory, must_exist, has_left, log_.ledger()}));
   for (const auto& [id, replica] : replicas_) {
     const Label& label = replica.group->label();
     if (!label.origin.range || !is_salvaged(label, log_, needs_.cluster)) continue;
@@ -154,7 +154,8 @@ void ReplicaReconciler::run() {
   if (is_enrolled()) {
     cancel_stalled_births();
     due_.merge(catalogue_.take_touched());
-    if (!postponed_.empty() && log_.room_for_snapshots() > 0) due_.merge(std::exchange(postponed_, {}));
+    if (!postponed_.empty() && log_.ledger().room_for(SpaceUse::snapshot) > 0)
+      due_.merge(std::exchange(postponed_, {}));
     for (std::size_t count = 0; count < followed_at_once && !due_.empty() && !is_stopped_; ++count)
       follow(due_.extract(due_.begin()).value());
     start_decided();
@@ -163,8 +164,9 @@ void ReplicaReconciler::run() {
   }
   splits_.run();
   deleter_.run();
-  const std::size_t room = std::min<std::uint64_t>(max_replaying - std::min(max_replaying, log_.reads_waiting()),
-                                                   log_.spare_bytes() / written_by_a_start / needs_.options.threads);
+  const std::size_t room =
+      std::min<std::uint64_t>(max_replaying - std::min(max_replaying, log_.reads_waiting()),
+                              log_.ledger().room_for(SpaceUse::vote) / written_by_a_start / needs_.options.threads);
   needs_.loops.tell_all([room](GroupLoop& loop) { loop.start_waiting(room); });
 }
 
@@ -281,7 +283,7 @@ void ReplicaReconciler::follow(GroupId id) {
     awaited_parents_.erase(id);
     return;
   }
-  if (log_.room_for_snapshots() > 0 && !awaits_parent(*listing)) {
+  if (log_.ledger().room_for(SpaceUse::snapshot) > 0 && !awaits_parent(*listing)) {
     create(*listing, wanted);
   } else {
     postponed_.insert(id);
@@ -449,8 +451,8 @@ void ReplicaReconciler::save_initial_state(const Origin& origin, const Birth& bi
   const bool was_born = known && (known->since > origin.created ||
                                   (known->since == origin.created && known->state != Label::State::unborn));
   if (was_born || births_.contains(origin.group)) return done({});
-  DiskBudget::Claim claim(needs_.disk_budget);
-  if (bytes_to_load > 0 && !claim.try_set(bytes_to_load)) {
+  SpaceLedger::Reservation files = log_.ledger().reserve_machine_files();
+  if (bytes_to_load > 0 && !log_.ledger().admit({.bytes = bytes_to_load}, files)) {
     return done(
         fail(ErrorCode::overloaded,
              "this host needs free disk space of four times the range's size, beside the ranges that it is loading: "
@@ -466,7 +468,7 @@ void ReplicaReconciler::save_initial_state(const Origin& origin, const Birth& bi
       imported != nullptr && imported->voters.size() > 1 && needs_.format.level() >= format_with_histories;
   const Label label{Label::State::unborn, origin.created, origin, birth, needs_other_voters};
   Saving& saving =
-      births_.emplace(origin.group, Saving{nullptr, std::move(done), std::move(claim), log_.executor().now()})
+      births_.emplace(origin.group, Saving{nullptr, std::move(done), std::move(files), log_.executor().now()})
           .first->second;
   due_.insert(origin.group);  // the child may have been moved away or removed already
   if (auto* const offer = std::get_if<RangeOffer>(&state)) {

@@ -10,7 +10,6 @@
 #include "server/multi/catalogue/open_splits.hpp"
 #include "server/multi/replicas/loops.hpp"
 #include "server/multi/replicas/state_deleter.hpp"
-#include "server/multi/space/disk_budget.hpp"
 
 namespace keel::multi {
 
@@ -34,7 +33,6 @@ class ReplicaReconciler {
     const HostsFormat& format;
     std::function<void()> moved_on;  // asks for another `run`, and says that `followed` or `birth_of` may have changed
     RangeStore* ranges;              // null without HostOptions::ranges
-    DiskBudget& disk_budget;
     net::Worker::Kind worker_kind;
     std::function<void(const std::string&)> warn;
   };
@@ -64,7 +62,7 @@ class ReplicaReconciler {
   [[nodiscard]] std::size_t replicas() const { return replicas_.size(); }
   // Whether this host should have a replica of the group, and its disk is too full to create one.
   [[nodiscard]] bool waits_for_space(GroupId group) const {
-    return postponed_.contains(group) && log_.room_for_snapshots() == 0;
+    return postponed_.contains(group) && log_.ledger().room_for(SpaceUse::snapshot) == 0;
   }
   // The id of the shared log; 0 until the id is durable. The catalogue must have it before this host creates any
   // replica.
@@ -109,7 +107,7 @@ class ReplicaReconciler {
   struct Saving {
     std::unique_ptr<shared::GroupSnapshots> store;  // null for the child of a range
     Completion<void> done;
-    DiskBudget::Claim claim;
+    SpaceLedger::Reservation files;
     Instant moved_at;         // when `bytes` last changed, or the split was last seen open
     std::uint64_t bytes = 0;  // of the group in the log
   };

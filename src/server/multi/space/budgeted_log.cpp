@@ -41,18 +41,25 @@ Capacity PeerSpace::capacity_of(const Cluster& group) const {
 bool PeerSpace::is_nearly_full(const Progress& peer, const Raft& leader) const {
   if (peer.is_fit) return false;
   const auto host = links_.peers().find(peer.id);
-  return host != links_.peers().end() && host->second.free_bytes < reserve_ + leader.options().max_entry_bytes;
+  return host != links_.peers().end() &&
+         !ledger_.fits_on_peer(host->second.free_bytes, SpaceUse::command, 2 * leader.options().max_entry_bytes);
 }
 
 // A follower that lacks committed entries needs its last space for those.
-bool PeerSpace::majority_has(const Raft& leader, std::uint64_t free_bytes) const {
+bool PeerSpace::majority_stores(const Raft& leader, SpaceUse use, std::uint64_t bytes) const {
+  // Each other host may be sending a command like this one at the same moment.
+  const std::uint64_t senders = std::max<std::uint64_t>(links_.peers().size(), 2);
+  const std::uint64_t of_others = use == SpaceUse::command ? (senders - 1) * bytes : 0;
+  const std::uint64_t cost = cost_on_host(bytes, ledger_.segment_bytes()) + (2 * of_others);
+  if (use == SpaceUse::deletion) use = SpaceUse::replicated_deletion;
   const Cluster& group = leader.cluster();
   const auto has_space = [&](NodeId host, const PeerState& peer) {
     const Progress* const progress = progress_of(host, leader);
     if (progress != nullptr && progress->match < leader.commit() && is_nearly_full(*progress, leader)) return false;
     const auto sent = unreported_.find(host);
-    return peer.free_bytes >=
-           free_bytes + (sent == unreported_.end() ? 0 : senders() * threads_ * sent->second.since_tick_before);
+    const std::uint64_t unreported =
+        sent == unreported_.end() ? 0 : senders * threads_ * sent->second.since_tick_before;
+    return ledger_.fits_on_peer(peer.free_bytes, use, cost + (2 * unreported));
   };
   return has_majority_with(group, links_, has_space) ||
          !group.is_quorum([this](NodeId host) { return links_.is_up(host); });
@@ -90,7 +97,8 @@ bool PeerSpace::is_blocked(GroupId group, const Raft& leader, Instant now) {
   const Progress* const best = progress_of(leader.best_successor(), leader);
   if (best == nullptr || best->match == leader.log().last().index || !is_nearly_full(*best, leader)) return false;
   const auto votes = [this](NodeId host) {
-    return host != links_.self() && links_.is_up(host) && links_.peers().at(host).free_bytes >= reserve_ / 4;
+    return host != links_.self() && links_.is_up(host) &&
+           ledger_.fits_on_peer(links_.peers().at(host).free_bytes, SpaceUse::vote);
   };
   if (!votes(best->id) || !leader.cluster().is_quorum(votes)) return false;
   const auto before = last_blockages_.find(group);
@@ -98,8 +106,6 @@ bool PeerSpace::is_blocked(GroupId group, const Raft& leader, Instant now) {
   const Blockage& blockage = blockages_[group] = is_same ? before->second : Blockage{best->match, now};
   return now >= blockage.since + 3 * leader.options().election_timeout;
 }
-
-using shared::SpaceBudget;
 
 void BudgetedLog::serve(const Raft& raft) {
   raft_ = &raft;
@@ -112,7 +118,7 @@ void BudgetedLog::write(WriteBatch batch, Completion<void> done) {
   if (batch.truncate_from) written_until_ = std::min(written_until_, batch.truncate_from->previous());
   written_until_ += batch.entries.size();
   log_.write(std::move(batch), std::move(done));
-  release(bytes);
+  reserved_.release(bytes);
   end_turn();
 }
 
@@ -124,19 +130,13 @@ void BudgetedLog::append(std::span<const Entry> entries, Completion<void>&& done
   }
   written_until_ += entries.size();
   direct_->append(entries, std::move(done));
-  release(size_of_frames(entries));
+  reserved_.release(size_of_frames(entries));
   end_turn();
-}
-
-LogStats BudgetedLog::stats() const {
-  LogStats stats = log_.stats();
-  stats.room = stats.room_from_keel = stats.left = stats.free_bytes = free_bytes();
-  return stats;
 }
 
 void BudgetedLog::close() {
   raft_ = nullptr;
-  release(reserved_);
+  reserved_.set(0);
   log_.close();
 }
 
@@ -144,30 +144,24 @@ const Leader* BudgetedLog::leader() const {
   return raft_ == nullptr ? nullptr : std::get_if<Leader>(&raft_->role_state());
 }
 
-std::uint64_t BudgetedLog::free_bytes_here() const {
-  const std::uint64_t free = gauge_.free_bytes();
-  if (left_free_ == 0) return free;
-  const std::uint64_t for_votes = std::min(free, SpaceBudget::min_free_bytes(segment_bytes_) / 2);
-  return std::max(for_votes, free - std::min(free, left_free_));
+Shortage BudgetedLog::shortage(SpaceUse use, std::uint64_t bytes) const {
+  const std::uint64_t cost = cost_on_host(bytes, ledger_.segment_bytes());
+  // A follower that offers to lead must not drop entries, however large they are.
+  if (!ledger_.fits(use, cost) && (leader() != nullptr || !ledger_.fits(SpaceUse::leadership)))
+    return Shortage::this_host;
+  // The deletions of a machine that lags free nothing yet.
+  if (is_machine_behind_ &&
+      !ledger_.fits(std::min(use, SpaceUse::replicated_command), cost + ledger_.kept_for_machines()))
+    return Shortage::machine_behind;
+  return peers_.has_full_peer() && is_barred_by_majority(use) ? Shortage::majority : Shortage::none;
 }
 
-std::uint64_t BudgetedLog::free_bytes() const {
-  return peers_.has_full_peer() ? std::min(free_bytes_here(), free_bytes_of_majority()) : free_bytes_here();
-}
-
-// If no majority has space, a follower is shown enough bytes for any entry but too few to lead. Otherwise the leader
-// would transfer its leadership in vain.
-std::uint64_t BudgetedLog::free_bytes_of_majority() const {
-  const std::uint64_t reserve = SpaceBudget::min_free_bytes(segment_bytes_);
-  const Capacity capacity = raft_ == nullptr ? Capacity::all : peers_.capacity_of(raft_->cluster());
-  if (capacity < Capacity::only_deletions) return ~std::uint64_t{0};
-  if (leader() == nullptr) return enough_to_follow(reserve, raft_->options().max_entry_bytes);
-  return (capacity == Capacity::only_deletions ? reserve : kept_by_deletions(reserve)) - 1;
-}
-
-// The cleaner needs the space for a copy of a large command.
-std::uint64_t BudgetedLog::cost_of(std::uint64_t bytes) const {
-  return SpaceBudget::is_large(bytes, segment_bytes_) ? 2 * bytes : bytes;
+// If no majority has space, a follower takes any entry but does not offer to lead. Otherwise the leader would transfer
+// its leadership in vain.
+bool BudgetedLog::is_barred_by_majority(SpaceUse use) const {
+  if (raft_ == nullptr || (leader() == nullptr && use != SpaceUse::leadership)) return false;
+  if (use == SpaceUse::replicated_command || use == SpaceUse::replicated_deletion) return false;
+  return peers_.capacity_of(raft_->cluster()) >= (use <= SpaceUse::command ? Capacity::only_deletions : Capacity::none);
 }
 
 std::optional<Error> BudgetedLog::check_voters() const {
@@ -176,27 +170,11 @@ std::optional<Error> BudgetedLog::check_voters() const {
                "the import has not reached a majority of the group's hosts yet, or its min_election_voters"};
 }
 
-std::optional<Error> BudgetedLog::check_command(std::uint64_t bytes, Purpose purpose) const {
-  if (leader() == nullptr) return std::nullopt;
+std::optional<Error> BudgetedLog::check_backlog(EntryKind kind) const {
   if (auto refusal = check_voters()) return refusal;
-  const std::uint64_t reserve = SpaceBudget::min_free_bytes(segment_bytes_);
-  const bool frees_space = purpose != Purpose::other;
-  const std::uint64_t kept = purpose == Purpose::deletion ? reserve / 2 : kept_by(purpose, reserve);
-  const std::uint64_t needed = kept + (frees_space ? bytes : cost_of(bytes));
-  const std::uint64_t of_other_hosts = frees_space ? 0 : (peers_.senders() - 1) * bytes;
-  // Each child keeps a little space for good, also on a host that has less than the majority. So splits stop well before
-  // the working space ends, which the free bytes do not show.
-  const bool fits_here =
-      free_bytes_here() >= needed && (purpose != Purpose::split || gauge_.room_for_snapshots() >= 3 * segment_bytes_);
-  if (fits_here && peers_.majority_has(*raft_, needed + of_other_hosts)) return std::nullopt;
-  return Error{
-      ErrorCode::overloaded,
-      "the group's hosts have too little disk space for this command; try again, free disk space, or delete data"};
-}
-
-std::optional<Error> BudgetedLog::check_backlog() const {
-  if (leader() == nullptr) return std::nullopt;
-  if (leader()->uncommitted_bytes >= max_backlog(segment_bytes_))
+  // A split is the way out for a group with too much load.
+  if (leader() == nullptr || kind == EntryKind::split) return std::nullopt;
+  if (leader()->uncommitted_bytes >= max_backlog(ledger_.segment_bytes()))
     return Error{ErrorCode::overloaded, "too many commands of this group are not committed yet; try again"};
   if (pace_.holds_back(*raft_))
     return Error{ErrorCode::overloaded, "this group is slowed down until its new replica has caught up; try again"};
@@ -205,20 +183,13 @@ std::optional<Error> BudgetedLog::check_backlog() const {
 
 void BudgetedLog::reserve(std::uint64_t bytes) {
   if (raft_ == nullptr) return;
-  reserved_ += bytes;
-  gauge_.reserve(bytes);
+  reserved_.set(reserved_.bytes() + bytes);
   if (leader() != nullptr) peers_.count_proposed(*leader(), bytes);
 }
 
 // Not all that was reserved gets written: a follower may have had the entries already.
 void BudgetedLog::end_turn() {
-  if (reserved_ > 0 && raft_->log().last().index == written_until_) release(reserved_);
-}
-
-void BudgetedLog::release(std::uint64_t bytes) {
-  bytes = std::min(bytes, reserved_);
-  reserved_ -= bytes;
-  if (bytes > 0) gauge_.release(bytes);
+  if (reserved_.bytes() > 0 && raft_->log().last().index == written_until_) reserved_.set(0);
 }
 
 }  // namespace keel::multi

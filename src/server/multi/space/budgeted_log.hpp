@@ -6,7 +6,6 @@
 #include "keel/port/log_store.hpp"
 #include "keel/raft/raft.hpp"
 #include "node/state/shared_parts.hpp"
-#include "node/storage/shared_space.hpp"
 #include "server/multi/catalogue/learner_pace.hpp"
 #include "server/multi/links/loop_links.hpp"
 #include "server/multi/replicas/bridged_stores.hpp"
@@ -20,14 +19,12 @@ class PeerSpace {
  public:
   // Other loops and other hosts send entries too, so each byte of this loop counts for all `threads` of all other
   // hosts.
-  PeerSpace(const LoopLinks& links, std::size_t threads, std::uint64_t reserve)
-      : links_(links), threads_(threads), reserve_(reserve) {}
+  PeerSpace(const LoopLinks& links, std::size_t threads, const SpaceLedger& ledger)
+      : links_(links), threads_(threads), ledger_(ledger) {}
 
   [[nodiscard]] bool has_full_peer() const { return links_.has_full_peer(); }
   [[nodiscard]] Capacity capacity_of(const Cluster& group) const;
-  // How many hosts may be sending entries to a peer at this moment.
-  [[nodiscard]] std::uint64_t senders() const { return std::max<std::uint64_t>(links_.peers().size(), 2); }
-  [[nodiscard]] bool majority_has(const Raft& leader, std::uint64_t free_bytes) const;
+  [[nodiscard]] bool majority_stores(const Raft& leader, SpaceUse use, std::uint64_t bytes) const;
 
   void count_proposed(const Leader& leader, std::uint64_t bytes);
   // On each tick, call `begin_tick`, and then `count_backlog` for each group that is awake.
@@ -55,7 +52,7 @@ class PeerSpace {
 
   const LoopLinks& links_;
   const std::uint64_t threads_;
-  const std::uint64_t reserve_;  // the `min_free_bytes` of each replica
+  const SpaceLedger& ledger_;
   std::map<GroupId, Blockage> blockages_;
   std::map<GroupId, Blockage> last_blockages_;  // at the tick before
   std::map<NodeId, Unreported> unreported_;
@@ -72,16 +69,15 @@ class BudgetedLog final : public LogStore, public SharedLogStore, public SharedS
     return std::min<std::size_t>(8u << 20, segment_bytes / 2);
   }
 
-  BudgetedLog(LogStore& log, LogGauge& gauge, PeerSpace& peers, std::uint64_t segment_bytes)
-      : log_(log), gauge_(gauge), peers_(peers), segment_bytes_(segment_bytes) {}
+  BudgetedLog(LogStore& log, SpaceLedger& ledger, PeerSpace& peers) : log_(log), ledger_(ledger), peers_(peers) {}
 
   // Call when the node has started.
   void serve(const Raft& raft);
   // Makes a leader refuse commands while it is the only voter: see Label::needs_other_voters.
   void need_other_voters() { needs_other_voters_ = true; }
   [[nodiscard]] std::optional<Error> check_voters() const;
-  // This group takes no commands, not even deletions, in so many of the gauge's bytes. It still votes.
-  void leave_free(std::uint64_t bytes) { left_free_ = bytes; }
+  // See Shortage::machine_behind.
+  void set_machine_behind(bool is_behind) { is_machine_behind_ = is_behind; }
   // Call on each tick while the group's leader is here, and awake.
   void pace_learner(Instant now) { pace_.look(*raft_, now); }
 
@@ -93,31 +89,33 @@ class BudgetedLog final : public LogStore, public SharedLogStore, public SharedS
   }
   [[nodiscard]] bool can_replace() const override { return log_.can_replace(); }
   void replace(Entry entry, Completion<void> done) override { log_.replace(std::move(entry), std::move(done)); }
-  [[nodiscard]] LogStats stats() const override;
+  [[nodiscard]] LogStats stats() const override { return log_.stats(); }
   void close() override;
 
-  [[nodiscard]] std::uint64_t free_bytes() const override;
-  [[nodiscard]] std::uint64_t cost_of(std::uint64_t bytes) const override;
-  [[nodiscard]] std::optional<Error> check_command(std::uint64_t bytes, Purpose purpose) const override;
-  [[nodiscard]] std::optional<Error> check_backlog() const override;
+  [[nodiscard]] Shortage shortage(SpaceUse use, std::uint64_t bytes) const override;
+  [[nodiscard]] bool majority_stores(SpaceUse use, std::uint64_t bytes) const override {
+    return leader() == nullptr || peers_.majority_stores(*raft_, use, bytes);
+  }
+  [[nodiscard]] std::optional<Error> check_backlog(EntryKind kind) const override;
+  [[nodiscard]] Pressure pressure() const override { return ledger_.pressure(); }
+  [[nodiscard]] bool is_majority_full() const {
+    return peers_.has_full_peer() && is_barred_by_majority(SpaceUse::leadership);
+  }
   void reserve(std::uint64_t bytes) override;
   void end_turn() override;
 
  private:
   [[nodiscard]] const Leader* leader() const;
-  [[nodiscard]] std::uint64_t free_bytes_here() const;
-  [[nodiscard, gnu::cold]] std::uint64_t free_bytes_of_majority() const;
-  void release(std::uint64_t bytes);
+  [[nodiscard, gnu::cold]] bool is_barred_by_majority(SpaceUse use) const;
 
   LogStore& log_;
   shared::GroupLog* const direct_ = dynamic_cast<shared::GroupLog*>(&log_);  // null if the log is on another thread
-  LogGauge& gauge_;
+  SpaceLedger& ledger_;
   PeerSpace& peers_;
-  const std::uint64_t segment_bytes_;
   const Raft* raft_ = nullptr;  // null before `serve` and after `close`
   bool needs_other_voters_ = false;
-  std::uint64_t reserved_ = 0;
-  std::uint64_t left_free_ = 0;
+  bool is_machine_behind_ = false;
+  SpaceLedger::Reservation reserved_ = ledger_.reserve_entries();
   LearnerPace pace_;
   Index written_until_;  // the last entry that was given to `log_`
 };

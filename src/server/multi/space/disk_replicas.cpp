@@ -86,7 +86,7 @@ bool DiskReplicas::Replica::watch_backlog() {
                 now >= unflushed_since_.value_or(now) + (patience_with_flushes * timeout);
   }
   backlog_.set(is_behind ? group_.log_bytes() : 0);
-  group_.leave_disk_space(is_behind ? all_.budget_.kept_for_machines() : 0);
+  group_.set_machine_behind(is_behind);
   return is_behind;
 }
 
@@ -96,7 +96,7 @@ void DiskReplicas::add(HostedGroup& group) {
   group.shared_node()->keep_state_in(*replica);
   grown_bytes_ += group.log_bytes();
   const std::vector<SnapshotInfo> found = group.node()->snapshots();  // the machine may still have to load the last
-  if (!found.empty()) incoming_of(group.id()).claim.set(found.back().bytes);
+  if (!found.empty()) incoming_of(group.id()).files.set(found.back().bytes);
   if (replica->watch_backlog()) behind_.insert(group.id());
 }
 
@@ -115,7 +115,7 @@ void DiskReplicas::look(const HostedGroup& group) {
 }
 
 DiskReplicas::Incoming& DiskReplicas::incoming_of(GroupId group) {
-  Incoming fresh{DiskBudget::Claim(budget_), IdleWatch(executor_.now())};
+  Incoming fresh{ledger_.reserve_machine_files(), IdleWatch(executor_.now())};
   return incoming_.try_emplace(group, std::move(fresh)).first->second;
 }
 
@@ -124,9 +124,7 @@ bool DiskReplicas::accept_snapshot(GroupId group, std::uint64_t bytes) {
   const bool was_accepted = incoming_.contains(group);
   if (was_accepted && replica.is_receiving()) return true;
   Incoming& incoming = incoming_of(group);
-  const std::uint64_t stored = replica.bytes_received();
-  if (replica.has_applied() ? incoming.claim.try_set_to_replace(bytes, stored)
-                            : incoming.claim.try_set(bytes, stored)) {
+  if (ledger_.admit({bytes, replica.bytes_received(), replica.has_applied()}, incoming.files)) {
     incoming.received = IdleWatch(executor_.now());
     return true;
   }
@@ -134,7 +132,7 @@ bool DiskReplicas::accept_snapshot(GroupId group, std::uint64_t bytes) {
   return false;
 }
 
-// A node drops a snapshot only after its machine has flushed, so the gauge has seen the files by then.
+// A node drops a snapshot only after its machine has flushed, so the ledger has seen the files by then.
 void DiskReplicas::end_loaded_snapshots() {
   for (auto each = incoming_.begin(); each != incoming_.end();) {
     const Replica& replica = *replicas_.at(each->first);
@@ -145,9 +143,8 @@ void DiskReplicas::end_loaded_snapshots() {
   }
 }
 
-void DiskReplicas::tick(bool is_short_of_space) {
-  is_short_of_space_ = is_short_of_space;
-  budget_.note_use();
+void DiskReplicas::tick() {
+  ledger_.note_other_files();
   slots_.tick(executor_.now(), [this](GroupId id) { return replicas_.at(id)->use_of_slot(); });
   end_loaded_snapshots();
   std::erase_if(behind_, [this](GroupId id) { return !replicas_.at(id)->watch_backlog(); });
@@ -160,7 +157,7 @@ void DiskReplicas::tick(bool is_short_of_space) {
 void DiskReplicas::trim_if_due() {
   if (grown_bytes_ > 0) rounds_to_empty_ = 2;
   const std::uint64_t round = rounds_.add(std::exchange(grown_bytes_, 0));
-  if (round_ == round && (!is_short_of_space_ || rounds_to_empty_ == 0)) return;
+  if (round_ == round && (ledger_.pressure() == Pressure::low || rounds_to_empty_ == 0)) return;
   round_ = round > round_ + 1 ? round - 1 : round;
   rounds_to_empty_ = std::max(rounds_to_empty_ - 1, 0);
   for (const auto& [id, replica] : replicas_) {

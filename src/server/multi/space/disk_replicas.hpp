@@ -8,7 +8,6 @@
 
 #include "server/multi/catalogue/idle_watch.hpp"
 #include "server/multi/replicas/hosted_group.hpp"
-#include "server/multi/space/disk_budget.hpp"
 #include "server/multi/space/snapshot_slots.hpp"
 
 namespace keel::multi {
@@ -30,11 +29,11 @@ class TrimRounds {
 };
 
 // The replicas of one loop whose machines are Flushable. It tells them when to trim their logs, limits their
-// snapshots, and claims the disk space that their machines will need. Lives on that loop.
+// snapshots, and reserves the disk space that their machines will need. Lives on that loop.
 class DiskReplicas {
  public:
-  DiskReplicas(const HostOptions& options, Executor& executor, TrimRounds& rounds, DiskBudget& budget)
-      : options_(options), executor_(executor), rounds_(rounds), budget_(budget) {}
+  DiskReplicas(const HostOptions& options, Executor& executor, TrimRounds& rounds, SpaceLedger& ledger)
+      : options_(options), executor_(executor), rounds_(rounds), ledger_(ledger) {}
 
   [[nodiscard]] bool empty() const { return replicas_.empty(); }
   // `group` has just started, and its machine is Flushable.
@@ -43,7 +42,7 @@ class DiskReplicas {
   void remove(GroupId group);
   // Counts what the group has applied since the last look, and notices if its machine has fallen behind.
   void look(const HostedGroup& group);
-  void tick(bool is_short_of_space);
+  void tick();
   // Whether the group may receive a snapshot of this size, beside those that the host has accepted.
   [[nodiscard]] bool accept_snapshot(GroupId group, std::uint64_t bytes);
 
@@ -59,25 +58,24 @@ class DiskReplicas {
     [[nodiscard]] std::uint64_t bytes_received() const;
     [[nodiscard]] bool has_snapshot_to_load() const;  // or one that was loaded, and is not dropped yet
     void begin_flush();
-    // Claims space for the log while the machine is behind, and returns whether it is.
+    // Reserves space for the log while the machine is behind, and returns whether it is.
     bool watch_backlog();
 
     void flush(Completion<Index> done) override;
     [[nodiscard]] bool admit_snapshot() override;
-    [[nodiscard]] bool is_short_of_space() const override { return all_.is_short_of_space_; }
 
    private:
     DiskReplicas& all_;
     HostedGroup& group_;
     Completion<Index> flushed_;
-    DiskBudget::Claim backlog_{all_.budget_};
+    SpaceLedger::Reservation backlog_ = all_.ledger_.reserve_machine_files();
     Index awaited_;  // a committed entry that the machine did not have at `awaited_since_`
     Instant awaited_since_{};
     std::optional<Instant> unflushed_since_;  // when the oldest flush that has not succeeded was asked for
   };
 
   struct Incoming {
-    DiskBudget::Claim claim;
+    SpaceLedger::Reservation files;
     IdleWatch received;
   };
 
@@ -88,7 +86,7 @@ class DiskReplicas {
   const HostOptions& options_;
   Executor& executor_;
   TrimRounds& rounds_;
-  DiskBudget& budget_;
+  SpaceLedger& ledger_;
   std::map<GroupId, Incoming> incoming_;  // the snapshots that were accepted, and are not yet loaded and dropped
   std::map<GroupId, std::shared_ptr<Replica>> replicas_;
   std::set<GroupId> to_flush_;
@@ -98,7 +96,6 @@ class DiskReplicas {
   std::uint64_t round_ = 0;
   int rounds_to_empty_ = 0;  // after so many more, the logs have nothing that was applied so far
   std::uint64_t ticks_ = 0;
-  bool is_short_of_space_ = false;  // at the last tick
 };
 
 }  // namespace keel::multi

@@ -227,7 +227,7 @@ std::string HostSite::why_unsettled(std::uint64_t id) {
   const bool lags = listed.index != catalogue(1).index || node.raft().last_applied() != node.raft().log().last().index;
   if (lags || !host(id).parts().reconciler.is_enrolled()) return "the catalogue lags";
   if (node.raft().cluster().incoming().size() != size()) return "the catalogue lacks a voter";
-  if (host(id).parts().log.room_to_grow() == 0) return "the disk still counts as full";
+  if (host(id).parts().log.ledger().room_to_grow() == 0) return "the disk still counts as full";
   std::size_t expected = 0;
   for (const auto& [group, listing] : listed.groups) {
     if (listing.is_changing()) return fmt::format("a change of group {} has not ended", group.value());

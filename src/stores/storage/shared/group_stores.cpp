@@ -252,15 +252,9 @@ GroupSnapshots::~GroupSnapshots() { close(); }
 void GroupSnapshots::close() {
   if (!*is_open_) return;
   *is_open_ = false;
-  release_claim(claimed_);
+  reserved_.set(0);
   save_.reset();
   rest_.reset();
-}
-
-void GroupSnapshots::release_claim(std::uint64_t bytes) {
-  bytes = std::min(bytes, claimed_);
-  claimed_ -= bytes;
-  if (bytes > 0) log_.budget().release(bytes);
 }
 
 void GroupSnapshots::save(LogBase base, std::unique_ptr<SnapshotSource> source, Completion<SnapshotInfo> done) {
@@ -277,10 +271,9 @@ void GroupSnapshots::save(LogBase base, std::unique_ptr<SnapshotSource> source, 
   // A snapshot may make its group larger for good, as the first snapshot of a child group does. Such growth must not
   // use the reserves.
   const bool is_unlimited = if_full_ == IfFull::wait || is_temporary_;
-  save_->max_bytes = is_unlimited ? unknown_size : group_.live_bytes() + log_.room_to_grow();
-  is_measuring_ = expected > std::min(log_.room_for_snapshots(), save_->max_bytes);
-  claimed_ = is_measuring_ ? 0 : expected;
-  log_.budget().claim(claimed_);
+  save_->max_bytes = is_unlimited ? unknown_size : group_.live_bytes() + log_.ledger().room_to_grow();
+  is_measuring_ = expected > std::min(log_.ledger().room_for(SpaceUse::snapshot), save_->max_bytes);
+  reserved_.set(is_measuring_ ? 0 : expected);
   read_source();
 }
 
@@ -302,7 +295,7 @@ void GroupSnapshots::took(const Result<std::vector<std::byte>>& bytes) {
 
 void GroupSnapshots::measure_piece(bool is_last) {
   save_->info.bytes += std::exchange(save_->piece, {}).size();
-  if (!is_last && save_->info.bytes <= log_.room_for_snapshots()) return read_source();
+  if (!is_last && save_->info.bytes <= log_.ledger().room_for(SpaceUse::snapshot)) return read_source();
   measured_ = is_last ? save_->info.bytes + (save_->info.bytes / 16 * margin_) : unknown_size;
   end_save(no_space_for_snapshot());
 }
@@ -310,10 +303,12 @@ void GroupSnapshots::measure_piece(bool is_last) {
 // The first change of a save drops any pieces that a crash during an earlier save has left at this index.
 void GroupSnapshots::write_piece(bool is_last) {
   auto& [info, source, done, piece, checksum, max_bytes] = *save_;
-  release_claim(piece.size());
+  const std::uint64_t rest = above(reserved_.bytes(), piece.size());
+  reserved_.set(0);  // the reservation counts only against other saves
   const bool frees_much = is_last && info.bytes == 0 && piece.size() < group_.live_bytes() / 8;
-  if ((frees_much ? log_.spare_bytes() : log_.room_for_snapshots(claimed_)) < piece.size() ||
-      info.bytes + piece.size() > max_bytes) {
+  const std::uint64_t room = log_.ledger().room_for(frees_much ? SpaceUse::vote : SpaceUse::snapshot);
+  reserved_.set(rest);
+  if (room < piece.size() || info.bytes + piece.size() > max_bytes) {
     if (if_full_ == IfFull::fail) {
       measured_ = unknown_size;
       if (info.bytes > 0) margin_ = std::min<std::uint64_t>(2 * margin_, 256);
@@ -342,7 +337,7 @@ void GroupSnapshots::write_piece(bool is_last) {
 void GroupSnapshots::end_save(const Result<void>& result) {
   const std::unique_ptr<Save> save = std::move(save_);
   save->source.reset();
-  release_claim(claimed_);
+  reserved_.set(0);
   if (result) margin_ = 1;
   if (result) return save->done(save->info);
   if (!is_measuring_ && save->info.bytes > 0)

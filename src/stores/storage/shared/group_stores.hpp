@@ -88,7 +88,6 @@ class GroupSnapshots final : public SnapshotStore {
   void read_source();
   void took(const Result<std::vector<std::byte>>& bytes);
   void measure_piece(bool is_last);
-  void release_claim(std::uint64_t bytes);
   void write_piece(bool is_last);
   void end_save(const Result<void>& result);
   [[nodiscard]] Result<std::vector<std::byte>> take_from(Rest rest, std::uint64_t offset, std::size_t max_bytes);
@@ -102,8 +101,8 @@ class GroupSnapshots final : public SnapshotStore {
       rest_;  // the piece in which the last read has ended, so that small reads do not each wait for the disk
   // The size that the last save measured, if its snapshot did not fit; max() if that save did not reach the end.
   std::optional<std::uint64_t> measured_;
-  std::uint64_t claimed_ = 0;  // bytes claimed from the SpaceBudget
-  std::uint64_t margin_ = 1;   // sixteenths that are added to a measured size; doubles when a save has written in vain
+  SpaceLedger::Reservation reserved_ = log_.ledger().reserve_snapshot();  // what the save has yet to write
+  std::uint64_t margin_ = 1;  // sixteenths that are added to a measured size; doubles when a save has written in vain
   bool is_measuring_ = false;
   std::atomic<bool> is_temporary_ = false;
   const std::shared_ptr<bool> is_open_ = std::make_shared<bool>(true);

@@ -15,13 +15,13 @@ constexpr std::size_t carrier_overhead = 160;
 
 }  // namespace
 
-SpaceBudget::Copies LogCleaner::plan() {
-  SpaceBudget::Copies copies;
+CleaningPolicy::Copies LogCleaner::plan() {
+  CleaningPolicy::Copies copies;
   const auto add = [&](const Place& place, const Load& load) {
     if (place.carrier == Index() || place.carrier > until_) return;
     loads_.emplace(place.carrier, load);
     copies.bytes += place.bytes + carrier_overhead;
-    const std::uint64_t gap = log_.budget().gap_before(place.bytes);
+    const std::uint64_t gap = log_.cleaning().gap_before(place.bytes);
     copies.gaps += gap;
     copies.large += gap == 0 ? 0 : 1;
   };

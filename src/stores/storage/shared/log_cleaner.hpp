@@ -4,8 +4,8 @@
 #include <memory>
 #include <vector>
 
+#include "stores/storage/shared/cleaning_policy.hpp"
 #include "stores/storage/shared/shared_format.hpp"
-#include "stores/storage/shared/space_budget.hpp"
 
 namespace keel::shared {
 
@@ -24,7 +24,7 @@ class LogCleaner : public std::enable_shared_from_this<LogCleaner> {
   LogCleaner(SharedLog& log, Index until, Completion<void> done) : log_(log), until_(until), done_(std::move(done)) {}
 
   // Call this first. Returns about how much will be written.
-  [[nodiscard]] SpaceBudget::Copies plan();
+  [[nodiscard]] CleaningPolicy::Copies plan();
   void start() { read(false); }
 
  private:

@@ -6,6 +6,7 @@
 
 #include "core/wire/arena.hpp"
 #include "keel/base/assert.hpp"
+#include "keel/raft/options.hpp"
 #include "keel/wire/frame.hpp"
 #include "stores/storage/shared/log_cleaner.hpp"
 #include "stores/storage/wal/damaged_entry.hpp"
@@ -28,7 +29,8 @@ SharedLog::SharedLog(Disk& disk, Executor& executor, const WriteAheadLogOptions&
       failed_(std::move(failed)),
       disk_(std::make_unique<ParityDisk>(disk)),
       log_(*disk_, executor, options, owner),
-      stretches_(segment_bytes_ / 2) {}
+      stretches_(segment_bytes_ / 2),
+      facts_{.segment = segment_bytes_, .max_entry = RaftOptions{.seed = 0}.max_entry_bytes} {}
 
 SharedLog::~SharedLog() = default;
 
@@ -85,10 +87,10 @@ void SharedLog::start(const Recovered& found, Replayed replayed, Completion<void
   for (auto& [id, group] : groups_) {
     if (found.doubt) group.cast_doubt();
     live_bytes_ += group.live_bytes();
-    budget_.find_large_carriers(id, group);
+    cleaning_.find_large_carriers(id, group);
   }
-  budget_.set_live_bytes(live_bytes_);
-  update_gauge();
+  update_floors();
+  update_ledger();
   if (first.empty()) return done({});
   log_.write(std::move(first), guarded(std::move(done)));
 }
@@ -206,10 +208,9 @@ void SharedLog::change(const Change& change, Completion<void> done, std::shared_
   const std::uint64_t was_live = group.live_bytes();
   group.apply(change, batch.head.first, batch.changes.size() - before);
   live_bytes_ = live_bytes_ - was_live + group.live_bytes();
-  budget_.set_live_bytes(live_bytes_);
-  budget_.note_freed(was_live - std::min(was_live, group.live_bytes()));
-  budget_.follow_large_carriers(change, group);
-  if (!change.runs.empty() || !change.pieces.empty()) lower_gauge();
+  cleaning_.note_freed(was_live - std::min(was_live, group.live_bytes()));
+  cleaning_.follow_large_carriers(change, group);
+  if (!change.runs.empty() || !change.pieces.empty()) update_ledger();
   batch.has_promise = batch.has_promise || change.hard_state || change.notes || change.label;
   end_change(batch, std::move(done), std::move(is_wanted));
 }
@@ -222,9 +223,8 @@ void SharedLog::append(GroupId id, StoredGroup& group, std::span<const Entry> en
   const std::uint64_t before = group.log_bytes();
   group.apply(append);
   live_bytes_ += group.log_bytes() - before;
-  budget_.set_live_bytes(live_bytes_);
-  if (SpaceBudget::is_large(bytes, segment_bytes_)) budget_.find_large_carriers(id, group);
-  lower_gauge();
+  if (is_large_carrier(bytes, segment_bytes_)) cleaning_.find_large_carriers(id, group);
+  update_ledger();
   end_change(batch, std::move(done), std::move(is_wanted));
 }
 
@@ -348,30 +348,49 @@ void SharedLog::read_damaged(Index carrier, Completion<std::vector<Entry>> done)
 
 LogStats SharedLog::stats() const {
   LogStats stats = log_.stats();
-  stats.free_bytes = budget_.free_bytes(budget_.left_in(stats, waiting_bytes_));
-  stats.room = stats.room_from_keel = stats.left = stats.free_bytes;
+  stats.room = stats.room_from_keel = stats.left = stats.free_bytes =
+      ledger_.to_reported(above(left_in(stats), waiting_bytes_));
   return stats;
 }
 
-std::uint64_t SharedLog::unreserved_bytes() const {
-  const std::uint64_t left = bytes_left();
-  return left - std::min(left, gauge_.reserved());
+// Only the log's `free_bytes`, which is half of its space, leaves out the write in progress. A log that has failed
+// claims to have space, so that a write comes and gets the error.
+std::uint64_t SharedLog::left_in(const LogStats& log) const {
+  const bool has_failed = log.free_bytes == ~std::uint64_t{0};
+  return has_failed ? log.free_bytes : std::min(log.left, (2 * log.free_bytes) + (segment_bytes_ / 2));
 }
 
-void SharedLog::update_gauge() {
+void SharedLog::update_floors() {
+  facts_.live = live_bytes_;
+  facts_.large_carriers = cleaning_.large_bytes();
+  facts_.largest_carrier = cleaning_.largest_carrier();
+  facts_.unapplied = above(live_bytes_, live_at_needs_);
+  ledger_.set_floors(facts_);
+}
+
+// This runs for each change. So the write-ahead log is asked once per batch, and the floors ignore small growth.
+void SharedLog::update_ledger() {
+  if (!left_in_log_) left_in_log_ = left_in(log_.stats());
+  if (live_bytes_ < facts_.live || live_bytes_ > facts_.live + (segment_bytes_ / 64)) update_floors();
+  ledger_.set_free_bytes(bytes_left());
+}
+
+SpaceLedger& SharedLog::ledger() {
   left_in_log_.reset();
-  lower_gauge();
-  gauge_.set_room_for_snapshots(budget_.room_for_snapshots(left_in_log_.value_or(0), 0));
+  update_ledger();
+  return ledger_;
 }
 
-// The write-ahead log is asked once per batch, not for each change.
-void SharedLog::lower_gauge() {
-  if (!left_in_log_) left_in_log_ = budget_.left_in(log_.stats(), 0);
-  gauge_.set(budget_.free_bytes(*left_in_log_ - std::min(*left_in_log_, waiting_bytes_)));
+void SharedLog::set_needs_of_ranges(std::uint64_t unflushed, std::uint64_t for_moves) {
+  facts_.unflushed = unflushed;
+  facts_.for_moves = for_moves;
+  live_at_needs_ = live_bytes_;
+  update_floors();
 }
 
 void SharedLog::update_space() {
-  update_gauge();
+  left_in_log_.reset();
+  update_ledger();
   clean_if_due();
 }
 
@@ -380,10 +399,11 @@ void SharedLog::look_at_disk() { LogDiskSpace::refresh(log_); }
 void SharedLog::clean_if_due() {
   const std::optional<Index> until = stretches_.oldest_end();
   if (cleaner_ != nullptr || failure_ || !until) return;
-  if (!budget_.wants_cleaning(bytes_left(), {stretches_.bytes(), *until, next_})) return;
+  if (!cleaning_.wants_cleaning(bytes_left(), ledger_.pressure(), {stretches_.bytes(), live_bytes_, *until, next_}))
+    return;
   cleaner_ = std::make_shared<LogCleaner>(
       *this, *until, [this, until = *until](const Result<void>& result) { cleaned(until, result); });
-  budget_.allows_copying(bytes_left(), cleaner_->plan()) ? cleaner_->start() : cleaner_.reset();
+  cleaning_.allows_copying(bytes_left(), cleaner_->plan()) ? cleaner_->start() : cleaner_.reset();
 }
 
 void SharedLog::cleaned(Index until, const Result<void>& result) {

@@ -6,10 +6,11 @@
 #include <vector>
 
 #include "keel/storage/write_ahead_log.hpp"
+#include "stores/storage/shared/cleaning_policy.hpp"
 #include "stores/storage/shared/log_mark.hpp"
 #include "stores/storage/shared/shared_replay.hpp"
 #include "stores/storage/shared/small_carrier_cache.hpp"
-#include "stores/storage/shared/space_budget.hpp"
+#include "stores/storage/shared/space_ledger.hpp"
 
 namespace keel {
 class ParityDisk;
@@ -96,16 +97,15 @@ class SharedLog : public std::enable_shared_from_this<SharedLog> {
   // Reads a carrier without checking its payload: see DamagedEntry::read.
   void read_damaged(Index carrier, Completion<std::vector<Entry>> done);
 
-  // The statistics of the whole log. `free_bytes` is SpaceBudget::free_bytes.
+  [[nodiscard]] const CleaningPolicy& cleaning() const { return cleaning_; }
+
+  // The statistics of the whole log. `free_bytes` is SpaceLedger::reported_bytes.
   [[nodiscard]] LogStats stats() const;
-  [[nodiscard]] std::uint64_t room_for_snapshots(std::uint64_t own_claim = 0) const {
-    return budget_.room_for_snapshots(unreserved_bytes(), own_claim);
-  }
-  [[nodiscard]] std::uint64_t room_to_grow() const { return budget_.room_to_grow(unreserved_bytes()); }
-  [[nodiscard]] std::uint64_t spare_bytes() const { return budget_.spare_bytes(bytes_left()); }
-  [[nodiscard]] SpaceBudget& budget() { return budget_; }
-  [[nodiscard]] LogGauge& gauge() { return gauge_; }
-  // Updates the gauge, and cleans if that is due. Each write does this. Call it now and then too, because other
+  // Brings the ledger up to date first. A reference that is kept follows each write, and each call of `update_space`.
+  SpaceLedger& ledger();
+  // What the database of ranges needs of the same disk: see HostDisk.
+  void set_needs_of_ranges(std::uint64_t unflushed, std::uint64_t for_moves);
+  // Updates the ledger, and cleans if that is due. Each write does this. Call it now and then too, because other
   // programs take and free space.
   void update_space();
   // The log itself asks the disk for its free space only when that is low, or for a new segment.
@@ -147,10 +147,10 @@ class SharedLog : public std::enable_shared_from_this<SharedLog> {
   void write_soon();
   void write_next();
   void written(const Result<void>& result);
-  [[nodiscard]] std::uint64_t bytes_left() const { return budget_.left_in(log_.stats(), waiting_bytes_); }
-  [[nodiscard]] std::uint64_t unreserved_bytes() const;
-  void update_gauge();
-  void lower_gauge();
+  [[nodiscard]] std::uint64_t bytes_left() const { return above(left_in_log_.value_or(0), waiting_bytes_); }
+  [[nodiscard]] std::uint64_t left_in(const LogStats& log) const;
+  void update_floors();
+  void update_ledger();
   void clean_if_due();
   void cleaned(Index until, const Result<void>& result);
   void fail_all(const Error& why);
@@ -166,10 +166,12 @@ class SharedLog : public std::enable_shared_from_this<SharedLog> {
   Index durable_until_;
   StoredGroups groups_;
   Stretches stretches_;
-  SpaceBudget budget_{segment_bytes_};
-  LogGauge gauge_;
-  std::optional<std::uint64_t> left_in_log_;  // `bytes_left` without the waiting batches; empty after a write
-  std::uint64_t live_bytes_ = 0;              // the size of all that the groups still need
+  CleaningPolicy cleaning_{segment_bytes_};
+  SpaceLedger ledger_{segment_bytes_};
+  HostDisk facts_;                                   // from which the ledger has its floors
+  std::uint64_t live_at_needs_ = ~std::uint64_t{0};  // `live_bytes_` at the last `set_needs_of_ranges`
+  std::optional<std::uint64_t> left_in_log_;         // `bytes_left` without the waiting batches; empty after a write
+  std::uint64_t live_bytes_ = 0;                     // the size of all that the groups still need
   std::size_t reads_waiting_ = 0;
   Index next_;                 // the first unused index of `log_`
   std::deque<Batch> waiting_;  // only the last batch may be open, which means that its head has no index yet

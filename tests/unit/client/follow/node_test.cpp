@@ -262,6 +262,7 @@ TEST_F(FollowedNode, ANameKeepsTheLogOnAllMembersOverRestartsUntilItIsReleased) 
   for (const NodeId id : world_->all()) {
     EXPECT_EQ(consumers_of(id), (HoldTable{{"export", from}}));
     EXPECT_EQ(first_of(id), from);
+    EXPECT_EQ(world_->node(id).status().log_holder, "the consumer export");
     EXPECT_THAT(read_all(id, from), ElementsAre("needed", "between", "between", "between", "between"));
   }
 
@@ -274,6 +275,7 @@ TEST_F(FollowedNode, ANameKeepsTheLogOnAllMembersOverRestartsUntilItIsReleased) 
   world_->settle();
   for (const NodeId id : world_->all()) {
     EXPECT_THAT(consumers_of(id), IsEmpty());
+    EXPECT_EQ(world_->node(id).status().log_holder, "");
     EXPECT_EQ(first_of(id), world_->node(id).snapshots().front().base.position.index.next());
   }
 }

@@ -78,28 +78,37 @@ struct LogInSharedSpace final : LogStore, SharedSpace {
   void read(IndexRange /*range*/, std::size_t /*max_bytes*/, Completion<std::vector<Entry>> /*done*/) override {}
   [[nodiscard]] LogStats stats() const override { return {}; }
   void close() override {}
-  [[nodiscard]] std::uint64_t free_bytes() const override { return free; }
-  [[nodiscard]] std::uint64_t cost_of(std::uint64_t bytes) const override { return bytes; }
-  [[nodiscard]] std::optional<Error> check_command(std::uint64_t /*bytes*/, Purpose /*purpose*/) const override {
-    return {};
+  [[nodiscard]] Shortage shortage(SpaceUse use, std::uint64_t /*bytes*/) const override {
+    return use >= SpaceUse::deletion ? Shortage::none : Shortage::this_host;
   }
-  [[nodiscard]] std::optional<Error> check_backlog() const override { return {}; }
-  void reserve(std::uint64_t bytes) override { free -= bytes; }
+  [[nodiscard]] bool majority_stores(SpaceUse /*use*/, std::uint64_t /*bytes*/) const override { return true; }
+  [[nodiscard]] std::optional<Error> check_backlog(EntryKind /*kind*/) const override { return {}; }
+  [[nodiscard]] Pressure pressure() const override { return Pressure::full; }
+  void reserve(std::uint64_t /*bytes*/) override {}
   void end_turn() override {}
-
-  std::uint64_t free = 1000;
 };
 
 TEST_F(LogSpaceTest, AFollowerOnAHostLeavesTheSpaceInWhichLeadersAcceptDeletions) {
   LogInSharedSpace shared;
   options.shares_space = true;
   LogSpace of_group({jobs().node, shared, jobs().pilot.machine, jobs().room, raft(), options});
-  for (int count = 0; count < 100; ++count) {
-    Message message{GroupId(), NodeId(2), NodeId(1), Term(2), AppendRequest{{Term(2), Index(6)}, Index(), {entry(7)}}};
-    (void)of_group.admits(message);
-  }
-  EXPECT_LT(shared.free, options.min_free_bytes);
-  EXPECT_GT(shared.free, SharedSpace::kept_by_deletions(options.min_free_bytes) + 100);
+  const auto admits_one = [&](const Entry& one) {
+    Message message{GroupId(), NodeId(2), NodeId(1), Term(2), AppendRequest{{Term(2), Index(6)}, Index(), {one}}};
+    return of_group.admits(message);
+  };
+  EXPECT_FALSE(admits_one(entry(7)));
+  EXPECT_TRUE(admits_one({Index(7), Term(2), EntryKind::command, Payload::with_size(0)})) << "this one frees space";
+}
+
+TEST_F(LogSpaceTest, ShowsWhatEachUseMayStillTake) {
+  EXPECT_EQ(space().rows({.first = {}, .last = {}, .free_bytes = 900}),
+            (std::vector<SpaceRow>{{"leadership", 2000, 0},
+                                   {"command", 1000, 0},
+                                   {"session", 875, 25},
+                                   {"deletion", 750, 150},
+                                   {"replicated_command", 500, 400}}));
+  EXPECT_EQ(space().rows({.first = {}, .last = {}, .free_bytes = 1500, .left = 3100}).at(1),
+            (SpaceRow{"command", 2100, 1000}));
 }
 
 TEST_F(LogSpaceTest, SessionsUseHalfOfTheSpaceForDeletions) {
@@ -119,10 +128,10 @@ TEST_F(LogSpaceTest, OnlyARefusedDeletionEarnsANewAllowance) {
   room.save_begins(now(), 5000);
   EXPECT_FALSE(admits({entry(7)}));
   (void)room.did_not_fit(true);
-  EXPECT_EQ(space().free_bytes_for_commands(), 0u);
+  EXPECT_EQ(room.allowed(space().free_bytes()), 0u);
   EXPECT_FALSE(admits({{Index(7), Term(2), EntryKind::command, Payload::with_size(0)}}));
   (void)room.did_not_fit(true);
-  EXPECT_EQ(space().free_bytes_for_commands(), 5000u);
+  EXPECT_EQ(room.allowed(space().free_bytes()), 5000u);
 }
 
 TEST_F(LogSpaceTest, NeverCountsBelowZero) {

@@ -68,9 +68,9 @@ TEST_F(SnapshotSetTest, DropsTheOldestWhenSpaceIsShortEvenIfItIsInUse) {
 }
 
 TEST_F(SnapshotSetTest, ALogIsHalfFullByTheLargerOfItsTwoEstimates) {
-  EXPECT_FALSE(is_half_full({.first = {}, .last = {}, .bytes = 10, .free_bytes = 11, .left = 0}));
-  EXPECT_FALSE(is_half_full({.first = {}, .last = {}, .bytes = 10, .free_bytes = 5, .left = 11}));
-  EXPECT_TRUE(is_half_full({.first = {}, .last = {}, .bytes = 10, .free_bytes = 5, .left = 9}));
+  EXPECT_EQ(pressure_on({.first = {}, .last = {}, .bytes = 10, .free_bytes = 11, .left = 0}), Pressure::low);
+  EXPECT_EQ(pressure_on({.first = {}, .last = {}, .bytes = 10, .free_bytes = 5, .left = 11}), Pressure::low);
+  EXPECT_EQ(pressure_on({.first = {}, .last = {}, .bytes = 10, .free_bytes = 5, .left = 9}), Pressure::high);
 }
 
 TEST_F(SnapshotSetTest, ASnapshotStaysForAWhileAfterItWasRead) {

@@ -33,9 +33,9 @@ struct AcrossBridge {
           shared.wait<void>([&](Completion<void> done) { shared.log->begin_group(group, {}, std::move(done)); }));
     }
     stores = std::make_shared<multi::GroupStores>(*shared.log, group, true);
-    gauge.set(shared.log->stats().free_bytes);
+    ledger.set_free_bytes(shared.log->stats().free_bytes);
     if constexpr (std::is_same_v<Interface, LogStore>) {
-      return std::make_unique<multi::BridgedLog>(bridge, gauge, stores);
+      return std::make_unique<multi::BridgedLog>(bridge, ledger, stores);
     } else {
       return std::make_unique<multi::BridgedSnapshots>(bridge, stores);
     }
@@ -56,7 +56,7 @@ struct AcrossBridge {
   test::SharedDisk shared{1, 1u << 20};
   SameLoop loop{*shared.executor};
   multi::Bridge bridge{*shared.executor, loop};
-  multi::LogGauge gauge;
+  multi::SpaceLedger ledger{1u << 20};
   std::shared_ptr<multi::GroupStores> stores;
 };
 

@@ -142,6 +142,7 @@ TEST_P(GroupClients, TheAdminPortShowsTotalsAndTheWorstGroupsFirst) {
   EXPECT_THAT(ask(1, "/metrics"),
               AllOf(HasSubstr("keel_groups 3\n"), HasSubstr("keel_group_replicas{state=\"unavailable\"} 1\n")));
   EXPECT_THAT(ask(1, "/status"), HasSubstr(R"("groups":3)"));
+  EXPECT_THAT(ask(1, "/status"), HasSubstr(R"({"use":"vote","floor_bytes":)"));
 }
 
 TEST_P(GroupClients, NoHostCanStopThatAGroupNeedsAndAGroupWithoutHostsIsReported) {

@@ -11,7 +11,7 @@
 #include "keel/sim/random.hpp"
 #include "real_ranges.hpp"
 #include "stores/storage/database/range_database.hpp"
-#include "stores/storage/shared/space_budget.hpp"
+#include "stores/storage/shared/space_ledger.hpp"
 #include "temporary_directory.hpp"
 
 namespace keel::test {
@@ -33,12 +33,12 @@ TEST(RocksdbRangeSpace, CountsAWriteAsUnflushedAtOnce) {
 
 TEST(RocksdbRangeSpace, IsLeftForAFlushByDeletionsAndSnapshots) {
   constexpr std::uint64_t segment = 1u << 20;
-  const std::uint64_t reserve = shared::SpaceBudget::min_free_bytes(segment);
-  shared::SpaceBudget budget(segment);
-  budget.set_flush_space(8 * segment);
-  EXPECT_EQ(budget.room_for_snapshots(10 * segment, 0), 0u);  // two of these segments may be allocated already
-  EXPECT_LT(budget.free_bytes(9 * segment), reserve / 2);     // too little for deletions
-  EXPECT_GE(budget.free_bytes(9 * segment), reserve / 4);     // enough to vote
+  shared::SpaceLedger ledger(segment);
+  ledger.set_floors({.segment = segment, .unflushed = 8 * segment});
+  ledger.set_free_bytes(10 * segment);  // two of these segments may be allocated already
+  EXPECT_FALSE(ledger.fits(SpaceUse::snapshot));
+  EXPECT_FALSE(ledger.fits(SpaceUse::replicated_deletion));
+  EXPECT_TRUE(ledger.fits(SpaceUse::vote));
 }
 
 // One host whose ranges have filled a file system of 48 MB, with values that RocksDB cannot compress.

@@ -265,7 +265,7 @@ TEST_P(RangeDiskSpace, SnapshotsThatArriveTogetherShareTheFreeSpace) {
 // The log still has space in files of its own, which the database cannot use.
 TEST_P(RangeDiskSpace, LoadingWaitsWhileTheDiskHasNoSpaceForAFlush) {
   ASSERT_NO_FATAL_FAILURE(pause_a_load());
-  ASSERT_GT(host(4).parts().log.gauge().free_bytes(), 0u);
+  ASSERT_GT(host(4).parts().log.ledger().reported_bytes(), 0u);
   leave_free(4, 10'000'000);
   EXPECT_TRUE(comes_to_store(4, 6));
 }

@@ -356,7 +356,7 @@ TEST(SharedLog, AFullDiskIsFreedWithoutNewSpace) {
   shared::GroupLog kept(*shared.log, GroupId(1));
   shared::GroupLog removed(*shared.log, GroupId(2));
   Index last;
-  while (kept.stats().free_bytes > shared::SpaceBudget::min_free_bytes(64u << 10)) {
+  while (shared.log->ledger().fits(SpaceUse::command)) {
     ++last;
     kept.write(conformance::append(last, last, Term(1), 1000), {});
     ASSERT_TRUE(shared.wait<void>([&](Completion<void> done) {
@@ -388,8 +388,7 @@ TEST(SharedLog, CopiesOfLargeEntriesNeverOverfillTheDisk) {
         return shared.wait<void>([&](Completion<void> done) { log.write(batch, std::move(done)); });
       };
       ASSERT_TRUE(write(kept, conformance::append(Index(1), Index(8), Term(1), entry_bytes)));
-      const std::uint64_t reserve = shared::SpaceBudget::min_free_bytes(64u << 10);
-      for (Index last(1); last <= Index(30) && kept.stats().free_bytes > reserve; ++last)
+      for (Index last(1); last <= Index(30) && shared.log->ledger().fits(SpaceUse::command); ++last)
         ASSERT_TRUE(write(removed, conformance::append(last, last, Term(1), 4000)));
       shared.log->begin_group(GroupId(2), {});
       shared.executor->advance(std::chrono::seconds(10));
@@ -398,20 +397,21 @@ TEST(SharedLog, CopiesOfLargeEntriesNeverOverfillTheDisk) {
   }
 }
 
-TEST(SpaceBudget, ALargeCarrierLeavesOneGapHoweverManySegmentsItFills) {
+TEST(CleaningPolicy, ALargeCarrierLeavesOneGapHoweverManySegmentsItFills) {
   constexpr std::uint64_t segment = 1u << 20;
-  shared::SpaceBudget budget(segment);
+  shared::CleaningPolicy policy(segment);
   shared::StoredGroup group;
   const shared::Change change{.group = GroupId(1),
                               .appended_until = Index(1),
                               .terms = {{Index(1), Term(1)}},
                               .runs = {{{Index(1), Index(1)}, {Index(2), 3 * segment}}}};
   group.apply(change, Index(1), 0);
-  budget.follow_large_carriers(change, group);
-  const shared::SpaceBudget::Copies stretch{4 * segment, budget.gap_before(3 * segment)};
-  EXPECT_FALSE(budget.allows_copying(5 * segment, stretch));
-  constexpr std::uint64_t left = 20 * segment;
-  EXPECT_TRUE(budget.allows_copying(left - budget.room_for_snapshots(left, 0), stretch))
+  policy.follow_large_carriers(change, group);
+  const shared::CleaningPolicy::Copies stretch{4 * segment, policy.gap_before(3 * segment)};
+  EXPECT_FALSE(policy.allows_copying(5 * segment, stretch));
+  const auto floors = floors_of(
+      {.segment = segment, .large_carriers = policy.large_bytes(), .largest_carrier = policy.largest_carrier()});
+  EXPECT_TRUE(policy.allows_copying(floors[std::to_underlying(SpaceUse::snapshot)], stretch))
       << "snapshots leave what the cleaner needs";
 }
 
