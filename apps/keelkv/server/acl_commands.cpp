@@ -56,7 +56,7 @@ class SetUser : public std::enable_shared_from_this<SetUser> {
     if (place == edit_.passwords().size()) return propose();
     if (edit_.compared().empty()) return make_hash(place);
     connection_->await_hash(users_.guard().passwords().find_match(
-        edit_.compared(), edit_.passwords()[place].digest, connection_->session().credentials.login.from.host,
+        edit_.compared(), edit_.passwords()[place].digest, connection_->access().credentials().login.from.host,
         [self = shared_from_this(), place](std::string match) {
           self->edit_.passwords()[place].hash = std::move(match);
           self->make_hash(place);
@@ -80,7 +80,7 @@ class SetUser : public std::enable_shared_from_this<SetUser> {
     const auto self = shared_from_this();
     server.replica().edit_access(
         [self](AccessList& access, WallTime) {
-          if (auto allowed = self->connection_->still_allows("acl|setuser"); !allowed) return allowed;
+          if (auto allowed = self->connection_->access().still_allows("acl|setuser"); !allowed) return allowed;
           return self->edit_.apply(access, self->users_, self->caller_);
         },
         server.settings().command_timeout, [self](const Result<bool>& changed) { self->finish(changed); });
@@ -89,14 +89,14 @@ class SetUser : public std::enable_shared_from_this<SetUser> {
   void finish(const Result<bool>& changed) {
     if (!changed && changed.error().code == ErrorCode::conflict && ++attempts_ < max_edit_attempts) return begin();
     if (!changed) return answer_failed_edit(*connection_, changed.error());
-    if (*changed) connection_->audit_change("ACL SETUSER " + edit_.name());
+    if (*changed) connection_->access().audit_change("ACL SETUSER " + edit_.name());
     if (caller_.user == edit_.name() && !caller_.is_by_certificate) stay_signed_in();
     connection_->release_requests("+OK\r\n");
   }
 
   // Keeps a client signed in that has replaced its own password, because it knows the new password.
   void stay_signed_in() {
-    const Credentials& earlier = connection_->session().credentials;
+    const Credentials& earlier = connection_->access().credentials();
     if (const auto still = users_.judge(earlier); still && still->rules) return;
     const User* user = users_.find(edit_.name());
     if (user == nullptr) return;
@@ -107,12 +107,12 @@ class SetUser : public std::enable_shared_from_this<SetUser> {
       given.login.user = user->name;
       given.login.password_hash = password.hash;
     }
-    (void)connection_->present(std::move(given));
+    (void)connection_->access().present(std::move(given));
   }
 
   const boost::intrusive_ptr<KvConnection> connection_;
   KvUsers& users_ = connection_->server().users();
-  const Authorization caller_ = connection_->session().authorization;
+  const Authorization caller_ = connection_->access().authorization();
   UserEdit edit_;
   int attempts_ = 0;
 };
@@ -139,9 +139,9 @@ void acl_deluser(KvConnection& connection, Args args, RespWriter& reply) {
   connection.hold_requests();
   KvServer& server = connection.server();
   server.replica().edit_access(
-      [deletion, &server, self = boost::intrusive_ptr(&connection), caller = connection.session().authorization](
+      [deletion, &server, self = boost::intrusive_ptr(&connection), caller = connection.access().authorization()](
           AccessList& access, WallTime now) -> Result<void> {
-        if (auto allowed = self->still_allows("acl|deluser"); !allowed) return allowed;
+        if (auto allowed = self->access().still_allows("acl|deluser"); !allowed) return allowed;
         const auto count = delete_users(access, deletion->names, now, server.users(), caller);
         if (!count) return std::unexpected(count.error());
         deletion->count = *count;
@@ -150,7 +150,7 @@ void acl_deluser(KvConnection& connection, Args args, RespWriter& reply) {
       server.settings().command_timeout,
       [deletion, self = boost::intrusive_ptr(&connection)](const Result<bool>& changed) {
         if (!changed) return answer_failed_edit(*self, changed.error());
-        if (*changed) self->audit_change(fmt::format("ACL DELUSER {}", fmt::join(deletion->names, " ")));
+        if (*changed) self->access().audit_change(fmt::format("ACL DELUSER {}", fmt::join(deletion->names, " ")));
         self->release_requests(fmt::format(":{}\r\n", deletion->count));
       });
 }
@@ -168,7 +168,7 @@ void read_users(KvConnection& connection, std::function<void(const KvUsers&, Res
         RespWriter reply(text, self->session().version);
         if (!confirmed) {
           reply.error(read_failure(confirmed.error()));
-        } else if (const auto allowed = self->still_allows(self->session().last_command); !allowed) {
+        } else if (const auto allowed = self->access().still_allows(self->session().last_command); !allowed) {
           reply.error("NOPERM " + allowed.error().message);
         } else {
           write(self->server().users(), reply);
@@ -243,7 +243,7 @@ void acl_getuser(KvConnection& connection, Args args, RespWriter&) {
 }
 
 void acl_whoami(KvConnection& connection, Args, RespWriter& reply) {
-  reply.bulk(connection.session().authorization.user);
+  reply.bulk(connection.access().authorization().user);
 }
 
 void refuse_arguments(std::string_view subcommand, RespWriter& reply) {

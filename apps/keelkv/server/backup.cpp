@@ -76,7 +76,7 @@ void begin_backup(KvConnection& connection, Args args, RespWriter& reply) {
                [&replica, version, self = boost::intrusive_ptr(&connection),
                 answer = connection.reply_later()](const Result<Index>& confirmed) mutable {
                  if (!confirmed) return answer(error_reply(read_failure(confirmed.error())));
-                 if (const auto allowed = self->still_allows("keel|backup"); !allowed)
+                 if (const auto allowed = self->access().still_allows("keel|backup"); !allowed)
                    return answer(error_reply("NOPERM " + allowed.error().message));
                  save_for_backup(replica, version, std::move(answer));
                });

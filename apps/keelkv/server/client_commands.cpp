@@ -37,7 +37,7 @@ std::string describe(const KvConnection& connection, const KvSession& session, I
       seconds_since(session.last_active), flags_of_client(connection), topics.count(TopicKind::channel),
       topics.count(TopicKind::pattern), topics.count(TopicKind::shard_channel), connection.transaction().queued(),
       connection.input_bytes(), connection.output_bytes(), connection.memory(), session.last_command,
-      escape_controls(session.authorization.user), session.library_name, session.library_version,
+      escape_controls(connection.access().authorization().user), session.library_name, session.library_version,
       static_cast<int>(session.version));
 }
 
@@ -133,7 +133,7 @@ struct KillFilter {
     const KvSession& session = connection.session();
     return (!type || type == type_of_client(connection)) && id.value_or(session.id) == session.id &&
            peer.value_or(session.peer) == session.peer && local.value_or(session.local) == session.local &&
-           user.value_or(session.authorization.user) == session.authorization.user;
+           user.value_or(connection.access().authorization().user) == connection.access().authorization().user;
   }
 };
 
@@ -164,7 +164,7 @@ std::string read_filter(KillFilter& filter, std::string_view name, std::string_v
 // A user who has only a certificate is known by its connections.
 bool is_known_user(KvServer& server, std::string_view name) {
   return server.users().find(name) != nullptr || std::ranges::any_of(server.connections(), [&](const auto& each) {
-           return each.second->session().authorization.user == name;
+           return each.second->access().authorization().user == name;
          });
 }
 

@@ -39,9 +39,9 @@ void refuse_password(KvConnection& connection, std::string_view user) {
   server.log().info("client {} at {}: wrong password or user", session.id, session.peer);
   const User* known = server.users().find(user);
   if (known == nullptr) {
-    connection.audit_refusal("AUTH for an unknown user");
+    connection.access().audit_refusal("AUTH for an unknown user");
   } else {
-    connection.audit_refusal(
+    connection.access().audit_refusal(
         fmt::format("AUTH for user {}: {}", user, known->is_enabled ? "wrong password" : "disabled"));
   }
   connection.release_requests("-WRONGPASS invalid username-password pair or user is disabled.\r\n");
@@ -49,7 +49,7 @@ void refuse_password(KvConnection& connection, std::string_view user) {
 
 void conclude(const Attempt& attempt, Credentials given) {
   KvConnection& connection = *attempt.connection;
-  if (!connection.present(std::move(given))) return refuse_password(connection, attempt.user);
+  if (!connection.access().present(std::move(given))) return refuse_password(connection, attempt.user);
   std::string text;
   RespWriter reply(text, connection.session().version);
   attempt.welcome(reply);
@@ -62,7 +62,7 @@ std::optional<User> copy_of(const User* user) { return user == nullptr ? std::nu
 void check_password(const Attempt& attempt, bool may_repeat) {
   using enum Credentials::Way;
   KvUsers& users = attempt.connection->server().users();
-  const Login& earlier = attempt.connection->session().credentials.login;
+  const Login& earlier = attempt.connection->access().credentials().login;
   const Login login{.proof = earlier.proof, .from = earlier.from};
   const bool is_default = attempt.user == default_user;
   if (is_default && users.is_requirepass(attempt.password)) return conclude(attempt, {login, requirepass});
@@ -121,7 +121,7 @@ void reset(KvConnection& connection, Args, RespWriter& reply) {
   connection.forget_transaction();
   connection.server().messages().leave(connection);
   session.name.clear();
-  session.credentials = {.login = {.proof = session.credentials.login.proof, .from = session.credentials.login.from}};
+  connection.access().sign_out();
   connection.reauthorize();
   session.read_only = session.no_evict = session.no_touch = false;
   session.reads = {};
@@ -190,7 +190,7 @@ void hello(KvConnection& connection, Args args, RespWriter& reply) {
     greet(connection, greeting);
   };
   if (!options.auth.empty()) return sign_in(connection, options.auth[0], options.auth[1], welcome);
-  if (session.authorization.rules != nullptr) return welcome(reply);
+  if (connection.access().authorization().rules != nullptr) return welcome(reply);
   reply.error(
       "NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH <user> "
       "<pass> option can be used to authenticate the client and select the RESP protocol version at the same time");

@@ -32,8 +32,7 @@ KvConnection::KvConnection(KvServer& server, std::unique_ptr<net::Stream> stream
       parser_(limits_of(server.settings())),
       linger_timer_(server.executor()),
       expulsion_timer_(server.executor()),
-      target_(std::make_shared<ReplyTarget>(RespVersion::resp2, server.settings().max_client_output,
-                                            server.reply_budget(), stream_->remote())) {
+      writes_(server, *this, stream_->remote()) {
   session_.id = id;
   session_.peer = stream_->remote().text();
   session_.local = stream_->local().text();
@@ -41,7 +40,7 @@ KvConnection::KvConnection(KvServer& server, std::unique_ptr<net::Stream> stream
 }
 
 void KvConnection::start(Credentials given, Authorization authorization) {
-  become(std::move(given), std::move(authorization));
+  access_.become(std::move(given), std::move(authorization));
   server_.log().debug("client {}: connected from {}", session_.id, session_.peer);
   receive();
   server_.touched(*this);
@@ -90,14 +89,14 @@ void KvConnection::on_readable() {
   session_.last_active = server_.executor().now();
   if (waiting_ != Waiting::no) return received_while_waiting();
   if (!has_begun_tls()) return process();
-  audit_refusal("TLS on a port without it: start this node with --tls-dir, or connect in plain text");
+  access_.audit_refusal("TLS on a port without it: start this node with --tls-dir, or connect in plain text");
   close();
 }
 
 // Whether the client has begun a TLS handshake on a plain connection. Such a client could not read an error reply, and
 // would keep waiting for its handshake.
 bool KvConnection::has_begun_tls() const {
-  if (consumed_ > 0 || session_.credentials.login.proof.is_encrypted) return false;
+  if (consumed_ > 0 || access_.credentials().login.proof.is_encrypted) return false;
   const ByteView first = std::as_bytes(std::span(input_.readable()));
   return first.size() >= net::tls_prefix_bytes && net::may_be_tls(first);
 }
@@ -115,7 +114,7 @@ void KvConnection::settle() {
   if (closed_ || !within_bounds()) return;
   const bool nothing_left = replies_.empty() && output_bytes() == 0;
   if (nothing_left && waiting_ == Waiting::no && (ending_ || input_ended_)) {
-    if (has_written_ && !input_ended_) return linger();
+    if (writes_.has_written() && !input_ended_) return linger();
     end_after_reply(*stream_);
     return close();
   }

@@ -17,16 +17,16 @@
 #include "keelkv/resp/pending_replies.hpp"
 #include "keelkv/resp/resp_parser.hpp"
 #include "keelkv/resp/resp_writer.hpp"
-#include "keelkv/server/open_writes.hpp"
+#include "keelkv/server/client_access.hpp"
 #include "keelkv/server/users.hpp"
 #include "keelkv/server/write_admission.hpp"
+#include "keelkv/server/write_pipeline.hpp"
 #include "runtime/net/stream.hpp"
 #include "runtime/port/scoped_timer.hpp"
 
 namespace keelkv {
 
 class KvServer;
-struct KvCounters;
 
 // Ends writing and discards unread input. Call this function before closing: a socket with unread bytes sends a reset,
 // which may cost the client the last reply.
@@ -41,10 +41,8 @@ struct KvSession {
   std::string library_name;
   std::string library_version;
   RespVersion version = RespVersion::resp2;
-  Credentials credentials;
-  Authorization authorization;  // the latest result of KvUsers::judge
-  bool read_only = false;       // the client sent READONLY
-  ReadOptions reads = {};       // KEEL READ
+  bool read_only = false;  // the client sent READONLY
+  ReadOptions reads = {};  // KEEL READ
   bool no_evict = false;
   bool no_touch = false;
   Instant since;
@@ -76,6 +74,8 @@ class KvConnection final : public Subscriber,
 
   // The following functions are for command handlers.
   [[nodiscard]] KvSession& session() { return session_; }
+  [[nodiscard]] ClientAccess& access() { return access_; }
+  [[nodiscard]] const ClientAccess& access() const { return access_; }
   [[nodiscard]] KvServer& server() { return server_; }
   [[nodiscard]] const KvTransaction& transaction() const { return transaction_; }
   void close_after_reply() override { ending_ = true; }
@@ -87,13 +87,14 @@ class KvConnection final : public Subscriber,
   // Stores the password hashing job that a held request waits for, in place of the previous job. Closing the connection
   // cancels the job. A timeout also cancels it, and the reply is then an error.
   void await_hash(net::Worker::Ticket ticket);
-  // Replaces the client's credentials, unless they are refused. Errors: those of KvUsers::judge.
-  Result<void> present(Credentials given);
-  // Checks that the current access list still allows a command that has waited. Error: `denied`.
-  [[nodiscard]] Result<void> still_allows(std::string_view command);
-  void audit_refusal(std::string_view why);
-  void audit_change(std::string_view what);
   void forget_transaction() { transaction_.clear(); }
+
+  // For the WritePipeline.
+  [[nodiscard]] WritePipeline& writes() { return writes_; }
+  [[nodiscard]] bool is_closed() const { return closed_; }
+  // An empty reply stands for one that was too large.
+  void write_answered(ReplyQueue::Place place, std::string&& reply);
+  bool attempt_done(const Result<Applied>& result, Instant began);
 
   // For messages and blocking commands.
   [[nodiscard]] std::uint64_t id() const override { return session_.id; }
@@ -121,7 +122,7 @@ class KvConnection final : public Subscriber,
   [[nodiscard]] std::size_t output_bytes() const { return output_.size() - sent_; }
   [[nodiscard]] std::size_t memory() const {
     return sizeof(*this) + input_.capacity() + parser_.memory() + replies_.memory() + output_.capacity() +
-           transaction_.memory() + subscriptions_.memory() + open_writes_.memory() + (waiter_ ? waiter_->memory() : 0);
+           transaction_.memory() + subscriptions_.memory() + writes_.memory() + (waiter_ ? waiter_->memory() : 0);
   }
 
  private:
@@ -136,12 +137,6 @@ class KvConnection final : public Subscriber,
     for_key,
     for_attempt,
     for_settle
-  };
-
-  struct Denial {
-    std::string error;
-    std::string for_audit;
-    std::uint64_t KvCounters::* counter = nullptr;
   };
 
   static constexpr std::size_t max_writes_in_flight = 4096;  // per connection; WriteWindow limits all of them together
@@ -181,37 +176,18 @@ class KvConnection final : public Subscriber,
   [[nodiscard]] RespWriter bounded_reply() { return {output_, session_.version, output_limit()}; }
   bool reply_done(const RespWriter& reply);
   void request_done();
+  [[nodiscard]] std::uint64_t request_end() const { return consumed_ + parser_.consumed(); }
 
-  // Authentication and authorization.
-  void become(Credentials given, Authorization authorization);
-  [[nodiscard]] bool may_do_everything() const {
-    return session_.authorization.rules != nullptr && session_.authorization.rules->allows_everything();
-  }
-  [[nodiscard]] std::optional<Denial> denial_of(const CommandSpec& command, Args args) const;
-  [[nodiscard]] std::optional<Denial> denial_of_transaction(std::string_view encoded) const;
-  bool deny(const Denial& denial, bool is_exec);
+  // Requests that ClientAccess refuses or delays.
+  bool deny(const ClientAccess::Denial& denial, bool is_exec);
   bool leave(std::string_view error);
-  [[nodiscard]] bool enters_log(const CommandSpec& command) const;
-  [[nodiscard]] bool needs_newer_list(const CommandSpec& command) const;
-  [[nodiscard]] bool has_asked_for_list() const { return consumed_ + parser_.consumed() <= list_asked_until_; }
   bool confirm_list(const CommandSpec& command);
 
-  // Writes: admission, submission and outcome.
-  [[nodiscard]] bool fits_memory(const AdmissionCost& cost) const;
+  // Writes, until they enter the WritePipeline.
   [[nodiscard]] bool expiry_may_free_memory() const;
-  [[nodiscard]] std::string_view out_of_memory();
   bool may_submit(std::size_t bytes, std::uint64_t steps);
   bool run_write(const CommandSpec& command, std::uint64_t steps);
-  [[nodiscard]] bool must_go_alone(std::uint32_t version);
-  void add_script_terms();
   bool submit_scratch(std::size_t bytes, std::uint64_t steps);
-  void submit_write(ReplyQueue::Place place, std::string_view entry, Instant deadline);
-  void write_done(ReplyQueue::Place place, Result<Applied> result);
-  [[nodiscard]] bool may_repeat_write(ReplyQueue::Place place, const Error& error) const;
-  void confirm_for_repetition();
-  void repeat_writes(bool is_confirmed);
-  void answer_write(ReplyQueue::Place place, Result<Applied> result);
-  [[nodiscard]] std::uint64_t write_id(ReplyQueue::Place place) const { return session_.id << 32 | place; }
 
   // Reads: their confirmation, and the log's time.
   bool run_read(ReadHandler handler);
@@ -236,8 +212,6 @@ class KvConnection final : public Subscriber,
   bool abandon_wait();
   bool confirm_for_waiter();
   [[nodiscard]] bool may_retry(const Error& error, Instant began);
-  bool submit_attempt(std::size_t bytes, std::uint64_t steps);
-  bool attempt_done(const Result<Applied>& result, Instant began);
   void put_back_unsent_pop();
   [[nodiscard]] bool reads_while_waiting() const;
   void received_while_waiting();
@@ -247,6 +221,7 @@ class KvConnection final : public Subscriber,
   KvServer& server_;
   std::unique_ptr<net::Stream> stream_;  // null after `close`
   KvSession session_;
+  ClientAccess access_{server_, session_.peer};
 
   InputBuffer input_;
   RespParser parser_;
@@ -254,9 +229,8 @@ class KvConnection final : public Subscriber,
   Waiting waiting_ = Waiting::no;
   bool receiving_ = false;
   bool input_ended_ = false;
-  bool ending_ = false;       // read nothing more; close when all output is sent
-  ScopedTimer linger_timer_;  // set while the connection waits for its client to close
-  bool has_written_ = false;
+  bool ending_ = false;           // read nothing more; close when all output is sent
+  ScopedTimer linger_timer_;      // set while the connection waits for its client to close
   bool has_sent_source_ = false;  // of a script, with EVAL
   bool dismissed_ = false;        // close at the end of this turn
   bool closed_ = false;
@@ -266,17 +240,12 @@ class KvConnection final : public Subscriber,
   std::optional<ReplyQueue::Place> held_;  // the place of the reply that all further requests wait for
   net::Worker::Ticket hash_;
   TimerId hash_timer_;
-  std::uint64_t list_version_ = 0;  // the version of the access list that authorized the client
-  // Confirming the access list has finished for all requests that end by this stream offset.
-  std::uint64_t list_asked_until_ = 0;
-  std::optional<Error> list_error_;  // set if the last confirmation of the access list failed
 
-  std::shared_ptr<ReplyTarget> target_;  // receives the replies of writes
-  ReplyQueue replies_;                   // replies to writes in flight, and later replies that wait for them
+  WritePipeline writes_;
+  ReplyQueue replies_;  // replies to writes in flight, and later replies that wait for them
   KvTransaction transaction_;
   std::unique_ptr<Waiter> waiter_;  // set while the current request blocks
   Subscriptions subscriptions_;
-  OpenWrites open_writes_;
   // Requests that begin before this stream offset may read, unless `read_error_` is set.
   std::uint64_t reads_confirmed_ = 0;
   std::optional<Error> read_error_;  // set if the last confirmation of a read failed

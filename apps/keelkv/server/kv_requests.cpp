@@ -7,7 +7,6 @@
 #include "keelkv/commands/command_table.hpp"
 #include "keelkv/commands/cost.hpp"
 #include "keelkv/data/kv_store.hpp"
-#include "keelkv/data/release.hpp"
 #include "keelkv/resp/command_bytes.hpp"
 #include "keelkv/server/kv_connection.hpp"
 #include "keelkv/server/kv_server.hpp"
@@ -34,10 +33,10 @@ bool KvConnection::take_request() {
     held_.reset();
     reauthorize();
   }
-  if (list_version_ != server_.users().guard().list_version()) reauthorize();
+  if (access_.list_version() != server_.users().guard().list_version()) reauthorize();
   if (expulsion_) return leave(*expulsion_);
   if (output_bytes() > output_pause) return wait(Waiting::for_output);
-  parser_.restrict(session_.authorization.rules == nullptr);
+  parser_.restrict(access_.authorization().rules == nullptr);
   switch (parser_.parse(input_.readable())) {
     case RespParser::Status::incomplete: return false;
     case RespParser::Status::complete: break;
@@ -64,8 +63,8 @@ bool KvConnection::dispatch() {
   if (must_wait_for_batch(command)) return wait_for_batch();
   session_.last_command = command.name;
   if (command.is_script() && (command.name == "eval" || command.name == "eval_ro")) has_sent_source_ = true;
-  if (!may_do_everything()) {
-    if (const auto denial = denial_of(command, parser_.args())) return deny(*denial, command.name == "exec");
+  if (!access_.may_do_everything()) {
+    if (const auto denial = access_.denial_of(command, parser_.args())) return deny(*denial, command.name == "exec");
   }
   if (const auto refusal = server_.gate().refusal(command, parser_.args(), session_, waiter_ != nullptr)) {
     return transaction_.is_open() ? break_transaction(*refusal) : refuse(*refusal);
@@ -76,12 +75,12 @@ bool KvConnection::dispatch() {
   if (command.blocking != nullptr && !transaction_.is_open()) {
     if (const auto may_go_on = dispatch_blocking(command)) return *may_go_on;
   }
-  if (needs_newer_list(command)) return confirm_list(command);
+  if (access_.needs_newer_list(command, parser_.args(), transaction_, request_end())) return confirm_list(command);
   const AdmissionCost cost =
       command.is_write() ? admission_cost_of(command, parser_.args(), server_.machine().store()) : AdmissionCost();
-  if (command.is_write() && !fits_memory(cost)) {
+  if (command.is_write() && !writes_.fits_memory(cost)) {
     if (expiry_may_free_memory()) return advance_log_time();
-    return transaction_.is_open() ? break_transaction(out_of_memory()) : refuse(out_of_memory());
+    return transaction_.is_open() ? break_transaction(writes_.out_of_memory()) : refuse(writes_.out_of_memory());
   }
   const auto* const step = std::get_if<TransactionStep>(&command.handler);
   if (step != nullptr && !(transaction_.is_open() && command.is_unwatch())) return run_step(*step);
@@ -138,8 +137,8 @@ bool KvConnection::wait_for_turn() {
 // A connection that waits reads nothing, which would split a pipeline. It would also lose its place among the waiters
 // of a key, or in the WriteAdmissionQueue.
 bool KvConnection::must_wait_for_batch(const CommandSpec& command) const {
-  return server_.batcher().is_holding() && replies_.empty() && enters_log(command) && command.blocking == nullptr &&
-         write_turn.place == 0;
+  return server_.batcher().is_holding() && replies_.empty() && enters_log(command, transaction_) &&
+         command.blocking == nullptr && write_turn.place == 0;
 }
 
 bool KvConnection::wait_for_batch() {
@@ -275,91 +274,39 @@ void KvConnection::time_committed(const Result<void>& result) {
   server_.touched(*this);
 }
 
-// A client's writes: admission, submission and outcome.
-
-namespace {
-
-constexpr std::size_t usual_scratch = 1u << 20;
-
-// A lower bound for the bytes that the next entry frees: each entry removes some expired keys.
-std::uint64_t freed_by_next_entry(const KvStore& store) {
-  constexpr std::uint64_t smallest_key = 64;  // bytes, with its expiry
-  return smallest_key * std::min<std::uint64_t>(store.count_expired(store.now()), KvStore::expired_removed_at_once);
-}
-
-}  // namespace
-
-// Writes in flight may still add to the data, so the entry carries the limit with it (see command_bytes.hpp). While
-// there are expired keys the replicas decide, because they remove those keys to free memory.
-//
-// Replicas do not count a key name that RENAME makes longer, so that growth is checked here, as if every byte in flight
-// were part of a name.
-bool KvConnection::fits_memory(const AdmissionCost& cost) const {
-  const KvStore& store = server_.machine().store();
-  if (cost.name_growth > 0 && cost.name_growth > freed_by_next_entry(store)) {
-    const std::uint64_t growth = cost.growth + cost.name_growth + server_.write_line().window().bytes();
-    return keelkv::fits_memory(growth, store, server_.max_memory());
-  }
-  return keelkv::fits_memory(cost.growth, store, server_.max_memory()) || store.count_expired(store.now()) > 0;
-}
+// A client's writes, before and after the WritePipeline.
 
 // Keys expire by the log's time, which does not advance while every write is refused.
 bool KvConnection::expiry_may_free_memory() const {
   return !time_committed_ && server_.machine().store().count_expired(server_.read_clock().now()) > 0;
 }
 
-std::string_view KvConnection::out_of_memory() {
-  if (server_.counters().refused_for_memory++ == 0) {
-    server_.log().warn("refusing writes: the data takes {} bytes and maxmemory is {}; delete keys or raise maxmemory",
-                       server_.machine().store().memory(), server_.max_memory());
-  }
-  return errors::out_of_memory;
-}
-
 // False if the write has to wait until fewer writes are in flight on this node, from all clients.
 bool KvConnection::may_submit(std::size_t bytes, std::uint64_t steps) {
-  if (!open_writes_.may_add_in(server_.replica().term())) return wait(Waiting::for_writes);
+  if (!writes_.keeps_order_in(server_.replica().term())) return wait(Waiting::for_writes);
   return has_room_for_reply() && (server_.write_line().admits(*this, bytes, steps) || wait(Waiting::for_window));
 }
 
 bool KvConnection::run_write(const CommandSpec& command, std::uint64_t steps) {
   const std::size_t bytes = parser_.consumed();
-  const bool goes_alone = must_go_alone(command.since);
+  const bool goes_alone = writes_.must_go_alone(command.since);
   if (goes_alone && !replies_.empty()) return wait(Waiting::for_writes);
   if (!may_submit(bytes, steps)) return false;
-  if (waiter_ != nullptr) return submit_attempt(bytes, steps);
+  if (waiter_ != nullptr) {
+    writes_.submit_attempt(*waiter_, bytes, steps);
+    return wait(Waiting::for_attempt);
+  }
   encode_command(parser_.args(), server_.scratch(), server_.max_memory());
-  if (command.is_script()) add_script_terms();
+  if (command.is_script()) access_.add_script_terms(server_.scratch());
   return submit_scratch(bytes, steps) && (!goes_alone || wait(Waiting::for_writes));
 }
 
-// The first write that needs a new version of the state machine is refused while it makes the version rise. It can
-// be repeated only if no later write has overtaken it.
-bool KvConnection::must_go_alone(std::uint32_t version) { return version > 1 && !server_.has_machine_version(version); }
-
 // Submits the entry in the server's scratch buffer. `bytes` and `steps` are the amounts that `may_submit` admitted.
 bool KvConnection::submit_scratch(std::size_t bytes, std::uint64_t steps) {
-  target_->update(session_.version, server_.settings().max_client_output);
-  has_written_ = true;
   const ReplyQueue::Place place = replies_.open();
-  const Instant now = server_.executor().now();
-  server_.write_line().submitted(write_id(place), bytes, steps, now);
-  // A follower's writes join the batches of its leader.
-  server_.batcher().submitted(replies_.size() == 1 && server_.replica().leader() == server_.settings().id);
-  const Instant deadline = now + server_.settings().command_timeout;
-  open_writes_.add(place, server_.scratch(), {bytes, deadline, list_version_}, server_.replica().term());
-  submit_write(place, server_.scratch(), deadline);
-  if (server_.scratch().capacity() > usual_scratch) release(server_.scratch());
+  writes_.submit_scratch(place, bytes, steps, replies_.size() == 1);
   request_done();
   return true;
-}
-
-void KvConnection::submit_write(ReplyQueue::Place place, std::string_view entry, Instant deadline) {
-  server_.messages().announce_now();
-  server_.replica().submit(std::as_bytes(std::span(entry)), target_, deadline,
-                           [self = boost::intrusive_ptr(this), place](Result<Applied> result) {
-                             self->write_done(place, std::move(result));
-                           });
 }
 
 void KvConnection::refuse_late_write() {
@@ -375,57 +322,7 @@ void KvConnection::refuse_late_write() {
   server_.touched(*this);
 }
 
-void KvConnection::write_done(ReplyQueue::Place place, Result<Applied> result) {
-  if (!result && may_repeat_write(place, result.error())) {
-    open_writes_.set_aside(place, std::move(result).error());
-  } else {
-    answer_write(place, std::move(result));
-  }
-  if (!open_writes_.are_all_set_aside()) return;
-  if (open_writes_.pause() == Duration()) return confirm_for_repetition();
-  server_.executor().at(server_.executor().now() + open_writes_.pause(),
-                        [self = boost::intrusive_ptr(this)] { self->confirm_for_repetition(); });
-}
-
-bool KvConnection::may_repeat_write(ReplyQueue::Place place, const Error& error) const {
-  return !closed_ &&
-         open_writes_.may_repeat(place, error.code, server_.executor().now(), server_.users().guard().list_version());
-}
-
-// The writes were authorized under an earlier leader, so the new one must confirm that the access list is the same.
-void KvConnection::confirm_for_repetition() {
-  if (closed_) return repeat_writes(false);
-  server_.replica().confirm_list(open_writes_.deadline(),
-                                 [self = boost::intrusive_ptr(this)](const Result<Index>& result) {
-                                   self->repeat_writes(result && !self->server_.replica().may_wait_for_leader());
-                                 });
-}
-
-void KvConnection::repeat_writes(bool is_confirmed) {
-  for (auto& [place, error] : open_writes_.take_up(server_.replica().term())) {
-    if (is_confirmed && may_repeat_write(place, error)) {
-      submit_write(place, open_writes_.entry(place), server_.deadline());
-    } else {
-      answer_write(place, std::unexpected(std::move(error)));
-    }
-  }
-}
-
-void KvConnection::answer_write(ReplyQueue::Place place, Result<Applied> result) {
-  const bool is_unknown = !result && outcome_of(result.error().code) == Outcome::unknown;
-  const std::size_t bytes = open_writes_.remove(place, result || is_unknown);
-  server_.write_line().answered(write_id(place), bytes, result.has_value());
-  server_.batcher().answered();
-  KvCounters& counters = server_.counters();
-  std::string reply;
-  if (result) {
-    reply = std::move(result->reply);
-    target_->taken(reply.size());
-    if (!reply.starts_with('-')) ++counters.acknowledged;
-  } else {
-    ++(is_unknown ? counters.unknown : counters.not_appended);
-    RespWriter(reply, session_.version).error(write_failure(result.error()));
-  }
+void KvConnection::write_answered(ReplyQueue::Place place, std::string&& reply) {
   if (closed_) return;
   if (reply.empty()) return close_for_output();
   // ioredis sends a script's source only once on each connection.

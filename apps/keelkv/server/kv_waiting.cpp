@@ -7,7 +7,6 @@
 #include <fmt/format.h>
 
 #include "keelkv/blocking/waiter.hpp"
-#include "keelkv/resp/command_bytes.hpp"
 #include "keelkv/server/kv_connection.hpp"
 #include "keelkv/server/kv_server.hpp"
 #include "keelkv/server/outcome.hpp"
@@ -40,7 +39,7 @@ std::optional<bool> KvConnection::dispatch_blocking(const CommandSpec& command) 
     case Waiter::Step::sleep: break;
   }
   // What was confirmed before the sleep says nothing about the time after it.
-  list_asked_until_ = 0;
+  access_.forget_confirmation();
   time_committed_.reset();
   server_.watch_contact();
   return wait(Waiting::for_key);
@@ -64,8 +63,9 @@ bool KvConnection::confirm_for_waiter() {
                           began = server_.executor().now()](const Result<Index>& result) {
     if (self->closed_) return;
     if (result) {
-      self->list_asked_until_ = self->reads_confirmed_ = until;
-      self->list_error_ = self->read_error_ = std::nullopt;
+      self->access_.list_answered(until, result);
+      self->reads_confirmed_ = until;
+      self->read_error_ = std::nullopt;
       self->waiter_->confirmed();
     } else if (!self->may_retry(result.error(), began)) {
       self->refuse(read_failure(result.error()));
@@ -78,22 +78,6 @@ bool KvConnection::confirm_for_waiter() {
 
 bool KvConnection::may_retry(const Error& error, Instant began) {
   return is_caused_by_election(error.code) && waiter_->may_retry(began, server_.settings().command_timeout);
-}
-
-// No other write of this connection is in flight, so any id will do.
-bool KvConnection::submit_attempt(std::size_t bytes, std::uint64_t steps) {
-  const Instant began = server_.executor().now();
-  target_->update(session_.version, server_.settings().max_client_output);
-  server_.write_line().submitted(write_id(0), bytes, steps, began);
-  has_written_ = true;
-  std::string entry;
-  encode_command(waiter_->args(), entry, server_.max_memory());
-  server_.attempts().submit(entry, waiter_->plan().put_back, target_,
-                            [self = boost::intrusive_ptr(this), bytes, began](const Result<Applied>& result) {
-                              self->server_.write_line().answered(self->write_id(0), bytes, result.has_value());
-                              return !self->closed_ && self->attempt_done(result, began);
-                            });
-  return wait(Waiting::for_attempt);
 }
 
 // Returns whether the client will get the reply. A result is answered here, because the checks of `dispatch` could
@@ -207,9 +191,8 @@ void KvConnection::dismiss(std::string_view why) {
 }
 
 void KvConnection::reauthorize_subscriptions() {
-  const auto authorization = server_.users().judge(session_.credentials);
-  if (authorization && authorization->rules && allows_subscriptions(*authorization->rules, subscriptions_)) return;
-  audit_refusal("closing its connection: its user may not have its subscriptions any more");
+  if (access_.may_keep(subscriptions_)) return;
+  access_.audit_refusal("closing its connection: its user may not have its subscriptions any more");
   dismiss("its user may not have its subscriptions any more");
 }
 

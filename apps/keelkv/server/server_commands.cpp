@@ -168,7 +168,7 @@ void config_set(KvConnection& connection, Args args, RespWriter& reply) {
   connection.server().settings() = changed;
   connection.server().settings_changed();
   for (const Change& change : *changes)
-    connection.audit_change(fmt::format("CONFIG SET {}", change.setting->name));
+    connection.access().audit_change(fmt::format("CONFIG SET {}", change.setting->name));
   reply.ok();
 }
 

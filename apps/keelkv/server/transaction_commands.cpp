@@ -105,20 +105,20 @@ bool KvConnection::run_transaction() {
     transaction_.clear();
     return answer("-EXECABORT Transaction discarded because of previous errors.\r\n");
   }
-  if (!fits_memory(transaction_.cost())) {
-    return expiry_may_free_memory() ? advance_log_time() : abort_transaction(out_of_memory());
+  if (!writes_.fits_memory(transaction_.cost())) {
+    return expiry_may_free_memory() ? advance_log_time() : abort_transaction(writes_.out_of_memory());
   }
-  const bool goes_alone = must_go_alone(transaction_.version());
+  const bool goes_alone = writes_.must_go_alone(transaction_.version());
   if (goes_alone && !replies_.empty()) return wait(Waiting::for_writes);
   const std::size_t bytes = transaction_.queued_bytes() + parser_.consumed();
   const std::uint64_t steps = transaction_.cost().steps;
   if (!may_submit(bytes, steps)) return false;
   transaction_.encode(server_.scratch(), server_.max_memory());
-  if (const auto denial = denial_of_transaction(server_.scratch())) {
+  if (const auto denial = access_.denial_of_transaction(server_.scratch())) {
     release(server_.scratch());
     return deny(*denial, true);
   }
-  if (transaction_.has_script()) add_script_terms();
+  if (transaction_.has_script()) access_.add_script_terms(server_.scratch());
   transaction_.clear();
   return submit_scratch(bytes, steps) && (!goes_alone || wait(Waiting::for_writes));
 }

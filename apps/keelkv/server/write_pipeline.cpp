@@ -1,0 +1,155 @@
+#include "keelkv/server/write_pipeline.hpp"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "keelkv/data/kv_store.hpp"
+#include "keelkv/data/release.hpp"
+#include "keelkv/resp/command_bytes.hpp"
+#include "keelkv/server/kv_connection.hpp"
+#include "keelkv/server/kv_server.hpp"
+#include "keelkv/server/outcome.hpp"
+
+namespace keelkv {
+namespace {
+
+constexpr std::size_t usual_scratch = 1u << 20;
+
+// A lower bound for the bytes that the next entry frees: each entry removes some expired keys.
+std::uint64_t freed_by_next_entry(const KvStore& store) {
+  constexpr std::uint64_t smallest_key = 64;  // bytes, with its expiry
+  return smallest_key * std::min<std::uint64_t>(store.count_expired(store.now()), KvStore::expired_removed_at_once);
+}
+
+}  // namespace
+
+WritePipeline::WritePipeline(KvServer& server, KvConnection& connection, const net::Address& client)
+    : server_(server),
+      connection_(connection),
+      target_(std::make_shared<ReplyTarget>(RespVersion::resp2, server.settings().max_client_output,
+                                            server.reply_budget(), client)) {}
+
+// Writes in flight may still add to the data, so the entry carries the limit with it (see command_bytes.hpp). While
+// there are expired keys the replicas decide, because they remove those keys to free memory.
+//
+// Replicas do not count a key name that RENAME makes longer, so that growth is checked here, as if every byte in flight
+// were part of a name.
+bool WritePipeline::fits_memory(const AdmissionCost& cost) const {
+  const KvStore& store = server_.machine().store();
+  if (cost.name_growth > 0 && cost.name_growth > freed_by_next_entry(store)) {
+    const std::uint64_t growth = cost.growth + cost.name_growth + server_.write_line().window().bytes();
+    return keelkv::fits_memory(growth, store, server_.max_memory());
+  }
+  return keelkv::fits_memory(cost.growth, store, server_.max_memory()) || store.count_expired(store.now()) > 0;
+}
+
+std::string_view WritePipeline::out_of_memory() {
+  if (server_.counters().refused_for_memory++ == 0) {
+    server_.log().warn("refusing writes: the data takes {} bytes and maxmemory is {}; delete keys or raise maxmemory",
+                       server_.machine().store().memory(), server_.max_memory());
+  }
+  return errors::out_of_memory;
+}
+
+// The first write that needs a new version of the state machine is refused while it makes the version rise. It can
+// be repeated only if no later write has overtaken it.
+bool WritePipeline::must_go_alone(std::uint32_t version) {
+  return version > 1 && !server_.has_machine_version(version);
+}
+
+std::uint64_t WritePipeline::write_id(Place place) const { return connection_.id() << 32 | place; }
+
+void WritePipeline::submit_scratch(Place place, std::size_t bytes, std::uint64_t steps, bool is_alone) {
+  target_->update(connection_.version(), server_.settings().max_client_output);
+  has_written_ = true;
+  const Instant now = server_.executor().now();
+  server_.write_line().submitted(write_id(place), bytes, steps, now);
+  // A follower's writes join the batches of its leader.
+  server_.batcher().submitted(is_alone && server_.replica().leader() == server_.settings().id);
+  const Instant deadline = now + server_.settings().command_timeout;
+  open_writes_.add(place, server_.scratch(), {bytes, deadline, connection_.access().list_version()},
+                   server_.replica().term());
+  submit_write(place, server_.scratch(), deadline);
+  if (server_.scratch().capacity() > usual_scratch) release(server_.scratch());
+}
+
+// No other write of this connection is in flight, so any id will do.
+void WritePipeline::submit_attempt(Waiter& waiter, std::size_t bytes, std::uint64_t steps) {
+  const Instant began = server_.executor().now();
+  target_->update(connection_.version(), server_.settings().max_client_output);
+  server_.write_line().submitted(write_id(0), bytes, steps, began);
+  has_written_ = true;
+  std::string entry;
+  encode_command(waiter.args(), entry, server_.max_memory());
+  server_.attempts().submit(entry, waiter.plan().put_back, target_,
+                            [self = boost::intrusive_ptr(&connection_), bytes, began](const Result<Applied>& result) {
+                              self->server().write_line().answered(self->writes().write_id(0), bytes,
+                                                                   result.has_value());
+                              return !self->is_closed() && self->attempt_done(result, began);
+                            });
+}
+
+void WritePipeline::submit_write(Place place, std::string_view entry, Instant deadline) {
+  server_.messages().announce_now();
+  server_.replica().submit(std::as_bytes(std::span(entry)), target_, deadline,
+                           [self = boost::intrusive_ptr(&connection_), place](Result<Applied> result) {
+                             self->writes().write_done(place, std::move(result));
+                           });
+}
+
+void WritePipeline::write_done(Place place, Result<Applied>&& result) {
+  if (!result && may_repeat_write(place, result.error())) {
+    open_writes_.set_aside(place, std::move(result).error());
+  } else {
+    answer_write(place, std::move(result));
+  }
+  if (!open_writes_.are_all_set_aside()) return;
+  if (open_writes_.pause() == Duration()) return confirm_for_repetition();
+  server_.executor().at(server_.executor().now() + open_writes_.pause(),
+                        [self = boost::intrusive_ptr(&connection_)] { self->writes().confirm_for_repetition(); });
+}
+
+bool WritePipeline::may_repeat_write(Place place, const Error& error) const {
+  return !connection_.is_closed() &&
+         open_writes_.may_repeat(place, error.code, server_.executor().now(), server_.users().guard().list_version());
+}
+
+// The writes were authorized under an earlier leader, so the new one must confirm that the access list is the same.
+void WritePipeline::confirm_for_repetition() {
+  if (connection_.is_closed()) return repeat_writes(false);
+  server_.replica().confirm_list(
+      open_writes_.deadline(), [self = boost::intrusive_ptr(&connection_)](const Result<Index>& result) {
+        self->writes().repeat_writes(result && !self->server().replica().may_wait_for_leader());
+      });
+}
+
+void WritePipeline::repeat_writes(bool is_confirmed) {
+  for (auto& [place, error] : open_writes_.take_up(server_.replica().term())) {
+    if (is_confirmed && may_repeat_write(place, error)) {
+      submit_write(place, open_writes_.entry(place), server_.deadline());
+    } else {
+      answer_write(place, std::unexpected(std::move(error)));
+    }
+  }
+}
+
+void WritePipeline::answer_write(Place place, Result<Applied>&& result) {
+  const bool is_unknown = !result && outcome_of(result.error().code) == Outcome::unknown;
+  const std::size_t bytes = open_writes_.remove(place, result || is_unknown);
+  server_.write_line().answered(write_id(place), bytes, result.has_value());
+  server_.batcher().answered();
+  KvCounters& counters = server_.counters();
+  std::string reply;
+  if (result) {
+    reply = std::move(result->reply);
+    target_->taken(reply.size());
+    if (!reply.starts_with('-')) ++counters.acknowledged;
+  } else {
+    ++(is_unknown ? counters.unknown : counters.not_appended);
+    RespWriter(reply, connection_.version()).error(write_failure(result.error()));
+  }
+  connection_.write_answered(place, std::move(reply));
+}
+
+}  // namespace keelkv
