@@ -5,6 +5,7 @@
 
 #include "node/jobs.hpp"
 #include "node/state/turn_queue.hpp"
+#include "node/turn_kind.hpp"
 
 namespace keel {
 
@@ -28,18 +29,17 @@ struct Node::Impl final : Runtime, private TurnQueue::Member {
   [[nodiscard]] NodeStatus status();
 
  private:
-  enum class TurnKind : std::uint8_t {
-    empty,        // Raft had no output, and no job ran
-    only_output,  // no job ran
-    full,
-  };
+  // How far a turn has come.
+  enum class Work : std::uint8_t { none, output, jobs };
 
   void take_turn(bool follows_input) override;
   void request_short_turn() override;
   void pump();
-  TurnKind run_turn();
-  TurnKind do_work();
-  [[nodiscard]] bool may_end_early();
+  Work run_turn();
+  [[nodiscard]] TurnKind turn_kind();
+  Work do_work();
+  Work replicate();
+  void plan_next_turn();
   void apply_and_run_jobs();
   void run_jobs();
   void arm_timer(std::optional<Instant> of_jobs);
@@ -50,7 +50,7 @@ struct Node::Impl final : Runtime, private TurnQueue::Member {
 
   bool pump_posted_ = false;
   bool in_turn_ = false;
-  bool has_only_replication_ = false;         // nothing else has asked for a turn since the last one began
+  TurnInput input_ = TurnInput::other;
   Instant jobs_rest_until_ = Instant::min();  // see Jobs::rest_until; no later than the timer
   TimerId timer_;
   Instant timer_at_{};

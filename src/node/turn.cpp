@@ -1,3 +1,5 @@
+// Runs a node's turns. turn_kind.hpp decides how much each one does.
+#include "keel/base/assert.hpp"
 #include "node/impl.hpp"
 #include "node/prefetch.hpp"
 
@@ -20,7 +22,7 @@ void Node::Impl::before_command() {
 }
 
 void Node::Impl::request_turn() {
-  has_only_replication_ = false;
+  input_ = TurnInput::other;
   request_short_turn();
 }
 
@@ -46,17 +48,19 @@ void Node::Impl::take_turn(bool follows_input) {
 // commit notices of the first: one write per peer instead of two.
 void Node::Impl::pump() {
   if (state() == NodeState::stopped) return;
-  TurnKind kind = run_turn();
-  if (kind == TurnKind::full && runs() && raft().has_output()) {
+  Work work = run_turn();
+  if (work == Work::jobs && runs() && raft().has_output()) {
     forget_time();
-    kind = run_turn();
+    work = run_turn();
   }
   guard_routine([this] { jobs_.outbox.flush(); });
-  if (kind != TurnKind::full && steady().holds()) {
-    forget_own_time();
-    if (kind == TurnKind::only_output) arm_timer(jobs_.submitter.next_deadline());
-    return;
-  }
+  if (work == Work::jobs || !steady().holds()) return plan_next_turn();
+  forget_own_time();
+  if (work == Work::output) arm_timer(jobs_.submitter.next_deadline());
+}
+
+// Sets the facts that `turn_kind` reads.
+inline void Node::Impl::plan_next_turn() {
   forget_time();  // the state machine or a caller may have taken long
   if (!completions().empty() || !events().empty() || (runs() && jobs_.have_more())) request_turn();
   if (!steady().holds() && steady().may_begin() && runs() && jobs_.are_steady())
@@ -85,47 +89,58 @@ bool Node::Impl::sleep(Task woken, std::optional<Index> missing) {
   return true;
 }
 
-Node::Impl::TurnKind Node::Impl::run_turn() {
-  TurnKind kind = TurnKind::full;
+Node::Impl::Work Node::Impl::run_turn() {
+  Work work = Work::jobs;
   in_turn_ = true;
-  guard_routine([&] { kind = do_work(); });
+  guard_routine([&] { work = do_work(); });
   set_time_of_jobs(std::nullopt);
   in_turn_ = false;
-  if (kind != TurnKind::full) return kind;
+  if (work != Work::jobs) return work;
   jobs_rest_until_ = Instant::min();
   jobs_.end_turn();
   events().deliver();
   completions().run();
   if (!steady().holds()) guard_routine([this] { jobs_.restorer.restore_if_due(); });
-  return kind;
+  return work;
 }
 
-// Of the eight turns that a command takes on three steady nodes, only those that apply it need the jobs.
-Node::Impl::TurnKind Node::Impl::do_work() {
-  const bool had_only_replication = std::exchange(has_only_replication_, true);
-  if (steady().holds() && raft().now() >= steady().deadline().value_or(Instant::max())) steady().end();
+inline TurnKind Node::Impl::turn_kind() {
+  return kind_of_turn({.input = input_,
+                       .is_steady = steady().holds() && runs(),
+                       .now = raft().now(),
+                       .jobs_rest_until = jobs_rest_until_,
+                       .steady_until = steady().deadline()});
+}
+
+Node::Impl::Work Node::Impl::do_work() {
   jobs_.outbox.release();
-  if (had_only_replication && may_end_early()) {
-    const bool has_output = !raft().skip_empty_output();
-    if (has_output) jobs_.output.carry_out();
-    if (may_end_early() && jobs_.stay_at_rest()) {
-      set_time_of_jobs(raft().now());
-      jobs_.end_short_turn(has_output);
-      return has_output ? TurnKind::only_output : TurnKind::empty;
-    }
-  } else {
-    jobs_.messenger.send_queued();
-    if (!runs()) return TurnKind::full;
-    if (raft().is_asleep() && !jobs_.are_idle()) raft().wake();
-    jobs_.reader.ask_raft();
-    jobs_.output.carry_out();
+  const TurnKind kind = turn_kind();
+  if (kind == TurnKind::replication) return replicate();
+  input_ = TurnInput::replication;
+  if (kind == TurnKind::full && steady().holds()) {
+    KEEL_ASSERT(jobs_rest_until_ <= steady().deadline().value_or(Instant::max()), "no job rests past its deadline");
+    steady().end();
   }
+  jobs_.messenger.send_queued();
+  if (!runs()) return Work::jobs;
+  if (raft().is_asleep() && !jobs_.are_idle()) raft().wake();
+  jobs_.reader.ask_raft();
+  jobs_.output.carry_out();
   apply_and_run_jobs();
-  return TurnKind::full;
+  return Work::jobs;
 }
 
-bool Node::Impl::may_end_early() {
-  return has_only_replication_ && steady().holds() && runs() && raft().now() < jobs_rest_until_;
+// The turn grows if Raft's output gives the jobs work, such as entries to apply.
+inline Node::Impl::Work Node::Impl::replicate() {
+  const bool has_output = !raft().skip_empty_output();
+  if (has_output) jobs_.output.carry_out();
+  if ((has_output && turn_kind() != TurnKind::replication) || !jobs_.stay_at_rest()) {
+    apply_and_run_jobs();
+    return Work::jobs;
+  }
+  set_time_of_jobs(raft().now());
+  jobs_.end_short_turn(has_output);
+  return has_output ? Work::output : Work::none;
 }
 
 void Node::Impl::apply_and_run_jobs() {
@@ -161,7 +176,7 @@ void Node::Impl::arm_timer(std::optional<Instant> of_jobs) {
   jobs_rest_until_ = std::min(jobs_rest_until_, *next);
   timer_ = executor().at(*next, routine_while_running([this] {
     timer_ = TimerId();
-    has_only_replication_ = false;
+    input_ = TurnInput::other;
     forget_time();
     pump();
   }));
