@@ -22,6 +22,10 @@ void SharedNode::defer_commit_notices(Node::Impl& impl, bool defers) {
     impl.feed_routine([&] { raft.defer_commit_notices(defers); });
 }
 
+NodeId SharedNode::hand_over(Node& node, TransferReason reason, const succession::Preference& preference) {
+  return node.impl_->jobs().hand_over.request(reason, preference);
+}
+
 bool SharedNode::take_consumer_activity() { return impl_.jobs().applied_reader.take_activity(); }
 
 void SharedNode::use_clock(const SharedClock& hosts) { impl_.jobs().clock.use(hosts); }

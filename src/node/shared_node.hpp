@@ -1,5 +1,6 @@
 #pragma once
 
+#include "core/raft/succession.hpp"
 #include "keel/node/node.hpp"
 #include "node/state/shared_parts.hpp"
 #include "node/state/turn_queue.hpp"
@@ -26,6 +27,8 @@ class SharedNode {
   void defer_commit_notices(bool defers) { defer_commit_notices(impl_, defers); }
   // The same for a node that shares nothing.
   static void defer_commit_notices(Node& node, bool defers) { defer_commit_notices(*node.impl_, defers); }
+  // As HandOver::request, also for a node that shares nothing.
+  static NodeId hand_over(Node& node, TransferReason reason, const succession::Preference& preference);
   // Whether a consumer waits for entries here, or has asked for some since the last call.
   [[nodiscard]] bool take_consumer_activity();
 

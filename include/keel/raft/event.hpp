@@ -41,6 +41,18 @@ enum class StepDownReason : std::uint8_t {
   asked,
 };
 
+// Why a leader hands over, the strongest reason first.
+enum class TransferReason : std::uint8_t {
+  leaving,   // it may not lead any longer
+  asked,     // a caller has asked for it, or the node is closing
+  unfit,     // the target has a better Fitness
+  drain,     // its host gives up all leaderships
+  balance,   // the target's host has a higher priority, or leads fewer groups
+  priority,  // the target has a higher priority
+  space,     // its host has no space for a snapshot that a peer needs
+  refused,   // a member keeps refusing its connections
+};
+
 // How a leadership transfer ended.
 enum class TransferEnd : std::uint8_t {
   done,  // the target was asked and a higher term appeared; LeaderChanged tells who won
@@ -121,6 +133,7 @@ struct MessageRejected {
 // This leader hands its leadership over and accepts no proposals meanwhile.
 struct TransferStarted {
   NodeId target;
+  TransferReason reason = TransferReason::asked;
 };
 // The transfer is over, whether or not it succeeded.
 struct TransferEnded {

@@ -131,8 +131,8 @@ class Raft {
   Result<void> read(ReadId id);
   // Hands leadership to `target` (thesis 3.10). Proposals are refused until the transfer succeeds or is given up after
   // an election timeout. Errors: `not_leader`, `no_leader`, `invalid` (a non-member, this node, or a member that cannot
-  // lead).
-  Result<void> transfer_leadership(NodeId target);
+  // lead). `reason` only appears in TransferStarted.
+  Result<void> transfer_leadership(NodeId target, TransferReason reason = TransferReason::asked);
   // Changes the members; leader only. All changes take effect together (thesis 4.3), and the leader of the moment
   // completes them: they are done when a configuration after the returned position, and not joint, is committed. A new
   // voter must be a learner that has caught up. `expected` is Configurations::changed_at as the caller has seen it
@@ -417,7 +417,6 @@ class Raft {
   void continue_change(Leader& leader);
 
   // transfer.cpp (snapshot.cpp has only public calls)
-  [[nodiscard]] bool can_take_over(const Progress& peer) const;
   void handle_timeout_now(const Message& message, const TimeoutNow& request);
   void continue_transfer(Leader& leader);
   void end_transfer(Leader& leader, TransferEnd end);
@@ -466,6 +465,7 @@ class Raft {
   bool has_input_ = false;  // set by every input, cleared by take_output
   Role role_;
   Output out_;
+  TransferPause priority_pause_;
 };
 
 }  // namespace keel

@@ -68,6 +68,13 @@ struct Transfer {
   bool operator==(const Transfer&) const = default;
 };
 
+// The wait before a node hands over for the same reason again: see src/core/raft/succession.cpp.
+struct TransferPause {
+  Instant until = Instant::min();
+  Duration length{};
+  bool operator==(const TransferPause&) const = default;
+};
+
 // See src/core/raft/lease.cpp.
 struct Lease {
   Instant until{};          // until then a quorum elects no other leader, whatever happens

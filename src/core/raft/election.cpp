@@ -345,19 +345,6 @@ void Raft::hand_over_and_step_down(StepDownReason reason) {
   leave_leadership(reason);
 }
 
-// Only considers peers that were heard recently: a dead node cannot take over, however complete its log is.
-NodeId Raft::best_successor() const {
-  const auto* leader = std::get_if<Leader>(&role_);
-  if (leader == nullptr) return nobody;
-  const Progress* best = nullptr;
-  for (const Progress& peer : leader->peers) {
-    const bool fits = cluster().can_still_lead(peer.id) && now_ < peer.last_heard + options_.election_timeout;
-    if (fits && (best == nullptr || std::pair(peer.match, peer.is_fit) > std::pair(best->match, best->is_fit)))
-      best = &peer;
-  }
-  return best == nullptr ? nobody : best->id;
-}
-
 // CheckQuorum (thesis 6.2) without a separate timer: the time when a quorum was last heard, plus an election timeout.
 std::optional<Instant> Raft::quorum_deadline(const Leader& leader) const {
   if (!options_.check_quorum) return std::nullopt;

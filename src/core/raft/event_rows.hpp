@@ -5,6 +5,7 @@
 #include <string>
 #include <string_view>
 
+#include "core/raft/succession.hpp"
 #include "core/raft/text.hpp"
 #include "keel/base/log_level.hpp"
 #include "keel/raft/event.hpp"
@@ -280,7 +281,12 @@ template <>
 inline constexpr EventRow<TransferStarted> row<TransferStarted>{
     .kind = {"TransferStarted", LogSubject::membership, LogLevel::info},
     .fields = [](const auto& e) { return "to node " + text(e.target); },
-    .sentence = [](const auto& e) { return "this node hands its leadership over to node " + text(e.target); },
+    .sentence =
+        [](const auto& e) {
+          const std::string why(succession::explain(e.reason));
+          return "this node hands its leadership over to node " + text(e.target) +
+                 (why.empty() ? "" : ", because " + why);
+        },
     .is_named_in_log = true,
 };
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/base/try.hpp"
+#include "core/raft/succession.hpp"
 #include "keel/base/assert.hpp"
 #include "keel/raft/raft.hpp"
 
@@ -192,13 +193,13 @@ void Raft::continue_change(Leader& leader) {
   if (leader.settled_at == configurations_.current_index()) return;
   if (commit_ < std::max(configurations_.current_index(), leader.term_start) || leader.transfer) return;
   // Once the change is complete, a witness stays as long as nobody can take over: somebody must commit, and be able to
-  // change the members.
+  // change the members. Every voter has priority over it.
   const bool is_needed = is_reluctant() && !cluster().joint() &&
-                         std::ranges::none_of(leader.peers, [&](const Progress& peer) { return can_take_over(peer); });
+                         succession::choose(TransferReason::priority, succession::facts_of(*this)) == nobody;
   const bool stays = is_needed || cluster().can_still_lead(options_.id);
   // A leader that must go hands over first, so that the cluster is not without one.
   const NodeId successor = stays || std::exchange(leader.tried_to_hand_over, true) ? nobody : best_successor();
-  if (successor != nobody && transfer_leadership(successor)) return;
+  if (successor != nobody && transfer_leadership(successor, TransferReason::leaving)) return;
   if (cluster().joint()) {
     append_configuration(new_half(*configurations_.current()), log_.last().index.next());
   } else if (stays) {

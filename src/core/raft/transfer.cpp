@@ -1,16 +1,17 @@
 // Leadership transfer (thesis 3.10).
-#include <algorithm>
+#include <string>
 
+#include "core/raft/succession.hpp"
 #include "keel/raft/raft.hpp"
 
 namespace keel {
 namespace {
 
-constexpr int preference_pause = 10;  // election timeouts between two attempts to hand over to a preferred member
+constexpr int preference_interval = 10;  // election timeouts between two looks for a member with a higher priority
 
 }  // namespace
 
-Result<void> Raft::transfer_leadership(NodeId target) {
+Result<void> Raft::transfer_leadership(NodeId target, TransferReason reason) {
   has_input_ = true;
   auto* leader = std::get_if<Leader>(&role_);
   if (leader == nullptr) return not_leader_error();
@@ -24,7 +25,7 @@ Result<void> Raft::transfer_leadership(NodeId target) {
     end_transfer(*leader, TransferEnd::replaced);
   }
   leader->transfer = Transfer{target, now_ + options_.election_timeout};
-  emit(TransferStarted{target});
+  emit(TransferStarted{target, reason});
   return {};
 }
 
@@ -46,29 +47,30 @@ void Raft::end_transfer(Leader& leader, TransferEnd end) {
   emit(TransferEnded{target, end});
 }
 
-// Whether a peer that is asked to take over would lead soon, and for long: it is alive, has the log up to a moment ago,
-// and its disk has room.
-bool Raft::can_take_over(const Progress& peer) const {
-  const auto is_recent = [&](Instant moment) { return now_ < moment + options_.election_timeout; };
-  return cluster().can_still_lead(peer.id) && peer.is_fit && is_recent(peer.last_heard) && peer.synced_at &&
-         is_recent(*peer.synced_at);
+NodeId Raft::best_successor() const {
+  return role() == RoleName::leader ? succession::choose(TransferReason::leaving, succession::facts_of(*this)) : nobody;
 }
 
 // Hands over to the member with the highest priority. A leader stays for a while first, so that a member that often
 // fails cannot keep the cluster busy with transfers.
 void Raft::hand_to_preferred(Leader& leader) {
-  if (leader.next_preference == Instant()) leader.next_preference = now_ + preference_pause * options_.election_timeout;
-  if (now_ < leader.next_preference || leader.transfer || !leader.ready || cluster().joint()) return;
-  leader.next_preference = now_ + preference_pause * options_.election_timeout;
+  if (leader.next_preference == Instant())
+    leader.next_preference = now_ + preference_interval * options_.election_timeout;
+  if (now_ < leader.next_preference) return;
+  const succession::Facts facts = succession::facts_of(*this);
+  if (!succession::may_begin(TransferReason::priority, facts, priority_pause_)) return;
+  leader.next_preference = now_ + preference_interval * options_.election_timeout;
   const auto priority = [&](NodeId id) {
     const Member* member = configurations_.current()->find(id);
     return member == nullptr ? 0 : int{member->priority};
   };
-  NodeId best = options_.id;
-  for (const Progress& peer : leader.peers) {
-    if (can_take_over(peer) && priority(peer.id) > priority(best)) best = peer.id;
-  }
-  if (best != options_.id) (void)transfer_leadership(best);
+  const NodeId best =
+      succession::choose(TransferReason::priority, facts,
+                         {.accepts = [&](NodeId peer) { return priority(peer) > priority(options_.id); },
+                          .is_better = [&](NodeId one, NodeId other) { return priority(one) > priority(other); }});
+  if (best == nobody) return;
+  priority_pause_ = succession::next_pause(TransferReason::priority, facts, priority_pause_);
+  (void)transfer_leadership(best, TransferReason::priority);
 }
 
 // Campaigns at once: the leader wants it, so neither PreVote nor stickiness applies (H18).

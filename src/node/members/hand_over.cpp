@@ -8,6 +8,8 @@
 
 #include <fmt/format.h>
 
+#include "keel/base/assert.hpp"
+
 namespace keel {
 namespace {
 
@@ -101,16 +103,10 @@ void HandOver::transfer(NodeId target, Completion<void> done) {
 // Chooses the target if that is `nobody`.
 Result<void> HandOver::begin_transfer(NodeId& target) {
   if (raft.role() != RoleName::leader) return raft.transfer_leadership(target);
-  const auto is_broken = [this](NodeId id) {
-    const auto report = peer_fitness_.find(id);
-    return report != peer_fitness_.end() && report->second == Fitness::broken;
-  };
-  if (target == nobody) {
-    target = raft.best_successor();
-    if (is_broken(target)) target = fitter_peer(Fitness::broken, raft.status());
-    if (target == nobody) return fail(ErrorCode::no_quorum, "no other member can lead now");
-  }
-  if (!is_broken(target)) return raft.transfer_leadership(target);
+  if (target == nobody) target = succession::choose(TransferReason::asked, facts());
+  if (target == nobody) return fail(ErrorCode::no_quorum, "no other member can lead now");
+  const auto report = peer_fitness_.find(target);
+  if (report == peer_fitness_.end() || report->second != Fitness::broken) return raft.transfer_leadership(target);
   return fail(ErrorCode::invalid, fmt::format("node {} could not serve as leader: its state differs or has failed, or "
                                               "its disk or its state machine does not respond",
                                               target.value()));
@@ -124,56 +120,76 @@ void HandOver::run() {
 std::optional<Instant> HandOver::next_deadline() const {
   if (raft.role() != RoleName::leader) return transfers_.next_deadline();
   const Instant loaded_by = loading_since_ ? *loading_since_ + raft.options().election_timeout : Instant();
-  return earliest(transfers_.next_deadline(), node.if_ahead(std::max(next_hand_over_, loaded_by)));
+  return earliest(transfers_.next_deadline(),
+                  node.if_ahead(std::max(pause_of(TransferReason::unfit).until, loaded_by)));
 }
 
 void HandOver::became_leader() {
   peer_fitness_.clear();  // reported to an earlier leadership
   asked_for_fitness_ = false;
+  leading_since_ = raft.now();
   loading_since_.reset();
 }
 
-// A hand-over is retried only after a while, because nothing can be appended during a transfer.
 void HandOver::hand_over_if_unfit() {
-  if (raft.role() != RoleName::leader || node.now() < next_hand_over_) return;
-  const Fitness own = health.fitness();
-  if (own != Fitness::loading) loading_since_.reset();
-  is_fit_ = own == Fitness::fit;
-  if (is_fit_) return;
-  if (own == Fitness::loading) {  // a short replay takes less time than an election
+  if (raft.role() != RoleName::leader || node.now() < pause_of(TransferReason::unfit).until) return;
+  own_fitness_ = health.fitness();
+  if (own_fitness_ != Fitness::loading) loading_since_.reset();
+  if (own_fitness_ == Fitness::fit) return;
+  if (own_fitness_ == Fitness::loading) {  // a short replay takes less time than an election
     if (!loading_since_) loading_since_ = node.now();
     if (node.now() < *loading_since_ + raft.options().election_timeout) return;
     if (gate.blocks_followers()) return raft.step_down();
   }
-  const RaftStatus status = raft.status();
-  if (status.transferring_to != nobody) return;
-  if (own == Fitness::broken && peer_fitness_.empty() && !std::exchange(asked_for_fitness_, true)) {
-    raft.expire(Timer::heartbeat);  // the replies contain it; in other cases the next regular heartbeat is early enough
-  }
-  const NodeId best = fitter_peer(own, status);
-  if (best == nobody) return;
-  next_hand_over_ = node.now() + 2 * raft.options().election_timeout;
-  (void)raft.transfer_leadership(best);  // fails only if the peer cannot lead, which fitter_peer has checked
+  if (own_fitness_ == Fitness::broken && may_ask_for_reports() && may_begin(TransferReason::unfit)) ask_for_reports();
+  begin_for(TransferReason::unfit, {});
 }
 
-NodeId HandOver::fitter_peer(Fitness own, const RaftStatus& status) const {
-  NodeId best = nobody;
-  Fitness most = own;
-  Index match;
-  for (const PeerStatus& peer : status.peers) {
-    const auto report = peer_fitness_.find(peer.id);
-    if (report == peer_fitness_.end() || !raft.cluster().can_lead(peer.id)) continue;
-    const bool is_alive = peer.last_heard && raft.now() < *peer.last_heard + raft.options().election_timeout;
-    // Under load a peer that is a little slower than the majority never has all committed entries.
-    const bool keeps_up = peer.synced_at && raft.now() < *peer.synced_at + raft.options().election_timeout / 2;
-    if (!is_alive || (peer.match < raft.commit() && !keeps_up)) continue;
-    if (report->second > most || (best != nobody && report->second == most && peer.match > match)) {
-      best = peer.id;
-      most = report->second;
-      match = peer.match;
-    }
+// For urgent reasons. For the others, the next regular heartbeat is early enough.
+void HandOver::ask_for_reports() {
+  asked_for_fitness_ = true;
+  raft.wake();
+  raft.expire(Timer::heartbeat);
+}
+
+// Most requests lead to nothing, and must cost the node no turn.
+NodeId HandOver::request(TransferReason reason, const succession::Preference& preference) {
+  if (!node.runs() || raft.role() != RoleName::leader) return nobody;
+  if (raft.is_asleep()) raft.advance(node.now());  // only moves its time, by which pauses end
+  if (!may_begin(reason)) return nobody;
+  NodeId target = nobody;
+  if (succession::choose(reason, facts(), preference) != nobody) {
+    node.feed([&] { target = begin_for(reason, preference); });  // chooses again, because timers may fire first
+  } else if (reason == TransferReason::drain && may_ask_for_reports()) {
+    node.feed([this] { ask_for_reports(); });
   }
-  return best;
+  return target;
+}
+
+NodeId HandOver::begin_for(TransferReason reason, const succession::Preference& preference) {
+  const NodeId target = may_begin(reason) ? succession::choose(reason, facts(), preference) : nobody;
+  if (target == nobody) return nobody;
+  pauses_[reason] = succession::next_pause(reason, facts(), pause_of(reason));
+  const bool has_begun = raft.transfer_leadership(target, reason).has_value();
+  KEEL_ASSERT(has_begun, "a successor is a peer that can lead");
+  return target;
+}
+
+bool HandOver::may_begin(TransferReason reason) const {
+  return raft.role() == RoleName::leader && succession::may_begin(reason, facts(), pause_of(reason));
+}
+
+succession::Facts HandOver::facts() const {
+  succession::Facts known = succession::facts_of(raft);
+  known.reports = &peer_fitness_;
+  known.own = own_fitness_;
+  known.has_led_for = raft.now() - leading_since_;
+  return known;
+}
+
+TransferPause HandOver::pause_of(TransferReason reason) const {
+  const auto found = pauses_.find(reason);
+  return found == pauses_.end() ? TransferPause() : found->second;
 }
 
 // The disk has failed, so this node will not serve again. Nothing may be sent that could depend on the failed write. A

@@ -4,6 +4,7 @@
 #include <optional>
 #include <vector>
 
+#include "core/raft/succession.hpp"
 #include "node/identity/messenger.hpp"
 #include "node/members/change_forwarder.hpp"
 #include "node/members/health.hpp"
@@ -57,20 +58,20 @@ struct HandOverNeeds {
   const NodeOptions& options = node.options();
 };
 
-// Moves the leadership: when a caller asks for it, and when this leader cannot serve.
-//
-// Each node reports with its heartbeat replies how well it could lead (Fitness). A leader that is less than fit hands
-// over to a peer that is fitter than itself and keeps up with the log (thesis 3.10). So leadership only moves to
-// fitter nodes, and settles: if all disks are full or all state machines have failed, it stays where it is.
+// Moves the leadership by the rules of core/raft/succession.cpp: on request, and when this leader is less than fit. It
+// keeps what those rules need: the pauses, and the Fitness that each peer reports with its heartbeat replies.
 class HandOver : private HandOverNeeds {
  public:
   explicit HandOver(const HandOverNeeds& needs) : HandOverNeeds(needs) {}
 
   // For Node::transfer_leadership.
   void transfer(NodeId target, Completion<void> done);
+  // Begins a transfer if this node leads and the rules allow one now. Returns its target, or `nobody`. Call it again
+  // for as long as the reason holds.
+  NodeId request(TransferReason reason, const succession::Preference& preference);
   void hand_over_at_once();
   void run();
-  [[nodiscard]] bool is_steady() const { return raft.role() != RoleName::leader || is_fit_; }
+  [[nodiscard]] bool is_steady() const { return raft.role() != RoleName::leader || own_fitness_ == Fitness::fit; }
   [[nodiscard]] std::optional<Instant> next_deadline() const;
   void end_all(const Error& why) { transfers_.end_all(why, node.completions()); }
   void follow_settings() { transfers_.set_patience(2 * raft.options().election_timeout); }
@@ -88,14 +89,20 @@ class HandOver : private HandOverNeeds {
  private:
   [[nodiscard]] Result<void> begin_transfer(NodeId& target);
   void hand_over_if_unfit();
-  [[nodiscard]] NodeId fitter_peer(Fitness own, const RaftStatus& status) const;
+  [[nodiscard]] bool may_ask_for_reports() const { return peer_fitness_.empty() && !asked_for_fitness_; }
+  void ask_for_reports();
+  NodeId begin_for(TransferReason reason, const succession::Preference& preference);
+  [[nodiscard]] bool may_begin(TransferReason reason) const;
+  [[nodiscard]] succession::Facts facts() const;
+  [[nodiscard]] TransferPause pause_of(TransferReason reason) const;
 
   Transfers transfers_{2 * options.raft.election_timeout};
   std::map<NodeId, Fitness> peer_fitness_;
-  bool is_fit_ = false;                   // when this node last looked as the leader
-  bool asked_for_fitness_ = false;        // whether a heartbeat was sent early to get these reports
-  std::optional<Instant> loading_since_;  // set while it leads but still applies the entries from before its start
-  Instant next_hand_over_{};
+  Fitness own_fitness_ = Fitness::loading;  // when this node last looked as the leader
+  bool asked_for_fitness_ = false;          // whether a heartbeat was sent early to get these reports
+  std::optional<Instant> loading_since_;    // set while it leads but still applies the entries from before its start
+  Instant leading_since_{};
+  std::map<TransferReason, TransferPause> pauses_;
 };
 
 }  // namespace keel

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "core/base/try.hpp"
+#include "node/shared_node.hpp"
 #include "server/group/genesis.hpp"
 #include "stores/storage/catalogue_group.hpp"
 
@@ -245,16 +246,12 @@ void MultiHost::report_damage() {
 
 // Hosts with a lower priority are skipped, because they would hand the leadership back.
 void MultiHost::hand_over_catalogue() {
-  Node& node = core_.group().node();
-  const auto* leader = std::get_if<Leader>(&node.raft().role_state());
-  if (leader == nullptr || leader->transfer || is_closing_) return;
-  for (const Progress& peer : leader->peers) {
-    const auto host = links_.peers().find(peer.id);
-    if (host == links_.peers().end() || !host->second.is_up || host->second.last.is_draining || host->second.rank < 0)
-      continue;
-    if (node.raft().cluster().can_lead(peer.id) && peer.is_fit && peer.match >= node.raft().commit())
-      return node.transfer_leadership(peer.id, {});
-  }
+  const auto stays = [this](NodeId id) {
+    const auto host = links_.peers().find(id);
+    return host != links_.peers().end() && host->second.is_up && !host->second.last.is_draining &&
+           host->second.rank >= 0;
+  };
+  if (!is_closing_) SharedNode::hand_over(core_.group().node(), TransferReason::drain, {.accepts = stays});
 }
 
 Capacity MultiHost::capacity() const {

@@ -2,17 +2,16 @@
 
 #include <algorithm>
 #include <utility>
-#include <vector>
 
 #include <fmt/format.h>
+
+#include "node/shared_node.hpp"
 
 namespace keel {
 namespace {
 
 // A link dials several times in this time, and tries its older certificates.
 constexpr Duration shortest_refusal = std::chrono::seconds(2);
-constexpr Duration refusals_remembered = std::chrono::minutes(10);
-constexpr int max_doubled_waits = 10;
 
 }  // namespace
 
@@ -22,32 +21,20 @@ void RefusedLeader::refused_by(NodeId peer) {
   if (member == nullptr || member->role == MemberRole::none) return;
   const Instant now = executor_.now();
   const Instant before = std::exchange(last_refusal_, now);
-  const Duration first_wait = std::max(shortest_refusal, 3 * raft.options().election_timeout);
-  if (now > before + refusals_remembered) attempts_ = 0;
-  if (now > before + first_wait || raft.role() != RoleName::leader) waiting_since_ = now;
-  if (now <= waiting_since_ + first_wait * (1 << attempts_)) return;
-  const NodeId successor = next_successor(now);
+  const Duration patience = std::max(shortest_refusal, 3 * raft.options().election_timeout);
+  if (now > before + patience || raft.role() != RoleName::leader) waiting_since_ = now;
+  if (now <= waiting_since_ + patience) return;
+  const auto comes_first = [this](NodeId one, NodeId other) {
+    return std::pair(one <= last_tried_, one) < std::pair(other <= last_tried_, other);
+  };
+  const NodeId successor = SharedNode::hand_over(node_, TransferReason::refused, {.is_better = comes_first});
   if (successor == nobody) return;
   last_tried_ = successor;
   waiting_since_ = now;
-  attempts_ = std::min(attempts_ + 1, max_doubled_waits);
   log_.write(
       LogSubject::membership, LogLevel::warn,
       fmt::format("node {} keeps refusing this leader, perhaps by an outdated access list: handing over to node {}",
                   peer.value(), successor.value()));
-  node_.transfer_leadership(successor, [](const Result<void>&) {});
-}
-
-NodeId RefusedLeader::next_successor(Instant now) const {
-  const Raft& raft = node_.raft();
-  const RaftStatus status = raft.status();
-  std::vector<NodeId> able;
-  for (const PeerStatus& peer : status.peers) {
-    const bool is_alive = peer.last_heard && now < *peer.last_heard + raft.options().election_timeout;
-    if (is_alive && raft.cluster().can_still_lead(peer.id)) able.push_back(peer.id);
-  }
-  if (able.empty() || status.transferring_to != nobody) return nobody;
-  return std::ranges::min(able, {}, [this](NodeId id) { return std::pair(id <= last_tried_, id); });
 }
 
 }  // namespace keel

@@ -9,8 +9,7 @@ namespace keel {
 // requirement of TLS that has been lifted, and must not trust the refused node to tell it so. Any leader that the
 // member accepts brings it the newer access list.
 //
-// The other voters get their turns in the order of their ids. The member may refuse them all, so each attempt doubles
-// the wait.
+// The other voters get their turns in the order of their ids.
 class RefusedLeader {
  public:
   RefusedLeader(Node& node, Executor& executor, const EventLog& log) : node_(node), executor_(executor), log_(log) {}
@@ -19,14 +18,11 @@ class RefusedLeader {
   void refused_by(NodeId peer);
 
  private:
-  [[nodiscard]] NodeId next_successor(Instant now) const;
-
   Node& node_;
   Executor& executor_;
   const EventLog& log_;
   Instant last_refusal_ = Instant::min();
   Instant waiting_since_;  // since when this node has been the leader, and has been refused
-  int attempts_ = 0;
   NodeId last_tried_ = node_.raft().options().id;
 };
 

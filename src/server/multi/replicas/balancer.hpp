@@ -6,6 +6,7 @@
 #include <set>
 #include <utility>
 
+#include "core/raft/succession.hpp"
 #include "server/multi/links/loop_links.hpp"
 #include "server/multi/replicas/hosted_group.hpp"
 
@@ -71,20 +72,18 @@ class Balancer {
   // Call once per heartbeat interval. `on_other_loops` is the number of groups that this host leads on its other loops.
   void tick(std::uint64_t on_other_loops, bool is_draining);
   // Call on each tick, for each leader that is awake. `free_bytes` are those of this host.
-  void look_for_space(HostedGroup& group, std::uint64_t free_bytes, Instant now);
+  void look_for_space(HostedGroup& group, std::uint64_t free_bytes);
 
  private:
   [[nodiscard]] std::uint64_t expected_leads(const PeerState& peer) const;
   [[nodiscard]] bool accepts_leadership(const PeerState& peer, std::uint64_t own) const;
-  [[nodiscard]] bool awaits_report(const HostedGroup& group, NodeId peer) const;
-  [[nodiscard]] NodeId successor_in(const Raft& raft, std::uint64_t own) const;
+  [[nodiscard]] succession::Preference preference(std::uint64_t own) const;
 
   const HostedGroups& groups_;
   LoopLinks& links_;
-  std::map<GroupId, Instant> led_;  // since when
-  std::set<GroupId> leaving_;       // the groups in `led_` whose leadership is being transferred
+  std::set<GroupId> led_;
+  std::set<GroupId> leaving_;  // the groups in `led_` whose leadership is being transferred
   std::atomic<std::size_t> leads_ = 0;
-  std::map<GroupId, Instant> next_search_;  // for the groups that `look_for_space` has transferred lately
   GroupId scan_cursor_;
   bool is_draining_ = false;
 };

@@ -167,7 +167,7 @@ void GroupLoop::tick(Tick tick) {
     group.pace_learner();
     peer_space_.count_backlog(*group.raft());
     if (peer_space_.is_blocked(id, *group.raft(), shared_.executor.now())) group.node()->step_down();
-    if (group.leads()) balancer_.look_for_space(group, ledger_.reported_bytes(), shared_.executor.now());
+    if (group.leads()) balancer_.look_for_space(group, ledger_.reported_bytes());
   }
   rebuilder_.tick([this](GroupId id) { return is_paused(id); });
   backlog_.end_tick(shared_.executor.now());

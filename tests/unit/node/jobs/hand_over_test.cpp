@@ -87,6 +87,38 @@ TEST_F(HandOverTest, ChoosesAPeerThatKeepsUpAlthoughItNeverHasAllCommittedEntrie
   EXPECT_EQ(target(), 3u);
 }
 
+TEST_F(HandOverTest, APauseOutlastsTheLeadershipAndDelaysNoOtherReason) {
+  begin();
+  tell(2, Fitness::fit);
+  ASSERT_EQ(hand_over().request(TransferReason::balance, {}), NodeId(2));
+  follow(2, 4);
+  EXPECT_EQ(hand_over().request(TransferReason::drain, {}), nobody) << "it does not lead";
+  lead();
+  tell(2, Fitness::fit);
+  node->take_wake();
+  EXPECT_EQ(hand_over().request(TransferReason::balance, {}), nobody);
+  EXPECT_FALSE(node->take_wake());
+  EXPECT_EQ(hand_over().request(TransferReason::drain, {}), NodeId(2));
+}
+
+TEST_F(HandOverTest, TheWaitForReportsEndsWhileTheLeaderSleeps) {
+  begin();
+  raft().sleep();
+  EXPECT_EQ(hand_over().request(TransferReason::balance, {}), nobody);
+  ASSERT_TRUE(raft().is_asleep());
+  executor.advance(1s);
+  EXPECT_EQ(hand_over().request(TransferReason::balance, {}), NodeId(2));
+}
+
+TEST_F(HandOverTest, ADrainAsksForReportsOnce) {
+  begin();
+  const std::uint64_t before = std::get<Leader>(raft().role_state()).round;
+  for (int tick = 0; tick < 2; ++tick) {
+    EXPECT_EQ(hand_over().request(TransferReason::drain, {}), nobody);
+    EXPECT_EQ(std::get<Leader>(raft().role_state()).round, before + 1);
+  }
+}
+
 TEST_F(HandOverTest, DoesNotReplaceATransferInProgress) {
   begin();
   tell(2, Fitness::fit);

@@ -1,0 +1,143 @@
+// Who leads next, and why. Whoever wants to move the leadership names a reason and a preference:
+//
+//   reason    comes from                                          prefers
+//   leaving   Raft: it steps down, or may not lead any longer     -
+//   asked     Node::transfer_leadership without a target          -
+//   unfit     HandOver                                            -
+//   drain     Balancer, and MultiHost for the catalogue           hosts that stay, in the order of `balance`
+//   balance   Balancer                                            the highest priority, then the fewest leaderships
+//   priority  Raft                                                the member with the highest priority
+//   space     Balancer                                            the host with the most free space
+//   refused   RefusedLeader                                       each voter in turn
+//
+// The successor is the preferred one of the peers that are eligible and fit enough. Among equals it has the longest
+// log. A leader that dies chooses nobody, and an ordinary election follows.
+#include "core/raft/succession.hpp"
+
+#include <algorithm>
+#include <array>
+#include <chrono>
+#include <optional>
+#include <tuple>
+#include <utility>
+
+#include "keel/base/assert.hpp"
+
+namespace keel::succession {
+namespace {
+
+// The times are in election timeouts.
+struct Rule {
+  Fitness least;  // of the successor
+  double first_pause;
+  double longest_pause;
+  double memory;  // see `next_pause`
+  std::string_view because;
+};
+
+// One row for each TransferReason, the strongest first. `space` pauses long from the start, because a snapshot may fit
+// on no host, and each failed attempt leaves its host with the least space for a while.
+constexpr auto rules = std::to_array<Rule>({
+    /* leaving  */ {Fitness::broken, 0, 0, 0, "it may not lead any longer"},
+    /* asked    */ {Fitness::loading, 0, 0, 0, ""},
+    /* unfit    */ {Fitness::loading, 2, 2, 0, "that node is better able to serve"},
+    /* drain    */ {Fitness::fit, 0.25, 64, 4, "its host gives up all leaderships"},
+    /* balance  */ {Fitness::fit, 2, 256, 30, "that host has a higher priority or leads fewer groups"},
+    /* priority */ {Fitness::fit, 10, 300, 30, "that node has a higher priority"},
+    /* space    */ {Fitness::full, 300, 300, 0, "it has no space for a snapshot that a peer needs"},
+    /* refused  */ {Fitness::full, 10, 10240, 600, "a member keeps refusing it"},
+});
+static_assert(rules.size() == std::to_underlying(TransferReason::refused) + 1);
+static_assert(std::ranges::is_sorted(rules, {}, &Rule::longest_pause), "the weaker of two reasons must give in");
+
+const Rule& rule_of(TransferReason reason) { return rules.at(std::to_underlying(reason)); }
+
+// Such a leader cannot wait for a better successor.
+bool is_last_chance(TransferReason reason) { return reason <= TransferReason::asked; }
+
+// A voter that is being removed would soon hand over again. An unfit leader takes it all the same, because the removal
+// may need a leader that works.
+bool is_living_voter(const Progress& peer, TransferReason reason, const Facts& facts) {
+  const bool may_lead =
+      reason == TransferReason::unfit ? facts.cluster.can_lead(peer.id) : facts.cluster.can_still_lead(peer.id);
+  return may_lead && facts.now < peer.last_heard + facts.election_timeout;
+}
+
+// The leader appends nothing until its successor has the whole log, so that peer must answer and keep up. Under load, a
+// peer that is a little slower than the majority never has all committed entries, but has those of a moment ago.
+bool is_eligible(const Progress& peer, TransferReason reason, const Facts& facts) {
+  if (!is_living_voter(peer, reason, facts)) return false;
+  const bool answers = facts.now <= peer.last_heard + facts.election_timeout / 2;
+  const bool was_current = peer.synced_at && facts.now < *peer.synced_at + facts.election_timeout;
+  if (answers && (peer.match >= facts.commit || was_current)) return true;
+  return is_last_chance(reason) && std::ranges::none_of(facts.leader.peers, [&](const Progress& other) {
+           return other.match > peer.match && is_living_voter(other, reason, facts);
+         });
+}
+
+// A new leader waits for reports, or it would hand straight back to a node that has just given up as unfit. Such a node
+// does not let its group sleep, so a peer that has not reported within an election timeout is fit.
+std::optional<Fitness> fitness_of(const Progress& peer, TransferReason reason, const Facts& facts) {
+  if (facts.reports == nullptr) return peer.is_fit ? Fitness::fit : Fitness::broken;
+  if (const auto report = facts.reports->find(peer.id); report != facts.reports->end()) return report->second;
+  if (reason == TransferReason::unfit) return std::nullopt;  // the same fault may have just hit the peer
+  if (is_last_chance(reason) || facts.has_led_for >= facts.election_timeout) return Fitness::fit;
+  return std::nullopt;
+}
+
+}  // namespace
+
+Facts facts_of(const Raft& raft) {
+  return {std::get<Leader>(raft.role_state()), raft.cluster(), raft.commit(), raft.now(),
+          raft.options().election_timeout};
+}
+
+// A leader that can serve first finishes its start, and any change of the members.
+bool may_begin(TransferReason reason, const Facts& facts, const TransferPause& pause) {
+  if (facts.leader.transfer || facts.now < pause.until) return false;
+  const bool may_be_stuck = reason == TransferReason::unfit || reason == TransferReason::refused;
+  return may_be_stuck || (facts.leader.ready && !facts.cluster.joint());
+}
+
+// An unfit leader takes the fittest peer, and only one that is fitter than itself. So the leadership stays where it is
+// if all disks are full or all state machines have failed.
+NodeId choose(TransferReason reason, const Facts& facts, const Preference& preference) {
+  const bool is_unfit = reason == TransferReason::unfit;
+  const auto is_better = [&](NodeId one, NodeId other) {
+    return preference.is_better && preference.is_better(one, other);
+  };
+  NodeId best = nobody;
+  std::tuple<Fitness, Index, Fitness> best_merit;
+  for (const Progress& peer : facts.leader.peers) {
+    const std::optional<Fitness> fitness = fitness_of(peer, reason, facts);
+    if (!fitness || *fitness < rule_of(reason).least || (is_unfit && *fitness <= facts.own)) continue;
+    if (!is_eligible(peer, reason, facts) || (preference.accepts && !preference.accepts(peer.id))) continue;
+    const std::tuple merit(is_unfit ? *fitness : Fitness::fit, peer.match, *fitness);
+    if (best == nobody || is_better(peer.id, best) || (!is_better(best, peer.id) && merit > best_merit)) {
+      best = peer.id;
+      best_merit = merit;
+    }
+  }
+  return best;
+}
+
+// Pauses outlast a leadership. A reason that returns soon after its pause has achieved nothing: the transfer has
+// failed, or another reason has brought the leadership back. The pause then doubles, so the weaker reason gives in.
+//
+//   Node 1 hands over for balance, and node 2 finds itself unfit and hands back. Node 1 tries again after 2, 4, 8, and
+//   at last 256 election timeouts, while node 2 never waits longer than 2.
+TransferPause next_pause(TransferReason reason, const Facts& facts, const TransferPause& last) {
+  KEEL_ASSERT(may_begin(reason, facts, last), "an automatic transfer waits for its pause, and replaces no other");
+  const Rule& rule = rule_of(reason);
+  const auto timeouts = [&](double count) {
+    return std::chrono::duration_cast<Duration>(count * facts.election_timeout);
+  };
+  const bool has_returned = facts.now < last.until + last.length + timeouts(rule.memory);
+  const Duration length =
+      std::clamp(has_returned ? 2 * last.length : Duration(), timeouts(rule.first_pause), timeouts(rule.longest_pause));
+  return {.until = facts.now + length, .length = length};
+}
+
+std::string_view explain(TransferReason reason) { return rule_of(reason).because; }
+
+}  // namespace keel::succession
