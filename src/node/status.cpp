@@ -58,6 +58,8 @@ NodeStatus Node::Impl::status() {
     status.rejected_messages += count;
   status.caught_exceptions = completions().caught() + events().caught() + jobs_.outbox.caught() + caught_at_stop_;
   status.not_ready = why_not_ready(jobs_);
+  if (status.not_ready) status.readiness = jobs_.health.readiness();
+  if (runs()) status.why_no_leader = why_no_leader();
   if (runs() && status.raft.ready) status.redundancy = redundancy_of(raft(), status.peer_fitness, !status.not_ready);
   const Notes& notes = jobs_.metadata.notes();
   status.directory = notes.incarnation;

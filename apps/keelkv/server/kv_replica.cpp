@@ -42,9 +42,7 @@ void LeaderWaitQueue::end_late() {
 
 namespace {
 
-std::unexpected<Error> no_leader(const Node& node) {
-  return fail(ErrorCode::no_leader, node.status().not_ready.value_or(Error()).message);
-}
+std::unexpected<Error> no_leader(const Node& node) { return fail(ErrorCode::no_leader, node.status().why_no_leader); }
 
 }  // namespace
 

@@ -8,15 +8,9 @@ namespace keelkv {
 
 namespace {
 
-// The cause that the node has appended to a `no_leader` message, in parentheses; empty if there is none.
+// After a wait for a leader, the message is NodeStatus::why_no_leader, which may be empty.
 std::string cause_in(const Error& error) {
-  for (const std::string_view words : {"try again; ", "no leader known; "}) {
-    const std::size_t at = error.message.find(words);
-    if (at == std::string::npos) continue;
-    const std::string cause = error.message.substr(at + words.size());
-    return cause == "try again" ? "" : fmt::format(" ({})", escape_controls(cause));
-  }
-  return {};
+  return error.message.empty() ? "" : fmt::format(" ({})", escape_controls(error.message));
 }
 
 std::string not_appended(const Error& error) {

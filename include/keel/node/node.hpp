@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "keel/base/latency.hpp"
+#include "keel/node/readiness.hpp"
 #include "keel/node/space_row.hpp"
 #include "keel/node/state_check.hpp"
 #include "keel/port/executor.hpp"
@@ -132,6 +133,8 @@ struct NodeStatus {
   HistoryRecord history = {};                   // see Node::history
   std::vector<SpaceRow> space = {};             // how `log.left` is divided; empty for a group, which shares its host's
   std::string log_holder = {};  // for people: who keeps entries that this node no longer needs; empty if nobody does
+  Readiness readiness = Readiness::ready;  // the reason of `not_ready`, for programs
+  std::string why_no_leader = {};  // the known causes, for people; empty if there are none, or a leader is known
 };
 
 // How many entries of a leader's log this peer does not have yet, as far as the leader knows.

@@ -73,6 +73,7 @@ struct ClockDiffers {
 // Options that are allowed but have a cost that is easily missed. Reported at the start.
 struct OptionsWarning {
   std::string what;
+  bool machine_hung = false;  // reported at any time: the state machine has exceeded NodeOptions::max_machine_stall
 };
 // A snapshot of this node's state machine is durable.
 struct SnapshotSaved {

@@ -2,13 +2,37 @@
 
 #include <algorithm>
 #include <string>
+#include <utility>
 
 namespace keel {
-namespace {
 
-constexpr const char* machine_hangs = "this node's state machine makes no progress (max_machine_stall)";
-
-}  // namespace
+std::string_view describe(Readiness readiness) {
+  switch (readiness) {
+    case Readiness::ready: return "ready";
+    case Readiness::not_running: return "this node has failed or stopped";
+    case Readiness::state_differs: return "this node's state differs from the majority's, and must be rebuilt";
+    case Readiness::machine_failed: return "this node's state machine has failed";
+    case Readiness::skip_needs_majority: return "this node waits until a majority wants to skip the same entry";
+    case Readiness::skip_needs_format: return "this node waits to skip an entry, which needs format level 2";
+    case Readiness::disk_stalled: return "this node's disk is not responding";
+    case Readiness::log_full: return "this node's log store is full";
+    case Readiness::machine_hung: return "this node's state machine makes no progress (max_machine_stall)";
+    case Readiness::state_lost:
+      return "this leader has lost its state: if no member has it, put its files back, or use a backup";
+    case Readiness::restoring: return "restoring the state from a snapshot";
+    case Readiness::no_leader: return "no leader known";
+    case Readiness::waiting_for_disk: return "this node waits for its disk";
+    case Readiness::taking_over: return "this node is taking over as leader";
+    case Readiness::cut_off: return "this leader does not hear a majority";
+    case Readiness::no_gate: return "this leader has no gate for the data of commands";
+    case Readiness::joining: return "this node is joining the cluster";
+    case Readiness::not_member: return "this node is not a member";
+    case Readiness::receiving_snapshot: return "receiving a snapshot";
+    case Readiness::catching_up: return "catching up with the leader";
+    case Readiness::unknown_to_leader: return "the leader has not met this node since its start";
+  }
+  return "unknown";
+}
 
 // A leader counts as full only when it must refuse commands, but other nodes count as full earlier, so that a new
 // leader can serve for a while. Otherwise leadership would alternate between nodes whose disks fill alike.
@@ -43,47 +67,56 @@ bool Health::is_unproven_replica() const {
   return !raft.is_member() || applier.position() < raft.configurations().changed_at();
 }
 
-// Why this node applies nothing for now, although it learns of commits; null if it does apply. Callers would wait for
-// its state machine in vain, while another node can serve them.
+// Why this node applies nothing for now, although it learns of commits. Callers would wait for its state machine in
+// vain, while another node can serve them.
+Readiness Health::readiness_to_apply() const {
+  if (state.differs()) return Readiness::state_differs;
+  if (state.is_broken()) return Readiness::machine_failed;
+  if (versions.held_at() != Index())
+    return has_level_two(raft) ? Readiness::skip_needs_majority : Readiness::skip_needs_format;
+  if (raft.is_stalled()) return Readiness::disk_stalled;
+  if (space.drops_entries() && raft.role() != RoleName::leader) return Readiness::log_full;
+  return progress.is_hung() ? Readiness::machine_hung : Readiness::ready;
+}
+
 const char* Health::why_not_applying() const {
-  if (state.differs()) return "this node's state differs from the majority's, and must be rebuilt";
-  if (state.is_broken()) return "this node's state machine has failed";
-  if (versions.held_at() != Index()) {
-    return has_level_two(raft) ? "this node waits until a majority wants to skip the same entry"
-                               : "this node waits to skip an entry, which needs format level 2";
-  }
-  if (raft.is_stalled()) return "this node's disk is not responding";
-  if (space.drops_entries() && raft.role() != RoleName::leader) return "this node's log store is full";
-  return progress.is_hung() ? machine_hangs : nullptr;
+  const Readiness why = readiness_to_apply();
+  return why == Readiness::ready ? nullptr : describe(why).data();
 }
 
 std::optional<Error> Health::why_hung() const {
   if (!progress.is_hung()) return std::nullopt;
-  return Error{ErrorCode::no_leader, std::string(machine_hangs) + "; try again, or use another node"};
+  return Error{ErrorCode::no_leader,
+               std::string(describe(Readiness::machine_hung)) + "; try again, or use another node"};
 }
 
 std::optional<Error> Health::why_not_ready() {
-  const auto wait = [](const char* why) { return Error{ErrorCode::no_leader, why}; };
-  if (state.is_lost() && raft.leader() == options.raft.id)
-    return wait("this leader has lost its state: if no member has it, put its files back, or use a backup");
-  if (!restorer.has_state()) return wait("restoring the state from a snapshot");
-  if (raft.leader() == nobody) return node.with_cause(wait("no leader known"));
-  if (outbox.is_paused()) return wait("this node waits for its disk");
+  const Readiness why = readiness();
+  if (why == Readiness::ready) return std::nullopt;
+  Error error{why == Readiness::log_full ? ErrorCode::overloaded : ErrorCode::no_leader, std::string(describe(why))};
+  return why == Readiness::no_leader ? node.with_cause(std::move(error)) : std::move(error);
+}
+
+Readiness Health::readiness() {
+  if (!node.runs()) return Readiness::not_running;
+  if (const Readiness why = readiness_to_apply(); why != Readiness::ready) return why;
+  if (state.is_lost() && raft.leader() == options.raft.id) return Readiness::state_lost;
+  if (!restorer.has_state()) return Readiness::restoring;
+  if (raft.leader() == nobody) return Readiness::no_leader;
+  if (outbox.is_paused()) return Readiness::waiting_for_disk;
   if (const auto* leader = std::get_if<Leader>(&raft.role_state())) {
-    if (!leader->ready || !clock.known() || founding.is_in_progress())
-      return wait("this node is taking over as leader");
-    if (leader->is_cut_off) return wait("this leader does not hear a majority");
-    if (gate.gated_voter() != nobody) return wait("this leader has no gate for the data of commands");
-    if (space.is_full() && !space.fits(SpaceUse::command))
-      return Error{ErrorCode::overloaded, "this node's log store is full"};
-    return std::nullopt;
+    if (!leader->ready || !clock.known() || founding.is_in_progress()) return Readiness::taking_over;
+    if (leader->is_cut_off) return Readiness::cut_off;
+    if (gate.gated_voter() != nobody) return Readiness::no_gate;
+    if (space.is_full() && !space.fits(SpaceUse::command)) return Readiness::log_full;
+    return Readiness::ready;
   }
-  if (metadata.notes().joining) return wait("this node is joining the cluster");
-  if (!raft.is_member()) return wait("this node is not a member");
-  if (snapshot_set.is_receiving()) return wait("receiving a snapshot");
-  if (!catch_up.is_caught_up()) return wait("catching up with the leader");
-  if (!identity.is_known_to(raft.leader())) return wait("the leader has not met this node since its start");
-  return std::nullopt;
+  if (metadata.notes().joining) return Readiness::joining;
+  if (!raft.is_member()) return Readiness::not_member;
+  if (snapshot_set.is_receiving()) return Readiness::receiving_snapshot;
+  if (!catch_up.is_caught_up()) return Readiness::catching_up;
+  if (!identity.is_known_to(raft.leader())) return Readiness::unknown_to_leader;
+  return Readiness::ready;
 }
 
 }  // namespace keel

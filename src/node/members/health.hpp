@@ -2,6 +2,7 @@
 
 #include <optional>
 
+#include "keel/node/readiness.hpp"
 #include "node/identity/founding.hpp"
 #include "node/identity/identity.hpp"
 #include "node/identity/metadata_store.hpp"
@@ -48,6 +49,8 @@ class Health : private HealthNeeds {
   explicit Health(const HealthNeeds& needs) : HealthNeeds(needs) {}
 
   [[nodiscard]] Fitness fitness();
+  [[nodiscard]] Readiness readiness();
+  // Null if the node applies what is committed.
   [[nodiscard]] const char* why_not_applying() const;
   // For a caller who would wait for a hung machine. Another node may serve it, or this one later.
   [[nodiscard]] std::optional<Error> why_hung() const;
@@ -55,6 +58,7 @@ class Health : private HealthNeeds {
   [[nodiscard]] std::optional<Error> why_not_ready();
 
  private:
+  [[nodiscard]] Readiness readiness_to_apply() const;
   [[nodiscard]] bool is_unproven_replica() const;
 };
 

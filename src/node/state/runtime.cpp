@@ -42,9 +42,16 @@ Error Runtime::not_leader_error() const {
 }
 
 Error Runtime::with_cause(Error error) const {
-  if (error.code != ErrorCode::no_leader || raft_.leader() != nobody) return error;
-  const auto add = [&error](std::string_view cause) {
-    if (!cause.empty()) error.message.append("; ").append(cause);
+  const std::string causes = error.code == ErrorCode::no_leader ? why_no_leader() : "";
+  if (!causes.empty()) error.message.append("; ").append(causes);
+  return error;
+}
+
+std::string Runtime::why_no_leader() const {
+  std::string causes;
+  if (raft_.leader() != nobody) return causes;
+  const auto add = [&causes](std::string_view cause) {
+    if (!cause.empty()) causes.append(causes.empty() ? "" : "; ").append(cause);
   };
   add(refusal_.second);
   if (options_.why_unreachable) add(options_.why_unreachable());
@@ -53,7 +60,7 @@ Error Runtime::with_cause(Error error) const {
             ? "this node has no data, and waits for a leader to send it"
             : "this node lacks entries that it may have acknowledged, and cannot lead");
   }
-  return error;
+  return causes;
 }
 
 Error Runtime::failed_error() const {

@@ -71,7 +71,9 @@ class Runtime : public std::enable_shared_from_this<Runtime> {
   // Errors for a caller who needs the leader, and for one who calls a node that has failed.
   [[nodiscard]] Error not_leader_error() const;
   [[nodiscard]] Error failed_error() const;
-  // Adds what is known of the cause, if this is a `no_leader` error and no leader is known.
+  // As NodeStatus::why_no_leader.
+  [[nodiscard]] std::string why_no_leader() const;
+  // Adds that text to a `no_leader` error.
   [[nodiscard]] Error with_cause(Error error) const;
   // Records the latest refusal of or by a peer. `with_cause` reports it until that peer is accepted.
   void note_refusal(NodeId peer, const Error& why) { refusal_ = {peer, why.message}; }

@@ -28,9 +28,11 @@ void ProgressWatch::run() {
   measure(now);
   if (was_hung || !is_hung()) return;
   node.record(OptionsWarning{
-      fmt::format("the state machine has made no progress for {} ms, after entry {}; this node does not serve until it "
-                  "does. If the machine is only slow, raise max_machine_stall (docs/guide/background-work.md)",
-                  std::chrono::duration_cast<std::chrono::milliseconds>(bound_).count(), applier.position().value())});
+      .what = fmt::format(
+          "the state machine has made no progress for {} ms, after entry {}; this node does not serve until it "
+          "does. If the machine is only slow, raise max_machine_stall (docs/guide/background-work.md)",
+          std::chrono::duration_cast<std::chrono::milliseconds>(bound_).count(), applier.position().value()),
+      .machine_hung = true});
 }
 
 // A time in which the node itself did not run counts for little: the whole process may have been suspended.

@@ -13,12 +13,6 @@ std::string shown(Duration duration) {
   return fmt::format("{:.3g} s", std::chrono::duration<double>(duration).count());
 }
 
-// The causes of having no leader follow the first semicolon in the message of NodeStatus::not_ready.
-std::string causes_in(const NodeStatus& status) {
-  const std::size_t end = status.not_ready ? status.not_ready->message.find("; ") : std::string::npos;
-  return end == std::string::npos ? "check the other nodes and the network" : status.not_ready->message.substr(end + 2);
-}
-
 }  // namespace
 
 ClusterWatch::ClusterWatch(Duration patience, Duration grace, std::uint64_t min_free_bytes, Instant now)
@@ -51,7 +45,8 @@ void ClusterWatch::look_at_leader(const NodeStatus& status, Instant now, const S
         fmt::format(
             "no leader for {}: this node cannot reach a majority of the cluster and serves neither commands nor "
             "linearizable reads; {}",
-            shown(patience_), causes_in(status)));
+            shown(patience_),
+            status.why_no_leader.empty() ? "check the other nodes and the network" : status.why_no_leader));
   }
 }
 

@@ -456,8 +456,7 @@ std::string Admin::why_not_ready(const NodeStatus& status) const {
   const Raft& raft = node_.raft();
   if (raft.leader() == nobody && (raft.was_removed() || (!raft.is_member() && !raft.lacks_entries())))
     return "no leader known, and this node is not a member";
-  // What follows a semicolon is advice for a client, and may name the leader's address.
-  return status.not_ready->message.substr(0, status.not_ready->message.find(';'));
+  return std::string(describe(status.readiness));  // the error may name the leader's address
 }
 
 NodeView Admin::view() {

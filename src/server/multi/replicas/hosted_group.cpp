@@ -285,7 +285,7 @@ std::optional<Error> HostedGroup::problem() const {
   if (auto too_few = log_ ? log_->check_voters() : std::nullopt) return too_few;
   const NodeStatus status = node_->status();
   // The node mistakes the pause of a split for a stall of its machine.
-  if (status.not_ready && status.not_ready->message.contains("max_machine_stall") && shared_.listener.is_paused(id()))
+  if (status.readiness == Readiness::machine_hung && shared_.listener.is_paused(id()))
     return Error{status.not_ready->code, fmt::format("the group {}", pause_of_split)};
   if (status.not_ready || !status.check || status.check->outcome != CheckOutcome::differ) return status.not_ready;
   return Error{ErrorCode::failed, fmt::format("the states differ at entry {}: verify this group to see where",

@@ -83,7 +83,7 @@ TEST_F(KvServerTest, AFailedReadAnswersAllThatWaitedForIt) {
   client->send("GET a\r\nGET b\r\nPING\r\n");
   await_reads(1);
   replica_.end_read(fail(ErrorCode::no_leader, "nobody"));
-  const std::string refusal = "-CLUSTERDOWN no leader known; try again\r\n";
+  const std::string refusal = "-CLUSTERDOWN no leader known; try again (nobody)\r\n";
   client->expect(refusal + refusal + "+PONG\r\n");
 }
 

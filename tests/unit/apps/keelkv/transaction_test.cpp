@@ -244,7 +244,7 @@ TEST_F(TransactionCommands, AWatchThatFailsWatchesNothing) {
   send("WATCH a");
   await_reads(1);
   replica_.end_read(fail(ErrorCode::no_leader, "nobody"));
-  client_->expect("-CLUSTERDOWN no leader known; try again\r\n");
+  client_->expect("-CLUSTERDOWN no leader known; try again (nobody)\r\n");
   client_->send("SET a x\r\nMULTI\r\nEXEC\r\n");
   await_writes(2);
   replica_.apply_all();
@@ -312,7 +312,7 @@ TEST_F(Expiring, WithoutALogToTellTheReadIsRefused) {
   replica_.confirm();
   await_writes(1);
   replica_.refuse({ErrorCode::no_leader, "nobody"});
-  client_->expect("-CLUSTERDOWN no leader known; try again\r\n$-1\r\n");
+  client_->expect("-CLUSTERDOWN no leader known; try again (nobody)\r\n$-1\r\n");
 }
 
 // The log's time then does not advance on any node, so no node considers the key expired.

@@ -45,6 +45,20 @@ TEST_F(HealthTest, ANodeWithoutASnapshotStoreLacksNoSnapshot) {
   EXPECT_TRUE(jobs().health.fitness() == Fitness::fit);
 }
 
+TEST_F(HealthTest, GivesTheReasonApartFromItsCauses) {
+  options.why_unreachable = [] { return "cannot reach max_machine_stall; or node 3"; };
+  start();
+  EXPECT_EQ(jobs().health.readiness(), Readiness::no_leader);
+  EXPECT_EQ(node->why_no_leader(), options.why_unreachable());
+  EXPECT_EQ(jobs().health.why_not_ready(),
+            (Error{ErrorCode::no_leader, "no leader known; " + options.why_unreachable()}));
+  holds_writes = true;
+  append();
+  EXPECT_EQ(node->why_no_leader(), "");
+  pass(5s);
+  EXPECT_EQ(jobs().health.readiness(), Readiness::disk_stalled);
+}
+
 TEST_F(HealthTest, ALearnerNeedsNoGate) {
   start();
   jobs().gate.observe(from(2, GatedPeers::announcement()));
@@ -68,15 +82,19 @@ TEST_F(HealthTest, AFollowerThatHasCaughtUpIsNotReadyWhileAnythingElseIsMissing)
   EXPECT_TRUE(is_ready());
   jobs().outbox.pause();
   EXPECT_FALSE(is_ready());
+  EXPECT_EQ(jobs().health.readiness(), Readiness::waiting_for_disk);
   jobs().outbox.resume();
   jobs().metadata.edit().joining = true;
   EXPECT_FALSE(is_ready());
+  EXPECT_EQ(jobs().health.readiness(), Readiness::joining);
   jobs().metadata.edit().joining = false;
   jobs().snapshot_set.save(SnapshotSet::Origin::peer, snapshot(9).base, {}, [](const Result<SnapshotInfo>&) {});
   EXPECT_FALSE(is_ready());
+  EXPECT_EQ(jobs().health.readiness(), Readiness::receiving_snapshot);
   finish_save();
   configure([](Configuration& next) { next.members.erase(next.members.begin()); });
   EXPECT_FALSE(is_ready());
+  EXPECT_EQ(jobs().health.readiness(), Readiness::not_member);
 }
 
 TEST_F(HealthTest, ALeaderIsNotReadyWhileItWouldRefuseACommand) {

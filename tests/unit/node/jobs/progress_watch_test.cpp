@@ -26,6 +26,7 @@ TEST_F(ProgressWatchTest, AFollowerFaltersBeforeItHangsAndAfterwards) {
   EXPECT_FALSE(watch().is_hung());
   watch_for(1s);
   EXPECT_TRUE(jobs().health.fitness() == Fitness::broken);
+  EXPECT_EQ(jobs().health.readiness(), Readiness::machine_hung);
   EXPECT_FALSE(jobs().are_idle());
   EXPECT_FALSE(watch().blocks_queries()) << "this machine runs them on the executor";
   machine.batches.back()(Replies(3));
