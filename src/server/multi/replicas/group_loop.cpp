@@ -353,11 +353,10 @@ void GroupLoop::on_event(HostedGroup& group, const NodeEvent& event) {
   // A child's replica that was too late for the split has no state yet, and has lost none.
   const auto* repair = std::get_if<RepairStarted>(&event);
   if (repair != nullptr && repair->error.code == ErrorCode::compacted && group.label().birth != Birth()) return;
-  const bool is_warning = std::holds_alternative<OptionsWarning>(event);
-  if ((!is_error(event) && !is_warning) || ++lines_ > max_lines_per_tick) return;
+  const auto* warning = std::get_if<OptionsWarning>(&event);
+  if ((!is_error(event) && warning == nullptr) || ++lines_ > max_lines_per_tick) return;
   // The node mistakes the pause of a split for a stall of its machine.
-  const std::string what = describe_what(event);
-  if (is_warning && is_paused(group.id()) && what.contains("max_machine_stall"))
+  if (warning != nullptr && warning->machine_hung && is_paused(group.id()))
     return warn(fmt::format("group {} {}", group.id().value(), HostedGroup::pause_of_split));
   warn(fmt::format("group {}: {} ({})", group.id().value(), event_sentence(event), event_name(event)));
 }
