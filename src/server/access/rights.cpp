@@ -117,7 +117,7 @@ Result<Caller> caller_of(const Login& login, const PortRules& rules, const Trust
     return as_user(std::move(caller), login.user, UserRole::none, access);
   }
   if (!login.token.empty() && !rules.tokens.empty()) {
-    if (!is_among(rules.tokens, login.token)) return denied(std::string(wrong_token));
+    if (!is_among(rules.tokens, login.token)) return fail(wrong_token, "wrong token");
     caller.kind = Caller::Kind::token;
     caller.role = rules.token_role;
     return caller;

@@ -16,8 +16,8 @@
 
 namespace keel {
 
-// The whole error message for a wrong token. Each port recognizes it, and adds its own advice.
-inline constexpr std::string_view wrong_token = "wrong token";
+// The code of `caller_of` for a wrong token. Each port adds its own advice, and reports it as `denied`.
+inline constexpr ErrorCode wrong_token = ErrorCode::not_found;
 
 // The inputs of a node's access decisions at one moment.
 struct Trust {

@@ -10,6 +10,7 @@
 #include "core/base/timeout.hpp"
 #include "core/base/words.hpp"
 #include "runtime/net/connection.hpp"
+#include "server/admin/compat/refusal_texts.hpp"
 #include "server/admin/http_reader.hpp"
 #include "server/admin/json_fields.hpp"
 #include "server/admin/request.hpp"
@@ -186,11 +187,10 @@ bool is_refused_with(const AdminReply& reply, ErrorCode code) {
   return refusal_field(reply, "code") == to_string(code);
 }
 
-// Releases before 0.3.0 use status 401 only for the token, and send no error code.
 bool is_about_token(const AdminReply& reply) {
-  const std::string why = refusal_field(reply, "error");
-  return reply.status == 401 && (!is_refused_with(reply, ErrorCode::denied) || why.starts_with("a token is required") ||
-                                 why.starts_with("the token is wrong"));
+  if (reply.status != 401) return false;
+  if (const std::string needs = refusal_field(reply, "needs"); !needs.empty()) return needs == "token";
+  return compat::asks_for_token(refusal_field(reply, "error"), is_refused_with(reply, ErrorCode::denied));
 }
 
 std::string refusal_in(const AdminReply& reply) {

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "core/base/text.hpp"
+#include "keel/base/json.hpp"
 #include "server/ports/port_access.hpp"
 
 namespace keel {
@@ -71,8 +72,8 @@ std::expected<Caller, AdminAnswer> AdminAuth::judge(const AdminRequest& request,
   const AdminPolicy policy{.is_known = is_known || request.proof.is_encrypted, .host_names = host_names_};
   if (auto refusal = refusal_of_sender(request, policy)) return std::unexpected(std::move(*refusal));
   if (need.role == UserRole::none) return caller.value_or(Caller());
-  if (!caller) return std::unexpected(demand_credentials(request, caller.error().message));
-  if (!is_known && caller->role == UserRole::none) return std::unexpected(demand_credentials(request, {}));
+  if (!caller || (!is_known && caller->role == UserRole::none))
+    return std::unexpected(demand_credentials(request, caller));
   const bool may_join = need.serves_joining && caller->kind == Caller::Kind::node;
   const auto allowed =
       guard_.authorize({*caller, AccessRequest::Kind::admin, request.path()}, may_join ? UserRole::none : need.role);
@@ -89,19 +90,25 @@ AdminAnswer AdminAuth::deny(const AdminRequest& request, const Caller& caller, c
 }
 
 // RFC 6750, section 3. There is no challenge for a password: a browser would keep it, and send it unasked.
-AdminAnswer AdminAuth::demand_credentials(const AdminRequest& request, const std::string& why) {
+AdminAnswer AdminAuth::demand_credentials(const AdminRequest& request, const Result<Caller>& caller) {
   const bool has_tried_token = !http_credentials_in(request).token.empty();
-  std::string text = why == wrong_token ? "the token is wrong: send the one in this node's token file" : why;
-  if (text.empty() && request.proof.certificate) {
+  std::string text = "a user's certificate or password is required";
+  bool needs_token = false;
+  if (!caller) {
+    needs_token = caller.error().code == wrong_token;
+    text = needs_token ? "the token is wrong: send the one in this node's token file" : caller.error().message;
+  } else if (request.proof.certificate) {
     text = names_nobody(*request.proof.certificate);
-  } else if (text.empty() && !rules_.tokens.empty()) {
+  } else if (!rules_.tokens.empty()) {
+    needs_token = true;
     text = "a token is required: set the header Authorization: Bearer TOKEN";
     if (guard_.has_tls()) text += "; or use a user's certificate or password";
-  } else if (text.empty()) {
-    text = "a user's certificate or password is required";
   }
   guard_.audit().refusal(port_name, request.from, text);
-  AdminAnswer answer = refuse_as_denied(401, text);
+  JsonObject json;
+  json.add("error", text).add("code", to_string(ErrorCode::denied));
+  json.add("needs", std::string_view(needs_token ? "token" : "user"));
+  AdminAnswer answer{.status = 401, .body = json.text() + "\n"};
   answer.challenge = has_tried_token ? R"(Bearer realm="keel", error="invalid_token")" : R"(Bearer realm="keel")";
   return answer;
 }

@@ -51,7 +51,7 @@ class AdminAuth {
   [[nodiscard]] Permit permit_for(const Login& login, UserRole needed);
   [[nodiscard]] std::expected<Caller, AdminAnswer> judge(const AdminRequest& request, Need need,
                                                          const Result<Login>& login);
-  [[nodiscard]] AdminAnswer demand_credentials(const AdminRequest& request, const std::string& why);
+  [[nodiscard]] AdminAnswer demand_credentials(const AdminRequest& request, const Result<Caller>& caller);
 
   const Node& node_;
   Guard& guard_;

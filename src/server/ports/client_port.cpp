@@ -416,7 +416,7 @@ void ClientPort::remove(const Connection& connection) {
 Result<Caller> ClientPort::identify(const Login& login) const {
   auto caller = parts_.guard.identify(login, rules_);
   if (!caller) {
-    if (caller.error().message == wrong_token) caller.error().message += ": ClientOptions::token_file";
+    if (caller.error().code == wrong_token) return fail(ErrorCode::denied, "wrong token: ClientOptions::token_file");
     if (caller.error().code == ErrorCode::unsupported) caller.error().message += " (ClientOptions::tls)";
     return caller;
   }

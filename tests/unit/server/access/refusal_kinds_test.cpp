@@ -1,0 +1,19 @@
+#include <gtest/gtest.h>
+
+#include "server/admin/admin_call.hpp"
+
+namespace keel {
+namespace {
+
+TEST(AdminRefusals, TheTextCountsOnlyIfAnOlderReleaseDoesNotSayWhatItNeeds) {
+  EXPECT_TRUE(is_about_token({401, R"({"error":"other words","code":"denied","needs":"token"})"}));
+  EXPECT_FALSE(is_about_token({401, R"({"error":"the token is wrong","code":"denied","needs":"user"})"}));
+  EXPECT_TRUE(is_about_token({401, R"({"error":"the token is wrong: send","code":"denied"})"}));
+  EXPECT_TRUE(is_about_token({401, R"({"error":"a token is required: set","code":"denied"})"}));
+  EXPECT_FALSE(is_about_token({401, R"({"error":"wrong user or password","code":"denied"})"}));
+  EXPECT_TRUE(is_about_token({401, R"({"error":"other words"})"}));
+  EXPECT_FALSE(is_about_token({403, R"({"error":"other words"})"}));
+}
+
+}  // namespace
+}  // namespace keel
