@@ -122,9 +122,10 @@ Result<void> check(const CommandLine& line, const KvSettings& settings, const Or
                     : fmt::format("{}: {} is required, in this file or as a flag", line.config, setting.name));
   }
   if (const auto fits = validate(settings); !fits) {
-    const std::string& why = fits.error().message;  // begins with the name of the setting at fault
-    const auto origin = origins.find(std::string_view(why).substr(0, why.find_first_of(" :")));
-    return fail(ErrorCode::invalid, (origin == origins.end() ? "" : origin->second) + why);
+    const auto& [name, problem] = fits.error();
+    const auto origin = origins.find(name);
+    return fail(ErrorCode::invalid,
+                fmt::format("{}{} {}", origin == origins.end() ? "" : origin->second, name, problem));
   }
   if (origins.contains("tls-mode") && settings.tls_mode == TlsMode::required && settings.tls_dir.empty()) {
     return fail(ErrorCode::invalid, origins.at("tls-mode") +

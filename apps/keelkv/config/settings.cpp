@@ -12,6 +12,10 @@
 namespace keelkv {
 namespace {
 
+std::unexpected<SettingConflict> conflict_of(std::string_view name, std::string problem) {
+  return std::unexpected(SettingConflict{name, std::move(problem)});
+}
+
 bool is_same_port(const HostPort& one, const HostPort& other) {
   const auto covers = [](const HostPort& wide, const HostPort& narrow) {
     return wide.host == narrow.host || (wide.host == "0.0.0.0" && narrow.is_numeric() && !narrow.host.contains(':'));
@@ -20,7 +24,7 @@ bool is_same_port(const HostPort& one, const HostPort& other) {
 }
 
 // Requires that `settings.id` is in `settings.cluster`.
-Result<void> check_own_ports(const KvSettings& settings) {
+std::expected<void, SettingConflict> check_own_ports(const KvSettings& settings) {
   const auto in_cluster = parse_host_port(std::ranges::find(settings.cluster, settings.id, &Member::id)->address);
   std::vector<std::pair<std::string_view, HostPort>> ports{
       {settings.bind ? "bind" : "this node in cluster", settings.bind.value_or(in_cluster.value_or(HostPort()))},
@@ -29,9 +33,9 @@ Result<void> check_own_ports(const KvSettings& settings) {
   for (std::size_t later = 1; later < ports.size(); ++later) {
     for (const auto& [name, address] : std::span(ports).first(later)) {
       if (!is_same_port(address, ports[later].second)) continue;
-      return fail(ErrorCode::invalid,
-                  fmt::format("{} {} has the same port as {}: peers, clients and operators each need their own",
-                              ports[later].first, to_string(ports[later].second), name));
+      return conflict_of(ports[later].first,
+                         fmt::format("{} has the same port as {}: peers, clients and operators each need their own",
+                                     to_string(ports[later].second), name));
     }
   }
   return {};
@@ -73,36 +77,37 @@ Result<void> apply_setting(const Setting& setting, KvSettings& settings, std::st
   return {};
 }
 
-Result<void> validate(const KvSettings& settings) {
-  const auto invalid = [](std::string text) { return fail(ErrorCode::invalid, std::move(text)); };
+std::expected<void, SettingConflict> validate(const KvSettings& settings) {
   const auto same_id = [&](const Member& member) { return member.id == settings.id; };
   if (std::ranges::none_of(settings.cluster, same_id)) {
-    return invalid(fmt::format("id {} is not in cluster {}", settings.id.value(), list_of(settings.cluster)));
+    return conflict_of("id", fmt::format("{} is not in cluster {}", settings.id.value(), list_of(settings.cluster)));
   }
   if (!settings.first_cluster.empty() &&
       !std::ranges::equal(settings.first_cluster, settings.cluster, {}, &Member::id, &Member::id)) {
-    return invalid(fmt::format("first-cluster {} has different ids than cluster {}", list_of(settings.first_cluster),
-                               list_of(settings.cluster)));
+    return conflict_of("first-cluster", fmt::format("{} has different ids than cluster {}",
+                                                    list_of(settings.first_cluster), list_of(settings.cluster)));
   }
   if (auto apart = check_own_ports(settings); !apart) return apart;
   if (settings.start == Start::new_cluster && !settings.join.empty())
-    return invalid("start new founds a cluster, and join enters one that exists: leave out one of the two");
+    return conflict_of("start", "new founds a cluster, and join enters one that exists: leave out one of the two");
   if (settings.tls_mode == TlsMode::optional && settings.tls_dir.empty())
-    return invalid("tls-mode optional needs tls-dir, the directory with this node's certificate");
+    return conflict_of("tls-mode", "optional needs tls-dir, the directory with this node's certificate");
   if (settings.heartbeat * 3 > settings.election_timeout) {
-    return invalid(fmt::format("heartbeat {} is too long for election-timeout {}: it must be at most a third of it",
-                               show_duration(settings.heartbeat), show_duration(settings.election_timeout)));
+    return conflict_of("heartbeat",
+                       fmt::format("{} is too long for election-timeout {}: it must be at most a third of it",
+                                   show_duration(settings.heartbeat), show_duration(settings.election_timeout)));
   }
   if (settings.segment_size % 4096 != 0) {
-    return invalid(fmt::format("segment-size {} is not a multiple of 4kb", show_size(settings.segment_size)));
+    return conflict_of("segment-size", fmt::format("{} is not a multiple of 4kb", show_size(settings.segment_size)));
   }
   if (settings.segment_size * 3 > settings.max_log_bytes) {
-    return invalid(fmt::format("segment-size {} is too large for max-log-bytes {}: it must be at most a third of it",
-                               show_size(settings.segment_size), show_size(settings.max_log_bytes)));
+    return conflict_of("segment-size",
+                       fmt::format("{} is too large for max-log-bytes {}: it must be at most a third of it",
+                                   show_size(settings.segment_size), show_size(settings.max_log_bytes)));
   }
   if (settings.max_bulk > settings.max_request) {
-    return invalid(fmt::format("max-bulk {} is larger than max-request {}", show_size(settings.max_bulk),
-                               show_size(settings.max_request)));
+    return conflict_of("max-bulk", fmt::format("{} is larger than max-request {}", show_size(settings.max_bulk),
+                                               show_size(settings.max_request)));
   }
   return {};
 }

@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <expected>
 #include <functional>
 #include <optional>
 #include <span>
@@ -124,8 +125,13 @@ struct Setting {
 // The error names the setting, the value, and what is allowed.
 [[nodiscard]] Result<void> apply_setting(const Setting& setting, KvSettings& settings, std::string_view value);
 
-// Checks that the settings are consistent with each other. Error: `invalid`.
-[[nodiscard]] Result<void> validate(const KvSettings& settings);
+// A setting that does not fit the others. Its name and `problem` form a sentence.
+struct SettingConflict {
+  std::string_view name;
+  std::string problem;
+};
+// Checks that the settings are consistent with each other.
+[[nodiscard]] std::expected<void, SettingConflict> validate(const KvSettings& settings);
 
 // One line of the configuration file, which is TOML: `name = value`, with the flags' names. A value is a string in the
 // flag's format, a number, a boolean, or, for a list, an array of those.

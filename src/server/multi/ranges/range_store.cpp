@@ -27,7 +27,8 @@ Result<std::shared_ptr<RangeDatabase>> call_opener(const OpenRangeDatabase& open
   try {
     return open(request);
   } catch (const std::exception& thrown) {
-    return fail(ErrorCode::failed, fmt::format("ranges.database threw: {}", thrown.what()));
+    return fail(ErrorCode::failed,
+                fmt::format("{}: ranges.database threw: {}", request.directory.string(), thrown.what()));
   } catch (...) {
     return fail(ErrorCode::failed, "ranges.database threw something other than a std::exception");
   }
@@ -104,21 +105,14 @@ bool RangeStore::take_growth() {
   return std::exchange(seen_writes_, writes) != writes;
 }
 
-Error RangeStore::located(Error error) const {
-  const std::string folder = (options_.directory / folder_of_ranges).string();
-  if (!error.message.contains(folder)) error.message = fmt::format("{}: {}", folder, error.message);
-  return error;
-}
-
 // Commands stop while the log has four segments left, so the log can spare two of them for freeing space.
 Result<void> RangeStore::open_database(bool may_create) {
   const RangeDatabaseRequest request{options_.directory / folder_of_ranges, may_create, options().memory_bytes,
                                      2 * options_.segment_bytes};
-  auto database = call_opener(options().database, request);
-  if (database && *database == nullptr) database = fail(ErrorCode::invalid, "ranges.database has returned null");
-  if (!database) return std::unexpected(located(std::move(database).error()));
-  auto table = std::make_shared<RangeTable>(std::move(*database));
-  if (auto loaded = table->load(); !loaded) return std::unexpected(located(std::move(loaded).error()));
+  KEEL_ASSIGN(auto database, call_opener(options().database, request));
+  if (database == nullptr) return fail(ErrorCode::invalid, "ranges.database has returned null");
+  auto table = std::make_shared<RangeTable>(std::move(database), request.directory.string());
+  KEEL_TRY(table->load());
   table_ = std::move(table);
   return {};
 }
@@ -135,7 +129,8 @@ Result<void> RangeStore::start(const Expected& expected) {
   if (!is_own && (expected.must_exist || (table_ != nullptr && !table_->replicas().empty()))) {
     const std::string_view what = table_ == nullptr ? "this host has ranges, and their database is missing"
                                                     : "this database is from another directory than the host's log";
-    return std::unexpected(located({ErrorCode::corrupt, fmt::format("{}. {}", what, lost_ranges_advice)}));
+    return fail(ErrorCode::corrupt,
+                fmt::format("{}: {}. {}", (options_.directory / folder_of_ranges).string(), what, lost_ranges_advice));
   }
   if (table_ == nullptr) KEEL_TRY(open_database(true));
   if (!is_own) KEEL_TRY(table_->claim(expected.directory));
@@ -164,7 +159,7 @@ void RangeStore::watch_disk() {
 }
 
 std::optional<Error> RangeStore::tick() {
-  if (auto failure = table_->failure()) return located(std::move(*failure));
+  if (auto failure = table_->failure()) return failure;
   const Instant now = executor_.now();
   const bool is_due = now >= next_look_;
   if (is_due || ledger_->room_for(SpaceUse::command) / 2 < options_.log_bytes) watch_disk();

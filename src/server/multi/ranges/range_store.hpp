@@ -148,7 +148,6 @@ class RangeStore {
  private:
   [[nodiscard]] Result<void> open_database(bool may_create);
   void watch_disk();
-  [[nodiscard]] Error located(Error error) const;
 
   const HostOptions& options_;
   Executor& executor_;

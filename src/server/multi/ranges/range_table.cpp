@@ -44,7 +44,8 @@ Result<void> RangeTable::load() {
   if (directory_ != Incarnation()) return {};
   bool has_keys = false;
   KEEL_TRY(database_->scan({"", "\xff\xff"}, [&](std::string_view, std::string_view) { return !(has_keys = true); }));
-  return has_keys ? fail(ErrorCode::invalid, "this database has the data of another program") : Result<void>();
+  if (!has_keys) return {};
+  return fail(ErrorCode::invalid, fmt::format("{}: this database has the data of another program", folder_));
 }
 
 Result<void> RangeTable::load_span(const Span& span) {
@@ -54,6 +55,7 @@ Result<void> RangeTable::load_span(const Span& span) {
     loaded = load_key(key, value);
     return loaded.has_value();
   }));
+  if (!loaded) loaded.error().message = fmt::format("{}: {}", folder_, loaded.error().message);
   return loaded;
 }
 

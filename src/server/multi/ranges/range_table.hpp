@@ -52,7 +52,9 @@ class RangeTable {
     bool is_installed_ = false;
   };
 
-  explicit RangeTable(std::shared_ptr<RangeDatabase> database) : database_(std::move(database)) {}
+  // `folder` is for the table's own errors. Those of the database name it already.
+  explicit RangeTable(std::shared_ptr<RangeDatabase> database, std::string folder = {})
+      : folder_(std::move(folder)), database_(std::move(database)) {}
 
   // Reads all records. Call it first, before any other thread has the table. Errors: `corrupt`, `wrong_version`, `io`.
   [[nodiscard]] Result<void> load();
@@ -110,6 +112,7 @@ class RangeTable {
   [[nodiscard]] std::vector<KeyRange> uncovered(const RangeRecord& old) const;
   void add_garbage(std::uint64_t serial, Span span);
 
+  std::string folder_;
   std::shared_ptr<RangeDatabase> database_;
   Incarnation directory_;
   std::atomic<std::uint64_t> last_number_ = 0;  // of a space or of garbage
