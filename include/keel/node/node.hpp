@@ -234,6 +234,9 @@ struct NodeOptions {
   // For nodes whose stores share one budget of space, as in a keel::Host. A full log then causes no snapshot beyond
   // those of `snapshot_policy`, and the node keeps no space for its next one, because the others would take it.
   bool shares_space = false;
+  // The node keeps running although the voters refuse its data directory. A keel::Host sets this, because it rebuilds a
+  // lost replica by removing it and adding it again, and the replica may restart in between.
+  bool outlasts_refusals = false;
 };
 
 // A part of the log, for a consumer that follows it.

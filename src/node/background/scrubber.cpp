@@ -28,6 +28,20 @@ std::optional<Instant> Scrubber::next_deadline() const {
   return options.scrub_interval > Duration::zero() && !reading_ ? std::optional(due_) : std::nullopt;
 }
 
+void Scrubber::check_entry(Index index) {
+  if (!node.runs() || index < raft.log().first() || index > state.reported()) return;
+  log.read({index, index}, background_piece, node.completion([this, index](Result<std::vector<Entry>> found) {
+    if (found || found.error().code != ErrorCode::corrupt || index < raft.log().first()) return;
+    repair.entry_unreadable(index, found.error());
+    node.wake();
+  }));
+}
+
+// SnapshotSet drops a snapshot in which any read finds damage.
+void Scrubber::check_snapshot(Index index, std::uint64_t offset) {
+  if (node.runs() && snapshot_set.has(index)) snapshot_set.read(index, offset, 1, [](const Result<Bytes>&) {});
+}
+
 // Spreads the pieces evenly over the interval.
 Duration Scrubber::pause() const {
   std::uint64_t bytes = log.stats().bytes;

@@ -35,6 +35,11 @@ class Scrubber : private ScrubberNeeds {
   // Empty while a piece is being read.
   [[nodiscard]] std::optional<Instant> next_deadline() const;
 
+  // These read a place at once where somebody else has found damage. The report alone drops nothing, because the data
+  // may have been replaced since. An entry that is not applied yet is left to the applier.
+  void check_entry(Index index);
+  void check_snapshot(Index index, std::uint64_t offset);
+
  private:
   [[nodiscard]] Duration pause() const;
   void scrub_log();

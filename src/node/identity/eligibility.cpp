@@ -130,10 +130,8 @@ void Eligibility::refused_by(Peers::Verdict verdict, const PeerMessage& message)
                      from.value())});
   }
   // Peers expect the directory that this id had before, until they hear that it was replaced.
-  // A host rebuilds a lost replica by removing it and adding it again, and the replica may restart in between.
-  const bool is_rebuilt = options.shares_space && options.asks_to_join;
-  const bool may_be_new =
-      expects_it || is_rebuilt || (began_joining_ && !metadata.notes().joining) || peers.added() > Index();
+  const bool may_be_new = expects_it || options.outlasts_refusals || (began_joining_ && !metadata.notes().joining) ||
+                          peers.added() > Index();
   if (!may_be_new && !raft.cluster().is_quorum([&](NodeId id) { return !refusing_.contains(id); }))
     fail_after_writing_notes(why);
   node.wake();

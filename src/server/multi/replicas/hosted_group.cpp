@@ -171,6 +171,7 @@ Result<void> HostedGroup::start_node() {
   NodeOptions options = shared_.listener.node_options();
   options.raft.group = id();
   options.asks_to_join = !label_.is_founder();
+  options.outlasts_refusals = !label_.is_founder();
   options.start = !label_.is_founder() ? Start::existing : is_new ? Start::new_cluster : Start::automatic;
   options.snapshot_policy = [this](const SnapshotSituation& now) { return is_worth_a_snapshot(now); };
   // A check reads the whole state from the disk, so the groups take turns.
@@ -201,11 +202,10 @@ Result<void> HostedGroup::start_node() {
   return {};
 }
 
-void HostedGroup::repair(const shared::SharedLog::Loss& loss) const {
+void HostedGroup::repair(const shared::SharedLog::Loss& loss) {
   if (node() == nullptr) return;
-  if (loss.snapshot != Index()) return node_->read_snapshot(loss.snapshot, loss.position, 1, {});
-  node_->trim_cache(0);  // otherwise the cache would answer in place of the disk
-  node_->read_applied(Index(loss.position), 1, Duration(), {});
+  if (loss.snapshot != Index()) return shared_node_->repair_snapshot(loss.snapshot, loss.position);
+  shared_node_->repair_entry(Index(loss.position));
 }
 
 bool HostedGroup::is_worth_a_snapshot(const SnapshotSituation& now) {

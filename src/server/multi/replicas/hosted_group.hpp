@@ -143,7 +143,7 @@ class HostedGroup final : private Observer {
   // A leader raises its group to this format level. Call it now and then while the replica is awake.
   void raise_format(std::uint32_t level);
   // Lets the node find this damage, so that it gets a copy from a peer or saves its state again.
-  void repair(const shared::SharedLog::Loss& loss) const;
+  void repair(const shared::SharedLog::Loss& loss);
   // A leader appends the entry for this split, unless it has done so. Errors: as NodeStatus::not_ready; `overloaded`
   // only for lack of disk space.
   [[nodiscard]] Result<void> propose_split(const Origin& child);

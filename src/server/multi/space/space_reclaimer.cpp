@@ -36,13 +36,11 @@ bool keeps_entries_of_full_peer(const HostedGroup& group, Index snapshot) {
          });
 }
 
-// A node drops what its newest snapshot has replaced when it finds the disk full, but it looks only when it has a turn.
 // Even a tiny snapshot may have replaced a large log.
-void ask_to_drop_replaced(const HostedGroup& group, const std::vector<SnapshotInfo>& stored) {
+void ask_to_drop_replaced(HostedGroup& group, const std::vector<SnapshotInfo>& stored) {
   if (stored.empty()) return;
   const Index newest = stored.back().base.position.index;
-  if (stored.size() > 1 || group.raft()->log().base().index < newest)
-    group.node()->read_snapshot(newest, stored.back().bytes, 1, {});
+  if (stored.size() > 1 || group.raft()->log().base().index < newest) group.shared_node()->notice_full_disk();
 }
 
 }  // namespace
@@ -57,7 +55,7 @@ void SpaceReclaimer::tick(std::uint64_t share_of_log, bool is_nearly_full) {
   }
 }
 
-bool SpaceReclaimer::is_due(const HostedGroup& group, std::uint64_t share_of_log, bool is_nearly_full) {
+bool SpaceReclaimer::is_due(HostedGroup& group, std::uint64_t share_of_log, bool is_nearly_full) {
   if (group.raft() == nullptr || group.machine().flushable() != nullptr) return false;
   const std::uint64_t small_bytes = is_nearly_full ? 1u << 10 : std::max(share_of_log / 8, least_log_bytes);
   const std::vector<SnapshotInfo> stored = group.node()->snapshots();
@@ -89,11 +87,9 @@ bool SpaceReclaimer::is_due(const HostedGroup& group, std::uint64_t share_of_log
   return true;
 }
 
-// A node keeps its last two snapshots, so a large snapshot is dropped only with the second small one. Each snapshot
-// needs a new entry, which an idle group gets from Node::verify.
-void SpaceReclaimer::reclaim(const HostedGroup& group) {
-  Node& node = *group.node();
-  const std::vector<SnapshotInfo> stored = node.snapshots();
+// A node keeps its last two snapshots, so a large snapshot is dropped only with the second small one.
+void SpaceReclaimer::reclaim(HostedGroup& group) {
+  const std::vector<SnapshotInfo> stored = group.node()->snapshots();
   const std::uint64_t expected = stored.back().bytes;
   paid_at_ = std::max(paid_at_, executor_.now()) + time_to_write(expected);
   const auto saved = [this, &group, expected, largest = largest_of(stored),
@@ -105,10 +101,7 @@ void SpaceReclaimer::reclaim(const HostedGroup& group) {
     if (is_much_smaller(bytes, expected) || is_much_smaller(largest_of(group.node()->snapshots()), largest))
       remove(group.id());
   };
-  if (group.raft()->last_applied() > stored.back().base.position.index) return node.take_snapshot(saved);
-  node.verify(wait_after_deletion, [&group, saved](const Result<StateCheck>&) {
-    if (group.node() != nullptr) group.node()->take_snapshot(saved);
-  });
+  group.shared_node()->take_newer_snapshot(wait_after_deletion, saved);
 }
 
 }  // namespace keel::multi

@@ -40,8 +40,8 @@ class SpaceReclaimer {
     int doublings_after_change = 0;
   };
 
-  [[nodiscard]] bool is_due(const HostedGroup& group, std::uint64_t share_of_log, bool is_nearly_full);
-  void reclaim(const HostedGroup& group);
+  [[nodiscard]] bool is_due(HostedGroup& group, std::uint64_t share_of_log, bool is_nearly_full);
+  void reclaim(HostedGroup& group);
 
   const HostedGroups& groups_;
   const Executor& executor_;

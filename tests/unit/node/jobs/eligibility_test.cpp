@@ -81,7 +81,7 @@ TEST_F(EligibilityTest, ANodeThatHasJustJoinedIsNotReplacedByALeaderThatLags) {
 
 // The replica has caught up and restarted, and the voters still expect the one that it replaces.
 TEST_F(EligibilityTest, AReplicaThatItsHostRebuildsOutlastsTheRefusalOfAllVoters) {
-  options.shares_space = true;
+  options.outlasts_refusals = true;
   options.asks_to_join = true;
   begin();
   ASSERT_FALSE(is_joining());

@@ -48,6 +48,29 @@ TEST_F(ScrubberTest, ReadsOnlyFromTheLogsBeginningToWhereTheReplayHasCome) {
   EXPECT_TRUE(log.reads[0].range == (IndexRange{Index(4), Index(6)}));
 }
 
+TEST_F(ScrubberTest, RepairsAReportedEntryOnlyIfItIsAppliedAndStillDamaged) {
+  begin({.last = 9, .applied = 9, .base = 3}, 6);
+  for (const unsigned index : {3u, 4u, 5u, 6u, 7u})
+    jobs().scrubber.check_entry(Index(index));
+  ASSERT_EQ(log.reads.size(), 3u);
+  log.reads[0].done(std::vector{entry(4)});
+  log.reads[1].done(failure(ErrorCode::io));
+  EXPECT_FALSE(jobs().repair.unreadable_from());
+  log.reads[2].done(failure(ErrorCode::corrupt));
+  EXPECT_TRUE(jobs().repair.unreadable_from() == Index(6));
+}
+
+TEST_F(ScrubberTest, DropsAReportedSnapshotOnlyIfItIsStillDamaged) {
+  begin();
+  for (const unsigned index : {3u, 5u, 6u})
+    jobs().scrubber.check_snapshot(Index(index), 40);
+  ASSERT_EQ(store.reads.size(), 2u);
+  EXPECT_EQ(store.reads[1].offset, 40u);
+  store.reads[0].done(Bytes(1));
+  store.reads[1].done(failure(ErrorCode::corrupt));
+  EXPECT_EQ(stored(), Numbers{3});
+}
+
 TEST_F(ScrubberTest, PausesDuringARestore) {
   begin();
   jobs().restorer.install(snapshot(6));
