@@ -44,6 +44,25 @@ MachineFault SharedNode::machine_fault() const {
   return jobs.progress.is_hung() ? MachineFault::hung : MachineFault::none;
 }
 
+void SharedNode::repair_entry(Index index) { impl_.jobs().scrubber.check_entry(index); }
+
+void SharedNode::repair_snapshot(Index index, std::uint64_t offset) {
+  impl_.jobs().scrubber.check_snapshot(index, offset);
+}
+
+// Each turn that is not steady looks at the free space.
+void SharedNode::notice_full_disk() { impl_.wake(); }
+
+// A check is the one entry that any member can ask for, and that changes nothing.
+void SharedNode::take_newer_snapshot(Duration timeout, Completion<Index> done) {
+  Jobs& jobs = impl_.jobs();
+  if (impl_.raft().last_applied() > jobs.snapshot_set.newest()) return jobs.snapshotter.take(std::move(done));
+  jobs.checker.verify(timeout, [&impl = impl_, done = std::move(done)](const Result<StateCheck>&) mutable {
+    if (!impl.runs()) return done(fail(ErrorCode::stopping, "this node has failed or stopped"));
+    impl.jobs().snapshotter.take(std::move(done));
+  });
+}
+
 bool SharedNode::fetch_state(Index entry) { return impl_.jobs().relief.fetch(entry); }
 
 Fitness SharedNode::fitness_of(NodeId peer) const {

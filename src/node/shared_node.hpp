@@ -42,6 +42,13 @@ class SharedNode {
   void confirm_leadership(Duration timeout, Completion<Index> done);
 
   [[nodiscard]] MachineFault machine_fault() const;
+  // The shared log has found damage here. The node confirms that, and then replaces what it has lost.
+  void repair_entry(Index index);
+  void repair_snapshot(Index index, std::uint64_t offset);
+  // Other nodes have filled the disk. Even a sleeping node now drops what its newest snapshot has replaced.
+  void notice_full_disk();
+  // As Node::take_snapshot. If the newest snapshot has all entries, first waits up to `timeout` for another entry.
+  void take_newer_snapshot(Duration timeout, Completion<Index> done);
   // As LogRelief::fetch.
   [[nodiscard]] bool fetch_state(Index entry);
   // What this peer has last reported to this leader; `fit` if it has reported nothing.
