@@ -2,11 +2,12 @@
 #pragma once
 
 #include <string>
+#include <string_view>
 
 namespace keel::apps {
 
-// These functions replace the library's option names in `message` with the program's flags.
-[[nodiscard]] std::string with_keelkv_flags(std::string message);
-[[nodiscard]] std::string with_keelctl_flags(std::string message);
+// These functions replace the options that `message` marks with the program's flags.
+[[nodiscard]] std::string with_keelkv_flags(std::string_view message);
+[[nodiscard]] std::string with_keelctl_flags(std::string_view message);
 
 }  // namespace keel::apps

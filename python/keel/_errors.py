@@ -1,7 +1,6 @@
 """Keel's errors: a class for each code. docs/reference/errors.md says what to do about each."""
 import enum
 import re
-from typing import Any
 
 from . import _abi
 
@@ -173,27 +172,22 @@ class DeniedError(Error):
 _classes = {each.code: each for each in Error.__subclasses__()}
 
 
-# The library names the options of keel.h. No pattern matches a plain word, which may be from the user's own text.
-_PYTHON_NAMES: list[tuple[str, Any]] = [
-    (r"KEEL_START_([A-Z_]+)", lambda found: f'start="{found[1].lower()}"'),
-    (r"KEEL_TLS_([A-Z]+)", lambda found: f'tls_mode="{found[1].lower()}"'),
-    (r"\b(election_timeout|heartbeat_interval|lease|check_interval|max_machine_stall)_ms is ", r"\1 is "),
-    (r"`(wait|linger|timeout)_ms`", r"`\1`"),
-    (r"`(user|history)_(name|number)`", r"`\1`"),
-    (r"`(save|load)_piece`", r"`\1_stream`"),
-    (r"`sqlite_schema`", "SqliteStore.schema"),
-    (r"\b(that|the) (store from )?`sqlite_file`", r"\1 SqliteStore"),
-    (r"`sqlite_file`", "a SqliteStore"),
-]
+# The library marks an option of keel.h with backticks. These have other names in Python.
+_PYTHON_NAMES = {
+    "KEEL_START_NEW_CLUSTER": 'start="new_cluster"', "KEEL_START_EXISTING": 'start="existing"',
+    "KEEL_TLS_OPTIONAL": 'tls_mode="optional"', "KEEL_TLS_OFF": 'tls_mode="off"',
+    "election_timeout_ms": "election_timeout", "heartbeat_interval_ms": "heartbeat_interval", "lease_ms": "lease",
+    "wait_ms": "`wait`", "linger_ms": "`linger`", "timeout_ms": "`timeout`",
+    "user_name": "`user`", "history_number": "`history`",
+    "save_piece": "`save_stream`", "load_piece": "`load_stream`",
+    "sqlite_file": "SqliteStore", "sqlite_schema": "SqliteStore.schema",
+}
+_MARK = re.compile(f"`({'|'.join(_PYTHON_NAMES)})`")
 
 
 def message_of(text: bytes) -> str:
     """A message of the library, with the names that options have in Python."""
-    message = text.decode(errors="replace")
-    if "_" in message:
-        for pattern, replacement in _PYTHON_NAMES:
-            message = re.sub(pattern, replacement, message)
-    return message
+    return _MARK.sub(lambda found: _PYTHON_NAMES[found[1]], text.decode(errors="replace"))
 
 
 def error_of(given: _abi.Error) -> Error:

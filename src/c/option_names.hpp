@@ -1,4 +1,4 @@
-// The messages of the library name the options of C++. These functions rewrite them for keel.h.
+// These functions give the options that a message marks their names in keel.h.
 #pragma once
 
 #include <string>

@@ -115,7 +115,7 @@ class Connector::Line final : public FrameConnection {
     Error why = reason;
     if (!lookup_failure_.empty()) why.message = lookup_failure_;
     if (state_ == State::greeting && why.code == ErrorCode::io)
-      why.message += " without an answer; is this its port for clients (ReplicaOptions::clients)?";
+      why.message += " without an answer; is this its port for clients (`ReplicaOptions::clients`)?";
     owner_.lines_[server_].reset();
     owner_.dispatcher_.on_lost(server_, std::move(why));
   }

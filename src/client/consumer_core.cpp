@@ -86,11 +86,11 @@ FollowOptions within_bounds(FollowOptions options) {
 
 Result<void> check_options(const FollowOptions& options, bool needs_name) {
   if (options.wait < Duration() || options.linger < Duration())
-    return fail(ErrorCode::invalid, "FollowOptions::wait and linger must not be negative");
+    return fail(ErrorCode::invalid, "`FollowOptions::wait` and `FollowOptions::linger` must not be negative");
   if (options.timeout <= Duration() || options.max_bytes == 0)
-    return fail(ErrorCode::invalid, "FollowOptions::timeout and max_bytes must be more than 0");
+    return fail(ErrorCode::invalid, "`FollowOptions::timeout` and max_bytes must be more than 0");
   if (!options.name.empty()) return validate_consumer_name(options.name);
-  if (needs_name) return fail(ErrorCode::invalid, "this consumer has no name to release: set FollowOptions::name");
+  if (needs_name) return fail(ErrorCode::invalid, "this consumer has no name to release: set `FollowOptions::name`");
   return {};
 }
 
@@ -207,7 +207,7 @@ void ConsumerCore::begin(Wanted wanted) {
   wait_ends_ = now() + (wanted == Wanted::batch ? options_.wait : Duration());
   deadline_ = wait_ends_ + options_.timeout;
   watchdog_ = hub_->executor().at(deadline_ + watchdog_delay, [self = shared_from_this()] {
-    self->failed({ErrorCode::timed_out, "no result within FollowOptions::timeout; try again"}, false);
+    self->failed({ErrorCode::timed_out, "no result within `FollowOptions::timeout`; try again"}, false);
   });
   step();
 }
@@ -263,10 +263,11 @@ bool ConsumerCore::is_in_other_history() const {
 
 bool ConsumerCore::refuses_older_history() {
   if (!is_in_other_history() || !(compare_age(answered_in_.id, {history_}) < 0)) return false;
-  failed({ErrorCode::wrong_cluster,
-          "this replica has an older history than FollowOptions::history, so it is from before a restore or recovery: "
-          "follow the newer cluster"},
-         false);
+  failed(
+      {ErrorCode::wrong_cluster,
+       "this replica has an older history than `FollowOptions::history`, so it is from before a restore or recovery: "
+       "follow the newer cluster"},
+      false);
   return true;
 }
 

@@ -31,12 +31,13 @@ tls::Holder holder_for(const TlsOptions& options, const std::string& user, bool 
 
 Result<std::shared_ptr<const tls::Context>> load_for_caller(const TlsOptions& options, const std::string& user,
                                                             bool has_token, bool has_password, WallTime now) {
-  if (options.mode == TlsMode::optional) return fail(ErrorCode::invalid, "only a replica can have TlsMode::optional");
+  if (options.mode == TlsMode::optional) return fail(ErrorCode::invalid, "only a replica can have `TlsMode::optional`");
   const bool has_tls = !options.directory.empty() && options.mode != TlsMode::off;
-  if (has_password && user.empty()) return fail(ErrorCode::invalid, "a password needs ClientOptions::user");
+  if (has_password && user.empty()) return fail(ErrorCode::invalid, "a password needs `ClientOptions::user`");
   KEEL_TRY(user.empty() ? Result<void>() : validate_user_name(user));
   if (!user.empty() && !has_password && !has_tls)
-    return fail(ErrorCode::invalid, "ClientOptions::user needs ClientOptions::password_file or TlsOptions::directory");
+    return fail(ErrorCode::invalid,
+                "`ClientOptions::user` needs `ClientOptions::password_file` or `TlsOptions::directory`");
   if (!has_tls) return nullptr;
   return tls::load(holder_for(options, user, has_token, has_password), now);
 }

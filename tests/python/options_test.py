@@ -36,13 +36,17 @@ class Options(Sole):
         with self.assertRaisesRegex(keel.InvalidError, "^`user` needs password_file or tls_directory"):
             keel.Client([self.address], cluster="test", user="ada")
 
+    def test_errors_leave_a_path_alone_that_looks_like_options(self):
+        name = "TlsOptions::directory KEEL_START_EXISTING lease is a SessionMachine"
+        self.assertRaisesRegex(keel.Error, name, self.open, admin_listen=ANY_PORT, admin_token_file=self.folder / name)
+
     def test_bad_tuning_is_refused(self):
         for expected, tuning in [("did you mean 'max_log_bytes'", {"max_log_byte": 1}),
                                  ("max_log_bytes 'much'", {"max_log_bytes": "much"}),
                                  ("max_log_bytes '-1'", {"max_log_bytes": -1}),
                                  ("max_append_delay is", {"max_append_delay": 0.5}),
                                  ("needs `sessions`", {"max_sessions": 1}),
-                                 ("needs a SqliteStore", {"lock_timeout": 1})]:
+                                 ("needs SqliteStore", {"lock_timeout": 1})]:
             with self.subTest(tuning), self.assertRaisesRegex(keel.InvalidError, expected):
                 self.open(tuning=tuning)
         self.assertRaises(TypeError, self.open, tuning={"pre_vote": None})
@@ -222,7 +226,7 @@ class Effects(Sole):
         with keel.Replica(**self.options, start="new_cluster", log_levels="off") as replica:
             self.assertRaisesRegex(keel.InvalidError, "only the recipes", replica.submit, "a", timeout=LONG)
         store = type("Store", (keel.SqliteStore,), {"execute": Text.execute})()
-        self.assertRaisesRegex(keel.InvalidError, "`recipes` .* a SqliteStore", self.open, store, recipes=True)
+        self.assertRaisesRegex(keel.InvalidError, "`recipes` .* SqliteStore", self.open, store, recipes=True)
 
     def test__metrics(self):
         machine, kept = Text(), []

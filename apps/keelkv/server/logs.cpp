@@ -69,7 +69,7 @@ Logs::Logs(NodeId node, const LogLevels& levels, LineWriter& writer) {
 }
 
 void Logs::write(const LogLine& line) {
-  of(line.subject).log(level_of(line.level), "{}", keel::apps::with_keelkv_flags(std::string(line.text)));
+  of(line.subject).log(level_of(line.level), "{}", keel::apps::with_keelkv_flags(line.text));
 }
 
 void Logs::set_levels(const LogLevels& levels) {

@@ -20,10 +20,10 @@ std::unexpected<Error> bad(const std::string& field, const std::string& value, c
 Result<void> validate(const RaftOptions& options) {
   if (options.id == nobody) return bad("id", "0", "1 or more");
   if (options.election_timeout < std::chrono::milliseconds(1) || options.election_timeout > std::chrono::hours(1)) {
-    return bad("election_timeout", microseconds_text(options.election_timeout), "from 1 ms to 1 hour");
+    return bad("`election_timeout`", microseconds_text(options.election_timeout), "from 1 ms to 1 hour");
   }
   if (options.heartbeat_interval <= Duration::zero() || options.heartbeat_interval > options.election_timeout / 3) {
-    return bad("heartbeat_interval", microseconds_text(options.heartbeat_interval),
+    return bad("`heartbeat_interval`", microseconds_text(options.heartbeat_interval),
                "above 0 and at most a third of the election timeout of " + microseconds_text(options.election_timeout) +
                    ", so that one lost heartbeat does not cause an election");
   }
@@ -31,7 +31,7 @@ Result<void> validate(const RaftOptions& options) {
     return bad("write_stall_timeout", microseconds_text(options.write_stall_timeout), "from 0 (never) to 1 hour");
   }
   if (options.lease < Duration::zero() || options.lease > std::chrono::minutes(1)) {
-    return bad("lease", microseconds_text(options.lease), "from 0 (no leases) to 1 minute");
+    return bad("`lease`", microseconds_text(options.lease), "from 0 (no leases) to 1 minute");
   }
   if (options.max_append_delay < Duration::zero() || options.max_append_delay > std::chrono::milliseconds(100)) {
     return bad("max_append_delay", microseconds_text(options.max_append_delay), "from 0 to 100 ms");

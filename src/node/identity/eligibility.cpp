@@ -126,7 +126,7 @@ void Eligibility::refused_by(Peers::Verdict verdict, const PeerMessage& message)
         {ErrorCode::wrong_incarnation,
          fmt::format("this data directory is new, but node {} belongs to a cluster of which this node "
                      "is a member already, so none was founded: let this node join that cluster "
-                     "(docs/guide/troubleshooting.md), or start it with Start::new_cluster if that cluster is gone",
+                     "(docs/guide/troubleshooting.md), or start it with `Start::new_cluster` if that cluster is gone",
                      from.value())});
   }
   // Peers expect the directory that this id had before, until they hear that it was replaced.
@@ -154,7 +154,7 @@ void Eligibility::yield_to_earlier_cluster(const PeerMessage& message) {
                    "had another data directory as this member: this node has founded a second cluster, and "
                    "has stopped. Its files are kept, with writes that the other cluster lacks. Move them "
                    "aside, and let this node join with an empty directory "
-                   "(docs/guide/troubleshooting.md); or start it with Start::new_cluster if the other "
+                   "(docs/guide/troubleshooting.md); or start it with `Start::new_cluster` if the other "
                    "cluster is the wrong one",
                    message.from.value())});
 }

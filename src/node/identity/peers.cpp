@@ -230,12 +230,13 @@ Error Peers::explain(Verdict verdict, const PeerMessage& message) const {
                             "history that you do not want aside, and let those nodes join with empty ones",
                             from)};
       }
-      return {ErrorCode::wrong_cluster,
-              fmt::format("node {} belongs to another cluster that began with the same name, members and addresses: an "
-                          "address leads to the wrong cluster, most nodes were once started with empty directories, or "
-                          "they were restored from other backups or with another FencingOptions::above. Let the nodes "
-                          "of the cluster that you do not want join with empty directories",
-                          from)};
+      return {
+          ErrorCode::wrong_cluster,
+          fmt::format("node {} belongs to another cluster that began with the same name, members and addresses: an "
+                      "address leads to the wrong cluster, most nodes were once started with empty directories, or "
+                      "they were restored from other backups or with another `FencingOptions::above`. Let the nodes "
+                      "of the cluster that you do not want join with empty directories",
+                      from)};
     case Verdict::lost_disk:
       return {
           ErrorCode::wrong_incarnation,

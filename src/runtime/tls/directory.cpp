@@ -60,7 +60,7 @@ Result<std::string> stem_for(const Holder& holder) {
     const auto users = users_in(holder.directory);
     if (users.size() > 1) {
       return fail(ErrorCode::invalid,
-                  fmt::format("{} has the certificates of several users ({}): name one in ClientOptions::user",
+                  fmt::format("{} has the certificates of several users ({}): name one in `ClientOptions::user`",
                               excerpt(holder.directory.string()), excerpt(fmt::format("{}", fmt::join(users, ", ")))));
     }
     if (!users.empty()) own += users.front();

@@ -59,7 +59,7 @@ Result<void> apply(AccessList& access, const UserChange& change, const std::stri
     if (change.role > UserRole::none && known != nullptr && !known->rules.empty() && !change.force) {
       return fail(
           ErrorCode::invalid,
-          fmt::format("user {} has rules, and a role would replace them, which may allow more: use UserChange::force",
+          fmt::format("user {} has rules, and a role would replace them, which may allow more: use `UserChange::force`",
                       excerpt(change.name)));
     }
     User user = known == nullptr ? User{.name = change.name} : *known;
@@ -82,7 +82,7 @@ Result<void> apply(AccessList& access, const UserChange& change, const std::stri
   }
   if (change.force || !had_administrator || has_administrator(access)) return {};
   return fail(ErrorCode::invalid,
-              fmt::format("user {} is the last administrator: add another one first, or use UserChange::force",
+              fmt::format("user {} is the last administrator: add another one first, or use `UserChange::force`",
                           excerpt(change.name)));
 }
 

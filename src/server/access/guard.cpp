@@ -46,10 +46,10 @@ Result<void> Guard::follow(std::shared_ptr<const Configuration> configuration, s
     if (mode_ != TlsMode::off) {
       return fail(
           ErrorCode::invalid,
-          "this cluster requires TLS: name this node's certificates in TlsOptions::directory. If they are lost, make "
-          "new ones for all nodes with 'keelctl cert', or start all with TlsMode::off");
+          "this cluster requires TLS: name this node's certificates in `TlsOptions::directory`. If they are lost, make "
+          "new ones for all nodes with 'keelctl cert', or start all with `TlsMode::off`");
     }
-    audit_.warn("this cluster requires TLS, and TlsMode::off overrides that: all ports speak plain text");
+    audit_.warn("this cluster requires TLS, and `TlsMode::off` overrides that: all ports speak plain text");
   }
   if (!has_tls()) return {};
   KEEL_TRY(certificates_->start(cluster_));
@@ -180,7 +180,7 @@ Result<void> Guard::authorize(const AccessRequest& request, UserRole needed) con
   try {
     if (authorize_(request)) return {};
   } catch (...) {  // the exception's text may quote the request, which must stay out of the audit log
-    return fail(ErrorCode::denied, "ReplicaOptions::authorize threw an exception");
+    return fail(ErrorCode::denied, "`ReplicaOptions::authorize` threw an exception");
   }
   return fail(ErrorCode::denied, "the option `authorize` does not allow this");
 }
@@ -236,7 +236,7 @@ void Guard::add_metrics(MetricsText& out) const {
 // directory.
 Result<void> check_security_options(const ReplicaOptions& options) {
   if (options.tls.mode != TlsMode::optional || !options.tls.directory.empty()) return {};
-  return fail(ErrorCode::invalid, "TlsMode::optional needs TlsOptions::directory: set both, or neither");
+  return fail(ErrorCode::invalid, "`TlsMode::optional` needs `TlsOptions::directory`: set both, or neither");
 }
 
 // A port that is off exposes nothing, so its options do not stop the start.
@@ -247,12 +247,13 @@ void Guard::warn_of_idle_options(const ReplicaOptions& options) {
   const bool has_admin_port = !options.admin.listen.empty();
   const bool has_client_port = !options.clients.listen.empty();
   if (!options.admin.token_file.empty() && !has_admin_port && options.join_through.empty())
-    needs("AdminOptions::token_file", "AdminOptions::listen (or `join_through`)");
-  if (!options.admin.host_names.empty() && !has_admin_port) needs("AdminOptions::host_names", "AdminOptions::listen");
+    needs("`AdminOptions::token_file`", "`AdminOptions::listen` (or `join_through`)");
+  if (!options.admin.host_names.empty() && !has_admin_port)
+    needs("`AdminOptions::host_names`", "`AdminOptions::listen`");
   if (!options.clients.token_file.empty() && !has_client_port)
-    needs("ClientPortOptions::token_file", "ClientPortOptions::listen");
+    needs("`ClientPortOptions::token_file`", "`ClientPortOptions::listen`");
   if (options.authorize && !has_admin_port && !has_client_port)
-    needs("the option `authorize`", "ClientPortOptions::listen (or AdminOptions::listen)");
+    needs("the option `authorize`", "`ClientPortOptions::listen` (or `AdminOptions::listen`)");
 }
 
 }  // namespace keel

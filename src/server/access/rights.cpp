@@ -89,8 +89,8 @@ Result<void> check_peer(const net::Proof& proof, NodeId claimed, const Trust& tr
   if (!proof.is_encrypted) {
     if (check_encrypted(proof, trust)) return {};
     return fail(ErrorCode::unsupported,
-                "plain text on a TLS port: give every node TlsOptions::directory; to turn TLS on node by node, also "
-                "TlsMode::optional");
+                "plain text on a TLS port: give every node `TlsOptions::directory`; to turn TLS on node by node, also "
+                "`TlsMode::optional`");
   }
   KEEL_ASSIGN(const auto identity, identity_of(proof, trust, is_leaving));
   if (identity.node == nobody)

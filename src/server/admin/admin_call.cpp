@@ -196,10 +196,10 @@ bool is_about_token(const AdminReply& reply) {
 std::string refusal_in(const AdminReply& reply) {
   const std::string why = refusal_field(reply, "error");
   if (is_about_token(reply))
-    return "it requires another token: name the file with its token in AdminOptions::token_file";
+    return "it requires another token: name the file with its token in `AdminOptions::token_file`";
   if (why.empty()) return fmt::format("HTTP status {}: is this the admin port of a Keel node?", reply.status);
   const bool needs_tls = reply.status == 400 && is_refused_with(reply, ErrorCode::denied);
-  return escape_controls(why.substr(0, longest_refusal)) + (needs_tls ? " and TlsOptions::directory" : "");
+  return escape_controls(why.substr(0, longest_refusal)) + (needs_tls ? " and `TlsOptions::directory`" : "");
 }
 
 }  // namespace keel

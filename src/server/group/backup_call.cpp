@@ -21,11 +21,11 @@ Result<BackupInfo> backup_at(const Node& node, Index index) {
 void take_snapshot_for_backup(Node& node, CallQueue& calls, const BackupOptions& options, Completion<BackupInfo> done) {
   if (options.whole_log) {
     return done(fail(ErrorCode::unsupported,
-                     "BackupOptions::whole_log is for a group of a keel::Host: stop this replica and recover it "
+                     "`BackupOptions::whole_log` is for a group of a keel::Host: stop this replica and recover it "
                      "(docs/guide/backup-and-recovery.md)"));
   }
   if (options.last_index != 0)
-    return done(fail(ErrorCode::invalid, "BackupOptions::last_index needs BackupOptions::whole_log"));
+    return done(fail(ErrorCode::invalid, "`BackupOptions::last_index` needs `BackupOptions::whole_log`"));
   calls.read(
       {.level = options.local ? ReadLevel::local : ReadLevel::linearizable, .timeout = options.timeout},
       [&node, &calls, timeout = options.timeout, done = std::move(done)](Result<ReadPoint> point) mutable {
@@ -35,7 +35,7 @@ void take_snapshot_for_backup(Node& node, CallQueue& calls, const BackupOptions&
           point = fail(ErrorCode::no_leader,
                        "this replica has not learned since its start how far the log is committed: use another one, or "
                        "recover it (docs/guide/backup-and-recovery.md); for a group of a keel::Host, use "
-                       "BackupOptions::whole_log");
+                       "`BackupOptions::whole_log`");
         }
         if (!point) return done(std::unexpected(std::move(point).error()));
         calls.take_snapshot(timeout, [&node, done = std::move(done)](const Result<Index>& saved) mutable {

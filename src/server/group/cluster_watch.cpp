@@ -103,7 +103,7 @@ void ClusterWatch::check_free_bytes_of_peers(const std::map<NodeId, Fitness>& fi
         fmt::format("node {} {}", id.value(),
                     peer->second.full
                         ? "has almost no space left for its log and will soon accept no more entries: see that node's "
-                          "own messages for whether its disk or WriteAheadLogOptions::max_log_bytes is the limit"
+                          "own messages for whether its disk or `WriteAheadLogOptions::max_log_bytes` is the limit"
                         : "has space for its log again"));
   }
 }
@@ -116,7 +116,7 @@ void ClusterWatch::check_free_bytes(const LogStats& log, const Say& say) {
   const std::string_view what = log.disk_limits ? "disk" : "log";
   const std::string_view advice = log.disk_limits
                                       ? "make room on the disk (df and df -i show what is used up)"
-                                      : "restart this node with a larger limit (WriteAheadLogOptions::max_log_bytes)";
+                                      : "restart this node with a larger limit (`WriteAheadLogOptions::max_log_bytes`)";
   say(LogSubject::log, fmt::format("this node's {} is almost full ({} bytes left for the log): commands will be "
                                    "refused; {}",
                                    what, log.left, advice));

@@ -86,8 +86,8 @@ Result<std::optional<Genesis>> find_genesis(Platform& platform, Disk& disk, Repl
   if (needs_data) {
     return in_directory(
         options, {ErrorCode::not_found,
-                  "no data here, and Start::existing founds no cluster: mount the disk; or, if the "
-                  "data is lost, join the cluster through another node; or use Start::new_cluster to found one"});
+                  "no data here, and `Start::existing` founds no cluster: mount the disk; or, if the "
+                  "data is lost, join the cluster through another node; or use `Start::new_cluster` to found one"});
   }
   std::optional<Genesis> genesis;
   if (!owner) {

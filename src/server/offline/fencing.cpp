@@ -47,7 +47,7 @@ Result<LogPosition> fenced_position(LogPosition source, const FencingOptions& op
   return fail(ErrorCode::too_large,
               fmt::format("there is no room for higher fencing tokens after entry {} and term {}: check that index; or "
                           "make sure that the old cluster's tokens are accepted nowhere, and keep the position "
-                          "(FencingOptions::keep_position)",
+                          "(`FencingOptions::keep_position`)",
                           highest.value(), highest_term.value()));
 }
 

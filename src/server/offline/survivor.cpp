@@ -337,7 +337,7 @@ Result<void> recover_directory(Platform& platform, const ReplicaOptions& options
     return fail(
         ErrorCode::unsupported,
         fmt::format("the node's log was not found, so the writes after its snapshot would be lost. {} If the log "
-                    "is gone, accept that with RecoveryOptions::snapshot_only",
+                    "is gone, accept that with `RecoveryOptions::snapshot_only`",
                     other_store_advice));
   }
   KEEL_ASSIGN(const auto fenced,

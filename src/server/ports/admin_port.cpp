@@ -20,7 +20,7 @@ namespace keel {
 namespace {
 
 constexpr PortNames admin_port{.users = "admin requests",
-                               .token_option = "AdminOptions::token_file",
+                               .token_option = "`AdminOptions::token_file`",
                                .token_role = UserRole::admin,
                                .scheme = "http"};
 

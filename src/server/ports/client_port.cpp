@@ -22,7 +22,7 @@ namespace keel {
 namespace {
 
 constexpr PortNames client_port{
-    .users = "clients", .token_option = "ClientPortOptions::token_file", .token_role = UserRole::write};
+    .users = "clients", .token_option = "`ClientPortOptions::token_file`", .token_role = UserRole::write};
 constexpr std::string_view client_port_name = "the port for clients";
 constexpr std::size_t max_client_handshakes = 256;
 
@@ -371,7 +371,7 @@ ClientPort::ClientPort(const ClientPortOptions& options, Parts parts, const Port
 Result<std::unique_ptr<ClientPort>> ClientPort::open(const ClientPortOptions& options, Parts parts) {
   if (options.max_request_bytes == 0 || options.max_request_bytes > client::max_body_bytes) {
     return cannot_listen(options.listen, client_port,
-                         fmt::format("ClientPortOptions::max_request_bytes is {}, and must be from 1 to {}",
+                         fmt::format("`ClientPortOptions::max_request_bytes` is {}, and must be from 1 to {}",
                                      options.max_request_bytes, client::max_body_bytes));
   }
   KEEL_ASSIGN(auto address,
@@ -416,16 +416,16 @@ void ClientPort::remove(const Connection& connection) {
 Result<Caller> ClientPort::identify(const Login& login) const {
   auto caller = parts_.guard.identify(login, rules_);
   if (!caller) {
-    if (caller.error().code == wrong_token) return fail(ErrorCode::denied, "wrong token: ClientOptions::token_file");
-    if (caller.error().code == ErrorCode::unsupported) caller.error().message += " (ClientOptions::tls)";
+    if (caller.error().code == wrong_token) return fail(ErrorCode::denied, "wrong token: `ClientOptions::token_file`");
+    if (caller.error().code == ErrorCode::unsupported) caller.error().message += " (`ClientOptions::tls`)";
     return caller;
   }
   if (caller->kind == Caller::Kind::anonymous && caller->role == UserRole::none) {
     if (login.proof.certificate) return fail(ErrorCode::denied, names_nobody(*login.proof.certificate));
     if (rules_.tokens.empty())
-      return fail(ErrorCode::denied, "a user's certificate or password is required: set ClientOptions::user");
-    return fail(ErrorCode::denied, fmt::format("a token is required: set ClientOptions::token_file{}",
-                                               parts_.guard.has_tls() ? ", or ClientOptions::user" : ""));
+      return fail(ErrorCode::denied, "a user's certificate or password is required: set `ClientOptions::user`");
+    return fail(ErrorCode::denied, fmt::format("a token is required: set `ClientOptions::token_file`{}",
+                                               parts_.guard.has_tls() ? ", or `ClientOptions::user`" : ""));
   }
   KEEL_TRY(check_role(*caller, UserRole::read));
   return caller;
@@ -434,12 +434,12 @@ Result<Caller> ClientPort::identify(const Login& login) const {
 Result<void> ClientPort::admit(const client::Hello& hello) const {
   if (hello.cluster != parts_.cluster) {
     return fail(ErrorCode::wrong_cluster,
-                fmt::format("this is cluster \"{}\": correct ClientOptions::cluster, or the address",
+                fmt::format("this is cluster \"{}\": correct `ClientOptions::cluster`, or the address",
                             escape_controls(parts_.cluster)));
   }
   if (clients() < options_.max_connections) return {};
   return fail(ErrorCode::overloaded,
-              fmt::format("{} clients are connected (limit: ClientPortOptions::max_connections)", clients()));
+              fmt::format("{} clients are connected (limit: `ClientPortOptions::max_connections`)", clients()));
 }
 
 std::size_t ClientPort::clients() const {

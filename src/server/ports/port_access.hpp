@@ -16,7 +16,7 @@ struct GuardedAddress {
 // What the messages call the port and its option.
 struct PortNames {
   std::string_view users;         // "admin requests"
-  std::string_view token_option;  // "AdminOptions::token_file"
+  std::string_view token_option;  // "`AdminOptions::token_file`"
   UserRole token_role;
   std::string_view scheme = {};  // "http", if its address may be written as a URL
 };

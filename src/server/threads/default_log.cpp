@@ -10,7 +10,7 @@ DefaultLog::DefaultLog(std::string prefix, int descriptor)
                            .patience = std::chrono::milliseconds(100),
                            .gap =
                                [this](std::uint64_t dropped) {
-                                 return fmt::format("{}{} lines were dropped; set ReplicaOptions::log to get all",
+                                 return fmt::format("{}{} lines were dropped; set `ReplicaOptions::log` to get all",
                                                     prefix_, dropped);
                                },
                            .is_borrowed = true}) {}

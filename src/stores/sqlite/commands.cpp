@@ -47,7 +47,7 @@ Result<void> SqliteCommands::run_schema(const std::string& sql) {
   is_schema_ = false;
   if (!db_.ok() || result.reply) return db_.status();
   return fail(ErrorCode::invalid,
-              fmt::format("{}: SqliteOptions::schema: {}", db_.name(), result.reply.error().message));
+              fmt::format("{}: `SqliteOptions::schema`: {}", db_.name(), result.reply.error().message));
 }
 
 // RAISE(ROLLBACK) and its like end the whole transaction, and SQLite cannot be kept from it. Then the commands before

@@ -34,9 +34,10 @@ Error error_of(int code, std::string_view file, std::string_view message) {
       return {ErrorCode::corrupt,
               fmt::format("{}: {}: treat this node's data as lost (docs/guide/troubleshooting.md)", file, message)};
     case SQLITE_BUSY:
-      return {ErrorCode::locked,
-              fmt::format("{}: another program keeps the database locked: end it, or raise SqliteOptions::lock_timeout",
-                          file)};
+      return {
+          ErrorCode::locked,
+          fmt::format("{}: another program keeps the database locked: end it, or raise `SqliteOptions::lock_timeout`",
+                      file)};
     case SQLITE_ERROR:
     case SQLITE_ABORT:
     case SQLITE_LOCKED:  // by another statement of the same connection

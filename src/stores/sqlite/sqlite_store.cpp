@@ -164,7 +164,7 @@ void SqliteDatabase::prepare(Connection& connection) {
   });
   if (!prepared) {
     connection.fail({prepared.error().code,
-                     fmt::format("{}: SqliteOptions::prepare: {}", connection.name(), prepared.error().message)});
+                     fmt::format("{}: `SqliteOptions::prepare`: {}", connection.name(), prepared.error().message)});
   }
   connection.reset_statements();
   connection.execute("PRAGMA query_only = OFF");

@@ -77,7 +77,7 @@ TEST_F(CFunctions, ErrorsNameTheFieldsOfC) {
   EXPECT_THAT(open_raw().error().message, HasSubstr("KEEL_START_NEW_CLUSTER"));
   all.start = KEEL_START_NEW_CLUSTER;
   all.heartbeat_interval_ms = 1000;
-  EXPECT_THAT(open_raw().error().message, HasSubstr("heartbeat_interval_ms is"));
+  EXPECT_THAT(open_raw().error().message, HasSubstr("`heartbeat_interval_ms` is"));
 }
 
 TEST_F(CFunctions, ARunOnALentThreadAnswersIntoAQueue) {

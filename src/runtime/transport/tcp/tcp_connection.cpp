@@ -57,7 +57,7 @@ void TcpConnection::read_greeting(std::move_only_function<void(ByteView)> then) 
   read_all(heard_, [this, then = std::move(then)]() mutable {
     const auto size = wire::handshake_size(heard_);
     if (!size && net::may_be_tls(heard_))
-      return unreadable({ErrorCode::unsupported, "it speaks TLS, and this node has no TlsOptions::directory"});
+      return unreadable({ErrorCode::unsupported, "it speaks TLS, and this node has no `TlsOptions::directory`"});
     if (!size) return unreadable(size.error());
     heard_.resize(*size);
     read_all(std::span(heard_).subspan(wire::handshake_prefix_bytes),

@@ -260,7 +260,7 @@ void TcpLink::tls_failed(const Error& why) {
   tries_plain_ = !hub_.guard()->requires_tls();
   if (tries_plain_ && why.code == ErrorCode::unsupported) return;  // normal while TLS is being turned on
   const char* const advice =
-      why.code == ErrorCode::unsupported ? "; to turn TLS on node by node, use TlsMode::optional" : "";
+      why.code == ErrorCode::unsupported ? "; to turn TLS on node by node, use `TlsMode::optional`" : "";
   refused(why.code, fmt::format("no TLS with {}: {}{}", peer_.name(), why.message, advice));
 }
 

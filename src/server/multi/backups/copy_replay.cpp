@@ -85,8 +85,9 @@ void CopyReplay::save() {
 void CopyReplay::end(Result<BackupInMemory> result) {
   if (!done_) return;
   if (const auto failure = node_->status().failure; !result && failure) {
-    result = fail(failure->code, fmt::format("{}. To save what was applied before, set BackupOptions::last_index to {}",
-                                             failure->message, node_->raft().status().applied.value()));
+    result =
+        fail(failure->code, fmt::format("{}. To save what was applied before, set `BackupOptions::last_index` to {}",
+                                        failure->message, node_->raft().status().applied.value()));
   }
   std::exchange(done_, nullptr)(std::move(result));
 }

@@ -20,7 +20,7 @@ Error changed_meanwhile() { return {ErrorCode::not_found, "the replica's log has
 
 Error loses_after(Index last, std::string_view why) {
   return {ErrorCode::corrupt,
-          fmt::format("{}. Use another replica, or accept the loss: set BackupOptions::last_index to {}", why,
+          fmt::format("{}. Use another replica, or accept the loss: set `BackupOptions::last_index` to {}", why,
                       last.value())};
 }
 
@@ -80,7 +80,7 @@ void LogCopier::try_next_snapshot() {
   if (!stored.empty() && stored.front().base.position.index > last_) {
     return give_up(
         {ErrorCode::compacted,
-         fmt::format("this replica's oldest snapshot has entry {}: BackupOptions::last_index cannot be lower",
+         fmt::format("this replica's oldest snapshot has entry {}: `BackupOptions::last_index` cannot be lower",
                      stored.front().base.position.index.value())});
   }
   give_up({ErrorCode::corrupt, "this replica has no intact snapshot that its log continues: use another one"});

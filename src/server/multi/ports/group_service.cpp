@@ -86,7 +86,7 @@ client::Answer GroupService::hint_for(std::uint64_t id, GroupId group) const {
   if (others.empty()) return hint;
   hint.leader = others[id % others.size()];
   hint.error = ErrorCode::not_leader;
-  hint.body = fmt::format("group {} is on other hosts, such as {}; ClientOptions::servers must name them",
+  hint.body = fmt::format("group {} is on other hosts, such as {}; `ClientOptions::servers` must name them",
                           group.value(), hint.leader.value());
   return hint;
 }

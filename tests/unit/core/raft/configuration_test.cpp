@@ -122,7 +122,7 @@ TEST(Configuration, ErrorNamesProblem) {
       {"member 1 has more than 255 bytes of data", [](Configuration& c) { c.members[0].data.resize(256); }},
       {"an unknown role", [](Configuration& c) { c.members[0].role = static_cast<MemberRole>(4); }},
       {"an unknown role", [](Configuration& c) { c.members[0].old_role = static_cast<MemberRole>(4); }},
-      {"election_timeout is 0", [](Configuration& c) { c.settings.election_timeout = Duration(); }},
+      {"`election_timeout` is 0", [](Configuration& c) { c.settings.election_timeout = Duration(); }},
       {"format_level is 0; it must be 1 or more", [](Configuration& c) { c.format_level = 0; }},
   };
   ASSERT_TRUE(validate(rich()));

@@ -19,10 +19,10 @@ TEST(Options, AcceptsDefaults) { EXPECT_TRUE(validate(good())); }
 TEST(Options, ErrorNamesFieldValueAndRange) {
   const std::vector<BadOption> table = {
       {"id is 0; it must be 1 or more", [](RaftOptions& o) { o.id = nobody; }},
-      {"election_timeout is 999 µs; it must be from 1 ms to 1 hour",
+      {"`election_timeout` is 999 µs; it must be from 1 ms to 1 hour",
        [](RaftOptions& o) { o.election_timeout = 999us; }},
-      {"election_timeout is 3600000001 µs", [](RaftOptions& o) { o.election_timeout = 1h + 1us; }},
-      {"heartbeat_interval is 0 µs; it must be above 0", [](RaftOptions& o) { o.heartbeat_interval = 0s; }},
+      {"`election_timeout` is 3600000001 µs", [](RaftOptions& o) { o.election_timeout = 1h + 1us; }},
+      {"`heartbeat_interval` is 0 µs; it must be above 0", [](RaftOptions& o) { o.heartbeat_interval = 0s; }},
       {"at most a third of the election timeout of 1000000 µs", [](RaftOptions& o) { o.heartbeat_interval = 334ms; }},
       {"above 0 and at most a third", [](RaftOptions& o) { o.heartbeat_interval = Duration::max(); }},
       {"write_stall_timeout is -1 µs", [](RaftOptions& o) { o.write_stall_timeout = -1us; }},

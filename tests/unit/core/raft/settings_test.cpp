@@ -83,7 +83,7 @@ TEST(Settings, AreCheckedBeforeTheyAreAppended) {
     const auto changed = set(group, 1, settings);
     return changed ? "accepted" : changed.error().message;
   };
-  EXPECT_NE(refusal({.election_timeout = 0s}).find("election_timeout is 0"), std::string::npos);
+  EXPECT_NE(refusal({.election_timeout = 0s}).find("`election_timeout` is 0"), std::string::npos);
   EXPECT_NE(refusal({.election_timeout = 300ms, .heartbeat_interval = 200ms}).find("at most a third"),
             std::string::npos);
   EXPECT_NE(refusal({.max_uncommitted_bytes = 0}).find("max_uncommitted_bytes"), std::string::npos);

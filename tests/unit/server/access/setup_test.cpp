@@ -14,16 +14,16 @@ TEST_F(SecureSetup, OptionalTlsWithoutCertificatesIsRefused) {
   const auto started = try_start(server);
   ASSERT_FALSE(started);
   EXPECT_EQ(started.error().code, ErrorCode::invalid);
-  EXPECT_THAT(started.error().message, HasSubstr("TlsMode::optional needs"));
+  EXPECT_THAT(started.error().message, HasSubstr("`TlsMode::optional` needs"));
 }
 
 TEST_F(SecureSetup, AnOptionWhosePortIsOffGetsAWarning) {
   Server& server = add_server(1, 1);
   ReplicaOptions& options = server.options;
   const std::vector<std::pair<std::function<void()>, std::string>> rows = {
-      {[&] { options.admin.token_file = "token"; }, "AdminOptions::token_file needs"},
-      {[&] { options.admin.host_names = {"db1"}; }, "AdminOptions::host_names needs"},
-      {[&] { options.clients.token_file = "token"; }, "ClientPortOptions::token_file needs"},
+      {[&] { options.admin.token_file = "token"; }, "`AdminOptions::token_file` needs"},
+      {[&] { options.admin.host_names = {"db1"}; }, "`AdminOptions::host_names` needs"},
+      {[&] { options.clients.token_file = "token"; }, "`ClientPortOptions::token_file` needs"},
       {[&] { options.authorize = [](const AccessRequest&) { return false; }; }, "the option `authorize` needs"}};
   for (const auto& [set, why] : rows) {
     options.tls = {};

@@ -183,7 +183,7 @@ TEST_F(ClientPortTest, SaysWhyAClientIsRefused) {
   wrong_port.servers = {options(0).members[1]};
   const auto lost = open(wrong_port).submit("1", {.timeout = 1s}).get();
   EXPECT_EQ(outcome_of(lost.error().code), Outcome::not_appended);
-  EXPECT_THAT(lost.error().message, HasSubstr("is this its port for clients (ReplicaOptions::clients)?"));
+  EXPECT_THAT(lost.error().message, HasSubstr("is this its port for clients (`ReplicaOptions::clients`)?"));
 
   for (const ClientOptions& bad : {ClientOptions{}, ClientOptions{.servers = {"here"}, .cluster = "shop"},
                                    ClientOptions{.servers = {"a:1"}, .cluster = "shop", .token_file = "/nowhere"}})
@@ -197,7 +197,7 @@ TEST_F(ClientPortTest, RequiresItsToken) {
   std::ofstream(other_file) << "another-token-of-characters\n";
   start(0, [&](ReplicaOptions& changed) { changed.clients.token_file = file; });
   ClientOptions client = client_options();
-  EXPECT_THAT(refusal_of(client), HasSubstr("a token is required: set ClientOptions::token_file"));
+  EXPECT_THAT(refusal_of(client), HasSubstr("a token is required: set `ClientOptions::token_file`"));
   client.token_file = other_file;
   EXPECT_THAT(refusal_of(client), HasSubstr("wrong token"));
   client.token_file = file;
@@ -222,7 +222,7 @@ TEST_F(ClientPortTest, RefusesTooManyClients) {
   const auto refused = second.submit("1", {.timeout = 300ms}).get();
   EXPECT_EQ(refused.error().code, ErrorCode::overloaded);
   EXPECT_THAT(refused.error().message,
-              HasSubstr("1 clients are connected (limit: ClientPortOptions::max_connections)"));
+              HasSubstr("1 clients are connected (limit: `ClientPortOptions::max_connections`)"));
   auto waiting = second.submit("1", long_call);
   first.reset();
   EXPECT_EQ(reply_in(waiting.get()), "2");

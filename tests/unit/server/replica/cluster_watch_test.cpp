@@ -92,7 +92,7 @@ TEST_F(ClusterWatchTest, TellsWhatIsFull) {
   status_.raft.leader = NodeId(2);
   status_.log.free_bytes = 199;
   EXPECT_THAT(pass(1min),
-              ElementsAre(HasSubstr("restart this node with a larger limit (WriteAheadLogOptions::max_log_bytes)")));
+              ElementsAre(HasSubstr("restart this node with a larger limit (`WriteAheadLogOptions::max_log_bytes`)")));
   status_.log.free_bytes = 250;
   EXPECT_THAT(pass(1min), IsEmpty()) << "it may go up and down";
   status_.log.free_bytes = 300;

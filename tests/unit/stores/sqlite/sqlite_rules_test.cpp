@@ -376,7 +376,7 @@ TEST_F(SqliteRules, TheSchemaFollowsTheSameRules) {
   EXPECT_EQ(open("second.db")->sql(state), first);
 
   options_.schema = "CREATE TABLE a(a); DROP TABLE keel_log";
-  EXPECT_THAT(open("third.db")->found.error().message, HasSubstr("SqliteOptions::schema: not authorized"));
+  EXPECT_THAT(open("third.db")->found.error().message, HasSubstr("`SqliteOptions::schema`: not authorized"));
   options_.schema = "CREATE TABLE a(a)";
   EXPECT_TRUE(open("third.db")->found) << "the first try has left nothing";
 }
@@ -399,7 +399,7 @@ TEST_F(SqliteRules, PrepareServesCommandsAndTheReader) {
     if (sqlite3_exec(db, "CREATE TEMP TABLE x(a)", nullptr, nullptr, nullptr) == SQLITE_OK) return {};
     return fail(ErrorCode::invalid, sqlite3_errmsg(db));
   };
-  EXPECT_THAT(open("other.db")->found.error().message, HasSubstr("SqliteOptions::prepare: attempt to write"));
+  EXPECT_THAT(open("other.db")->found.error().message, HasSubstr("`SqliteOptions::prepare`: attempt to write"));
 }
 
 TEST_F(SqliteRules, PrepareCannotChooseJournalLockingOrEncoding) {
