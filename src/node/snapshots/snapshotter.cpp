@@ -106,10 +106,11 @@ void Snapshotter::warn_of_growth() {
   const bool is_due = state.log_bytes() >= options.snapshot_log_bytes || pressure_on(stats) >= Pressure::high;
   if (!is_due || (warned_at_bytes_ && stats.bytes <= 2 * *warned_at_bytes_)) return;
   warned_at_bytes_ = stats.bytes;
-  node.record(OptionsWarning{fmt::format(
-      "the state machine takes no snapshots, so the log ({} MiB) grows until it is full, and each start "
-      "replays all of it: implement `save` and `load`, or `snapshot` and `restore` (docs/guide/state-machines.md)",
-      stats.bytes >> 20)});
+  node.record(OptionsWarning{
+      fmt::format("the state machine takes no snapshots, so the log ({} MiB) grows until it is full, and each start "
+                  "replays all of it: implement `save` and `load`, or `StateMachine::snapshot` and "
+                  "`StateMachine::restore` (docs/guide/state-machines.md)",
+                  stats.bytes >> 20)});
 }
 
 bool Snapshotter::needs_snapshot() {

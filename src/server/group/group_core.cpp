@@ -105,7 +105,8 @@ Result<void> GroupCore::run(const ReplicaOptions& options, const ReplicaSettings
     announcer_.log().write(
         LogSubject::membership, LogLevel::warn,
         "this node founds no cluster, and waits for a leader to send it the data; if it has lost its "
-        "directory, let it join (docs/guide/troubleshooting.md); to found a cluster, start it with Start::new_cluster");
+        "directory, let it join (docs/guide/troubleshooting.md); to found a cluster, start it with "
+        "`Start::new_cluster`");
   }
   if (options.make_log && options.join_through.empty()) warn_of_other_members(options);
   if (!options.log) return {};
@@ -144,11 +145,12 @@ std::string GroupCore::first_members() const {
 
 void GroupCore::save_for_backup(const BackupOptions& options, Completion<BackupInfo> done) {
   if (node_->raft().options().group == catalogue_group)
-    return done(fail(ErrorCode::unsupported, "this is a keel::Host: name the group to back up (BackupOptions::group)"));
+    return done(
+        fail(ErrorCode::unsupported, "this is a keel::Host: name the group to back up (`BackupOptions::group`)"));
   if (has_gate_ && !options.without_gate_data) {
     return done(fail(ErrorCode::unsupported,
                      "this replica has a gate, and a backup does not contain the data that the gate keeps: save that "
-                     "too (docs/guide/backup-and-recovery.md), and say so with BackupOptions::without_gate_data"));
+                     "too (docs/guide/backup-and-recovery.md), and say so with `BackupOptions::without_gate_data`"));
   }
   take_snapshot_for_backup(*node_, calls_, options, std::move(done));
 }

@@ -59,7 +59,7 @@ Index DatabaseStore::applied() {
   const auto rounds = open_.lock();
   if (rounds != nullptr) return rounds->applied_at_open();
   // The node catches this, and does not start.
-  throw std::logic_error("this store needs its own log store: set ReplicaOptions::make_log to the store's log()");
+  throw std::logic_error("this store needs its own log store: set `ReplicaOptions::make_log` to the store's log()");
 }
 
 void DatabaseStore::apply_with(std::span<Command> commands, Index up_to, Finish finish, Completion<Replies> done) {

@@ -131,7 +131,7 @@ TEST_F(Operations, ANodeThatRequiresTlsNeverFallsBack) {
     EXPECT_EQ(server.process->hub->stats().connections, 0u);
     EXPECT_THAT(status_of(server).not_ready.value().message, HasSubstr("TlsMode::optional"));
   }
-  EXPECT_THAT(servers_[1].log, HasSubstr("it speaks TLS, and this node has no TlsOptions::directory"));
+  EXPECT_THAT(servers_[1].log, HasSubstr("it speaks TLS, and this node has no `TlsOptions::directory`"));
   EXPECT_THAT(servers_[1].log, Not(HasSubstr("refused this node"))) << "it has got no Hello";
 }
 
