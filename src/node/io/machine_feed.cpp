@@ -159,9 +159,10 @@ void MachineFeed::applied(const Entry& entry, const Envelope* envelope, Reply* r
 void MachineFeed::warn_of_missing_sessions() {
   if (std::exchange(has_checked_sessions_, true)) return;
   if (call_machine<bool>([this] { return has_sessions(machine); }).value_or(true)) return;
-  node.record(OptionsWarning{
-      "the leader has opened a session, and this node's state machine has taken that entry for a "
-      "command: put a SessionMachine around it on every replica, and rebuild this one (docs/guide/clients.md)"});
+  node.record(
+      OptionsWarning{"the leader has opened a session, and this node's state machine has taken that entry for a "
+                     "command: put a SessionMachine around it (`sessions`) on every replica, and rebuild this one "
+                     "(docs/guide/clients.md)"});
 }
 
 // The kind of an entry is known only once it is committed, so a wrong index cannot be refused at the start.

@@ -53,7 +53,8 @@ Bytes with_head(const Bytes& table) {
 Result<Head> read_head(ByteView bytes) {
   ByteReader in(bytes);
   if (in.take<std::uint64_t>() != magic) {
-    return fail(ErrorCode::corrupt, "the snapshot has no table of sessions: it was saved without a SessionMachine");
+    return fail(ErrorCode::corrupt,
+                "the snapshot has no table of sessions: it was saved without a SessionMachine (`sessions`)");
   }
   if (bytes.size() < head_size) return fail(ErrorCode::corrupt, "the snapshot ends too early");
   if (const auto found = in.take<std::uint32_t>(); found != format) {

@@ -81,7 +81,7 @@ Result<Reply> session_reply(Reply reply) {
       return fail(ErrorCode::invalid, "invalid sequence of a session's command: make it with session_sequence");
   }
   return fail(ErrorCode::unsupported,
-              "the state machine has no sessions: open every replica with a SessionMachine around it");
+              "the state machine has no sessions: open every replica with `sessions` (in C++, a SessionMachine)");
 }
 
 bool SessionTable::must_wait(const Command& command) const {
@@ -373,7 +373,7 @@ Result<void> SessionTable::load(const DurableMachine::Values& values) {
   if (sorted.empty() || sorted.begin()->first != Key{0, 0}) {
     return fail(
         ErrorCode::invalid,
-        "this state machine has applied commands without a SessionMachine around it: use one from the cluster's "
+        "this state machine has applied commands without a SessionMachine (`sessions`): use one from the cluster's "
         "beginning, or never");
   }
   ByteReader in(std::as_bytes(std::span(sorted.begin()->second)));

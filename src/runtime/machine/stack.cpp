@@ -75,8 +75,8 @@ Error missing_sessions_error() {
 
 Error added_sessions_error() {
   return {ErrorCode::invalid,
-          "this replica's snapshot was saved without a SessionMachine, and its state machine now has one: start it "
-          "without; sessions must be used from a cluster's beginning, or never"};
+          "this replica's snapshot was saved without a SessionMachine (`sessions`), and its state machine now has one: "
+          "start it without; sessions must be used from a cluster's beginning, or never"};
 }
 
 Error missing_timers_error() {

@@ -432,7 +432,7 @@ void CallQueue::open_session(Duration timeout, Completion<std::shared_ptr<Sessio
   if (!has_sessions_) {
     return executor_.post([done = std::move(done)]() mutable {
       done(fail(ErrorCode::unsupported,
-                "the state machine has no sessions: open every replica with a SessionMachine around it"));
+                "the state machine has no sessions: open every replica with `sessions` (in C++, a SessionMachine)"));
     });
   }
   submit(nullptr, {}, timeout, [this, done = std::move(done)](Result<Applied> opened) mutable {

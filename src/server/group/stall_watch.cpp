@@ -195,9 +195,8 @@ void StallWatch::took(Duration time, Activity activity, IndexRange entries) cons
                   whole_milliseconds(time), call, where,
                   others == 0 ? "" : fmt::format(", and {} more times since the last warning", others),
                   whole_milliseconds(timeouts.election),
-                  has_threaded_part(&inner())
-                      ? "make the keel::ThreadedMachine the outermost wrapper"
-                      : "wrap the machine in a keel::ThreadedMachine, or set machine_thread in C"));
+                  has_threaded_part(&inner()) ? "make the keel::ThreadedMachine the outermost wrapper"
+                                              : "use `keel::ThreadedMachine`"));
 }
 
 }  // namespace keel
