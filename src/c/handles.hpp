@@ -14,10 +14,10 @@
 #include "c/machine.hpp"
 #include "keel/base/log_level.hpp"
 #include "keel/client.hpp"
-#include "keel/port/threaded_machine.hpp"
 #include "keel/recipes/machine.hpp"
 #include "keel/replica.hpp"
 #include "keel/storage/database_store.hpp"
+#include "runtime/machine/machine_layers.hpp"
 #include "runtime/port/fork.hpp"
 
 namespace keel::c {
@@ -132,7 +132,7 @@ class ReplicaOwner final : public Owner {
  private:
   void stop() override { replica_->close(); }
   void destroy() override;
-  [[nodiscard]] StateMachine& stack_machines(const keel_replica_options& given);
+  [[nodiscard]] StateMachine& own_machine(const keel_replica_options& given);
   [[nodiscard]] RecipeMachine::Answerer answerer();
 
   const std::shared_ptr<const void> waiting_calls_ = std::make_shared<char>();
@@ -140,8 +140,7 @@ class ReplicaOwner final : public Owner {
   std::optional<Machine> machine_;
   std::unique_ptr<DatabaseStore> store_;
   std::optional<RecipeMachine> recipes_;
-  std::optional<ThreadedMachine> threaded_;
-  std::optional<SessionMachine> sessions_;
+  std::optional<MachineLayers> layers_;
   std::optional<Replica> replica_;
 };
 

@@ -43,31 +43,23 @@ ReplicaOwner::ReplicaOwner(const keel_replica_options& given, const keel_machine
     refuse(ErrorCode::invalid, "`recipes` keep their state in memory, and do not work with `sqlite_file`");
   if (machine_) store_ = make_store(given, *machine_, lent);
   if (store_) options.make_log = store_->log();
-  StateMachine& outermost = stack_machines(given);
+  // ReplicaOptions takes no lent thread, and the metrics need the machine's thread before the replica opens.
+  MachineLayers::Wanted wanted{.thread = given.machine_thread != 0, .lent_thread = lent};
+  if (given.sessions != 0) wanted.sessions = Tuning(given).session_limits();
+  layers_.emplace(own_machine(given), wanted);
   options.clients.answer = answerer();
-  options.admin.metrics = metrics_of(given, threaded_ ? &threaded_->executor() : nullptr);
+  options.admin.metrics = metrics_of(given, layers_->thread());
   if (given.log != nullptr) options.log = [this](const LogLine& line) { log(line.level, line.subject, line.text); };
-  auto opened = Replica::open(std::move(options), outermost);
+  auto opened = Replica::open(std::move(options), layers_->outermost());
   if (!opened) use_c_name_of_time(opened.error().message);
   replica_.emplace(value_or_refuse(std::move(opened)));
   if (given.lease_ms != 0) share_lease(*replica_, duration_or_none(given.lease_ms, Duration(), "lease_ms"));
 }
 
-StateMachine& ReplicaOwner::stack_machines(const keel_replica_options& given) {
-  StateMachine* outermost = machine_ ? &*machine_ : nullptr;
-  if (store_) outermost = store_.get();
-  if (outermost == nullptr) {
-    outermost = &recipes_.emplace();
-  } else if (given.recipes != 0) {
-    outermost = &recipes_.emplace(*outermost);
-  }
-  if (machine_loan_) {
-    outermost = &threaded_.emplace(*outermost, machine_loan_->thread());
-  } else if (given.machine_thread != 0) {
-    outermost = &threaded_.emplace(*outermost);
-  }
-  if (given.sessions != 0) outermost = &sessions_.emplace(*outermost, Tuning(given).session_limits());
-  return *outermost;
+StateMachine& ReplicaOwner::own_machine(const keel_replica_options& given) {
+  if (store_) return *store_;
+  if (given.recipes == 0) return *machine_;
+  return machine_ ? recipes_.emplace(*machine_) : recipes_.emplace();
 }
 
 RecipeMachine::Answerer ReplicaOwner::answerer() {
@@ -82,8 +74,7 @@ RecipeMachine::Answerer ReplicaOwner::answerer() {
 
 void ReplicaOwner::destroy() {
   replica_.reset();
-  sessions_.reset();
-  threaded_.reset();
+  layers_.reset();
   recipes_.reset();
   store_.reset();
   machine_.reset();

@@ -11,6 +11,7 @@
 #include "keel/port/simple_machine.hpp"
 #include "recipes/state/state.hpp"
 #include "runtime/machine/catching.hpp"
+#include "runtime/machine/compat/undeclared_traits.hpp"
 #include "runtime/machine/recipe_marks.hpp"
 #include "runtime/machine/stack.hpp"
 #include "runtime/port/snapshot_beginning.hpp"
@@ -196,16 +197,17 @@ RecipeMachine::Answerer RecipeMachine::answerer(Answerer own) const {
   };
 }
 
+MachineTraits RecipeMachine::machine_traits() {
+  MachineTraits traits = ForwardingMachine::machine_traits();
+  traits.parts.has_recipes = true;
+  return traits;
+}
+
 // After an exception the node does not start. The node applies the log again from the index that this returns.
 Index RecipeMachine::applied() {
-  if (has_sessions(inner()))
-    throw std::logic_error("a SessionMachine is inside the RecipeMachine: put it around the RecipeMachine");
-  if (!inner().state_is_in_memory() || inner().wants_appended()) {
-    throw std::logic_error(
-        "the recipes run only beside a state machine whose state is in memory, and which is not speculative: use a "
-        "SimpleMachine, or give the recipes a cluster of their own");
-  }
-  StackSurvey::report_recipes();
+  const auto fits = check_use(describe_machine(inner(), inner().machine_traits()), MachineUse::inside_recipes);
+  if (!fits) throw std::logic_error(fits.error().message);
+  StackSurvey::report({.has_recipes = true});
   impl_->replace({}, Index());
   return inner().applied();
 }

@@ -74,6 +74,9 @@ class RecordedHooks : public Base {
     if (number == 9) note("use_history");
   }
   [[nodiscard]] std::uint64_t applied_history() override { return note("applied_history"), 8; }
+  [[nodiscard]] MachineTraits machine_traits() override {
+    return note("machine_traits"), MachineTraits{.needs_order = true};
+  }
 
   [[nodiscard]] HookNames take_calls() { return std::exchange(calls_, {}); }
 
@@ -139,6 +142,7 @@ inline const std::map<std::string, bool (*)(StateMachine&)>& hook_calls() {
        [](StateMachine& machine) { return machine.use_node_executor(&hook_values().executor), true; }},
       {"use_history", [](StateMachine& machine) { return machine.use_history(9), true; }},
       {"applied_history", [](StateMachine& machine) { return machine.applied_history() == 8; }},
+      {"machine_traits", [](StateMachine& machine) { return machine.machine_traits().needs_order; }},
       {"run_read_query",
        [](StateMachine& machine) {
          Index seen;

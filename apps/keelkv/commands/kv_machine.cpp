@@ -13,7 +13,6 @@
 #include "keelkv/data/undo_log.hpp"
 #include "keelkv/resp/command_bytes.hpp"
 #include "keelkv/resp/resp_writer.hpp"
-#include "runtime/machine/stack.hpp"
 
 namespace keelkv {
 
@@ -48,12 +47,6 @@ const CommandSpec* applicable(const DecodedEntry& entry, std::size_t i) {
 void KvMachine::apply(std::span<Command> commands, Index up_to, Completion<Replies> done) {
   batch_ = {.commands = commands, .up_to = up_to, .done = std::move(done), .replies = Replies(commands.size())};
   apply_batch();
-}
-
-Index KvMachine::applied() {
-  StackSurvey::report_late_version();
-  StackSurvey::report_need_for_order();
-  return applied_;
 }
 
 void KvMachine::apply_batch() {

@@ -48,7 +48,10 @@ class KvMachine final : public StateMachine {
   // Errors: `corrupt` or `wrong_version` for an entry that this build cannot read; `failed` if out of memory. The entry
   // cannot be skipped, because other nodes may have applied it.
   void apply(std::span<Command> commands, Index up_to, Completion<Replies> done) override;
-  Index applied() override;
+  Index applied() override { return applied_; }
+  keel::MachineTraits machine_traits() override {
+    return {.parts = {.version_rises_on_use = true}, .needs_order = true};
+  }
   // A batch of slow scripts is not a machine that hangs.
   [[nodiscard]] std::uint64_t steps_finished() const override { return commands_applied_; }
 

@@ -36,6 +36,7 @@ class DurableMachine : public StateMachine {
     restore_and_store(std::move(source), index, {}, std::move(done));
   }
   [[nodiscard]] DurableMachine* durable_part() override { return this; }
+  [[nodiscard]] MachineTraits machine_traits() override { return {.parts = {.durable = this}}; }
 
   // For Keel's own machines: the three functions above, with the values of the timers added or taken out.
   void apply_and_store(std::span<Command> commands, Index up_to, Finish finish, Completion<Replies> done);

@@ -41,6 +41,11 @@ class ForwardedHooks : public Base {
   }
   void use_history(std::uint64_t number) override { wrapped_.use_history(number); }
   [[nodiscard]] std::uint64_t applied_history() override { return wrapped_.applied_history(); }
+  [[nodiscard]] MachineTraits machine_traits() override {
+    MachineTraits traits = wrapped_.machine_traits();
+    traits.parts.wrapped.insert(traits.parts.wrapped.begin(), &wrapped_);
+    return traits;
+  }
 
  protected:
   explicit ForwardedHooks(StateMachine& inner) : wrapped_(inner) {}
@@ -56,7 +61,7 @@ class ForwardedHooks : public Base {
 // later releases add. Override the ones that the wrapper changes, and call `inner()` there.
 //
 // A wrapper is not a DurableMachine, even if the inner machine is one. So put a SessionMachine directly around a store,
-// and your wrapper around that.
+// and your wrapper around that, in place of ReplicaOptions::sessions.
 class ForwardingMachine : public detail::ForwardedHooks<StateMachine> {
  public:
   // `inner` must outlive this object. A template, so that another wrapper is wrapped and not taken for an object to

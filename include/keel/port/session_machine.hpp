@@ -27,7 +27,7 @@ struct SessionLimits {
 
 // Adds client sessions to a state machine. A client opens a session through the log and numbers its commands. A command
 // that is submitted again, with the same number, is not applied again: its caller gets the first reply, on every node,
-// after restarts and from snapshots too.
+// after restarts and from snapshots too. ReplicaOptions::sessions adds this wrapper for you. By hand:
 //
 //   Counter counter;
 //   SessionMachine machine(counter);
@@ -66,6 +66,7 @@ class SessionMachine final : public ForwardingMachine {
   [[nodiscard]] std::string session_terms() const override;
   [[nodiscard]] bool takes_timer_batches() const override { return inner().takes_timer_batches(); }
   [[nodiscard]] const PassedOver* commands_passed_over() const override;
+  [[nodiscard]] MachineTraits machine_traits() override;
 
  private:
   void resume();

@@ -15,7 +15,7 @@ namespace keel {
 // and `load` too, so that snapshots can replace the beginning of the log; without them the log grows forever, and is
 // replayed as a whole after a restart. For more state than you want to copy at once, override `snapshot` and `restore`
 // instead (keel/port/snapshot_source.hpp). Derive from StateMachine itself for state on disk. For slow work, see
-// ThreadedMachine.
+// ReplicaOptions::machine_thread.
 class SimpleMachine : public StateMachine {
  public:
   // Applies one committed command and returns its reply. Called for every command, in log order, on every replica, so
@@ -39,9 +39,6 @@ class SimpleMachine : public StateMachine {
   void apply(std::span<Command> commands, Index up_to, Completion<Replies> done) override;
   Result<std::unique_ptr<SnapshotSource>> snapshot() override;
   void restore(std::unique_ptr<SnapshotSource> source, Index index, Completion<void> done) override;
-  // False if you override `apply`, which would see timers that then do not fire. If yours only passes them on, return
-  // true.
-  [[nodiscard]] bool takes_timer_batches() const override;
   [[nodiscard]] std::uint64_t steps_finished() const override {
     return std::atomic_ref(commands_finished_).load(std::memory_order_relaxed);
   }

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "keel/port/completion.hpp"
+#include "keel/port/machine_traits.hpp"
 #include "keel/raft/configuration.hpp"
 #include "keel/raft/entry.hpp"
 #include "keel/wire/envelope.hpp"
@@ -197,8 +198,8 @@ class StateMachine {
   [[nodiscard]] virtual bool state_is_in_memory() const { return false; }
 
   // Whether `apply` calls Command::claim for each command; constant. Then a batch may have many timers. Otherwise each
-  // timer begins a batch of its own, because any command before it may cancel it. A SimpleMachine and the database
-  // stores do so.
+  // timer begins a batch of its own, because any command before it may cancel it. That costs little for a state in
+  // memory. SimpleMachine::apply makes those calls, so a SimpleMachine that does not override it may return true.
   [[nodiscard]] virtual bool takes_timer_batches() const { return false; }
   // For a machine that works beside the node's executor: a number that rises with each command or other piece of work
   // that it finishes. While it rises, a long batch does not count as hung (NodeOptions::max_machine_stall). Called at
@@ -238,6 +239,10 @@ class StateMachine {
   // `applied`. From format level 3 on, a node whose log is of another history then fails to start, with
   // `wrong_cluster`.
   [[nodiscard]] virtual std::uint64_t applied_history() { return 0; }
+
+  // What else Keel must know of this machine; constant. Called before `applied`, by the node and by Keel's wrappers. A
+  // wrapper amends the answer of ForwardingMachine::machine_traits.
+  [[nodiscard]] virtual MachineTraits machine_traits() { return {}; }
 };
 
 }  // namespace keel

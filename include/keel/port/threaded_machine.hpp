@@ -14,15 +14,9 @@
 
 namespace keel {
 
-namespace detail {
-
-// Marks a DurableMachine that runs its commands on a thread already, and must be called on the node's executor.
-class HasOwnThread {};
-
-}  // namespace detail
-
 // Runs a state machine on a thread of its own, so that a slow command, snapshot, restore, digest or read query does not
-// stop heartbeats and commits, and causes no election.
+// stop heartbeats and commits, and causes no election. ReplicaOptions::machine_thread adds this wrapper for you.
+// By hand:
 //
 //   Renderer renderer;  // any StateMachine
 //   ThreadedMachine machine(renderer);
@@ -34,7 +28,7 @@ class HasOwnThread {};
 // has stopped.
 //
 // These functions are still called on the node's executor, and must be quick:
-// - `applied`, during the start.
+// - `machine_traits` and `applied`, during the start.
 // - `frees_space`, while the thread is idle. While it is busy, the answer is false, and the thread is asked in its
 //   turn: a Replica repeats the command, and then gets that answer.
 // - `machine_version`, `version_needed_for`, `wants_appended`, `state_is_in_memory`, `takes_timer_batches` and
@@ -85,6 +79,9 @@ class ThreadedMachine final : public detail::ForwardedHooks<DurableMachine> {
   // If the machine has failed before the query's turn, only `then` runs. If the node stops first, neither does.
   void run_read_query(ReadPoint point, std::move_only_function<void(ReadPoint)> query, Task then) override;
   void use_history(std::uint64_t number) override;
+  // Also true around any machine in memory, whose batches are then divided at the timers on its own thread.
+  [[nodiscard]] bool takes_timer_batches() const override;
+  [[nodiscard]] MachineTraits machine_traits() override;
 
  private:
   class Impl;

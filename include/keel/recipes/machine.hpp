@@ -65,6 +65,7 @@ class RecipeMachine final : public ForwardingMachine {
   [[nodiscard]] std::optional<StateDigest> quick_digest() const override;
   void compute_digest(Completion<StateDigest> done) override;
   [[nodiscard]] std::uint64_t steps_finished() const override;
+  [[nodiscard]] MachineTraits machine_traits() override;
 
  private:
   class Impl;

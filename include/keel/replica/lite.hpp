@@ -52,8 +52,8 @@ class TcpTransport;
 // (`co_await replica.submit(..., use_awaitable)`).
 // Callbacks run on the replica's thread, so they must not block; never wait for a future there.
 //
-// The state machine also runs on the replica's thread, unless it is inside a ThreadedMachine. It must outlive the
-// replica.
+// The state machine also runs on the replica's thread, unless it has its own (ReplicaOptions::machine_thread). It must
+// outlive the replica.
 //
 // At most 65,536 calls and 128 MiB of commands may be pending; further calls fail with `overloaded`: see
 // `wait_for_room`.
@@ -210,7 +210,7 @@ class Replica {
   // Opens a session. It can be used from any thread, for many commands at once, and copies of it are the same session.
   // When the last copy is destroyed and all its commands are answered, it is closed, without blocking. Use it only
   // while the replica exists. Errors: as for `submit`, and `unsupported` if the replica was not opened with a
-  // SessionMachine, or a ForwardingMachine around one.
+  // SessionMachine, as ReplicaOptions::sessions adds it, or a ForwardingMachine around one.
   [[nodiscard]] std::future<Result<Session>> open_session(CallOptions options = {}) {
     auto [done, future] = make_future<Session>();
     begin_session(*core_, options, std::move(done));

@@ -7,12 +7,14 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "keel/node/node.hpp"
 #include "keel/port/event_log.hpp"
+#include "keel/port/session_machine.hpp"
 #include "keel/replica/access.hpp"
 #include "keel/replica/admin.hpp"
 #include "keel/replica/client_port.hpp"
@@ -114,6 +116,13 @@ struct ReplicaOptions {
   // restored or recovered, and a later start or join with another value fails with `invalid`. 0: a majority of the
   // first members, or whatever an existing cluster has.
   std::uint32_t min_election_voters = 0;
+  // Lets callers open sessions, whose commands are applied exactly once: `keel::SessionLimits()`. Set it on every
+  // replica from the cluster's beginning. It stores the same data as a SessionMachine around your machine, so it can
+  // replace that wrapper. With both, `open` fails with `invalid`.
+  std::optional<SessionLimits> sessions = {};
+  // Runs the state machine and its queries on a thread of their own, so that slow ones cause no election. The rules of
+  // ThreadedMachine apply. Replicas may differ in this.
+  bool machine_thread = false;
 };
 
 }  // namespace keel

@@ -41,7 +41,7 @@ struct StoreVersions {
 //
 // Sessions. With a SessionMachine around the store, commands are applied exactly once; what that needs is stored in the
 // same transactions.
-class DatabaseStore : public DurableMachine, public detail::HasOwnThread {
+class DatabaseStore : public DurableMachine {
  public:
   // Makes the log store, for ReplicaOptions::make_log. For a Node of your own call the result yourself: once for each
   // start, and open the log before the state machine is used. At most one may be open, and not longer than this object
@@ -66,6 +66,7 @@ class DatabaseStore : public DurableMachine, public detail::HasOwnThread {
   [[nodiscard]] bool takes_timer_batches() const override { return true; }
   [[nodiscard]] std::uint64_t steps_finished() const override;
   void use_format_level(std::uint32_t level) override { format_level_ = level; }
+  [[nodiscard]] MachineTraits machine_traits() final { return {.parts = {.durable = this, .database = this}}; }
 
  protected:
   DatabaseStore() = default;

@@ -1,32 +1,34 @@
 #pragma once
 
 #include <algorithm>
+#include <atomic>
 #include <functional>
 #include <memory>
 #include <vector>
 
+#include "keel/port/machine_traits.hpp"
+
 namespace keel {
 
-// The parts of a state machine that run the application's code on other threads. `use_node_executor(nullptr)` waits for
-// them, so a loop that must not wait calls it only after `try_halt` has returned true.
-class MachineWorkers {
- public:
-  // Lets a part begin no further call, and returns whether its last call has returned. Never waits. The part owns it.
-  using TryHalt = std::function<bool()>;
-
-  // Outer parts come first: a part inside a ThreadedMachine belongs to that machine's thread until it has halted.
-  void add(std::weak_ptr<TryHalt> part) { parts_.push_back(std::move(part)); }
-
-  [[nodiscard]] bool try_halt() const {
-    // A copy, because the callers of the queries that are dropped may stop the node.
-    return std::ranges::all_of(std::vector(parts_), [](const std::weak_ptr<TryHalt>& weak) {
-      const auto part = weak.lock();
-      return part == nullptr || (*part)();
-    });
-  }
-
- private:
-  std::vector<std::weak_ptr<TryHalt>> parts_;
+// A part of a state machine that runs the application's code on another thread. The part owns this object.
+struct detail::MachineWorker {
+  // Lets the part begin no further call, and returns whether its last call has returned. Never waits.
+  std::function<bool()> try_halt;
+  const StateMachine* threaded = nullptr;  // the part, if it is a ThreadedMachine
+  // Whoever changes the state inside a ThreadedMachine without passing through it sets this. The ThreadedMachine then
+  // gives no quick digest until its next batch or restore.
+  std::atomic<bool> is_digest_outdated = false;
 };
+
+// Visits the workers that still exist until `test` returns true. Outer parts come first: a part inside a
+// ThreadedMachine belongs to that machine's thread until it has halted.
+template <class Test>
+bool any_worker(const MachineTraits& traits, Test test) {
+  // A copy, because the callers of the queries that a halt drops may stop the node.
+  return std::ranges::any_of(std::vector(traits.parts.workers), [&](const std::weak_ptr<detail::MachineWorker>& weak) {
+    const auto worker = weak.lock();
+    return worker != nullptr && test(*worker);
+  });
+}
 
 }  // namespace keel

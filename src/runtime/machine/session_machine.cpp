@@ -13,6 +13,7 @@
 #include "core/raft/bytes.hpp"
 #include "core/wire/checksum.hpp"
 #include "runtime/machine/catching.hpp"
+#include "runtime/machine/compat/undeclared_traits.hpp"
 #include "runtime/machine/session_snapshot.hpp"
 #include "runtime/machine/session_table.hpp"
 #include "runtime/machine/stack.hpp"
@@ -99,22 +100,29 @@ Result<std::uint64_t> size_of_sessions(ByteView beginning) {
 
 SessionMachine::SessionMachine(StateMachine& inner, SessionLimits limits)
     : ForwardingMachine(inner),
-      durable_(dynamic_cast<DurableMachine*>(&inner)),
+      durable_(as_durable(inner, inner.machine_traits())),
       table_(std::make_unique<SessionTable>(limits, durable_ != nullptr)) {}
 
 SessionMachine::~SessionMachine() = default;
 
+MachineTraits SessionMachine::machine_traits() {
+  MachineTraits traits = ForwardingMachine::machine_traits();
+  traits.parts.has_sessions = true;
+  return traits;
+}
+
 Index SessionMachine::applied() {
-  StackSurvey::report_sessions();
+  StackSurvey::report({.has_sessions = true});
+  MachineTraits inside = inner().machine_traits();
+  const StackSurvey survey(inside);
   const Index applied = inner().applied();
-  const bool has_store = inner().durable_part() != nullptr || StackSurvey::database() != nullptr;
-  if (has_store && !stores_values(inner())) throw std::logic_error(hidden_store_error().message);
+  const auto fits = check_use(describe_machine(inner(), inside), MachineUse::inside_sessions);
+  if (!fits) throw std::logic_error(fits.error().message);
   if (applied == Index(0)) return applied;
   if (durable_ == nullptr) {
     throw std::logic_error(
         "after a restart this state machine has its state, but the table of sessions is lost: a SessionMachine needs "
-        "one "
-        "that keeps its state in memory, or a DurableMachine");
+        "one that keeps its state in memory, or a DurableMachine");
   }
   const auto values = durable_->stored_values();
   auto loaded = values ? check_unclaimed(*values, true) : std::unexpected(values.error());

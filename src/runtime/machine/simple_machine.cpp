@@ -1,31 +1,10 @@
 #include "keel/port/simple_machine.hpp"
 
-#include <array>
-#include <bit>
-#include <cstring>
-
 #include "core/base/byte_text.hpp"
 #include "keel/port/snapshot_source.hpp"
 #include "runtime/port/snapshot_beginning.hpp"
 
 namespace keel {
-namespace {
-
-struct PlainMachine final : SimpleMachine {
-  Reply execute(const Command& /*command*/) override { return {}; }
-};
-
-// The function that a call of `apply` reaches. C++ cannot tell whether a function is overridden, but the Itanium ABI,
-// which all compilers for Linux follow, can: a pointer to a virtual function begins with its offset in the object's
-// table, plus 1 on x86.
-const void* apply_function_of(const SimpleMachine& machine) {
-  const auto member = std::bit_cast<std::array<std::uintptr_t, 2>>(&SimpleMachine::apply);
-  const void* const* table = nullptr;
-  std::memcpy(static_cast<void*>(&table), static_cast<const void*>(&machine), sizeof table);
-  return table[member[0] / sizeof(void*)];
-}
-
-}  // namespace
 
 void SimpleMachine::apply(std::span<Command> commands, Index /*up_to*/, Completion<Replies> done) {
   Replies replies;
@@ -36,11 +15,6 @@ void SimpleMachine::apply(std::span<Command> commands, Index /*up_to*/, Completi
     finished.store(finished.load(std::memory_order_relaxed) + 1, std::memory_order_relaxed);
   }
   done(std::move(replies));
-}
-
-// An existing override of `apply` might not call Command::claim, so it gets no batches of timers by default.
-bool SimpleMachine::takes_timer_batches() const {
-  return apply_function_of(*this) == apply_function_of(PlainMachine());
 }
 
 Result<std::unique_ptr<SnapshotSource>> SimpleMachine::snapshot() {

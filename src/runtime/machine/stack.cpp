@@ -1,70 +1,79 @@
 #include "runtime/machine/stack.hpp"
 
-#include <utility>
-
-#include "keel/port/threaded_machine.hpp"
+#include "keel/base/assert.hpp"
 #include "runtime/machine/session_table.hpp"
 #include "runtime/machine/timer_table.hpp"
 
 namespace keel {
-namespace {
 
-StackSurvey*& current_survey() {
-  thread_local StackSurvey* survey = nullptr;
-  return survey;
+// `durable_part` finds a DurableMachine whose own `machine_traits` does not call that of its base class.
+DurableMachine* as_durable(StateMachine& machine, const MachineTraits& traits) {
+  DurableMachine* const found = traits.parts.durable == &machine ? traits.parts.durable : machine.durable_part();
+  return found == &machine ? found : nullptr;
 }
 
-// Reaches the protected `inner` of a ThreadedMachine.
-struct ThreadedInside : detail::ForwardedHooks<DurableMachine> {
-  static StateMachine& of(ThreadedMachine& machine) { return (machine.*&ThreadedInside::inner)(); }
-};
-
-}  // namespace
-
-StackSurvey::StackSurvey() : outer_(std::exchange(current_survey(), this)) {}
-
-StackSurvey::~StackSurvey() { current_survey() = outer_; }
-
-void StackSurvey::report_sessions() {
-  if (StackSurvey* const survey = current_survey()) survey->found_sessions_ = true;
+MachineStack describe_machine(StateMachine& machine, const MachineTraits& traits) {
+  MachineStack is{.has_sessions = traits.parts.has_sessions || has_sessions(machine),
+                  .has_recipes = traits.parts.has_recipes,
+                  .has_late_version = traits.parts.version_rises_on_use,
+                  .needs_order = traits.needs_order,
+                  .is_in_memory = machine.state_is_in_memory(),
+                  .is_speculative = machine.wants_appended(),
+                  .is_splittable = traits.splittable != nullptr,
+                  .is_flushable = traits.flushable != nullptr,
+                  .has_durable_part = machine.durable_part() != nullptr,
+                  .stores_values = as_durable(machine, traits) != nullptr && !traits.parts.drops_values,
+                  .has_database = traits.parts.database != nullptr};
+  const bool passes_hooks = is.has_durable_part || is.is_in_memory;
+  is.lacks_sessions = !is.has_sessions && (passes_hooks || is.has_database);
+  // A speculative machine would have timers for some commands only, and not for the same ones on every node.
+  is.offers_timers = passes_hooks && !is.is_speculative;
+  is.may_be_on_disk = is.has_durable_part || !is.is_in_memory;
+  KEEL_ASSERT(!traits.parts.is_range || (is.is_flushable && is.has_durable_part), "no wrapper hides a range's disk");
+  return is;
 }
 
-// The outer surveys get this report too, so that whoever starts a node can learn it.
-void StackSurvey::report_recipes() {
-  for (StackSurvey* survey = current_survey(); survey != nullptr; survey = survey->outer_)
-    survey->found_recipes_ = true;
-}
-
-void StackSurvey::report_late_version() {
-  for (StackSurvey* survey = current_survey(); survey != nullptr; survey = survey->outer_)
-    survey->found_late_version_ = true;
-}
-
-void StackSurvey::report_need_for_order() {
-  for (StackSurvey* survey = current_survey(); survey != nullptr; survey = survey->outer_)
-    survey->found_need_for_order_ = true;
-}
-
-void StackSurvey::report_database(DurableMachine& database) {
-  if (StackSurvey* const survey = current_survey()) survey->database_ = &database;
-}
-
-void StackSurvey::report_thread(OutdatedFlag flag) {
-  if (StackSurvey* const survey = current_survey()) survey->threads_.push_back(std::move(flag));
-}
-
-void StackSurvey::report_worker(std::weak_ptr<MachineWorkers::TryHalt> part) {
-  if (StackSurvey* const survey = current_survey()) survey->workers_.add(std::move(part));
-}
-
-DurableMachine* StackSurvey::database() { return current_survey() == nullptr ? nullptr : current_survey()->database_; }
-
-// A ThreadedMachine derives from DurableMachine whatever it wraps.
-bool stores_values(StateMachine& machine) {
-  StateMachine* part = &machine;
-  while (auto* const threaded = dynamic_cast<ThreadedMachine*>(part))
-    part = &ThreadedInside::of(*threaded);
-  return dynamic_cast<DurableMachine*>(part) != nullptr;
+Result<void> check_use(const MachineStack& machine, MachineUse use) {
+  using enum MachineUse;
+  struct Refusal {
+    bool applies;
+    ErrorCode code;
+    const char* message;
+  };
+  const bool is_group = use == group || use == group_with_sessions;
+  const bool is_plain = machine.is_in_memory && !machine.is_speculative;
+  const Refusal refusals[] = {
+      {use == replica_with_sessions && machine.has_sessions, ErrorCode::invalid,
+       "`ReplicaOptions::sessions` is set, and the state machine has a SessionMachine already: leave out one of them"},
+      {use == inside_sessions && (machine.has_durable_part || machine.has_database) && !machine.stores_values,
+       ErrorCode::invalid,
+       "a wrapper is between the SessionMachine and the DurableMachine, so the table of sessions would not be stored "
+       "and this replica could not restart: put the SessionMachine directly around the store, and the wrapper around "
+       "the SessionMachine"},
+      {use == inside_recipes && machine.has_sessions, ErrorCode::invalid,
+       "a SessionMachine is inside the RecipeMachine: put it around the RecipeMachine"},
+      {use == inside_recipes && !is_plain, ErrorCode::invalid,
+       "the recipes run only beside a state machine whose state is in memory, and which is not speculative: use a "
+       "SimpleMachine, or give the recipes a cluster of their own"},
+      {is_group && machine.has_database, ErrorCode::unsupported,
+       "a SqliteStore or RocksdbStore has a log of its own, and cannot be a group's state machine: use "
+       "HostOptions::ranges, or a DurableMachine of your own"},
+      {is_group && machine.is_flushable && machine.is_in_memory, ErrorCode::invalid,
+       "a Flushable state machine must keep its state on disk, not in memory"},
+      {use == group_with_sessions && machine.is_flushable && !machine.has_durable_part, ErrorCode::invalid,
+       "with HostOptions::sessions, a state machine on disk must be a DurableMachine, which stores the sessions too"},
+      {use == split && (machine.is_flushable || machine.has_durable_part), ErrorCode::unsupported,
+       "a state machine on disk cannot be split: only ranges and machines in memory can"},
+      {use == split && !machine.is_splittable, ErrorCode::unsupported,
+       "the group's state machine cannot be split: derive it from keel::Splittable too"},
+      {use == split && (!is_plain || machine.has_sessions), ErrorCode::unsupported,
+       "only a state machine in memory can be split, without speculation or a SessionMachine of its own (use "
+       "HostOptions::sessions)"},
+  };
+  for (const Refusal& refusal : refusals) {
+    if (refusal.applies) return fail(refusal.code, refusal.message);
+  }
+  return {};
 }
 
 Error missing_sessions_error() {
@@ -84,14 +93,6 @@ Error missing_timers_error() {
           "this replica's state was built with timers, and its state machine cannot have any: derive each wrapper from "
           "ForwardingMachine, so that it hides neither a DurableMachine nor `state_is_in_memory`, and use no "
           "SpeculativeMachine"};
-}
-
-Error hidden_store_error() {
-  return {
-      ErrorCode::invalid,
-      "a wrapper is between the SessionMachine and the DurableMachine, so the table of sessions would not be stored "
-      "and this replica could not restart: put the SessionMachine directly around the store, and the wrapper around "
-      "the SessionMachine"};
 }
 
 Result<void> check_unclaimed(const DurableMachine::Values& values, bool has_sessions) {

@@ -11,10 +11,13 @@
 #include <vector>
 
 #include "runtime/machine/catching.hpp"
+#include "runtime/machine/compat/undeclared_traits.hpp"
 #include "runtime/machine/frees_space_cache.hpp"
 #include "runtime/machine/lane.hpp"
 #include "runtime/machine/machine_executor.hpp"
+#include "runtime/machine/machine_workers.hpp"
 #include "runtime/machine/stack.hpp"
+#include "runtime/machine/timer_parts.hpp"
 #include "runtime/port/thread.hpp"
 #include "runtime/port/thread_executor.hpp"
 
@@ -39,13 +42,16 @@ class CopiedCommands {
     text_.reserve(size);
     for (Command& command : commands_) {
       command.bytes = std::as_bytes(std::span(keep(command.text())));
+      if (!command.is_timer() && command.timer_id.empty()) continue;
       command.timer_id = keep(command.timer_id);
+      has_timers_ = true;
     }
   }
   CopiedCommands(const CopiedCommands&) = delete;
   CopiedCommands& operator=(const CopiedCommands&) = delete;
 
   [[nodiscard]] std::span<Command> commands() { return commands_; }
+  [[nodiscard]] bool has_timers() const { return has_timers_; }
   [[nodiscard]] std::size_t bytes() const { return sizeof(*this) + commands_.size() * sizeof(Command) + text_.size(); }
 
  private:
@@ -56,6 +62,7 @@ class CopiedCommands {
 
   std::vector<Command> commands_;
   std::string text_;
+  bool has_timers_ = false;
 };
 
 std::unexpected<Error> without_node() {
@@ -68,15 +75,17 @@ std::unexpected<Error> without_node() {
 
 class ThreadedMachine::Impl {
  public:
-  Impl(StateMachine& inner, Executor* given)
+  Impl(const ThreadedMachine& owner, StateMachine& inner, Executor* given)
       : inner_(inner),
-        durable_(dynamic_cast<DurableMachine*>(&inner)),
-        stays_(dynamic_cast<detail::HasOwnThread*>(inner.durable_part()) != nullptr),
+        durable_(as_durable(inner, inner.machine_traits())),
+        stays_(inner.durable_part() != nullptr && inner.durable_part()->machine_traits().parts.database != nullptr),
+        may_divide_(durable_ == nullptr && inner.durable_part() == nullptr),
         thread_(given != nullptr ? nullptr : std::make_unique<ThreadExecutor>([this](Task& task) {
           const MachineThread mark;
           if (auto ran = catching(task); !ran) own_tasks_->fail_machine(ran.error());
         })),
-        worker_(given != nullptr ? *given : *thread_) {}
+        worker_(given != nullptr ? *given : *thread_),
+        declared_(std::make_shared<detail::MachineWorker>([this] { return try_halt(); }, &owner)) {}
   ~Impl() {
     use_node_executor(nullptr);
     own_tasks_->close();
@@ -88,6 +97,10 @@ class ThreadedMachine::Impl {
 
   // For the inner machine.
   [[nodiscard]] Executor& worker() { return *own_tasks_; }
+  [[nodiscard]] const std::shared_ptr<detail::MachineWorker>& declared() const { return declared_; }
+  [[nodiscard]] bool divides_at_timers() const {
+    return may_divide_ && inner_.state_is_in_memory() && !inner_.takes_timer_batches();
+  }
 
   void use_node_executor(Executor* executor) {
     if (const auto old = lane_) {
@@ -105,8 +118,7 @@ class ThreadedMachine::Impl {
       old->close();
     }  // The callers of the unanswered queries may have destroyed this object.
     if (executor == nullptr) return;
-    StackSurvey::report_thread(is_digest_outdated_);
-    StackSurvey::report_worker(try_halt_);
+    StackSurvey::report({.workers = {declared_}});
     own_tasks_->resume();
     work_ = {};
     announced_bytes_ = 0;
@@ -147,6 +159,8 @@ class ThreadedMachine::Impl {
         ended(std::move(replies));
       };
       if (finish) return durable_->apply_and_store(batch->commands(), up_to, std::move(finish), std::move(keeping));
+      if (batch->has_timers() && divides_at_timers())
+        return apply_in_parts(batch->commands(), up_to, std::move(keeping));
       inner_.apply(batch->commands(), up_to, std::move(keeping));
     };
     std::optional<ReadPoint> last;
@@ -234,12 +248,12 @@ class ThreadedMachine::Impl {
 
   [[nodiscard]] std::uint64_t steps_finished() const {
     const std::scoped_lock lock(lane_mutex_);  // another ThreadedMachine may be around this one
-    return inner_.steps_finished() + (lane_ == nullptr ? 0 : lane_->tasks_finished());
+    return inner_.steps_finished() + parts_finished_ + (lane_ == nullptr ? 0 : lane_->tasks_finished());
   }
 
   [[nodiscard]] std::optional<StateDigest> quick_digest() const {
     if (stays_ || lane_ == nullptr) return inner_.quick_digest();
-    return *is_digest_outdated_ ? std::nullopt : known_.quick_digest;
+    return declared_->is_digest_outdated ? std::nullopt : known_.quick_digest;
   }
 
   void compute_digest(Completion<StateDigest> done) {
@@ -297,7 +311,18 @@ class ThreadedMachine::Impl {
     std::atomic<bool> is_claimed = false;
   };
 
-  // As MachineWorkers::TryHalt. The queries that wait for a hung call end at once.
+  // The lane changes only after it has halted, so a call on it may read `lane_`.
+  void apply_in_parts(std::span<Command> commands, Index up_to, Completion<Replies> done) {
+    const auto resume = [lane = lane_, tasks = own_tasks_](Task next) {
+      lane->resume([tasks, next = std::move(next)]() mutable {
+        if (!tasks->has_failed()) next();
+      });
+    };
+    std::make_shared<TimerParts>(TimerParts::Needs{inner_, parts_finished_, resume}, commands, up_to, std::move(done))
+        ->run();
+  }
+
+  // As MachineWorker::try_halt. The queries that wait for a hung call end at once.
   bool try_halt() {
     if (lane_ == nullptr) return true;
     own_tasks_->close();
@@ -323,7 +348,7 @@ class ThreadedMachine::Impl {
     probe();
     ++known_.changes;
     known_.quick_digest.reset();
-    *is_digest_outdated_ = false;
+    declared_->is_digest_outdated = false;
     auto ending = [this, lane = lane_, note, done = std::move(done)](Result<T> result) mutable {
       work_.abort = nullptr;
       if (auto thrown = std::exchange(work_.thrown, std::nullopt); thrown && result) result = std::unexpected(*thrown);
@@ -445,10 +470,11 @@ class ThreadedMachine::Impl {
   // The inner machine has its own thread already, so it is called on the node's executor. Only queries move to the
   // worker.
   const bool stays_;
+  const bool may_divide_;          // a DurableMachine stores a batch as a whole
   mutable std::mutex lane_mutex_;  // for changing `lane_`, and for reading it elsewhere than on the node's executor
   std::shared_ptr<Lane> lane_;     // null without a node
   Known known_;
-  const OutdatedFlag is_digest_outdated_ = std::make_shared<std::atomic<bool>>(false);
+  std::atomic<std::uint64_t> parts_finished_ = 0;
   std::shared_ptr<SnapshotSource> restoring_;
   std::atomic<std::size_t> announced_bytes_ = 0;
   FreesSpaceCache late_answers_;
@@ -458,16 +484,28 @@ class ThreadedMachine::Impl {
   Executor& worker_;
   const std::shared_ptr<MachineExecutor> own_tasks_ =
       std::make_shared<MachineExecutor>(worker_, [this](const Error& why) { abort_from_task(why); });
-  const std::shared_ptr<MachineWorkers::TryHalt> try_halt_ =
-      std::make_shared<MachineWorkers::TryHalt>([this] { return try_halt(); });
+  const std::shared_ptr<detail::MachineWorker> declared_;
 };
 
 ThreadedMachine::ThreadedMachine(StateMachine& inner, Executor* executor)
-    : ForwardedHooks(inner), impl_(std::make_unique<Impl>(inner, executor)) {}
+    : ForwardedHooks(inner), impl_(std::make_unique<Impl>(*this, inner, executor)) {}
 
 ThreadedMachine::~ThreadedMachine() = default;
 
 Executor& ThreadedMachine::executor() const { return impl_->worker(); }
+
+MachineTraits ThreadedMachine::machine_traits() {
+  MachineTraits traits = ForwardedHooks::machine_traits();
+  traits.flushable = nullptr;
+  traits.parts.drops_values = traits.parts.drops_values || as_durable(inner(), traits) == nullptr;
+  traits.parts.durable = this;
+  traits.parts.workers.insert(traits.parts.workers.begin(), impl_->declared());
+  return traits;
+}
+
+bool ThreadedMachine::takes_timer_batches() const {
+  return inner().takes_timer_batches() || impl_->divides_at_timers();
+}
 
 Index ThreadedMachine::applied() { return impl_->applied(); }
 

@@ -9,6 +9,7 @@
 
 #include "core/base/byte_text.hpp"
 #include "runtime/machine/catching.hpp"
+#include "runtime/machine/compat/undeclared_traits.hpp"
 #include "runtime/machine/recipe_marks.hpp"
 #include "runtime/machine/session_table.hpp"
 #include "runtime/machine/stack.hpp"
@@ -16,36 +17,26 @@
 
 namespace keel {
 
-// A speculative machine gets no timers: it would have them for some commands only, and not for the same ones on every
-// node.
 Index TimerMachine::applied() {
   DurableMachine* const durable = inner().durable_part();
   if (table_ == nullptr) table_ = std::make_shared<TimerTable>(durable != nullptr);
   if (durable != nullptr) durable->timer_table_ = table_;
-  StackSurvey survey;  // NOLINT(misc-const-correctness): the reports change it
+  MachineTraits traits = inner().machine_traits();
+  const StackSurvey survey(traits, /*is_of_node=*/true);
   const Index applied = inner().applied();
-  const bool is_in_memory = inner().state_is_in_memory();
-  const bool passes_hooks = durable != nullptr || is_in_memory;
-  stack_.has_sessions = survey.found_sessions() || has_sessions(inner());
-  stack_.has_recipes = survey.found_recipes();
-  stack_.has_late_version = survey.found_late_version();
-  stack_.needs_order = survey.found_need_for_order();
-  stack_.has_database = StackSurvey::database() != nullptr;
-  stack_.lacks_sessions = !stack_.has_sessions && (passes_hooks || stack_.has_database);
-  stack_.offers_timers = passes_hooks && !inner().wants_appended();
-  stack_.may_be_on_disk = durable != nullptr || !is_in_memory;
-  if (applied == Index(0)) table_->mark_loaded();
-  if (!table_->is_loaded()) load_stored(durable);
+  stack_ = describe_machine(inner(), traits);
+  if (applied != Index(0) && !table_->is_loaded()) load_stored(durable, traits.parts.database);
+  table_->mark_loaded();
   if (!stack_.offers_timers && table_->size() > 0) throw std::logic_error(missing_timers_error().message);
   return applied;
 }
 
 // The machine has a state, and no SessionMachine has loaded the timers with its table. After an exception the node does
 // not start.
-void TimerMachine::load_stored(DurableMachine* durable) {
+void TimerMachine::load_stored(DurableMachine* durable, DurableMachine* database) {
   if (durable == nullptr && stack_.offers_timers) table_->mark_lost();
   // A wrapper may hide the database from `durable_part`.
-  if (durable == nullptr && !stack_.has_sessions) durable = StackSurvey::database();
+  if (durable == nullptr && !stack_.has_sessions) durable = database;
   if (durable == nullptr) return;
   const auto values = durable->stored_values();
   const auto checked = values ? check_unclaimed(*values, stack_.has_sessions) : std::unexpected(values.error());
@@ -195,6 +186,8 @@ void TimerMachine::use_node_executor(Executor* executor) {
   tasks_ = std::make_shared<MachineExecutor>(*executor, [weak = weak_from_this()](const Error& why) {
     if (const auto self = weak.lock(); self != nullptr && self->failed_) self->failed_(why);
   });
+  MachineTraits unused;
+  const StackSurvey boundary(unused, /*is_of_node=*/true);
   inner().use_node_executor(tasks_.get());
 }
 

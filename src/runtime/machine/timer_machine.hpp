@@ -24,7 +24,8 @@ namespace keel {
 //   12  timer    "a" of entry 10       passed over
 //
 // A machine that takes batches of timers asks for that verdict itself, right before each one (Command::claim). For any
-// other, each timer entry begins a part of the batch, and is judged here when the part before it is done.
+// other, each timer entry begins a part of the batch, and is judged here when the part before it is done. A
+// ThreadedMachine does that on its own thread instead (TimerParts).
 class TimerMachine final : public ForwardingMachine, public std::enable_shared_from_this<TimerMachine> {
  public:
   // `table`: the timers that belong to the machine's present state, if an earlier node of this process has run it.
@@ -60,7 +61,7 @@ class TimerMachine final : public ForwardingMachine, public std::enable_shared_f
   [[nodiscard]] const PassedOver& timers_passed_over() const { return table_->passed_over(); }
 
  private:
-  void load_stored(DurableMachine* durable);
+  void load_stored(DurableMachine* durable, DurableMachine* database);
   void apply_parts();
   bool fires(Command& entry);
   [[nodiscard]] std::span<Command> take_part();

@@ -28,11 +28,10 @@ GenesisFit fit_of_genesis(const GroupCore::Parts& parts) {
 }  // namespace
 
 Result<void> GroupCore::prepare(Preparation due, const ReplicaOptions& options, const ReplicaSettings& settings,
-                                StateMachine& machine) {
+                                MachineRunner& machine) {
   if (due.moves_log) KEEL_TRY(move_unstarted_log(platform_, options));
   if (!due.replays_log) return {};
-  KEEL_ASSIGN(resumed_, replay_recovered_log(options, settings, machine, platform_, announcer_.log()));
-  return {};
+  return replay_recovered_log(options, settings, machine, platform_, announcer_.log());
 }
 
 Result<void> GroupCore::start(const ReplicaOptions& options, const ReplicaSettings& settings, Parts parts) {
@@ -81,11 +80,11 @@ Result<std::unique_ptr<Node>> GroupCore::open_node(const ReplicaOptions& options
   snapshots_ = std::make_unique<FileSnapshotStore>(parts.disk, executor_, owner, settings.snapshots);
   const Pilot pilot{.transport = parts.transport,
                     .log = *log_,
-                    .machine = resumed_ ? *resumed_ : parts.machine,
+                    .machine = parts.machine,
                     .snapshots = snapshots_.get(),
                     .observer = &announcer_,
                     .gate = options.gate,
-                    .timers = resumed_ ? resumed_->timers() : nullptr};
+                    .timers = parts.machine.resumed_timers()};
   if (step == OpeningStep::found) return Node::bootstrap(*parts.genesis, settings.node, pilot, executor_);
   if (step == OpeningStep::join) return Node::join(*parts.genesis, settings.node, pilot, executor_);
   return Node::start(settings.node, pilot, executor_);

@@ -14,8 +14,8 @@
 #include "server/group/cluster_watch.hpp"
 #include "server/group/directory_plan.hpp"
 #include "server/group/joiner.hpp"
+#include "server/group/machine_runner.hpp"
 #include "server/group/platform.hpp"
-#include "server/group/resumed_machine.hpp"
 #include "server/group/sole_voter_mark.hpp"
 
 namespace keel {
@@ -30,7 +30,7 @@ class GroupCore {
     DirectoryIdentity identity;
     std::optional<Genesis> genesis;  // from `find_genesis`
     Transport& transport;
-    StateMachine& machine;
+    MachineRunner& machine;
   };
 
   GroupCore(Platform& platform, Announcer& announcer) : platform_(platform), announcer_(announcer) {}
@@ -42,7 +42,7 @@ class GroupCore {
 
   // Does what a restore or a recovery has left to the first start, before the host opens the directory. Blocks.
   Result<void> prepare(Preparation due, const ReplicaOptions& options, const ReplicaSettings& settings,
-                       StateMachine& machine);
+                       MachineRunner& machine);
   // Opens the stores and starts the node. Founds or joins the cluster if the log is empty.
   Result<void> start(const ReplicaOptions& options, const ReplicaSettings& settings, Parts parts);
   // Begins to ask for the join, through `protect`, and to watch the cluster.
@@ -80,7 +80,6 @@ class GroupCore {
   CallQueue calls_{executor_};  // declared before `node_`, which holds calls
   std::unique_ptr<LogStore> log_;
   std::unique_ptr<FileSnapshotStore> snapshots_;
-  std::unique_ptr<ResumedMachine> resumed_;  // stands for the state machine after a replay; otherwise null
   std::unique_ptr<SoleVoterMark> mark_;
   std::unique_ptr<Node> node_;
   std::unique_ptr<Joiner> joiner_;       // null without ReplicaOptions::join_through

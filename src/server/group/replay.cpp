@@ -62,17 +62,16 @@ class Replay {
   Replay(StartingDirectory& directory, const ReplicaOptions& options, const ReplicaSettings& settings, EventLog& log)
       : directory_(directory), options_(options), settings_(settings), log_(log) {}
 
-  Result<std::unique_ptr<ResumedMachine>> run(StateMachine& machine) {
+  Result<void> run(MachineRunner& machine) {
     KEEL_ASSIGN(const auto next, read_next_index());
     KEEL_ASSIGN(const auto is_due, check_log(next));
-    if (!is_due) return nullptr;
+    if (!is_due) return {};
     KEEL_TRY(directory_.reopen());
     log_.write(LogSubject::log, LogLevel::info,
                fmt::format("applying the recovered log; the new cluster continues after entry {}", next.value()));
     const auto timers = std::make_shared<TimerTable>(machine.durable_part() != nullptr);
     // An entry after the replay's snapshot would be applied, and then dropped with the old log.
     timers->set_paused(true);
-    StackSurvey survey;  // NOLINT(misc-const-correctness): the reports change it
     const auto replayed = apply_all(machine, timers);
     timers->set_paused(false);
     if (!replayed) return std::unexpected(replayed.error());
@@ -83,7 +82,8 @@ class Replay {
       warn_of_old_indexes("the state machine has no snapshots");
     }
     KEEL_TRY(directory_.remove(next_index_file));
-    return std::make_unique<ResumedMachine>(machine, replayed->applied, timers, survey.found_recipes());
+    machine.resume_at(replayed->applied, timers);
+    return {};
   }
 
  private:
@@ -200,9 +200,8 @@ std::vector<std::byte> encode_next_index(Index index) {
   return bytes;
 }
 
-Result<std::unique_ptr<ResumedMachine>> replay_recovered_log(const ReplicaOptions& options,
-                                                             const ReplicaSettings& settings, StateMachine& machine,
-                                                             Platform& platform, EventLog& log) {
+Result<void> replay_recovered_log(const ReplicaOptions& options, const ReplicaSettings& settings,
+                                  MachineRunner& machine, Platform& platform, EventLog& log) {
   const auto borrowed = platform.borrow();
   if (borrowed == nullptr) {
     return fail(
@@ -216,10 +215,10 @@ Result<std::unique_ptr<ResumedMachine>> replay_recovered_log(const ReplicaOption
     was_stopped = was_stopped || !ended();
   });
   if (!directory) return std::unexpected(directory.error());
-  if (*directory == nullptr) return nullptr;
-  auto resumed = Replay(**directory, options, settings, log).run(machine);
-  if (!resumed && was_stopped) return fail(ErrorCode::stopping, "the event loop was stopped during the start");
-  return resumed;
+  if (*directory == nullptr) return {};
+  auto replayed = Replay(**directory, options, settings, log).run(machine);
+  if (!replayed && was_stopped) return fail(ErrorCode::stopping, "the event loop was stopped during the start");
+  return replayed;
 }
 
 }  // namespace keel

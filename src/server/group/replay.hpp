@@ -11,12 +11,11 @@
 // No command is accepted in between, so after a crash the next start can do it all again.
 #pragma once
 
-#include <memory>
 #include <vector>
 
 #include "keel/replica/options.hpp"
+#include "server/group/machine_runner.hpp"
 #include "server/group/platform.hpp"
-#include "server/group/resumed_machine.hpp"
 
 namespace keel {
 
@@ -24,11 +23,8 @@ namespace keel {
 [[nodiscard]] std::vector<std::byte> encode_next_index(Index index);
 
 // Replays the log of a directory with that file, and runs the platform's loop meanwhile: the state machine may
-// complete its calls there. Returns what the replica's node must use in place of `machine`; null if the machine was not
-// called.
-[[nodiscard]] Result<std::unique_ptr<ResumedMachine>> replay_recovered_log(const ReplicaOptions& options,
-                                                                           const ReplicaSettings& settings,
-                                                                           StateMachine& machine, Platform& platform,
-                                                                           EventLog& log);
+// complete its calls there. The next node of `machine` continues where the replay has ended.
+[[nodiscard]] Result<void> replay_recovered_log(const ReplicaOptions& options, const ReplicaSettings& settings,
+                                                MachineRunner& machine, Platform& platform, EventLog& log);
 
 }  // namespace keel

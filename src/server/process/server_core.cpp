@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "core/base/try.hpp"
+#include "runtime/machine/stack.hpp"
 #include "server/access/guard.hpp"
 #include "server/process/correction.hpp"
 #include "stores/storage/wal/wal_recovery.hpp"
@@ -25,13 +26,15 @@ Result<void> ServerCore::open(ReplicaOptions options, StateMachine& machine) {
   ReplicaSettings settings = settings_for(options);
   if (options.tune) options.tune(settings);
   KEEL_TRY(validate(settings.tcp));
-  StallWatch& watch = stall_watch_.emplace(machine, executor_, announcer_.log());
-  group_.calls().run_queries_on(machine_.emplace(watch, executor_));
-  KEEL_TRY(start_group(options, settings, *machine_));
+  if (options.sessions)
+    KEEL_TRY(check_use(describe_machine(machine, machine.machine_traits()), MachineUse::replica_with_sessions));
+  layers_.emplace(machine, MachineLayers::Wanted{.thread = options.machine_thread, .sessions = options.sessions});
+  group_.calls().run_queries_on(machine_.emplace(layers_->outermost(), executor_, announcer_.log()));
+  KEEL_TRY(start_group(options, settings));
 
   Node& node = group_.node();
-  watch.start([&in_force = node.raft()] {
-    return StallWatch::Timeouts{in_force.options().heartbeat_interval, in_force.options().election_timeout};
+  machine_->start([&in_force = node.raft()] {
+    return MachineRunner::Timeouts{in_force.options().heartbeat_interval, in_force.options().election_timeout};
   });
   leader_work_.serve(node);
   const auto confirm = [&node](Completion<Index> done) {
@@ -97,18 +100,17 @@ ReplicaSettings ServerCore::settings_for(const ReplicaOptions& options) {
   return {.node = std::move(node), .log = {.salt_seed = platform_.random_number()}, .tcp = std::move(tcp)};
 }
 
-Result<void> ServerCore::prepare_directory(const ReplicaOptions& options, const ReplicaSettings& settings,
-                                           StateMachine& machine) {
+Result<void> ServerCore::prepare_directory(const ReplicaOptions& options, const ReplicaSettings& settings) {
   const Preparation due = plan_preparation(intent_of(options), find_markers(platform_, options.directory));
   const SurveyGroups survey = parts_.survey_groups;
   if (due.finishes_correction) KEEL_TRY(finish_correction(platform_, options, parts_.group, survey));
   if (due.tries_correction)
     KEEL_TRY(correct_first_members(platform_, options, parts_.group, survey, settings.tcp, announcer_.log()));
-  return group_.prepare(due, options, settings, machine);
+  return group_.prepare(due, options, settings, *machine_);
 }
 
-Result<void> ServerCore::start_group(ReplicaOptions& options, ReplicaSettings& settings, StateMachine& machine) {
-  if (auto ready = prepare_directory(options, settings, machine); !ready) return in_directory(options, ready.error());
+Result<void> ServerCore::start_group(ReplicaOptions& options, ReplicaSettings& settings) {
+  if (auto ready = prepare_directory(options, settings); !ready) return in_directory(options, ready.error());
   auto disk = platform_.open_directory(options.directory);
   // The error is `invalid` because the directory is at fault, not the disk.
   if (!disk) return fail(ErrorCode::invalid, disk.error().message);
@@ -131,7 +133,7 @@ Result<void> ServerCore::start_group(ReplicaOptions& options, ReplicaSettings& s
   peers_ = parts_.open_peers(settings.tcp);
   if (peer_access_) peers_.hub->set_guard(*peer_access_);
   Transport& transport = settings.wrap ? settings.wrap(*peers_.transport) : *peers_.transport;
-  return group_.start(options, settings, {*disk_, *identity, std::move(genesis), transport, machine});
+  return group_.start(options, settings, {*disk_, *identity, std::move(genesis), transport, *machine_});
 }
 
 // An address that was changed here since the cluster was founded takes precedence over the one in the log. But one that
@@ -203,6 +205,7 @@ void ServerCore::stop() {
     if (disk_) disk_->stop();  // the directory can be opened again at once
     if (parts_.stopped) parts_.stopped();
   }
+  if (layers_) layers_->end_tasks();
   if (closing_.empty()) return;
   leader_work_.when_ended([closing = std::exchange(closing_, {})]() mutable {
     for (Completion<void>& done : closing)

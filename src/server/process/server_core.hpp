@@ -9,14 +9,14 @@
 #include "client/consumer_core.hpp"
 #include "client/node_source.hpp"
 #include "keel/node/node.hpp"
+#include "runtime/machine/machine_layers.hpp"
 #include "runtime/transport/tcp/tcp_hub.hpp"
 #include "server/access/access_editor.hpp"
 #include "server/access/peer_access.hpp"
 #include "server/group/genesis.hpp"
 #include "server/group/group_core.hpp"
 #include "server/group/leader_work.hpp"
-#include "server/group/machine_drain.hpp"
-#include "server/group/stall_watch.hpp"
+#include "server/group/machine_runner.hpp"
 #include "server/ports/admin_port.hpp"
 #include "server/ports/client_port.hpp"
 #include "server/process/correction.hpp"
@@ -91,8 +91,8 @@ class ServerCore {
 
  private:
   ReplicaSettings settings_for(const ReplicaOptions& options);
-  Result<void> prepare_directory(const ReplicaOptions& options, const ReplicaSettings& settings, StateMachine& machine);
-  Result<void> start_group(ReplicaOptions& options, ReplicaSettings& settings, StateMachine& machine);
+  Result<void> prepare_directory(const ReplicaOptions& options, const ReplicaSettings& settings);
+  Result<void> start_group(ReplicaOptions& options, ReplicaSettings& settings);
   Result<void> open_guard(const ReplicaOptions& options);
   void prefer_changed_addresses(const MemberAddresses& given);
   Result<void> open_ports(const ReplicaOptions& options, StateMachine& machine);
@@ -110,8 +110,8 @@ class ServerCore {
   std::unique_ptr<EventRecord> events_;  // for the admin port, from the very start
   std::optional<SharedTimeout> shared_timeout_;
   std::optional<RefusedLeader> refused_leader_;
-  std::optional<StallWatch> stall_watch_;  // wraps the user's machine
-  std::optional<MachineDrain> machine_;    // wraps `stall_watch_`, and is the machine that the group gets
+  std::optional<MachineLayers> layers_;   // around the user's machine
+  std::optional<MachineRunner> machine_;  // around `layers_`
   LeaderWork leader_work_{executor_, announcer_.log()};
   GroupCore group_{platform_, announcer_};
   const std::shared_ptr<client::ConsumerHub> consumers_ = std::make_shared<client::ConsumerHub>(

@@ -12,7 +12,6 @@
 #include "keel/node/node.hpp"
 #include "keel/wire/codec.hpp"
 #include "keel/wire/frame.hpp"
-#include "runtime/machine/stack.hpp"
 #include "test_executor.hpp"
 
 namespace keel::test {
@@ -258,10 +257,8 @@ class FakeMachine final : public StateMachine {
   Index up_to;
 
   bool needs_order = false;
-  Index applied() override {
-    if (needs_order) StackSurvey::report_need_for_order();
-    return applied_at_start;
-  }
+  MachineTraits machine_traits() override { return {.needs_order = needs_order}; }
+  Index applied() override { return applied_at_start; }
 
   void apply(std::span<Command> commands, Index end, Completion<Replies> done) override {
     Replies replies;

@@ -4,7 +4,7 @@
 #include <optional>
 
 #include "keel/port/durable_machine.hpp"
-#include "runtime/machine/stack.hpp"
+#include "runtime/machine/machine_workers.hpp"
 #include "runtime/port/scoped_timer.hpp"
 #include "server/multi/ranges/range_replica.hpp"
 #include "server/multi/ranges/range_store.hpp"
@@ -42,7 +42,10 @@ class RangeMachine final : public DurableMachine, public Flushable, public Range
   void run_read_query(ReadPoint point, std::move_only_function<void(ReadPoint)> query, Task then) override;
   void flush(Completion<Index> done) override;
   void use_node_executor(Executor* executor) override {
-    executor == nullptr ? stop() : StackSurvey::report_worker(try_halt_);
+    if (executor == nullptr) stop();
+  }
+  [[nodiscard]] MachineTraits machine_traits() override {
+    return {.parts = {.is_range = true, .durable = this, .workers = {worker_}}, .flushable = this};
   }
   [[nodiscard]] bool frees_space(ByteView command) const override;
   [[nodiscard]] std::uint32_t machine_version() const override { return options_.versions.machine_version; }
@@ -101,8 +104,8 @@ class RangeMachine final : public DurableMachine, public Flushable, public Range
   StoreCalls calls_;
   StoreCalls queries_;  // kept after `try_halt`, because one of them may be running
   bool is_halted_ = false;
-  const std::shared_ptr<MachineWorkers::TryHalt> try_halt_ =
-      std::make_shared<MachineWorkers::TryHalt>([this] { return try_halt(); });
+  const std::shared_ptr<keel::detail::MachineWorker> worker_ =
+      std::make_shared<keel::detail::MachineWorker>([this] { return try_halt(); });
 };
 
 }  // namespace keel::multi

@@ -28,6 +28,7 @@ class CountedSource final : public SnapshotSource {
 }  // namespace
 
 Result<std::unique_ptr<SnapshotSource>> CheckpointMachine::snapshot() {
+  if (child_ != nullptr) return std::move(child_);
   auto source = inner().snapshot();
   if (!source || *source == nullptr) return source;
   return std::make_unique<CountedSource>(std::move(*source), readers_);

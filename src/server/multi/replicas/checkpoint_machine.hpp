@@ -3,6 +3,7 @@
 #include <deque>
 #include <memory>
 #include <string>
+#include <utility>
 
 #include "keel/port/executor.hpp"
 #include "keel/port/forwarding_machine.hpp"
@@ -23,6 +24,8 @@ class CheckpointMachine final : public ForwardingMachine {
   // `roll_back` and `drop_checkpoint` both consume the checkpoint. `index` is the last entry before the checkpoint.
   void roll_back(Index index, Completion<void> done);
   void drop_checkpoint() { checkpoint_.reset(); }
+  // Presents a child's state as a snapshot to the SessionMachine above, so that the child gets the session table too.
+  void set_next_snapshot(std::unique_ptr<SnapshotSource> child) { child_ = std::move(child); }
 
   Result<std::unique_ptr<SnapshotSource>> snapshot() override;
   void compute_digest(Completion<StateDigest> done) override;
@@ -41,6 +44,7 @@ class CheckpointMachine final : public ForwardingMachine {
   void end_reading(const Result<void>& result);
 
   Executor* executor_ = nullptr;
+  std::unique_ptr<SnapshotSource> child_;
   std::shared_ptr<Checkpoint> checkpoint_;
   std::shared_ptr<Task> waiting_;  // for the readers to end
   // Shared with each snapshot and digest in progress. A machine has one source at a time, and a restore would spoil a

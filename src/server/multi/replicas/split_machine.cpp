@@ -13,10 +13,12 @@
 #include "keel/port/executor.hpp"
 #include "keel/port/forwarding_machine.hpp"
 #include "node/state/call_machine.hpp"
+#include "runtime/machine/compat/undeclared_traits.hpp"
+#include "runtime/machine/machine_layers.hpp"
 #include "runtime/machine/session_table.hpp"
 #include "runtime/machine/timer_table.hpp"
 #include "runtime/port/snapshot_beginning.hpp"
-#include "server/group/stall_watch.hpp"
+#include "server/group/machine_runner.hpp"
 #include "server/multi/replicas/checkpoint_machine.hpp"
 
 namespace keel::multi {
@@ -48,42 +50,27 @@ class ReadCountingSource final : public SnapshotSource {
   const std::shared_ptr<std::uint64_t> reads_;
 };
 
+MachineTraits traits_in_group(StateMachine& own) {
+  MachineTraits traits = own.machine_traits();
+  traits.splittable = base_or_declared(own, traits.splittable);
+  traits.flushable = base_or_declared(own, traits.flushable);
+  return traits;
+}
+
 }  // namespace
 
-// Presents the child's state as a snapshot to the SessionMachine above, so that the child gets the session table too.
-class SnapshotOverride final : public ForwardingMachine {
- public:
-  using ForwardingMachine::ForwardingMachine;
-
-  void set_next_snapshot(std::unique_ptr<SnapshotSource> child) { child_ = std::move(child); }
-  [[nodiscard]] bool takes_timer_batches() const override { return inner().takes_timer_batches(); }
-  Result<std::unique_ptr<SnapshotSource>> snapshot() override {
-    if (child_ != nullptr) return std::move(child_);
-    return inner().snapshot();
-  }
-
- private:
-  std::unique_ptr<SnapshotSource> child_;
-};
-
-// A DurableMachine stores the table of sessions, and so must be directly inside its SessionMachine.
 struct SplitMachine::Stack {
-  Stack(std::unique_ptr<StateMachine> machine, const std::optional<SessionLimits>& limits, const Executor& executor,
+  Stack(std::unique_ptr<StateMachine> machine, const std::optional<SessionLimits>& limits, Executor& executor,
         const EventLog& log, GroupId group)
       : own(std::move(machine)),
-        watch(limits && own->durable_part() != nullptr ? stored_sessions.emplace(*own, *limits) : *own, executor, log,
-              group) {
-    if (limits && !stored_sessions) sessions.emplace(source, *limits);
-  }
+        layers(*own, {.sessions = limits, .for_splits = [&](StateMachine& inside) -> StateMachine& {
+                        return checkpoints.emplace(runner.emplace(inside, executor, log, group));
+                      }}) {}
 
   std::unique_ptr<StateMachine> own;
-  std::optional<SessionMachine> stored_sessions = {};
-  StallWatch watch;
-  CheckpointMachine checkpoints{watch};
-  SnapshotOverride source{checkpoints};
-  std::optional<SessionMachine> sessions = {};
-
-  StateMachine& top() { return sessions ? static_cast<StateMachine&>(*sessions) : source; }
+  std::optional<MachineRunner> runner;
+  std::optional<CheckpointMachine> checkpoints;
+  MachineLayers layers;
 };
 
 struct SplitMachine::Batch {
@@ -106,35 +93,31 @@ Result<std::unique_ptr<StateMachine>> make_own_machine(const HostOptions& option
     return fail(ErrorCode::failed, "make_machine threw an unknown exception");
   }
   if (own == nullptr) return fail(ErrorCode::invalid, "make_machine has returned null");
-  if (dynamic_cast<DatabaseStore*>(own->durable_part()) != nullptr) {
-    return fail(ErrorCode::unsupported,
-                "a SqliteStore or RocksdbStore has a log of its own, and cannot be a group's state machine: use "
-                "HostOptions::ranges, or a DurableMachine of your own");
-  }
-  if (dynamic_cast<Flushable*>(own.get()) != nullptr && own->state_is_in_memory())
-    return fail(ErrorCode::invalid, "a Flushable state machine must keep its state on disk, not in memory");
-  if (dynamic_cast<Flushable*>(own.get()) != nullptr && options.sessions && own->durable_part() == nullptr) {
-    return fail(
-        ErrorCode::invalid,
-        "with HostOptions::sessions, a state machine on disk must be a DurableMachine, which stores the sessions too");
-  }
+  KEEL_TRY(call_machine<void>([&] {
+    return check_use(describe_machine(*own, traits_in_group(*own)),
+                     options.sessions ? MachineUse::group_with_sessions : MachineUse::group);
+  }));
   return own;
 }
 
 std::unique_ptr<SplitMachine> SplitMachine::make(std::unique_ptr<StateMachine> own, const HostOptions& options,
-                                                 GroupId group, SplitListener& split_listener, const Executor& executor,
+                                                 GroupId group, SplitListener& split_listener, Executor& executor,
                                                  const EventLog& log) {
+  const MachineTraits traits = traits_in_group(*own);
   auto stack = std::make_unique<Stack>(std::move(own), options.sessions, executor, log, group);
-  stack->watch.start([&options] { return StallWatch::Timeouts{options.heartbeat_interval, options.election_timeout}; });
-  return std::unique_ptr<SplitMachine>(new SplitMachine(std::move(stack), options, group, split_listener));
+  stack->runner->start(
+      [&options] { return MachineRunner::Timeouts{options.heartbeat_interval, options.election_timeout}; });
+  return std::unique_ptr<SplitMachine>(new SplitMachine(std::move(stack), traits, options, group, split_listener));
 }
 
-SplitMachine::SplitMachine(std::unique_ptr<Stack> stack, const HostOptions& options, GroupId group,
-                           SplitListener& split_listener)
-    : ForwardingMachine(stack->top()),
+SplitMachine::SplitMachine(std::unique_ptr<Stack> stack, const MachineTraits& traits, const HostOptions& options,
+                           GroupId group, SplitListener& split_listener)
+    : ForwardingMachine(stack->layers.outermost()),
       stack_(std::move(stack)),
-      range_(dynamic_cast<RangeMachine*>(stack_->own.get())),
-      flushable_(dynamic_cast<Flushable*>(stack_->own.get())),
+      range_(traits.parts.is_range ? static_cast<RangeMachine*>(stack_->own.get()) : nullptr),
+      flushable_(traits.flushable),
+      splittable_(traits.splittable),
+      facts_(describe_machine(*stack_->own, traits)),
       options_(options),
       group_(group),
       split_listener_(split_listener) {}
@@ -143,25 +126,16 @@ SplitMachine::~SplitMachine() = default;
 
 const StateMachine& SplitMachine::own() const { return *stack_->own; }
 
+bool SplitMachine::has_threads() const { return stack_->runner->has_threads(); }
+
 // A ThreadedMachine would ask on its thread, beside the split.
 bool SplitMachine::frees_space(ByteView command) const {
-  return (threads_.empty() || !is_splitting_) && inner().frees_space(command);
+  return (!is_splitting_ || !has_threads()) && inner().frees_space(command);
 }
 
 Result<void> SplitMachine::check_splittable() const {
   if (range_ != nullptr) return {};
-  if (flushable_ != nullptr || stack_->own->durable_part() != nullptr)
-    return fail(ErrorCode::unsupported,
-                "a state machine on disk cannot be split: only ranges and machines in memory can");
-  if (dynamic_cast<const Splittable*>(&own()) == nullptr)
-    return fail(ErrorCode::unsupported,
-                "the group's state machine cannot be split: derive it from keel::Splittable too");
-  if (!own().state_is_in_memory() || own().wants_appended() || has_sessions(own())) {
-    return fail(ErrorCode::unsupported,
-                "only a state machine in memory can be split, without speculation or a SessionMachine of "
-                "its own (use HostOptions::sessions)");
-  }
-  return {};
+  return check_use(facts_, MachineUse::split);
 }
 
 void SplitMachine::apply(std::span<Command> commands, Index up_to, Completion<Replies> done) {
@@ -237,7 +211,7 @@ void SplitMachine::split(const std::shared_ptr<Batch>& batch, const Command& com
   split_listener_.ask_to_split(group_, *child,
                                [this, batch, call, index = command.index](const Result<SplitOutcome>& known) {
                                  if (known == SplitOutcome::refused) return resume_after(batch, index);
-                                 known == SplitOutcome::open ? stack_->checkpoints.take_checkpoint(call) : call();
+                                 known == SplitOutcome::open ? stack_->checkpoints->take_checkpoint(call) : call();
                                });
 }
 
@@ -246,7 +220,7 @@ void SplitMachine::split(const std::shared_ptr<Batch>& batch, const Command& com
 // A thread that has failed between two batches skips the query. Its state may be half changed, and must not be split.
 void SplitMachine::after_other_calls(const std::shared_ptr<Batch>& batch, const Birth& birth, Task then) {
   is_splitting_ = true;
-  if (threads_.empty()) return then();
+  if (!has_threads()) return then();
   const ReadPoint point{birth.position.index.previous(), birth.time};
   const auto has_run = std::make_shared<bool>(false);
   Task checked = [this, batch, has_run, then = std::move(then)]() mutable {
@@ -254,7 +228,7 @@ void SplitMachine::after_other_calls(const std::shared_ptr<Batch>& batch, const 
     if (*has_run) return then();
     end_part(batch, fail(ErrorCode::failed, "the state machine's thread has failed before a split"));
   };
-  stack_->checkpoints.after_readers([this, batch, point, has_run, checked = std::move(checked)]() mutable {
+  stack_->checkpoints->after_readers([this, batch, point, has_run, checked = std::move(checked)]() mutable {
     guarded(batch,
             [&] { inner().run_read_query(point, [has_run](ReadPoint) { *has_run = true; }, std::move(checked)); });
   });
@@ -265,18 +239,17 @@ void SplitMachine::after_other_calls(const std::shared_ptr<Batch>& batch, const 
 void SplitMachine::call_split(const std::shared_ptr<Batch>& batch, const Origin& child, const Birth& birth) {
   using State = Result<std::unique_ptr<SnapshotSource>>;
   Attempt attempt{.index = birth.position.index};
-  for (const OutdatedFlag& is_digest_outdated : threads_)
-    *is_digest_outdated = true;
+  stack_->runner->outdate_digests();
   State state = call_machine<std::unique_ptr<SnapshotSource>>([&]() -> State {
     KEEL_TRY(check_splittable());
-    State made = dynamic_cast<Splittable&>(*stack_->own).split(child.info());
+    State made = splittable_->split(child.info());
     if (made && *made == nullptr)
       return fail(ErrorCode::failed, "the state machine has returned no state from `split`");
     attempt.is_unchanged = !made;
     return made;
   });
   if (state) {
-    stack_->source.set_next_snapshot(std::move(*state));
+    stack_->checkpoints->set_next_snapshot(std::move(*state));
     state = with_split_head(Index(), inner().snapshot().value());
   } else {
     attempt.result = std::unexpected(state.error());
@@ -295,13 +268,13 @@ void SplitMachine::end_split(const std::shared_ptr<Batch>& batch, const Attempt&
     end_part(batch, fail(ErrorCode::failed, why + "; correct the cause and restart this host, or move the replica"));
   };
   if (!own.is_unchanged && outcome == SplitOutcome::refused) {
-    return stack_->checkpoints.roll_back(
+    return stack_->checkpoints->roll_back(
         own.index.previous(), [this, batch, differ, index = own.index](const Result<void>& restored) {
           restored ? resume_after(batch, index)
                    : differ("cannot undo a split that was refused: " + restored.error().message);
         });
   }
-  stack_->checkpoints.drop_checkpoint();
+  stack_->checkpoints->drop_checkpoint();
   if (!own.result && (outcome == SplitOutcome::made || !own.is_unchanged))
     return differ("refused a split that the other replicas have made: " + own.result.error().message);
   if (own.result) shrunk_at_ = own.index;
@@ -379,14 +352,11 @@ void SplitMachine::use_node_executor(Executor* executor) {
     return (void)std::exchange(held_queries_, {});
   }
   tasks_ = MachineExecutor::from(executor);
-  StackSurvey survey;  // NOLINT(misc-const-correctness): the reports change it
   inner().use_node_executor(executor);
-  threads_ = survey.threads();
-  workers_ = survey.workers();
 }
 
 bool SplitMachine::try_detach() {
-  if (is_detached_ || !workers_.try_halt()) return is_detached_;
+  if (is_detached_ || !stack_->runner->try_halt()) return is_detached_;
   is_detached_ = true;
   (void)catching([this] { inner().use_node_executor(nullptr); });
   return true;

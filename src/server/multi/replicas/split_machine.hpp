@@ -57,7 +57,7 @@ class SplitMachine final : public ForwardingMachine {
 
   // `own` is a RangeMachine, or from `make_own_machine`.
   static std::unique_ptr<SplitMachine> make(std::unique_ptr<StateMachine> own, const HostOptions& options,
-                                            GroupId group, SplitListener& split_listener, const Executor& executor,
+                                            GroupId group, SplitListener& split_listener, Executor& executor,
                                             const EventLog& log);
   ~SplitMachine() override;
   SplitMachine(const SplitMachine&) = delete;
@@ -92,7 +92,7 @@ class SplitMachine final : public ForwardingMachine {
   // Tells it so, unless it is inside a call on another thread. Until this returns true, neither this object nor the
   // stopped node may be destroyed.
   [[nodiscard]] bool try_detach();
-  [[nodiscard]] bool has_threads() const { return !threads_.empty(); }
+  [[nodiscard]] bool has_threads() const;
 
  private:
   struct Stack;
@@ -109,7 +109,8 @@ class SplitMachine final : public ForwardingMachine {
     Task then;
   };
 
-  SplitMachine(std::unique_ptr<Stack> stack, const HostOptions& options, GroupId group, SplitListener& split_listener);
+  SplitMachine(std::unique_ptr<Stack> stack, const MachineTraits& traits, const HostOptions& options, GroupId group,
+               SplitListener& split_listener);
   void resume(const std::shared_ptr<Batch>& batch);
   void note_changes(std::span<const Command> commands);
   template <class Call>
@@ -128,6 +129,8 @@ class SplitMachine final : public ForwardingMachine {
   const std::unique_ptr<Stack> stack_;
   RangeMachine* const range_;
   Flushable* const flushable_;
+  Splittable* const splittable_;
+  const MachineStack facts_;  // of `own`
   const HostOptions& options_;
   const GroupId group_;
   SplitListener& split_listener_;
@@ -141,8 +144,6 @@ class SplitMachine final : public ForwardingMachine {
   bool is_splitting_ = false;  // the state may be rolled back, so no query may see it
   bool is_stopped_ = false;
   bool is_detached_ = false;
-  MachineWorkers workers_;
-  std::vector<OutdatedFlag> threads_;  // of each ThreadedMachine that is somewhere inside
   std::vector<HeldQuery> held_queries_;
 };
 

@@ -2,7 +2,7 @@
 
 #include <stdexcept>
 
-#include "runtime/machine/stack.hpp"
+#include "runtime/machine/compat/undeclared_traits.hpp"
 #include "stores/storage/database/rounds.hpp"
 
 namespace keel {
@@ -55,7 +55,7 @@ std::shared_ptr<StateDatabase> DatabaseStore::database() const {
 }
 
 Index DatabaseStore::applied() {
-  StackSurvey::report_database(*this);
+  StackSurvey::report({.database = this});
   const auto rounds = open_.lock();
   if (rounds != nullptr) return rounds->applied_at_open();
   // The node catches this, and does not start.

@@ -10,7 +10,6 @@
 #include "forwarded_hooks.hpp"
 #include "keel/port/session_machine.hpp"
 #include "keel/port/speculative_machine.hpp"
-#include "server/group/resumed_machine.hpp"
 
 namespace keel::test {
 namespace {
@@ -41,7 +40,10 @@ TEST(Wrappers, TheBasePassesOnEverythingButTakesNoBatchesOfTimers) {
 
 TEST(Wrappers, AroundAnotherWrapperDoNotBypassIt) {
   HookProbe probe;
-  ResumedMachine resumed(probe, Index(8));
+  struct Resumed final : ForwardingMachine {
+    using ForwardingMachine::ForwardingMachine;
+    Index applied() override { return Index(8); }
+  } resumed(probe);
   ForwardingMachine middle(resumed);
   ForwardingMachine outer(middle);
   EXPECT_EQ(outer.applied(), Index(8));
@@ -57,12 +59,6 @@ TEST(Wrappers, ASwallowedCallAndAChangedAnswerAreNoticed) {
   Careless wrapper(probe);
   EXPECT_EQ(hooks_not_forwarded(wrapper, probe),
             (HookNames{"machine_version", "takes_timer_batches", "use_format_level"}));
-}
-
-TEST(Wrappers, AResumedMachineKeepsOnlyItsStart) {
-  HookProbe probe;
-  ResumedMachine wrapper(probe, Index(0));
-  EXPECT_EQ(hooks_not_forwarded(wrapper, probe), (HookNames{"applied", "applied_history"}));
 }
 
 TEST(Wrappers, SessionsKeepTheirTermsAndCommandsThatAreNotCommitted) {

@@ -226,7 +226,7 @@ TEST_F(HungMember, IsNotStoppedByCloseUntilItsCommandReturns) {
   sole.scroll.on_call = [&](const std::string& call) {
     if (call != "slow") return;
     sole.process->host.close([&](const Result<void>&) { closed = true; });
-    run_for(MachineDrain::longest_wait + 5s);
+    run_for(MachineRunner::longest_drain + 5s);
     EXPECT_FALSE(closed);
   };
   (void)submit(sole, "slow");

@@ -71,6 +71,68 @@ TEST_F(Threaded, RunsOnTheWorkerWithItsOwnBytesAndAnswersOnTheLoop) {
   EXPECT_EQ(first, Replies{"abc"});
 }
 
+// Answers when the test says so.
+struct LateInMemory final : StateMachine {
+  Index applied() override { return {}; }
+  [[nodiscard]] bool state_is_in_memory() const override { return true; }
+  void apply(std::span<Command> /*commands*/, Index up_to, Completion<Replies> done) override {
+    if (throws) throw std::runtime_error("broken");
+    ends.push_back(up_to.value());
+    pending = std::move(done);
+  }
+
+  std::vector<std::uint64_t> ends;
+  Completion<Replies> pending;
+  bool throws = false;
+};
+
+class ThreadedTimers : public testing::Test, protected Bench<LateInMemory> {
+ protected:
+  ThreadedTimers() {
+    start();
+    std::vector commands{command_at(2, ""), command_at(4, ""), command_at(5, "")};
+    commands[1].kind = EntryKind::timer;
+    machine.apply(commands, Index(7), into(replies));
+    run();
+  }
+  void answer(Replies part) {
+    std::exchange(inner.pending, nullptr)(std::move(part));
+    run();
+  }
+
+  Slot<Replies> replies;
+};
+
+TEST_F(ThreadedTimers, EachBeginsAPartWhenThePartBeforeIsAnswered) {
+  EXPECT_THAT(inner.ends, ElementsAre(3u));
+  answer({"a"});
+  ASSERT_THAT(inner.ends, ElementsAre(3u, 7u));
+  answer({"b", "c"});
+  EXPECT_EQ(replies, (Replies{"a", "b", "c"}));
+}
+
+TEST_F(ThreadedTimers, AMissingReplyFailsTheBatch) {
+  answer({});
+  EXPECT_FALSE(replies.value());
+  EXPECT_EQ(inner.ends.size(), 1u);
+}
+
+TEST_F(ThreadedTimers, AnExceptionInALaterPartFailsTheBatch) {
+  inner.throws = true;
+  answer({"a"});
+  EXPECT_FALSE(replies.value());
+}
+
+TEST_F(ThreadedTimers, NoPartFollowsATaskThatHasThrown) {
+  machine.executor().post([this] {
+    std::exchange(inner.pending, nullptr)(Replies(1));
+    throw std::runtime_error("broken");
+  });
+  run();
+  EXPECT_FALSE(replies.value());
+  EXPECT_EQ(inner.ends.size(), 1u);
+}
+
 TEST_F(Threaded, AQueryBehindABatchGetsThePointAfterIt) {
   start();
   apply(5, "abc", first);

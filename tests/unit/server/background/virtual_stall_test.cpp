@@ -1,11 +1,12 @@
-// The warning about a state machine that blocks the loop.
+// The MachineRunner: its warning about a state machine that blocks the loop, and what it knows of the machine.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "forwarded_hooks.hpp"
 #include "keel/port/session_machine.hpp"
 #include "keel/port/threaded_machine.hpp"
 #include "machines.hpp"
-#include "server/group/stall_watch.hpp"
+#include "server/group/machine_runner.hpp"
 #include "test_executor.hpp"
 
 namespace {
@@ -25,7 +26,7 @@ class Stalls : public testing::Test {
  protected:
   Stalls() {
     machine_.on_call = [this](const std::string&) { executor_.advance(cost_); };
-    watch_.start([] { return StallWatch::Timeouts{100ms, 1s}; });
+    watch_.start([] { return MachineRunner::Timeouts{100ms, 1s}; });
   }
   void apply(Duration cost) {
     cost_ = cost;
@@ -39,7 +40,7 @@ class Stalls : public testing::Test {
   SessionMachine sessions_{machine_};
   std::vector<std::string> lines_;
   EventLog log_{[this](const LogLine& line) { lines_.emplace_back(line.text); }, LogLevel::warn};
-  StallWatch watch_{sessions_, executor_, log_};
+  MachineRunner watch_{sessions_, executor_, log_};
 };
 
 TEST_F(Stalls, TheWarningNamesMachineCallEntryTimeAndRemedy) {
@@ -73,10 +74,41 @@ TEST_F(Stalls, SnapshotsRestoresDigestsAndQueriesAreTimedToo) {
 
 TEST_F(Stalls, TheNameHasOnlyWhatRunsOnTheLoop) {
   Audit audit(sessions_);
-  EXPECT_EQ(name_of_machine(audit), "keel::test::Scroll inside Audit");
+  EXPECT_EQ(MachineRunner(audit, executor_, log_).name(), "keel::test::Scroll inside Audit");
   ThreadedMachine threaded(machine_, executor_);
   Audit outer(threaded);
-  EXPECT_EQ(name_of_machine(outer), "Audit");
+  EXPECT_EQ(MachineRunner(outer, executor_, log_).name(), "Audit");
+}
+
+using Runner = Stalls;
+
+TEST_F(Runner, KeepsOnlyTheTraitsAndTheStartOfAResumedMachine) {
+  HookProbe probe;
+  MachineRunner runner(probe, executor_, log_);
+  EXPECT_EQ(hooks_not_forwarded(runner, probe), HookNames{"machine_traits"});
+  runner.resume_at(Index(8), nullptr);
+  EXPECT_EQ(hooks_not_forwarded(runner, probe), (HookNames{"applied", "applied_history", "machine_traits"}));
+  EXPECT_EQ(runner.applied(), Index(8));
+  EXPECT_TRUE(runner.machine_traits().needs_order);
+}
+
+TEST_F(Runner, FindsEachPartOnceEvenInsideAWrapperThatDeclaresNothing) {
+  struct Opaque final : StateMachine {
+    explicit Opaque(StateMachine& machine) : inner(machine) {}
+    Index applied() override { return inner.applied(); }
+    void apply(std::span<Command>, Index, Completion<Replies>) override {}
+    void use_node_executor(Executor* executor) override { inner.use_node_executor(executor); }
+    StateMachine& inner;
+  };
+  ThreadedMachine hidden(sessions_, executor_);
+  Opaque opaque(hidden);
+  ThreadedMachine declared(opaque, executor_);
+  MachineRunner runner(declared, executor_, log_);
+  EXPECT_EQ(runner.machine_traits().parts.workers.size(), 1u);
+  runner.use_node_executor(&executor_);
+  (void)runner.applied();
+  EXPECT_EQ(runner.machine_traits().parts.workers.size(), 2u);
+  EXPECT_TRUE(runner.machine_traits().parts.has_sessions);
 }
 
 }  // namespace

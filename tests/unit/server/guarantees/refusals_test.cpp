@@ -46,6 +46,33 @@ TEST_P(GroupRefusals, AMachineWithItsOwnFilesIsNeitherSplitNorRecoveredFromItsWh
   EXPECT_EQ(code_of(cluster().back_up(1, {.whole_log = true})), "unsupported");
 }
 
+template <bool Declares>
+struct WrappedShard final : ForwardingMachine {
+  struct Shard final : SimpleMachine, Splittable {
+    Reply execute(const Command& /*command*/) override { return {}; }
+    [[nodiscard]] std::optional<std::string> save() const override { return "state"; }
+    bool load(std::string_view /*state*/) override { return true; }
+    Result<std::unique_ptr<SnapshotSource>> split(const GroupInfo& /*child*/) override { return snapshot(); }
+    MachineTraits machine_traits() override { return {.splittable = Declares ? this : nullptr}; }
+  };
+  explicit WrappedShard(std::unique_ptr<Shard> made = std::make_unique<Shard>())
+      : ForwardingMachine(*made), shard(std::move(made)) {}
+  std::unique_ptr<Shard> shard;
+};
+
+// An older wrapper may change snapshots, and could then not restore the child.
+TEST_P(GroupRefusals, AMachineInAWrapperIsNotSplitUnasked) {
+  found_with<WrappedShard<false>>();
+  await_ready(1);
+  EXPECT_EQ(code_of(split()), "unsupported");
+}
+
+TEST_P(GroupRefusals, AMachineInAWrapperIsSplitIfItsTraitsSaySo) {
+  found_with<WrappedShard<true>>();
+  await_ready(1);
+  EXPECT_TRUE(split());
+}
+
 // A Replica starts, and fetches the rest from its leader. But in a shared log, the lost records may have had votes.
 TEST_P(GroupRefusals, AHostWhoseLogHasLostItsEndMustJoinAgain) {
   found();

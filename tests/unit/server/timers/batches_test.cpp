@@ -9,9 +9,11 @@
 
 #include "alarms.hpp"
 #include "keel/port/session_machine.hpp"
+#include "keel/port/threaded_machine.hpp"
 #include "keel/sim/world.hpp"
 #include "runtime/machine/timer_format.hpp"
 #include "runtime/machine/timer_machine.hpp"
+#include "test_executor.hpp"
 
 namespace keel::sim {
 namespace {
@@ -435,10 +437,44 @@ TEST(TimerBatches, ASimpleMachineThatOverridesApplySeesOnlyTimersThatFire) {
     }
     std::uint64_t timers = 0;
   };
-  EXPECT_TRUE(test::Alarms().takes_timer_batches());
   Counting counting;
   (void)TimerLog(1, newest_format).outcome(counting, 64);
   EXPECT_EQ(counting.timers, counting.model().fired());
+}
+
+TEST(TimerBatches, AreDividedOnTheThreadOfAMachineThatTakesNone) {
+  // Waits for the thread in each call.
+  struct RoundTrips final : ForwardingMachine {
+    RoundTrips(StateMachine& threaded, StateMachine& inside, test::TestExecutor& executor)
+        : ForwardingMachine(threaded), state(inside), thread(executor) {}
+    void apply(std::span<Command> commands, Index up_to, Completion<Replies> done) override {
+      ++count;
+      inner().apply(commands, up_to, std::move(done));
+      while (thread.run_one()) {
+      }
+    }
+    Result<std::unique_ptr<SnapshotSource>> snapshot() override { return state.snapshot(); }
+    [[nodiscard]] bool takes_timer_batches() const override { return inner().takes_timer_batches(); }
+
+    StateMachine& state;
+    test::TestExecutor& thread;
+    std::size_t count = 0;
+  };
+  for (std::uint64_t seed = 1; seed <= 4; ++seed) {
+    const TimerLog log(seed, seed % 2 == 0 ? format_with_directories : format_with_histories);
+    test::Alarms single;
+    SessionMachine single_sessions(single);
+    test::TestExecutor executor;
+    AlarmsWithOwnLoop divided;
+    ForwardingMachine wrapper(divided);
+    SessionMachine sessions(wrapper);
+    ThreadedMachine threaded(sessions, executor);
+    threaded.use_node_executor(&executor);
+    RoundTrips trips(threaded, sessions, executor);
+    EXPECT_TRUE(log.outcome(single_sessions, 1) == log.outcome(trips, 64)) << "seed " << seed;
+    EXPECT_LT(trips.count, 60u);
+    EXPECT_GT(threaded.steps_finished(), divided.model().fired());
+  }
 }
 
 TEST(TimerBatches, AWrapperOfTheUserSeesOnlyTimersThatFire) {

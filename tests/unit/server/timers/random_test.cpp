@@ -119,6 +119,13 @@ TEST_P(RandomTimers, FireOnceAndInTime) {
                            {.machine = [](NodeId) { return std::make_unique<AlarmService<test::Alarms>>(); }});
 }
 
+TEST_P(RandomTimers, FireOnceAndInTimeInBatches) {
+  struct Batched final : test::Alarms {
+    [[nodiscard]] bool takes_timer_batches() const override { return true; }
+  };
+  run_alarms<Batched>(GetParam(), {.machine = [](NodeId) { return std::make_unique<AlarmService<Batched>>(); }});
+}
+
 INSTANTIATE_TEST_SUITE_P(Of, RandomTimers, testing::Values("storm", "clients", "members", "operator"),
                          [](const auto& info) { return std::string(info.param); });
 

@@ -1,0 +1,49 @@
+#pragma once
+
+#include <memory>
+#include <vector>
+
+namespace keel {
+
+class DurableMachine;
+class Flushable;
+class Splittable;
+class StateMachine;
+
+namespace detail {
+
+struct MachineWorker;
+
+// What Keel's own machines declare, wherever they are in a stack of wrappers.
+struct MachineParts {
+  bool has_sessions = false;
+  bool has_recipes = false;
+  bool is_range = false;
+  // The release before cannot start once the cluster has the machine's new version. So below format level 3, the
+  // version rises only when a command needs it.
+  bool version_rises_on_use = false;
+  DurableMachine* durable = nullptr;   // the outermost machine of that class
+  bool drops_values = false;           // `durable` is a ThreadedMachine around a machine that stores no values
+  DurableMachine* database = nullptr;  // a DatabaseStore
+  // Both lists begin with the outermost.
+  std::vector<const StateMachine*> wrapped = {};
+  std::vector<std::weak_ptr<MachineWorker>> workers = {};
+};
+
+}  // namespace detail
+
+// What a state machine declares about itself, in StateMachine::machine_traits. Most machines need none of it.
+struct MachineTraits {
+  // Only Keel sets this.
+  detail::MachineParts parts = {};
+  // Callers rely on the order of their commands. A forwarded command that later ones of its node have overtaken,
+  // because it was lost and sent again, is then refused with `wrong_term`.
+  bool needs_order = false;
+  // Lets a Host split a machine inside wrappers; if the outermost machine is a Splittable, that one is used. A wrapper
+  // that changes snapshots must replace or clear this, because it has to restore what `split` returns.
+  Splittable* splittable = nullptr;
+  // Likewise for flushes. A ThreadedMachine clears this, because `flush` would run beside its thread.
+  Flushable* flushable = nullptr;
+};
+
+}  // namespace keel

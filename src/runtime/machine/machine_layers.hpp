@@ -1,0 +1,54 @@
+#pragma once
+
+#include <functional>
+#include <optional>
+
+#include "keel/port/session_machine.hpp"
+#include "keel/port/threaded_machine.hpp"
+#include "runtime/machine/machine_executor.hpp"
+
+namespace keel {
+
+// The wrappers that options ask for, in their order. A Replica, a Host and the C interface all get theirs from here.
+class MachineLayers {
+ public:
+  struct Wanted {
+    bool thread = false;
+    Executor* lent_thread = nullptr;  // in place of `thread`
+    std::optional<SessionLimits> sessions = {};
+    // Adds a host's wrappers, which must see the snapshots of a machine in memory without the table of sessions.
+    std::function<StateMachine&(StateMachine&)> for_splits = {};
+  };
+
+  MachineLayers(StateMachine& own, const Wanted& wanted) : outermost_(&own) {
+    if (wanted.lent_thread != nullptr) {
+      outermost_ = &threaded_.emplace(own, *wanted.lent_thread);
+    } else if (wanted.thread) {
+      outermost_ = &threaded_.emplace(own);
+    }
+    // A DurableMachine stores the table of sessions, which only a ThreadedMachine passes on.
+    if (wanted.sessions && own.durable_part() != nullptr)
+      outermost_ = &sessions_.emplace(*outermost_, *wanted.sessions);
+    if (wanted.for_splits) outermost_ = &wanted.for_splits(*outermost_);
+    if (wanted.sessions && !sessions_) outermost_ = &sessions_.emplace(*outermost_, *wanted.sessions);
+  }
+
+  [[nodiscard]] StateMachine& outermost() const { return *outermost_; }
+  // Null if the machine runs on the node's executor.
+  [[nodiscard]] Executor* thread() const { return threaded_ ? &threaded_->executor() : nullptr; }
+
+  // Ends the machine's own tasks after its node has stopped. The machine may then be destroyed before this object.
+  void end_tasks() const {
+    if (const auto tasks = MachineExecutor::from(thread())) {
+      tasks->close();
+      tasks->hold().unlock();
+    }
+  }
+
+ private:
+  std::optional<ThreadedMachine> threaded_;
+  std::optional<SessionMachine> sessions_;
+  StateMachine* outermost_;
+};
+
+}  // namespace keel

@@ -1,0 +1,251 @@
+#include "server/group/machine_runner.hpp"
+
+#include <cxxabi.h>
+
+#include <algorithm>
+#include <cstdlib>
+#include <typeinfo>
+#include <utility>
+#include <vector>
+
+#include <fmt/format.h>
+
+#include "keel/base/assert.hpp"
+#include "runtime/machine/compat/undeclared_traits.hpp"
+#include "runtime/machine/machine_workers.hpp"
+
+namespace keel {
+namespace {
+
+// Shorter stalls may be preemptions on a busy system, and say nothing about the state machine.
+constexpr Duration shortest_stall = std::chrono::milliseconds(100);
+
+std::string type_name_of(const StateMachine& machine) {
+  const char* const mangled = typeid(machine).name();
+  int status = 0;
+  const std::unique_ptr<char, void (*)(void*)> plain(abi::__cxa_demangle(mangled, nullptr, nullptr, &status),
+                                                     std::free);
+  std::string name = plain == nullptr ? mangled : plain.get();
+  constexpr std::string_view noise = "(anonymous namespace)::";
+  for (auto at = name.find(noise); at != std::string::npos; at = name.find(noise))
+    name.erase(at, noise.size());
+  return name;
+}
+
+long long whole_milliseconds(Duration time) { return std::chrono::round<std::chrono::milliseconds>(time).count(); }
+
+}  // namespace
+
+void MachineRunner::resume_at(Index applied, std::shared_ptr<TimerTable> timers) {
+  KEEL_ASSERT(!resumed_at_ && !is_draining_, "a machine is resumed once, before its server runs");
+  resumed_at_ = applied;
+  resumed_timers_ = std::move(timers);
+}
+
+Index MachineRunner::applied() {
+  const StackSurvey survey(traits_);
+  return resumed_at_ ? *resumed_at_ : inner().applied();
+}
+
+void MachineRunner::use_node_executor(Executor* executor) {
+  if (drain_timer_ != TimerId()) executor_.cancel(std::exchange(drain_timer_, TimerId()));
+  tasks_ = MachineExecutor::from(executor);
+  const std::vector<Task> dropped = std::exchange(late_reads_, {});
+  if (executor == nullptr) return inner().use_node_executor(nullptr);
+  const StackSurvey survey(traits_);
+  inner().use_node_executor(executor);
+}
+
+// An empty query serves as a barrier, because a query runs after all earlier calls.
+void MachineRunner::drain(Task done) {
+  KEEL_ASSERT(!is_draining_, "a machine is drained once");
+  is_draining_ = true;
+  drained_ = std::move(done);
+  inner().run_read_query(
+      {}, [](ReadPoint) {},
+      [this] {
+        is_idle_ = true;
+        if (drain_timer_ != TimerId()) end_drain();
+      });
+  if (is_idle_) return end_drain();
+  const bool may_drop_barrier = tasks_ != nullptr && tasks_->has_failed();
+  drain_timer_ = executor_.at(executor_.now() + (may_drop_barrier ? Duration() : longest_drain), [this] { halt(); });
+}
+
+// The caller of a query that is dropped may stop the node, which cancels the timer.
+void MachineRunner::halt() {
+  drain_timer_ = executor_.at(executor_.now() + std::chrono::milliseconds(20), [this] { halt(); });
+  if (try_halt()) end_drain();
+}
+
+void MachineRunner::end_drain() {
+  if (drain_timer_ != TimerId()) executor_.cancel(std::exchange(drain_timer_, TimerId()));
+  std::exchange(drained_, nullptr)();
+}
+
+bool MachineRunner::try_halt() const {
+  return !any_worker(traits_, [](const auto& worker) { return !worker.try_halt(); });
+}
+
+bool MachineRunner::has_threads() const {
+  return any_worker(traits_, [](const auto& worker) { return worker.threaded != nullptr; });
+}
+
+void MachineRunner::outdate_digests() const {
+  for (const auto& weak : traits_.parts.workers) {
+    if (const auto worker = weak.lock()) worker->is_digest_outdated = true;
+  }
+}
+
+std::string MachineRunner::name() const {
+  std::vector<const StateMachine*> machines = traits_.parts.wrapped;
+  machines.insert(machines.begin(), &inner());
+  std::string names;
+  for (const StateMachine* each : machines) {
+    if (!names.empty() && any_worker(traits_, [each](const auto& worker) { return worker.threaded == each; })) break;
+    const std::string type = type_name_of(*each);
+    if (type.starts_with("keel::") && each != machines.back()) continue;
+    names = names.empty() ? type : fmt::format("{} inside {}", type, names);
+  }
+  return names;
+}
+
+// Measures the time from its construction to its destruction.
+class MachineRunner::Stopwatch {
+ public:
+  Stopwatch(const MachineRunner& runner, Activity activity, IndexRange entries)
+      : runner_(runner), activity_(activity), entries_(entries) {}
+  Stopwatch(const MachineRunner& runner, Activity activity, Index entry)
+      : Stopwatch(runner, activity, {entry, entry}) {}
+  ~Stopwatch() {
+    const Duration time = runner_.executor_.now() - begun_;
+    if (time >= shortest_stall) runner_.took(time, activity_, entries_);
+  }
+  Stopwatch(const Stopwatch&) = delete;
+  Stopwatch& operator=(const Stopwatch&) = delete;
+
+ private:
+  const MachineRunner& runner_;
+  const Activity activity_;
+  const IndexRange entries_;
+  const Instant begun_ = runner_.executor_.now();
+};
+
+// A machine writes a snapshot in the reads of its source, and loads one in the completions of its own reads.
+class MachineRunner::TimedSource final : public SnapshotSource {
+ public:
+  TimedSource(const MachineRunner& runner, Activity activity, Index index, std::unique_ptr<SnapshotSource> source)
+      : runner_(runner), activity_(activity), index_(index), source_(std::move(source)) {}
+
+  void read(std::size_t max_bytes, Completion<std::vector<std::byte>> done) override {
+    if (activity_ == Activity::snapshot) {
+      const Stopwatch timed(runner_, activity_, index_);
+      return source_->read(max_bytes, std::move(done));
+    }
+    source_->read(max_bytes, [&runner = runner_, index = index_,
+                              done = std::move(done)](Result<std::vector<std::byte>> piece) mutable {
+      const Stopwatch timed(runner, Activity::restore, index);
+      done(std::move(piece));
+    });
+  }
+
+ private:
+  const MachineRunner& runner_;
+  const Activity activity_;
+  const Index index_;
+  const std::unique_ptr<SnapshotSource> source_;
+};
+
+void MachineRunner::apply(std::span<Command> commands, Index up_to, Completion<Replies> done) {
+  if (is_draining_) return;
+  reached_ = up_to;
+  const Stopwatch timed(
+      *this, Activity::apply,
+      commands.empty() ? IndexRange{up_to, up_to} : IndexRange{commands.front().index, commands.back().index});
+  inner().apply(commands, up_to, std::move(done));
+}
+
+Result<std::unique_ptr<SnapshotSource>> MachineRunner::snapshot() {
+  const Stopwatch timed(*this, Activity::snapshot, reached_);
+  auto source = inner().snapshot();
+  if (!source || *source == nullptr) return source;
+  return std::make_unique<TimedSource>(*this, Activity::snapshot, reached_, std::move(*source));
+}
+
+void MachineRunner::restore(std::unique_ptr<SnapshotSource> source, Index index, Completion<void> done) {
+  if (is_draining_) return;
+  reached_ = index;
+  const Stopwatch timed(*this, Activity::restore, index);
+  inner().restore(std::make_unique<TimedSource>(*this, Activity::restore, index, std::move(source)), index,
+                  std::move(done));
+}
+
+void MachineRunner::appended(std::span<Command> commands, IndexRange range) {
+  if (is_draining_) return;
+  const Stopwatch timed(*this, Activity::announce, range);
+  inner().appended(commands, range);
+}
+
+void MachineRunner::truncated(IndexRange range) {
+  if (is_draining_) return;
+  const Stopwatch timed(*this, Activity::announce, range);
+  inner().truncated(range);
+}
+
+std::optional<StateDigest> MachineRunner::quick_digest() const {
+  const Stopwatch timed(*this, Activity::digest, reached_);
+  return inner().quick_digest();
+}
+
+void MachineRunner::compute_digest(Completion<StateDigest> done) {
+  if (is_draining_) return;
+  const Stopwatch timed(*this, Activity::digest, reached_);
+  inner().compute_digest(std::move(done));
+}
+
+void MachineRunner::run_read_query(ReadPoint point, std::move_only_function<void(ReadPoint)> query, Task then) {
+  if (drain_timer_ != TimerId()) return late_reads_.push_back(std::move(then));
+  const Stopwatch timed(*this, Activity::query, point.applied);
+  inner().run_read_query(point, std::move(query), std::move(then));
+}
+
+// A call may begin just before a heartbeat is due. The warning comes at half of what would then start an election.
+void MachineRunner::took(Duration time, Activity activity, IndexRange entries) const {
+  if (!timeouts_) return;
+  const Timeouts timeouts = timeouts_();
+  if (time < std::max(timeouts.heartbeat, (timeouts.election - timeouts.heartbeat) / 2)) return;
+  const Instant now = executor_.now();
+  if (now < quiet_until_ && time < 2 * last_reported_) {
+    ++unreported_;
+    return;
+  }
+  quiet_until_ = now + quiet_time;
+  last_reported_ = time;
+
+  const char* const call = [activity] {
+    switch (activity) {
+      case Activity::apply: return "`apply` or `execute`";
+      case Activity::announce: return "`appended` or `truncated`";
+      case Activity::snapshot: return "`snapshot` or `save`";
+      case Activity::restore: return "`restore` or `load`";
+      case Activity::digest: return "its digest";
+      case Activity::query: break;
+    }
+    return "a read query";
+  }();
+  const std::string where = entries.first == entries.last
+                                ? fmt::format("entry {}", entries.first.value())
+                                : fmt::format("entries {} to {}", entries.first.value(), entries.last.value());
+  const std::uint64_t others = std::exchange(unreported_, 0);
+  log_.write(LogSubject::election, LogLevel::warn,
+             fmt::format(
+                 "{}the state machine {} blocked this replica's thread for {} ms in {}, at {}{}; no heartbeat is "
+                 "sent or answered meanwhile, and the election timeout is {} ms: {} (docs/guide/background-work.md)",
+                 group_ == GroupId() ? "" : fmt::format("group {}: ", group_.value()), name(), whole_milliseconds(time),
+                 call, where, others == 0 ? "" : fmt::format(", and {} more times since the last warning", others),
+                 whole_milliseconds(timeouts.election),
+                 has_threads() ? "make the keel::ThreadedMachine the outermost wrapper"
+                               : "wrap the machine in a keel::ThreadedMachine, or set machine_thread in C"));
+}
+
+}  // namespace keel
