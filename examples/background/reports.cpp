@@ -40,8 +40,8 @@ int main(int argc, char** argv) {
     options.members[options.members.size() + 1] = argv[i];
 
   Reports reports;
-  keel::ThreadedMachine machine(reports);
-  auto replica = keel::Replica::open(options, machine);
+  options.machine_thread = true;
+  auto replica = keel::Replica::open(options, reports);
   if (!replica) return std::cerr << replica.error().message << "\n", 1;
 
   auto job = replica->while_leading([&](std::stop_token stop, const keel::Leadership& lead) {

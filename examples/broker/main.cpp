@@ -85,13 +85,13 @@ int report(const keel::Error& error) { return std::cerr << error.message << "\n"
 
 int serve(std::uint64_t id, const std::string& directory, const std::string& archive) {
   Broker broker;
-  keel::SessionMachine machine(broker);  // so that a publisher can repeat a message
   auto replica = keel::Replica::open({.cluster = "broker",
                                       .id = id,
                                       .members = {{1, "127.0.0.1:7601"}, {2, "127.0.0.1:7602"}, {3, "127.0.0.1:7603"}},
                                       .directory = directory,
-                                      .clients = {.listen = "127.0.0.1:" + std::to_string(7610 + id)}},
-                                     machine);
+                                      .clients = {.listen = "127.0.0.1:" + std::to_string(7610 + id)},
+                                      .sessions = keel::SessionLimits()},  // so that a publisher can repeat a message
+                                     broker);
   if (!replica) return report(replica.error());
   const auto exporter = replica->while_leading([&](const std::stop_token& stop, const keel::Leadership& lead) {
     std::cout << "exporting with token " << lead.token << std::endl;

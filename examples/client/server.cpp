@@ -37,15 +37,15 @@ struct Stock : keel::SimpleMachine {
 int main(int, char** argv) {
   const std::uint64_t id = std::stoull(argv[1]);
   Stock stock;
-  keel::SessionMachine machine(stock);  // for clients with `exactly_once`
   auto replica = keel::Replica::open(
       {.cluster = "shop",
        .id = id,
        .members = {{1, "127.0.0.1:7201"}, {2, "127.0.0.1:7202"}, {3, "127.0.0.1:7203"}},
        .directory = argv[2],
        .clients = {.listen = "127.0.0.1:" + std::to_string(7210 + id),
-                   .answer = [&](std::string_view item) { return std::to_string(stock.count(std::string(item))); }}},
-      machine);
+                   .answer = [&](std::string_view item) { return std::to_string(stock.count(std::string(item))); }},
+       .sessions = keel::SessionLimits()},  // for clients with `exactly_once`
+      stock);
   if (!replica) return std::cerr << replica.error().message << "\n", 1;
   std::cin.get();  // runs until its input ends
 }

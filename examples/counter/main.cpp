@@ -20,8 +20,8 @@ int main(int argc, char** argv) {
   options.members = {{1, "127.0.0.1:7471"}, {2, "127.0.0.1:7472"}, {3, "127.0.0.1:7473"}};
   options.start = std::string_view(argv[3]) == "new" ? keel::Start::new_cluster : keel::Start::existing;
   keel::TypedMachine<CounterApi, Counter> counter;
-  keel::SessionMachine machine(counter);  // lets callers open sessions for safe retries; it cannot be added later
-  auto replica = keel::Replica::open(options, machine);
+  options.sessions = keel::SessionLimits();  // lets callers retry safely; it cannot be added later
+  auto replica = keel::Replica::open(options, counter);
   if (!replica) return std::cerr << replica.error().message << "\n", 1;
   for (Add add; std::cin >> add.amount;) {
     const auto sum = keel::typed(*replica, counter).submit(add).get();

@@ -28,8 +28,8 @@ int main(int argc, char** argv) {
   sigaddset(&stop, SIGTERM);
   pthread_sigmask(SIG_BLOCK, &stop, nullptr);
 
-  keel::SessionMachine machine(locks);
-  const auto replica = keel::Replica::open(options, machine);
+  options.sessions = keel::SessionLimits();
+  const auto replica = keel::Replica::open(options, locks);
   if (!replica) return std::cerr << replica.error().message << "\n", 1;
   int signal = 0;
   sigwait(&stop, &signal);
