@@ -13,6 +13,7 @@
 #include "keel/node/readiness.hpp"
 #include "keel/node/space_row.hpp"
 #include "keel/node/state_check.hpp"
+#include "keel/port/calls.hpp"
 #include "keel/port/executor.hpp"
 #include "keel/port/pilot.hpp"
 #include "keel/port/start.hpp"
@@ -39,13 +40,6 @@ struct SubmitOptions {
   std::move_only_function<void(LogPosition)> appended = {};
 };
 
-// The result of a command that was applied.
-struct Applied {
-  Reply reply;           // of this node's state machine
-  LogPosition position;  // of the command in the log
-  Context context = {};  // the caller's own object, if it has submitted one with the command
-};
-
 // Options of a change of the members.
 struct ChangeOptions {
   // The configuration that the caller has seen (NodeStatus::members_index). If another one is in force, nothing
@@ -55,27 +49,6 @@ struct ChangeOptions {
   // members can read it.
   ClusterChange cluster = {};
   Duration timeout = std::chrono::minutes(1);  // for new voters to catch up, and for the change to be committed
-};
-
-// How fresh a read must be.
-enum class ReadLevel : std::uint8_t {
-  linearizable,  // sees every write that was acknowledged, by any node, before the read was requested
-  // Likewise, but the leader answers at once, as long as its lease lasts (RaftOptions::lease). Relies on clocks: none
-  // may run more than a tenth faster than another, and no machine may be suspended without its clock noticing. Without
-  // a lease, and on other nodes, the same as `linearizable`.
-  lease,
-  bounded,  // sees every write that was acknowledged up to ReadOptions::max_age ago. Most such reads ask no other node
-  // Sees what this node has applied so far, which may be arbitrarily old. Waits while the state machine is being
-  // restored from a snapshot.
-  local,
-};
-
-// Options of one read.
-struct ReadOptions {
-  ReadLevel level = ReadLevel::linearizable;
-  Duration max_age = std::chrono::seconds(1);  // for `bounded`
-  std::optional<Duration> timeout = {};  // as in SubmitOptions; the read then ends with `timed_out`. Replica: 10 s
-  std::optional<Instant> deadline = {};
 };
 
 inline constexpr std::size_t reject_reasons = static_cast<std::size_t>(RejectReason::wrong_role) + 1;
