@@ -52,6 +52,7 @@ class MemoryKeyMachine final : public SimpleMachine {
   Reply execute(const Command& command) override { return execute_(keys_, command); }
   [[nodiscard]] std::optional<std::string> save() const override { return keys_.save(); }
   bool load(std::string_view state) override { return keys_.load(state); }
+  [[nodiscard]] bool takes_timer_batches() const override { return true; }
   [[nodiscard]] std::optional<StateDigest> quick_digest() const override { return keys_.digest(); }
 
  private:
