@@ -13,8 +13,7 @@
 
 #include "keelkv/server/kv_connection.hpp"
 #include "keelkv/server/kv_server.hpp"
-#include "server/process/server_core.hpp"
-#include "sim/operator/sim_platform.hpp"
+#include "sim/operator/sim_server_core.hpp"
 
 namespace keelkv {
 
@@ -154,8 +153,7 @@ class VirtualKeelkv : public sim::SimCluster {
     Process(sim::Computer& computer, std::uint32_t version) : platform(computer), versioned(machine, version) {}
     ~Process() {
       if (server) server->stop();  // first, so that clients get no more replies, as after a crash
-      host.stop();
-      platform.executor().drop();
+      host.kill();
     }
     void listen(NodeId id) {
       settings.id = id;
@@ -172,10 +170,7 @@ class VirtualKeelkv : public sim::SimCluster {
     KvMachine machine;
     VersionedMachine versioned;
     spdlog::logger log{"test", std::make_shared<spdlog::sinks::null_sink_st>()};
-    ServerCore host{{.platform = platform, .open_peers = [this](TcpOptions options) {
-                       const auto hub = std::make_shared<TcpHub>(platform.network(), std::move(options));
-                       return ServerCore::Peers{hub, hub.get()};
-                     }}};
+    sim::SimServerCore host{platform};
     std::optional<NodeReplica> replica;
     std::optional<KvServer> server;
   };

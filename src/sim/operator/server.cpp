@@ -3,8 +3,8 @@
 #include <fmt/format.h>
 
 #include "keel/sim/register_machine.hpp"
-#include "server/process/server_core.hpp"
 #include "sim/host.hpp"
+#include "sim/operator/sim_server_core.hpp"
 #include "sim/slow_machine.hpp"
 #include "sim/watched.hpp"
 
@@ -64,7 +64,6 @@ class ReportingMachine final : public TransparentMachine {
 
 }  // namespace
 
-// The platform is destroyed last, but its tasks are dropped before the host is destroyed.
 struct Server::Process {
   Process(Server& server, const MachineRecipe& recipe, WatchedMachine::Watcher watcher)
       : platform(server.computer_),
@@ -81,8 +80,7 @@ struct Server::Process {
   ~Process() {
     host.stop();
     session.reset();
-    platform.executor().drop();
-    platform.executor().drop();  // drops the tasks that the destructors of dropped tasks have posted
+    host.kill();
   }
   Process(const Process&) = delete;
   Process& operator=(const Process&) = delete;
@@ -93,10 +91,7 @@ struct Server::Process {
   MachineCounts counts;
   SlowMachine slow;
   ReportingMachine reporting;
-  ServerCore host{{.platform = platform, .open_peers = [this](TcpOptions options) {
-                     const auto hub = std::make_shared<TcpHub>(platform.network(), std::move(options));
-                     return ServerCore::Peers{hub, hub.get()};
-                   }}};
+  SimServerCore host{platform};
   std::shared_ptr<CallQueue::Session> session;
   std::optional<Error> failure;
   bool is_closing = false;

@@ -14,7 +14,7 @@ class Credentials : public VirtualCluster {
     auto stream = tool.network().connect({{server.computer.host, 7101}});
     if (const auto protect = protect_blocking(tool.executor(), context_of(who), {}))
       stream = protect(std::move(stream));
-    wire::Hello hello = server.process->hub->options().self;
+    wire::Hello hello = server.process->host.hub().options().self;
     hello.node = NodeId(id);
     hello.address = "10.1.0.1:7101";
     const auto bytes = wire::encode(hello);
@@ -170,7 +170,7 @@ TEST_F(Credentials, ANodeSendsNothingToAnotherThatPosesAsThePeer) {
   start(poser);
   run_for(2s);
   EXPECT_THAT(first.log, HasSubstr("refused node 2 at 10.0.0.2:7101: wrong id"));
-  EXPECT_EQ(first.process->hub->stats().peers.front().connects, 0u);
+  EXPECT_EQ(first.process->host.hub().stats().peers.front().connects, 0u);
 }
 
 TEST_F(Credentials, ANodeMayOnlyAskForItsOwnJoin) {

@@ -105,7 +105,7 @@ TEST_F(Lifted, ANodeJoinsALeaderWhoseRevocationWasUndone) {
   revoke_stopped(node(3), node(1));
   start(node(3));
   run_for(2s);
-  EXPECT_FALSE(node(4).process->hub->certificate_issued(NodeId(3)));
+  EXPECT_FALSE(node(4).process->host.hub().certificate_issued(NodeId(3)));
 }
 
 TEST_F(Lifted, ANodeJoinsAnOnlyVoterThatHasGivenUpTls) {
@@ -158,9 +158,9 @@ TEST_F(Lifted, AJoiningNodeRefusesRevokedAndPlainPeersBeforeItHasTheLog) {
   start(added);
   run_for(2s);
   ASSERT_EQ(access_of(added), AccessList());
-  EXPECT_FALSE(added.process->hub->check_proof(leaked, NodeId(3)));
-  EXPECT_FALSE(added.process->hub->check_proof({}, NodeId(1)));
-  EXPECT_TRUE(added.process->hub->check_proof(proof_of(node(1)), NodeId(1)));
+  EXPECT_FALSE(added.process->host.hub().check_proof(leaked, NodeId(3)));
+  EXPECT_FALSE(added.process->host.hub().check_proof({}, NodeId(1)));
+  EXPECT_TRUE(added.process->host.hub().check_proof(proof_of(node(1)), NodeId(1)));
 }
 
 TEST_F(Lifted, AnInvitationHasRestrictionsOnlyOnRequestAndNamesNoUser) {

@@ -36,7 +36,7 @@ class Operations : public VirtualCluster {
     }
   }
   [[nodiscard]] static bool is_all_encrypted(const Server& server) {
-    return std::ranges::all_of(server.process->hub->stats().peers,
+    return std::ranges::all_of(server.process->host.hub().stats().peers,
                                [](const TcpPeerStats& peer) { return peer.peer == nobody || peer.encrypted; });
   }
   Result<bool> change_user(Server& server, UserChange change) {
@@ -128,7 +128,7 @@ TEST_F(Operations, ANodeThatRequiresTlsNeverFallsBack) {
   start(servers_[0]);
   run_for(10s);
   for (const Server& server : servers_) {
-    EXPECT_EQ(server.process->hub->stats().connections, 0u);
+    EXPECT_EQ(server.process->host.hub().stats().connections, 0u);
     EXPECT_THAT(status_of(server).not_ready.value().message, HasSubstr("TlsMode::optional"));
   }
   EXPECT_THAT(servers_[1].log, HasSubstr("it speaks TLS, and this node has no `TlsOptions::directory`"));
@@ -162,7 +162,7 @@ TEST_F(Operations, ARemovedMemberLearnsOfItAndNeedsANewCertificateToReturn) {
   run_for(10s);
   EXPECT_FALSE(status_of(servers_[2]).is_member);
   for (const Server* server : {&servers_[0], &servers_[1]})
-    EXPECT_FALSE(server->process->hub->certificate_issued(NodeId(3))) << logs();
+    EXPECT_FALSE(server->process->host.hub().certificate_issued(NodeId(3))) << logs();
   servers_[2].process.reset();
 
   Server& again = add_server(3, 0);
@@ -435,7 +435,7 @@ class FarApart : public VirtualCluster {
 
 TEST_F(FarApart, MembersThatCanConnectInPlainTextCanWithTls) {
   found(2);
-  EXPECT_TRUE(servers_[0].process->hub->certificate_issued(NodeId(2)));
+  EXPECT_TRUE(servers_[0].process->host.hub().certificate_issued(NodeId(2)));
 }
 
 }  // namespace

@@ -39,7 +39,7 @@ class Renewals : public VirtualCluster {
   }
   static std::size_t peers_behind(Server& server) { return server.process->host.guard().older().peers_behind(); }
   static bool shows_newest(Server& server, Server& peer) {
-    return peer.process->hub->certificate_issued(NodeId(server.options.id)) ==
+    return peer.process->host.hub().certificate_issued(NodeId(server.options.id)) ==
            server.process->host.guard().context()->own()->issued;
   }
   // The body of a request that revokes what node 1 has now.
@@ -118,7 +118,7 @@ TEST_F(Renewals, DroppingAnAuthorityShutsOutItsPeersUntilItIsPutBack) {
   move_to(one(), next_);
   next_.trust_in(certificates_of(one()));
   run_for(3s);
-  EXPECT_FALSE(one().process->hub->certificate_issued(NodeId(2)));
+  EXPECT_FALSE(one().process->host.hub().certificate_issued(NodeId(2)));
   EXPECT_FALSE(commits(one()));
   EXPECT_THAT(one().log, HasSubstr("is not in ca.crt any more"));
   trust_also(one(), next_.certificate());
@@ -197,7 +197,7 @@ TEST_F(Renewals, OlderCertificatesAreTriedSeldomAfterAllWereRefused) {
   move_to(one(), next_);
   next_.trust_in(certificates_of(one()));
   run_for(3s);
-  const auto refusals = [&] { return one().process->hub->counters(NodeId(2)).refused; };
+  const auto refusals = [&] { return one().process->host.hub().counters(NodeId(2)).refused; };
   const auto before = refusals();
   run_for(2s);
   // Each of two links tries the newest certificates about five times per second.
@@ -206,8 +206,8 @@ TEST_F(Renewals, OlderCertificatesAreTriedSeldomAfterAllWereRefused) {
   // New files end the pause on both sides.
   trust_also(one(), next_.certificate());
   run_for(2s);
-  EXPECT_TRUE(one().process->hub->certificate_issued(NodeId(2)));
-  EXPECT_TRUE(two().process->hub->certificate_issued(NodeId(1)));
+  EXPECT_TRUE(one().process->host.hub().certificate_issued(NodeId(2)));
+  EXPECT_TRUE(two().process->host.hub().certificate_issued(NodeId(1)));
 }
 
 // Every node trusts the first authority throughout, and starts with a certificate from it.
@@ -216,7 +216,7 @@ TEST_F(Renewals, TheClusterServesInRandomRuns) {
   const std::string all = others[0].certificate() + others[1].certificate() + others[2].certificate();
   replace_file(tools_ / "ca.crt", authority_.certificate() + all);
   const auto revoke_shown = [&](Server& server, Server& peer) {
-    const WallTime issued = peer.process->hub->certificate_issued(NodeId(server.options.id)).value();
+    const WallTime issued = peer.process->host.hub().certificate_issued(NodeId(server.options.id)).value();
     return ask(
         server, with_token, "/revoke",
         fmt::format(R"({{"node":{},"issued_until_ms":{}}})", server.options.id, issued.time_since_epoch().count()));
@@ -244,7 +244,8 @@ TEST_F(Renewals, TheClusterServesInRandomRuns) {
 TEST_F(Renewals, TrialsLeaveTheWorkingConnectionsAlone) {
   const Term term = status_of(one()).raft.term;
   const auto connects = [&] {
-    return one().process->hub->counters(NodeId(2)).connects + two().process->hub->counters(NodeId(1)).connects;
+    return one().process->host.hub().counters(NodeId(2)).connects +
+           two().process->host.hub().counters(NodeId(1)).connects;
   };
   move_to(one(), next_);
   move_to(two(), Authority("shop", now()));

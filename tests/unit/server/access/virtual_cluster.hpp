@@ -14,8 +14,7 @@
 #include "keel/port/session_machine.hpp"
 #include "keel/port/simple_machine.hpp"
 #include "server/group/invitation.hpp"
-#include "server/process/server_core.hpp"
-#include "sim/operator/sim_platform.hpp"
+#include "sim/operator/sim_server_core.hpp"
 #include "temporary_directory.hpp"
 
 namespace keel::test {
@@ -56,20 +55,11 @@ class VirtualCluster : public testing::Test, public sim::SimCluster {
 
   struct Process {
     explicit Process(sim::Computer& computer) : platform(computer) {}
-    ~Process() {
-      host.stop();
-      platform.executor().drop();
-      platform.executor().drop();
-    }
+    ~Process() { host.kill(); }
     sim::SimPlatform platform;
     Journal machine;
     SessionMachine sessions{machine};
-    ServerCore host{{.platform = platform, .open_peers = [this](TcpOptions options) {
-                       const auto made = std::make_shared<TcpHub>(platform.network(), std::move(options));
-                       hub = made.get();
-                       return ServerCore::Peers{made, hub};
-                     }}};
-    TcpHub* hub = nullptr;
+    sim::SimServerCore host{platform};
     std::shared_ptr<void> own_port;  // that a program has added
   };
   struct Server {

@@ -9,8 +9,7 @@
 #include "keel/port/session_machine.hpp"
 #include "keel/port/threaded_machine.hpp"
 #include "machines.hpp"
-#include "server/process/server_core.hpp"
-#include "sim/operator/sim_platform.hpp"
+#include "sim/operator/sim_server_core.hpp"
 
 namespace keel::test {
 
@@ -46,21 +45,14 @@ class Hosts : public testing::Test, public sim::SimCluster {
           threaded(layout == Layout::sessions_inside ? inside : inner, worker.executor()),
           outside(threaded),
           machine(layout == Layout::sessions_outside ? static_cast<StateMachine&>(outside) : threaded) {}
-    ~Process() {
-      host.stop();
-      platform.executor().drop();
-      platform.executor().drop();
-    }
+
     sim::SimPlatform platform;
     sim::SimPlatform worker;  // a paused one is a thread that is busy
     SessionMachine inside;
     ThreadedMachine threaded;
     SessionMachine outside;
     StateMachine& machine;
-    ServerCore host{{.platform = platform, .open_peers = [this](TcpOptions options) {
-                       const auto hub = std::make_shared<TcpHub>(platform.network(), std::move(options));
-                       return ServerCore::Peers{hub, hub.get()};
-                     }}};
+    sim::SimServerCore host{platform};
   };
   struct Server {
     sim::Computer computer;

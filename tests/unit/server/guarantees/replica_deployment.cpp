@@ -3,6 +3,7 @@
 #include "server/group/backup_call.hpp"
 #include "server/offline/restore.hpp"
 #include "server/offline/survivor.hpp"
+#include "sim/operator/sim_server_core.hpp"
 
 namespace keel::test {
 namespace {
@@ -12,22 +13,11 @@ struct ReplicaProcess {
       : platform(server.computer), machine(server.options.make_machine({})) {
     if (server.options.sessions) sessions.emplace(*machine);
   }
-  // Tasks that are destroyed may post others.
-  ~ReplicaProcess() {
-    core.stop();
-    platform.executor().drop();
-    platform.executor().drop();
-  }
-  ReplicaProcess(const ReplicaProcess&) = delete;
-  ReplicaProcess& operator=(const ReplicaProcess&) = delete;
 
   sim::SimPlatform platform;
   std::unique_ptr<StateMachine> machine;
   std::optional<SessionMachine> sessions;
-  ServerCore core{{.platform = platform, .open_peers = [this](TcpOptions options) {
-                     const auto hub = std::make_shared<TcpHub>(platform.network(), std::move(options));
-                     return ServerCore::Peers{hub, hub.get()};
-                   }}};
+  sim::SimServerCore core{platform};
 };
 
 ReplicaOptions replica_options_like(const HostOptions& host) {

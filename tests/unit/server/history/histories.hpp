@@ -19,8 +19,7 @@
 #include "server/group/backup_call.hpp"
 #include "server/offline/restore.hpp"
 #include "server/offline/survivor.hpp"
-#include "server/process/server_core.hpp"
-#include "sim/operator/sim_platform.hpp"
+#include "sim/operator/sim_server_core.hpp"
 
 namespace keel::test {
 
@@ -113,22 +112,12 @@ class Histories : public testing::TestWithParam<std::uint16_t>, public sim::SimC
   struct Process {
     Process(sim::Computer& computer, TapeFiles& files, TapeKind kind)
         : platform(computer), tape(files, kind), durable(tape, files) {}
-    ~Process() {
-      host.stop();
-      platform.executor().drop();
-      platform.executor().drop();
-    }
-    Process(const Process&) = delete;
-    Process& operator=(const Process&) = delete;
 
     sim::SimPlatform platform;
     Tape tape;
     DurableTape durable;
     SessionMachine sessions{tape};
-    ServerCore host{{.platform = platform, .open_peers = [this](TcpOptions options) {
-                       const auto hub = std::make_shared<TcpHub>(platform.network(), std::move(options));
-                       return ServerCore::Peers{hub, hub.get()};
-                     }}};
+    sim::SimServerCore host{platform};
   };
   // One data directory, at the address of its id.
   struct Server {
