@@ -10,14 +10,14 @@ namespace {
 
 using namespace std::chrono_literals;
 
-const RangeMachine& machine_on(HostSite& site, std::uint64_t id, const KeyRange& group) {
+const CounterMachine& machine_on(HostSite& site, std::uint64_t id, const ListedGroup& group) {
   const auto replica = site.replica(id, group.info.id);
   if (replica == nullptr) site.fail("recovery", fmt::format("host {} has lost group {}", id, group.info.id));
-  return range_in(replica->machine().own());
+  return counters_in(replica->machine().own());
 }
 
 // Begins with a write, which also decides the outcome of all earlier writes.
-void check_replicas_agree(HostsScene& scene, const KeyRange& group) {
+void check_replicas_agree(HostsScene& scene, const ListedGroup& group) {
   HostSite& site = scene.site;
   site.await(
       "recovery",
@@ -37,7 +37,7 @@ void check_replicas_agree(HostsScene& scene, const KeyRange& group) {
 }
 
 // The backup also has the keys of a child that never got its state on this host.
-void check_whole_log(HostSite& site, const KeyRange& group) {
+void check_whole_log(HostSite& site, const ListedGroup& group) {
   const std::uint64_t id = site.random().pick(group.voters);
   const std::string what = fmt::format("a backup of the whole log of group {} on host {}", group.info.id, id);
   const Result<std::string> state = site.whole_log_of(id, group.info.id);
@@ -53,7 +53,7 @@ void check_whole_log(HostSite& site, const KeyRange& group) {
 std::string why_too_large(HostSite& site, std::uint64_t id) {
   std::uint64_t allowed = 10 * site.server(id).options.segment_bytes;
   for (const auto& group : site.replicas_on(id))
-    allowed += (64u << 10) + 8 * range_in(group->machine().own()).stored_bytes();
+    allowed += (64u << 10) + 8 * counters_in(group->machine().own()).stored_bytes();
   std::uint64_t used = 0;
   std::string files;
   for (const std::string& name : site.disk(id).files()) {
@@ -98,7 +98,7 @@ std::string who_is_awake(HostSite& site) {
 void check_group_states(HostsScene& scene) {
   HostSite& site = scene.site;
   std::map<std::string, std::uint64_t> counts;
-  for (const KeyRange& group : scene.admin.groups()) {
+  for (const ListedGroup& group : scene.admin.groups()) {
     check_replicas_agree(scene, group);
     if (scene.random.chance(0.3)) check_whole_log(site, group);
     for (const auto& [key, value] : machine_on(site, group.voters.front(), group).values()) {

@@ -9,8 +9,8 @@ namespace keel::sim {
 
 using namespace std::chrono_literals;
 
-std::vector<KeyRange> GroupOperator::groups() {
-  std::vector<KeyRange> all;
+std::vector<ListedGroup> GroupOperator::groups() {
+  std::vector<ListedGroup> all;
   std::vector<std::uint64_t> running = site_.running_hosts();
   std::erase_if(running, [this](std::uint64_t id) { return avoided_.contains(id); });
   if (running.empty()) return all;
@@ -20,37 +20,37 @@ std::vector<KeyRange> GroupOperator::groups() {
     for (const NodeId voter : listing.voters)
       all.back().voters.push_back(voter.value());
   }
-  for (KeyRange& group : all) {
+  for (ListedGroup& group : all) {
     std::string key = group.info.data;
     do {
       group.keys.push_back(key);
       ++key.back();
     } while (key.back() <= 'h' &&
-             std::ranges::none_of(all, [&](const KeyRange& each) { return each.info.data == key; }));
+             std::ranges::none_of(all, [&](const ListedGroup& each) { return each.info.data == key; }));
   }
   return all;
 }
 
-std::optional<KeyRange> GroupOperator::any_group() {
-  const std::vector<KeyRange> all = groups();
+std::optional<ListedGroup> GroupOperator::any_group() {
+  const std::vector<ListedGroup> all = groups();
   return all.empty() ? std::nullopt : std::optional(random_.pick(all));
 }
 
-bool GroupOperator::can_split(const KeyRange& group) {
+bool GroupOperator::can_split(const ListedGroup& group) {
   return group.keys.size() >= 4 && !site_.ledger().key(group.keys.back()).may_be_removed;
 }
 
-KeyRange GroupOperator::splittable_group() {
+ListedGroup GroupOperator::splittable_group() {
   for (;;) {
-    std::vector<KeyRange> all = groups();
-    std::erase_if(all, [this](const KeyRange& each) { return !can_split(each) || each.voters.size() != 3; });
+    std::vector<ListedGroup> all = groups();
+    std::erase_if(all, [this](const ListedGroup& each) { return !can_split(each) || each.voters.size() != 3; });
     if (!all.empty()) return random_.pick(all);
     must_succeed("creating a group", create());
     settle();
   }
 }
 
-std::uint64_t GroupOperator::host_outside(const KeyRange& group) {
+std::uint64_t GroupOperator::host_outside(const ListedGroup& group) {
   std::vector<std::uint64_t> hosts = site_.all_hosts();
   std::erase_if(hosts, [&](std::uint64_t id) { return std::ranges::count(group.voters, id) > 0; });
   return hosts.empty() ? 0 : random_.pick(hosts);
@@ -92,7 +92,7 @@ GroupOperator::Pending GroupOperator::create_on(std::vector<std::uint64_t> voter
                [&](multi::Management& host, Completion<void> done) { host.create(group, patience, std::move(done)); });
 }
 
-GroupOperator::Pending GroupOperator::split(const KeyRange& group, Duration timeout) {
+GroupOperator::Pending GroupOperator::split(const ListedGroup& group, Duration timeout) {
   const GroupSplit split{++last_id_, group.keys.at(random_.between(1, group.keys.size() - 1))};
   return begin("split", fmt::format("group {} at key {} into group {}", group.info.id, split.data, split.child),
                group.voters, [&](multi::Management& host, Completion<void> done) {
@@ -100,14 +100,14 @@ GroupOperator::Pending GroupOperator::split(const KeyRange& group, Duration time
                });
 }
 
-GroupOperator::Pending GroupOperator::move(const KeyRange& group, GroupMove move, Duration timeout) {
+GroupOperator::Pending GroupOperator::move(const ListedGroup& group, GroupMove move, Duration timeout) {
   return begin("move", fmt::format("group {} from host {} to {}", group.info.id, move.from, move.to), site_.all_hosts(),
                [&](multi::Management& host, Completion<void> done) {
                  host.move(GroupId(group.info.id), move, timeout, std::move(done));
                });
 }
 
-GroupOperator::Pending GroupOperator::remove(const KeyRange& group) {
+GroupOperator::Pending GroupOperator::remove(const ListedGroup& group) {
   for (const std::string& key : group.keys)
     site_.ledger().key(key).may_be_removed = true;
   return begin("remove", fmt::format("group {}", group.info.id), site_.all_hosts(),
@@ -117,7 +117,7 @@ GroupOperator::Pending GroupOperator::remove(const KeyRange& group) {
 }
 
 void GroupOperator::begin_any_change() {
-  const std::optional<KeyRange> group = any_group();
+  const std::optional<ListedGroup> group = any_group();
   if (!group) {
     create();
     return;

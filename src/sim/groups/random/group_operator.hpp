@@ -7,7 +7,7 @@
 namespace keel::sim {
 
 // A group as some host's catalogue has listed it.
-struct KeyRange {
+struct ListedGroup {
   GroupInfo info;
   std::vector<std::uint64_t> voters;
   std::vector<std::string> keys;  // ascending; the first is GroupInfo::data
@@ -27,21 +27,21 @@ class GroupOperator {
   void avoid(std::set<std::uint64_t> hosts) { avoided_ = std::move(hosts); }
 
   // The groups in the catalogue of some running host, without the unborn children of splits.
-  std::vector<KeyRange> groups();
-  std::optional<KeyRange> any_group();
-  bool can_split(const KeyRange& group);
+  std::vector<ListedGroup> groups();
+  std::optional<ListedGroup> any_group();
+  bool can_split(const ListedGroup& group);
   // A group of three voters that can be split; a new one if there is none. The hosts must have settled.
-  KeyRange splittable_group();
+  ListedGroup splittable_group();
   // A random host that is not a voter of the group, or 0 if every host is a voter.
-  std::uint64_t host_outside(const KeyRange& group);
+  std::uint64_t host_outside(const ListedGroup& group);
   [[nodiscard]] std::uint64_t next_id() const { return last_id_ + 1; }
 
   // Each of the following changes is requested from a running host.
   Pending create();
   Pending create_on(std::vector<std::uint64_t> voters);
-  Pending split(const KeyRange& group, Duration timeout = patience);
-  Pending move(const KeyRange& group, GroupMove move, Duration timeout = patience);
-  Pending remove(const KeyRange& group);
+  Pending split(const ListedGroup& group, Duration timeout = patience);
+  Pending move(const ListedGroup& group, GroupMove move, Duration timeout = patience);
+  Pending remove(const ListedGroup& group);
   void begin_any_change();
 
   Result<void> result_of(const Pending& change);

@@ -38,7 +38,7 @@ void GroupUsers::call_soon() {
 
 void GroupUsers::call() {
   if (is_stopped_) return;
-  const std::optional<KeyRange> group = admin_.any_group();
+  const std::optional<ListedGroup> group = admin_.any_group();
   if (!group || is_paused_) return call_soon();
   const std::string key = random_.pick(group->keys);
   const std::uint64_t host = random_.chance(0.3) ? through_client : random_.pick(group->voters);
@@ -110,7 +110,7 @@ void GroupUsers::begin_read(std::uint64_t host, std::uint64_t group, const std::
   (*calls)->query(
       {.level = reads_, .timeout = timeout},
       [&replica = *site_.replica(host, group), key, value](ReadPoint) {
-        *value = range_in(replica.machine().own()).get(key);
+        *value = counters_in(replica.machine().own()).get(key);
       },
       [value, answer = std::move(answer)](const Result<void>& ran) mutable {
         answer(ran ? Result<Reply>(*value) : std::unexpected(ran.error()));
@@ -129,7 +129,7 @@ void GroupUsers::follow_soon() {
 
 void GroupUsers::subscribe() {
   reader_.consumer.reset();
-  const std::optional<KeyRange> group = admin_.any_group();
+  const std::optional<ListedGroup> group = admin_.any_group();
   if (!group) return;
   if (group->info.id != reader_.group) reader_ = {group->info.id, Index(1)};
   const FollowOptions options{.wait = 500ms, .timeout = 2s, .max_bytes = random_.between(1000, 100'000)};

@@ -13,7 +13,7 @@ using namespace std::chrono_literals;
 
 // A write may get lost with its leader, and a full follower serves nobody, so each further attempt goes to the next
 // voter.
-void write_to_each_key(HostsScene& scene, const KeyRange& group, KeyWrite::Kind kind, std::size_t padding = 0) {
+void write_to_each_key(HostsScene& scene, const ListedGroup& group, KeyWrite::Kind kind, std::size_t padding = 0) {
   for (const std::string& key : group.keys) {
     std::size_t turn = scene.random.below(group.voters.size());
     scene.site.await("availability", [&] {
@@ -30,7 +30,7 @@ bool is_listed_on(HostSite& site, std::uint64_t group, std::uint64_t voter) {
   return std::ranges::binary_search(listing.voters, NodeId(voter));
 }
 
-void move_off(HostsScene& scene, const KeyRange& group, std::uint64_t from, std::uint64_t to) {
+void move_off(HostsScene& scene, const ListedGroup& group, std::uint64_t from, std::uint64_t to) {
   scene.admin.must_succeed("a move away from a full disk", scene.admin.move(group, {from, to}));
   scene.site.await("disk use", [&] {
     return scene.site.replica(from, group.info.id) == nullptr ? "" : "a full host keeps a replica that was moved away";
@@ -39,7 +39,7 @@ void move_off(HostsScene& scene, const KeyRange& group, std::uint64_t from, std:
 
 // One voter is dead and one refuses the split, so there is no majority for the split or against it.
 void refuse_split_beside_dead_host(HostsScene& scene) {
-  const KeyRange group = scene.admin.splittable_group();
+  const ListedGroup group = scene.admin.splittable_group();
   const std::size_t first = scene.random.below(group.voters.size());
   const std::uint64_t refusing = group.voters[(first + 1) % group.voters.size()];
   scene.site.crash(group.voters[first]);
@@ -52,7 +52,7 @@ void refuse_split_beside_dead_host(HostsScene& scene) {
   scene.site.journal().count("abandoned: splits that cannot be decided");
 }
 
-void cancel_move_to_broken_machine(HostsScene& scene, const KeyRange& group, std::uint64_t from, std::uint64_t to) {
+void cancel_move_to_broken_machine(HostsScene& scene, const ListedGroup& group, std::uint64_t from, std::uint64_t to) {
   write_to_each_key(scene, group, KeyWrite::Kind::count);
   scene.site.tell(to, "makes a broken machine for the next replica");
   scene.site.break_machines(to, group.info.id);
@@ -65,7 +65,7 @@ void cancel_move_to_broken_machine(HostsScene& scene, const KeyRange& group, std
   scene.site.journal().count("abandoned: moves to a broken machine");
 }
 
-void cancel_move_to_filling_disk(HostsScene& scene, const KeyRange& group, std::uint64_t from, std::uint64_t to) {
+void cancel_move_to_filling_disk(HostsScene& scene, const ListedGroup& group, std::uint64_t from, std::uint64_t to) {
   HostSite& site = scene.site;
   restart_on_small_disk(site, to, scene.random.between(400'000, 600'000));
   site.pass(1s);
@@ -82,7 +82,7 @@ void cancel_move_to_filling_disk(HostsScene& scene, const KeyRange& group, std::
 }
 
 // A replica must load the snapshots that it has taken when only sessions have changed since a split.
-void restart_after_sessions(HostsScene& scene, const KeyRange& group) {
+void restart_after_sessions(HostsScene& scene, const ListedGroup& group) {
   HostSite& site = scene.site;
   const std::uint64_t id = scene.random.pick(group.voters);
   for (int count = 0; count < 2; ++count) {
@@ -98,7 +98,7 @@ void restart_after_sessions(HostsScene& scene, const KeyRange& group) {
 }  // namespace
 
 void cancel_move_to_dead_host(HostsScene& scene) {
-  const KeyRange group = scene.admin.splittable_group();
+  const ListedGroup group = scene.admin.splittable_group();
   const std::uint64_t from = scene.random.pick(group.voters);
   const std::uint64_t to = scene.admin.host_outside(group);
   if (scene.random.chance(0.25)) return cancel_move_to_broken_machine(scene, group, from, to);
@@ -114,7 +114,7 @@ void cancel_move_to_dead_host(HostsScene& scene) {
 }
 
 void split_without_majority(HostsScene& scene) {
-  const KeyRange group = scene.admin.splittable_group();
+  const ListedGroup group = scene.admin.splittable_group();
   const std::uint64_t survivor = scene.random.pick(group.voters);
   const GroupOperator::Pending split = scene.admin.split({group.info, {survivor}, group.keys}, 1s);
   scene.site.pass_up_to(3ms);
@@ -130,7 +130,7 @@ void split_without_majority(HostsScene& scene) {
 void dispute_split(HostsScene& scene) {
   HostSite& site = scene.site;
   if (scene.random.chance(0.25)) return refuse_split_beside_dead_host(scene);
-  const KeyRange group = scene.admin.splittable_group();
+  const ListedGroup group = scene.admin.splittable_group();
   std::set<std::uint64_t> refusing;
   for (std::uint64_t draws = scene.random.between(1, 4); draws > 0; --draws)
     refusing.insert(scene.random.pick(group.voters));
@@ -149,7 +149,7 @@ void dispute_split(HostsScene& scene) {
 }
 
 void remove_during_change(HostsScene& scene) {
-  const KeyRange group = scene.admin.splittable_group();
+  const ListedGroup group = scene.admin.splittable_group();
   const std::uint64_t to = scene.admin.host_outside(group);
   const bool moves = to != 0 && scene.random.chance(0.5);
   const GroupOperator::Pending change =
@@ -161,10 +161,10 @@ void remove_during_change(HostsScene& scene) {
 
 // The check at the end of the run notices if the space stays in use.
 void shrink_state(HostsScene& scene) {
-  const KeyRange group = scene.admin.splittable_group();
+  const ListedGroup group = scene.admin.splittable_group();
   write_to_each_key(scene, group, KeyWrite::Kind::store, 600'000 / group.keys.size());
   if (scene.random.chance(0.5)) return write_to_each_key(scene, group, KeyWrite::Kind::erase);
-  const KeyRange child{{scene.admin.next_id()}, group.voters, {group.keys.begin() + 1, group.keys.end()}};
+  const ListedGroup child{{scene.admin.next_id()}, group.voters, {group.keys.begin() + 1, group.keys.end()}};
   scene.users.set_paused(scene.site.shape().has_sessions);
   scene.admin.must_succeed("a split", scene.admin.split({group.info, group.voters, {group.keys[0], group.keys[1]}}));
   if (scene.site.shape().has_sessions) restart_after_sessions(scene, group);
@@ -175,7 +175,7 @@ void shrink_state(HostsScene& scene) {
 // The hosts fill their disks themselves, so no host may stop, and moving or removing the group must still work.
 void outgrow_disks(HostsScene& scene) {
   HostSite& site = scene.site;
-  const KeyRange group = scene.admin.splittable_group();
+  const ListedGroup group = scene.admin.splittable_group();
   const std::uint64_t to = scene.admin.host_outside(group);
   const bool moves = to != 0 && scene.random.chance(0.4);
   const std::uint64_t from = scene.random.pick(group.voters);
@@ -204,13 +204,13 @@ void burst_onto_small_disks(HostsScene& scene) {
   HostSite& site = scene.site;
   for (std::uint64_t count = scene.random.below(7); count > 0; --count)
     scene.admin.must_succeed("creating a group", scene.admin.create());
-  const KeyRange emptied = scene.admin.splittable_group();
+  const ListedGroup emptied = scene.admin.splittable_group();
   for (const std::uint64_t id : site.all_hosts()) {
     if (!scene.random.chance(0.3)) restart_on_small_disk(site, id, scene.random.between(500'000, 900'000));
   }
   site.pass(2s);
   for (int count = 0; count < 40; ++count) {
-    const KeyRange group = scene.admin.any_group().value_or(emptied);
+    const ListedGroup group = scene.admin.any_group().value_or(emptied);
     const std::size_t bytes = scene.random.below(scene.random.chance(0.1) ? 300'000 : 40'000);
     const KeyWrite write{KeyWrite::Kind::store, scene.random.pick(group.keys), 0, bytes};
     scene.users.begin_write(scene.random.pick(group.voters), group.info.id, write, 500ms, [](const Result<Reply>&) {});
@@ -222,7 +222,7 @@ void burst_onto_small_disks(HostsScene& scene) {
 // One voter comes back with an empty disk, and dies before it has its replica again.
 void move_beside_dead_rebuild(HostsScene& scene) {
   HostSite& site = scene.site;
-  const KeyRange group = scene.admin.splittable_group();
+  const ListedGroup group = scene.admin.splittable_group();
   const std::size_t first = scene.random.below(group.voters.size());
   const std::uint64_t rebuilt = group.voters[first];
   const std::uint64_t from = group.voters[(first + 1) % group.voters.size()];

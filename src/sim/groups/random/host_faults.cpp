@@ -68,7 +68,7 @@ namespace {
 
 void doom(HostsScene& scene, std::uint64_t id, std::uint64_t group, bool hangs) {
   scene.site.tell(id, fmt::format("the machine of group {} {} for good", group, hangs ? "hangs" : "fails"));
-  scene.site.doom_machine(id, group, hangs ? RangeMachine::Fate::hangs : RangeMachine::Fate::fails);
+  scene.site.doom_machine(id, group, hangs ? CounterMachine::Fate::hangs : CounterMachine::Fate::fails);
 }
 
 }  // namespace
@@ -139,25 +139,25 @@ class WorkBesideFault {
                                &Work::move,  &Work::move,  &Work::interrupt};
     for (std::uint64_t count = random_.between(1, 3); count > 0; --count) {
       await_service();
-      const KeyRange group = random_.pick(admin_.groups());
+      const ListedGroup group = random_.pick(admin_.groups());
       (this->*random_.pick(steps))(group);
       site_.pass_up_to(random_.chance(0.7) ? 10ms : 2s);
     }
     await_service();
   }
 
-  void store(const KeyRange& group) {
+  void store(const ListedGroup& group) {
     const std::size_t keys = random_.between(1, group.keys.size());
     const std::size_t bytes = random_.between(100'000, 500'000) / keys;
     for (std::size_t key = 0; key < keys; ++key)
       write(group, {KeyWrite::Kind::store, group.keys[key], 0, bytes});
   }
-  void erase(const KeyRange& group) {
+  void erase(const ListedGroup& group) {
     for (const std::string& key : group.keys)
       write(group, {KeyWrite::Kind::erase, key});
   }
   // Writes far more than any log should keep, and leaves the size of the state as it is.
-  void flood(const KeyRange& group, const std::vector<std::uint64_t>& hosts) {
+  void flood(const ListedGroup& group, const std::vector<std::uint64_t>& hosts) {
     erase(group);
     for (int count = 0; count < 40; ++count) {
       write(group, {.key = group.info.data, .padding = 25'000});
@@ -180,7 +180,7 @@ class WorkBesideFault {
   // group needs the full host once it has some space again. No call reaches the full host, because that would wake it.
   void lose_leader(std::uint64_t full) {
     const auto groups = admin_.groups();
-    const auto group = std::ranges::find_if(groups, [&](const KeyRange& each) {
+    const auto group = std::ranges::find_if(groups, [&](const ListedGroup& each) {
       return each.voters.size() == 3 && std::ranges::count(each.voters, full) > 0;
     });
     if (group == groups.end()) return;
@@ -209,7 +209,7 @@ class WorkBesideFault {
     return hosts;
   }
 
-  void write(const KeyRange& group, const KeyWrite& command) {
+  void write(const ListedGroup& group, const KeyWrite& command) {
     site_.await("availability", [&] {
       const auto reply = scene_.users.write(random_.pick(healthy(group.voters)), group.info.id, command, 2s);
       return reply ? "" : fmt::format("group {} takes no write ({})", group.info.id, reply.error().message);
@@ -226,15 +226,15 @@ class WorkBesideFault {
         return read ? "" : fmt::format("host {} cannot read the catalogue ({})", id, read.error().message);
       });
     }
-    for (const KeyRange& group : admin_.groups())
+    for (const ListedGroup& group : admin_.groups())
       write(group, {.key = group.info.data});
   }
 
-  void replace(const KeyRange& group) {
+  void replace(const ListedGroup& group) {
     admin_.must_succeed("creating a group beside a faulty host", admin_.create());
     admin_.must_succeed("removing a group beside a faulty host", admin_.remove(group));
   }
-  void split(const KeyRange& group) {
+  void split(const ListedGroup& group) {
     if (!admin_.can_split(group)) return;
     const Result<void> result = admin_.result_of(admin_.split(group));
     // One end of a broken link may miss the catalogue's entries, and the other the group's.
@@ -244,17 +244,17 @@ class WorkBesideFault {
     };
     if (!result) site_.await("changes end", is_open, 3min);
   }
-  std::optional<GroupMove> any_move(const KeyRange& group) {
+  std::optional<GroupMove> any_move(const ListedGroup& group) {
     const std::uint64_t to = admin_.host_outside(group);
     if (to == 0 || faulty_.contains(to)) return std::nullopt;
     return GroupMove{random_.pick(group.voters), to};
   }
-  void move(const KeyRange& group) {
+  void move(const ListedGroup& group) {
     if (const auto moved = any_move(group))
       admin_.must_succeed("a move beside a faulty host", admin_.move(group, *moved));
   }
   // A second fault takes the majority away for a moment, in the middle of a large write or of a move.
-  void interrupt(const KeyRange& group) {
+  void interrupt(const ListedGroup& group) {
     const std::uint64_t id = random_.pick(healthy(group.voters));
     const std::optional<GroupMove> moved = any_move(group);
     if (moved) (void)admin_.move(group, *moved, 1s);
@@ -288,7 +288,7 @@ void rest_without_calls(HostsScene& scene, std::uint64_t full) {
 }
 
 void await_catch_up(HostsScene& scene, std::uint64_t id) {
-  for (const KeyRange& group : scene.admin.groups()) {
+  for (const ListedGroup& group : scene.admin.groups()) {
     if (std::ranges::count(group.voters, id) == 0) continue;
     scene.site.await("recovery", [&] {
       const auto reply = scene.users.read(id, group.info.id, group.info.data);
@@ -324,7 +324,7 @@ void work_beside_faulty_host(HostsScene& scene) {
 // Nobody restarts the host, unless each new machine fails too.
 void work_beside_unfit_replica(HostsScene& scene) {
   HostSite& site = scene.site;
-  const KeyRange group = scene.admin.splittable_group();
+  const ListedGroup group = scene.admin.splittable_group();
   const std::uint64_t id = scene.random.pick(group.voters);
   if (scene.random.chance(0.5)) {  // the replica has been rebuilt before
     doom(scene, id, group.info.id, scene.random.chance(0.5));
@@ -347,7 +347,7 @@ void work_beside_unfit_replica(HostsScene& scene) {
 
 // The disk never works again, and is replaced in the end.
 void work_beside_dead_disk(HostsScene& scene) {
-  const KeyRange group = scene.admin.splittable_group();
+  const ListedGroup group = scene.admin.splittable_group();
   const std::uint64_t id = scene.random.pick(group.voters);
   std::vector<std::uint64_t> others = group.voters;
   std::erase(others, id);
@@ -360,14 +360,14 @@ void work_beside_dead_disk(HostsScene& scene) {
 
 // A group recovers by itself unless all its machines hang. The checks at the end of the run notice if a write has gone.
 void fail_all_replicas(HostsScene& scene) {
-  const KeyRange group = scene.admin.splittable_group();
+  const ListedGroup group = scene.admin.splittable_group();
   const bool recovers = scene.random.chance(0.5);
   const std::uint64_t failing = recovers ? scene.random.pick(group.voters) : 0;
   for (const std::uint64_t id : group.voters)
     doom(scene, id, group.info.id, id != failing && scene.random.chance(0.5));
   (void)scene.users.write(group.voters.front(), group.info.id, {.key = group.info.data}, 1s);
   scene.site.pass_up_to(25s);
-  for (const KeyRange& other : scene.admin.groups()) {
+  for (const ListedGroup& other : scene.admin.groups()) {
     if (other.info.id != group.info.id) WorkBesideFault(scene, {}).erase(other);
   }
   if (recovers) return;
@@ -378,7 +378,7 @@ void fail_all_replicas(HostsScene& scene) {
 // The host fills its disk itself, so it must keep running, and catch up without a restart when there is space again.
 void work_beside_small_disk(HostsScene& scene) {
   HostSite& site = scene.site;
-  const KeyRange first = scene.admin.splittable_group();
+  const ListedGroup first = scene.admin.splittable_group();
   const std::uint64_t id = scene.random.pick(first.voters);
   restart_on_small_disk(site, id, scene.random.between(400'000, 900'000));
   WorkBesideFault work(scene, {id});
@@ -393,7 +393,7 @@ void work_beside_small_disk(HostsScene& scene) {
     site.disk(id).heal();
   } else {
     site.tell(0, "all data is deleted");
-    for (const KeyRange& group : scene.admin.groups())
+    for (const ListedGroup& group : scene.admin.groups())
       work.erase(group);
   }
   await_catch_up(scene, id);

@@ -107,7 +107,7 @@ void flip_any_bits(HostsScene& scene) {
 // The newest writes are preferred, because they are the least likely to be in a snapshot.
 void damage_entries_everywhere(HostsScene& scene) {
   std::set<std::uint64_t> damaged;
-  const KeyRange group = scene.admin.splittable_group();
+  const ListedGroup group = scene.admin.splittable_group();
   for (const std::uint64_t id : group.voters)
     (void)scene.users.write(id, group.info.id, {.key = group.info.data, .padding = block_bytes}, 2s);
   scene.site.pass_up_to(100ms);
@@ -182,7 +182,7 @@ void replace_host_disk(HostsScene& scene) {
   const std::uint64_t created = scene.admin.next_id();
   scene.admin.must_succeed("a creation on a new disk", scene.admin.create_on({id}));
   scene.admin.settle();
-  for (const KeyRange& group : scene.admin.groups()) {
+  for (const ListedGroup& group : scene.admin.groups()) {
     if (group.info.id == created) scene.admin.must_succeed("a removal", scene.admin.remove(group));
   }
 }
@@ -195,7 +195,7 @@ void lose_disk_during_rebuild(HostsScene& scene) {
   std::ranges::rotate(hosts, hosts.begin() + static_cast<std::ptrdiff_t>(scene.random.below(hosts.size())));
   const std::uint64_t first = hosts[0];
   const std::uint64_t second = hosts[1];
-  for (const KeyRange& group : scene.admin.groups()) {
+  for (const ListedGroup& group : scene.admin.groups()) {
     if (group.voters.size() < 5 && std::ranges::count(group.voters, first) > 0)
       scene.admin.must_succeed("a removal", scene.admin.remove(group));
   }

@@ -36,7 +36,7 @@ void HostSite::complete(HostOptions& options) {
   if (shape_.has_sessions) options.sessions.emplace();
   options.clients = {.listen = address_of(id) + ":7201", .token_file = "token"};
   options.answer = [](const GroupInfo&, const StateMachine& machine, std::string_view key) {
-    return range_in(machine).get(std::string(key));
+    return counters_in(machine).get(std::string(key));
   };
 }
 
@@ -45,7 +45,7 @@ bool HostSite::is_threaded(const GroupInfo& group) const {
 }
 
 std::unique_ptr<StateMachine> HostSite::make_machine(std::uint64_t id, const GroupInfo& group) {
-  RangeMachine::Hooks hooks;
+  CounterMachine::Hooks hooks;
   hooks.is_broken = broken_ == std::pair(id, group.id);
   if (!group.is_copy) hooks.executed = std::bind_front(&KeyLedger::executed, &ledger_, group.id);
   hooks.refuses_split = [this, id](const GroupInfo& child) {
@@ -54,21 +54,21 @@ std::unique_ptr<StateMachine> HostSite::make_machine(std::uint64_t id, const Gro
   if (!group.is_copy) {
     hooks.fate = [this, replica = std::pair(id, group.id)] {
       const auto fate = fates_.extract(replica);
-      if (!fate) return RangeMachine::Fate::works;
+      if (!fate) return CounterMachine::Fate::works;
       if (++fates_met_[replica] > 1) journal_.count("hosts: replicas that lose another machine");
       return fate.mapped();
     };
   }
   hooks.has_digest = is_threaded(group);
-  if (is_threaded(group)) return make_threaded_range(std::move(hooks), machine_thread(id));
-  return std::make_unique<RangeMachine>(std::move(hooks));
+  if (is_threaded(group)) return make_threaded_counters(std::move(hooks), machine_thread(id));
+  return std::make_unique<CounterMachine>(std::move(hooks));
 }
 
 bool HostSite::is_doomed(std::uint64_t group) {
   return std::ranges::any_of(all_hosts(), [&](std::uint64_t id) {
     const auto here = replica(id, group);
     return fates_.contains({id, group}) ||
-           (here != nullptr && here->node() != nullptr && !range_in(here->machine().own()).works());
+           (here != nullptr && here->node() != nullptr && !counters_in(here->machine().own()).works());
   });
 }
 
@@ -76,7 +76,7 @@ void HostSite::on_line(std::uint64_t id, const LogLine& line) {
   journal_.note(TraceKind::event, NodeId(id), {}, line.text);
   // A disk fault that may stop the host may also make a split fail.
   const bool may_fail = may_stop_.contains(id) || refusal_.second.contains(id) || broken_.first == id ||
-                        line.text.contains(RangeMachine::fated_failure);
+                        line.text.contains(CounterMachine::fated_failure);
   const bool has_machine_failed = line.text.contains("MachineFailed") && !may_fail;
   if (has_machine_failed || line.text.contains("invariant") || line.text.contains("violation"))
     journal_.violate("assertion", fmt::format("host {}: {}", id, line.text));
@@ -236,7 +236,7 @@ std::string HostSite::why_unsettled(std::uint64_t id) {
     const auto here = replica(id, group.value());
     if (here == nullptr) return fmt::format("group {} is missing", group.value());
     if (const auto why = here->problem()) return fmt::format("group {} is not ready: {}", group.value(), why->message);
-    if (!range_in(here->machine().own()).works()) return fmt::format("group {} is not rebuilt", group.value());
+    if (!counters_in(here->machine().own()).works()) return fmt::format("group {} is not rebuilt", group.value());
   }
   return host(id).parts().reconciler.replicas() == expected ? "" : "a replica is left over";
 }

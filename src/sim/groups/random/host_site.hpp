@@ -58,7 +58,9 @@ class HostSite : public HostFarm {
   // The machines that this host makes for this group from now on fail. Replaces the earlier choice.
   void break_machines(std::uint64_t host, std::uint64_t group) { broken_ = {host, group}; }
   // The next machine of this replica that gets a batch before `heal` meets this fate, and only a rebuild ends that.
-  void doom_machine(std::uint64_t host, std::uint64_t group, RangeMachine::Fate fate) { fates_[{host, group}] = fate; }
+  void doom_machine(std::uint64_t host, std::uint64_t group, CounterMachine::Fate fate) {
+    fates_[{host, group}] = fate;
+  }
   // Whether some replica of this group awaits such a fate, or has met it and is not rebuilt yet.
   [[nodiscard]] bool is_doomed(std::uint64_t group);
   // The machines on `hosts` refuse the split that creates group `child`. Replaces the earlier refusal.
@@ -97,8 +99,8 @@ class HostSite : public HostFarm {
   std::deque<SimThread> machine_threads_;
   std::pair<std::uint64_t, std::set<std::uint64_t>> refusal_;
   std::pair<std::uint64_t, std::uint64_t> broken_;
-  std::map<std::pair<std::uint64_t, std::uint64_t>, RangeMachine::Fate> fates_;  // by host and group
-  std::map<std::pair<std::uint64_t, std::uint64_t>, int> fates_met_;             // likewise
+  std::map<std::pair<std::uint64_t, std::uint64_t>, CounterMachine::Fate> fates_;  // by host and group
+  std::map<std::pair<std::uint64_t, std::uint64_t>, int> fates_met_;               // likewise
   // The hosts that may stop by themselves, each with its disk's fault counters at the call of `expect_failure`.
   std::map<std::uint64_t, SimMedia::Troubles> may_stop_;
   std::deque<Server> strays_;

@@ -32,7 +32,7 @@ void KeyLedger::executed_first(Index index, const KeyWrite& write, const Reply& 
   if (known.is_refused)
     journal_.violate("outcomes", fmt::format("write {} to {} was refused, and then executed", write.number, write.key));
   known = {index, reply};
-  if (reply == RangeMachine::elsewhere) return;
+  if (reply == CounterMachine::elsewhere) return;
   const std::uint64_t expected = ++keys_[write.key].executed;
   if (std::stoull(reply) != expected) {
     journal_.violate("durability", fmt::format("write {} gives {} the count {}, but that key has had {} writes",
@@ -50,14 +50,14 @@ void KeyLedger::answered(const KeyWrite& write, const Result<Reply>& reply) {
                             fmt::format("write {} to {} was answered with '{}', but the reply was '{}'", write.number,
                                         write.key, reply ? *reply : reply.error().message, known.reply));
   }
-  if (!reply || *reply == RangeMachine::elsewhere) return;
+  if (!reply || *reply == CounterMachine::elsewhere) return;
   std::uint64_t& seen = keys_[write.key].seen;
   seen = std::max<std::uint64_t>(seen, std::stoull(*reply));
 }
 
 void KeyLedger::read(const std::string& key, std::uint64_t seen, const Result<Reply>& reply) {
   journal_.count(reply ? "reads: answered" : "reads: failed");
-  if (!reply || *reply == RangeMachine::elsewhere) return;
+  if (!reply || *reply == CounterMachine::elsewhere) return;
   Key& known = keys_[key];
   const std::uint64_t count = std::stoull(*reply);
   if (count < seen || count > known.executed) {

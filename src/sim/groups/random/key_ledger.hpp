@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "keel/follow.hpp"
-#include "sim/groups/random/range_machine.hpp"
+#include "sim/groups/random/counter_machine.hpp"
 #include "sim/operator/journal.hpp"
 
 namespace keel::sim {

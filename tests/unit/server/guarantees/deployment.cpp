@@ -15,8 +15,8 @@ void Deployment::complete(HostOptions& options, const Layout& layout) {
     options.hosts[id] = sim::HostFarm::address_of(id) + ":7101";
   sim::SimThread& thread = threads_.emplace_back(threads_platform_.executor(), Duration(), sim::Random(options.id));
   options.make_machine = [&thread, layout](const GroupInfo&) -> std::unique_ptr<StateMachine> {
-    if (layout.is_threaded) return sim::make_threaded_range({}, thread);
-    return std::make_unique<sim::RangeMachine>(sim::RangeMachine::Hooks());
+    if (layout.is_threaded) return sim::make_threaded_counters({}, thread);
+    return std::make_unique<sim::CounterMachine>(sim::CounterMachine::Hooks());
   };
   if (layout.has_sessions) options.sessions.emplace();
   options.log_bytes = layout.log_bytes;
@@ -29,11 +29,11 @@ void Deployment::complete(HostOptions& options, const Layout& layout) {
 }
 
 std::uint64_t Deployment::count_in(const StateMachine& machine, const std::string& key) const {
-  return std::stoull(sim::range_in(machine).get(key));
+  return std::stoull(sim::counters_in(machine).get(key));
 }
 
 std::uint64_t Deployment::count_in_snapshot(std::string_view state, const std::string& key) const {
-  sim::RangeMachine machine({});
+  sim::CounterMachine machine({});
   if (!machine.load(state)) throw std::runtime_error("this is not the machine's snapshot");
   return count_in(machine, key);
 }

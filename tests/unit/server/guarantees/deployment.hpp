@@ -8,7 +8,7 @@
 
 #include "sim/groups/group_client.hpp"
 #include "sim/groups/host_farm.hpp"
-#include "sim/groups/random/range_machine.hpp"
+#include "sim/groups/random/counter_machine.hpp"
 #include "sim/operator/sim_platform.hpp"
 
 namespace keel::test {
@@ -71,7 +71,7 @@ class Deployment {
   // Of the names of the files that have the commands and votes.
   [[nodiscard]] virtual std::string file_prefix() const = 0;
 
-  // These four are for a sim::RangeMachine, unless they are overridden.
+  // These four are for a sim::CounterMachine, unless they are overridden.
   [[nodiscard]] virtual Result<Reply> decode(Reply reply) const { return reply; }
   // Call this during a query.
   [[nodiscard]] virtual std::uint64_t count_in(const StateMachine& machine, const std::string& key) const;

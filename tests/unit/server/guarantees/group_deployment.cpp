@@ -84,7 +84,7 @@ class GroupDeployment : public Deployment {
   sim::GroupClient client_{client_computer(), client_ports(), farm().server(1).options.sessions.has_value()};
 };
 
-// Does what a sim::RangeMachine does. A value is the count, between two marks, and then the stored bytes.
+// Does what a sim::CounterMachine does. A value is the count, between two marks, and then the stored bytes.
 Result<Reply> count_write_in_range(RangeBatch& batch, const Command& command) {
   using Kind = sim::KeyWrite::Kind;
   const sim::KeyWrite write = sim::KeyWrite::parse(command.text());
@@ -99,7 +99,7 @@ class RangeDeployment final : public GroupDeployment {
  public:
   RangeDeployment(const Layout& layout, std::size_t loops) : GroupDeployment(layout, loops) {
     group_.range.emplace();
-    const auto erases = [](ByteView command) { return sim::RangeMachine({}).frees_space(command); };
+    const auto erases = [](ByteView command) { return sim::CounterMachine({}).frees_space(command); };
     for (const std::uint64_t id : group_.voters) {
       farm().server(id).options.make_machine = nullptr;
       farm().server(id).options.ranges = {.execute = count_write_in_range, .frees_space = erases};

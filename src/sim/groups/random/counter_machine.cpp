@@ -1,4 +1,4 @@
-#include "sim/groups/random/range_machine.hpp"
+#include "sim/groups/random/counter_machine.hpp"
 
 #include <charconv>
 #include <sstream>
@@ -12,17 +12,18 @@
 namespace keel::sim {
 namespace {
 
-struct ThreadedRangeParts {
-  ThreadedRangeParts(RangeMachine::Hooks hooks, Executor& thread) : range(std::move(hooks)), threaded(range, thread) {}
+struct ThreadedCountersParts {
+  ThreadedCountersParts(CounterMachine::Hooks hooks, Executor& thread)
+      : counters(std::move(hooks)), threaded(counters, thread) {}
 
-  RangeMachine range;
+  CounterMachine counters;
   ThreadedMachine threaded;
 };
 
-struct ThreadedRange final : ThreadedRangeParts, ForwardingMachine, Splittable {
-  ThreadedRange(RangeMachine::Hooks hooks, Executor& thread)
-      : ThreadedRangeParts(std::move(hooks), thread), ForwardingMachine(threaded) {}
-  Result<std::unique_ptr<SnapshotSource>> split(const GroupInfo& info) override { return range.split(info); }
+struct ThreadedCounters final : ThreadedCountersParts, ForwardingMachine, Splittable {
+  ThreadedCounters(CounterMachine::Hooks hooks, Executor& thread)
+      : ThreadedCountersParts(std::move(hooks), thread), ForwardingMachine(threaded) {}
+  Result<std::unique_ptr<SnapshotSource>> split(const GroupInfo& info) override { return counters.split(info); }
 };
 
 }  // namespace
@@ -41,13 +42,13 @@ KeyWrite KeyWrite::parse(std::string_view text) {
   return write;
 }
 
-void RangeMachine::apply(std::span<Command> commands, Index up_to, Completion<Replies> done) {
+void CounterMachine::apply(std::span<Command> commands, Index up_to, Completion<Replies> done) {
   if (works() && hooks_.fate) fate_ = hooks_.fate();
   if (fate_ == Fate::fails) throw std::runtime_error(std::string(fated_failure));
   if (works()) SimpleMachine::apply(commands, up_to, std::move(done));
 }
 
-Reply RangeMachine::execute(const Command& command) {
+Reply CounterMachine::execute(const Command& command) {
   if (hooks_.is_broken) throw std::runtime_error("this host runs the wrong program");
   const KeyWrite write = KeyWrite::parse(command.text());
   if (write.key < end_) {
@@ -60,43 +61,43 @@ Reply RangeMachine::execute(const Command& command) {
   return reply;
 }
 
-bool RangeMachine::frees_space(ByteView command) const {
+bool CounterMachine::frees_space(ByteView command) const {
   return !command.empty() && static_cast<KeyWrite::Kind>(command.front()) == KeyWrite::Kind::erase;
 }
 
-Reply RangeMachine::get(const std::string& key) const {
+Reply CounterMachine::get(const std::string& key) const {
   if (key >= end_) return Reply(elsewhere);
   const auto found = values_.find(key);
   return std::to_string(found == values_.end() ? 0 : found->second.count);
 }
 
-std::string RangeMachine::summary() const {
+std::string CounterMachine::summary() const {
   std::string text = end_;
   for (const auto& [key, value] : values_)
     text += fmt::format(" {} {} {}", key, value.count, value.bytes);
   return text;
 }
 
-std::size_t RangeMachine::stored_bytes() const {
+std::size_t CounterMachine::stored_bytes() const {
   std::size_t bytes = 0;
   for (const auto& [key, value] : values_)
     bytes += value.bytes;
   return bytes;
 }
 
-std::optional<std::string> RangeMachine::save() const {
+std::optional<std::string> CounterMachine::save() const {
   std::string state = summary() + "\n";
   state.append(stored_bytes(), '.');
   return state;
 }
 
-std::optional<StateDigest> RangeMachine::quick_digest() const {
+std::optional<StateDigest> CounterMachine::quick_digest() const {
   if (!hooks_.has_digest) return std::nullopt;
   const std::string state = summary();
   return StateDigest{.value = wire::checksum_of(std::as_bytes(std::span(state)))};
 }
 
-bool RangeMachine::load(std::string_view state) {
+bool CounterMachine::load(std::string_view state) {
   if (hooks_.is_broken) return false;
   const std::size_t line = state.find('\n');
   std::istringstream words{std::string(state.substr(0, line))};
@@ -107,23 +108,23 @@ bool RangeMachine::load(std::string_view state) {
   return save() == state;
 }
 
-Result<std::unique_ptr<SnapshotSource>> RangeMachine::split(const GroupInfo& info) {
+Result<std::unique_ptr<SnapshotSource>> CounterMachine::split(const GroupInfo& info) {
   if (info.data >= end_) return fail(ErrorCode::invalid, "this range has been split there already");
   if (hooks_.refuses_split && hooks_.refuses_split(info)) return fail(ErrorCode::io, "this machine refuses the split");
-  RangeMachine child({});
+  CounterMachine child({});
   child.end_ = std::exchange(end_, info.data);
   child.values_.insert(values_.lower_bound(end_), values_.end());
   values_.erase(values_.lower_bound(end_), values_.end());
   return make_snapshot_source([state = child.save().value_or("")]() mutable { return std::exchange(state, {}); });
 }
 
-std::unique_ptr<StateMachine> make_threaded_range(RangeMachine::Hooks hooks, Executor& thread) {
-  return std::make_unique<ThreadedRange>(std::move(hooks), thread);
+std::unique_ptr<StateMachine> make_threaded_counters(CounterMachine::Hooks hooks, Executor& thread) {
+  return std::make_unique<ThreadedCounters>(std::move(hooks), thread);
 }
 
-const RangeMachine& range_in(const StateMachine& machine) {
-  const auto* const threaded = dynamic_cast<const ThreadedRange*>(&machine);
-  return threaded != nullptr ? threaded->range : dynamic_cast<const RangeMachine&>(machine);
+const CounterMachine& counters_in(const StateMachine& machine) {
+  const auto* const threaded = dynamic_cast<const ThreadedCounters*>(&machine);
+  return threaded != nullptr ? threaded->counters : dynamic_cast<const CounterMachine&>(machine);
 }
 
 }  // namespace keel::sim

@@ -10,7 +10,7 @@
 
 namespace keel::sim {
 
-// A command of a RangeMachine. Each kind adds one to its key's count.
+// A command of a CounterMachine. Each kind adds one to its key's count.
 struct KeyWrite {
   enum class Kind : char { count = '+', store = '=', erase = '-' };  // `store` keeps the padding, and `erase` drops it
   // What comes before the number in a command's text, and nowhere else on a disk.
@@ -26,7 +26,7 @@ struct KeyWrite {
 };
 
 // Counts the writes to a range of keys. A split gives the child all keys that are not less than its GroupInfo::data.
-class RangeMachine final : public SimpleMachine, public Splittable {
+class CounterMachine final : public SimpleMachine, public Splittable {
  public:
   // The reply for a key that was given away. Any other reply is the key's count.
   static constexpr std::string_view elsewhere = "elsewhere";
@@ -46,7 +46,7 @@ class RangeMachine final : public SimpleMachine, public Splittable {
     bool has_digest = false;
     std::function<Fate()> fate = {};
   };
-  explicit RangeMachine(Hooks hooks) : hooks_(std::move(hooks)) {}
+  explicit CounterMachine(Hooks hooks) : hooks_(std::move(hooks)) {}
 
   void apply(std::span<Command> commands, Index up_to, Completion<Replies> done) override;
   Reply execute(const Command& command) override;
@@ -70,9 +70,9 @@ class RangeMachine final : public SimpleMachine, public Splittable {
   std::map<std::string, Value> values_;
 };
 
-// A RangeMachine in a ThreadedMachine. `thread` must outlive it.
-[[nodiscard]] std::unique_ptr<StateMachine> make_threaded_range(RangeMachine::Hooks hooks, Executor& thread);
-// `machine` must be a RangeMachine, or come from `make_threaded_range`.
-[[nodiscard]] const RangeMachine& range_in(const StateMachine& machine);
+// A CounterMachine in a ThreadedMachine. `thread` must outlive it.
+[[nodiscard]] std::unique_ptr<StateMachine> make_threaded_counters(CounterMachine::Hooks hooks, Executor& thread);
+// `machine` must be a CounterMachine, or come from `make_threaded_counters`.
+[[nodiscard]] const CounterMachine& counters_in(const StateMachine& machine);
 
 }  // namespace keel::sim
