@@ -6,7 +6,7 @@
 namespace keel::sim {
 
 inline constexpr Profile hosts_profile{
-    "hosts", "whole hosts, whose groups split, move and sleep; damaged and full disks, lost files, abandoned changes"};
+    "hosts", "whole hosts with groups, ranges and placement; damaged and full disks, lost files, abandoned changes"};
 
 // Of the options, only `sink`, `tail` and `reads` count. Needs a Keel that is built with KEEL_WITH_ASIO.
 [[nodiscard]] RunReport run_hosts(std::uint64_t seed, const RunOptions& options = {});

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "core/base/try.hpp"
+#include "server/group/invitation.hpp"
 
 namespace keel::sim {
 
@@ -128,6 +129,21 @@ GroupList HostFarm::list(std::uint64_t id, const GroupQuery& query) {
       .value();
 }
 
+std::string HostFarm::ask(std::uint64_t id, std::string_view target, std::optional<std::string_view> body) {
+  Computer computer(environment_, address_of(199), Random(seed_));
+  SimPlatform platform(computer);
+  const AdminTarget port{{server(id).computer.host, "9101", std::string(simulated_token)}};
+  const auto reply = call_admin(platform, port, target, body, std::chrono::minutes(2));
+  return reply ? fmt::format("{} {}", reply->status, reply->body) : reply.error().message;
+}
+
+void HostFarm::begin_check(std::uint64_t id, std::uint64_t group, Duration timeout, Completion<StateCheck> done) {
+  const auto verify = [timeout](multi::HostedGroup& here, Completion<StateCheck> checked) {
+    here.node()->verify(timeout, std::move(checked));
+  };
+  host(id).parts().loops.ask<StateCheck>(GroupId(group), verify, std::move(done));
+}
+
 std::shared_ptr<multi::HostedGroup> HostFarm::replica(std::uint64_t id, std::uint64_t group) {
   return is_up(id) ? host(id).group(GroupId(group)).value_or(nullptr) : nullptr;
 }
@@ -141,19 +157,23 @@ std::uint64_t HostFarm::leader_of(std::uint64_t group) {
 }
 
 Result<std::string> HostFarm::whole_log_of(std::uint64_t id, std::uint64_t group) {
-  multi::HostParts& parts = host(id).parts();
-  const auto saved =
-      wait<BackupInfo>([&](auto done) { parts.save_for_backup(GroupId(group), {.whole_log = true}, std::move(done)); });
-  if (!saved) return std::unexpected(saved.error());
-  std::string state;
-  while (state.size() < saved->snapshot.bytes) {
-    const auto piece = wait<std::vector<std::byte>>([&](auto done) {
-      parts.read_backup(GroupId(group), saved->snapshot.base.position.index, state.size(), std::move(done));
-    });
-    if (!piece) return std::unexpected(piece.error());
-    state.append(reinterpret_cast<const char*>(piece->data()), piece->size());
-  }
-  return state;
+  GroupBackup backup(*this, id, group, {.whole_log = true});
+  KEEL_ASSIGN(const BackupInfo saved, backup.begin());
+  while (backup.state().size() < saved.snapshot.bytes)
+    KEEL_TRY(backup.read(saved.snapshot.base.position.index, backup.state().size()));
+  return backup.state();
+}
+
+Result<BackupInfo> GroupBackup::begin() {
+  state_.clear();
+  return farm_.wait<BackupInfo>([&](auto done) { parts_.save_for_backup(group_, options_, std::move(done)); });
+}
+
+Result<std::vector<std::byte>> GroupBackup::read(Index index, std::uint64_t offset) {
+  auto piece = farm_.wait<std::vector<std::byte>>(
+      [&](auto done) { parts_.read_backup(group_, index, offset, std::move(done)); });
+  if (piece) state_.append(reinterpret_cast<const char*>(piece->data()), piece->size());
+  return piece;
 }
 
 }  // namespace keel::sim

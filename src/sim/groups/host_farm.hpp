@@ -3,8 +3,12 @@
 #include <deque>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
+#include <string_view>
+#include <vector>
 
+#include "keel/replica/backup.hpp"
 #include "server/multi/multi_host.hpp"
 #include "sim/groups/sim_ranges.hpp"
 #include "sim/operator/sim_platform.hpp"
@@ -121,6 +125,10 @@ class HostFarm : public SimCluster {
   multi::MultiHost& host(std::uint64_t id) { return server(id).process->host; }
   multi::Management& on(std::uint64_t id) { return host(id).parts().management; }
   GroupList list(std::uint64_t id, const GroupQuery& query = {});
+  // Calls a host's admin port. Returns the status and the body of the reply, or why there is none.
+  std::string ask(std::uint64_t id, std::string_view target, std::optional<std::string_view> body = {});
+  // Compares the replicas of a group.
+  void begin_check(std::uint64_t id, std::uint64_t group, Duration timeout, Completion<StateCheck> done);
   // Null if that host is down, or has no replica.
   std::shared_ptr<multi::HostedGroup> replica(std::uint64_t id, std::uint64_t group);
   // The host that leads in the highest term; 0: none.
@@ -133,6 +141,25 @@ class HostFarm : public SimCluster {
   const Tune tune_;
   std::size_t crowd_ = multi::CommitNotices::usual_crowd;
   std::deque<Server> servers_;
+};
+
+// The backup of a group on a running host. Its calls let time pass.
+class GroupBackup final : public BackupSource {
+ public:
+  GroupBackup(HostFarm& farm, std::uint64_t id, std::uint64_t group, const BackupOptions& options)
+      : farm_(farm), parts_(farm.host(id).parts()), group_(group), options_(options) {}
+
+  Result<BackupInfo> begin() override;
+  Result<std::vector<std::byte>> read(Index index, std::uint64_t offset) override;
+  // What was read since `begin`.
+  [[nodiscard]] const std::string& state() const { return state_; }
+
+ private:
+  HostFarm& farm_;
+  multi::HostParts& parts_;
+  const GroupId group_;
+  const BackupOptions options_;
+  std::string state_;
 };
 
 }  // namespace keel::sim

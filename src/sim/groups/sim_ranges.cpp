@@ -104,7 +104,7 @@ class SimRanges::Database final : public RangeDatabase {
     stored_bytes_ = 0;
     for (const auto& [key, value] : files_.durable_)
       stored_bytes_ += key.size() + value.size();
-    disk_->put("ranges", std::vector<std::byte>(stored_bytes_));
+    disk_->put(file_name, std::vector<std::byte>(stored_bytes_));
   }
 
   SimRanges& files_;

@@ -5,6 +5,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 
 #include "keel/sim/random.hpp"
 #include "keel/sim/sim_disk.hpp"
@@ -17,6 +18,7 @@ namespace keel::sim {
 class SimRanges {
  public:
   using Keys = std::map<std::string, std::string, std::less<>>;
+  static constexpr std::string_view file_name = "ranges";  // see `opener`
 
   explicit SimRanges(std::uint64_t seed) : random_(seed) {}
 

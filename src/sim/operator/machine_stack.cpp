@@ -117,7 +117,8 @@ void FileKeyMachine::apply_with(std::span<Command> commands, Index up_to, Finish
     replies.push_back(execute_(files_.contents().keys, command));
   commit(up_to, finish ? finish(replies) : Values());
   if (random_.chance(chance_of_sync)) files_.sync();
-  thread_.post([this, node = node_, replies = std::move(replies), done = std::move(done)]() mutable {
+  if (thread_ == nullptr) return done(std::move(replies));
+  thread_->post([this, node = node_, replies = std::move(replies), done = std::move(done)]() mutable {
     if (node == node_) done(std::move(replies));
   });
 }
@@ -220,7 +221,7 @@ void MachineStack::add_store(const MachineRecipe& recipe, Needs& needs) {
     layers_.push_back(std::move(store));
   } else if (recipe.is_durable()) {
     layers_.push_back(
-        std::make_unique<FileKeyMachine>(needs.files, store_thread_, needs.random.fork(3), std::move(execute)));
+        std::make_unique<FileKeyMachine>(needs.files, &store_thread_, needs.random.fork(3), std::move(execute)));
     if (!recipe.sessions && !recipe.parts.timers) wrap<PlainMachine>();
   } else {
     layers_.push_back(std::make_unique<MemoryKeyMachine>(std::move(execute)));

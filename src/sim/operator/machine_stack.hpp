@@ -95,10 +95,10 @@ class MachineFiles {
 };
 
 // StoreKind::files: a machine as a user would write it. It commits a batch at once, syncs now and then, and replies
-// from `thread`.
-class FileKeyMachine final : public DurableMachine {
+// from `thread`, or at once if that is null.
+class FileKeyMachine : public DurableMachine {
  public:
-  FileKeyMachine(MachineFiles& files, Executor& thread, Random random, ExecuteOnKeys execute)
+  FileKeyMachine(MachineFiles& files, Executor* thread, Random random, ExecuteOnKeys execute)
       : files_(files), thread_(thread), random_(random), execute_(std::move(execute)) {}
 
   Index applied() override { return files_.contents().applied; }
@@ -115,7 +115,7 @@ class FileKeyMachine final : public DurableMachine {
   void commit(Index applied, const Values& values);
 
   MachineFiles& files_;
-  Executor& thread_;
+  Executor* thread_;
   Random random_;
   ExecuteOnKeys execute_;
   std::optional<std::uint64_t> history_;

@@ -13,7 +13,11 @@ namespace keel::multi {
 class RangeAccess final : public RangeBatch {
  public:
   // `range` must outlive this object.
-  RangeAccess(RangeTable& table, KeySpace space, const KeyRange& range) : table_(table), space_(space), range_(range) {}
+  RangeAccess(RangeTable& table, KeySpace space, const KeyRange& range, GroupId group = {})
+      : table_(table), space_(space), range_(range), group_(group) {}
+
+  // Whose batch this is, for the simulator's checks. The ids of copies for backups begin at RangeStore::first_copy.
+  [[nodiscard]] GroupId group() const { return group_; }
 
   [[nodiscard]] const KeyRange& range() const override { return range_; }
   [[nodiscard]] std::optional<std::string> get(std::string_view key) const override;
@@ -42,6 +46,7 @@ class RangeAccess final : public RangeBatch {
   RangeTable& table_;
   const KeySpace space_;
   const KeyRange& range_;
+  const GroupId group_;
   Writes writes_;  // by stored key
   std::vector<Undo> undo_;
   std::size_t written_bytes_ = 0;  // by this command

@@ -47,7 +47,7 @@ bool RangeReplica::try_close() {
 }
 
 Result<Replies> RangeReplica::apply(std::span<Command> commands, Index up_to, DurableMachine::Finish& finish) {
-  RangeAccess batch(*table_, record_.space, usable_);
+  RangeAccess batch(*table_, record_.space, usable_, group_);
   Replies replies;
   DurableMachine::Values values;
   {

@@ -1,5 +1,6 @@
 #include "sim/groups/random/counter_machine.hpp"
 
+#include <algorithm>
 #include <charconv>
 #include <sstream>
 #include <stdexcept>
@@ -29,7 +30,8 @@ struct ThreadedCounters final : ThreadedCountersParts, ForwardingMachine, Splitt
 }  // namespace
 
 std::string KeyWrite::text() const {
-  return fmt::format("{}{}{}{}", static_cast<char>(kind), key, marker, number).append(padding, '.');
+  const std::string timer = timer_ms == 0 ? "" : fmt::format("@{}", timer_ms);
+  return fmt::format("{}{}{}{}{}", static_cast<char>(kind), key, marker, number, timer).append(padding, '.');
 }
 
 KeyWrite KeyWrite::parse(std::string_view text) {
@@ -37,9 +39,34 @@ KeyWrite KeyWrite::parse(std::string_view text) {
   if (at == std::string_view::npos) return {};
   KeyWrite write{static_cast<Kind>(text.front()), std::string(text.substr(1, at - 1))};
   const char* const end = text.data() + text.size();
-  write.padding =
-      static_cast<std::size_t>(end - std::from_chars(text.data() + at + marker.size(), end, write.number).ptr);
+  const char* rest = std::from_chars(text.data() + at + marker.size(), end, write.number).ptr;
+  if (rest != end && *rest == '@') rest = std::from_chars(rest + 1, end, write.timer_ms).ptr;
+  write.padding = static_cast<std::size_t>(end - rest);
   return write;
+}
+
+bool KeyWrite::erases(ByteView command) {
+  return !command.empty() && static_cast<Kind>(command.front()) == Kind::erase;
+}
+
+std::string KeyWrite::applied_to(std::string_view value) const {
+  const std::size_t kept = kind == Kind::count ? value.size() - std::min(value.find('.'), value.size()) : 0;
+  return fmt::format(" {} {} ", key, count_of(key, value) + 1).append(kind == Kind::store ? padding : kept, '.');
+}
+
+// The id sorts right after the key, so the split of a range keeps the two together.
+void KeyWrite::set_timer(const Command& command) const {
+  if (timer_ms == 0) return;
+  (void)command.schedule(fmt::format("{}/{}", key, number), command.time() + std::chrono::milliseconds(timer_ms),
+                         KeyWrite{.key = key, .number = number + 1}.text());
+}
+
+std::uint64_t count_of(const std::string& key, std::string_view state) {
+  const std::string head = " " + key + " ";
+  std::uint64_t count = 0;
+  for (auto at = state.find(head); at != std::string_view::npos && count == 0; at = state.find(head, at + 1))
+    std::from_chars(state.data() + at + head.size(), state.data() + state.size(), count);
+  return count;
 }
 
 void CounterMachine::apply(std::span<Command> commands, Index up_to, Completion<Replies> done) {
@@ -54,15 +81,12 @@ Reply CounterMachine::execute(const Command& command) {
   if (write.key < end_) {
     Value& value = values_[write.key];
     ++value.count;
+    write.set_timer(command);
     if (write.kind != KeyWrite::Kind::count) value.bytes = write.kind == KeyWrite::Kind::store ? write.padding : 0;
   }
   Reply reply = get(write.key);
   if (hooks_.executed) hooks_.executed(command.index, write, reply);
   return reply;
-}
-
-bool CounterMachine::frees_space(ByteView command) const {
-  return !command.empty() && static_cast<KeyWrite::Kind>(command.front()) == KeyWrite::Kind::erase;
 }
 
 Reply CounterMachine::get(const std::string& key) const {
@@ -122,9 +146,9 @@ std::unique_ptr<StateMachine> make_threaded_counters(CounterMachine::Hooks hooks
   return std::make_unique<ThreadedCounters>(std::move(hooks), thread);
 }
 
-const CounterMachine& counters_in(const StateMachine& machine) {
+const CounterMachine* counters_in(const StateMachine& machine) {
   const auto* const threaded = dynamic_cast<const ThreadedCounters*>(&machine);
-  return threaded != nullptr ? threaded->counters : dynamic_cast<const CounterMachine&>(machine);
+  return threaded != nullptr ? &threaded->counters : dynamic_cast<const CounterMachine*>(&machine);
 }
 
 }  // namespace keel::sim

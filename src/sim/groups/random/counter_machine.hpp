@@ -20,10 +20,18 @@ struct KeyWrite {
   std::string key;
   std::uint64_t number = 0;  // unique in a run
   std::size_t padding = 0;
+  std::uint32_t timer_ms = 0;  // if set, a timer counts the key once more, as the write with the next number
 
   [[nodiscard]] std::string text() const;
   [[nodiscard]] static KeyWrite parse(std::string_view text);
+  [[nodiscard]] static bool erases(ByteView command);
+  // For ranges and machines on disk: the key's next value, which is " KEY COUNT " and the stored bytes.
+  [[nodiscard]] std::string applied_to(std::string_view value) const;
+  void set_timer(const Command& command) const;
 };
+
+// Finds the count of a key in its value, or in a summary or snapshot of any kind of group.
+[[nodiscard]] std::uint64_t count_of(const std::string& key, std::string_view state);
 
 // Counts the writes to a range of keys. A split gives the child all keys that are not less than its GroupInfo::data.
 class CounterMachine final : public SimpleMachine, public Splittable {
@@ -35,10 +43,6 @@ class CounterMachine final : public SimpleMachine, public Splittable {
   enum class Fate : std::uint8_t { works, fails, hangs };
   static constexpr std::string_view fated_failure = "this machine fails for good";
 
-  struct Value {
-    std::uint64_t count = 0;
-    std::size_t bytes = 0;
-  };
   struct Hooks {
     std::function<void(Index, const KeyWrite&, const Reply&)> executed = {};
     std::function<bool(const GroupInfo&)> refuses_split = {};
@@ -50,7 +54,7 @@ class CounterMachine final : public SimpleMachine, public Splittable {
 
   void apply(std::span<Command> commands, Index up_to, Completion<Replies> done) override;
   Reply execute(const Command& command) override;
-  [[nodiscard]] bool frees_space(ByteView command) const override;
+  [[nodiscard]] bool frees_space(ByteView command) const override { return KeyWrite::erases(command); }
   [[nodiscard]] std::optional<std::string> save() const override;
   [[nodiscard]] std::optional<StateDigest> quick_digest() const override;
   bool load(std::string_view state) override;
@@ -58,12 +62,16 @@ class CounterMachine final : public SimpleMachine, public Splittable {
 
   [[nodiscard]] bool works() const { return fate_ == Fate::works; }
   [[nodiscard]] Reply get(const std::string& key) const;
-  [[nodiscard]] const std::map<std::string, Value>& values() const { return values_; }
   // The state in one line, without the stored bytes.
   [[nodiscard]] std::string summary() const;
   [[nodiscard]] std::size_t stored_bytes() const;
 
  private:
+  struct Value {
+    std::uint64_t count = 0;
+    std::size_t bytes = 0;
+  };
+
   const Hooks hooks_;
   Fate fate_ = Fate::works;
   std::string end_ = "~";
@@ -72,7 +80,7 @@ class CounterMachine final : public SimpleMachine, public Splittable {
 
 // A CounterMachine in a ThreadedMachine. `thread` must outlive it.
 [[nodiscard]] std::unique_ptr<StateMachine> make_threaded_counters(CounterMachine::Hooks hooks, Executor& thread);
-// `machine` must be a CounterMachine, or come from `make_threaded_counters`.
-[[nodiscard]] const CounterMachine& counters_in(const StateMachine& machine);
+// Null unless `machine` is a CounterMachine, or comes from `make_threaded_counters`.
+[[nodiscard]] const CounterMachine* counters_in(const StateMachine& machine);
 
 }  // namespace keel::sim

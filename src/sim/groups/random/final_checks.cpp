@@ -1,7 +1,10 @@
 #include <algorithm>
+#include <set>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
+#include "server/multi/ranges/range_format.hpp"
 #include "sim/groups/random/host_steps.hpp"
 #include "stores/storage/catalogue_group.hpp"
 
@@ -10,10 +13,34 @@ namespace {
 
 using namespace std::chrono_literals;
 
-const CounterMachine& machine_on(HostSite& site, std::uint64_t id, const ListedGroup& group) {
+// The keys and values in the host's database, in whichever key spaces they are.
+std::multimap<std::string, std::string_view> stored_in(HostSite& site, std::uint64_t id, const KeyRange& range) {
+  std::multimap<std::string, std::string_view> found;
+  for (const auto& [stored, value] : site.server(id).ranges.keys()) {
+    if (static_cast<multi::RangeTag>(stored.front()) != multi::RangeTag::data) continue;
+    if (const std::string key = stored.substr(multi::range_prefix_bytes); range.contains(key))
+      found.emplace(key, value);
+  }
+  return found;
+}
+
+// As CounterMachine::summary, for any kind of group.
+std::string summary_on(HostSite& site, std::uint64_t id, const ListedGroup& group) {
   const auto replica = site.replica(id, group.info.id);
   if (replica == nullptr) site.fail("recovery", fmt::format("host {} has lost group {}", id, group.info.id));
-  return counters_in(replica->machine().own());
+  if (group.kind() == GroupKind::in_memory) return counters_in(replica->machine().own())->summary();
+  std::string summary;
+  const auto add = [&](const std::string& key, std::string_view value) {
+    summary += fmt::format(" {} {} {}", key, count_of(key, value), value.size());
+  };
+  if (group.range) {
+    for (const auto& [key, value] : stored_in(site, id, *group.range))
+      add(key, value);
+  } else {
+    for (const std::string& key : group.keys)
+      add(key, site.machine_files(id).at(group.info.id).contents().keys.get(key));
+  }
+  return summary;
 }
 
 // Begins with a write, which also decides the outcome of all earlier writes.
@@ -29,21 +56,32 @@ void check_replicas_agree(HostsScene& scene, const ListedGroup& group) {
         return reply ? "" : fmt::format("group {} does not serve ({})", group.info.id, reply.error().message);
       },
       10s);
-  const std::string first = machine_on(site, group.voters.front(), group).summary();
+  const std::string first = summary_on(site, group.voters.front(), group);
   for (const std::uint64_t id : group.voters) {
-    if (const std::string own = machine_on(site, id, group).summary(); own != first)
+    if (const std::string own = summary_on(site, id, group); own != first)
       site.fail("equal states", fmt::format("group {} has the states '{}' and '{}'", group.info.id, first, own));
   }
+  if (!group.range) return;
+  const std::uint64_t id = scene.random.pick(group.voters);
+  const auto check =
+      site.wait<StateCheck>([&](auto done) { site.begin_check(id, group.info.id, 20s, std::move(done)); });
+  if (!check || check->outcome != CheckOutcome::equal)
+    site.fail("equal states", fmt::format("a check does not find the replicas of group {} equal", group.info.id));
 }
 
 // The backup also has the keys of a child that never got its state on this host.
 void check_whole_log(HostSite& site, const ListedGroup& group) {
   const std::uint64_t id = site.random().pick(group.voters);
   const std::string what = fmt::format("a backup of the whole log of group {} on host {}", group.info.id, id);
-  const Result<std::string> state = site.whole_log_of(id, group.info.id);
+  Result<std::string> state = site.whole_log_of(id, group.info.id);
+  if (!state && state.error().code == ErrorCode::overloaded) {  // by a backup that nobody reads
+    site.pass(multi::LogBackups::patience);
+    state = site.whole_log_of(id, group.info.id);
+  }
   if (!state) site.fail("backup", what + " fails: " + state.error().message);
-  for (const auto& [key, value] : machine_on(site, id, group).values()) {
-    if (!state->contains(fmt::format(" {} {} ", key, value.count)))
+  const std::string summary = summary_on(site, id, group);
+  for (const std::string& key : group.keys) {
+    if (count_of(key, summary) > 0 && count_of(key, *state) != count_of(key, summary))
       site.fail("backup", what + " lacks writes to " + key);
   }
 }
@@ -52,8 +90,20 @@ void check_whole_log(HostSite& site, const ListedGroup& group) {
 // need. Segments that are spare, partly used or not yet worth cleaning come on top.
 std::string why_too_large(HostSite& site, std::uint64_t id) {
   std::uint64_t allowed = 10 * site.server(id).options.segment_bytes;
-  for (const auto& group : site.replicas_on(id))
-    allowed += (64u << 10) + 8 * counters_in(group->machine().own()).stored_bytes();
+  std::uint64_t log_bytes = 0;
+  for (const auto& group : site.replicas_on(id)) {
+    if (const CounterMachine* const counters = counters_in(group->machine().own())) {
+      allowed += (64u << 10) + 8 * counters->stored_bytes();
+      continue;
+    }
+    if (!group->node()->snapshots().empty())
+      return fmt::format("group {} keeps a snapshot on host {}", group->id().value(), id);
+    log_bytes += group->log_bytes();
+  }
+  // The logs of groups on disk keep two rounds of trimming, each of which may end with a large command.
+  if (log_bytes > 300'000 + site.ledger().bytes_of_large_writes())
+    return fmt::format("the groups on the disk of host {} have logs of {} bytes", id, log_bytes);
+  if (log_bytes > 0) allowed += 2 * std::max<std::uint64_t>(log_bytes, 300'000);
   std::uint64_t used = 0;
   std::string files;
   for (const std::string& name : site.disk(id).files()) {
@@ -93,16 +143,91 @@ std::string who_is_awake(HostSite& site) {
   return {};
 }
 
+// A host stores each key of its own replicas once, and nothing else.
+std::string what_is_left_over(HostSite& site, std::uint64_t id) {
+  std::set<std::uint64_t> owners;
+  for (const auto& [key, value] : site.server(id).ranges.keys()) {
+    const auto tag = static_cast<multi::RangeTag>(key.front());
+    if (tag == multi::RangeTag::garbage) return "the database has garbage";
+    if (tag != multi::RangeTag::data && tag != multi::RangeTag::identity) owners.insert(multi::number_in_key(key));
+  }
+  for (const auto& [group, files] : site.machine_files(id))
+    owners.insert(group);
+  std::set<std::string> owned;
+  for (const auto& [group, listing] : site.catalogue(id).groups) {
+    if (!listing.holders.contains(NodeId(id))) continue;
+    owners.erase(group.value());
+    if (!listing.range) continue;
+    for (const auto& [key, value] : stored_in(site, id, *listing.range))
+      owned.insert(key);
+  }
+  if (!owners.empty()) return fmt::format("state of the groups {} is left over", owners);
+  return stored_in(site, id, {}).size() == owned.size() ? "" : "keys are left over";
+}
+
+std::string what_is_left_to_do(HostSite& site, std::uint64_t id) {
+  if (std::string why = site.why_unsettled(id); !why.empty()) return why;
+  const PlacementStatus placement = site.host(id).parts().placer.status();
+  if (placement.moving > 0 || !placement.next.empty()) return "placement is not at rest";
+  if (placement.problem) return placement.problem->message;
+  for (const auto& [group, listing] : site.catalogue(id).groups) {
+    if (!listing.range || site.shape().split_bytes == 0) continue;
+    const auto stored = stored_in(site, id, *listing.range);
+    std::uint64_t bytes = 0;
+    for (const auto& [key, value] : stored)
+      bytes += value.size();
+    if (stored.size() > 1 && bytes > site.shape().split_bytes / 4 * 5)
+      return fmt::format("group {} has {} bytes, and is not split", group.value(), bytes);
+  }
+  return what_is_left_over(site, id);
+}
+
+// For longer than a host needs to count as dead, neither the catalogue nor a database changes.
+void check_automation_rests(HostSite& site) {
+  std::uint64_t last = 0;
+  SimTime changed_at = site.now();
+  site.await(
+      "rest",
+      [&]() -> std::string {
+        std::uint64_t activity = 0;
+        for (const std::uint64_t id : site.all_hosts()) {
+          if (const std::string what = what_is_left_to_do(site, id); !what.empty()) {
+            changed_at = site.now();
+            return fmt::format("on host {}, {}", id, what);
+          }
+          activity += site.catalogue(id).index.value() + site.server(id).ranges.operations();
+        }
+        if (std::exchange(last, activity) != activity) changed_at = site.now();
+        return site.now() < changed_at + 6s ? "the hosts do not come to rest" : who_is_awake(site);
+      },
+      2min);
+}
+
 }  // namespace
+
+// The writes decide the outcome of all earlier ones, which may set timers. They also make the ranges measure themselves.
+void check_background_work_ends(HostsScene& scene) {
+  HostSite& site = scene.site;
+  for (const ListedGroup& group : scene.admin.groups()) {
+    for (const std::string& key : group.range ? group.keys : std::vector{group.info.data})
+      insist_on_write(scene, {.key = key});
+  }
+  site.await("timers", [&] { return site.ledger().missing_timer(); }, 30s);
+  if (site.shape().has_ranges || site.shape().has_placement) check_automation_rests(site);
+}
 
 void check_group_states(HostsScene& scene) {
   HostSite& site = scene.site;
   std::map<std::string, std::uint64_t> counts;
   for (const ListedGroup& group : scene.admin.groups()) {
     check_replicas_agree(scene, group);
-    if (scene.random.chance(0.3)) check_whole_log(site, group);
-    for (const auto& [key, value] : machine_on(site, group.voters.front(), group).values()) {
-      if (!counts.emplace(key, value.count).second) site.fail("equal states", "two groups have the key " + key);
+    if (group.kind() != GroupKind::on_disk && scene.random.chance(0.3)) check_whole_log(site, group);
+    if (group.info.id >= scene.admin.next_id()) site.journal().count("changes: automatic split done");
+    const std::string summary = summary_on(site, group.voters.front(), group);
+    for (const auto& [name, key] : site.ledger().keys()) {
+      const std::uint64_t count = count_of(name, summary);
+      if (count > 0 && !counts.emplace(name, count).second)
+        site.fail("equal states", "two groups have the key " + name);
     }
   }
   for (const auto& [name, key] : site.ledger().keys()) {

@@ -1,6 +1,7 @@
 #include "sim/groups/random/group_operator.hpp"
 
 #include <algorithm>
+#include <array>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -16,7 +17,9 @@ std::vector<ListedGroup> GroupOperator::groups() {
   if (running.empty()) return all;
   for (const auto& [id, listing] : site_.catalogue(random_.pick(running)).groups) {
     if (listing.is_unborn) continue;
-    all.push_back({listing.origin.info(), {}, {}});
+    all.push_back({listing.origin.info(), {}, {}, listing.range});
+    // The child of an automatic split has the data of its parent.
+    if (listing.range) all.back().info.data = std::max(listing.origin.data, listing.range->begin);
     for (const NodeId voter : listing.voters)
       all.back().voters.push_back(voter.value());
   }
@@ -25,7 +28,7 @@ std::vector<ListedGroup> GroupOperator::groups() {
     do {
       group.keys.push_back(key);
       ++key.back();
-    } while (key.back() <= 'h' &&
+    } while (key.back() <= 'h' && (!group.range || group.range->contains(key)) &&
              std::ranges::none_of(all, [&](const ListedGroup& each) { return each.info.data == key; }));
   }
   return all;
@@ -36,16 +39,26 @@ std::optional<ListedGroup> GroupOperator::any_group() {
   return all.empty() ? std::nullopt : std::optional(random_.pick(all));
 }
 
-bool GroupOperator::can_split(const ListedGroup& group) {
-  return group.keys.size() >= 4 && !site_.ledger().key(group.keys.back()).may_be_removed;
+ListedGroup GroupOperator::group_with(const std::string& key) {
+  for (const ListedGroup& group : groups()) {
+    if (std::ranges::count(group.keys, key) > 0) return group;
+  }
+  site_.fail("durability", "no group has the key " + key);
 }
 
-ListedGroup GroupOperator::splittable_group() {
+bool GroupOperator::can_split(const ListedGroup& group) {
+  return group.kind() != GroupKind::on_disk && group.keys.size() >= 4 &&
+         !site_.ledger().key(group.keys.back()).may_be_removed;
+}
+
+ListedGroup GroupOperator::splittable_group(std::optional<GroupKind> kind) {
   for (;;) {
     std::vector<ListedGroup> all = groups();
-    std::erase_if(all, [this](const ListedGroup& each) { return !can_split(each) || each.voters.size() != 3; });
+    std::erase_if(all, [&](const ListedGroup& each) {
+      return !can_split(each) || each.voters.size() != 3 || (kind && each.kind() != *kind);
+    });
     if (!all.empty()) return random_.pick(all);
-    must_succeed("creating a group", create());
+    must_succeed("creating a group", create(kind));
     settle();
   }
 }
@@ -67,7 +80,7 @@ GroupOperator::Pending GroupOperator::begin(std::string_view kind, const std::st
   const std::uint64_t id = random_.pick(hosts);
   site_.journal().note(TraceKind::client, NodeId(id), kind, details);
   ++unanswered_;
-  call(site_.on(id), [this, change, id, kind, details](const Result<void>& result) {
+  call(site_.host(id).parts(), [this, change, id, kind, details](const Result<void>& result) {
     --unanswered_;
     *change = result;
     site_.journal().count(fmt::format("changes: {} {}", kind, result ? "done" : to_string(result.error().code)));
@@ -77,33 +90,51 @@ GroupOperator::Pending GroupOperator::begin(std::string_view kind, const std::st
   return change;
 }
 
-GroupOperator::Pending GroupOperator::create() {
-  if (site_.size() == 5 && random_.chance(0.2)) return create_on(site_.all_hosts());
-  const std::uint64_t first = site_.any_host();
-  std::vector<std::uint64_t> voters{first, first % site_.size() + 1, (first + 1) % site_.size() + 1};
-  if (site_.size() > 3 && random_.chance(0.1)) voters.push_back((first + 2) % site_.size() + 1);
-  return create_on(std::move(voters));
+GroupOperator::Pending GroupOperator::create(std::optional<GroupKind> kind) {
+  if (site_.shape().has_placement && random_.chance(0.5)) return create_on({}, kind);
+  std::vector<std::uint64_t> voters = site_.all_hosts();
+  std::ranges::rotate(voters, std::ranges::find(voters, site_.any_host()));
+  std::erase(voters, leaving_);
+  if (voters.size() != 5 || !random_.chance(0.2)) voters.resize(voters.size() > 3 && random_.chance(0.1) ? 4 : 3);
+  return create_on(std::move(voters), kind);
 }
 
-GroupOperator::Pending GroupOperator::create_on(std::vector<std::uint64_t> voters) {
+// Range 1 has no upper bound, and range 2 no lower one.
+GroupOperator::Pending GroupOperator::create_on(std::vector<std::uint64_t> voters, std::optional<GroupKind> kind) {
+  using enum GroupKind;
   const std::uint64_t id = ++last_id_;
-  const NewGroup group{id, std::move(voters), fmt::format("{}a", id)};
-  return begin("create", fmt::format("group {} on hosts {}", id, group.voters), site_.all_hosts(),
-               [&](multi::Management& host, Completion<void> done) { host.create(group, patience, std::move(done)); });
+  if (!site_.shape().has_ranges) kind = in_memory;
+  if (!kind) kind = id == 1 ? range : random_.pick(std::array{range, range, on_disk, on_disk, in_memory});
+  std::string stem = fmt::format("{}{}", static_cast<char>(*kind), id);
+  if (kind == range && id <= 2) stem = id == 1 ? "rz" : "r0";
+  NewGroup group{id, std::move(voters), stem + "a"};
+  if (kind == range) group.range = KeyRange{id == 2 ? "" : stem + "a", id == 1 ? "" : stem + "i"};
+  return begin(
+      "create", fmt::format("group {} at key {} on hosts {}", id, group.data, group.voters), site_.all_hosts(),
+      [&](multi::HostParts& host, Completion<void> done) { host.placer.create(group, patience, std::move(done)); });
+}
+
+GroupOperator::Pending GroupOperator::import_backup(const NewGroup& group, const std::filesystem::path& file) {
+  last_id_ = std::max(last_id_, group.id);
+  return begin("import", fmt::format("group {} on hosts {}", group.id, group.voters), {group.voters.front()},
+               [&](multi::HostParts& host, Completion<void> done) {
+                 host.imports.add(group, file, {}, patience, std::move(done));
+               });
 }
 
 GroupOperator::Pending GroupOperator::split(const ListedGroup& group, Duration timeout) {
-  const GroupSplit split{++last_id_, group.keys.at(random_.between(1, group.keys.size() - 1))};
+  GroupSplit split{++last_id_, group.keys.at(random_.between(1, group.keys.size() - 1))};
+  if (group.kind() == GroupKind::range) split.key = split.data;
   return begin("split", fmt::format("group {} at key {} into group {}", group.info.id, split.data, split.child),
-               group.voters, [&](multi::Management& host, Completion<void> done) {
-                 host.split(GroupId(group.info.id), split, timeout, std::move(done));
+               group.voters, [&](multi::HostParts& host, Completion<void> done) {
+                 host.management.split(GroupId(group.info.id), split, timeout, std::move(done));
                });
 }
 
 GroupOperator::Pending GroupOperator::move(const ListedGroup& group, GroupMove move, Duration timeout) {
   return begin("move", fmt::format("group {} from host {} to {}", group.info.id, move.from, move.to), site_.all_hosts(),
-               [&](multi::Management& host, Completion<void> done) {
-                 host.move(GroupId(group.info.id), move, timeout, std::move(done));
+               [&](multi::HostParts& host, Completion<void> done) {
+                 host.management.move(GroupId(group.info.id), move, timeout, std::move(done));
                });
 }
 
@@ -111,12 +142,13 @@ GroupOperator::Pending GroupOperator::remove(const ListedGroup& group) {
   for (const std::string& key : group.keys)
     site_.ledger().key(key).may_be_removed = true;
   return begin("remove", fmt::format("group {}", group.info.id), site_.all_hosts(),
-               [&](multi::Management& host, Completion<void> done) {
-                 host.remove(GroupId(group.info.id), patience, std::move(done));
+               [&](multi::HostParts& host, Completion<void> done) {
+                 host.management.remove(GroupId(group.info.id), patience, std::move(done));
                });
 }
 
 void GroupOperator::begin_any_change() {
+  if (!may_change_) return;
   const std::optional<ListedGroup> group = any_group();
   if (!group) {
     create();
@@ -128,9 +160,32 @@ void GroupOperator::begin_any_change() {
     create();
   } else if (target != 0 && random_.chance(0.6)) {
     move(*group, {random_.pick(group->voters), target}, 5s);
-  } else if (group->keys.size() > 1) {
+  } else if (group->keys.size() > 1 && group->kind() != GroupKind::on_disk) {
     split(*group, 5s);
   }
+}
+
+void GroupOperator::begin_any_scan() {
+  const std::optional<ListedGroup> group = any_group();
+  if (!group) return;
+  const std::uint64_t host = site_.any_running_host();
+  const std::uint64_t id = group->info.id;
+  site_.tell(host, fmt::format("scans group {}", id));
+  if (random_.chance(0.5)) {
+    const BackupOptions options{.whole_log = random_.chance(0.3)};
+    return site_.host(host).parts().save_for_backup(GroupId(id), options, [](const Result<BackupInfo>&) {});
+  }
+  site_.begin_check(host, id, 5s, [this, id](const Result<StateCheck>& check) {
+    if (check && check->outcome == CheckOutcome::differ)
+      site_.journal().violate("equal states", fmt::format("a check finds that group {} differs", id));
+  });
+}
+
+void GroupOperator::set_automation_paused(bool is_paused) {
+  if (!site_.shape().has_placement && site_.shape().split_bytes == 0) return;
+  is_automation_paused_ = is_paused;
+  begin(is_paused ? "pause" : "resume", "placement and splits", site_.all_hosts(),
+        [&](multi::HostParts& host, Completion<void> done) { host.placer.set_paused(is_paused, 5s, std::move(done)); });
 }
 
 Result<void> GroupOperator::result_of(const Pending& change) {
@@ -143,10 +198,16 @@ void GroupOperator::must_succeed(std::string_view what, const Pending& change) {
 }
 
 void GroupOperator::settle() {
-  site_.settle();
-  if (unanswered_ == 0) return;
-  site_.await("changes end", [this] { return unanswered_ == 0 ? "" : "a change has no answer"; });
-  site_.settle();
+  site_.await("changes end", [this] {
+    site_.settle();
+    if (unanswered_ > 0) {
+      site_.await("changes end", [this] { return unanswered_ == 0 ? "" : "a change has no answer"; });
+      site_.settle();
+    }
+    if (site_.catalogue(site_.any_host()).placement.is_paused == is_automation_paused_) return "";
+    set_automation_paused(is_automation_paused_);
+    return "placement cannot be paused or resumed";
+  });
 }
 
 }  // namespace keel::sim

@@ -1,5 +1,8 @@
 #include "sim/groups/random/group_users.hpp"
 
+#include <algorithm>
+#include <array>
+
 #include <fmt/format.h>
 
 namespace keel::sim {
@@ -13,8 +16,9 @@ void GroupUsers::start() {
   std::vector<std::string> addresses;
   for (const std::uint64_t id : site_.all_hosts())
     addresses.push_back(site_.server(id).options.clients.listen);
-  client_.emplace(Computer(site_.environment(), HostFarm::address_of(200), random_.fork(1)), addresses,
-                  site_.shape().has_sessions);
+  for (const std::uint64_t id : {200u, 201u})
+    clients_.emplace_back(Computer(site_.environment(), HostFarm::address_of(id), random_.fork(id)), addresses,
+                          site_.shape().has_sessions);
   for (int caller = 0; caller < 3; ++caller)
     call_soon();
   if (site_.shape().has_consumers) follow_soon();
@@ -27,7 +31,10 @@ void GroupUsers::stop() {
 
 void GroupUsers::close() {
   stop();
-  if (client_) client_->router.close();
+  for (GroupClient& each : clients_) {
+    each.keys.close();
+    each.router.close();
+  }
 }
 
 // Calls come in bursts, between which groups fall asleep.
@@ -41,14 +48,36 @@ void GroupUsers::call() {
   const std::optional<ListedGroup> group = admin_.any_group();
   if (!group || is_paused_) return call_soon();
   const std::string key = random_.pick(group->keys);
-  const std::uint64_t host = random_.chance(0.3) ? through_client : random_.pick(group->voters);
+  if (std::ranges::count(avoided_, key) > 0) return call_soon();
+  const std::uint64_t host = random_.chance(group->range ? 0.6 : 0.3) ? through_client : random_.pick(group->voters);
   ++unanswered_;
   const auto again = [this](const Result<Reply>&) {
     --unanswered_;
     call_soon();
   };
-  if (random_.chance(0.3)) return begin_read(host, group->info.id, key, 2s, again);
-  begin_write(host, group->info.id, {.key = key, .padding = random_.below(6000)}, 2s, again);
+  const Duration timeout = random_.pick(std::array{1s, 2s, 2s, 8s});
+  if (!random_.chance(0.3)) return begin_write(host, group->info.id, any_write(*group, key), timeout, again);
+  // The parent has given the key away, but its replica may not know that yet.
+  const bool asks_parent = group->info.parent != 0 && random_.chance(0.2);
+  begin_read(host, asks_parent ? group->info.parent : group->info.id, key, timeout, again);
+}
+
+KeyWrite GroupUsers::any_write(const ListedGroup& group, const std::string& key) {
+  KeyWrite drawn{.key = key, .padding = random_.below(6000)};
+  // Only a range passes timers on in a split. Any other group keeps its first key.
+  if (site_.shape().has_timers && (group.range || key == group.info.data) && random_.chance(0.15))
+    drawn.timer_ms = static_cast<std::uint32_t>(random_.between(1, random_.chance(0.2) ? 8000 : 2000));
+  if (kind_of_key(key) == GroupKind::in_memory) return drawn;
+  if (random_.chance(0.7)) drawn.kind = KeyWrite::Kind::store;  // so that ranges grow until they split
+  if (random_.chance(0.02)) drawn.padding = random_.below(KeyLedger::largest_usual_write);
+  return drawn;
+}
+
+void GroupUsers::call_client(client::RequestKind kind, std::uint64_t group, const std::string& key, std::string body,
+                             Duration timeout, Completion<Reply> done) {
+  GroupClient& caller = clients_.at(random_.below(clients_.size()));
+  if (kind_of_key(key) != GroupKind::range) return caller.call(kind, group, std::move(body), timeout, std::move(done));
+  caller.call_for_key(kind, key, std::move(body), timeout, std::move(done));
 }
 
 Result<Reply> GroupUsers::write(std::uint64_t host, std::uint64_t group, KeyWrite write, Duration timeout) {
@@ -78,7 +107,7 @@ void GroupUsers::tell(std::uint64_t host, std::uint64_t group, const KeyWrite& c
 
 void GroupUsers::begin_write(std::uint64_t host, std::uint64_t group, KeyWrite write, Duration timeout,
                              Completion<Reply> done) {
-  write.number = site_.ledger().begin_write();
+  write.number = site_.ledger().begin_write(write);
   auto answer = [this, host, group, write, done = std::move(done)](Result<Reply> reply) mutable {
     tell(host, group, write, reply);
     site_.ledger().answered(write, reply);
@@ -87,12 +116,13 @@ void GroupUsers::begin_write(std::uint64_t host, std::uint64_t group, KeyWrite w
     done(std::move(reply));
   };
   if (host == through_client)
-    return client_->call(client::RequestKind::command, group, write.text(), timeout, std::move(answer));
+    return call_client(client::RequestKind::command, group, write.key, write.text(), timeout, std::move(answer));
   const auto calls = calls_of(host, group);
   if (!calls) return answer(std::unexpected(calls.error()));
-  (*calls)->submit(write.text(), timeout, [answer = std::move(answer)](const Result<Applied>& applied) mutable {
+  auto unwrap = [answer = std::move(answer)](const Result<Applied>& applied) mutable {
     answer(applied ? Result<Reply>(applied->reply) : std::unexpected(applied.error()));
-  });
+  };
+  (*calls)->submit(write.text(), timeout, site_.replica(host, group)->decoding_reply(std::move(unwrap)));
 }
 
 void GroupUsers::begin_read(std::uint64_t host, std::uint64_t group, const std::string& key, Duration timeout,
@@ -103,18 +133,18 @@ void GroupUsers::begin_read(std::uint64_t host, std::uint64_t group, const std::
     site_.ledger().read(key, seen, reply);
     done(std::move(reply));
   };
-  if (host == through_client) return client_->call(client::RequestKind::read, group, key, timeout, std::move(answer));
+  if (host == through_client)
+    return call_client(client::RequestKind::read, group, key, key, timeout, std::move(answer));
   const auto calls = calls_of(host, group);
   if (!calls) return answer(std::unexpected(calls.error()));
   const auto value = std::make_shared<Reply>();
-  (*calls)->query(
-      {.level = reads_, .timeout = timeout},
-      [&replica = *site_.replica(host, group), key, value](ReadPoint) {
-        *value = counters_in(replica.machine().own()).get(key);
-      },
-      [value, answer = std::move(answer)](const Result<void>& ran) mutable {
-        answer(ran ? Result<Reply>(*value) : std::unexpected(ran.error()));
-      });
+  site_.replica(host, group)
+      ->query(
+          **calls, {.level = reads_, .timeout = timeout},
+          [key, value](const StateMachine& machine) { *value = read_count(machine, key); },
+          [value, answer = std::move(answer)](const Result<void>& ran) mutable {
+            answer(ran ? Result<Reply>(*value) : std::unexpected(ran.error()));
+          });
 }
 
 void GroupUsers::follow_soon() {
@@ -134,7 +164,7 @@ void GroupUsers::subscribe() {
   if (group->info.id != reader_.group) reader_ = {group->info.id, Index(1)};
   const FollowOptions options{.wait = 500ms, .timeout = 2s, .max_bytes = random_.between(1000, 100'000)};
   if (random_.chance(0.5)) {
-    reader_.consumer = client_->follow(reader_.group, reader_.position, options);
+    reader_.consumer = clients_.front().follow(reader_.group, reader_.position, options);
   } else if (const auto replica = site_.replica(random_.pick(group->voters), reader_.group)) {
     reader_.consumer = replica->follow(reader_.position, options);
   }

@@ -9,11 +9,15 @@ namespace keel::sim {
 // answer goes to the ledger.
 class GroupUsers {
  public:
+  static constexpr std::uint64_t through_client = 0;  // in place of a host; a client finds a range by the key
+
   GroupUsers(HostSite& site, GroupOperator& admin, ReadLevel reads);
 
   void start();
   void set_paused(bool is_paused) { is_paused_ = is_paused; }
   void set_consumer_paused(bool is_paused) { is_consumer_paused_ = is_paused; }
+  // Begins no calls for these keys, until the next call of `avoid`.
+  void avoid(std::vector<std::string> keys) { avoided_ = std::move(keys); }
   // Begins no further call.
   void stop();
   // Calls `stop`, and ends the pending calls of the client.
@@ -31,10 +35,12 @@ class GroupUsers {
     Index position = {};
     std::optional<Consumer> consumer = {};
   };
-  static constexpr std::uint64_t through_client = 0;  // in place of a host
 
   void call_soon();
   void call();
+  KeyWrite any_write(const ListedGroup& group, const std::string& key);
+  void call_client(client::RequestKind kind, std::uint64_t group, const std::string& key, std::string body,
+                   Duration timeout, Completion<Reply> done);
   Result<CallQueue*> calls_of(std::uint64_t host, std::uint64_t group);
   void begin_read(std::uint64_t host, std::uint64_t group, const std::string& key, Duration timeout,
                   Completion<Reply> done);
@@ -53,7 +59,8 @@ class GroupUsers {
   bool is_consumer_paused_ = false;
   bool is_paused_ = false;
   std::size_t unanswered_ = 0;
-  std::optional<GroupClient> client_;
+  std::vector<std::string> avoided_;
+  std::deque<GroupClient> clients_;
   Reader reader_;
 };
 

@@ -39,7 +39,7 @@ void move_off(HostsScene& scene, const ListedGroup& group, std::uint64_t from, s
 
 // One voter is dead and one refuses the split, so there is no majority for the split or against it.
 void refuse_split_beside_dead_host(HostsScene& scene) {
-  const ListedGroup group = scene.admin.splittable_group();
+  const ListedGroup group = scene.admin.splittable_group(GroupKind::in_memory);
   const std::size_t first = scene.random.below(group.voters.size());
   const std::uint64_t refusing = group.voters[(first + 1) % group.voters.size()];
   scene.site.crash(group.voters[first]);
@@ -101,7 +101,8 @@ void cancel_move_to_dead_host(HostsScene& scene) {
   const ListedGroup group = scene.admin.splittable_group();
   const std::uint64_t from = scene.random.pick(group.voters);
   const std::uint64_t to = scene.admin.host_outside(group);
-  if (scene.random.chance(0.25)) return cancel_move_to_broken_machine(scene, group, from, to);
+  // A broken range would still load its snapshot.
+  if (!group.range && scene.random.chance(0.4)) return cancel_move_to_broken_machine(scene, group, from, to);
   if (scene.random.chance(0.25)) return cancel_move_to_filling_disk(scene, group, from, to);
   if (scene.random.chance(0.3)) scene.site.crash(to);
   const GroupOperator::Pending move = scene.admin.move(group, {from, to}, 1s);
@@ -130,7 +131,7 @@ void split_without_majority(HostsScene& scene) {
 void dispute_split(HostsScene& scene) {
   HostSite& site = scene.site;
   if (scene.random.chance(0.25)) return refuse_split_beside_dead_host(scene);
-  const ListedGroup group = scene.admin.splittable_group();
+  const ListedGroup group = scene.admin.splittable_group(GroupKind::in_memory);  // a range cannot refuse
   std::set<std::uint64_t> refusing;
   for (std::uint64_t draws = scene.random.between(1, 4); draws > 0; --draws)
     refusing.insert(scene.random.pick(group.voters));

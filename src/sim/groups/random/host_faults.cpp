@@ -16,7 +16,10 @@ void crash_host(HostsScene& scene, std::uint64_t id) {
 }
 
 void cut_host_power(HostsScene& scene, std::uint64_t id) {
-  const std::vector<std::uint64_t> hosts = scene.random.chance(0.2) ? scene.site.running_hosts() : std::vector{id};
+  if (scene.random.chance(0.5)) scene.site.await_some_writes(id);
+  const double share = scene.random.pick(std::array{0.0, 0.0, 0.5, 1.0});
+  std::vector<std::uint64_t> hosts = scene.site.running_hosts();
+  std::erase_if(hosts, [&](std::uint64_t each) { return each != id && !scene.random.chance(share); });
   for (const std::uint64_t each : hosts) {
     scene.site.tell(each, "loses power");
     scene.site.cut_power(each);
@@ -24,6 +27,32 @@ void cut_host_power(HostsScene& scene, std::uint64_t id) {
   for (const std::uint64_t each : hosts) {
     if (scene.random.chance(0.6)) scene.site.revive(each);
   }
+}
+
+namespace {
+
+void take_down_at_a_write(HostsScene& scene, std::uint64_t id) {
+  scene.site.await_some_writes(id);
+  if (!scene.site.runs(id)) return;
+  if (scene.random.chance(0.2)) return scene.site.crash(id);
+  scene.site.tell(id, "loses power");
+  scene.site.cut_power(id);
+}
+
+}  // namespace
+
+void cut_power_during_recovery(HostsScene& scene, std::uint64_t id) {
+  for (std::uint64_t count = scene.random.between(2, 4); count > 0; --count) {
+    take_down_at_a_write(scene, id);
+    scene.site.revive(id);
+  }
+}
+
+// The host misses a part of the log, and sometimes counts as dead.
+void keep_host_away(HostsScene& scene, std::uint64_t id) {
+  take_down_at_a_write(scene, id);
+  scene.site.pass_up_to(9s);
+  scene.site.revive(id);
 }
 
 void cut_link_between(HostSite& site, std::uint64_t id, std::uint64_t other) {
@@ -61,6 +90,8 @@ void hang_host_loop(HostsScene& scene, std::uint64_t id) {
 
 void hang_host_machines(HostsScene& scene, std::uint64_t id) {
   scene.site.machine_thread(id).hang(true);
+  for (SimThread* const thread : scene.site.range_threads(id))
+    thread->hang(true);
   scene.site.pass_up_to(3s);
 }
 
@@ -98,6 +129,20 @@ void fill_host_disk(HostsScene& scene, std::uint64_t id) {
   SimMedia& disk = scene.site.disk(id);
   scene.site.expect_failure(id);
   disk.set_capacity(disk.used_bytes() + scene.random.below(200'000));
+}
+
+void hang_host_database(HostsScene& scene, std::uint64_t id) {
+  SimThread& thread = *scene.random.pick(scene.site.range_threads(id));
+  if (scene.random.chance(0.5)) return thread.hang(true);
+  thread.spend(scene.random.between(1ms, 3s));
+}
+
+void fail_host_database(HostsScene& scene, std::uint64_t id) {
+  scene.site.expect_failure(id);
+  scene.site.await_some_writes(id);
+  scene.site.server(id).ranges.set_failure(Error{ErrorCode::io, "the database is broken"});
+  scene.site.pass_up_to(2s);
+  scene.site.crash(id);
 }
 
 void restart_on_small_disk(HostSite& site, std::uint64_t id, std::uint64_t free_bytes) {

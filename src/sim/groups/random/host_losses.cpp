@@ -72,7 +72,7 @@ std::vector<std::string> files_to_lose(const SimMedia& disk, Random& random) {
   if (random.chance(0.6)) return {random.pick(files)};
   if (random.chance(0.5)) return files_of_groups(disk);
   std::erase_if(files, [](const std::string& name) {
-    return name.starts_with(prefix_of_shared_log) || name == identity_file_name;
+    return name.starts_with(prefix_of_shared_log) || name == identity_file_name || name == SimRanges::file_name;
   });
   return files;
 }
@@ -90,6 +90,7 @@ void set_address(HostFarm::Server& server, const std::string& address) {
 void join_with_empty_disk(HostSite& site, std::uint64_t id) {
   site.tell(id, "gets an empty disk");
   site.lose_disk(id);
+  site.replace_machine_files(id);
   site.pass(3s);
   site.revive(id);
 }
@@ -157,6 +158,9 @@ void lose_host_files(HostsScene& scene) {
   const std::vector<std::string> lost = files_to_lose(before, scene.random);
   for (const std::string& name : lost)
     site.disk(id).erase(name);
+  const SimRanges database = site.server(id).ranges;
+  const bool loses_database = std::ranges::count(lost, SimRanges::file_name) > 0;
+  if (loses_database) site.server(id).ranges.erase();
   site.tell(id, fmt::format("starts without {}", fmt::join(lost, ", ")));
   const Result<void> started = site.try_start(id);
   if (started) return site.journal().count("lost files: the host starts without them");
@@ -167,6 +171,7 @@ void lose_host_files(HostsScene& scene) {
   }
   site.journal().count("lost files: put back");
   site.tell(id, "gets its files back");
+  if (loses_database) site.server(id).ranges = database;
   for (const std::string& name : lost)
     site.disk(id).put(name, before.contents(name));
 }
@@ -242,6 +247,16 @@ void boot_replaced_host(HostsScene& scene) {
   site.tell(id, "the old machine boots at " + old.computer.host);
   site.start_stray(std::move(old));
   site.pass_up_to(2s);
+}
+
+void put_back_old_database(HostsScene& scene) {
+  const std::uint64_t id = scene.site.any_host();
+  const SimRanges old = scene.site.server(id).ranges;
+  storm_hosts(scene);
+  scene.admin.settle();
+  scene.site.crash(id);
+  scene.site.tell(id, "gets its old database back");
+  scene.site.server(id).ranges = old;
 }
 
 }  // namespace keel::sim

@@ -1,16 +1,31 @@
 #include "sim/groups/random/host_site.hpp"
 
 #include <algorithm>
-#include <numeric>
 
 #include <fmt/format.h>
+
+#include "stores/storage/catalogue_group.hpp"
 
 namespace keel::sim {
 
 using namespace std::chrono_literals;
 
+namespace {
+
+net::MemoryFabric::Options network_for(const HostsShape& shape) {
+  return shape.is_far_apart ? net::MemoryFabric::Options{.delay = 70ms} : net::MemoryFabric::Options();
+}
+
+bool has_met_its_fate(const multi::HostedGroup& replica) {
+  const CounterMachine* const counters = replica.node() == nullptr ? nullptr : counters_in(replica.machine().own());
+  return counters != nullptr && !counters->works();
+}
+
+}  // namespace
+
 HostSite::HostSite(std::uint64_t seed, const HostsShape& shape, const RunOptions& options)
-    : HostFarm(seed, [this](HostOptions& each) { complete(each); }),
+    : HostFarm(
+          seed, [this](HostOptions& each) { complete(each); }, network_for(shape)),
       shape_(shape),
       random_(Random(seed).fork(1)),
       journal_(environment().timeline, options) {
@@ -27,7 +42,8 @@ void HostSite::switch_off() {
 void HostSite::complete(HostOptions& options) {
   const std::uint64_t id = options.id;
   machine_threads_.emplace_back(executor_, 200us, random_.fork(id));
-  options.make_machine = [this, id](const GroupInfo& group) { return make_machine(id, group); };
+  hosts_.push_back(id);
+  replace_machine_files(id);
   options.log = [this, id](const LogLine& line) { on_line(id, line); };
   options.threads = shape_.loops;
   options.heartbeat_interval = 250ms;  // idle hosts cost most of a run's time
@@ -36,15 +52,27 @@ void HostSite::complete(HostOptions& options) {
   if (shape_.has_sessions) options.sessions.emplace();
   options.clients = {.listen = address_of(id) + ":7201", .token_file = "token"};
   options.answer = [](const GroupInfo&, const StateMachine& machine, std::string_view key) {
-    return counters_in(machine).get(std::string(key));
+    return read_count(machine, std::string(key));
   };
+  if (shape_.has_placement) options.placement = {{.dead_after = 5s, .max_moves = 2}};
+  if (!shape_.has_ranges) return;
+  options.ranges = counting_ranges(std::bind_front(&HostSite::hooks_for, this, id));
+  options.ranges->split_bytes = shape_.split_bytes;
+  server(id).ranges_take_space = true;
+}
+
+void HostSite::replace_machine_files(std::uint64_t id) {
+  const auto files = files_[id] = std::make_shared<Files>();
+  HostOptions& options = server(id).options;
+  options.make_machine = [this, id, files](const GroupInfo& group) { return make_machine(id, *files, group); };
+  if (shape_.has_ranges) options.delete_state = [files](const GroupInfo& group) { files->erase(group.id); };
 }
 
 bool HostSite::is_threaded(const GroupInfo& group) const {
   return shape_.has_threaded_machines && group.parent == 0 && group.id % 2 == 0;
 }
 
-std::unique_ptr<StateMachine> HostSite::make_machine(std::uint64_t id, const GroupInfo& group) {
+CounterMachine::Hooks HostSite::hooks_for(std::uint64_t id, const GroupInfo& group) {
   CounterMachine::Hooks hooks;
   hooks.is_broken = broken_ == std::pair(id, group.id);
   if (!group.is_copy) hooks.executed = std::bind_front(&KeyLedger::executed, &ledger_, group.id);
@@ -59,6 +87,13 @@ std::unique_ptr<StateMachine> HostSite::make_machine(std::uint64_t id, const Gro
       return fate.mapped();
     };
   }
+  return hooks;
+}
+
+std::unique_ptr<StateMachine> HostSite::make_machine(std::uint64_t id, Files& files, const GroupInfo& group) {
+  CounterMachine::Hooks hooks = hooks_for(id, group);
+  if (kind_of_key(group.data) == GroupKind::on_disk)
+    return make_counters_on_disk(files[group.id], random_.fork(group.id), std::move(hooks));
   hooks.has_digest = is_threaded(group);
   if (is_threaded(group)) return make_threaded_counters(std::move(hooks), machine_thread(id));
   return std::make_unique<CounterMachine>(std::move(hooks));
@@ -67,8 +102,7 @@ std::unique_ptr<StateMachine> HostSite::make_machine(std::uint64_t id, const Gro
 bool HostSite::is_doomed(std::uint64_t group) {
   return std::ranges::any_of(all_hosts(), [&](std::uint64_t id) {
     const auto here = replica(id, group);
-    return fates_.contains({id, group}) ||
-           (here != nullptr && here->node() != nullptr && !counters_in(here->machine().own()).works());
+    return fates_.contains({id, group}) || (here != nullptr && has_met_its_fate(*here));
   });
 }
 
@@ -76,7 +110,8 @@ void HostSite::on_line(std::uint64_t id, const LogLine& line) {
   journal_.note(TraceKind::event, NodeId(id), {}, line.text);
   // A disk fault that may stop the host may also make a split fail.
   const bool may_fail = may_stop_.contains(id) || refusal_.second.contains(id) || broken_.first == id ||
-                        line.text.contains(CounterMachine::fated_failure);
+                        line.text.contains(CounterMachine::fated_failure) || line.text.contains("bad_alloc") ||
+                        line.text.contains("ran out of memory");
   const bool has_machine_failed = line.text.contains("MachineFailed") && !may_fail;
   if (has_machine_failed || line.text.contains("invariant") || line.text.contains("violation"))
     journal_.violate("assertion", fmt::format("host {}: {}", id, line.text));
@@ -103,9 +138,10 @@ void HostSite::throw_if_violated() {
 
 std::string HostSite::describe(std::uint64_t id) {
   if (!runs(id)) return fmt::format("\n  host {} is down", id);
-  std::string text = fmt::format("\n  host {}: catalogue at {}", id, catalogue(id).index.value());
+  std::string text = fmt::format("\n  host {}: catalogue at {}, {} bytes free", id, catalogue(id).index.value(),
+                                 disk(id).free_bytes());
   for (const auto& group : replicas_on(id)) {
-    text += fmt::format("\n    group {}:", group->id().value());
+    text += fmt::format("\n    group {} ({}):", group->id().value(), group->info().data);
     if (const Raft* const raft = group->raft()) {
       text += fmt::format(" term {}, leader {}, last {}, commit {}, applied {}, {}, members", raft->term().value(),
                           raft->leader().value(), raft->log().last().index.value(), raft->commit().value(),
@@ -127,17 +163,38 @@ void HostSite::pass(Duration time) {
 }
 
 void HostSite::await(std::string_view check, const Complaint& complaint, Duration longest) {
+  if (shape_.has_placement || shape_.is_far_apart || shape_.disk_bytes > 0 || shape_.sluggish_host != 0) longest *= 3;
   const SimTime begin = now();
   for (std::string wrong = complaint(); !wrong.empty(); wrong = complaint()) {
     if (now() >= begin + longest) fail(check, fmt::format("{} after {} s", wrong, longest / 1s));
+    if (now() >= begin + std::min<Duration>(45s, longest / 2)) relieve_sluggish_host();
     pass(50ms + (now() - begin) / 8);
   }
 }
 
-std::vector<std::uint64_t> HostSite::all_hosts() const {
-  std::vector<std::uint64_t> ids(size());
-  std::iota(ids.begin(), ids.end(), 1);
-  return ids;
+// That host may lag for as long as the users write, but must not keep the other voters from electing a leader.
+void HostSite::relieve_sluggish_host() {
+  if (std::ranges::count(running_hosts(), sluggish_host_) == 0) return;
+  for (const auto& [group, listing] : catalogue(sluggish_host_).groups) {
+    if (listing.voters.size() > 1 && leader_of(group.value()) == 0) return;
+  }
+  heal_disk(std::exchange(sluggish_host_, 0));
+}
+
+void HostSite::await_some_writes(std::uint64_t id) {
+  const auto writes = [&] { return disk(id).ops(DiskOp::write) + server(id).ranges.operations(); };
+  const std::uint64_t end = writes() + random_.below(random_.chance(0.5) ? 8u : 30u);
+  run_until([&] { return writes() >= end; }, 1s);
+}
+
+std::uint64_t HostSite::any_running_host() {
+  while (running_hosts().empty())
+    revive(any_host());
+  return random_.pick(running_hosts());
+}
+
+std::vector<SimThread*> HostSite::range_threads(std::uint64_t id) {
+  return runs(id) ? server(id).process->platform.threads() : std::vector<SimThread*>();
 }
 
 std::vector<std::uint64_t> HostSite::running_hosts() {
@@ -160,12 +217,28 @@ void HostSite::crash(std::uint64_t id) {
   kill(id);
 }
 
+// A start after a torn write gives the catalogue another file of 1 MB, which would leave nothing of a small disk. So
+// the limit counts only the other files, and begins a moment after each start.
+void HostSite::heal_disk(std::uint64_t id) {
+  SimMedia& media = disk(id);
+  media.heal();
+  server(id).ranges.set_failure({});
+  if (id == sluggish_host_) media.slow_down(150ms);
+  if (shape_.disk_bytes == 0 || !runs(id) || now() < started_at_[id] + 1s) return;
+  std::uint64_t capacity = shape_.disk_bytes;
+  for (const std::string& name : media.files())
+    capacity += name.starts_with(prefix_of_shared_log) || name == SimRanges::file_name ? 0 : media.size(name);
+  media.set_capacity(std::max(capacity, media.used_bytes() + 400'000));
+}
+
 void HostSite::revive(std::uint64_t id) {
-  disk(id).heal();
+  heal_disk(id);
   if (runs(id)) return;
   if (is_up(id) && !may_stop_.contains(id)) fail("availability", fmt::format("host {} has stopped by itself", id));
   if (is_up(id)) journal_.count("hosts: stopped by their disks");
   tell(id, "starts");
+  started_at_[id] = now();
+  if (random_.chance(0.1)) server(id).options.threads = random_.between(1, 3);
   const Result<void> started = try_start(id);
   if (!started && started.error().message.contains("cannot join the cluster")) return tell(id, started.error().message);
   require("recovery", fmt::format("the start of host {}", id), started);
@@ -177,6 +250,7 @@ void HostSite::start_stray(Server stray) {
   kept.options.log = [this, id = NodeId(kept.options.id)](const LogLine& line) {
     journal_.note(TraceKind::event, id, "old machine:", line.text);
   };
+  if (kept.options.ranges) kept.options.ranges->database = kept.ranges.opener(&kept.computer.media);
   kept.process = std::make_unique<Process>(kept.computer, kept.options);
   const auto opened = wait<void>([&](Completion<void> done) { kept.process->host.open(std::move(done)); });
   if (opened) return journal_.count("hosts: old machines started");
@@ -189,8 +263,10 @@ void HostSite::heal() {
   fates_.clear();
   for (const std::uint64_t id : all_hosts()) {
     set_isolated(id, false);
-    disk(id).heal();
+    heal_disk(id);
     machine_thread(id).hang(false);
+    for (SimThread* const thread : range_threads(id))
+      thread->hang(false);
     server(id).computer.clock.set_rate(1'000'000);
     if (is_up(id)) server(id).process->on_each_thread(&SimExecutor::clock_changed);
   }
@@ -224,19 +300,25 @@ std::string HostSite::why_unsettled(std::uint64_t id) {
   const Node& node = host(id).core().group().node();
   if (const auto why = node.status().not_ready) return "the catalogue is not ready: " + why->message;
   const multi::Listings& listed = catalogue(id);
-  const bool lags = listed.index != catalogue(1).index || node.raft().last_applied() != node.raft().log().last().index;
+  const bool lags =
+      listed.index != catalogue(hosts_.front()).index || node.raft().last_applied() != node.raft().log().last().index;
   if (lags || !host(id).parts().reconciler.is_enrolled()) return "the catalogue lags";
-  if (node.raft().cluster().incoming().size() != size()) return "the catalogue lacks a voter";
+  const auto votes = [&](std::uint64_t each) {
+    return std::ranges::count(node.raft().cluster().incoming(), NodeId(each)) > 0;
+  };
+  if (!std::ranges::all_of(hosts_, votes)) return "the catalogue lacks a voter";
   if (host(id).parts().log.ledger().room_to_grow() == 0) return "the disk still counts as full";
   std::size_t expected = 0;
   for (const auto& [group, listing] : listed.groups) {
     if (listing.is_changing()) return fmt::format("a change of group {} has not ended", group.value());
+    const auto is_given_up = [this](NodeId voter) { return std::ranges::count(hosts_, voter.value()) == 0; };
+    if (std::ranges::any_of(listing.voters, is_given_up)) return fmt::format("group {} lacks a replica", group.value());
     if (!listing.holders.contains(NodeId(id))) continue;
     ++expected;
     const auto here = replica(id, group.value());
     if (here == nullptr) return fmt::format("group {} is missing", group.value());
     if (const auto why = here->problem()) return fmt::format("group {} is not ready: {}", group.value(), why->message);
-    if (!counters_in(here->machine().own()).works()) return fmt::format("group {} is not rebuilt", group.value());
+    if (has_met_its_fate(*here)) return fmt::format("group {} is not rebuilt", group.value());
   }
   return host(id).parts().reconciler.replicas() == expected ? "" : "a replica is left over";
 }

@@ -5,6 +5,7 @@
 
 #include "sim/groups/host_farm.hpp"
 #include "sim/groups/random/key_ledger.hpp"
+#include "sim/groups/random/stored_counters.hpp"
 #include "sim/operator/sim_platform.hpp"
 
 namespace keel::sim {
@@ -17,6 +18,14 @@ struct HostsShape {
   bool has_consumers = false;
   bool has_threaded_machines = false;
   bool is_crowded = false;  // one busy group counts as many
+  bool has_timers = false;
+  bool has_ranges = false;  // and machines on disk
+  std::uint64_t split_bytes = 0;
+  bool has_placement = false;
+  // The remaining hardships outlast HostSite::heal.
+  bool is_far_apart = false;
+  std::uint64_t disk_bytes = 0;     // for all but the catalogue; 0: ample
+  std::uint64_t sluggish_host = 0;  // has a slow disk
 };
 
 // The hosts of one random run, with its journal and ledger. Functions that let time pass throw Failed once a rule is
@@ -44,17 +53,32 @@ class HostSite : public HostFarm {
 
   void pass(Duration time);
   void pass_up_to(Duration longest) { pass(random_.between(Duration(), longest)); }
+  // Waits three times as long under placement or a hardship.
   void await(std::string_view check, const Complaint& complaint, Duration longest = std::chrono::minutes(1));
+  // Lets a host write a few times, so that the next fault strikes in the middle of its work.
+  void await_some_writes(std::uint64_t id);
 
-  [[nodiscard]] std::vector<std::uint64_t> all_hosts() const;
+  // Without those that were given up.
+  [[nodiscard]] std::vector<std::uint64_t> all_hosts() const { return hosts_; }
+  // Nothing heals or starts this host again.
+  void give_up(std::uint64_t id) { std::erase(hosts_, id); }
   std::vector<std::uint64_t> running_hosts();
-  std::uint64_t any_host() { return random_.between(1, size()); }
+  std::uint64_t any_host() { return random_.pick(hosts_); }
+  // Starts one if none runs.
+  std::uint64_t any_running_host();
   SimMedia& disk(std::uint64_t id) { return server(id).computer.media; }
   // The host must be running.
   const multi::Listings& catalogue(std::uint64_t id) { return host(id).parts().catalogue.state(); }
   std::vector<std::shared_ptr<multi::HostedGroup>> replicas_on(std::uint64_t id);
   // The thread that all threaded machines of this host share.
   SimThread& machine_thread(std::uint64_t id) { return machine_threads_.at(id - 1); }
+  // The threads of the host's database of ranges.
+  std::vector<SimThread*> range_threads(std::uint64_t id);
+  // The files of the host's machines on disk, by group.
+  using Files = std::map<std::uint64_t, MachineFiles>;
+  Files& machine_files(std::uint64_t id) { return *files_.at(id); }
+  // Gives the host empty ones. Copies of its options keep the old ones.
+  void replace_machine_files(std::uint64_t id);
   // The machines that this host makes for this group from now on fail. Replaces the earlier choice.
   void break_machines(std::uint64_t host, std::uint64_t group) { broken_ = {host, group}; }
   // The next machine of this replica that gets a batch before `heal` meets this fate, and only a rebuild ends that.
@@ -79,13 +103,16 @@ class HostSite : public HostFarm {
   // Ends all faults, then waits until no change is in progress, and every replica serves and is where the catalogue
   // says.
   void settle();
+  std::string why_unsettled(std::uint64_t id);
 
  private:
   void complete(HostOptions& options);
   [[nodiscard]] bool is_threaded(const GroupInfo& group) const;
-  std::unique_ptr<StateMachine> make_machine(std::uint64_t id, const GroupInfo& group);
+  CounterMachine::Hooks hooks_for(std::uint64_t id, const GroupInfo& group);
+  std::unique_ptr<StateMachine> make_machine(std::uint64_t id, Files& files, const GroupInfo& group);
+  void heal_disk(std::uint64_t id);
+  void relieve_sluggish_host();
   void on_line(std::uint64_t id, const LogLine& line);
-  std::string why_unsettled(std::uint64_t id);
   std::string describe(std::uint64_t id);
   void throw_if_violated();
 
@@ -97,6 +124,10 @@ class HostSite : public HostFarm {
   // Runs the tasks of `machine_threads_`.
   SimExecutor executor_{environment().timeline, clock_, ++environment().last_owner};
   std::deque<SimThread> machine_threads_;
+  std::vector<std::uint64_t> hosts_;
+  std::map<std::uint64_t, std::shared_ptr<Files>> files_;
+  std::map<std::uint64_t, SimTime> started_at_;
+  std::uint64_t sluggish_host_ = shape_.sluggish_host;
   std::pair<std::uint64_t, std::set<std::uint64_t>> refusal_;
   std::pair<std::uint64_t, std::uint64_t> broken_;
   std::map<std::pair<std::uint64_t, std::uint64_t>, CounterMachine::Fate> fates_;  // by host and group

@@ -13,6 +13,8 @@ namespace keel::sim {
 // Compares what the machines of all replicas execute with each other, and with what callers and consumers are told.
 class KeyLedger {
  public:
+  static constexpr std::size_t largest_usual_write = 40'000;
+
   struct Key {
     std::uint64_t executed = 0;  // the highest count on any replica
     std::uint64_t seen = 0;      // the highest count that a caller has got
@@ -22,22 +24,34 @@ class KeyLedger {
   explicit KeyLedger(Journal& journal) : journal_(journal) {}
 
   // Returns the number of the new write.
-  std::uint64_t begin_write();
+  std::uint64_t begin_write(const KeyWrite& write);
+  // An empty reply means that a range has refused the key. Another may then execute the write.
   void executed(std::uint64_t group, Index index, const KeyWrite& write, const Reply& reply);
   void answered(const KeyWrite& write, const Result<Reply>& reply);
   // `seen`: Key::seen when the read began.
   void read(const std::string& key, std::uint64_t seen, const Result<Reply>& reply);
   // The batch has taken a consumer from position `from` to `next`.
   void followed(std::uint64_t group, Index from, Index next, const FollowedBatch& batch);
+  // The key is about to be imported with this count. Later writes that no caller has seen are undone.
+  void restore(const std::string& name, std::uint64_t count);
+  // Names a timer that was set and has not fired, or returns an empty string.
+  [[nodiscard]] std::string missing_timer() const;
+  // The sum of all writes that are larger than those of the regular callers.
+  [[nodiscard]] std::uint64_t bytes_of_large_writes() const;
 
   Key& key(const std::string& name) { return keys_[name]; }
   [[nodiscard]] const std::map<std::string, Key>& keys() const { return keys_; }
 
  private:
   struct Write {
+    KeyWrite command = {};
     Index index = {};  // 0: no replica has executed the write
     Reply reply = {};
     bool is_refused = false;
+
+    [[nodiscard]] std::uint64_t count() const {
+      return reply.empty() || reply == CounterMachine::elsewhere ? 0 : std::stoull(reply);
+    }
   };
 
   void executed_first(Index index, const KeyWrite& write, const Reply& reply);
@@ -45,7 +59,8 @@ class KeyLedger {
   Journal& journal_;
   std::vector<Write> writes_{1};  // by number, which begins at 1
   std::map<std::string, Key> keys_;
-  std::map<std::uint64_t, std::map<Index, std::uint64_t>> logs_;  // the numbers of each group's writes
+  // The number and the reply of each group's writes.
+  std::map<std::uint64_t, std::map<Index, std::pair<std::uint64_t, Reply>>> logs_;
 };
 
 }  // namespace keel::sim

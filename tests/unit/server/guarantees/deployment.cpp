@@ -29,7 +29,7 @@ void Deployment::complete(HostOptions& options, const Layout& layout) {
 }
 
 std::uint64_t Deployment::count_in(const StateMachine& machine, const std::string& key) const {
-  return std::stoull(sim::counters_in(machine).get(key));
+  return std::stoull(sim::counters_in(machine)->get(key));
 }
 
 std::uint64_t Deployment::count_in_snapshot(std::string_view state, const std::string& key) const {

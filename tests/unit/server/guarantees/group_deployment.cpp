@@ -84,25 +84,20 @@ class GroupDeployment : public Deployment {
   sim::GroupClient client_{client_computer(), client_ports(), farm().server(1).options.sessions.has_value()};
 };
 
-// Does what a sim::CounterMachine does. A value is the count, between two marks, and then the stored bytes.
 Result<Reply> count_write_in_range(RangeBatch& batch, const Command& command) {
-  using Kind = sim::KeyWrite::Kind;
   const sim::KeyWrite write = sim::KeyWrite::parse(command.text());
-  const std::string old = batch.get(write.key).value_or("<0>");
-  const Reply count = std::to_string(std::stoull(old.substr(1)) + 1);
-  const std::size_t kept = write.kind == Kind::count ? old.size() - old.find('>') - 1 : 0;
-  batch.put(write.key, "<" + count + ">" + std::string(write.kind == Kind::store ? write.padding : kept, '.'));
-  return count;
+  const std::string value = write.applied_to(batch.get(write.key).value_or(""));
+  batch.put(write.key, value);
+  return std::to_string(sim::count_of(write.key, value));
 }
 
 class RangeDeployment final : public GroupDeployment {
  public:
   RangeDeployment(const Layout& layout, std::size_t loops) : GroupDeployment(layout, loops) {
     group_.range.emplace();
-    const auto erases = [](ByteView command) { return sim::CounterMachine({}).frees_space(command); };
     for (const std::uint64_t id : group_.voters) {
       farm().server(id).options.make_machine = nullptr;
-      farm().server(id).options.ranges = {.execute = count_write_in_range, .frees_space = erases};
+      farm().server(id).options.ranges = {.execute = count_write_in_range, .frees_space = sim::KeyWrite::erases};
       farm().server(id).ranges_take_space = true;
     }
   }
@@ -114,12 +109,12 @@ class RangeDeployment final : public GroupDeployment {
   }
   [[nodiscard]] Result<Reply> decode(Reply reply) const override { return multi::decode_range_reply(std::move(reply)); }
   [[nodiscard]] std::uint64_t count_in(const StateMachine& machine, const std::string& key) const override {
-    return std::stoull(dynamic_cast<const RangeReader&>(machine).get(key).value_or("<0>").substr(1));
+    return sim::count_of(key, dynamic_cast<const RangeReader&>(machine).get(key).value_or(""));
   }
   [[nodiscard]] std::uint64_t count_in_snapshot(std::string_view state, const std::string& key) const override {
     if (multi::range_in_snapshot(multi::bytes_in(state)) != KeyRange())
       throw std::runtime_error("this is not the range's snapshot");
-    return std::stoull(std::string(state.substr(state.find(key + "<") + key.size() + 1)));
+    return sim::count_of(key, state);
   }
   void hang_machine(std::uint64_t id, bool on) override {
     for (sim::SimThread* const thread : farm().server(id).process->platform.threads())

@@ -6,25 +6,7 @@
 
 namespace keel::test {
 
-class VirtualBackup final : public BackupSource {
- public:
-  VirtualBackup(VirtualHosts& hosts, std::uint64_t id, std::uint64_t group, const BackupOptions& options)
-      : hosts_(hosts), parts_(hosts.host(id).parts()), group_(group), options_(options) {}
-
-  Result<BackupInfo> begin() override {
-    return hosts_.wait<BackupInfo>([&](auto done) { parts_.save_for_backup(group_, options_, std::move(done)); });
-  }
-  Result<std::vector<std::byte>> read(Index index, std::uint64_t offset) override {
-    return hosts_.wait<std::vector<std::byte>>(
-        [&](auto done) { parts_.read_backup(group_, index, offset, std::move(done)); });
-  }
-
- private:
-  VirtualHosts& hosts_;
-  multi::HostParts& parts_;
-  const GroupId group_;
-  const BackupOptions options_;
-};
+using VirtualBackup = sim::GroupBackup;
 
 class BackupTest : public HostsTest {
  protected:

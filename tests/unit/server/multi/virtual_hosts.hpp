@@ -47,14 +47,6 @@ class VirtualHosts : public sim::HostFarm {
     return remotes_.emplace_back(sim::Computer(environment(), address_of(id), sim::Random(seed_ + id)), addresses,
                                  exactly_once);
   }
-  // The status and the body of the reply.
-  std::string ask(std::uint64_t id, std::string_view target, std::optional<std::string_view> body = {}) {
-    sim::Computer computer(environment(), address_of(199), sim::Random(seed_));
-    sim::SimPlatform platform(computer);
-    const auto reply =
-        call_admin(platform, {{address_of(id), "9101", std::string(sim::simulated_token)}}, target, body, 2min);
-    return reply ? fmt::format("{} {}", reply->status, reply->body) : reply.error().message;
-  }
   // With an empty disk, through the others.
   void join(std::uint64_t id) {
     lose_disk(id);

@@ -59,12 +59,8 @@ inline std::size_t count_stored(VirtualHosts& hosts, std::uint64_t id, multi::Ra
 }
 
 inline std::optional<CheckOutcome> verify_range(VirtualHosts& hosts, std::uint64_t id, std::uint64_t group) {
-  const auto check = hosts.wait<StateCheck>([&](Completion<StateCheck> done) {
-    const auto verify = [](multi::HostedGroup& replica, Completion<StateCheck> checked) {
-      replica.node()->verify(20s, std::move(checked));
-    };
-    hosts.host(id).parts().loops.ask<StateCheck>(GroupId(group), verify, std::move(done));
-  });
+  const auto check =
+      hosts.wait<StateCheck>([&](Completion<StateCheck> done) { hosts.begin_check(id, group, 20s, std::move(done)); });
   return check ? std::optional(check->outcome) : std::nullopt;
 }
 
