@@ -1,5 +1,7 @@
 #include "server/multi/replicas/hosted_group.hpp"
 
+#include <algorithm>
+
 #include <fmt/format.h>
 
 #include "client/node_source.hpp"
@@ -178,6 +180,9 @@ Result<void> HostedGroup::start_node() {
   if (machine_->flushable() != nullptr) {
     options.check_interval = std::chrono::minutes(60 + (options.raft.seed.drawn % 60));
     stores_->snapshots.set_temporary();
+    // A stuck machine flushes nothing, so only this bounds its log: see LogRelief.
+    options.snapshot_log_bytes =
+        std::clamp<std::uint64_t>(shared_.options.log_bytes, 128u << 10, options.snapshot_log_bytes);
   }
   LogStore* log = &stores_->log;
   SnapshotStore* snapshots = &stores_->snapshots;

@@ -46,6 +46,20 @@ TEST_P(UnfitRanges, OnlyTheRangeThatHangsWaits) {
       << "a thread that has returned is used again";
 }
 
+TEST_P(UnfitRanges, AFailedReplicaKeepsItsLogShortOnAHostWithLittleLogBytes) {
+  begin(3);
+  ASSERT_TRUE(create(new_range(1)));
+  make_leader(1, 1);
+  next_[3] = [] { throw std::bad_alloc(); };
+  for (int count = 0; count < 40; ++count) {
+    ASSERT_EQ(run(1, 1, "set a " + std::string(25'000, 'x')), "");
+    run_for(50ms);
+  }
+  run_for(1s);
+  ASSERT_EQ(replica(3, 1)->shared_node()->machine_fault(), MachineFault::failed);
+  EXPECT_LT(replica(3, 1)->log_bytes(), 400'000u);
+}
+
 TEST_P(UnfitRanges, ContinueFromTheirOwnKeysAndTimersIfAllReplicasFailOnce) {
   begin(3);
   ASSERT_TRUE(create(new_range(1)));
