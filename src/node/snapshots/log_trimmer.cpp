@@ -128,7 +128,8 @@ void LogTrimmer::compact() {
   if (raft.log().base().index >= recoverable_->position.index) recoverable_.reset();
 }
 
-void LogTrimmer::peer_asks(NodeId peer) {
+void LogTrimmer::peer_asks(NodeId peer, Index first_useful) {
+  if (newest_ < first_useful) superseded_ = newest_;
   asker_ = peer;
   asked_until_ = node.now() + raft.options().election_timeout;
 }
@@ -149,7 +150,7 @@ bool LogTrimmer::admit_snapshot() { return node.now() >= next_snapshot_ && disk_
 
 Instant LogTrimmer::expiry_of(Index snapshot) const {
   const Instant used = std::max(newest_since_, snapshot_set.last_read_of(snapshot));
-  const bool is_offered = snapshot == newest_ && is_needed_by_peer();
+  const bool is_offered = snapshot == newest_ && snapshot > superseded_ && is_needed_by_peer();
   const Duration time = (is_offered ? timeouts_for_a_peer : timeouts_after_use) * raft.options().election_timeout;
   return std::max(used + time, snapshot_set.awaited_until(snapshot));
 }
@@ -170,7 +171,8 @@ void LogTrimmer::drop_unused_snapshots() {
   while (!snapshot_set.stored().empty()) {
     const Index oldest = snapshot_set.stored().front().base.position.index;
     if (oldest > durable_ || (!has_expired(oldest) && !holds_too_much(snapshot_set.stored().front()))) return;
-    unread_snapshots_ = is_needed_by_peer() ? std::min(unread_snapshots_ + 1, most_unread_doublings) : 0;
+    const bool is_unread = oldest > superseded_ && is_needed_by_peer();
+    unread_snapshots_ = is_unread ? std::min(unread_snapshots_ + 1, most_unread_doublings) : 0;
     next_snapshot_ = node.now() + timeouts_after_use * ((1 << unread_snapshots_) - 1) * raft.options().election_timeout;
     snapshot_set.drop(oldest);
     compact();

@@ -49,8 +49,8 @@ class LogTrimmer : private LogTrimmerNeeds {
   [[nodiscard]] bool is_steady() const;
   [[nodiscard]] std::optional<Instant> next_deadline() const;
 
-  // A peer that has lost its state has asked for a snapshot.
-  void peer_asks(NodeId peer);
+  // A peer that has lost its state has asked for a snapshot that has this entry.
+  void peer_asks(NodeId peer, Index first_useful);
   // The peers that wait for a snapshot.
   [[nodiscard]] std::vector<NodeId> receivers() const;
   [[nodiscard]] bool is_needed_by_peer() const { return !receivers().empty(); }
@@ -80,6 +80,7 @@ class LogTrimmer : private LogTrimmerNeeds {
   Instant newest_since_{};
   std::optional<LogBase> recoverable_;  // what the last round allows to compact, until the log begins there
   NodeId asker_;
+  Index superseded_;  // a snapshot that was too old for an asker, whose own may wait for its space
   Instant asked_until_{};
   Instant next_flush_{};     // the earliest retry after a failure
   Instant flush_late_at_{};  // set while a flush runs that has caused no warning yet

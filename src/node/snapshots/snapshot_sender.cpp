@@ -90,7 +90,7 @@ OfferedHolds SnapshotSender::holds_to_offer() const {
 }
 
 void SnapshotSender::offer_on_request(NodeId peer, Index first_useful) {
-  trimmer.peer_asks(peer);
+  trimmer.peer_asks(peer, first_useful);
   if (snapshot_set.newest() < first_useful || snapshot_set.stored().empty()) {
     return snapshotter.want(std::max(first_useful, Index(1)));  // the peer may have the whole log
   }

@@ -17,6 +17,17 @@ class UnfitRanges : public RangesTest {
     });
   }
 
+  void write_beside_failed_replica(int writes, std::size_t bytes) {
+    begin(3);
+    ASSERT_TRUE(create(new_range(1)));
+    make_leader(1, 1);
+    next_[3] = [] { throw std::bad_alloc(); };
+    for (int count = 0; count < writes; ++count) {
+      ASSERT_EQ(run(1, 1, "set a " + std::string(bytes, 'x')), "");
+      run_for(2000ms / writes);
+    }
+  }
+
   std::map<std::uint64_t, std::function<void()>> next_;  // by host: runs inside its next command
 };
 INSTANTIATE_TEST_SUITE_P(Threads, UnfitRanges, one_thread_and_three);
@@ -47,17 +58,15 @@ TEST_P(UnfitRanges, OnlyTheRangeThatHangsWaits) {
 }
 
 TEST_P(UnfitRanges, AFailedReplicaKeepsItsLogShortOnAHostWithLittleLogBytes) {
-  begin(3);
-  ASSERT_TRUE(create(new_range(1)));
-  make_leader(1, 1);
-  next_[3] = [] { throw std::bad_alloc(); };
-  for (int count = 0; count < 40; ++count) {
-    ASSERT_EQ(run(1, 1, "set a " + std::string(25'000, 'x')), "");
-    run_for(50ms);
-  }
+  write_beside_failed_replica(400, 2000);
   run_for(1s);
   ASSERT_EQ(replica(3, 1)->shared_node()->machine_fault(), MachineFault::failed);
   EXPECT_LT(replica(3, 1)->log_bytes(), 400'000u);
+}
+
+TEST_P(UnfitRanges, ASnapshotThatIsTooOldForAFailedReplicaMakesWayForTheNext) {
+  write_beside_failed_replica(40, 50'000);  // one snapshot takes the leader's whole budget
+  EXPECT_TRUE(poll_until([&] { return replica(3, 1)->node() != nullptr && replica(3, 1)->log_bytes() < 400'000; }, 5s));
 }
 
 TEST_P(UnfitRanges, ContinueFromTheirOwnKeysAndTimersIfAllReplicasFailOnce) {
