@@ -237,15 +237,15 @@ void MachineRunner::took(Duration time, Activity activity, IndexRange entries) c
                                 ? fmt::format("entry {}", entries.first.value())
                                 : fmt::format("entries {} to {}", entries.first.value(), entries.last.value());
   const std::uint64_t others = std::exchange(unreported_, 0);
-  log_.write(LogSubject::election, LogLevel::warn,
-             fmt::format(
-                 "{}the state machine {} blocked this replica's thread for {} ms in {}, at {}{}; no heartbeat is "
-                 "sent or answered meanwhile, and the election timeout is {} ms: {} (docs/guide/background-work.md)",
-                 group_ == GroupId() ? "" : fmt::format("group {}: ", group_.value()), name(), whole_milliseconds(time),
-                 call, where, others == 0 ? "" : fmt::format(", and {} more times since the last warning", others),
-                 whole_milliseconds(timeouts.election),
-                 has_threads() ? "make the keel::ThreadedMachine the outermost wrapper"
-                               : "wrap the machine in a keel::ThreadedMachine, or set machine_thread in C"));
+  log_.write(
+      LogSubject::election, LogLevel::warn,
+      fmt::format(
+          "{}the state machine {} blocked this replica's thread for {} ms in {}, at {}{}; no heartbeat is "
+          "sent or answered meanwhile, and the election timeout is {} ms: {} (docs/guide/background-work.md)",
+          group_ == GroupId() ? "" : fmt::format("group {}: ", group_.value()), name(), whole_milliseconds(time), call,
+          where, others == 0 ? "" : fmt::format(", and {} more times since the last warning", others),
+          whole_milliseconds(timeouts.election),
+          has_threads() ? "make the keel::ThreadedMachine the outermost wrapper" : "use `keel::ThreadedMachine`"));
 }
 
 }  // namespace keel
