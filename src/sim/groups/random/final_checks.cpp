@@ -205,7 +205,7 @@ void check_automation_rests(HostSite& site) {
 
 }  // namespace
 
-// The writes decide the outcome of all earlier ones, which may set timers. They also make the ranges measure themselves.
+// The writes decide the outcome of all earlier ones, which may set timers. They also have the ranges measured.
 void check_background_work_ends(HostsScene& scene) {
   HostSite& site = scene.site;
   for (const ListedGroup& group : scene.admin.groups()) {
