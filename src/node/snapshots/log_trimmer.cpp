@@ -46,8 +46,11 @@ void LogTrimmer::run() {
   if (wants_flush() && !is_flushing_ && !snapshot_set.is_saving() && node.now() >= next_flush_) flush();
 }
 
+// A peer's routine reply may end its need for a snapshot, or for the log.
 bool LogTrimmer::is_steady() const {
-  return disk_ == nullptr || (earlier_ && snapshot_set.newest() == newest_ && (is_flushing_ || !wants_flush()));
+  if (disk_ == nullptr) return true;
+  if (recoverable_ || !snapshot_set.stored().empty()) return false;
+  return earlier_ && snapshot_set.newest() == newest_ && (is_flushing_ || !wants_flush());
 }
 
 std::optional<Instant> LogTrimmer::next_deadline() const {
