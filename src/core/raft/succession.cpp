@@ -128,14 +128,16 @@ NodeId choose(TransferReason reason, const Facts& facts, const Preference& prefe
 //   at last 256 election timeouts, while node 2 never waits longer than 2.
 TransferPause next_pause(TransferReason reason, const Facts& facts, const TransferPause& last) {
   KEEL_ASSERT(may_begin(reason, facts, last), "an automatic transfer waits for its pause, and replaces no other");
+  return pause_after(reason, facts.now, facts.election_timeout, last);
+}
+
+TransferPause pause_after(TransferReason reason, Instant now, Duration election_timeout, const TransferPause& last) {
   const Rule& rule = rule_of(reason);
-  const auto timeouts = [&](double count) {
-    return std::chrono::duration_cast<Duration>(count * facts.election_timeout);
-  };
-  const bool has_returned = facts.now < last.until + last.length + timeouts(rule.memory);
+  const auto timeouts = [&](double count) { return std::chrono::duration_cast<Duration>(count * election_timeout); };
+  const bool has_returned = now < last.until + last.length + timeouts(rule.memory);
   const Duration length =
       std::clamp(has_returned ? 2 * last.length : Duration(), timeouts(rule.first_pause), timeouts(rule.longest_pause));
-  return {.until = facts.now + length, .length = length};
+  return {.until = now + length, .length = length};
 }
 
 std::string_view explain(TransferReason reason) { return rule_of(reason).because; }

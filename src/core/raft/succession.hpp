@@ -36,6 +36,8 @@ struct Preference {
 [[nodiscard]] NodeId choose(TransferReason reason, const Facts& facts, const Preference& preference = {});
 // The pause that follows a transfer that begins now.
 [[nodiscard]] TransferPause next_pause(TransferReason reason, const Facts& facts, const TransferPause& last);
+[[nodiscard]] TransferPause pause_after(TransferReason reason, Instant now, Duration election_timeout,
+                                        const TransferPause& last);
 // For the log: what follows "because". It is empty for `asked`.
 [[nodiscard]] std::string_view explain(TransferReason reason);
 

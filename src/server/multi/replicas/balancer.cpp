@@ -26,17 +26,17 @@ std::uint64_t Balancer::expected_leads(const PeerState& peer) const {
   return peer.leads + (peer.arriving * links_.peers().size());
 }
 
-bool Balancer::accepts_leadership(const PeerState& peer, std::uint64_t own) const {
+bool Balancer::accepts_leadership(NodeId host, std::uint64_t own) const {
+  if (!links_.peers().contains(host)) return false;
+  const PeerState& peer = links_.peers().at(host);
   if (!peer.is_up || peer.is_draining) return false;
   if (is_draining_) return true;
-  if (peer.is_on_probation) return false;
+  if (peer.is_on_probation || (pauses_.contains(host) && now_ < pauses_.at(host).until)) return false;
   return peer.rank > 0 || (peer.rank == 0 && expected_leads(peer) + std::max(tolerance, own / 20) < own);
 }
 
 succession::Preference Balancer::preference(std::uint64_t own) const {
-  const auto accepts = [this, own](NodeId id) {
-    return links_.peers().contains(id) && accepts_leadership(links_.peers().at(id), own);
-  };
+  const auto accepts = [this, own](NodeId id) { return accepts_leadership(id, own); };
   const auto order = [this](NodeId id) {
     const PeerState& host = links_.peers().at(id);
     return std::tuple(host.is_on_probation, -host.rank, expected_leads(host));
@@ -44,14 +44,31 @@ succession::Preference Balancer::preference(std::uint64_t own) const {
   return {accepts, [order](NodeId one, NodeId other) { return order(one) < order(other); }};
 }
 
-void Balancer::tick(std::uint64_t on_other_loops, bool is_draining) {
-  is_draining_ = is_draining;
-  std::erase_if(leaving_, [this](GroupId id) {
-    const HostedGroup* const group = find_in(groups_, id);
-    return group == nullptr || !group->leads() || !std::get<Leader>(group->raft()->role_state()).transfer;
+// A host whose disk is too slow to win an election costs each group that tries it an outage. The group's own pause would
+// only make this loop try another group, so the host gets a pause too.
+std::size_t Balancer::follow_transfers() {
+  std::size_t leaving = 0;
+  std::erase_if(successors_, [&](const auto& transfer) {
+    const HostedGroup* const group = find_in(groups_, transfer.first);
+    if (group == nullptr || group->raft() == nullptr) return true;
+    const Raft& raft = *group->raft();
+    const bool is_leaving = group->leads() && std::get<Leader>(raft.role_state()).transfer;
+    leaving += is_leaving ? 1 : 0;
+    if (is_leaving || raft.leader() == nobody) return false;
+    TransferPause& pause = pauses_[transfer.second];
+    if (raft.leader() != transfer.second && now_ >= pause.until)
+      pause = succession::pause_after(TransferReason::balance, now_, raft.options().election_timeout, pause);
+    return true;
   });
-  std::uint64_t own = led_.size() - std::min(led_.size(), leaving_.size()) + on_other_loops;
-  if (std::ranges::none_of(links_.peers(), [&](const auto& peer) { return accepts_leadership(peer.second, own); }))
+  std::erase_if(pauses_, [this](const auto& each) { return !links_.peers().contains(each.first); });
+  return leaving;
+}
+
+void Balancer::tick(std::uint64_t on_other_loops, bool is_draining, Instant now) {
+  is_draining_ = is_draining;
+  now_ = now;
+  std::uint64_t own = led_.size() - std::min(led_.size(), follow_transfers()) + on_other_loops;
+  if (std::ranges::none_of(links_.peers(), [&](const auto& peer) { return accepts_leadership(peer.first, own); }))
     return;
   std::size_t left = is_draining_ ? transfers_per_tick_of_drain : transfers_per_tick;
   for (std::size_t looks = std::min(led_.size(), 4 * left); looks > 0 && left > 0; --looks) {
@@ -66,7 +83,7 @@ void Balancer::tick(std::uint64_t on_other_loops, bool is_draining) {
     const NodeId successor = SharedNode::hand_over(*group->node(), reason, preference(own));
     if (successor == nobody) continue;
     links_.count_transfer(successor);
-    leaving_.insert(scan_cursor_);
+    successors_[scan_cursor_] = successor;
     --own;
     --left;
   }

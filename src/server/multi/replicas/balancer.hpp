@@ -70,19 +70,23 @@ class Balancer {
   // Whether this loop leads only groups that have no other voter.
   [[nodiscard]] bool is_drained() const;
   // Call once per heartbeat interval. `on_other_loops` is the number of groups that this host leads on its other loops.
-  void tick(std::uint64_t on_other_loops, bool is_draining);
+  void tick(std::uint64_t on_other_loops, bool is_draining, Instant now);
   // Call on each tick, for each leader that is awake. `free_bytes` are those of this host.
   void look_for_space(HostedGroup& group, std::uint64_t free_bytes);
 
  private:
   [[nodiscard]] std::uint64_t expected_leads(const PeerState& peer) const;
-  [[nodiscard]] bool accepts_leadership(const PeerState& peer, std::uint64_t own) const;
+  [[nodiscard]] bool accepts_leadership(NodeId host, std::uint64_t own) const;
+  // Returns the number of groups that this loop still leads while it transfers them.
+  std::size_t follow_transfers();
   [[nodiscard]] succession::Preference preference(std::uint64_t own) const;
 
   const HostedGroups& groups_;
   LoopLinks& links_;
   std::set<GroupId> led_;
-  std::set<GroupId> leaving_;  // the groups in `led_` whose leadership is being transferred
+  std::map<GroupId, NodeId> successors_;    // of the transfers whose outcome is not known yet
+  std::map<NodeId, TransferPause> pauses_;  // for hosts that have failed to take over
+  Instant now_{};                           // of the last tick
   std::atomic<std::size_t> leads_ = 0;
   GroupId scan_cursor_;
   bool is_draining_ = false;

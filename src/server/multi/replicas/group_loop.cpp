@@ -178,7 +178,8 @@ void GroupLoop::tick(Tick tick) {
   quiescence_.watch_space();
   notices_.end_tick();
   quiescence_.tick(notices_.is_crowded());
-  if (tick.balances || tick.is_draining) balancer_.tick(tick.leads_on_other_loops, tick.is_draining);
+  if (tick.balances || tick.is_draining)
+    balancer_.tick(tick.leads_on_other_loops, tick.is_draining, shared_.executor.now());
   if (cache_bytes > cache_budget()) trim_caches();
 }
 

@@ -44,6 +44,16 @@ class GroupRest : public HostsTest {
 };
 INSTANTIATE_TEST_SUITE_P(Threads, GroupRest, one_thread_and_three);
 
+TEST_P(GroupRest, AHostThatIsTooSlowToTakeOverIsTriedLessAndLessOften) {
+  found(3);
+  server(3).computer.media.slow_down(600ms);
+  create_many(60);
+  run_for(5min);
+  const std::uint64_t terms = sum_of_terms(60);
+  run_for(3min);
+  EXPECT_LE(sum_of_terms(60) - terms, 60u);
+}
+
 TEST_P(GroupRest, AGroupWithoutAMajorityCanBeRemovedInTheMiddleOfASplit) {
   found(5);
   create_many(1, {1, 4, 5});
