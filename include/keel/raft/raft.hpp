@@ -131,8 +131,10 @@ class Raft {
   Result<void> read(ReadId id);
   // Hands leadership to `target` (thesis 3.10). Proposals are refused until the transfer succeeds or is given up after
   // an election timeout. Errors: `not_leader`, `no_leader`, `invalid` (a non-member, this node, or a member that cannot
-  // lead). `reason` only appears in TransferStarted.
-  Result<void> transfer_leadership(NodeId target, TransferReason reason = TransferReason::asked);
+  // lead).
+  Result<void> transfer_leadership(NodeId target) { return transfer_with_reason(target, TransferReason::asked); }
+  // The same, with the reason that appears in TransferStarted.
+  Result<void> transfer_with_reason(NodeId target, TransferReason reason);
   // Changes the members; leader only. All changes take effect together (thesis 4.3), and the leader of the moment
   // completes them: they are done when a configuration after the returned position, and not joint, is committed. A new
   // voter must be a learner that has caught up. `expected` is Configurations::changed_at as the caller has seen it

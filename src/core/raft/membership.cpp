@@ -199,7 +199,7 @@ void Raft::continue_change(Leader& leader) {
   const bool stays = is_needed || cluster().can_still_lead(options_.id);
   // A leader that must go hands over first, so that the cluster is not without one.
   const NodeId successor = stays || std::exchange(leader.tried_to_hand_over, true) ? nobody : best_successor();
-  if (successor != nobody && transfer_leadership(successor, TransferReason::leaving)) return;
+  if (successor != nobody && transfer_with_reason(successor, TransferReason::leaving)) return;
   if (cluster().joint()) {
     append_configuration(new_half(*configurations_.current()), log_.last().index.next());
   } else if (stays) {

@@ -3,9 +3,10 @@
 //   reason    comes from                                          prefers
 //   leaving   Raft: it steps down, or may not lead any longer     -
 //   asked     Node::transfer_leadership without a target          -
-//   unfit     HandOver                                            -
-//   drain     Balancer, and MultiHost for the catalogue           hosts that stay, in the order of `balance`
-//   balance   Balancer                                            the highest priority, then the fewest leaderships
+//   unfit     HandOver: broken, loading, full or damaged          the fittest, whatever its priority
+//   drain     Balancer                                            hosts that stay, in the order of `balance`
+//             MultiHost, for the catalogue                        any host that stays and has no lower priority
+//   balance   Balancer, among hosts that have not failed lately   the highest priority, then the fewest leaderships
 //   priority  Raft                                                the member with the highest priority
 //   space     Balancer                                            the host with the most free space
 //   refused   RefusedLeader                                       each voter in turn
@@ -45,7 +46,7 @@ constexpr auto rules = std::to_array<Rule>({
     /* balance  */ {Fitness::fit, 2, 256, 30, "that host has a higher priority or leads fewer groups"},
     /* priority */ {Fitness::fit, 10, 300, 30, "that node has a higher priority"},
     /* space    */ {Fitness::full, 300, 300, 0, "it has no space for a snapshot that a peer needs"},
-    /* refused  */ {Fitness::full, 10, 10240, 600, "a member keeps refusing it"},
+    /* refused  */ {Fitness::full, 10, 600, 600, "a member keeps refusing it"},
 });
 static_assert(rules.size() == std::to_underlying(TransferReason::refused) + 1);
 static_assert(std::ranges::is_sorted(rules, {}, &Rule::longest_pause), "the weaker of two reasons must give in");

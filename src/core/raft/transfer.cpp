@@ -11,7 +11,7 @@ constexpr int preference_interval = 10;  // election timeouts between two looks 
 
 }  // namespace
 
-Result<void> Raft::transfer_leadership(NodeId target, TransferReason reason) {
+Result<void> Raft::transfer_with_reason(NodeId target, TransferReason reason) {
   has_input_ = true;
   auto* leader = std::get_if<Leader>(&role_);
   if (leader == nullptr) return not_leader_error();
@@ -70,7 +70,7 @@ void Raft::hand_to_preferred(Leader& leader) {
                           .is_better = [&](NodeId one, NodeId other) { return priority(one) > priority(other); }});
   if (best == nobody) return;
   priority_pause_ = succession::next_pause(TransferReason::priority, facts, priority_pause_);
-  (void)transfer_leadership(best, TransferReason::priority);
+  (void)transfer_with_reason(best, TransferReason::priority);
 }
 
 // Campaigns at once: the leader wants it, so neither PreVote nor stickiness applies (H18).

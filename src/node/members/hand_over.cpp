@@ -170,7 +170,7 @@ NodeId HandOver::begin_for(TransferReason reason, const succession::Preference& 
   const NodeId target = may_begin(reason) ? succession::choose(reason, facts(), preference) : nobody;
   if (target == nobody) return nobody;
   pauses_[reason] = succession::next_pause(reason, facts(), pause_of(reason));
-  const bool has_begun = raft.transfer_leadership(target, reason).has_value();
+  const bool has_begun = raft.transfer_with_reason(target, reason).has_value();
   KEEL_ASSERT(has_begun, "a successor is a peer that can lead");
   return target;
 }
