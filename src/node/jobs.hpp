@@ -135,7 +135,7 @@ struct Jobs {
   ChangeServer change_server{{node, messenger, member_changes, hand_over}};
 
   // commands/: commands and reads.
-  Proposer proposer{{node, pilot.machine, clock, founding, holds, space, gate, applier}};
+  Proposer proposer{{node, pilot.machine, clock, founding, holds, space, gate, applier, timed.stack()}};
   Submitter submitter{{node, metadata, messenger, space, versions, gate, health, proposer}};
   ForwardServer forward_server{
       {node, messenger, space, versions, gate, proposer, submitter, member_changes, timed.stack()}};

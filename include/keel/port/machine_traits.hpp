@@ -17,6 +17,7 @@ struct MachineWorker;
 // What Keel's own machines declare, wherever they are in a stack of wrappers.
 struct MachineParts {
   bool has_sessions = false;
+  bool has_sessions_twice = false;
   bool has_recipes = false;
   bool is_range = false;
   // The release before cannot start once the cluster has the machine's new version. So below format level 3, the

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "core/base/byte_text.hpp"
+#include "core/base/try.hpp"
 #include "core/wire/arena.hpp"
 #include "keel/wire/envelope.hpp"
 #include "keel/wire/frame.hpp"
@@ -21,6 +22,8 @@ Result<LogPosition> Proposer::propose(EntryKind kind, Payload payload, Envelope 
   if (auto refused = gate.check_command(kind)) return std::unexpected(std::move(*refused));
   if (is_for_machine(kind) && is_far_ahead_of_machine())
     return fail(ErrorCode::overloaded, "the leader's state machine is far behind its log; try again later");
+  if (stack.has_sessions_twice && (kind == EntryKind::session || envelope.session != 0))
+    KEEL_TRY(check_use(stack, MachineUse::session));
   if (kind == EntryKind::session && envelope.session == 0 && has_level_two(raft)) {
     const auto terms = call_machine<std::string>([this] { return machine.session_terms(); });
     if (terms && !terms->empty()) {

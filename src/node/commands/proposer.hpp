@@ -15,6 +15,7 @@
 #include "node/storage/data_gate.hpp"
 #include "node/storage/holds.hpp"
 #include "node/storage/log_space.hpp"
+#include "runtime/machine/stack.hpp"
 
 namespace keel {
 
@@ -90,6 +91,7 @@ struct ProposerNeeds {
   LogSpace& space;
   const DataGate& gate;
   const Applier& applier;
+  const MachineStack& stack;
   Raft& raft = node.raft();
 };
 

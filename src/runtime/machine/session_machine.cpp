@@ -98,16 +98,17 @@ Result<std::uint64_t> size_of_sessions(ByteView beginning) {
   return head_size + head.size;
 }
 
+// No function of `inner` is called yet, because a machine that it wraps may be constructed later.
 SessionMachine::SessionMachine(StateMachine& inner, SessionLimits limits)
     : ForwardingMachine(inner),
-      durable_(as_durable(inner, inner.machine_traits())),
+      durable_(dynamic_cast<DurableMachine*>(&inner)),
       table_(std::make_unique<SessionTable>(limits, durable_ != nullptr)) {}
 
 SessionMachine::~SessionMachine() = default;
 
 MachineTraits SessionMachine::machine_traits() {
   MachineTraits traits = ForwardingMachine::machine_traits();
-  traits.parts.has_sessions = true;
+  traits.parts.has_sessions_twice = std::exchange(traits.parts.has_sessions, true);
   return traits;
 }
 
@@ -116,6 +117,7 @@ Index SessionMachine::applied() {
   MachineTraits inside = inner().machine_traits();
   const StackSurvey survey(inside);
   const Index applied = inner().applied();
+  StackSurvey::report({.has_sessions_twice = inside.parts.has_sessions});
   const auto fits = check_use(describe_machine(inner(), inside), MachineUse::inside_sessions);
   if (!fits) throw std::logic_error(fits.error().message);
   if (applied == Index(0)) return applied;

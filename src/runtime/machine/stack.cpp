@@ -13,7 +13,9 @@ DurableMachine* as_durable(StateMachine& machine, const MachineTraits& traits) {
 }
 
 MachineStack describe_machine(StateMachine& machine, const MachineTraits& traits) {
+  DurableMachine* const durable = machine.durable_part();  // a wrapper may pass this on, but not the traits
   MachineStack is{.has_sessions = traits.parts.has_sessions || has_sessions(machine),
+                  .has_sessions_twice = traits.parts.has_sessions_twice,
                   .has_recipes = traits.parts.has_recipes,
                   .has_late_version = traits.parts.version_rises_on_use,
                   .needs_order = traits.needs_order,
@@ -21,9 +23,10 @@ MachineStack describe_machine(StateMachine& machine, const MachineTraits& traits
                   .is_speculative = machine.wants_appended(),
                   .is_splittable = traits.splittable != nullptr,
                   .is_flushable = traits.flushable != nullptr,
-                  .has_durable_part = machine.durable_part() != nullptr,
+                  .has_durable_part = durable != nullptr,
                   .stores_values = as_durable(machine, traits) != nullptr && !traits.parts.drops_values,
-                  .has_database = traits.parts.database != nullptr};
+                  .has_database = traits.parts.database != nullptr ||
+                                  (durable != nullptr && durable->machine_traits().parts.database != nullptr)};
   const bool passes_hooks = is.has_durable_part || is.is_in_memory;
   is.lacks_sessions = !is.has_sessions && (passes_hooks || is.has_database);
   // A speculative machine would have timers for some commands only, and not for the same ones on every node.
@@ -45,6 +48,10 @@ Result<void> check_use(const MachineStack& machine, MachineUse use) {
   const Refusal refusals[] = {
       {use == replica_with_sessions && machine.has_sessions, ErrorCode::invalid,
        "`ReplicaOptions::sessions` is set, and the state machine has a SessionMachine already: leave out one of them"},
+      // The inner table would drop the commands of the outer one's sessions, which would then be acknowledged. The start
+      // is not refused, because stored snapshots may have both tables.
+      {use == session && machine.has_sessions_twice, ErrorCode::unsupported,
+       "sessions do not work, because the state machine has two SessionMachines, or one and the option `sessions`"},
       {use == inside_sessions && (machine.has_durable_part || machine.has_database) && !machine.stores_values,
        ErrorCode::invalid,
        "a wrapper is between the SessionMachine and the DurableMachine, so the table of sessions would not be stored "

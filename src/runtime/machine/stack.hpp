@@ -17,6 +17,7 @@ namespace keel {
 // A machine's traits, and the answers of its other constant functions.
 struct MachineStack {
   bool has_sessions = false;
+  bool has_sessions_twice = false;
   bool has_recipes = false;
   bool has_late_version = false;  // see MachineParts::version_rises_on_use
   bool needs_order = false;
@@ -40,6 +41,7 @@ struct MachineStack {
 enum class MachineUse : std::uint8_t {
   replica_with_sessions,  // ReplicaOptions::sessions
   inside_sessions,        // any SessionMachine
+  session,                // that a caller opens or uses
   inside_recipes,
   group,
   group_with_sessions,

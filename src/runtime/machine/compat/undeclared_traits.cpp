@@ -19,6 +19,7 @@ void StackSurvey::report(const detail::MachineParts& part) {
   for (const StackSurvey* survey = innermost_survey; survey != nullptr; survey = survey->outer_) {
     detail::MachineParts& found = survey->found_;
     found.has_sessions = found.has_sessions || part.has_sessions;
+    found.has_sessions_twice = found.has_sessions_twice || part.has_sessions_twice;
     found.has_recipes = found.has_recipes || part.has_recipes;
     if (part.database != nullptr) found.database = part.database;
     for (const auto& worker : part.workers) {

@@ -64,6 +64,16 @@ TEST_F(MachineOptions, SessionsAreNotAddedTwice) {
   EXPECT_THAT(opened.error().message, testing::HasSubstr("leave out one of them"));
 }
 
+TEST_F(MachineOptions, TwoSessionMachinesStartButOpenNoSession) {
+  SessionMachine inner(scroll_);
+  SessionMachine outer(inner);
+  Replica replica = open(outer);
+  EXPECT_TRUE(replica.submit("a", patient).get());
+  const auto opened = replica.open_session(patient).get();
+  ASSERT_FALSE(opened);
+  EXPECT_EQ(opened.error().code, ErrorCode::unsupported);
+}
+
 // A Session keeps the thread alive, perhaps for longer than the machine.
 TEST_F(MachineOptions, NoTaskOfTheMachineRunsAfterTheClose) {
   struct WithTasks final : Scroll {
