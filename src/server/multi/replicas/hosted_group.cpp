@@ -190,7 +190,7 @@ Result<void> HostedGroup::start_node() {
     log = (bridged_log_ = std::make_unique<BridgedLog>(shared_.bridge, shared_.ledger, stores_)).get();
     snapshots = (bridged_snapshots_ = std::make_unique<BridgedSnapshots>(shared_.bridge, stores_)).get();
   }
-  BudgetedLog& budgeted = log_.emplace(*log, shared_.ledger, shared_.peer_space);
+  BudgetedLog& budgeted = log_.emplace(*log, shared_.ledger, shared_.peer_space, machine_->flushable() != nullptr);
   if (label_.needs_other_voters) budgeted.need_other_voters();
   const Pilot pilot{
       .transport = shared_.transport, .log = budgeted, .machine = *machine_, .snapshots = snapshots, .observer = this};
@@ -215,7 +215,7 @@ void HostedGroup::repair(const shared::SharedLog::Loss& loss) {
 
 bool HostedGroup::is_worth_a_snapshot(const SnapshotSituation& now) {
   // A smaller snapshot from here may be what lets full peers catch up.
-  const Pressure pressure = log_->is_majority_full() ? Pressure::full : log_->pressure();
+  const Pressure pressure = log_->is_majority_full() ? Pressure::full : shared_.ledger.pressure();
   const std::uint64_t least_bytes = pressure >= Pressure::critical ? 2u << 10 : 16u << 10;
   const std::uint64_t enough = pressure >= Pressure::high
                                    ? now.snapshot_bytes / 2

@@ -164,6 +164,13 @@ bool BudgetedLog::is_barred_by_majority(SpaceUse use) const {
   return peers_.capacity_of(raft_->cluster()) >= (use <= SpaceUse::command ? Capacity::only_deletions : Capacity::none);
 }
 
+// A state in memory answers high pressure with early snapshots. If it also dropped those that peers are reading, a busy
+// group could never be moved off this host.
+Pressure BudgetedLog::pressure() const {
+  const Pressure of_host = ledger_.pressure();
+  return of_host == Pressure::high && !has_state_on_disk_ ? Pressure::low : of_host;
+}
+
 std::optional<Error> BudgetedLog::check_voters() const {
   if (!needs_other_voters_ || leader() == nullptr || raft_->cluster().incoming().size() > 1) return std::nullopt;
   return Error{ErrorCode::no_leader,

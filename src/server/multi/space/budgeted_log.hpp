@@ -69,7 +69,8 @@ class BudgetedLog final : public LogStore, public SharedLogStore, public SharedS
     return std::min<std::size_t>(8u << 20, segment_bytes / 2);
   }
 
-  BudgetedLog(LogStore& log, SpaceLedger& ledger, PeerSpace& peers) : log_(log), ledger_(ledger), peers_(peers) {}
+  BudgetedLog(LogStore& log, SpaceLedger& ledger, PeerSpace& peers, bool has_state_on_disk)
+      : log_(log), ledger_(ledger), peers_(peers), has_state_on_disk_(has_state_on_disk) {}
 
   // Call when the node has started.
   void serve(const Raft& raft);
@@ -97,7 +98,7 @@ class BudgetedLog final : public LogStore, public SharedLogStore, public SharedS
     return leader() == nullptr || peers_.majority_stores(*raft_, use, bytes);
   }
   [[nodiscard]] std::optional<Error> check_backlog(EntryKind kind) const override;
-  [[nodiscard]] Pressure pressure() const override { return ledger_.pressure(); }
+  [[nodiscard]] Pressure pressure() const override;
   [[nodiscard]] bool is_majority_full() const {
     return peers_.has_full_peer() && is_barred_by_majority(SpaceUse::leadership);
   }
@@ -112,6 +113,7 @@ class BudgetedLog final : public LogStore, public SharedLogStore, public SharedS
   shared::GroupLog* const direct_ = dynamic_cast<shared::GroupLog*>(&log_);  // null if the log is on another thread
   SpaceLedger& ledger_;
   PeerSpace& peers_;
+  const bool has_state_on_disk_;
   const Raft* raft_ = nullptr;  // null before `serve` and after `close`
   bool needs_other_voters_ = false;
   bool is_machine_behind_ = false;

@@ -57,7 +57,7 @@ std::uint64_t SpaceLedger::to_reported(std::uint64_t free) const {
     refused = next;
     upper = lower;
   }
-  return 0;
+  return mark_of(SpaceUse::vote) * free / upper;
 }
 
 void SpaceLedger::check_invariants() const {

@@ -185,10 +185,10 @@ TEST_F(SnapshotPrunerTest, SetsSpaceAsideOnlyOnADiskThatAlsoLimitsTheLog) {
   begin({6});
   maker().prepare_save();
   maker().set_space_aside();
-  EXPECT_EQ(jobs().space.free_bytes_for_commands(), log.space.free_bytes);
+  EXPECT_EQ(jobs().room.allowed(jobs().space.free_bytes()), log.space.free_bytes);
   log.space.disk_limits = true;
   maker().set_space_aside();
-  EXPECT_EQ(jobs().space.free_bytes_for_commands(), log.space.free_bytes - snapshot_bytes / 2);
+  EXPECT_EQ(jobs().room.allowed(jobs().space.free_bytes()), log.space.free_bytes - snapshot_bytes / 2);
 }
 
 TEST_F(SnapshotPrunerTest, OlderSnapshotsHoldThePlaceOfTheNext) {
@@ -197,7 +197,7 @@ TEST_F(SnapshotPrunerTest, OlderSnapshotsHoldThePlaceOfTheNext) {
   log.space.disk_limits = true;
   maker().prepare_save();
   maker().set_space_aside();
-  EXPECT_EQ(jobs().space.free_bytes_for_commands(), log.space.free_bytes);
+  EXPECT_EQ(jobs().room.allowed(jobs().space.free_bytes()), log.space.free_bytes);
 }
 
 TEST_F(SnapshotPrunerTest, SetsSpaceAsideForGrowthBeyondThePlaceOfOlderSnapshots) {
@@ -206,7 +206,7 @@ TEST_F(SnapshotPrunerTest, SetsSpaceAsideForGrowthBeyondThePlaceOfOlderSnapshots
   log.space.disk_limits = true;
   maker().prepare_save();
   maker().set_space_aside();
-  EXPECT_LT(jobs().space.free_bytes_for_commands(), log.space.free_bytes);
+  EXPECT_LT(jobs().room.allowed(jobs().space.free_bytes()), log.space.free_bytes);
 }
 
 }  // namespace

@@ -25,6 +25,18 @@ TEST_P(GroupSpace, AMachineThatNamesNoDeletionsGivesItsSpaceBackLater) {
   EXPECT_LT(log_bytes(1), 3 * segment);
 }
 
+TEST_P(GroupSpace, AGroupInMemoryHoldsItsLogWhileTheHostHasSpaceLeft) {
+  log_bytes_ = 1u << 30;
+  begin(1, 1);
+  leave_free(1, 100 * segment);
+  ASSERT_EQ(host(1).parts().log.ledger().pressure(), Pressure::high);
+  ASSERT_TRUE(wait<void>(
+      [&](Completion<void> done) { replica(1, 1)->node()->hold_log("export", Index(3), 5s, std::move(done)); }));
+  grow(1, 20);
+  EXPECT_EQ(replica(1, 1)->node()->status().raft.first, Index(3));
+  EXPECT_EQ(replica(1, 1)->node()->status().log_holder, "the consumer export");
+}
+
 TEST_P(GroupSpace, AStateThatDoesNotShrinkIsSavedLessAndLessOften) {
   begin(1, 1);
   grow(1, 50);
