@@ -88,6 +88,7 @@ Result<void> check_program(const NodeFacts& facts, const StartPlan& plan, const 
   const RecoveryState& recorded = plan.found.notes.recovery_state;
   const Index end = std::max(log.last, log.acknowledged.index);
   const bool is_trusted = !recorded.distrusts_machine && machine.applied > recorded.distrusted_index;
+  // A log that may have lost its end gets those entries back from its peers.
   const bool is_ahead = is_trusted && machine.applied > end && !log.doubt;
   const StackRecord before = facts.is_of_replay ? StackRecord() : plan.found.notes.stack;
   const bool adds_sessions = before.lacks_sessions && machine.stack.has_sessions;
@@ -205,7 +206,8 @@ void record_obligations(const NodeFacts& facts, StartPlan& plan) {
 
 }  // namespace
 
-// A voter is bootstrapped exactly once, and never runs without its log afterwards.
+// A voter is bootstrapped exactly once, and never runs without its log afterwards. `is_first` means Node::bootstrap or
+// Node::join. A Replica calls those only without a log, so with Start::new_cluster and data it simply resumes.
 Result<Notes> admit_log(const NodeFacts& facts, const NodeOptions& options) {
   const Recovered& log = facts.log.recovered;
   const bool is_first = facts.genesis != nullptr;

@@ -30,16 +30,20 @@ struct RetentionNeeds {
 // its two snapshots, or after the last flush but one of a machine on disk. All before them is `recoverable`, and stays
 // only for these holders:
 //
-//   holder                              from                 at most the last
-//   ----------------------------------  -------------------  ---------------------------------------------------
-//   a named consumer                    the entry it needs   `max_held_log_bytes`
-//   a machine on disk                   its last batch       a small part of that
-//   a peer that has got a snapshot      the entry it lacks   all; as a consumer if it falls behind: see Receivers
-//   a snapshot that is being read       its index            all: `recoverable` does not pass a stored snapshot
+//   holder               keeps at most                  until
+//   -------------------  -----------------------------  ------------------------------------------------------------
+//   a named consumer     `max_held_log_bytes` (1 GiB)   it advances, or is removed
+//   a machine on disk    1/32 of that                   it has applied another batch
+//   a peer that has got  all that it lacks; as much as  it has caught up, has stored nothing for 5 to 30 election
+//   a snapshot           a consumer if it falls behind  timeouts, or this node stops leading: see Receivers
+//   an older snapshot    all after its index            no peer has read it for 4 election timeouts, no caller for 30 s
 //
-// Under Pressure::high, none of them holds anything. The machine is a holder because a snapshot may end in entries that
-// the machine does not see. The log must still continue the machine's state then, or the next start would have to replace
-// that. NodeStatus::log_holder names the holder.
+// All holds end under Pressure::high: when the log store is half full, or a host's disk is filling up. For a group in
+// memory, the host's pressure counts only once it is critical. NodeStatus::log_holder names the holder.
+//
+// The machine is a holder because a snapshot may end in entries that the machine does not see. The log must still
+// continue the machine's state then, or the next start would have to replace that. An older snapshot needs no pin,
+// because `recoverable` never passes a stored snapshot.
 enum class LogHolder : std::uint8_t { none, consumer, machine, receiver };
 struct LogPin {
   LogHolder holder = LogHolder::none;

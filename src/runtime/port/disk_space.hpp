@@ -16,6 +16,9 @@
 //   snapshot             1/4                       1.5                   a flush
 //   vote                 0                         up to 0.75
 //
+// By default `min_free_bytes` is 4 MiB and `segment_bytes` 32 MiB. Moving a range needs up to 2.25 times `split_bytes`
+// and four segments, which is 416 MiB. So such a host refuses commands below about 544 MiB, and deletions below 72.
+//
 // A Replica never leads and follows at once, so as a follower it keeps nothing for deletions of its own. The steps of a
 // host are so wide because space comes back in whole segments. Below its last floor, a host still starts, cleans its log
 // and removes groups.
@@ -62,7 +65,7 @@ enum class Shortage : std::uint8_t {
 // How hard Keel works to get space back.
 enum class Pressure : std::uint8_t {
   low,
-  high,      // the log is kept for nobody, snapshots are taken early, and erased keys are swept
+  high,      // snapshots are taken early, erased keys are swept, and holders lose the log: see retention.hpp
   critical,  // commands have less than a segment left: even small gains are worth a snapshot or a pass of the cleaner
   full,      // commands are refused
 };
@@ -79,7 +82,7 @@ enum class Pressure : std::uint8_t {
   return free_bytes >= floor && free_bytes - floor >= cost;
 }
 
-// The floors of a Replica apply to LogStats::free_bytes.
+// The floors of a Replica apply to LogStats::free_bytes, which for the write-ahead log is under half of the free space.
 struct ReplicaDisk {
   std::uint64_t min_free_bytes = 0;
   std::uint64_t max_entry_bytes = 0;

@@ -1,5 +1,5 @@
 // Decides what the start of a Replica, or of a Host's catalogue, does with its data directory. The `plan` functions are
-// pure. A start can be refused in these places, in this order:
+// pure. Apart from its options, certificates and ports, a start can be refused in these places:
 //
 //   multi/both_logs.hpp    a host lacks one of its two logs
 //   plan_preparation       refuses nothing, but the work that it names can fail
