@@ -33,8 +33,8 @@ class SharedLogStore {
   virtual void append(std::span<const Entry> entries, Completion<void>&& done) = 0;
 };
 
-// A log store also implements this if other nodes spend the same space. A node accepts entries some time before it writes
-// them, so each node would otherwise promise all of that space to its own entries.
+// A log store also implements this if other nodes spend the same space. A node accepts entries some time before it
+// writes them, so each node would otherwise promise all of that space to its own entries.
 class SharedSpace {
  public:
   virtual ~SharedSpace() = default;

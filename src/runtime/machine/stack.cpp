@@ -48,8 +48,8 @@ Result<void> check_use(const MachineStack& machine, MachineUse use) {
   const Refusal refusals[] = {
       {use == replica_with_sessions && machine.has_sessions, ErrorCode::invalid,
        "`ReplicaOptions::sessions` is set, and the state machine has a SessionMachine already: leave out one of them"},
-      // The inner table would drop the commands of the outer one's sessions, which would then be acknowledged. The start
-      // is not refused, because stored snapshots may have both tables.
+      // The inner table would drop the commands of the outer one's sessions, which would then be acknowledged. The
+      // start is not refused, because stored snapshots may have both tables.
       {use == session && machine.has_sessions_twice, ErrorCode::unsupported,
        "sessions do not work, because the state machine has two SessionMachines, or one and the option `sessions`"},
       {use == inside_sessions && (machine.has_durable_part || machine.has_database) && !machine.stores_values,

@@ -35,8 +35,8 @@ Error refusal_for(Shortage shortage, std::uint64_t free_bytes, std::uint64_t min
 }
 
 std::array<std::uint64_t, space_uses> floors_of(const HostDisk& disk) {
-  // A step is a segment and a share of the live data, whose copies may fill their segments less well than the originals.
-  // On average half a batch of the cleaner stays empty at the end of each segment, and two steps cover that.
+  // A step is a segment and a share of the live data, whose copies may fill their segments less well than the
+  // originals. On average half a batch of the cleaner stays empty at the end of each segment, and two steps cover that.
   const std::uint64_t batch = std::min<std::uint64_t>(disk.segment / 8, 512u << 10);
   const std::uint64_t step = disk.segment + (disk.live / disk.segment * batch / 4) + (disk.large_carriers / 8);
   const std::uint64_t for_cleaner = (2 * step) + disk.largest_carrier;

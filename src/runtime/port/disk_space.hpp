@@ -20,8 +20,8 @@
 // and four segments, which is 416 MiB. So such a host refuses commands below about 544 MiB, and deletions below 72.
 //
 // A Replica never leads and follows at once, so as a follower it keeps nothing for deletions of its own. The steps of a
-// host are so wide because space comes back in whole segments. Below its last floor, a host still starts, cleans its log
-// and removes groups.
+// host are so wide because space comes back in whole segments. Below its last floor, a host still starts, cleans its
+// log and removes groups.
 #pragma once
 
 #include <algorithm>
@@ -117,7 +117,8 @@ struct HostDisk {
 // Indexed by SpaceUse.
 [[nodiscard]] std::array<std::uint64_t, space_uses> floors_of(const HostDisk& disk);
 
-// A carrier cannot be divided. A large one may leave the end of a segment empty, and the cleaner must be able to copy it.
+// A carrier cannot be divided. A large one may leave the end of a segment empty, and the cleaner must be able to copy
+// it.
 [[nodiscard]] constexpr bool is_large_carrier(std::uint64_t bytes, std::uint64_t segment) {
   return bytes > segment / 4;
 }

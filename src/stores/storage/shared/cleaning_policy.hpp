@@ -9,8 +9,8 @@
 
 namespace keel::shared {
 
-// Decides when a shared log is worth cleaning, and whether the cleaner's copies fit. `left` is always the number of bytes
-// by which the log can still grow.
+// Decides when a shared log is worth cleaning, and whether the cleaner's copies fit. `left` is always the number of
+// bytes by which the log can still grow.
 class CleaningPolicy {
  public:
   explicit CleaningPolicy(std::uint64_t segment_bytes) : segment_(segment_bytes) {}

@@ -61,7 +61,8 @@ class SpaceLedger {
   // For the rest of a snapshot that is being saved. It counts against other snapshots.
   [[nodiscard]] Reservation reserve_snapshot() { return Reservation(snapshots_); }
   // For what a state machine on disk has yet to store: a snapshot, an import, or its log while it lags. The log can
-  // drop its copy only afterwards. These bytes count against further arrivals, and against the logs of machines that lag.
+  // drop its copy only afterwards. These bytes count against further arrivals, and against the logs of machines that
+  // lag.
   [[nodiscard]] Reservation reserve_machine_files() { return Reservation(machine_files_); }
   [[nodiscard]] std::uint64_t kept_for_machines() const { return *machine_files_ + (segments_to_load * segment_); }
 
@@ -74,8 +75,8 @@ class SpaceLedger {
   // Sets a reservation of machine files if the arrival fits, and otherwise changes nothing.
   [[nodiscard]] bool admit(const Arrival& arrival, Reservation& files) const;
 
-  // Hosts' beats and the LogStats of groups give free space on a scale on which each use has a fixed mark, because peers
-  // do not know each other's floors. Only these functions know that scale.
+  // Hosts' beats and the LogStats of groups give free space on a scale on which each use has a fixed mark, because
+  // peers do not know each other's floors. Only these functions know that scale.
   [[nodiscard]] std::uint64_t reported_bytes() const { return to_reported(unreserved(SpaceUse::command)); }
   [[nodiscard]] std::uint64_t to_reported(std::uint64_t free) const;
   [[nodiscard]] std::uint64_t mark_of(SpaceUse use) const;
