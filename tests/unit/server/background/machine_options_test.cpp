@@ -66,7 +66,8 @@ TEST_F(MachineOptions, SessionsAreNotAddedTwice) {
 
 TEST_F(MachineOptions, TwoSessionMachinesStartButOpenNoSession) {
   SessionMachine inner(scroll_);
-  SessionMachine outer(inner);
+  ForwardingMachine between(static_cast<StateMachine&>(inner));
+  SessionMachine outer(between);
   Replica replica = open(outer);
   EXPECT_TRUE(replica.submit("a", patient).get());
   const auto opened = replica.open_session(patient).get();

@@ -168,7 +168,7 @@ TEST_P(GroupRescue, ADamagedEntryIsNamedAndOnlyConsentLeavesItOut) {
   leave_only(1);
   run_for(3s);
   EXPECT_THAT(rescue(1, 1),
-              AllOf(testing::StartsWith("corrupt"), testing::EndsWith(fmt::format("last_index to {}", good.value()))));
+              AllOf(testing::StartsWith("corrupt"), testing::EndsWith(fmt::format("last_index` to {}", good.value()))));
   ASSERT_EQ(back_up(1, 1, {.whole_log = true, .last_index = good.value()}).value().snapshot.base.position.index, good);
   EXPECT_EQ(restored().get(1, 1, "a"), "1");
 }
