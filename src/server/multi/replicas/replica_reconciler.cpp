@@ -306,7 +306,11 @@ bool ReplicaReconciler::awaits_parent(const Listing& listing) {
 // A child's founder normally gets the state from its own replica of the parent. If a majority was faster, the founder
 // gets the state from its peers. Its log still begins at the position of the birth, so it never mistakes the child for
 // an empty group.
+//
+// No replica of a child runs while its split is open, not even the empty one of a host that has lost its disk. The
+// parent would take that replica as proof of the split, and could not get its keys back if the split were abandoned.
 void ReplicaReconciler::create(const Listing& listing, Index since) {
+  if (listing.is_unborn && listing.origin.parent != GroupId()) return;
   const Label label{.since = since, .origin = listing.origin};
   if ((!listing.is_unborn && listing.birth == Birth()) || !label.is_founder()) {
     log_.begin_group(label.origin.group, label_bytes(label));

@@ -216,6 +216,20 @@ TEST_P(DisputedSplit, OneMachineThatRefusesStopsOnlyItsOwnReplica) {
   EXPECT_EQ(add(odd, 2, "z"), "3");
 }
 
+TEST_P(DisputedSplit, AHostThatGetsANewDiskDuringASplitKeepsTheKeysIfItIsAbandoned) {
+  begin();
+  failing_ = {3};
+  kill(1);
+  run_for(5s);
+  on(2).split(GroupId(1), {2, "m"}, 1min, [](const Result<void>&) {});
+  run_for(1s);
+  join(1);
+  run_for(30s);
+  ASSERT_EQ(host(2).parts().catalogue.find(GroupId(2)), nullptr);
+  for (std::uint64_t id = 1; id <= 3; ++id)
+    EXPECT_EQ(add(id, 1, "z"), std::to_string(id + 1));
+}
+
 TEST_P(DisputedSplit, AMachineThatHasSplitAloneIsRolledBack) {
   begin();
   failing_ = {1, 2};
