@@ -61,7 +61,7 @@ TEST(ScheduleText, SaysWhatIsWrongAndWhere) {
             "schedule, line 4: expected get, set, append or compare_and_set at 'look'");
   EXPECT_EQ(error("fault 2.000000s crash_all all for 1.000000s\nfault 1.000000s crash_all all for 1.000000s"),
             "schedule: faults and operations must be ordered by time");
-  EXPECT_EQ(error("heartbeat_interval 0.000000s").substr(0, 28), "schedule: heartbeat_interval");
+  EXPECT_EQ(error("heartbeat_interval 0.000000s").substr(0, 30), "schedule: `heartbeat_interval`");
   EXPECT_EQ(error("fault 1.000000s crash leader|2 for 1.000000s mid_write=1"), "");
 }
 

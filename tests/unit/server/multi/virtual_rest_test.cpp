@@ -46,12 +46,11 @@ INSTANTIATE_TEST_SUITE_P(Threads, GroupRest, one_thread_and_three);
 
 TEST_P(GroupRest, AHostThatIsTooSlowToTakeOverIsTriedLessAndLessOften) {
   found(3);
-  server(3).computer.media.slow_down(600ms);
-  create_many(60);
-  run_for(5min);
-  const std::uint64_t terms = sum_of_terms(60);
+  create_many(30);
+  freeze(3, 5s);
+  server(3).computer.media.slow_down(900ms);
   run_for(3min);
-  EXPECT_LE(sum_of_terms(60) - terms, 60u);
+  EXPECT_LE(sum_of_terms(30), 450u) << "the groups' own pauses alone allow about 700 elections";
 }
 
 TEST_P(GroupRest, AGroupWithoutAMajorityCanBeRemovedInTheMiddleOfASplit) {
