@@ -48,7 +48,7 @@ class SpaceLedgerTest : public testing::Test {
 
  private:
   SpaceLedger ledger_{segment};
-  std::mt19937_64 random_{segment};
+  std::mt19937_64 random_{1};  // NOLINT(bugprone-random-generator-seed): a failure must repeat
 };
 
 TEST_F(SpaceLedgerTest, HasTheFloorsOfTheTable) {
