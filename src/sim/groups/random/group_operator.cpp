@@ -173,6 +173,7 @@ void GroupOperator::begin_any_scan() {
   site_.tell(host, fmt::format("scans group {}", id));
   if (random_.chance(0.5)) {
     const BackupOptions options{.whole_log = random_.chance(0.3)};
+    unread_backups_.insert(id);
     return site_.host(host).parts().save_for_backup(GroupId(id), options, [](const Result<BackupInfo>&) {});
   }
   site_.begin_check(host, id, 5s, [this, id](const Result<StateCheck>& check) {

@@ -56,6 +56,7 @@ class GroupOperator {
   void allow_any_change(bool is_allowed) { may_change_ = is_allowed; }
   // Begins a check of a group's replicas, or a backup that nobody reads.
   void begin_any_scan();
+  [[nodiscard]] bool has_unread_backup(std::uint64_t group) const { return unread_backups_.contains(group); }
   // Pauses or resumes placement and automatic splits, by the end of the next `settle` at the latest.
   void set_automation_paused(bool is_paused);
 
@@ -71,6 +72,7 @@ class GroupOperator {
   HostSite& site_;
   Random& random_ = site_.random();
   std::set<std::uint64_t> avoided_;
+  std::set<std::uint64_t> unread_backups_;
   std::uint64_t leaving_ = 0;
   std::uint64_t last_id_ = 0;
   std::size_t unanswered_ = 0;

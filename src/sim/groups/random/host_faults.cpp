@@ -218,7 +218,8 @@ class WorkBesideFault {
       }
       return std::string();
     };
-    site_.await("disk use", find_long_log, 10s);
+    // A snapshot waits 30 s for its reader, and holds the log meanwhile.
+    site_.await("disk use", find_long_log, admin_.has_unread_backup(group.info.id) ? 40s : 10s);
     scene_.users.set_consumer_paused(false);
   }
   // The full host misses a move, and sleeps under a leader that it may not know as a member. That leader dies, and the
