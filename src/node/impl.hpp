@@ -49,6 +49,7 @@ struct Node::Impl final : Runtime, private TurnQueue::Member {
   void hand_over_at_once() override { jobs_.hand_over.hand_over_at_once(); }
 
   bool pump_posted_ = false;
+  bool sleeps_with_state_ = true;  // the leader must hear when that changes
   bool in_turn_ = false;
   TurnInput input_ = TurnInput::other;
   Instant jobs_rest_until_ = Instant::min();  // see Jobs::rest_until; no later than the timer

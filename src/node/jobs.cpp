@@ -108,11 +108,11 @@ bool Jobs::have_more() const {
 
 // A follower that still replays its log must stay awake until its leader has heard of that.
 bool Jobs::are_idle() const {
-  if (applier.position() < std::min(node.last_index_at_start(), node.raft().commit())) return false;
+  const Index replayed = std::min(node.last_index_at_start(), node.raft().commit());
+  if (restorer.has_state() && applier.position() < replayed) return false;
   return submitter.waiting() == 0 && !member_changes.next_deadline() && !change_forwarder.next_deadline() &&
-         !checker.has_callers() && !progress.is_hung() && !state.is_broken() && restorer.has_state() &&
-         !snapshot_set.is_receiving() && !repair.unreadable_from() && !outbox.is_paused() &&
-         !metadata.notes().joining &&
+         !checker.has_callers() && !progress.is_hung() && !state.is_broken() && !snapshot_set.is_receiving() &&
+         !repair.unreadable_from() && !outbox.is_paused() && !metadata.notes().joining &&
          (node.raft().role() == RoleName::leader || identity.is_known_to(node.raft().leader()));
 }
 

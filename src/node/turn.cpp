@@ -70,9 +70,12 @@ inline void Node::Impl::plan_next_turn() {
   if (woken_ && !raft().is_asleep()) std::exchange(woken_, nullptr)();
 }
 
-// Sleeping cancels the timer. The next turn arms a new one only if a job has a deadline.
+// Sleeping cancels the timer. The next turn arms a new one only if a job has a deadline. A node without its state
+// sleeps only as one that cannot catch up for now.
 bool Node::Impl::sleep(Task woken, std::optional<Index> missing) {
   if (!runs() || in_turn_ || woken_ || !jobs_.are_idle()) return false;
+  sleeps_with_state_ = jobs_.restorer.has_state();
+  if (!sleeps_with_state_ && !missing) return false;
   guard([&] { missing ? raft().sleep_while_lagging() : raft().sleep(); });
   if (!raft().is_asleep()) return false;
   woken_ = std::move(woken);
@@ -123,7 +126,7 @@ Node::Impl::Work Node::Impl::do_work() {
   }
   jobs_.messenger.send_queued();
   if (!runs()) return Work::jobs;
-  if (raft().is_asleep() && !jobs_.are_idle()) raft().wake();
+  if (raft().is_asleep() && (!jobs_.are_idle() || jobs_.restorer.has_state() != sleeps_with_state_)) raft().wake();
   jobs_.reader.ask_raft();
   jobs_.output.carry_out();
   apply_and_run_jobs();

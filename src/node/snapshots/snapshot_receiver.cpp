@@ -39,7 +39,7 @@ void SnapshotReceiver::ask_for_snapshot() {
   const Instant now = node.now();
   const bool needs_one = relief.wanted() || (state.is_lost() && !restorer.is_installing());
   if (!needs_one || arriving_ || now < next_question_) return;
-  if (leader == nobody || leader == options.raft.id) return;
+  if (leader == nobody || leader == options.raft.id || (state.is_lost() && raft.is_asleep())) return;
   next_question_ = now + raft.options().heartbeat_interval;
   const LogPosition first = relief.wanted() ? LogPosition{raft.term(), *relief.wanted()} : raft.log().base();
   messenger.send(leader, SnapshotRequest{.id = {.position = first, .checksum = 0}});

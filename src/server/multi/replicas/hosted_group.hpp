@@ -109,6 +109,7 @@ class HostedGroup final : private Observer {
   [[nodiscard]] Node* node() const { return state_ == State::running ? node_.get() : nullptr; }
   // Likewise.
   [[nodiscard]] SharedNode* shared_node() { return state_ == State::running ? &*shared_node_ : nullptr; }
+  [[nodiscard]] const SharedNode* shared_node() const { return state_ == State::running ? &*shared_node_ : nullptr; }
   [[nodiscard]] CommitNotices::History& notice_history() { return notice_history_; }
   // Null if the replica is not running, or its node has failed.
   [[nodiscard]] const Raft* raft() const { return node() == nullptr || has_failed_ ? nullptr : raft_; }

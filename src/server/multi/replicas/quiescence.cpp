@@ -14,6 +14,10 @@ constexpr int ticks_to_find_leader = 10;
 constexpr int ticks_to_linger = 10;
 constexpr std::uint64_t short_replay = 256;  // entries
 
+bool is_loading(const Progress& peer, const HostedGroup& group) {
+  return !peer.is_fit && group.shared_node()->fitness_of(peer.id) == Fitness::loading;
+}
+
 }  // namespace
 
 void Quiescence::add(GroupId group) {
@@ -131,14 +135,13 @@ bool Quiescence::has_quorum(const Raft& raft) const {
   return raft.cluster().is_quorum([this](NodeId id) { return links_.is_up(id); });
 }
 
-// A replica that reports a worse problem, such as a missing state, would refuse to sleep.
+// Whether only more space would help the peer. One that lacks its state reports that, and not its space, so the beats
+// of its host decide.
 bool Quiescence::is_short_of_space(const Progress& peer, const HostedGroup& group) const {
-  const bool needs_snapshot = peer.state == ReplicationState::snapshot;
-  if (peer.is_fit && !needs_snapshot) return false;
-  const NodeStatus status = group.node()->status();
-  if (peer.is_fit)
-    return !ledger_.fits_on_peer(links_.peers().at(peer.id).free_bytes, SpaceUse::command, 2 * status.snapshot_bytes);
-  return status.peer_fitness.contains(peer.id) && status.peer_fitness.at(peer.id) == Fitness::full;
+  const bool needs_snapshot = peer.is_fit ? peer.state == ReplicationState::snapshot : is_loading(peer, group);
+  if (!needs_snapshot) return !peer.is_fit && group.shared_node()->fitness_of(peer.id) == Fitness::full;
+  const std::uint64_t bytes = 2 * group.node()->status().snapshot_bytes;
+  return !ledger_.fits_on_peer(links_.peers().at(peer.id).free_bytes, SpaceUse::command, bytes);
 }
 
 // The balancer relies on the peers' last fitness reports, so a group stays awake until a restarted peer has reported
@@ -155,7 +158,7 @@ bool Quiescence::may_sleep(const HostedGroup& group) const {
 void Quiescence::schedule_retry(const HostedGroup& group) {
   const Raft& raft = *group.raft();
   for (const Progress& peer : std::get<Leader>(raft.role_state()).peers) {
-    if (peer.match < raft.commit() && links_.is_up(peer.id))
+    if ((peer.match < raft.commit() || is_loading(peer, group)) && links_.is_up(peer.id))
       return retries_.schedule(group.id(), {peer.id, peer.match, raft.log().base().index, raft.commit()},
                                links_.peers().at(peer.id).free_bytes);
   }
@@ -214,7 +217,7 @@ void Quiescence::before_message(HostedGroup& group, const PeerMessage& message) 
 bool Quiescence::sleep_as_follower(HostedGroup& group, NodeId leader, LogPosition last) {
   const Raft& raft = *group.raft();
   if (raft.leader() != leader || raft.term() != last.term || last < raft.log().last()) return false;
-  if (raft.log().last() == last) {
+  if (raft.log().last() == last && !group.shared_node()->is_restoring()) {
     offered_.erase(group.id());
     return raft.is_asleep() || sleep(group);
   }

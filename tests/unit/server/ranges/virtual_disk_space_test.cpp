@@ -81,6 +81,25 @@ TEST_P(RangeDiskSpace, PausedLoadIsNotStarvedByItsOwnLog) {
   EXPECT_TRUE(comes_to_store(4, 7));
 }
 
+TEST_P(RangeDiskSpace, GroupSleepsWhileAFullHostLacksItsState) {
+  found_range(3);
+  fill_range(1, 1, "a", 6);
+  outlast_log(1, 1, "filler");
+  run_for(5s);
+  kill(3);
+  server(3).ranges.erase();
+  start(3);
+  limit_disk(3, 300'000);
+  run_for(2min);
+  ASSERT_TRUE(replica(3, 1)->shared_node()->is_restoring());
+  int quiet_seconds = 0;
+  for (int second = 0; second < 30; ++second, run_for(1s))
+    quiet_seconds += is_quiet() ? 1 : 0;
+  EXPECT_GE(quiet_seconds, 25);
+  leave_free(3, 20'000'000);
+  EXPECT_TRUE(comes_to_store(3, 7));
+}
+
 // The keys that arrive while the database hangs would fit in the log, but not there and in the database.
 TEST_P(RangeDiskSpace, LogOfAHungDatabaseLeavesTheSpaceToApplyIt) {
   found_range(3);
