@@ -1,4 +1,7 @@
-// Every reason for which a node refuses what it has found. In each function the first rule that applies decides.
+// Why a node refuses what its stores have opened. In each function the first rule that applies decides.
+//
+// Before this, each store refuses files of another cluster or node (`wrong_cluster`), and a Replica that does not join
+// refuses a directory with signs of data but no log. server/group/directory_plan.hpp lists all those steps in order.
 #include "node/start_plan.hpp"
 
 #include <algorithm>

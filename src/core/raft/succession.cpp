@@ -3,8 +3,9 @@
 //   reason    comes from                                          prefers
 //   leaving   Raft: it steps down, or may not lead any longer     -
 //   asked     Node::transfer_leadership without a target          -
+//             a Replica that closes
 //   unfit     HandOver: broken, loading, full or damaged          the fittest, whatever its priority
-//   drain     Balancer                                            hosts that stay, in the order of `balance`
+//   drain     Balancer, also while its Host closes                hosts that stay, in the order of `balance`
 //             MultiHost, for the catalogue                        any host that stays and has no lower priority
 //   balance   Balancer, among hosts that have not failed lately   the highest priority, then the fewest leaderships
 //   priority  Raft                                                the member with the highest priority
@@ -12,7 +13,8 @@
 //   refused   RefusedLeader                                       each voter in turn
 //
 // The successor is the preferred one of the peers that are eligible and fit enough. Among equals it has the longest
-// log. A leader that dies chooses nobody, and an ordinary election follows.
+// log. Learners and witnesses are never chosen. A transfer ends if the successor does not catch up within an election
+// timeout. A leader that closes then goes all the same, like one that dies, and an ordinary election follows.
 #include "core/raft/succession.hpp"
 
 #include <algorithm>

@@ -26,9 +26,9 @@ struct RetentionNeeds {
   const NodeOptions& options = node.options();
 };
 
-// Who holds the log. A node always keeps the entries from which it can get its own state back: those after the older of
-// its two snapshots, or after the last flush but one of a machine on disk. All before them is `recoverable`, and stays
-// only for these holders:
+// Who holds the log. A node keeps the entries from which it can get its own state back: those after the older of its
+// two snapshots, or after the last flush but one of a machine on disk. A full node checks its newest snapshot, and keeps
+// only what follows that. All before those entries is `recoverable`, and stays only for these holders:
 //
 //   holder               keeps at most                  until
 //   -------------------  -----------------------------  ------------------------------------------------------------
@@ -39,7 +39,9 @@ struct RetentionNeeds {
 //   an older snapshot    all after its index            no peer has read it for 4 election timeouts, no caller for 30 s
 //
 // All holds end under Pressure::high: when the log store is half full, or a host's disk is filling up. For a group in
-// memory, the host's pressure counts only once it is critical. NodeStatus::log_holder names the holder.
+// memory, the host's pressure counts only once it is critical. The snapshot of a machine on disk yields only if the log
+// also exceeds `min_free_bytes` and twice the snapshot. With any other machine, the next snapshot cuts a caller's 30 s
+// to the 4 timeouts. NodeStatus::log_holder names the holder.
 //
 // The machine is a holder because a snapshot may end in entries that the machine does not see. The log must still
 // continue the machine's state then, or the next start would have to replace that. An older snapshot needs no pin,

@@ -21,7 +21,8 @@
 //
 // A Replica never leads and follows at once, so as a follower it keeps nothing for deletions of its own. The steps of a
 // host are so wide because space comes back in whole segments. Below its last floor, a host still starts, cleans its
-// log and removes groups.
+// log and removes groups; votes use what is left, and so does a tiny snapshot that frees eight times its size. Reads
+// need no space.
 #pragma once
 
 #include <algorithm>

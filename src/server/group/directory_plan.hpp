@@ -7,6 +7,7 @@
 //   data_directory.hpp     the directory is locked, or belongs to another node
 //   plan_opening           the directory does not fit its empty log
 //   store_record.hpp       the store from `make_log` belongs to another directory
+//   the stores             a file of the log or a snapshot belongs to another cluster or node
 //   node/start_plan.hpp    log, snapshots and state machine do not fit together
 //   genesis.hpp            the log's first members are not those of the options
 #pragma once
