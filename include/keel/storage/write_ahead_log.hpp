@@ -32,7 +32,7 @@ struct WriteAheadLogOptions {
   // looks like a record.
   Seed salt_seed;
   // A new log starts with a file of this size, and doubles it from file to file, up to `segment_bytes`. A multiple of 4
-  // KiB.
+  // KiB. A larger file takes at most an eighth of the disk's free space.
   std::uint64_t first_segment_bytes = 256u << 10;
 };
 

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <array>
+#include <bit>
 #include <limits>
 
 #include "keel/base/assert.hpp"
@@ -17,6 +18,9 @@ constexpr Duration retry_after = std::chrono::seconds(1);
 constexpr std::uint64_t low_space = 1u << 30;  // below this, the pool checks free space periodically
 // Spare files are kept only while the disk has room for this many segments. Otherwise a snapshot may need their space.
 constexpr std::uint64_t spare_needs_free = 4;
+// A new segment takes at most this share of the free space. The log frees only whole segments, so there must always be
+// room for the next one, and for the snapshot that makes the old ones unnecessary.
+constexpr std::uint64_t free_space_per_segment = 8;
 // A write into reserved space also commits the file system's journal. From this size on, that costs less than writing
 // zeros first.
 constexpr std::uint64_t large_record = 256u << 10;
@@ -95,6 +99,7 @@ void SegmentPool::discard(std::vector<std::string> names) {
 
 void SegmentPool::work() {
   if (working_ || closed_) return;
+  if (wanted_ && !wanted_->needed && !ready_) wanted_->size = next_size();  // the disk may have filled since
   // The log may be waiting for a segment just after a compaction has freed many. Removing those first could take long,
   // so the log gets one of them, or a new segment if there is space. Orphans are still removed first, because one may
   // have the new segment's name.
@@ -112,6 +117,8 @@ void SegmentPool::work() {
   if (may_make()) make();
 }
 
+bool SegmentPool::keeps_spares() const { return free_ / spare_needs_free >= options_.segment_bytes; }
+
 // Starts removing a file that is no longer needed. False if there is none.
 bool SegmentPool::clean_up() {
   if (!orphan_files_.empty()) {
@@ -123,7 +130,7 @@ bool SegmentPool::clean_up() {
   const bool wanted = wanted_ && !ready_ && wanted_->size == options_.segment_bytes;
   const auto useless = std::ranges::find_if(
       spares_, [this](const Segment& spare) { return spare.header.size != options_.segment_bytes; });
-  const std::size_t kept = free_ / spare_needs_free >= options_.segment_bytes ? options_.spare_segments : 0;
+  const std::size_t kept = keeps_spares() ? options_.spare_segments : 0;
   if (useless == spares_.end() && spares_.size() <= kept + (wanted ? 1u : 0u)) return false;
   const auto victim = useless == spares_.end() ? spares_.begin() : useless;
   const Segment gone = std::move(*victim);
@@ -147,6 +154,7 @@ void SegmentPool::make() {
     const std::shared_ptr<File> file = std::move(spares_.back().file);
     const std::uint64_t size = spares_.back().header.size;
     spares_.pop_back();
+    preparing_ = size;
     return disk_.rename(*file, std::move(name), guarded([file, size](SegmentPool& pool, Result<void> renamed) {
       if (renamed) return pool.write_header(file, size, true);
       pool.orphan_files_.push_back(file->name());
@@ -157,6 +165,7 @@ void SegmentPool::make() {
   auto done = guarded([size = wanted_->size](SegmentPool& pool, Result<std::unique_ptr<File>> made) {
     if (!made) return pool.handle_create_error(made.error());
     pool.allocated_ += size;
+    pool.preparing_ = size;
     pool.free_ -= std::min(pool.free_, size);
     pool.write_header(std::move(*made), size, false);
   });
@@ -178,6 +187,7 @@ void SegmentPool::write_header(const std::shared_ptr<File>& file, std::uint64_t 
                    guarded([segment = std::move(segment)](SegmentPool& pool, Result<void> written) mutable {
                      if (!written) return pool.handle_create_error(written.error());
                      pool.starved_ = false;
+                     pool.preparing_ = 0;
                      pool.ready_ = std::move(segment);
                      const bool enough = pool.wanted_ && pool.ready_->header.size >= pool.wanted_->size;
                      const bool waited_for = enough && pool.wanted_->needed;
@@ -201,6 +211,7 @@ void SegmentPool::remove(const std::string& name, std::uint64_t size) {
 }
 
 void SegmentPool::handle_create_error(const Error& error) {
+  preparing_ = 0;
   if (error.code == ErrorCode::exists) {  // created by an earlier log on this disk that has been closed since
     orphan_files_.push_back(segment_name(wanted_->sequence));
     return work();
@@ -255,10 +266,20 @@ std::uint64_t SegmentPool::size_after(std::uint64_t size) const {
   return std::min(std::max(2 * size, options_.first_segment_bytes), options_.segment_bytes);
 }
 
+// A spare takes no further space. More free space does not make a prepared segment too small.
+std::uint64_t SegmentPool::next_size() const {
+  const std::uint64_t usual = size_after(last_size_);
+  if (const std::uint64_t prepared = prepared_bytes(); prepared != 0) return std::min(usual, prepared);
+  if (keeps_spares() && !spares_.empty() && usual == options_.segment_bytes) return usual;
+  return std::min(usual, std::max(std::bit_floor(free_ / free_space_per_segment), size_after(0)));
+}
+
+// Segments shrink as the disk fills, so they can use all of it.
 std::uint64_t SegmentPool::usable_in_new_segments() const {
-  std::uint64_t space = std::min(budget(), free_);
+  if (const std::uint64_t least = size_after(0); free_ < budget()) return free_ / least * usable(least);
+  std::uint64_t space = budget();
   std::uint64_t sum = 0;
-  for (std::uint64_t size = size_after(ready_ ? ready_->header.size : last_size_); size < options_.segment_bytes;
+  for (std::uint64_t size = size_after(std::max(prepared_bytes(), last_size_)); size < options_.segment_bytes;
        size = size_after(size)) {
     if (size > space) return sum;
     space -= size;
@@ -268,7 +289,7 @@ std::uint64_t SegmentPool::usable_in_new_segments() const {
 }
 
 std::uint64_t SegmentPool::free_bytes() const {
-  std::uint64_t sum = ready_ ? usable(ready_->header.size) : 0;
+  std::uint64_t sum = usable(prepared_bytes());
   for (const Segment& spare : spares_) {
     if (spare.header.size >= options_.segment_bytes) sum += usable(options_.segment_bytes);
   }

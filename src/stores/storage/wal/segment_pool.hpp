@@ -27,7 +27,7 @@ class SegmentPool : public std::enable_shared_from_this<SegmentPool> {
   void close();
 
   // The size of the next segment, unless one batch needs more.
-  [[nodiscard]] std::uint64_t next_size() const { return size_after(last_size_); }
+  [[nodiscard]] std::uint64_t next_size() const;
   // Requests a segment with this sequence number, of at least `size` bytes. `needed`: the log cannot continue without
   // it, so limits are ignored and a failure is reported; otherwise it is created once there is space.
   void prepare(std::uint64_t sequence, std::uint64_t size, bool needed);
@@ -52,6 +52,8 @@ class SegmentPool : public std::enable_shared_from_this<SegmentPool> {
   [[nodiscard]] std::uint64_t budget() const;  // what max_log_bytes leaves for new segments
   [[nodiscard]] std::uint64_t size_after(std::uint64_t size) const;
   [[nodiscard]] std::uint64_t usable_in_new_segments() const;
+  [[nodiscard]] std::uint64_t prepared_bytes() const { return ready_ ? ready_->header.size : preparing_; }
+  [[nodiscard]] bool keeps_spares() const;
   struct Wanted {
     std::uint64_t sequence;
     std::uint64_t size;
@@ -86,6 +88,7 @@ class SegmentPool : public std::enable_shared_from_this<SegmentPool> {
   TimerId retry_;
   std::uint64_t allocated_ = 0;
   std::uint64_t free_ = 0;
+  std::uint64_t preparing_ = 0;     // the size of a file that is neither free space nor a spare, and not ready yet
   std::uint64_t last_size_ = 0;     // of the segment that the log writes to
   std::uint64_t usual_record_ = 0;  // a moving average of the records' sizes
 };

@@ -339,6 +339,28 @@ TEST(WriteAheadLog, AFullDiskIsNoRoomAndThenRoomAgain) {
   EXPECT_FALSE(life.failure);
 }
 
+// The writer stops and compacts as a node with a tiny state would.
+TEST(WriteAheadLog, KeepsGoingOnADiskOfAnySize) {
+  for (std::uint64_t capacity = 4u << 20; capacity <= 10u << 20; capacity += 512u << 10) {
+    SimMedia media(1);
+    media.set_capacity(capacity);
+    WalLife life(media, 4u << 20);
+    ASSERT_TRUE(life.open());
+    for (Index last(1); last < Index(200); ++last) {
+      const std::uint64_t before = life.log->stats().left;
+      ASSERT_GT(std::min(before, media.free_bytes()), 512u << 10) << capacity;
+      ASSERT_TRUE(life.write(append(last, last, Term(1), 50'000)));
+      for (int step = 0; step < 50; ++step, life.executor.advance(100us))
+        ASSERT_GT(life.log->stats().left + (512u << 10), before) << "a segment in preparation counts as free";
+      if (life.log->stats().bytes < before) continue;
+      WriteBatch compact;
+      compact.compact_to = conformance::base(Term(1), last);
+      ASSERT_TRUE(life.write(compact));
+      life.executor.advance(1s);
+    }
+  }
+}
+
 // scenario: D-04 — a write that must succeed and finds no space fails the log, and the error shows that this can pass.
 TEST(WriteAheadLog, AFirstWriteOnAFullDiskFailsAsOne) {
   SimMedia media(1);
