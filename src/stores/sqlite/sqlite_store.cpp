@@ -127,11 +127,20 @@ SqliteDatabase::~SqliteDatabase() {
 }
 
 Result<bool> SqliteDatabase::open() {
+  // SQLite would delete the journal, which may have the only copy of the newest writes.
+  std::error_code ignored;
+  if (const std::string journal = options_.file.string() + "-wal"; !std::filesystem::exists(options_.file, ignored) &&
+                                                                   std::filesystem::exists(journal, ignored) &&
+                                                                   !std::filesystem::is_empty(journal, ignored)) {
+    return keel::fail(ErrorCode::invalid,
+                      fmt::format("{}: this journal has no database: put the database back, or move the "
+                                  "journal aside too",
+                                  journal));
+  }
   // SQLite would make the file readable by everybody. Opening the database reports any error.
   ::mknod(options_.file.c_str(), S_IFREG | 0600, 0);
   const int flags = SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE;
   KEEL_TRY(db_.open(options_.file, flags, vfs_with_log_time()));
-  std::error_code ignored;
   std::filesystem::remove(StagingDatabase::file_beside(options_.file), ignored);
   db_.wait_for_locks(options_.lock_timeout);
   db_.execute("PRAGMA journal_mode = WAL; PRAGMA foreign_keys = ON; PRAGMA journal_size_limit = 67108864");

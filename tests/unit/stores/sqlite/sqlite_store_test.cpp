@@ -147,6 +147,15 @@ TEST_F(SqliteStoreTest, RefusesTheDatabaseOfAnotherNodeOrProgram) {
   EXPECT_EQ(BankLife(directory_.path() / "other.db").found.error().code, ErrorCode::invalid);
 }
 
+TEST_F(SqliteStoreTest, KeepsAJournalWhoseDatabaseIsMissing) {
+  life_->run("1 2 30");
+  const std::filesystem::path copy = directory_.path() / "copy.db";
+  std::filesystem::copy(file_.string() + "-wal", copy.string() + "-wal");
+  EXPECT_FALSE(BankLife(copy).found);
+  EXPECT_FALSE(std::filesystem::exists(copy));
+  EXPECT_TRUE(std::filesystem::exists(copy.string() + "-wal"));
+}
+
 TEST_F(SqliteStoreTest, FindsDamage) {
   life_->run("1 2 30");
   life_->run("1 2 31");
