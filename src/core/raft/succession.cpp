@@ -5,7 +5,7 @@
 //   asked     Node::transfer_leadership without a target          -
 //             a Replica that closes
 //   unfit     HandOver: broken, loading, full or damaged          the fittest, whatever its priority
-//   drain     Balancer, also while its Host closes                hosts that stay, in the order of `balance`
+//   drain     Balancer, also while its Host closes                hosts that stay and keep up, then as `balance`
 //             MultiHost, for the catalogue                        any host that stays and has no lower priority
 //   balance   Balancer, among hosts that have not failed lately   the highest priority, then the fewest leaderships
 //   priority  Raft                                                the member with the highest priority
@@ -66,13 +66,24 @@ bool is_living_voter(const Progress& peer, TransferReason reason, const Facts& f
   return may_lead && facts.now < peer.last_heard + facts.election_timeout;
 }
 
-// The leader appends nothing until its successor has the whole log, so that peer must answer and keep up. Under load, a
-// peer that is a little slower than the majority never has all committed entries, but has those of a moment ago.
+// Under load, a peer that is a little slower than the majority never has all committed entries, but has those of a
+// moment ago.
+bool lags_less_than(Duration lag, const Progress& peer, const Facts& facts) {
+  return peer.match >= facts.commit || (peer.synced_at && facts.now < *peer.synced_at + lag);
+}
+
+// Lag is measured at heartbeats, so even the quickest peer shows up to two.
+bool is_close(const Progress& peer, const Facts& facts) {
+  return lags_less_than(2 * facts.heartbeat_interval, peer, facts);
+}
+
+// The leader appends nothing until its successor has the whole log, so that peer must answer and keep up. Balance is
+// not worth a pause that callers would notice.
 bool is_eligible(const Progress& peer, TransferReason reason, const Facts& facts) {
   if (!is_living_voter(peer, reason, facts)) return false;
   const bool answers = facts.now <= peer.last_heard + facts.election_timeout / 2;
-  const bool was_current = peer.synced_at && facts.now < *peer.synced_at + facts.election_timeout;
-  if (answers && (peer.match >= facts.commit || was_current)) return true;
+  if (reason == TransferReason::balance && !is_close(peer, facts)) return false;
+  if (answers && lags_less_than(facts.election_timeout, peer, facts)) return true;
   return is_last_chance(reason) && std::ranges::none_of(facts.leader.peers, [&](const Progress& other) {
            return other.match > peer.match && is_living_voter(other, reason, facts);
          });
@@ -91,8 +102,12 @@ std::optional<Fitness> fitness_of(const Progress& peer, TransferReason reason, c
 }  // namespace
 
 Facts facts_of(const Raft& raft) {
-  return {std::get<Leader>(raft.role_state()), raft.cluster(), raft.commit(), raft.now(),
-          raft.options().election_timeout};
+  return {.leader = std::get<Leader>(raft.role_state()),
+          .cluster = raft.cluster(),
+          .commit = raft.commit(),
+          .now = raft.now(),
+          .election_timeout = raft.options().election_timeout,
+          .heartbeat_interval = raft.options().heartbeat_interval};
 }
 
 // A leader that can serve first finishes its start, and any change of the members.
@@ -110,13 +125,19 @@ NodeId choose(TransferReason reason, const Facts& facts, const Preference& prefe
     return preference.is_better && preference.is_better(one, other);
   };
   NodeId best = nobody;
+  bool is_best_slow = false;
   std::tuple<Fitness, Index, Fitness> best_merit;
   for (const Progress& peer : facts.leader.peers) {
     const std::optional<Fitness> fitness = fitness_of(peer, reason, facts);
     if (!fitness || *fitness < rule_of(reason).least || (is_unfit && *fitness <= facts.own)) continue;
     if (!is_eligible(peer, reason, facts) || (preference.accepts && !preference.accepts(peer.id))) continue;
     const std::tuple merit(is_unfit ? *fitness : Fitness::fit, peer.match, *fitness);
-    if (best == nobody || is_better(peer.id, best) || (!is_better(best, peer.id) && merit > best_merit)) {
+    const bool is_slow = reason == TransferReason::drain && !is_close(peer, facts);
+    const auto is_preferred = [&] {
+      return is_better(peer.id, best) || (!is_better(best, peer.id) && merit > best_merit);
+    };
+    if (best == nobody || (is_slow == is_best_slow ? is_preferred() : is_best_slow)) {
+      is_best_slow = is_slow;
       best = peer.id;
       best_merit = merit;
     }

@@ -20,6 +20,7 @@ struct Facts {
   const std::map<NodeId, Fitness>* reports = nullptr;
   Fitness own = Fitness::fit;
   Duration has_led_for = {};
+  Duration heartbeat_interval = election_timeout / 10;
 };
 // `raft` must lead.
 [[nodiscard]] Facts facts_of(const Raft& raft);

@@ -66,22 +66,34 @@ class SuccessionTest : public testing::Test {
 // A `busy` peer lacks committed entries, but has those of a moment ago.
 TEST_F(SuccessionTest, EligibilityFollowsTheTable) {
   const std::string others = "unfit|drain|space|priority|balance|refused";
-  const DecisionTable table("heard log longest reason", {{"1000 *          *   *", "no"},
-                                                         {"500  whole|busy *   *", "yes"},
-                                                         {"500  behind     no  *", "no"},
-                                                         {"500  behind     yes leaving|asked", "yes"},
-                                                         {"500  behind     yes " + others, "no"},
-                                                         {"501  *          no  *", "no"},
-                                                         {"501  *          yes leaving|asked", "yes"},
-                                                         {"501  *          yes " + others, "no"}});
+  const DecisionTable table("heard log longest reason",
+                            {{"1000 *          *   *", "no"},
+                             {"500  whole|busy *   *", "yes"},
+                             {"500  slow       *   balance", "no"},
+                             {"500  slow       *   leaving|asked|unfit|drain|space|priority|refused", "yes"},
+                             {"500  behind     no  *", "no"},
+                             {"500  behind     yes leaving|asked", "yes"},
+                             {"500  behind     yes " + others, "no"},
+                             {"501  *          no  *", "no"},
+                             {"501  *          yes leaving|asked", "yes"},
+                             {"501  *          yes " + others, "no"}});
   table.check([this](const DecisionTable::Case& is) {
     Progress& peer = leader.peers[0];
     peer.last_heard = facts.now - std::chrono::milliseconds(std::stoi(is.at("heard")));
     peer.match = Index(is.at("log") == "whole" ? 100 : 99);
-    peer.synced_at = facts.now - (is.at("log") == "busy" ? 999ms : 1000ms);
+    peer.synced_at = facts.now - (is.at("log") == "behind" ? 1000ms : 999ms);
+    if (is.at("log") == "busy") peer.synced_at = facts.now - 199ms;
     leader.peers[1].match = is.at("longest") == "yes" ? peer.match : peer.match.next();
     return takes_second(is);
   });
+}
+
+TEST_F(SuccessionTest, ADrainTakesASlowPeerLast) {
+  const succession::Preference lower_id{.is_better = std::less<>()};
+  leader.peers[0].match = Index(99);
+  leader.peers[0].synced_at = facts.now - 500ms;
+  EXPECT_EQ(succession::choose(drain, facts, lower_id), NodeId(3));
+  EXPECT_EQ(succession::choose(priority, facts, lower_id), NodeId(2));
 }
 
 TEST_F(SuccessionTest, FitnessFollowsTheTable) {
