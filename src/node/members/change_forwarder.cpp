@@ -5,10 +5,10 @@
 
 #include <fmt/format.h>
 
+#include "core/base/byte_text.hpp"
 #include "core/raft/access_list.hpp"
 #include "core/raft/settings_bytes.hpp"
 #include "core/wire/fields.hpp"
-#include "node/state/forwards.hpp"
 
 namespace keel {
 namespace {
@@ -91,86 +91,83 @@ Result<RequestedChange> decode_requested_change(ByteView bytes) {
   return fail(ErrorCode::corrupt, "changes of members: truncated, too many, or a field is out of range");
 }
 
-ForwardedChanges::ForwardedChanges(std::uint64_t drawn, Duration patience)
-    : patience_(patience), next_tag_((drawn << forward_count_bits) + 1) {}
-
-ChangeRequest ForwardedChanges::add(NodeId leader, Incarnation directory, ChangeRequest request, Completion<Index> done,
-                                    Instant now) {
-  request.tag = next_tag_++;
-  const Instant deadline = now + request.timeout + 4 * patience_;  // the leader gives up first, and says why
-  return waiting_
-      .emplace_back(Waiting{.leader = leader,
-                            .directory = directory,
-                            .request = std::move(request),
-                            .done = std::move(done),
-                            .deadline = deadline,
-                            .pause = patience_,
-                            .repeat_at = now + patience_})
-      .request;
+// Whether a caller's change must go to another node. If no leader is known, the caller gets an error at once.
+bool ChangeForwarder::can_forward() const {
+  return node.runs() && raft.role() != RoleName::leader && raft.leader() != nobody && waiting_.size() < max_waiting;
 }
 
-void ForwardedChanges::answered(NodeId from, Incarnation directory, const ChangeReply& reply,
-                                CompletionQueue& completions) {
+void ChangeForwarder::forward(ChangeRequest request, Completion<Index> done) {
+  const Instant now = node.now();
+  request.tag = ++last_tag_;
+  request.term = raft.term();
+  request.timeout = std::clamp(request.timeout, Duration::zero(), longest_timeout);
+  waiting_.push_back({.leader = raft.leader(),
+                      .directory = metadata.directory_of(raft.leader()),
+                      .request = request,
+                      .done = std::move(done),
+                      .deadline = now + request.timeout + 4 * patience_,  // the leader gives up first, and says why
+                      .pause = patience_,
+                      .repeat_at = now + patience_});
+  messenger.send_next_turn(raft.leader(), std::move(request));
+  node.wake();
+}
+
+void ChangeForwarder::handle_reply(NodeId from, Incarnation directory, const ChangeReply& reply) {
   const auto at = std::ranges::find_if(waiting_, [&](const Waiting& one) {
     return one.request.tag == reply.tag && one.leader == from && one.directory == directory;
   });
   if (at == waiting_.end()) return;
   Result<Index> result = reply.members;
-  if (reply.members == Index()) {
-    const ByteView why = reply.why.bytes();
-    result = std::unexpected(
-        Error{reply.refusal, std::string(reinterpret_cast<const char*>(why.data()), why.size()), reply.leader.value()});
-  }
-  completions.add(std::move(at->done), std::move(result));
+  if (reply.members == Index())
+    result = std::unexpected(Error{reply.refusal, std::string(as_text(reply.why.bytes())), reply.leader.value()});
+  node.completions().add(std::move(at->done), std::move(result));
   waiting_.erase(at);
 }
 
-void ForwardedChanges::leader_is(NodeId leader, Term term, Instant now, CompletionQueue& completions) {
+// A transfer ends when the new leader is heard.
+void ChangeForwarder::follow_leader() {
+  const NodeId leader = raft.leader();
   std::erase_if(waiting_, [&](Waiting& one) {
     const ChangeRequest& request = one.request;
-    if (term > request.term && !std::exchange(one.is_term_over, true)) {
-      one.deadline = std::min(one.deadline, now + 4 * patience_);
+    if (raft.term() > request.term && !std::exchange(one.is_term_over, true)) {
+      one.deadline = std::min(one.deadline, node.now() + 4 * patience_);
     }
     const bool is_transfer = request.changes.empty();
     const bool is_other = leader != nobody && leader != one.leader;
     if (!is_transfer || !is_other || (request.successor != nobody && request.successor != leader)) return false;
-    completions.add<Index>(std::move(one.done), Index());
+    node.completions().add<Index>(std::move(one.done), Index());
     return true;
   });
 }
 
-std::vector<ForwardedChanges::Repeated> ForwardedChanges::due(Instant now, CompletionQueue& completions) {
+void ChangeForwarder::run() {
+  follow_leader();
+  const Instant now = node.now();
   std::erase_if(waiting_, [&](Waiting& one) {
     if (now < one.deadline) return false;
-    completions.add<Index>(std::move(one.done),
-                           fail(ErrorCode::timed_out,
-                                fmt::format("node {} was asked for this change as the leader and has not answered: the "
-                                            "change may have been made; look at the cluster again",
-                                            one.leader.value())));
+    node.completions().add<Index>(
+        std::move(one.done),
+        fail(ErrorCode::timed_out,
+             fmt::format("node {} was asked for this change as the leader and has not answered: the "
+                         "change may have been made; look at the cluster again",
+                         one.leader.value())));
     return true;
   });
-  std::vector<Repeated> requests;
   for (Waiting& one : waiting_) {
     if (now < one.repeat_at) continue;
     one.pause *= 2;
     one.repeat_at = now + one.pause;
-    requests.push_back({one.leader, one.request});
+    messenger.send_next_turn(one.leader, one.request);
   }
-  return requests;
 }
 
-std::optional<Instant> ForwardedChanges::next_deadline() const {
-  std::optional<Instant> next;
-  for (const Waiting& one : waiting_) {
-    const Instant due = std::min(one.deadline, one.repeat_at);
-    next = next ? std::min(*next, due) : due;
-  }
-  return next;
+std::optional<Instant> ChangeForwarder::next_deadline() const {
+  return earliest_in(waiting_, [](const Waiting& one) { return std::min(one.deadline, one.repeat_at); });
 }
 
-void ForwardedChanges::end_all(const Error& why, CompletionQueue& completions) {
+void ChangeForwarder::end_all(const Error& why) {
   for (Waiting& one : waiting_)
-    completions.add<Index>(std::move(one.done), std::unexpected(why));
+    node.completions().add<Index>(std::move(one.done), std::unexpected(why));
   waiting_.clear();
 }
 
@@ -182,31 +179,6 @@ void SentChangeReplies::add(NodeId to, ChangeReply reply) {
 const ChangeReply* SentChangeReplies::find(NodeId to, std::uint64_t tag) const {
   const auto at = std::ranges::find_if(sent_, [&](const Sent& one) { return one.to == to && one.reply.tag == tag; });
   return at == sent_.end() ? nullptr : &at->reply;
-}
-
-// Whether a caller's change must go to another node. If no leader is known, the caller gets an error at once.
-bool ChangeForwarder::can_forward() const {
-  return node.runs() && raft.role() != RoleName::leader && raft.leader() != nobody && !waiting_.is_full();
-}
-
-void ChangeForwarder::forward(ChangeRequest request, Completion<Index> done) {
-  const NodeId leader = raft.leader();
-  request.term = raft.term();
-  request.timeout = std::clamp(request.timeout, Duration::zero(), longest_timeout);
-  request = waiting_.add(leader, metadata.directory_of(leader), std::move(request), std::move(done), node.now());
-  messenger.send_next_turn(leader, std::move(request));
-  node.wake();
-}
-
-void ChangeForwarder::handle_reply(NodeId from, Incarnation directory, const ChangeReply& reply) {
-  waiting_.answered(from, directory, reply, node.completions());
-}
-
-void ChangeForwarder::run() {
-  const Instant now = node.now();
-  waiting_.leader_is(raft.leader(), raft.term(), now, node.completions());
-  for (ForwardedChanges::Repeated& again : waiting_.due(now, node.completions()))
-    messenger.send_next_turn(again.leader, std::move(again.request));
 }
 
 }  // namespace keel

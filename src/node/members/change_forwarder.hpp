@@ -8,6 +8,7 @@
 #include "node/identity/messenger.hpp"
 #include "node/identity/metadata_store.hpp"
 #include "node/state/completion_queue.hpp"
+#include "node/state/forwards.hpp"
 #include "node/state/runtime.hpp"
 
 namespace keel {
@@ -20,54 +21,6 @@ struct RequestedChange {
 };
 [[nodiscard]] Payload encode(const RequestedChange& change);
 [[nodiscard]] Result<RequestedChange> decode_requested_change(ByteView bytes);
-
-// The changes of the members or the leadership that this node has forwarded to the leader for its own callers. A
-// request is repeated until the leader replies, with the same tag.
-//
-// What the leader has answered is certain. If its term ends first, it may still answer for a while; after that the
-// outcome is unknown.
-class ForwardedChanges {
- public:
-  static constexpr std::size_t max_waiting = 64;
-
-  struct Repeated {
-    NodeId leader;
-    ChangeRequest request;
-  };
-
-  // `drawn`: see Forwards. `patience`: how long to wait before the first repetition, and for replies from a leader
-  // whose term is over.
-  ForwardedChanges(std::uint64_t drawn, Duration patience);
-  void set_patience(Duration patience) { patience_ = patience; }
-
-  [[nodiscard]] bool is_full() const { return waiting_.size() >= max_waiting; }
-  // Sets the request's tag. Returns the request, to be sent.
-  ChangeRequest add(NodeId leader, Incarnation directory, ChangeRequest request, Completion<Index> done, Instant now);
-  // The leader's reply. It is ignored unless it comes from the node and directory that were asked.
-  void answered(NodeId from, Incarnation directory, const ChangeReply& reply, CompletionQueue& completions);
-  // Called once a turn: a transfer ends when the new leader is heard.
-  void leader_is(NodeId leader, Term term, Instant now, CompletionQueue& completions);
-  // Ends the changes that have waited for too long, and returns the requests that are to be sent again now.
-  [[nodiscard]] std::vector<Repeated> due(Instant now, CompletionQueue& completions);
-  [[nodiscard]] std::optional<Instant> next_deadline() const;
-  void end_all(const Error& why, CompletionQueue& completions);
-
- private:
-  struct Waiting {
-    NodeId leader;
-    Incarnation directory;
-    ChangeRequest request;
-    Completion<Index> done;
-    Instant deadline;
-    Duration pause;  // before the next repetition
-    Instant repeat_at;
-    bool is_term_over = false;
-  };
-
-  Duration patience_;
-  std::uint64_t next_tag_;
-  std::vector<Waiting> waiting_;
-};
 
 // A leader's latest replies, for requests that are repeated because a reply was lost.
 class SentChangeReplies {
@@ -93,25 +46,47 @@ struct ChangeForwarderNeeds {
   const NodeOptions& options = node.options();
 };
 
-// Sends a caller's change of the members or the leadership to the leader, if this node does not lead.
+// Sends a caller's change of the members or the leadership to the leader, if this node does not lead. A request is
+// repeated until the leader replies, with the same tag.
+//
+// What the leader has answered is certain. If its term ends first, it may still answer for a while; after that the
+// outcome is unknown.
 class ChangeForwarder : private ChangeForwarderNeeds {
  public:
   explicit ChangeForwarder(const ChangeForwarderNeeds& needs) : ChangeForwarderNeeds(needs) {}
 
   // Longer timeouts of a forwarded change are cut to this.
   static constexpr Duration longest_timeout = std::chrono::hours(24);
+  static constexpr std::size_t max_waiting = 64;
 
   [[nodiscard]] bool can_forward() const;
   void forward(ChangeRequest request, Completion<Index> done);
+  // A reply is ignored unless it comes from the node and directory that were asked.
   void handle_reply(NodeId from, Incarnation directory, const ChangeReply& reply);
   void run();
   [[nodiscard]] static bool is_steady() { return true; }
-  [[nodiscard]] std::optional<Instant> next_deadline() const { return waiting_.next_deadline(); }
-  void end_all(const Error& why) { waiting_.end_all(why, node.completions()); }
-  void follow_settings() { waiting_.set_patience(raft.options().election_timeout); }
+  [[nodiscard]] std::optional<Instant> next_deadline() const;
+  void end_all(const Error& why);
+  void follow_settings() { patience_ = raft.options().election_timeout; }
 
  private:
-  ForwardedChanges waiting_{options.raft.seed.drawn, options.raft.election_timeout};
+  struct Waiting {
+    NodeId leader;
+    Incarnation directory;
+    ChangeRequest request;
+    Completion<Index> done;
+    Instant deadline;
+    Duration pause;  // before the next repetition
+    Instant repeat_at;
+    bool is_term_over = false;
+  };
+
+  void follow_leader();
+
+  // How long to wait before the first repetition, and for replies from a leader whose term is over.
+  Duration patience_ = options.raft.election_timeout;
+  std::uint64_t last_tag_ = options.raft.seed.drawn << forward_count_bits;
+  std::vector<Waiting> waiting_;
 };
 
 }  // namespace keel

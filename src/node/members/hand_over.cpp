@@ -71,13 +71,7 @@ void Transfers::expire(Instant now, CompletionQueue& completions) {
   });
 }
 
-std::optional<Instant> Transfers::next_deadline() const {
-  std::optional<Instant> next;
-  for (const Waiting& transfer : waiting_) {
-    if (transfer.deadline) next = next ? std::min(*next, *transfer.deadline) : transfer.deadline;
-  }
-  return next;
-}
+std::optional<Instant> Transfers::next_deadline() const { return earliest_in(waiting_, &Waiting::deadline); }
 
 void Transfers::end_all(const Error& why, CompletionQueue& completions) {
   for (Waiting& transfer : waiting_)

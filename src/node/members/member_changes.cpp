@@ -172,8 +172,7 @@ void MemberChanges::run() {
 }
 
 std::optional<Instant> MemberChanges::next_deadline() const {
-  if (changes_.empty()) return std::nullopt;
-  return std::ranges::min_element(changes_, {}, &MembershipChange::deadline)->deadline;
+  return earliest_in(changes_, &MembershipChange::deadline);
 }
 
 ChangeEnd MemberChanges::advance(MembershipChange& change) {

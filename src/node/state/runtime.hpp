@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstddef>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -22,6 +23,14 @@ inline constexpr std::size_t background_piece = 256u << 10;
 // The earlier of two deadlines; one that is empty is never due.
 [[nodiscard]] inline std::optional<Instant> earliest(std::optional<Instant> one, std::optional<Instant> other) {
   return !one || (other && *other < *one) ? other : one;
+}
+
+// The earliest deadline of these items.
+[[nodiscard]] std::optional<Instant> earliest_in(const auto& items, auto deadline_of) {
+  std::optional<Instant> next;
+  for (const auto& item : items)
+    next = earliest(next, std::invoke(deadline_of, item));
+  return next;
 }
 
 [[nodiscard]] inline bool has_level_two(const Raft& raft) {

@@ -29,10 +29,7 @@ void DataExchange::run() {
 }
 
 std::optional<Instant> DataExchange::next_deadline() const {
-  std::optional<Instant> next;
-  for (const auto& [tag, read] : reads_)
-    next = earliest(next, read.deadline);
-  return next;
+  return earliest_in(reads_, [](const auto& read) { return read.second.deadline; });
 }
 
 void DataExchange::end_all(const Error& why) {

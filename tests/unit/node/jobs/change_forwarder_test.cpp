@@ -61,7 +61,7 @@ TEST_F(ChangeForwarderTest, ATransferSucceedsOnlyWhenAnotherNodeLeads) {
 }
 
 TEST_F(ChangeForwarderTest, ABoundedNumberOfChangesWait) {
-  for (std::size_t i = 0; i < ForwardedChanges::max_waiting; ++i)
+  for (std::size_t i = 0; i < ChangeForwarder::max_waiting; ++i)
     forward_change();
   EXPECT_FALSE(forwarder().can_forward());
 }
