@@ -10,7 +10,11 @@ namespace keel {
 // the state machine of its own node.
 void ForwardServer::handle_request(NodeId from, ForwardRequest request, const Route* route) {
   if (!raft.cluster().is_member(from)) return node.reject(from, "ForwardRequest", RejectReason::non_member);
-  if (!seen_.first_time(from, request.tag)) return handle_repeated(from, request.tag, route);
+  if (!seen_.first_time(from, request.tag)) {
+    // The log shows the sender that its command was appended. Only a later term would reveal a lost refusal.
+    if (const ForwardReply* refusal = refusals_.find(from, request.tag)) return messenger.send(from, *refusal, route);
+    return node.reject(from, "ForwardRequest", RejectReason::stale);
+  }
   if (stack.needs_order && seen_.is_overtaken(from, request.tag))
     return append(from, request, fail(ErrorCode::wrong_term, "later commands have overtaken this one"), route);
   if (!proposer.must_await_founding()) return take(from, std::move(request), route);
@@ -18,15 +22,6 @@ void ForwardServer::handle_request(NodeId from, ForwardRequest request, const Ro
   proposer.await_founding(bytes, [this, from, request = std::move(request)] {
     if (node.runs()) take(from, request, nullptr);
   });
-}
-
-// The log shows the sender that its command was appended. But if a refusal is lost, only a later term would show that.
-void ForwardServer::handle_repeated(NodeId from, std::uint64_t tag, const Route* route) {
-  for (std::size_t i = 0; i < refusals_.size(); ++i) {
-    if (refusals_[i].origin == from && refusals_[i].reply.tag == tag)
-      return messenger.send(from, refusals_[i].reply, route);
-  }
-  node.reject(from, "ForwardRequest", RejectReason::stale);
 }
 
 void ForwardServer::take(NodeId from, ForwardRequest request, const Route* route) {
@@ -67,8 +62,7 @@ void ForwardServer::append(NodeId from, const ForwardRequest& request, const Res
     const bool certain = request.expected_term > node.term_at_start();
     reply.refusal = certain ? position.error().code : ErrorCode::leadership_lost;
     reply.leader = NodeId(position.error().leader);
-    if (refusals_.size() == refusals_kept) refusals_.pop_front();
-    refusals_.push_back({from, reply});
+    refusals_.add(from, reply);
   }
   messenger.send(from, reply, route);
 }

@@ -1,6 +1,5 @@
 #pragma once
 
-#include "keel/raft/ring.hpp"
 #include "node/commands/proposer.hpp"
 #include "node/commands/submitter.hpp"
 #include "node/identity/messenger.hpp"
@@ -33,18 +32,11 @@ class ForwardServer : private ForwardServerNeeds {
   void handle_request(NodeId from, ForwardRequest request, const Route* route);
 
  private:
-  struct Refusal {
-    NodeId origin;
-    ForwardReply reply;
-  };
-  static constexpr std::size_t refusals_kept = 256;
-
-  void handle_repeated(NodeId from, std::uint64_t tag, const Route* route);
   void take(NodeId from, ForwardRequest request, const Route* route);
   void append(NodeId from, const ForwardRequest& request, const Result<void>& data, const Route* route);
 
   SeenForwards seen_;
-  Ring<Refusal> refusals_;  // the latest ones
+  SentReplies<ForwardReply, 256> refusals_;
 };
 
 }  // namespace keel

@@ -171,14 +171,4 @@ void ChangeForwarder::end_all(const Error& why) {
   waiting_.clear();
 }
 
-void SentChangeReplies::add(NodeId to, ChangeReply reply) {
-  if (sent_.size() == max_kept) sent_.erase(sent_.begin());
-  sent_.push_back({to, std::move(reply)});
-}
-
-const ChangeReply* SentChangeReplies::find(NodeId to, std::uint64_t tag) const {
-  const auto at = std::ranges::find_if(sent_, [&](const Sent& one) { return one.to == to && one.reply.tag == tag; });
-  return at == sent_.end() ? nullptr : &at->reply;
-}
-
 }  // namespace keel

@@ -22,22 +22,6 @@ struct RequestedChange {
 [[nodiscard]] Payload encode(const RequestedChange& change);
 [[nodiscard]] Result<RequestedChange> decode_requested_change(ByteView bytes);
 
-// A leader's latest replies, for requests that are repeated because a reply was lost.
-class SentChangeReplies {
- public:
-  static constexpr std::size_t max_kept = 16;
-
-  void add(NodeId to, ChangeReply reply);
-  [[nodiscard]] const ChangeReply* find(NodeId to, std::uint64_t tag) const;
-
- private:
-  struct Sent {
-    NodeId to;
-    ChangeReply reply;
-  };
-  std::vector<Sent> sent_;  // oldest first
-};
-
 struct ChangeForwarderNeeds {
   Runtime& node;
   const MetadataStore& metadata;

@@ -10,6 +10,8 @@
 
 namespace keel {
 
+using SentChangeReplies = SentReplies<ChangeReply, 16>;
+
 struct ChangeServerNeeds {
   Runtime& node;
   Messenger& messenger;

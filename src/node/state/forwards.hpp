@@ -2,9 +2,11 @@
 
 #include <map>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "keel/raft/access.hpp"
+#include "keel/raft/ring.hpp"
 #include "keel/wire/peer_message.hpp"
 #include "node/state/completion_queue.hpp"
 #include "node/state/deadlines.hpp"
@@ -140,6 +142,27 @@ class SeenForwards {
 
   std::vector<Run> runs_;
   std::uint64_t uses_ = 0;
+};
+
+// A leader's latest replies, for requests that are repeated because a reply was lost.
+template <class Body, std::size_t Capacity>
+class SentReplies {
+ public:
+  static constexpr std::size_t max_kept = Capacity;
+
+  void add(NodeId to, Body reply) {
+    if (sent_.size() == max_kept) sent_.pop_front();
+    sent_.push_back({to, std::move(reply)});
+  }
+  [[nodiscard]] const Body* find(NodeId to, std::uint64_t tag) const {
+    for (std::size_t i = 0; i < sent_.size(); ++i) {
+      if (sent_[i].first == to && sent_[i].second.tag == tag) return &sent_[i].second;
+    }
+    return nullptr;
+  }
+
+ private:
+  Ring<std::pair<NodeId, Body>> sent_;
 };
 
 }  // namespace keel
