@@ -31,10 +31,8 @@ bool has_no_data(const Raft& raft) { return raft.log().last().index <= Index(1);
 }  // namespace
 
 std::optional<Index> commit_of_leader(const PeerMessage& message) {
-  const auto* protocol = std::get_if<Message>(&message.body);
-  if (protocol == nullptr) return std::nullopt;
-  if (const auto* append = std::get_if<AppendRequest>(&protocol->body)) return append->commit;
-  if (const auto* heartbeat = std::get_if<Heartbeat>(&protocol->body)) return heartbeat->commit;
+  if (const auto* append = raft_body<AppendRequest>(message.body)) return append->commit;
+  if (const auto* heartbeat = raft_body<Heartbeat>(message.body)) return heartbeat->commit;
   return std::nullopt;
 }
 

@@ -11,14 +11,6 @@ namespace {
 // After a peer has started again, messages that it sent before may still arrive.
 constexpr int late_messages = 10;  // election timeouts
 
-// Whether the message could count as the sender's vote or acknowledgement.
-bool is_raft_reply(const PeerMessage& message) {
-  const auto* protocol = std::get_if<Message>(&message.body);
-  return protocol != nullptr &&
-         (std::holds_alternative<VoteReply>(protocol->body) || std::holds_alternative<AppendReply>(protocol->body) ||
-          std::holds_alternative<HeartbeatReply>(protocol->body));
-}
-
 }  // namespace
 
 // Sends nothing until this start is on disk. Otherwise a crash could leave a peer that remembers a start which is
@@ -71,9 +63,7 @@ bool Identity::admits(const PeerMessage& message, const Route* route) {
   if (peers.forget_replaced(message)) metadata.write();
   // Until a leader knows this start, it may still count acknowledgements of this node's previous start: see
   // Raft::doubt.
-  const auto* protocol = std::get_if<Message>(&message.body);
-  const bool is_early = raft.doubt() && protocol != nullptr && std::holds_alternative<Heartbeat>(protocol->body) &&
-                        !peers.knows_us(message.sender);
+  const bool is_early = raft.doubt() && is_raft_message<Heartbeat>(message.body) && !peers.knows_us(message.sender);
   Peers::Verdict verdict = peers.judge(message);
   if (verdict != Peers::Verdict::known) node.steady().end();
   // The sender may be a member whose proposal has lost. If it is of another history, its other messages show that.
@@ -91,7 +81,7 @@ bool Identity::admits(const PeerMessage& message, const Route* route) {
     // count for nothing here.
     peers.accept_successor(message);
     if (asks) answer(message, route);
-    return !is_raft_reply(message) && !is_early;
+    return !is_raft_message<VoteReply, AppendReply, HeartbeatReply>(message.body) && !is_early;
   }
   switch (verdict) {
     case Peers::Verdict::unknown:
@@ -133,9 +123,7 @@ bool Identity::knows_later_members(const PeerMessage& message) const {
   // This log may also end with a configuration that was never committed.
   if (is_from_elected(message)) return true;
   if (message.sender.founding == 0 || message.sender.founding != metadata.notes().founding) return false;
-  const auto* protocol = std::get_if<Message>(&message.body);
-  const auto* request = protocol == nullptr ? nullptr : std::get_if<VoteRequest>(&protocol->body);
-  if (request != nullptr) return request->last > raft.log().last();
+  if (const auto* request = raft_body<VoteRequest>(message.body)) return request->last > raft.log().last();
   return message.from == raft.leader() && peers.is_successor(message);
 }
 

@@ -8,10 +8,6 @@ namespace keel {
 
 void Messenger::send(NodeId to, Body&& body, const Route* route) { outbox.send(address(to, std::move(body)), route); }
 
-void Messenger::send_after(WriteId after, NodeId to, Body&& body, const Route* route) {
-  outbox.send_after(after, address(to, std::move(body)), route);
-}
-
 void Messenger::send(Message&& message, const Route* route) {
   const NodeId to = message.to;
   const Sender* const known = route == nullptr ? node.steady().sender_to(to) : nullptr;
@@ -21,7 +17,7 @@ void Messenger::send(Message&& message, const Route* route) {
 void Messenger::send_after(WriteId after, Message&& message, const Route* route) {
   const NodeId to = message.to;
   const Sender* const known = route == nullptr ? node.steady().sender_to(to) : nullptr;
-  if (known == nullptr) return send_after(after, to, std::move(message), route);
+  if (known == nullptr) return outbox.send_after(after, address(to, std::move(message)), route);
   outbox.send_after(after, std::move(message), *known);
 }
 

@@ -24,10 +24,9 @@ class Messenger : private MessengerNeeds {
   using Body = decltype(PeerMessage::body);
 
   void send(NodeId to, Body&& body, const Route* route = nullptr);
-  // Sends the message once the write `after` is durable.
-  void send_after(WriteId after, NodeId to, Body&& body, const Route* route);
-  // The same two for a message of Raft, which names its receiver.
+  // A message of Raft names its receiver.
   void send(Message&& message, const Route* route);
+  // Sends the message once the write `after` is durable.
   void send_after(WriteId after, Message&& message, const Route* route);
   // Queues a message that a user's call has caused, because the transport is never called from inside such a call.
   void send_next_turn(NodeId to, Body&& body);

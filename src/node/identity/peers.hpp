@@ -5,6 +5,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <variant>
 #include <vector>
 
 #include "keel/base/error.hpp"
@@ -18,6 +19,17 @@
 namespace keel {
 
 inline constexpr Index founding_index{2};  // the entry after the genesis, which has Notes::founding
+
+// Null unless this is a message of Raft with such a body.
+template <class Body>
+[[nodiscard]] const Body* raft_body(const decltype(PeerMessage::body)& body) {
+  const auto* protocol = std::get_if<Message>(&body);
+  return protocol == nullptr ? nullptr : std::get_if<Body>(&protocol->body);
+}
+template <class... Bodies>
+[[nodiscard]] bool is_raft_message(const decltype(PeerMessage::body)& body) {
+  return ((raft_body<Bodies>(body) != nullptr) || ...);
+}
 
 // What a node must remember about itself and its peers across restarts. Kept in the log store (WriteBatch::notes).
 struct Notes {

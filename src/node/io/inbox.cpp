@@ -5,25 +5,10 @@
 #include <string_view>
 #include <utility>
 
+#include "core/wire/message_fields.hpp"
+
 namespace keel {
 namespace {
-
-std::string_view wire_name(const PeerMessage& message) {
-  if (const auto* protocol = std::get_if<Message>(&message.body)) return name_of(protocol->body);
-  constexpr std::array<std::string_view, std::variant_size_v<decltype(PeerMessage::body)>> names = {"",
-                                                                                                    "ForwardRequest",
-                                                                                                    "ForwardReply",
-                                                                                                    "Introduction",
-                                                                                                    "SnapshotOffer",
-                                                                                                    "SnapshotRequest",
-                                                                                                    "SnapshotPart",
-                                                                                                    "ChangeRequest",
-                                                                                                    "ChangeReply",
-                                                                                                    "DataRequest",
-                                                                                                    "DataPart",
-                                                                                                    "MachineReport"};
-  return names[message.body.index()];
-}
 
 // Whether a steady node can take this message and stay steady. If Raft finds anything unusual in it, Raft's output ends
 // the steady state.
@@ -34,14 +19,7 @@ bool is_routine(const PeerMessage& message, const Raft& raft) {
   if (protocol->term != raft.term()) return false;
   if (const auto* append = std::get_if<AppendRequest>(&protocol->body))
     return std::ranges::none_of(append->entries, is_for_raft, &Entry::kind);
-  return !std::holds_alternative<VoteRequest>(protocol->body) && !std::holds_alternative<VoteReply>(protocol->body) &&
-         !std::holds_alternative<TimeoutNow>(protocol->body);
-}
-
-bool is_replication(const PeerMessage& message) {
-  const auto* protocol = std::get_if<Message>(&message.body);
-  return protocol != nullptr &&
-         (std::holds_alternative<AppendRequest>(protocol->body) || std::holds_alternative<AppendReply>(protocol->body));
+  return !is_raft_message<VoteRequest, VoteReply, TimeoutNow>(message.body);
 }
 
 }  // namespace
@@ -54,7 +32,7 @@ void Inbox::receive(PeerMessage&& message, ReplyPath&& path) {
 
 // Whether this is an append or its reply, which passes all checks of `receive_checked` and keeps the node steady.
 bool Inbox::is_steady_replication(const PeerMessage& message) const {
-  return is_replication(message) && is_for_this_node(message) &&
+  return is_raft_message<AppendRequest, AppendReply>(message.body) && is_for_this_node(message) &&
          node.steady().has_admitted(message.from, message.sender) && is_routine(message, raft);
 }
 
@@ -68,7 +46,7 @@ void Inbox::receive_checked(PeerMessage&& message, ReplyPath&& path) {
       path ? std::optional<Route>({message.from, std::make_shared<ReplyPath>(std::move(path))}) : std::nullopt;
   const Route* through = route ? &*route : nullptr;
   const NodeId from = message.from;
-  if (!is_for_this_node(message)) return node.reject(from, wire_name(message), RejectReason::not_for_us);
+  if (!is_for_this_node(message)) return node.reject(from, wire::type_name(message), RejectReason::not_for_us);
   // The sender has restarted. A follower is told by the leader's heartbeats, unless it was the leader that has.
   const auto* introduction = std::get_if<Introduction>(&message.body);
   const bool asks = introduction != nullptr && introduction->wants_answer;
@@ -80,8 +58,7 @@ void Inbox::receive_checked(PeerMessage&& message, ReplyPath&& path) {
   }
 
   // A promise must not count from before the leader has asked for it.
-  const auto* protocol = std::get_if<Message>(&message.body);
-  const auto* heartbeat = protocol == nullptr ? nullptr : std::get_if<Heartbeat>(&protocol->body);
+  const auto* heartbeat = raft_body<Heartbeat>(message.body);
   if (heartbeat != nullptr && heartbeat->promise > Duration()) node.forget_time();
 
   if (!node.steady().has_admitted(from, message.sender) && !admit(message, through)) return;
