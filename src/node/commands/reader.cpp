@@ -125,8 +125,8 @@ std::optional<Error> Reader::refusal_of(ReadLevel level) const {
   if (!node.runs()) return node.failed_error();
   if (state.is_broken()) return state.why_stopped();
   if (progress.is_hung() && (level != ReadLevel::local || progress.blocks_queries())) return health.why_hung();
-  if (const char* why = health.why_not_applying(); why != nullptr && level != ReadLevel::local)
-    return Error{ErrorCode::failed, why};
+  if (const Readiness why = health.readiness_to_apply(); why != Readiness::ready && level != ReadLevel::local)
+    return Error{ErrorCode::failed, std::string(describe(why))};
   if (reads_.size() < options.max_waiting_reads) return std::nullopt;
   return Error{ErrorCode::overloaded, fmt::format("{} reads are already waiting (max_waiting_reads); try again later",
                                                   options.max_waiting_reads)};

@@ -91,9 +91,9 @@ std::optional<Error> Submitter::check(ByteView bytes, const SubmitOptions& submi
                                                    options.raft.max_entry_bytes)};
   }
   const bool is_healthy = node.steady().holds() && !raft.is_stalled();  // the other problems end the steady state
-  if (const char* why_not = is_healthy ? nullptr : health.why_not_applying()) {
+  if (const Readiness own = is_healthy ? Readiness::ready : health.readiness_to_apply(); own != Readiness::ready) {
     Error why = node.not_leader_error();
-    why.message = fmt::format("{}; {}", why_not, why.message);
+    why.message = fmt::format("{}; {}", describe(own), why.message);
     return why;
   }
   if (submitted.expected_term && *submitted.expected_term < raft.term()) {

@@ -109,7 +109,8 @@ void RaftOutput::handle_event(const RaftEvent& event) {
   } else if (const auto* failed = std::get_if<FetchFailed>(&event)) {
     repair.entry_unreadable(failed->range.first, failed->error);
   } else if (const auto* stall = std::get_if<StorageStalled>(&event); stall != nullptr && stall->stalled) {
-    if (const char* why = health.why_not_applying()) reader.end_all({ErrorCode::failed, why});
+    const Readiness why = health.readiness_to_apply();
+    if (why != Readiness::ready) reader.end_all({ErrorCode::failed, std::string(describe(why))});
   }
 }
 

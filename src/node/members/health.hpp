@@ -50,6 +50,8 @@ class Health : private HealthNeeds {
 
   [[nodiscard]] Fitness fitness();
   [[nodiscard]] Readiness readiness();
+  // `ready` if the node applies what is committed.
+  [[nodiscard]] Readiness readiness_to_apply() const;
   // Null if the node applies what is committed.
   [[nodiscard]] const char* why_not_applying() const;
   // For a caller who would wait for a hung machine. Another node may serve it, or this one later.
@@ -58,7 +60,6 @@ class Health : private HealthNeeds {
   [[nodiscard]] std::optional<Error> why_not_ready();
 
  private:
-  [[nodiscard]] Readiness readiness_to_apply() const;
   [[nodiscard]] bool is_unproven_replica() const;
 };
 

@@ -133,9 +133,9 @@ TEST_F(HealthTest, WhatANodeDroppedAsFollowerDoesNotStopItAsLeader) {
   log.space.free_bytes = 0;
   Message request{GroupId(), NodeId(2), NodeId(1), Term(2), AppendRequest{{}, {}, {entry(2)}}};
   EXPECT_FALSE(jobs().space.admits(request));
-  EXPECT_NE(jobs().health.why_not_applying(), nullptr);
+  EXPECT_NE(jobs().health.readiness_to_apply(), Readiness::ready);
   lead();
-  EXPECT_EQ(jobs().health.why_not_applying(), nullptr);
+  EXPECT_EQ(jobs().health.readiness_to_apply(), Readiness::ready);
 }
 
 TEST_F(HealthTest, AFollowerIsNotReadyFromTheMomentThatItLosesItsLeader) {

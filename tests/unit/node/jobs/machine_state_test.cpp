@@ -71,10 +71,10 @@ TEST_F(MachineStateTest, CallersAreToldWhetherTheMachineHasFailedOrDiffers) {
   start();
   fail_machine();
   EXPECT_TRUE(jobs().state.why_stopped().message.contains("has failed"));
-  EXPECT_TRUE(std::string_view(jobs().health.why_not_applying()).contains("has failed"));
+  EXPECT_EQ(jobs().health.readiness_to_apply(), Readiness::machine_failed);
   jobs().state.stop_as_different(Index(1));
   EXPECT_TRUE(jobs().state.why_stopped().message.contains("differs"));
-  EXPECT_TRUE(std::string_view(jobs().health.why_not_applying()).contains("differs"));
+  EXPECT_EQ(jobs().health.readiness_to_apply(), Readiness::state_differs);
 }
 
 }  // namespace

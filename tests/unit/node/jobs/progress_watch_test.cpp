@@ -31,7 +31,7 @@ TEST_F(ProgressWatchTest, AFollowerFaltersBeforeItHangsAndAfterwards) {
   EXPECT_FALSE(watch().blocks_queries()) << "this machine runs them on the executor";
   machine.batches.back()(Replies(3));
   watch_for(4s);
-  EXPECT_EQ(jobs().health.why_not_applying(), nullptr);
+  EXPECT_EQ(jobs().health.readiness_to_apply(), Readiness::ready);
   EXPECT_TRUE(jobs().health.fitness() == Fitness::loading);
   watch_for(1s);
   EXPECT_TRUE(jobs().health.fitness() == Fitness::fit);
