@@ -79,11 +79,6 @@ Readiness Health::readiness_to_apply() const {
   return progress.is_hung() ? Readiness::machine_hung : Readiness::ready;
 }
 
-const char* Health::why_not_applying() const {
-  const Readiness why = readiness_to_apply();
-  return why == Readiness::ready ? nullptr : describe(why).data();
-}
-
 std::optional<Error> Health::why_hung() const {
   if (!progress.is_hung()) return std::nullopt;
   return Error{ErrorCode::no_leader,

@@ -52,8 +52,6 @@ class Health : private HealthNeeds {
   [[nodiscard]] Readiness readiness();
   // `ready` if the node applies what is committed.
   [[nodiscard]] Readiness readiness_to_apply() const;
-  // Null if the node applies what is committed.
-  [[nodiscard]] const char* why_not_applying() const;
   // For a caller who would wait for a hung machine. Another node may serve it, or this one later.
   [[nodiscard]] std::optional<Error> why_hung() const;
   // For a node that would accept a command: what would refuse it later, or leave it waiting.
