@@ -14,7 +14,6 @@
 #include "keel/wire/peer_message.hpp"
 #include "node/identity/recovery_state.hpp"
 #include "node/state/hold_table.hpp"
-#include "node/state/stack_record.hpp"
 
 namespace keel {
 

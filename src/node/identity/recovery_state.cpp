@@ -15,6 +15,10 @@ constexpr std::uint32_t lost_bit = 1u << 19;
 constexpr std::uint32_t distrust_bit = 1u << 20;  // versions 0.2 and 0.3 ignore both distrust bits
 constexpr std::uint32_t distrusted_index_bit = 1u << 21;
 constexpr std::uint32_t contradicted_bit = 1u << 22;  // from format level 4 on
+constexpr std::uint32_t has_sessions_bit = 1u << 24;
+constexpr std::uint32_t lacks_sessions_bit = 1u << 25;
+constexpr std::uint32_t used_timers_bit = 1u << 26;
+constexpr std::uint32_t reloading_bit = 1u << 27;
 
 Duration as_recorded(Duration promise) {
   return std::min(std::chrono::ceil<std::chrono::milliseconds>(promise), std::chrono::milliseconds(promise_mask));
@@ -73,6 +77,18 @@ RecoveryState unpack(const StoredRecoveryState& stored, std::uint32_t starts, Lo
     acknowledged = knows_more ? LogPosition{recovery_state.doubt.term, stored.acknowledged} : LogPosition{};
   }
   return recovery_state;
+}
+
+std::uint32_t bits_of(const StackRecord& record) {
+  return (record.has_sessions ? has_sessions_bit : 0) | (record.lacks_sessions ? lacks_sessions_bit : 0) |
+         (record.has_used_timers ? used_timers_bit : 0) | (record.is_reloading ? reloading_bit : 0);
+}
+
+StackRecord stack_record_in(std::uint32_t bits) {
+  return {.has_sessions = (bits & has_sessions_bit) != 0,
+          .lacks_sessions = (bits & lacks_sessions_bit) != 0,
+          .has_used_timers = (bits & used_timers_bit) != 0,
+          .is_reloading = (bits & reloading_bit) != 0};
 }
 
 bool is_alone(const Raft& raft) { return !raft.lacks_entries() && !raft.doubt() && is_sole_voter(raft); }

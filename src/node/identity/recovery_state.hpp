@@ -24,6 +24,22 @@ struct RecoveryState {
   bool operator==(const RecoveryState&) const = default;
 };
 
+// What a node records about its state machine, so that a later start can refuse a machine that does not fit the data. A
+// DurableMachine shows that by its values at every format level; for all other machines it is recorded from level 3 on.
+//
+// A feature (sessions, timers) is recorded only when the machine has a state that was built with it. So a start with a
+// wrong program, which cannot load the state, does not lock out the right one.
+struct StackRecord {
+  bool has_sessions = false;
+  bool lacks_sessions = false;
+  bool has_used_timers = false;
+  // A snapshot is being loaded although the log is complete. A machine on disk may then report index 0 although it
+  // holds a part of the snapshot.
+  bool is_reloading = false;
+
+  bool operator==(const StackRecord&) const = default;
+};
+
 // The stored form of a RecoveryState. The notes have no field for it, and version 0.2 reads no other layout of the
 // notes. So it takes the place of a peer with the id 0, which that version keeps and never uses.
 struct StoredRecoveryState {
@@ -41,6 +57,11 @@ struct StoredRecoveryState {
 [[nodiscard]] StoredRecoveryState pack(const RecoveryState& recovery_state, std::uint32_t starts,
                                        LogPosition& acknowledged);
 [[nodiscard]] RecoveryState unpack(const StoredRecoveryState& stored, std::uint32_t starts, LogPosition& acknowledged);
+
+// Encodes the record as bits 24 to 27 of StoredRecoveryState::bits. Earlier releases drop them, so the record is never
+// older than the last start.
+[[nodiscard]] std::uint32_t bits_of(const StackRecord& record);
+[[nodiscard]] StackRecord stack_record_in(std::uint32_t bits);
 
 // Whether the node is a majority by itself, so that no other has everything that it acknowledged. The members in a log
 // that was cut back say nothing about that.
