@@ -34,16 +34,13 @@ Result<void> validate(const NodeOptions& options) {
     if (value <= most) return {};
     return fail(ErrorCode::invalid, fmt::format("{} is {}; it must be {} or less", field, value, most));
   };
-  for (const auto& good :
-       {at_least_one("max_waiting_commands", options.max_waiting_commands),
-        at_least_one("max_forwarded_bytes", options.max_forwarded_bytes),
-        at_least_one("max_waiting_reads", options.max_waiting_reads),
-        at_least_one("max_apply_bytes", options.max_apply_bytes),
-        at_least_one("max_apply_entries", options.max_apply_entries),
-        at_most("raft.max_entry_bytes", options.raft.max_entry_bytes, wire::max_payload_bytes),
-        at_most("raft.max_append_bytes", options.raft.max_append_bytes, wire::max_payload_bytes / 2)}) {
-    if (!good) return good;
-  }
+  KEEL_TRY(at_least_one("max_waiting_commands", options.max_waiting_commands));
+  KEEL_TRY(at_least_one("max_forwarded_bytes", options.max_forwarded_bytes));
+  KEEL_TRY(at_least_one("max_waiting_reads", options.max_waiting_reads));
+  KEEL_TRY(at_least_one("max_apply_bytes", options.max_apply_bytes));
+  KEEL_TRY(at_least_one("max_apply_entries", options.max_apply_entries));
+  KEEL_TRY(at_most("raft.max_entry_bytes", options.raft.max_entry_bytes, wire::max_payload_bytes));
+  KEEL_TRY(at_most("raft.max_append_bytes", options.raft.max_append_bytes, wire::max_payload_bytes / 2));
   if (options.max_machine_stall < Duration())
     return fail(ErrorCode::invalid, "max_machine_stall is negative; it must be a time, or 0 for no limit");
   return {};

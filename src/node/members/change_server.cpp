@@ -4,6 +4,8 @@
 #include <string>
 #include <utility>
 
+#include "core/base/byte_text.hpp"
+
 namespace keel {
 namespace {
 
@@ -42,10 +44,9 @@ void ChangeServer::handle_request(NodeId from, const ChangeRequest& request) {
 void ChangeServer::send_reply(NodeId to, std::uint64_t tag, Result<Index> result) {
   ChangeReply reply{.tag = tag, .members = result.value_or(Index())};
   if (!result) {
-    const std::string why = result.error().message.substr(0, longest_reason);
     reply.refusal = result.error().code;
     reply.leader = NodeId(result.error().leader);
-    reply.why = Payload::copy_of(std::as_bytes(std::span(why)));
+    reply.why = Payload::copy_of(as_bytes(result.error().message.substr(0, longest_reason)));
   }
   sent_.add(to, reply);
   messenger.send(to, std::move(reply));

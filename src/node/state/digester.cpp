@@ -2,6 +2,7 @@
 
 #include "core/wire/checksum.hpp"
 #include "node/state/once.hpp"
+#include "runtime/machine/catching.hpp"
 
 namespace keel {
 namespace {
@@ -29,11 +30,8 @@ void MachineDigester::begin(Index index, std::uint32_t format_level, bool may_sn
   const auto job = job_ = std::make_shared<Job>();
   job->index = index;
   job->begun = executor_.now();
-  try {
-    ask_machine(job, format_level, may_snapshot);
-  } catch (...) {
-    if (job_ == job) finish(MachineReport::no_digest, 0);
-  }
+  const auto asked = catching([&] { ask_machine(job, format_level, may_snapshot); });
+  if (!asked && job_ == job) finish(MachineReport::no_digest, 0);
   cost_.blocking = executor_.now() - job->begun;
 }
 
@@ -71,11 +69,7 @@ void MachineDigester::read_more() {
       read_more();
     });
   };
-  try {
-    job_->source->read(digest_piece_bytes, once(take));
-  } catch (...) {
-    finish(MachineReport::no_digest, 0);
-  }
+  if (!catching([&] { job_->source->read(digest_piece_bytes, once(take)); })) finish(MachineReport::no_digest, 0);
 }
 
 void MachineDigester::finish(std::uint32_t method, std::uint64_t value) {
@@ -93,12 +87,10 @@ void MachineDigester::abandon() {
 bool MachineDigester::holds_snapshot() const { return job_ != nullptr && job_->source != nullptr; }
 
 DigestAt quick_digest_of(const StateMachine& machine, Index index) {
-  try {
-    if (const auto digest = machine.quick_digest()) return {index, method_of(*digest), digest->value};
-  } catch (...) {
-    return {.index = index};  // a check then shows the member as unknown
-  }
-  return {.index = index};
+  // After an exception, a check shows the member as unknown.
+  std::optional<StateDigest> digest;
+  (void)catching([&] { digest = machine.quick_digest(); });
+  return digest ? DigestAt{index, method_of(*digest), digest->value} : DigestAt{.index = index};
 }
 
 }  // namespace keel

@@ -83,18 +83,13 @@ void Forwards::applied(std::uint64_t tag, LogPosition position, Reply&& reply, C
 
 void Forwards::term_applied(LogPosition position, CompletionQueue& completions) {
   if (waiting_.empty() || oldest_term_ >= position.term) return;
-  for (auto at = waiting_.begin(); at != waiting_.end();) {
-    const auto next = std::next(at);
-    if (at->second.term < position.term) {
-      complete(
-          at,
-          fail(ErrorCode::discarded,
-               fmt::format(
-                   "forwarded to node {} in term {} and never applied: an entry of term {} is committed at index {}",
-                   at->second.leader.value(), at->second.term.value(), position.term.value(), position.index.value())),
-          completions);
-    }
-    at = next;
+  for (auto next = waiting_.begin(); next != waiting_.end();) {
+    const auto at = next++;
+    if (at->second.term >= position.term) continue;
+    const std::string why =
+        fmt::format("forwarded to node {} in term {} and never applied: an entry of term {} is committed at index {}",
+                    at->second.leader.value(), at->second.term.value(), position.term.value(), position.index.value());
+    complete(at, fail(ErrorCode::discarded, why), completions);
   }
   oldest_term_ = position.term;
 }
@@ -167,10 +162,7 @@ SeenForwards::Run& SeenForwards::run_of(NodeId origin, std::uint64_t run) {
   const auto known = std::ranges::find_if(runs_, [&](const Run& r) { return r.origin == origin && r.run == run; });
   if (known != runs_.end()) return *known;
   if (runs_.size() == max_runs) runs_.erase(std::ranges::min_element(runs_, {}, &Run::last_used));
-  Run fresh;
-  fresh.origin = origin;
-  fresh.run = run;
-  return runs_.emplace_back(fresh);
+  return runs_.emplace_back(Run{.origin = origin, .run = run, .seen = {}});
 }
 
 }  // namespace keel

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/byte_text.hpp"
 #include "node/state/forwards.hpp"
 
 namespace keel {
@@ -38,18 +39,11 @@ void DataExchange::end_all(const Error& why) {
 }
 
 std::vector<NodeId> DataExchange::sources() const {
-  const NodeId leader = raft.leader();
   std::vector<NodeId> members;
-  bool leader_is_another = false;
   for (const Member& member : raft.configurations().current()->members) {
-    if (member.id == options.raft.id || member.role == MemberRole::none) continue;
-    if (member.id == leader) {
-      leader_is_another = true;
-    } else {
-      members.push_back(member.id);
-    }
+    if (member.id != options.raft.id && member.role != MemberRole::none) members.push_back(member.id);
   }
-  if (leader_is_another) members.push_back(leader);
+  if (std::erase(members, raft.leader()) > 0) members.push_back(raft.leader());
   return members;
 }
 
@@ -88,9 +82,8 @@ void DataExchange::handle_request(NodeId from, const DataRequest& request) {
   };
   if (user_gate == nullptr) return answer(fail(ErrorCode::not_found, ""));
   ++served_;
-  const ByteView name = request.name.bytes();
   const std::size_t most = std::min<std::size_t>(request.max_bytes, max_data_piece);
-  user_gate->read({reinterpret_cast<const char*>(name.data()), name.size()}, request.offset, most,
+  user_gate->read(as_text(request.name.bytes()), request.offset, most,
                   node.completion([this, answer](const Result<DataPiece>& piece) {
                     --served_;
                     answer(piece);

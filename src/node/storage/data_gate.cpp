@@ -39,16 +39,9 @@ Message HeldAppends::take(std::map<Index, Held>::iterator at) {
   return std::move(held_.extract(at).mapped().message);
 }
 
-void HeldAppends::clear() {
-  held_.clear();
-  held_bytes_ = 0;
-}
-
 void HeldAppends::drop_before(Term term) {
-  for (auto at = held_.begin(); at != held_.end();) {
-    const auto next = std::next(at);
-    if (at->second.message.term < term) (void)take(at);
-    at = next;
+  for (auto next = held_.begin(); next != held_.end();) {
+    if (const auto at = next++; at->second.message.term < term) (void)take(at);
   }
 }
 

@@ -71,7 +71,7 @@ class HeldAppends {
   void hold(Message message);
   // Drops the requests whose sender does not lead any more.
   void drop_before(Term term);
-  void clear();
+  void clear() { *this = {}; }
   [[nodiscard]] bool holds(LogPosition position) const;
   [[nodiscard]] bool empty() const { return held_.empty(); }
   // The held requests, by the index before their first entry.

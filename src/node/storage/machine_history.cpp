@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "node/state/call_machine.hpp"
+#include "runtime/machine/catching.hpp"
 
 namespace keel {
 
@@ -23,10 +23,7 @@ void MachineHistory::run() {
 void MachineHistory::tell_machine() {
   const std::uint64_t founding = metadata.notes().founding;
   if (std::exchange(told_, founding) == founding || state.is_broken()) return;
-  const auto told = call_machine<void>([this]() -> Result<void> {
-    machine.use_history(told_);
-    return {};
-  });
+  const auto told = catching([this] { machine.use_history(told_); });
   if (!told) state.stop_as_failed(node.raft().commit(), told.error());
 }
 

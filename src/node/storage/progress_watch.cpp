@@ -74,10 +74,8 @@ void ProgressWatch::probe() {
     ++late_probes_;
     node.wake();
   });
-  const auto asked = call_machine<void>([&]() -> Result<void> {
-    machine.run_read_query({applier.applied(), state.log_time()}, [](ReadPoint) {}, std::move(answered));
-    return {};
-  });
+  const auto asked = catching(
+      [&] { machine.run_read_query({applier.applied(), state.log_time()}, [](ReadPoint) {}, std::move(answered)); });
   is_asking_ = false;
   if (!asked) is_probing_ = false;
 }

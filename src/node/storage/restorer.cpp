@@ -6,8 +6,8 @@
 
 #include <fmt/format.h>
 
-#include "node/state/call_machine.hpp"
 #include "node/storage/repair.hpp"
+#include "runtime/machine/catching.hpp"
 
 namespace keel {
 
@@ -20,9 +20,8 @@ void Restorer::install(const SnapshotInfo& info) {
 }
 
 bool Restorer::install_instead_of(Index entry) {
-  const auto snapshot = std::ranges::find_if(
-      snapshot_set.stored(), [this](const SnapshotInfo& each) { return each.base.position.index == reserve_; });
-  if (entry > reserve_ || snapshot == snapshot_set.stored().end()) return false;
+  const SnapshotInfo* const snapshot = snapshot_set.at(reserve_);
+  if (entry > reserve_ || snapshot == nullptr) return false;
   install(*snapshot);
   node.wake();
   return true;
@@ -54,10 +53,9 @@ void Restorer::restore_if_due() {
   const auto attempt = std::make_shared<Attempt>(Attempt{*installing_});
   restoring_ = attempt;
   digester.abandon();
-  const auto begun = call_machine<void>([&]() -> Result<void> {
+  const auto begun = catching([&] {
     machine.restore(source_for(attempt), attempt->info.base.position.index,
                     node.completion([this, attempt](const Result<void>& restored) { end_restore(attempt, restored); }));
-    return {};
   });
   if (!begun) end_restore(attempt, begun);
 }
@@ -74,10 +72,7 @@ std::unique_ptr<SnapshotSource> Restorer::source_for(const std::shared_ptr<Attem
     if (bytes) *at += bytes->size();
     ++pieces_read_;
     if (!bytes && bytes.error().code == ErrorCode::corrupt) attempt->is_damaged = true;
-    const auto taken = call_machine<void>([&]() -> Result<void> {
-      done(std::move(bytes));
-      return {};
-    });
+    const auto taken = catching([&] { done(std::move(bytes)); });
     if (!taken) end_restore(attempt, taken);
   };
   return std::make_unique<FunctionSource>(

@@ -18,8 +18,9 @@ constexpr Duration patience_with_callers = std::chrono::seconds(30);
 SnapshotSet::SnapshotSet(const SnapshotSetNeeds& needs, std::vector<SnapshotInfo> found, RemovalFailed removal_failed)
     : SnapshotSetNeeds(needs), removal_failed_(std::move(removal_failed)), stored_(std::move(found)) {}
 
-bool SnapshotSet::has(Index index) const {
-  return std::ranges::any_of(stored_, [index](const SnapshotInfo& each) { return each.base.position.index == index; });
+const SnapshotInfo* SnapshotSet::at(Index index) const {
+  const auto found = std::ranges::find(stored_, index, [](const auto& each) { return each.base.position.index; });
+  return found == stored_.end() ? nullptr : &*found;
 }
 
 const SnapshotInfo* SnapshotSet::find(LogPosition position) const {
@@ -84,20 +85,18 @@ void SnapshotSet::read_failed(Index index, const Error& why) {
 }
 
 void SnapshotSet::read_for_caller(Index index, std::uint64_t offset, std::size_t max_bytes, Completion<Bytes> done) {
+  if (state.differs()) return node.refuse(std::move(done), state.why_stopped());
+  if (!node.runs()) return node.refuse(std::move(done), {ErrorCode::failed, "this node has failed"});
+  if (!has(index))
+    return node.refuse(std::move(done),
+                       {ErrorCode::not_found, fmt::format("there is no snapshot at {}", index.value())});
   node.wake();
-  if (state.differs()) return node.completions().add<Bytes>(std::move(done), std::unexpected(state.why_stopped()));
-  if (!node.runs() || !has(index)) {
-    return node.completions().add<Bytes>(
-        std::move(done), node.runs()
-                             ? fail(ErrorCode::not_found, fmt::format("there is no snapshot at {}", index.value()))
-                             : fail(ErrorCode::failed, "this node has failed"));
-  }
   served_[index] = node.now();
   const std::uint64_t reader = ++last_reader_;
   readers_.emplace(reader, std::move(done));
   read(index, offset, max_bytes, [this, reader, index, offset](Result<Bytes> bytes) {
-    const auto info = std::ranges::find(stored_, index, [](const auto& each) { return each.base.position.index; });
-    if (info != stored_.end() && bytes && !bytes->empty()) piece_was_read(index, offset + bytes->size() >= info->bytes);
+    const SnapshotInfo* const info = at(index);
+    if (info != nullptr && bytes && !bytes->empty()) piece_was_read(index, offset + bytes->size() >= info->bytes);
     node.completions().add<Bytes>(std::move(readers_.extract(reader).mapped()), std::move(bytes));
   });
 }
@@ -111,9 +110,7 @@ void SnapshotSet::piece_was_read(Index index, bool is_last) {
   Awaited& awaited = awaited_[index];
   if (!is_last) {
     awaited.since = node.now();
-    return;
-  }
-  if (awaited.callers > 1) {
+  } else if (awaited.callers > 1) {
     --awaited.callers;
   } else {
     awaited_.erase(index);

@@ -57,7 +57,8 @@ class SnapshotSet : private SnapshotSetNeeds {
   [[nodiscard]] const std::vector<SnapshotInfo>& stored() const { return stored_; }
   // The index of the newest snapshot; 0: there is none.
   [[nodiscard]] Index newest() const { return stored_.empty() ? Index() : stored_.back().base.position.index; }
-  [[nodiscard]] bool has(Index index) const;
+  [[nodiscard]] const SnapshotInfo* at(Index index) const;  // null if there is none
+  [[nodiscard]] bool has(Index index) const { return at(index) != nullptr; }
   [[nodiscard]] const SnapshotInfo* find(LogPosition position) const;
   // The newest readable snapshot. If none is readable, the newest is worth another try. Requires a snapshot at
   // `first_useful` or later.

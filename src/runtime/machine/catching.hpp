@@ -19,7 +19,7 @@ inline std::unexpected<Error> machine_threw() {
   }
 }
 
-// Calls a machine where no node catches an exception, such as on the machine's own thread.
+// Calls a function of a state machine that returns nothing.
 template <class Call>
 Result<void> catching(Call&& call) {
   try {
