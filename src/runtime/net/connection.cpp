@@ -27,16 +27,10 @@ void Connection::lose(const Error& why) {
 
 void Connection::after(Duration time, Task then) {
   if (is_closed()) return;
-  cancel_timer();
-  timer_ = executor_.at(executor_.now() + time, [this, then = std::move(then)]() mutable {
+  timer_.after(time, [this, then = std::move(then)]() mutable {
     const auto self = shared_from_this();
-    timer_ = TimerId();
     then();
   });
-}
-
-void Connection::cancel_timer() {
-  if (timer_ != TimerId()) executor_.cancel(std::exchange(timer_, TimerId()));
 }
 
 void Connection::read_some(std::span<std::byte> into, std::move_only_function<void(std::size_t)> then) {

@@ -7,6 +7,7 @@
 
 #include "keel/port/executor.hpp"
 #include "runtime/net/stream.hpp"
+#include "runtime/port/scoped_timer.hpp"
 
 namespace keel::net {
 
@@ -48,7 +49,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
 
   // Replaces the timer.
   void after(Duration time, Task then);
-  void cancel_timer();
+  void cancel_timer() { timer_.cancel(); }
 
   // Only while the connection is open.
   [[nodiscard]] Stream& stream() { return *stream_; }
@@ -63,7 +64,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
 
   Executor& executor_;
   std::unique_ptr<Stream> stream_;  // null once closed
-  TimerId timer_;
+  ScopedTimer timer_{executor_};
 
   std::span<std::byte> space_;  // the part of the buffer that the read in progress has not filled yet
   bool fills_space_ = false;    // the read is a `read_all`

@@ -16,11 +16,7 @@ constexpr Duration longest_drain = std::chrono::seconds(1);
 // A stream whose first bytes are looked at, and are still there for `read`.
 class PeekedStream final : public net::Stream {
  public:
-  PeekedStream(Executor& executor, std::unique_ptr<net::Stream> inner)
-      : executor_(executor), inner_(std::move(inner)) {}
-  ~PeekedStream() override { executor_.cancel(timer_); }
-  PeekedStream(const PeekedStream&) = delete;
-  PeekedStream& operator=(const PeekedStream&) = delete;
+  PeekedStream(Executor& executor, std::unique_ptr<net::Stream> inner) : inner_(std::move(inner)), timer_(executor) {}
 
   // Reads more; false if the stream has ended.
   bool peek() {
@@ -51,7 +47,7 @@ class PeekedStream final : public net::Stream {
   }
   void when_readable(Task task) override {
     if (first_.empty()) return await_more(std::move(task));
-    timer_ = executor_.at(executor_.now(), std::move(task));
+    timer_.after(Duration(), std::move(task));
   }
   Result<std::size_t> write(std::span<const ByteView> pieces) override { return inner_->write(pieces); }
   void when_writable(Task task) override { inner_->when_writable(std::move(task)); }
@@ -62,12 +58,11 @@ class PeekedStream final : public net::Stream {
   void probe_when_idle(Duration idle) override { inner_->probe_when_idle(idle); }
 
  private:
-  Executor& executor_;
   std::unique_ptr<net::Stream> inner_;
   std::vector<std::byte> first_;
   Task readable_;
   bool is_waiting_ = false;
-  TimerId timer_;
+  ScopedTimer timer_;
 };
 
 }  // namespace
@@ -85,7 +80,7 @@ struct Acceptor::Arrival {
 };
 
 Acceptor::Acceptor(Parts parts) : parts_(std::move(parts)) {}
-Acceptor::~Acceptor() { parts_.executor.cancel(sweep_timer_); }
+Acceptor::~Acceptor() = default;
 
 void Acceptor::add(std::unique_ptr<net::Stream> stream) {
   if (arrivals_.size() >= parts_.max_connections)
@@ -94,8 +89,7 @@ void Acceptor::add(std::unique_ptr<net::Stream> stream) {
   const auto arrival = arrivals_.insert(
       arrivals_.end(), {std::make_unique<PeekedStream>(parts_.executor, std::move(stream)), std::move(from)});
   arrival->peeked->await_more([this, arrival] { peek(arrival); });
-  if (sweep_timer_ == TimerId())
-    sweep_timer_ = parts_.executor.at(parts_.executor.now() + acceptor_sweep_interval, [this] { sweep(); });
+  if (!sweep_timer_.is_set()) sweep_timer_.after(acceptor_sweep_interval, [this] { sweep(); });
 }
 
 void Acceptor::peek(Place arrival) {
@@ -208,7 +202,7 @@ void Acceptor::sweep() {
     if (arrival->time_left <= Duration() || is_in_the_way) give_up(arrival, "its TLS handshake took too long");
   }
   begin_handshakes();
-  sweep_timer_ = arrivals_.empty() ? TimerId() : parts_.executor.at(now + acceptor_sweep_interval, [this] { sweep(); });
+  if (!arrivals_.empty()) sweep_timer_.at(now + acceptor_sweep_interval, [this] { sweep(); });
 }
 
 }  // namespace keel::tls

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "keel/port/executor.hpp"
+#include "runtime/port/scoped_timer.hpp"
 #include "runtime/tls/tls_stream.hpp"
 
 namespace keel::tls {
@@ -69,7 +70,7 @@ class Acceptor : public std::enable_shared_from_this<Acceptor> {
   std::size_t handshakes_ = 0;
   std::map<std::string, std::size_t> handshakes_of_;  // by host; zero counts are removed
   std::size_t queued_ = 0;
-  TimerId sweep_timer_;
+  ScopedTimer sweep_timer_{parts_.executor};
 };
 
 }  // namespace keel::tls

@@ -158,11 +158,7 @@ TlsStream::TlsStream(Executor& executor, std::unique_ptr<net::Stream> inner, std
       [this, check = std::move(check)](Result<Established> done) { on_handshake(std::move(done), check); });
 }
 
-TlsStream::~TlsStream() {
-  executor_.cancel(read_timer_);
-  executor_.cancel(write_timer_);
-  send_close_notify();
-}
+TlsStream::~TlsStream() { send_close_notify(); }
 
 void TlsStream::on_handshake(Result<Established> established, const Check& check) {
   handshake_.reset();
@@ -179,7 +175,7 @@ void TlsStream::on_handshake(Result<Established> established, const Check& check
     failure_ = established.error();
   }
   if (readable_) when_readable(std::exchange(readable_, nullptr));
-  if (writable_) run_soon(write_timer_, std::exchange(writable_, nullptr));
+  if (writable_) write_timer_.at(executor_.now(), std::exchange(writable_, nullptr));
 }
 
 // The handshake ends for the client first. The server then still has to verify the client's certificate.
@@ -285,7 +281,7 @@ void TlsStream::when_readable(Task task) {
   if (handshake_) {
     readable_ = std::move(task);
   } else if (failure_ || !unread_.empty() || session_->has_decrypted()) {
-    run_soon(read_timer_, std::move(task));
+    read_timer_.at(executor_.now(), std::move(task));
   } else {
     inner_->when_readable(std::move(task));
   }
@@ -295,17 +291,10 @@ void TlsStream::when_writable(Task task) {
   if (handshake_) {
     writable_ = std::move(task);
   } else if (session_ == nullptr || unreported_ > 0) {
-    run_soon(write_timer_, std::move(task));
+    write_timer_.at(executor_.now(), std::move(task));
   } else {
     inner_->when_writable(std::move(task));
   }
-}
-
-void TlsStream::run_soon(TimerId& timer, Task task) {
-  timer = executor_.at(executor_.now(), [&timer, task = std::move(task)]() mutable {
-    timer = TimerId();
-    task();
-  });
 }
 
 // Sends close_notify if there is room. Without it the other side still sees the end of the stream, and Keel's protocols

@@ -10,6 +10,7 @@
 #include "keel/port/executor.hpp"
 #include "runtime/net/stream.hpp"
 #include "runtime/net/worker.hpp"
+#include "runtime/port/scoped_timer.hpp"
 #include "runtime/tls/context.hpp"
 
 namespace keel::tls {
@@ -122,7 +123,6 @@ class TlsStream final : public net::Stream {
   Result<void> encrypt(std::span<const ByteView> pieces, std::vector<std::byte>& out);
   Result<std::size_t> send(ByteView bytes);
   void send_close_notify();
-  void run_soon(TimerId& timer, Task task);
 
   Executor& executor_;
   const std::unique_ptr<net::Stream> inner_;
@@ -132,8 +132,8 @@ class TlsStream final : public net::Stream {
   std::optional<Error> failure_;      // of the handshake, or of reading
   Task readable_;                     // `readable_` and `writable_` wait for the handshake
   Task writable_;
-  TimerId read_timer_;
-  TimerId write_timer_;
+  ScopedTimer read_timer_{executor_};
+  ScopedTimer write_timer_{executor_};
 
   std::vector<std::byte> unread_;  // received, and not decrypted yet
   std::vector<std::byte> unsent_;  // encrypted, and not completely sent

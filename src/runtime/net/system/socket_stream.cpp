@@ -126,10 +126,7 @@ SocketStream::SocketStream(Loop loop, Result<Addresses> addresses)
   dial_next(addresses ? Error{ErrorCode::io, "no address to connect to"} : addresses.error());
 }
 
-SocketStream::~SocketStream() {
-  failure_timer_.cancel();
-  close_socket();
-}
+SocketStream::~SocketStream() { close_socket(); }
 
 void SocketStream::close_socket() {
   if (!socket_) return;

@@ -15,8 +15,6 @@
 
 namespace keel {
 
-class TcpLink;
-
 // Finds out whether this node and a peer accept each other's certificates, while the link keeps its working connection.
 // The Hello of a trial expects its own sender. Every version judges the certificate first and then refuses such a
 // Hello, so any answer but `denied` means that the certificate is good.
@@ -95,6 +93,7 @@ TcpLink::TcpLink(TcpHub& hub, TcpPeer& peer, bool bulk)
     : hub_(hub),
       peer_(peer),
       bulk_(bulk),
+      dial_timer_(hub.executor()),
       backoff_(first_backoff),
       random_(seed_of(hub.options().self.node, peer.id(), bulk)) {}
 
@@ -225,8 +224,7 @@ void TcpLink::up() {
 // The link may have reached a machine that was replaced. It would leave as soon as the member sent a message, but the
 // member's own link may likewise have reached a machine that this node has replaced.
 void TcpLink::return_to_configured_address_later() {
-  Executor& executor = hub_.executor();
-  dial_timer_ = executor.at(executor.now() + timeouts_at_other_address * hub_.options().silence_timeout, [this] {
+  dial_timer_.after(timeouts_at_other_address * hub_.options().silence_timeout, [this] {
     if (!hub_.may_be_other_machine(peer_, dialled_, claimed_)) return return_to_configured_address_later();
     failures_ = 0;
     renew();
@@ -305,7 +303,7 @@ void TcpLink::down() {
 }
 
 void TcpLink::dial() {
-  hub_.executor().cancel(std::exchange(dial_timer_, TimerId{}));
+  dial_timer_.cancel();
   PeerGuard* const guard = hub_.guard();
   const bool tries_plain = std::exchange(tries_plain_, false);
   uses_tls_ = guard != nullptr && !tries_plain;
@@ -345,8 +343,7 @@ void TcpLink::dial_later() {
   const auto half = std::min(backoff_, longest).count() / 2;
   const Duration delay(half + static_cast<Duration::rep>(random_() % static_cast<std::uint64_t>(half + 1)));
   backoff_ = std::min(2 * backoff_, longest);
-  Executor& executor = hub_.executor();
-  dial_timer_ = executor.at(executor.now() + delay, [this] { dial(); });
+  dial_timer_.after(delay, [this] { dial(); });
 }
 
 void TcpLink::drop_queue() {
@@ -357,7 +354,7 @@ void TcpLink::drop_queue() {
 
 void TcpLink::drop_connection() {
   end_trial();
-  hub_.executor().cancel(std::exchange(dial_timer_, TimerId{}));
+  dial_timer_.cancel();
   if (connection_ != nullptr) std::exchange(connection_, nullptr)->close();
   peer_.counters().dropped_messages += std::exchange(writing_messages_, 0);
   writing_bytes_ = 0;

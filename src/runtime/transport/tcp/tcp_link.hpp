@@ -9,6 +9,7 @@
 #include "keel/transport/tcp_options.hpp"
 #include "keel/wire/codec.hpp"
 #include "runtime/net/stream.hpp"
+#include "runtime/port/scoped_timer.hpp"
 #include "runtime/transport/tcp/peer_guard.hpp"
 
 namespace keel {
@@ -105,7 +106,7 @@ class TcpLink {
   std::size_t queued_messages_ = 0;
   std::size_t writing_messages_ = 0;
   std::size_t writing_bytes_ = 0;
-  TimerId dial_timer_{};
+  ScopedTimer dial_timer_;
   std::size_t failures_ = 0;  // failed attempts to connect; selects the peer's address for the next attempt
   Duration backoff_;
   std::mt19937_64 random_;
