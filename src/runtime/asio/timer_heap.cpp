@@ -22,12 +22,10 @@ TimerId TimerHeap::add(Instant when, Task task) {
   return TimerId((std::uint64_t{slot.generation} << 32) | index);
 }
 
-bool TimerHeap::cancel(TimerId timer) {
+void TimerHeap::cancel(TimerId timer) {
   const auto index = static_cast<std::uint32_t>(timer.value());
   const auto generation = static_cast<std::uint32_t>(timer.value() >> 32);
-  if (index >= slots_.size() || slots_[index].generation != generation || !slots_[index].task) return false;
-  remove(index);
-  return true;
+  if (index < slots_.size() && slots_[index].generation == generation && slots_[index].task) remove(index);
 }
 
 std::optional<Instant> TimerHeap::next() const {

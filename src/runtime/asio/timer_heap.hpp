@@ -14,10 +14,8 @@ namespace keel {
 class TimerHeap {
  public:
   TimerId add(Instant when, Task task);
-  // Destroys the task. False if there is no such timer (any more).
-  bool cancel(TimerId timer);
-
-  [[nodiscard]] bool empty() const { return heap_.empty(); }
+  // Destroys the task, if the timer still exists.
+  void cancel(TimerId timer);
   [[nodiscard]] std::optional<Instant> next() const;
   // Removes and returns the first task that is due and was added before the timer numbered `limit` (see `added`).
   [[nodiscard]] std::optional<Task> take_due(Instant now, std::uint64_t limit);

@@ -105,13 +105,6 @@ std::string log_line_of(const NodeEvent& what) {
   });
 }
 
-// In the order of RaftEvent, and so of the bits of an EventMask.
-std::span<const EventKind> protocol_event_kinds() {
-  static constexpr auto kinds = kinds_in(std::type_identity<RaftEvent>());
-  static_assert(kinds.size() <= 8 * sizeof(EventMask));
-  return kinds;
-}
-
 }  // namespace
 
 std::string describe(const Event& event) {
@@ -136,7 +129,9 @@ bool is_error(const NodeEvent& what) {
 EventMask EventLog::wants() const {
   if (!sink_) return 0;
   EventMask wanted = 0;
-  const auto kinds = protocol_event_kinds();
+  // In the order of RaftEvent, and so of the bits of an EventMask.
+  static constexpr auto kinds = kinds_in(std::type_identity<RaftEvent>());
+  static_assert(kinds.size() <= 8 * sizeof(EventMask));
   for (std::size_t i = 0; i < kinds.size(); ++i) {
     if (levels_.include(kinds[i].subject, kinds[i].level)) wanted |= EventMask{1} << i;
   }

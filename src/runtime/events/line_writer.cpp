@@ -72,17 +72,15 @@ struct LineWriter::Queue {
 };
 
 LineWriter::LineWriter(int descriptor, LineWriterOptions options)
-    : max_waiting_(options.max_waiting),
-      patience_(options.patience),
-      gap_(std::move(options.gap)),
-      queue_(std::make_shared<Queue>(descriptor, std::move(options.before_write), options.is_borrowed)) {}
+    : options_(std::move(options)),
+      queue_(std::make_shared<Queue>(descriptor, options_.before_write, options_.is_borrowed)) {}
 
 LineWriter::~LineWriter() {
-  if (unreported_ > 0 && gap_) put(gap_(unreported_), true);
+  if (unreported_ > 0 && options_.gap) put(options_.gap(unreported_), true);
   std::unique_lock lock(queue_->mutex);
   queue_->ending = true;
   queue_->changed.notify_all();
-  queue_->changed.wait_for(lock, patience_, [this] { return !queue_->has_thread; });
+  queue_->changed.wait_for(lock, options_.patience, [this] { return !queue_->has_thread; });
 }
 
 void LineWriter::run(Queue& queue) {
@@ -122,7 +120,7 @@ bool LineWriter::put(std::string_view line, bool always) {
   {
     const std::lock_guard lock(queue_->mutex);
     const std::size_t size = queue_->taken + queue_->waiting.size() + line.size() + 1;
-    if ((!always && size > max_waiting_) || !start_writing()) return false;
+    if ((!always && size > options_.max_waiting) || !start_writing()) return false;
     queue_->waiting.append(line).append(1, '\n');
   }
   queue_->changed.notify_all();
@@ -132,8 +130,8 @@ bool LineWriter::put(std::string_view line, bool always) {
 // Queues the count of dropped lines and `line` together, or neither. Otherwise, with space for the count but not for a
 // line, the count would be written again and again.
 bool LineWriter::put_with_gap(std::string_view line, bool always) {
-  if (unreported_ == 0 || !gap_) return put(line, always);
-  if (!put(gap_(unreported_).append(1, '\n').append(line), always)) return false;
+  if (unreported_ == 0 || !options_.gap) return put(line, always);
+  if (!put(options_.gap(unreported_).append(1, '\n').append(line), always)) return false;
   unreported_ = 0;
   return true;
 }

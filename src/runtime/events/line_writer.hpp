@@ -55,9 +55,7 @@ class LineWriter {
   bool put(std::string_view line, bool always);
   bool put_with_gap(std::string_view line, bool always);
 
-  std::size_t max_waiting_;
-  std::chrono::milliseconds patience_;
-  std::function<std::string(std::uint64_t)> gap_;
+  const LineWriterOptions options_;
   std::uint64_t dropped_ = 0;
   std::uint64_t unreported_ = 0;  // dropped lines that no gap line has reported yet
   std::shared_ptr<Queue> queue_;  // shared with the thread, which may outlive this object

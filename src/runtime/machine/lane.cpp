@@ -10,17 +10,10 @@
 
 namespace keel {
 
-void Lane::add(Item item) {
+void Lane::add(std::deque<Item>& queue, Item item) {
   const std::scoped_lock lock(mutex_);
   if (is_closed_) return;
-  calls_.push_back(std::move(item));
-  schedule();
-}
-
-void Lane::add_urgent(Item item) {
-  const std::scoped_lock lock(mutex_);
-  if (is_closed_) return;
-  urgent_.push_back(std::move(item));
+  queue.push_back(std::move(item));
   schedule();
 }
 

@@ -25,13 +25,13 @@ class Lane : public std::enable_shared_from_this<Lane> {
       : guard_(MachineExecutor::from(&node)), node_(guard_ == nullptr ? node : guard_->unguarded()), worker_(worker) {}
 
   // Runs `task` on the worker, after the earlier calls.
-  void call(Task task) { add({std::move(task), false}); }
+  void call(Task task) { add(calls_, {std::move(task), false}); }
   // Runs `task` on the worker after the earlier calls, and holds back later calls until `end`.
-  void begin(Task task) { add({std::move(task), true}); }
+  void begin(Task task) { add(calls_, {std::move(task), true}); }
   // Runs `task` on the worker ahead of all queued calls, even between `begin` and `end`.
-  void resume(Task task) { add_urgent({std::move(task), false}); }
+  void resume(Task task) { add(urgent_, {std::move(task), false}); }
   // Runs `task` on the worker ahead of all queued calls, and releases the calls that `begin` has held back.
-  void end(Task task) { add_urgent({std::move(task), true}); }
+  void end(Task task) { add(urgent_, {std::move(task), true}); }
 
   // Runs `task` on the node's executor, also after the machine has failed.
   void answer(Task task);
@@ -62,8 +62,7 @@ class Lane : public std::enable_shared_from_this<Lane> {
     Task task;
     bool changes_hold;
   };
-  void add(Item item);
-  void add_urgent(Item item);
+  void add(std::deque<Item>& queue, Item item);
   void schedule();
   void run_one();
   void answer_one();

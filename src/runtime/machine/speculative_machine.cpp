@@ -124,10 +124,9 @@ bool SpeculativeMachine::load(std::string_view state) {
 }
 
 void SpeculativeMachine::forget_state() {
-  for (Early& early : std::views::reverse(early_)) {
-    if (early.reply) inner_.undo();
+  undo_early();
+  for (Early& early : early_)
     early.reply.reset();
-  }
   applied_ = Index();
   knows_state_ = false;
 }

@@ -3,15 +3,12 @@
 namespace keel {
 namespace {
 
-int& marks_of_this_thread() {
-  thread_local int marks = 0;
-  return marks;
-}
+thread_local int marks_of_this_thread = 0;
 
 }  // namespace
 
-MachineThread::MachineThread() { ++marks_of_this_thread(); }
-MachineThread::~MachineThread() { --marks_of_this_thread(); }
-bool MachineThread::is_here() { return marks_of_this_thread() > 0; }
+MachineThread::MachineThread() { ++marks_of_this_thread; }
+MachineThread::~MachineThread() { --marks_of_this_thread; }
+bool MachineThread::is_here() { return marks_of_this_thread > 0; }
 
 }  // namespace keel

@@ -80,9 +80,8 @@ Result<Files> read_shared_files(const Holder& holder) {
   auto authorities = read_file(holder.directory / "ca.crt");
   if (!authorities) return fail(ErrorCode::invalid, authorities.error().message + "; 'keelctl cert init' makes it");
   files.authorities = std::move(*authorities);
-  KEEL_ASSIGN(auto identities,
+  KEEL_ASSIGN(files.identities,
               is_there(holder.directory / "identities") ? read_file(holder.directory / "identities") : File());
-  files.identities = std::move(identities);
   return files;
 }
 
@@ -90,8 +89,7 @@ Result<Files> with_own_files(const Holder& holder, Files files) {
   KEEL_ASSIGN(const auto stem, stem_for(holder));
   if (stem.empty()) return files;
   for (const auto& [ending, file] : {std::pair{".crt", &files.certificate}, {".key", &files.key}}) {
-    KEEL_ASSIGN(auto read, read_file(holder.directory / (stem + ending)));
-    *file = std::move(read);
+    KEEL_ASSIGN(*file, read_file(holder.directory / (stem + ending)));
   }
   return files;
 }

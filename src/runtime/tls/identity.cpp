@@ -179,11 +179,9 @@ Result<IdentityMap::Rule> IdentityMap::parse_rule(std::string_view line) {
     return wrong(fmt::format("invalid id '{}': expected a number from 1, or *", excerpt(rule.who)));
   if (!rule.is_node) {
     KEEL_TRY(validate_user_name(rule.who));
-    KEEL_ASSIGN(const auto role, parse_role(take_word(line)));
-    rule.role = role;
+    KEEL_ASSIGN(rule.role, parse_role(take_word(line)));
   }
-  KEEL_ASSIGN(auto name, parse_name(line));
-  rule.name = std::move(name);
+  KEEL_ASSIGN(rule.name, parse_name(line));
   const auto stars = std::ranges::count(rule.name, '*');
   if (stars > 1 || (rule.who == "*" && stars == 0))
     return wrong("a name has at most one *, and needs it for an id or user *");
