@@ -9,6 +9,7 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
+#include <span>
 #include <system_error>
 
 #include <fmt/format.h>
@@ -36,11 +37,6 @@ Result<void> outcome(std::string_view verb, const fs::path& path, int reason) {
   return reason == 0 ? Result<void>() : cannot(verb, path, std::generic_category().message(reason));
 }
 
-int sync_directory(const fs::path& path) {
-  const Descriptor directory(::open(path.empty() ? "." : path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-  return directory.number < 0 ? errno : keel::retry_on_eintr([&] { return ::fsync(directory.number); });
-}
-
 fs::path draft_of(const fs::path& path) { return path.parent_path() / ("." + path.filename().string() + ".part"); }
 
 int write_draft(const KeyFile& file) {
@@ -53,12 +49,8 @@ int write_draft(const KeyFile& file) {
   const bool has_heir = ::stat(file.path.c_str(), &old) == 0 && ::fchown(draft.number, old.st_uid, old.st_gid) == 0;
   if (has_heir && (old.st_mode & S_IROTH) == 0) mode |= old.st_mode & S_IRGRP;
   if (::fchmod(draft.number, mode) != 0) return errno;
-  std::string text = file.text;
-  iovec whole{.iov_base = text.data(), .iov_len = text.size()};
-  const int reason = keel::write_all(std::span(&whole, 1), 0, [&](const iovec* pieces, int count, std::uint64_t at) {
-    return ::pwritev(draft.number, pieces, count, static_cast<off_t>(at));
-  });
-  return reason != 0 ? reason : keel::retry_on_eintr([&] { return ::fsync(draft.number); });
+  const int reason = keel::write_bytes(draft.number, std::as_bytes(std::span(file.text)), 0);
+  return reason != 0 ? reason : keel::sync_file(draft.number);
 }
 
 }  // namespace
@@ -92,12 +84,12 @@ Result<void> write_key_files(std::span<const KeyFile> files) {
 }
 
 Result<void> rename_key_file(const fs::path& from, const fs::path& to) {
-  return outcome("write", to, ::rename(from.c_str(), to.c_str()) != 0 ? errno : sync_directory(to.parent_path()));
+  return outcome("write", to, ::rename(from.c_str(), to.c_str()) != 0 ? errno : keel::sync_directory(to.parent_path()));
 }
 
 Result<void> make_private_directory(const fs::path& path) {
   const auto make = [](const fs::path& each) { return ::mkdir(each.c_str(), 0700) == 0 ? 0 : errno; };
-  return outcome("create the directory", path, keel::make_directory(path, make, sync_directory));
+  return outcome("create the directory", path, keel::make_directory(path, make, keel::sync_directory));
 }
 
 Result<std::unique_ptr<Descriptor>> lock_key_directory(const fs::path& path) {

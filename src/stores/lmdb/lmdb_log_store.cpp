@@ -232,8 +232,7 @@ void LmdbDatabase::replace_by_copy() {
   if (const auto old = std::filesystem::status(real_path_, failed); !failed)
     std::filesystem::permissions(copy_path(), old.permissions(), failed);
   std::filesystem::rename(copy_path(), real_path_, failed);
-  const Descriptor directory(::open(real_path_.parent_path().c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-  check(failed ? failed.value() : retry_on_eintr([&] { return ::fsync(directory.number); }));
+  check(failed ? failed.value() : sync_directory(real_path_.parent_path()));
   file_ = std::move(copy_);
 }
 

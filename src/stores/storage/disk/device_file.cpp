@@ -8,6 +8,8 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <functional>
+#include <utility>
 
 #include "keel/base/assert.hpp"
 
@@ -18,15 +20,11 @@ constexpr std::size_t down(std::size_t size) { return size / block_bytes * block
 constexpr std::size_t up(std::size_t size) { return down(size + block_bytes - 1); }
 
 int read_blocks(const DeviceFile& file, std::span<std::byte> into, std::uint64_t offset, std::size_t& got) {
-  return read_all(into, offset, got, block_bytes,
-                  [&file](std::byte* at, std::size_t size, std::uint64_t where) { return file.read(at, size, where); });
+  return read_all(into, offset, got, block_bytes, std::bind_front(&DeviceFile::read, &file));
 }
 
 int write_blocks(const DeviceFile& file, const Staging& from, std::size_t size, std::uint64_t at) {
-  iovec left{from.data(), size};
-  return write_all({&left, 1}, at, [&file](const iovec* one, int, std::uint64_t where) {
-    return file.write(static_cast<const std::byte*>(one->iov_base), one->iov_len, where);
-  });
+  return write_all({from.data(), size}, at, std::bind_front(&DeviceFile::write, &file));
 }
 
 std::size_t size_of(std::span<const DiskBuffer> buffers) {
@@ -145,13 +143,13 @@ int write_zeros(const DeviceFile& file, std::uint64_t size, const std::atomic<bo
     if (const int reason = write_blocks(file, zeros, step, at); reason != 0) return reason;
     if (const int reason = retry_on_eintr([&] { return ::fdatasync(file.number()); }); reason != 0) return reason;
   }
-  return retry_on_eintr([&] { return ::fsync(file.number()); });
+  return sync_file(file.number());
 }
 
 int reserve_zeros(const DeviceFile& file, std::uint64_t size, const std::atomic<bool>& stopping) {
   const int reason = retry_on_eintr([&] { return ::fallocate(file.number(), 0, 0, static_cast<off_t>(size)); });
   if (reason == EOPNOTSUPP) return write_zeros(file, size, stopping);
-  return reason != 0 ? reason : retry_on_eintr([&] { return ::fsync(file.number()); });
+  return reason != 0 ? reason : sync_file(file.number());
 }
 
 int write_contents(const DeviceFile& file, std::span<const DiskBuffer> contents, Staging& staging,
@@ -160,9 +158,7 @@ int write_contents(const DeviceFile& file, std::span<const DiskBuffer> contents,
   std::uint64_t at = 0;
   const auto put = [&](std::size_t size) {
     if (stopping.load(std::memory_order_relaxed)) return ECANCELED;
-    const int reason = write_blocks(file, staging, size, at);
-    at += size;
-    return reason;
+    return write_blocks(file, staging, size, std::exchange(at, at + size));
   };
   std::size_t filled = 0;
   if (const int reason = gather(contents, staging, filled, put); reason != 0) return reason;
@@ -173,7 +169,7 @@ int write_contents(const DeviceFile& file, std::span<const DiskBuffer> contents,
     const auto cut = [&] { return ::ftruncate(file.number(), static_cast<off_t>(size)); };
     if (const int reason = retry_on_eintr(cut); reason != 0) return reason;
   }
-  return retry_on_eintr([&] { return ::fsync(file.number()); });
+  return sync_file(file.number());
 }
 
 int BlockWriter::write(const std::shared_ptr<DeviceFile>& file, std::span<const DiskBuffer> buffers,
@@ -183,14 +179,13 @@ int BlockWriter::write(const std::shared_ptr<DeviceFile>& file, std::span<const 
   staging_.hold(filled + size_of(buffers));
   if (const int reason = filled == 0 ? 0 : load(file, at); reason != 0) return reason;
   last_file_.reset();  // until the write has succeeded
-  const auto put_full = [&](std::size_t size) {
-    const int reason = put(*file, at, size);
-    at += size;
-    return reason;
+  const auto put = [&](std::size_t size, std::uint64_t where) {
+    return write_all({staging_.data(), size}, where, std::bind_front(&DeviceFile::write_durably, file.get()));
   };
+  const auto put_full = [&](std::size_t size) { return put(size, std::exchange(at, at + size)); };
   if (const int reason = gather(buffers, staging_, filled, put_full); reason != 0) return reason;
   std::fill(staging_.data() + filled, staging_.data() + up(filled), std::byte{});
-  if (const int reason = put(*file, at, up(filled)); reason != 0) return reason;
+  if (const int reason = put(up(filled), at); reason != 0) return reason;
   written(file, {{staging_.data(), up(filled)}, at});
   return 0;
 }
@@ -230,13 +225,6 @@ int BlockWriter::load(const std::shared_ptr<DeviceFile>& file, std::uint64_t blo
   const int reason = read_blocks(*file, {staging_.data(), block_bytes}, block, got);
   if (reason == 0) std::fill(staging_.data() + got, staging_.data() + block_bytes, std::byte{});
   return reason;
-}
-
-int BlockWriter::put(const DeviceFile& file, std::uint64_t at, std::size_t size) {
-  iovec piece{staging_.data(), size};
-  return write_all({&piece, 1}, at, [&](const iovec* left, int, std::uint64_t where) {
-    return file.write_durably(static_cast<const std::byte*>(left->iov_base), left->iov_len, where);
-  });
 }
 
 }  // namespace keel

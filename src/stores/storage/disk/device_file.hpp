@@ -107,7 +107,6 @@ class BlockWriter {
  private:
   [[nodiscard]] bool remembers(const std::shared_ptr<DeviceFile>& file, std::uint64_t block) const;
   [[nodiscard]] int load(const std::shared_ptr<DeviceFile>& file, std::uint64_t block);
-  [[nodiscard]] int put(const DeviceFile& file, std::uint64_t at, std::size_t size);
 
   Staging staging_;
   std::weak_ptr<DeviceFile> last_file_;

@@ -13,7 +13,6 @@
 
 #include <fmt/format.h>
 
-#include "keel/base/assert.hpp"
 #include "runtime/port/fork.hpp"
 #include "stores/storage/disk/device_file.hpp"
 #include "stores/storage/disk/disk_threads.hpp"
@@ -45,24 +44,9 @@ class PosixFile final : public File {
 
 const PosixFile& mine(const File& file) { return static_cast<const PosixFile&>(file); }
 
-std::unexpected<Error> failed(std::string_view operation, std::string_view file, int reason) {
-  ErrorCode code = ErrorCode::io;
-  if (reason == ENOENT) code = ErrorCode::not_found;
-  if (reason == EEXIST) code = ErrorCode::exists;
-  if (reason == ENOSPC || reason == EDQUOT) code = ErrorCode::overloaded;
-  return fail(code, fmt::format("{} {}: {}", operation, file, std::generic_category().message(reason)));
-}
-
 Result<void> result_of(std::string_view operation, std::string_view file, int reason) {
-  if (reason != 0) return failed(operation, file, reason);
+  if (reason != 0) return file_error(operation, file, reason);
   return {};
-}
-
-int write_bytes(int descriptor, ByteView bytes, std::uint64_t offset) {
-  iovec piece{const_cast<std::byte*>(bytes.data()), bytes.size()};
-  return write_all({&piece, 1}, offset, [descriptor](const iovec* pieces, int count, std::uint64_t at) {
-    return ::pwritev(descriptor, pieces, count, static_cast<off_t>(at));
-  });
 }
 
 Result<BlockPtr> read_block(const DeviceFile& file, Staging& staging, std::string_view name, std::uint64_t offset,
@@ -70,7 +54,7 @@ Result<BlockPtr> read_block(const DeviceFile& file, Staging& staging, std::strin
   BlockPtr block(Block::make(size));
   std::size_t got = 0;
   if (const int reason = read_bytes(file, staging, {block->data(), size}, offset, got); reason != 0) {
-    return failed("read", name, reason);
+    return file_error("read", name, reason);
   }
   if (got == size) return block;
   BlockPtr shorter(Block::make(got));
@@ -78,13 +62,15 @@ Result<BlockPtr> read_block(const DeviceFile& file, Staging& staging, std::strin
   return shorter;
 }
 
-int sync_directory(const std::filesystem::path& path) {
-  const Descriptor directory(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-  if (directory.number < 0) return errno;
-  return retry_on_eintr([&] { return ::fsync(directory.number); });
-}
-
 }  // namespace
+
+std::unexpected<Error> file_error(std::string_view operation, const std::filesystem::path& file, int reason) {
+  ErrorCode code = ErrorCode::io;
+  if (reason == ENOENT) code = ErrorCode::not_found;
+  if (reason == EEXIST) code = ErrorCode::exists;
+  if (reason == ENOSPC || reason == EDQUOT) code = ErrorCode::overloaded;
+  return fail(code, fmt::format("{} {}: {}", operation, file.string(), std::generic_category().message(reason)));
+}
 
 struct PosixDisk::Directory {
   Directory(int number, std::string path, bool read_only = false)
@@ -93,9 +79,7 @@ struct PosixDisk::Directory {
   [[nodiscard]] int open(const std::string& name, int flags) const {
     return ::openat(descriptor.number, name.c_str(), flags | O_CLOEXEC, 0600);
   }
-  [[nodiscard]] int sync() const {
-    return retry_on_eintr([&] { return ::fsync(descriptor.number); });
-  }
+  [[nodiscard]] int sync() const { return sync_file(descriptor.number); }
   [[nodiscard]] int unlink(const std::string& name) const {
     return ::unlinkat(descriptor.number, name.c_str(), 0) < 0 ? errno : 0;
   }
@@ -107,20 +91,20 @@ struct PosixDisk::Directory {
   }
   [[nodiscard]] Result<std::uint64_t> free_bytes() const {
     struct statvfs status{};
-    if (::fstatvfs(descriptor.number, &status) < 0) return failed("get free space of", path, errno);
+    if (::fstatvfs(descriptor.number, &status) < 0) return file_error("get free space of", path, errno);
     return static_cast<std::uint64_t>(status.f_bavail) * static_cast<std::uint64_t>(status.f_frsize);
   }
   // `fill` writes and syncs the new file. If anything fails, no file is left.
   template <class Fill>
   [[nodiscard]] Result<std::unique_ptr<File>> create(const std::string& name, Fill fill) const {
     auto opened = open_private(name, O_RDWR | O_CREAT | O_EXCL);
-    if (!opened.is_open()) return failed("create", name, errno);
+    if (!opened.is_open()) return file_error("create", name, errno);
     auto file = std::make_unique<PosixFile>(std::move(opened), name);
     int reason = fill(*file->device());
     if (reason == 0) reason = sync();
     if (reason == 0) return file;
     (void)unlink(name);
-    return failed("create", name, reason);
+    return file_error("create", name, reason);
   }
   [[nodiscard]] int replace(const std::string& name, ByteView contents) const {
     const std::string temporary = name + std::string(temporary_suffix);
@@ -128,7 +112,7 @@ struct PosixDisk::Directory {
       const Descriptor file(open(temporary, O_RDWR | O_CREAT | O_TRUNC));
       if (file.number < 0) return errno;
       if (const int reason = write_bytes(file.number, contents, 0); reason != 0) return reason;
-      if (const int reason = retry_on_eintr([&] { return ::fsync(file.number); }); reason != 0) return reason;
+      if (const int reason = sync_file(file.number); reason != 0) return reason;
     }
     if (const int reason = rename(temporary, name); reason != 0) return reason;
     return sync();
@@ -295,13 +279,13 @@ Result<std::unique_ptr<PosixDisk>> PosixDisk::open(const std::filesystem::path& 
   const std::string path = directory.string();
   std::error_code error;
   const std::filesystem::path whole = std::filesystem::absolute(directory, error);
-  if (error) return failed("make directory", path, error.value());
+  if (error) return file_error("make directory", path, error.value());
   const auto make = [](const std::filesystem::path& level) { return ::mkdir(level.c_str(), 0700) < 0 ? errno : 0; };
   if (const int reason = make_directory(whole, make, sync_directory); reason != 0) {
-    return failed("make directory", path, reason);
+    return file_error("make directory", path, reason);
   }
   const int number = ::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  if (number < 0) return failed("open directory", path, errno);
+  if (number < 0) return file_error("open directory", path, errno);
   return std::unique_ptr<PosixDisk>(new PosixDisk(std::make_shared<Directory>(number, path), executor));
 }
 
@@ -309,7 +293,7 @@ Result<std::unique_ptr<PosixDisk>> PosixDisk::open_read_only(const std::filesyst
                                                              Executor& executor) {
   const std::string path = directory.string();
   const int number = ::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  if (number < 0) return failed("open directory", path, errno);
+  if (number < 0) return file_error("open directory", path, errno);
   return std::unique_ptr<PosixDisk>(new PosixDisk(std::make_shared<Directory>(number, path, true), executor));
 }
 
@@ -319,28 +303,28 @@ Result<void> PosixDisk::lock() {
   auto file = std::make_unique<PrivateDescriptor>(
       directory_->open_private(std::string(lock_name), shared ? O_RDONLY : O_RDWR | O_CREAT));
   if (!file->is_open() && shared && errno == ENOENT) return {};  // a copy without this file, which nobody writes to
-  if (!file->is_open()) return failed("open", lock_name, errno);
+  if (!file->is_open()) return file_error("open", lock_name, errno);
   const int reason = file->try_lock(shared ? LOCK_SH : LOCK_EX);
   if (reason == EWOULDBLOCK) {
     return fail(ErrorCode::locked, fmt::format("directory {} is in use by another process; stop that process, or "
                                                "use another directory",
                                                directory_->path));
   }
-  if (reason != 0) return failed("lock", lock_name, reason);
+  if (reason != 0) return file_error("lock", lock_name, reason);
   if (const int failure = shared ? 0 : directory_->sync(); failure != 0)
-    return failed("sync directory", directory_->path, failure);
+    return file_error("sync directory", directory_->path, failure);
   directory_->lock = std::move(file);
   return {};
 }
 
 Result<std::vector<std::string>> PosixDisk::list() {
   const int copy = directory_->open(".", O_RDONLY | O_DIRECTORY);
-  if (copy < 0) return failed("list directory", directory_->path, errno);
+  if (copy < 0) return file_error("list directory", directory_->path, errno);
   DIR* stream = ::fdopendir(copy);
   if (stream == nullptr) {
     const int reason = errno;
     ::close(copy);
-    return failed("list directory", directory_->path, reason);
+    return file_error("list directory", directory_->path, reason);
   }
   std::vector<std::string> names;
   for (errno = 0; const dirent* entry = ::readdir(stream); errno = 0) {
@@ -350,14 +334,14 @@ Result<std::vector<std::string>> PosixDisk::list() {
   }
   const int reason = errno;
   ::closedir(stream);
-  if (reason != 0) return failed("list directory", directory_->path, reason);
+  if (reason != 0) return file_error("list directory", directory_->path, reason);
   std::ranges::sort(names);
   return names;
 }
 
 Result<std::unique_ptr<File>> PosixDisk::open(std::string_view name) {
   auto opened = directory_->open_private(std::string(name), directory_->read_only ? O_RDONLY : O_RDWR);
-  if (!opened.is_open()) return failed("open", name, errno);
+  if (!opened.is_open()) return file_error("open", name, errno);
   auto file = std::make_unique<PosixFile>(std::move(opened), std::string(name));
   // With the directory locked, a mark can only be our own or that of a dead process.
   if (directory_->lock != nullptr && !writes_->has_marked()) file->device()->wait_until_unmarked();
@@ -366,7 +350,7 @@ Result<std::unique_ptr<File>> PosixDisk::open(std::string_view name) {
 
 Result<std::uint64_t> PosixDisk::size(File& file) {
   struct stat status{};
-  if (::fstat(mine(file).device()->number(), &status) < 0) return failed("stat", file.name(), errno);
+  if (::fstat(mine(file).device()->number(), &status) < 0) return file_error("stat", file.name(), errno);
   return static_cast<std::uint64_t>(status.st_size);
 }
 
@@ -375,7 +359,7 @@ Result<std::vector<std::byte>> PosixDisk::read_now(File& file, std::uint64_t off
   std::size_t got = 0;
   Staging staging;  // not kept, because it may take a huge page and `read_now` is used only at startup
   const int reason = read_bytes(*mine(file).device(), staging, bytes, offset, got);
-  if (reason != 0) return failed("read", file.name(), reason);
+  if (reason != 0) return file_error("read", file.name(), reason);
   bytes.resize(got);
   return bytes;
 }
@@ -384,7 +368,7 @@ Result<std::uint64_t> PosixDisk::free_bytes_now() { return directory_->free_byte
 
 Result<void> PosixDisk::sync_now(File& file) {
   const int number = mine(file).device()->number();
-  const int reason = retry_on_eintr([&] { return ::fsync(number); });
+  const int reason = sync_file(number);
   if (reason == 0) (void)::posix_fadvise(number, 0, 0, POSIX_FADV_DONTNEED);
   return result_of("sync", file.name(), reason);
 }
@@ -456,7 +440,7 @@ void PosixDisk::read(File& file, std::uint64_t offset, std::size_t size, Complet
 void PosixDisk::read_file(std::string name, std::size_t size, Completion<BlockPtr> done) {
   reads_->submit(std::move(done), [directory = directory_, name = std::move(name), size]() -> Result<BlockPtr> {
     auto opened = directory->open_private(name, O_RDONLY);
-    if (!opened.is_open()) return failed("open", name, errno);
+    if (!opened.is_open()) return file_error("open", name, errno);
     return read_block(DeviceFile(std::move(opened)), directory->staging, name, 0, size);
   });
 }

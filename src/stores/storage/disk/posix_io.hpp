@@ -2,7 +2,6 @@
 
 #include <fcntl.h>
 #include <sys/types.h>
-#include <sys/uio.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -11,6 +10,9 @@
 #include <cstdint>
 #include <filesystem>
 #include <span>
+#include <string_view>
+
+#include "keel/base/error.hpp"
 
 // Wrappers that repeat a system call until all of its work is done: it may be interrupted or do only a part. They take
 // the call as an argument, so that tests can simulate a kernel that does both. Errors are errno values; 0 is success.
@@ -26,33 +28,22 @@ struct Descriptor {
   const int number;
 };
 
-inline constexpr std::size_t max_pieces = 1024;  // Linux's limit for one vectored call (IOV_MAX)
-
-// `call(pieces, count, offset)` is pwritev on some file. Modifies `pieces`.
+// `call(at, size, offset)` is pwrite on some file.
 template <class Call>
-int write_all(std::span<iovec> pieces, std::uint64_t offset, Call call) {
-  while (true) {
-    while (!pieces.empty() && pieces.front().iov_len == 0) {
-      pieces = pieces.subspan(1);
-    }
-    if (pieces.empty()) return 0;
-    const ssize_t result = call(pieces.data(), static_cast<int>(std::min(pieces.size(), max_pieces)), offset);
-    if (result < 0) {
-      if (errno == EINTR) continue;
-      return errno;
-    }
+int write_all(std::span<const std::byte> bytes, std::uint64_t offset, Call call) {
+  for (std::size_t written = 0; written < bytes.size();) {
+    const ssize_t result = call(bytes.data() + written, bytes.size() - written, offset + written);
+    if (result < 0 && errno != EINTR) return errno;
     if (result == 0) return EIO;  // no error and no progress: do not retry forever
-    auto written = static_cast<std::size_t>(result);
-    offset += written;
-    while (written > 0) {
-      iovec& piece = pieces.front();
-      const std::size_t step = std::min(written, piece.iov_len);
-      piece.iov_base = static_cast<std::byte*>(piece.iov_base) + step;
-      piece.iov_len -= step;
-      written -= step;
-      if (piece.iov_len == 0) pieces = pieces.subspan(1);
-    }
+    if (result > 0) written += static_cast<std::size_t>(result);
   }
+  return 0;
+}
+
+inline int write_bytes(int file, std::span<const std::byte> bytes, std::uint64_t offset) {
+  return write_all(bytes, offset, [file](const std::byte* at, std::size_t size, std::uint64_t where) {
+    return ::pwrite(file, at, size, static_cast<off_t>(where));
+  });
 }
 
 // `call(at, size, offset)` is pread in whole blocks of `unit` bytes; only the end of the file gives a shorter result.
@@ -109,5 +100,18 @@ int retry_on_eintr(Call call) {
   }
   return 0;
 }
+
+inline int sync_file(int file) {
+  return retry_on_eintr([file] { return ::fsync(file); });
+}
+
+inline int sync_directory(const std::filesystem::path& path) {
+  const Descriptor directory(::open(path.empty() ? "." : path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  return directory.number < 0 ? errno : sync_file(directory.number);
+}
+
+// The error for an errno value.
+[[nodiscard]] std::unexpected<Error> file_error(std::string_view operation, const std::filesystem::path& file,
+                                                int reason);
 
 }  // namespace keel

@@ -24,21 +24,6 @@ constexpr std::uint64_t backup_magic = 0x314b4142'4c45454bULL;  // "KEELBAK1"
 constexpr std::uint32_t backup_part_bytes = 4u << 20;
 constexpr std::size_t trailer_size = 16;  // the size of the head, and the magic
 
-std::unexpected<Error> file_error(std::string_view operation, const std::filesystem::path& path, int reason) {
-  ErrorCode code = ErrorCode::io;
-  if (reason == ENOENT) code = ErrorCode::not_found;
-  if (reason == EEXIST) code = ErrorCode::exists;
-  if (reason == ENOSPC || reason == EDQUOT) code = ErrorCode::overloaded;
-  return fail(code, fmt::format("{} {}: {}", operation, path.string(), std::generic_category().message(reason)));
-}
-
-int append(int descriptor, ByteView bytes, std::uint64_t offset) {
-  iovec piece{const_cast<std::byte*>(bytes.data()), bytes.size()};
-  return write_all({&piece, 1}, offset, [descriptor](const iovec* pieces, int count, std::uint64_t at) {
-    return ::pwritev(descriptor, pieces, count, static_cast<off_t>(at));
-  });
-}
-
 // Between opening PATH.part and locking it, another writer may have made that very file the finished backup.
 bool has_name(int file, int directory, const std::string& name) {
   struct stat opened{};
@@ -125,7 +110,7 @@ Result<SnapshotFileWriter> SnapshotFileWriter::create(const std::filesystem::pat
 
 Result<void> SnapshotFileWriter::add(ByteView bytes) {
   State& state = *state_;
-  if (const int reason = append(state.file.number(), bytes, state.checksums.size()); reason != 0)
+  if (const int reason = write_bytes(state.file.number(), bytes, state.checksums.size()); reason != 0)
     return file_error("write", state.path.string() + ".part", reason);
   state.checksums.add(bytes);
   return {};
@@ -149,12 +134,12 @@ Result<void> SnapshotFileWriter::finish(const SnapshotInfo& info, const LogIdent
   FieldWriter out(end);
   out.put(std::uint64_t{end.size()});
   out.put(backup_magic);
-  int reason = append(state.file.number(), end, info.bytes);
-  if (reason == 0) reason = retry_on_eintr([&] { return ::fsync(state.file.number()); });
+  int reason = write_bytes(state.file.number(), end, info.bytes);
+  if (reason == 0) reason = sync_file(state.file.number());
   if (reason != 0) return file_error("write", state.path.string() + ".part", reason);
   reason = rename_to_new(state.directory->number, state.part_name, state.name);
   if (reason == 0) state.is_ours = false;
-  if (reason == 0) reason = retry_on_eintr([&] { return ::fsync(state.directory->number); });
+  if (reason == 0) reason = sync_file(state.directory->number);
   if (reason != 0) return file_error("create", state.path, reason);
   return {};
 }
