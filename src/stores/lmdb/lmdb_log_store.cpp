@@ -8,6 +8,8 @@
 
 #include <fmt/format.h>
 
+#include "core/base/try.hpp"
+#include "runtime/port/disk_space.hpp"
 #include "stores/lmdb/file.hpp"
 #include "stores/storage/database/rounds.hpp"
 #include "stores/storage/disk/posix_io.hpp"
@@ -30,8 +32,6 @@ class LmdbDatabase final : public LogDatabase {
   [[nodiscard]] const std::filesystem::path& path() const override { return options_.file; }
   [[nodiscard]] DatabaseKind kind() const override { return DatabaseKind::lmdb; }
   Result<bool> open() override;
-  [[nodiscard]] Result<void> status() const override;
-  void fail(Error error) override;
 
   void begin(Face face) override;
   bool commit() override;
@@ -71,7 +71,6 @@ class LmdbDatabase final : public LogDatabase {
   LmdbFile::Usage usage_;         // LmdbFile::usage after the last commit
   std::uint64_t page_bytes_ = 0;  // LmdbFile::page_bytes after the last commit
   std::uint64_t least_used_bytes_ = 0;
-  std::optional<Error> error_;
 };
 
 namespace {
@@ -82,7 +81,6 @@ constexpr std::uint64_t copied_at_once = 16u << 20;  // a transaction keeps its 
 
 // An entry takes up to 2.04 times its size: one of 2023 bytes gets a page of 4096, and 26 bytes that point there.
 constexpr std::uint64_t entry_bytes_in(std::uint64_t page_bytes) { return page_bytes / 21 * 10; }
-constexpr std::uint64_t excess(std::uint64_t bytes, std::uint64_t over) { return bytes - std::min(bytes, over); }
 
 Error error_of(int code, const LmdbOptions& options) {
   const std::string file = options.file.string();
@@ -132,20 +130,14 @@ Result<bool> LmdbDatabase::open() {
     check(copy_->error());
     replace_by_copy();
   }
-  if (error_) return std::unexpected(*error_);
+  KEEL_TRY(status());
   file_->begin();
   const bool is_new = file_->open_databases();
   usage_ = file_->usage();
   least_used_bytes_ = usage_.used_bytes;
   check(file_->error());
-  if (error_) return std::unexpected(*error_);
+  KEEL_TRY(status());
   return is_new;
-}
-
-Result<void> LmdbDatabase::status() const { return error_ ? Result<void>(std::unexpected(*error_)) : Result<void>(); }
-
-void LmdbDatabase::fail(Error error) {
-  if (!error_) error_ = std::move(error);
 }
 
 void LmdbDatabase::check(int code) {
@@ -153,7 +145,7 @@ void LmdbDatabase::check(int code) {
 }
 
 void LmdbDatabase::begin(Face) {
-  if (error_) return;
+  if (has_failed()) return;
   may_copy_ = true;
   file_->begin();
   const LmdbFile::Usage found = file_->usage();
@@ -166,16 +158,16 @@ void LmdbDatabase::begin(Face) {
 }
 
 bool LmdbDatabase::commit() {
-  if (!error_) commit_current();
-  if (!error_ && current().error() == MDB_MAP_FULL && may_copy_ && !usage_.has_other_data) {
+  if (!has_failed()) commit_current();
+  if (!has_failed() && current().error() == MDB_MAP_FULL && may_copy_ && !usage_.has_other_data) {
     continue_in_copy();
     commit_current();
   }
-  if (!error_) check(current().error());
+  if (!has_failed()) check(current().error());
   if (copy_ != nullptr) replace_by_copy();
   const Changes done = std::exchange(changes_, {});
-  if (!error_ && !done.removed.empty()) release_pages();
-  if (!error_) file_->reserve_pages();
+  if (!has_failed() && !done.removed.empty()) release_pages();
+  if (!has_failed()) file_->reserve_pages();
   return !done.removed.empty() || !done.appended.empty() || !done.saved.empty();
 }
 
@@ -227,7 +219,7 @@ void LmdbDatabase::continue_in_copy() {
 
 // The copy must be durable before this call.
 void LmdbDatabase::replace_by_copy() {
-  if (error_) return drop_copy();
+  if (has_failed()) return drop_copy();
   std::error_code failed;
   if (const auto old = std::filesystem::status(real_path_, failed); !failed)
     std::filesystem::permissions(copy_path(), old.permissions(), failed);
@@ -254,11 +246,11 @@ void LmdbDatabase::release_pages() {
   const bool can_copy = usage_.used_bytes + spare_bytes / 16 < disk && !usage_.has_other_data;
   if (can_copy && (is_too_large || (is_disk_short && needed < free_page_bytes()))) {
     continue_in_copy();
-    if (!error_) commit_current();
+    if (!has_failed()) commit_current();
     if (copy_->error() == 0) return replace_by_copy();
     drop_copy();  // the file is still good
   }
-  if (!is_disk_short || error_) return;
+  if (!is_disk_short || has_failed()) return;
   // The next write cannot count on the disk. One more commit lets it reuse the freed pages.
   file_->begin();
   file_->save("owner", file_->load("owner"));
@@ -267,30 +259,26 @@ void LmdbDatabase::release_pages() {
 }
 
 std::uint64_t LmdbDatabase::free_page_bytes() const {
-  return usage_.has_other_data ? 0 : excess(page_bytes_, usage_.used_bytes + spare_bytes);
+  return usage_.has_other_data ? 0 : above(page_bytes_, usage_.used_bytes + spare_bytes);
 }
 
 // Free pages need no more of the disk. They count for less, because large entries cannot use all of them.
 Space LmdbDatabase::space() const {
-  const Space file{entry_bytes_in(excess(options_.max_bytes, usage_.used_bytes + spare_bytes)), false};
+  const Space file{entry_bytes_in(above(options_.max_bytes, usage_.used_bytes + spare_bytes)), false};
   const Space disk{disk_space(real_path_).bytes + free_page_bytes() / 3, true};
   return disk.bytes < file.bytes ? disk : file;
 }
 
 void LmdbDatabase::append(Index index, ByteView frame) {
-  if (error_) return;
+  if (has_failed()) return;
   changes_.appended[index].assign(frame.begin(), frame.end());
   current().append(index, frame);
   check_change();
 }
 
 std::uint64_t LmdbDatabase::remove(IndexRange range) {
-  std::uint64_t removed = 0;
-  scan(range, [&removed](Index, ByteView frame) {
-    removed += frame.size();
-    return true;
-  });
-  if (error_ || removed == 0) return 0;
+  const std::uint64_t removed = frame_bytes_in(range);
+  if (has_failed() || removed == 0) return 0;
   changes_.removed.push_back(range);
   changes_.appended.erase(changes_.appended.lower_bound(range.first), changes_.appended.upper_bound(range.last));
   may_copy_ = true;
@@ -300,20 +288,20 @@ std::uint64_t LmdbDatabase::remove(IndexRange range) {
 }
 
 void LmdbDatabase::scan(IndexRange range, const Take& take) {
-  if (error_) return;
+  if (has_failed()) return;
   current().scan(range, take);
   check(current().error());
 }
 
 void LmdbDatabase::save(std::string_view name, ByteView value) {
-  if (error_) return;
+  if (has_failed()) return;
   changes_.saved[std::string(name)].assign(value.begin(), value.end());
   current().save(name, value);
   check_change();
 }
 
 std::vector<std::byte> LmdbDatabase::load(std::string_view name) {
-  if (error_) return {};
+  if (has_failed()) return {};
   std::vector<std::byte> value = current().load(name);
   check(current().error());
   return value;

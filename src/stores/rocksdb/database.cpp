@@ -28,24 +28,15 @@ ByteView bytes(const rocksdb::Slice& slice) { return std::as_bytes(std::span(sli
 // Flushes the memtables, because RocksDB reports damage in its tables, while damage in its write-ahead log looks like
 // an interrupted write. If the flush fails, the write-ahead log still has everything.
 RocksdbDatabase::~RocksdbDatabase() {
-  if (open_ != nullptr && !error_) open_->flush().PermitUncheckedError();
+  if (open_ != nullptr && !has_failed()) open_->flush().PermitUncheckedError();
 }
 
 Result<bool> RocksdbDatabase::open() {
-  KEEL_ASSIGN(auto opened, open_rocksdb(options_));
-  open_ = std::move(opened);
+  KEEL_ASSIGN(open_, open_rocksdb(options_));
   tables_.emplace(*open_, pending_);
   space_.emplace(*open_);
   KEEL_ASSIGN(const auto has_log, open_->has_keys({open_->raft, {}}));
   return !has_log;
-}
-
-Result<void> RocksdbDatabase::status() const {
-  return error_ ? Result<void>(std::unexpected(*error_)) : Result<void>();
-}
-
-void RocksdbDatabase::fail(Error error) {
-  if (!error_) error_ = std::move(error);
 }
 
 void RocksdbDatabase::check(const rocksdb::Status& status) {
@@ -57,43 +48,39 @@ bool RocksdbDatabase::commit() { return write_pending(face_ == Face::log); }
 
 bool RocksdbDatabase::write_pending(bool sync) {
   rocksdb::WriteBatch& batch = *pending_.GetWriteBatch();
-  if (error_ || batch.Count() == 0) return false;
+  if (has_failed() || batch.Count() == 0) return false;
   rocksdb::WriteOptions options;
   options.sync = sync;
   check(open_->db->Write(options, &batch));
   if (open_->is_restoring) restored_bytes_ += batch.GetDataSize() + batch.Count() * memtable_bytes_per_key;
-  if (restored_bytes_ >= restore_memtable_bytes && !error_) {
+  if (restored_bytes_ >= restore_memtable_bytes && !has_failed()) {
     restored_bytes_ = 0;
     check(open_->flush());
   }
-  if (!error_) check(space_->written(batch.GetDataSize()));
+  if (!has_failed()) check(space_->written(batch.GetDataSize()));
   pending_.Clear();
   return sync;
 }
 
 void RocksdbDatabase::append(Index index, ByteView frame) {
-  if (!error_) check(pending_.Put(open_->raft, entry_key(index), as_text(frame)));
+  if (!has_failed()) check(pending_.Put(open_->raft, entry_key(index), as_text(frame)));
 }
 
 std::uint64_t RocksdbDatabase::remove(IndexRange range) {
-  std::uint64_t removed = 0;
-  scan(range, [&removed](Index, ByteView frame) {
-    removed += frame.size();
-    return true;
-  });
+  const std::uint64_t removed = frame_bytes_in(range);
   space_->count_removed_entries(removed);
-  if (range.last >= range.first + max_single_removals && !error_) {
+  if (range.last >= range.first + max_single_removals && !has_failed()) {
     // Reads do not see the range deletion before the commit. The log asks only for entries that it has.
     check(pending_.GetWriteBatch()->DeleteRange(open_->raft, entry_key(range.first), entry_key(range.last.next())));
     return removed;
   }
-  for (Index at = range.first; at <= range.last && !error_; ++at)
+  for (Index at = range.first; at <= range.last && !has_failed(); ++at)
     check(pending_.Delete(open_->raft, entry_key(at)));
   return removed;
 }
 
 void RocksdbDatabase::scan(IndexRange range, const Take& take) {
-  if (error_) return;
+  if (has_failed()) return;
   rocksdb::ReadOptions options;
   options.fill_cache = false;
   const std::unique_ptr<rocksdb::Iterator> at(
@@ -106,11 +93,11 @@ void RocksdbDatabase::scan(IndexRange range, const Take& take) {
 }
 
 void RocksdbDatabase::save(std::string_view name, ByteView value) {
-  if (!error_) check(pending_.Put(open_->raft, value_key(name), as_text(value)));
+  if (!has_failed()) check(pending_.Put(open_->raft, value_key(name), as_text(value)));
 }
 
 std::vector<std::byte> RocksdbDatabase::load(std::string_view name) {
-  if (error_) return {};
+  if (has_failed()) return {};
   std::string value;
   const auto found = pending_.GetFromBatchAndDB(open_->db.get(), {}, open_->raft, value_key(name), &value);
   if (!found.IsNotFound()) check(found);
@@ -119,12 +106,12 @@ std::vector<std::byte> RocksdbDatabase::load(std::string_view name) {
 }
 
 void RocksdbDatabase::erase(std::string_view name) {
-  if (!error_) check(pending_.Delete(open_->raft, value_key(name)));
+  if (!has_failed()) check(pending_.Delete(open_->raft, value_key(name)));
 }
 
 std::vector<std::string> RocksdbDatabase::names(std::string_view prefix) {
   std::vector<std::string> names;
-  if (error_) return names;
+  if (has_failed()) return names;
   const std::string first = value_key(prefix);
   const std::unique_ptr<rocksdb::Iterator> at(
       pending_.NewIteratorWithBase(open_->raft, checked_iterator(*open_->db, {}, open_->raft).release()));
@@ -140,9 +127,17 @@ std::vector<std::string> RocksdbDatabase::names(std::string_view prefix) {
   return names;
 }
 
+Replies RocksdbDatabase::run_batch(std::span<const Command> commands, const CommitThrough& /*unused*/) {
+  Replies replies;
+  replies.reserve(commands.size());
+  for (const Command& command : commands)
+    replies.push_back(run(command));
+  return replies;
+}
+
 Reply RocksdbDatabase::run(const Command& command) {
   Command claimed = command;
-  if (error_ || !claimed.claim()) return {};
+  if (has_failed() || !claimed.claim()) return {};
   const std::size_t before = pending_.GetDataSize();
   pending_.SetSavePoint();
   tables_->begin(command.format_level);
@@ -151,7 +146,7 @@ Reply RocksdbDatabase::run(const Command& command) {
     if (failure->is_local) fail(failure->error);
     reply = std::unexpected(std::move(failure->error));
   }
-  if (error_) return {};
+  if (has_failed()) return {};
   if (!reply) undo_timers_from(command);
   // A rollback is skipped if the command wrote nothing, because it costs as much as all commands of this round.
   const bool undo = !reply && pending_.GetDataSize() != before;
@@ -167,7 +162,7 @@ void RocksdbDatabase::begin_restore() {
   std::uint64_t readers = 1;
   open_->db->GetIntProperty(rocksdb::DB::Properties::kNumSnapshots, &readers);
   for (rocksdb::ColumnFamilyHandle* const family : open_->handles) {
-    if (family != open_->raft && !error_) clear(family, readers == 0);
+    if (family != open_->raft && !has_failed()) clear(family, readers == 0);
   }
   write_pending(false);
 }
@@ -192,7 +187,9 @@ void RocksdbDatabase::clear(rocksdb::ColumnFamilyHandle* family, bool may_delete
   check(at->status());
 }
 
-std::unique_ptr<Dump> RocksdbDatabase::dump() { return std::make_unique<RocksdbDump>(open_, format_level()); }
+std::unique_ptr<Dump> RocksdbDatabase::dump(std::uint32_t format_level) {
+  return std::make_unique<RocksdbDump>(open_, format_level);
+}
 std::unique_ptr<Load> RocksdbDatabase::load_snapshot() { return std::make_unique<RocksdbLoad>(*this, *tables_); }
 std::unique_ptr<Digester> RocksdbDatabase::digester() { return std::make_unique<RocksdbDigester>(open_); }
 

@@ -17,8 +17,6 @@ class RocksdbDatabase final : public StateDatabase {
   [[nodiscard]] const std::filesystem::path& path() const override { return options_.directory; }
   [[nodiscard]] DatabaseKind kind() const override { return DatabaseKind::rocksdb; }
   Result<bool> open() override;
-  [[nodiscard]] Result<void> status() const override;
-  void fail(Error error) override;
 
   void begin(Face face) override { face_ = face; }
   bool commit() override;
@@ -30,14 +28,13 @@ class RocksdbDatabase final : public StateDatabase {
   void save(std::string_view name, ByteView value) override;
   std::vector<std::byte> load(std::string_view name) override;
 
-  [[nodiscard]] Reply run(const Command& command) override;
+  [[nodiscard]] Replies run_batch(std::span<const Command> commands, const CommitThrough& /*unused*/) override;
   void erase(std::string_view name) override;
   [[nodiscard]] std::vector<std::string> names(std::string_view prefix) override;
-  [[nodiscard]] std::unique_ptr<Dump> dump() override;
+  [[nodiscard]] std::unique_ptr<Dump> dump(std::uint32_t format_level) override;
   [[nodiscard]] std::unique_ptr<Load> load_snapshot() override;
   void reset_state() override;
   [[nodiscard]] std::unique_ptr<Digester> digester() override;
-  [[nodiscard]] bool has_digest() const override { return true; }
 
   // Deletes everything that the application has, after what the current transaction did before. Until `end_restore`,
   // readers find nothing, and the memtables are kept small.
@@ -45,6 +42,7 @@ class RocksdbDatabase final : public StateDatabase {
   void end_restore() { open_->is_restoring = false; }
 
  private:
+  [[nodiscard]] Reply run(const Command& command);
   bool write_pending(bool sync);
   void clear(rocksdb::ColumnFamilyHandle* family, bool may_delete_files);
   void check(const rocksdb::Status& status);
@@ -56,7 +54,6 @@ class RocksdbDatabase final : public StateDatabase {
   std::optional<RocksdbSpace> space_;
   Face face_ = Face::log;
   std::uint64_t restored_bytes_ = 0;  // the bytes that a restore has put into the memtables since its last flush
-  std::optional<Error> error_;
 };
 
 }  // namespace keel

@@ -49,15 +49,13 @@ class SqliteDatabase final : public StateDatabase {
   void save(std::string_view name, ByteView value) override { save_.with(name, value).run(); }
   std::vector<std::byte> load(std::string_view name) override;
 
-  [[nodiscard]] Reply run(const Command& command) override { return run_batch({&command, 1}, {}).front(); }
   [[nodiscard]] Replies run_batch(std::span<const Command> commands, const CommitThrough& commit_through) override;
   void erase(std::string_view name) override { erase_.with(name).run(); }
   [[nodiscard]] std::vector<std::string> names(std::string_view prefix) override;
-  [[nodiscard]] std::unique_ptr<Dump> dump() override;
+  [[nodiscard]] std::unique_ptr<Dump> dump(std::uint32_t format_level) override;
   [[nodiscard]] std::unique_ptr<Load> load_snapshot() override;
   void reset_state() override;
   [[nodiscard]] std::unique_ptr<Digester> digester() override;
-  [[nodiscard]] bool has_digest() const override { return true; }
 
  private:
   static std::string append_many_sql();
@@ -151,8 +149,7 @@ Result<bool> SqliteDatabase::open() {
       "PRAGMA cache_spill = OFF; PRAGMA temp_store = MEMORY; PRAGMA max_page_count = 2147483646");
   make_durable();
   begin(Face::log);
-  const auto is_new = create_tables();
-  if (!is_new) return is_new;
+  KEEL_ASSIGN(const bool is_new, create_tables());
   marks_.set(sqlite3_db_filename(db_.handle(), "main"));
   if (reader_.open(options_.file, SQLITE_OPEN_READONLY)) {
     sqlite3_set_authorizer(reader_.handle(), ignore_locking_pragmas, nullptr);
@@ -294,8 +291,8 @@ Replies SqliteDatabase::run_batch(std::span<const Command> commands, const Commi
   return commands_.run(commands, execute, commit_through);
 }
 
-std::unique_ptr<Dump> SqliteDatabase::dump() {
-  if (format_level() < 2) return std::make_unique<SqlDump>(options_.file, commands_.pragmas());
+std::unique_ptr<Dump> SqliteDatabase::dump(std::uint32_t format_level) {
+  if (format_level < 2) return std::make_unique<SqlDump>(options_.file, commands_.pragmas());
   return std::make_unique<PageDump>(options_.file, commands_.pragmas().changes());
 }
 

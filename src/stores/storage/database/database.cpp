@@ -46,12 +46,13 @@ void LogDatabase::append_all(std::span<const Entry> entries) {
     append(entry.index, entry.payload.frame());
 }
 
-Replies StateDatabase::run_batch(std::span<const Command> commands, const CommitThrough&) {
-  Replies replies;
-  replies.reserve(commands.size());
-  for (const Command& command : commands)
-    replies.push_back(run(command));
-  return replies;
+std::uint64_t LogDatabase::frame_bytes_in(IndexRange range) {
+  std::uint64_t bytes = 0;
+  scan(range, [&bytes](Index, ByteView frame) {
+    bytes += frame.size();
+    return true;
+  });
+  return bytes;
 }
 
 Result<Reply> StateDatabase::call(const std::function<Result<Reply>()>& execute) {

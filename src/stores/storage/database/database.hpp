@@ -90,8 +90,11 @@ class LogDatabase {
   // transaction is committed. Everything found is durable afterwards: the process before may have been killed before
   // its last sync.
   virtual Result<bool> open() = 0;
-  [[nodiscard]] virtual Result<void> status() const = 0;
-  virtual void fail(Error error) = 0;
+  // A database that keeps its error elsewhere overrides both of these, and does not use `has_failed`.
+  [[nodiscard]] virtual Result<void> status() const { return status_; }
+  virtual void fail(Error error) {
+    if (status_) status_ = std::unexpected(std::move(error));
+  }
 
   // Ends a wait for another program's lock. Any thread may call this before the database is closed.
   virtual void stop_waiting() {}
@@ -111,6 +114,13 @@ class LogDatabase {
   // Raft's state: values by name. `load` returns no bytes for an unknown name.
   virtual void save(std::string_view name, ByteView value) = 0;
   virtual std::vector<std::byte> load(std::string_view name) = 0;
+
+ protected:
+  [[nodiscard]] bool has_failed() const { return !status_; }
+  [[nodiscard]] std::uint64_t frame_bytes_in(IndexRange range);
+
+ private:
+  Result<void> status_;
 };
 
 // Computes the digest of the application's state in steps. It shows the state at its construction, whatever is
@@ -125,37 +135,30 @@ class Digester {
 // A LogDatabase that also keeps the state of an application.
 class StateDatabase : public LogDatabase {
  public:
-  // Runs a command, all of it or nothing.
-  [[nodiscard]] virtual Reply run(const Command& command) = 0;
   // Commits the commands up to this index, and begins another transaction.
   using CommitThrough = std::function<void(Index)>;
-  // Runs a batch, which is all that the transaction has changed. `commit_through` is empty if the batch must not be
-  // split.
-  [[nodiscard]] virtual Replies run_batch(std::span<const Command> commands, const CommitThrough& commit_through);
+  // Runs a batch, which is all that the transaction has changed. Each command takes effect whole or not at all.
+  // `commit_through` is empty if the batch must not be split.
+  [[nodiscard]] virtual Replies run_batch(std::span<const Command> commands, const CommitThrough& commit_through) = 0;
   // `names` lists the saved values whose names begin with `prefix`. `erase` removes one saved value.
   [[nodiscard]] virtual std::vector<std::string> names(std::string_view prefix) = 0;
   virtual void erase(std::string_view name) = 0;
-  // A snapshot of the state as it is now, and a way to replace it.
-  [[nodiscard]] virtual std::unique_ptr<Dump> dump() = 0;
+  // A snapshot of the state as it is now, and a way to replace it. A dump may contain only what every release that
+  // reads this format level can load.
+  [[nodiscard]] virtual std::unique_ptr<Dump> dump(std::uint32_t format_level) = 0;
   [[nodiscard]] virtual std::unique_ptr<Load> load_snapshot() = 0;
   // Replaces the state by that of a new database. Called in a transaction and ends in one, but may commit in between.
   virtual void reset_state() = 0;
-  // Called only if `has_digest`. The result may exist beside a Dump, and is destroyed before a Load begins.
-  [[nodiscard]] virtual std::unique_ptr<Digester> digester() { return nullptr; }
-  [[nodiscard]] virtual bool has_digest() const { return false; }  // any thread may call this
-  // Called before each `dump`.
-  void use_format_level(std::uint32_t level) { format_level_ = level; }
+  // The result may exist beside a Dump, and is destroyed before a Load begins.
+  [[nodiscard]] virtual std::unique_ptr<Digester> digester() = 0;
   [[nodiscard]] std::uint64_t commands_begun() const { return commands_begun_; }  // any thread may call this
 
  protected:
-  // A dump may contain only what every release that reads this level can load.
-  [[nodiscard]] std::uint32_t format_level() const { return format_level_; }
   // Calls the application's function. An exception becomes the error of the command. But std::bad_alloc stops this
   // node, because other replicas may have enough memory.
   [[nodiscard]] Result<Reply> call(const std::function<Result<Reply>()>& execute);
 
  private:
-  std::uint32_t format_level_ = 1;
   std::atomic<std::uint64_t> commands_begun_ = 0;
 };
 

@@ -298,17 +298,11 @@ std::unique_ptr<SnapshotSource> StateRounds::snapshot(std::uint32_t format_level
   run<void>(
       Face::machine,
       [this, dump, format_level]() -> Result<void> {
-        state_->use_format_level(format_level);
-        *dump = state_->dump();
+        *dump = state_->dump(format_level);
         return {};
       },
       [](const Result<void>&) {});
   return std::make_unique<DumpSource>(weak_from_this(), std::move(dump));
-}
-
-void StateRounds::compute_digest(Completion<StateDigest> done) {
-  if (!state_->has_digest()) return done(fail(ErrorCode::unsupported, "this store has no digest"));
-  digest_more(true, std::move(done));
 }
 
 // Computes one step of the digest per round, so that commands and entries wait for at most one step.
@@ -358,12 +352,11 @@ void StateRounds::restore_more(const std::shared_ptr<Restore>& current) {
         Face::machine,
         [this, restore, piece = std::move(*piece)]() -> Result<void> {
           if (!piece.empty()) return restore->load->take(piece);
-          auto ended = restore->load->end();
-          if (!ended) return ended;
+          KEEL_TRY(restore->load->end());
           erase_values();
           store(restore->values);
           log().set_applied(restore->index);
-          return ended;
+          return {};
         },
         [this, restore, is_end](Result<void> taken) {
           taken && !is_end ? restore_more(restore) : restore->done(std::move(taken));

@@ -112,7 +112,7 @@ class StateRounds final : public LogRounds {
   [[nodiscard]] Result<DurableMachine::Values> values_at_open();
   void apply(std::span<Command> commands, Index up_to, DurableMachine::Finish finish, Completion<Replies> done);
   [[nodiscard]] std::unique_ptr<SnapshotSource> snapshot(std::uint32_t format_level);
-  void compute_digest(Completion<StateDigest> done);
+  void compute_digest(Completion<StateDigest> done) { digest_more(true, std::move(done)); }
   void restore(std::unique_ptr<SnapshotSource> source, Index index, DurableMachine::Values values,
                Completion<void> done);
 

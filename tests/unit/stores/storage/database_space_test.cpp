@@ -20,8 +20,6 @@ class MapDatabase final : public LogDatabase {
 
   [[nodiscard]] const std::filesystem::path& path() const override { return path_; }
   Result<bool> open() override { return true; }
-  [[nodiscard]] Result<void> status() const override { return status_; }
-  void fail(Error error) override { status_ = std::unexpected(std::move(error)); }
   void begin(Face) override {}
   bool commit() override { return true; }
   [[nodiscard]] Space space() const override { return {free_bytes_, true}; }
@@ -46,7 +44,6 @@ class MapDatabase final : public LogDatabase {
 
  private:
   std::filesystem::path path_;
-  Result<void> status_;
   std::atomic<std::uint64_t> free_bytes_ = 0;
   std::map<Index, std::vector<std::byte>> frames_;
   std::map<std::string, std::vector<std::byte>> values_;
