@@ -1,5 +1,7 @@
 #include "stores/storage/log_base.hpp"
 
+#include <fmt/format.h>
+
 #include "core/base/try.hpp"
 
 namespace keel {
@@ -14,6 +16,16 @@ Result<void> take_configuration(LogBase& base, const Entry& entry) {
   KEEL_ASSIGN(auto configuration, decode_configuration(entry.payload.bytes()));
   base.configuration = std::make_shared<const Configuration>(std::move(configuration));
   return {};
+}
+
+Result<void> check_in_log(Index first, IndexRange entries) {
+  if (first < entries.first) {
+    return fail(ErrorCode::compacted,
+                fmt::format("entry {} was compacted: the log starts at {}", first.value(), entries.first.value()));
+  }
+  if (first <= entries.last) return {};
+  return fail(ErrorCode::not_found,
+              fmt::format("entry {} is after the end of the log at {}", first.value(), entries.last.value()));
 }
 
 void add_term(std::vector<TermRun>& runs, Index index, Term term) {

@@ -12,6 +12,9 @@ namespace keel {
 // Errors: `corrupt` if the payload is not valid.
 [[nodiscard]] Result<void> take_configuration(LogBase& base, const Entry& entry);
 
+// Whether a log with these entries can be read from `first` on. Errors: `compacted`, `not_found`.
+[[nodiscard]] Result<void> check_in_log(Index first, IndexRange entries);
+
 // Extends the runs of terms by the entry at `index`.
 void add_term(std::vector<TermRun>& runs, Index index, Term term);
 

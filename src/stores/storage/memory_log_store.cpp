@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/try.hpp"
 #include "keel/base/assert.hpp"
 #include "keel/wire/envelope.hpp"
 #include "keel/wire/frame.hpp"
@@ -46,14 +47,7 @@ Recovered LogImage::recovered() const {
 }
 
 Result<std::vector<Entry>> LogImage::read(IndexRange range, std::size_t max_bytes) const {
-  if (range.first < first()) {
-    return fail(ErrorCode::compacted,
-                fmt::format("entry {} was compacted: the log starts at {}", range.first.value(), first().value()));
-  }
-  if (range.first > last()) {
-    return fail(ErrorCode::not_found,
-                fmt::format("entry {} is after the end of the log at {}", range.first.value(), last().value()));
-  }
+  KEEL_TRY(check_in_log(range.first, {first(), last()}));
   std::vector<Entry> found;
   std::size_t bytes = 0;
   for (Index at = range.first; at <= std::min(range.last, last()); ++at) {

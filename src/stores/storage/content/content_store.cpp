@@ -52,11 +52,9 @@ Result<void> ContentStore::started(GateHost& host) {
                                                 options_.max_content_bytes, greatest_content));
   }
   if (options_.open_disk) {
-    KEEL_ASSIGN(auto disk, options_.open_disk(host.loop()));
-    disk_ = std::move(disk);
+    KEEL_ASSIGN(disk_, options_.open_disk(host.loop()));
   } else {
-    KEEL_ASSIGN(auto disk, PosixDisk::open(options_.directory, host.loop()));
-    disk_ = std::move(disk);
+    KEEL_ASSIGN(disk_, PosixDisk::open(options_.directory, host.loop()));
   }
   KEEL_TRY(find_contents());
   host_ = &host;

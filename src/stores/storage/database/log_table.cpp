@@ -58,11 +58,10 @@ Result<void> LogTable::check(const LogIdentity& owner) {
 
 Result<Recovered> LogTable::recover() {
   KEEL_TRY(load_state());
-  KEEL_ASSIGN(auto notes, load("notes"));
   Recovered found;
   found.hard_state = hard_state_;
   found.base = base_;
-  found.notes = std::move(notes);
+  KEEL_ASSIGN(found.notes, load("notes"));
   last_ = base_.position.index;
   stored_first_ = first();
   Result<void> taken;
@@ -153,14 +152,7 @@ void LogTable::write(const WriteBatch& batch) {
 }
 
 Result<std::vector<Entry>> LogTable::read(IndexRange range, std::size_t max_bytes) {
-  if (range.first < first()) {
-    return fail(ErrorCode::compacted,
-                fmt::format("entry {} was compacted: the log starts at {}", range.first.value(), first().value()));
-  }
-  if (range.first > last_) {
-    return fail(ErrorCode::not_found,
-                fmt::format("entry {} is after the end of the log at {}", range.first.value(), last_.value()));
-  }
+  KEEL_TRY(check_in_log(range.first, {first(), last_}));
   std::vector<Entry> found;
   std::size_t bytes = 0;
   Result<void> decoded;

@@ -92,17 +92,7 @@ void GroupLog::read(IndexRange range, std::size_t max_bytes, Completion<std::vec
 
 void GroupLog::read_more(std::unique_ptr<Reading> reading) {
   const Index next = reading->next();
-  const IndexRange held = group_.entries();
-  if (next < held.first) {
-    return answer_later(std::move(reading),
-                        {ErrorCode::compacted, fmt::format("entry {} was compacted: the log starts at {}", next.value(),
-                                                           held.first.value())});
-  }
-  if (next > held.last) {
-    return answer_later(std::move(reading),
-                        {ErrorCode::not_found,
-                         fmt::format("entry {} is after the end of the log at {}", next.value(), held.last.value())});
-  }
+  if (auto held = check_in_log(next, group_.entries()); !held) return answer_later(std::move(reading), held.error());
   const PlacedRun* run = group_.run_with(next);
   if (run == nullptr || run->place.carrier == Index())
     return answer_later(std::move(reading), {ErrorCode::corrupt, fmt::format("entry {} is damaged", next.value())});

@@ -388,18 +388,13 @@ void SharedLog::set_needs_of_ranges(std::uint64_t unflushed, std::uint64_t for_m
   update_floors();
 }
 
-void SharedLog::update_space() {
-  left_in_log_.reset();
-  update_ledger();
-  clean_if_due();
-}
-
 void SharedLog::look_at_disk() { LogDiskSpace::refresh(log_); }
 
-void SharedLog::clean_if_due() {
+void SharedLog::update_space() {
+  const SpaceLedger& space = ledger();
   const std::optional<Index> until = stretches_.oldest_end();
   if (cleaner_ != nullptr || failure_ || !until) return;
-  if (!cleaning_.wants_cleaning(bytes_left(), ledger_.pressure(), {stretches_.bytes(), live_bytes_, *until, next_}))
+  if (!cleaning_.wants_cleaning(bytes_left(), space.pressure(), {stretches_.bytes(), live_bytes_, *until, next_}))
     return;
   cleaner_ = std::make_shared<LogCleaner>(
       *this, *until, [this, until = *until](const Result<void>& result) { cleaned(until, result); });

@@ -151,7 +151,6 @@ class SharedLog : public std::enable_shared_from_this<SharedLog> {
   [[nodiscard]] std::uint64_t left_in(const LogStats& log) const;
   void update_floors();
   void update_ledger();
-  void clean_if_due();
   void cleaned(Index until, const Result<void>& result);
   void fail_all(const Error& why);
   [[nodiscard]] LogBase base_at(Index index) const;

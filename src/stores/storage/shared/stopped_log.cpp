@@ -15,8 +15,7 @@ std::string with_file_name(std::string_view message) {
 }
 
 Result<Recovered> StoppedLog::open(SealedSegments sealed) {
-  KEEL_ASSIGN(auto mark, read_mark(directory_, owner_.cluster));
-  mark_ = std::move(mark);
+  KEEL_ASSIGN(mark_, read_mark(directory_, owner_.cluster));
   KEEL_TRY(check_files_exist());
   KEEL_TRY(restored_.restore(sealed, mark_.trailer));
   auto log = recover_log(restored_, owner_);

@@ -43,9 +43,7 @@ Result<Damage> load(Disk& disk, const LogIdentity& identity, StoredSnapshot& sna
   auto head = read_head(disk, snapshot_name(snapshot.number));
   if (!head && head.error().code == ErrorCode::corrupt) return std::move(head.error().message);
   if (!head) return std::unexpected(std::move(head.error()));
-  if (auto good = check_owner(snapshot_name(snapshot.number), head->identity, identity); !good) {
-    return std::unexpected(std::move(good.error()));
-  }
+  KEEL_TRY(check_owner(snapshot_name(snapshot.number), head->identity, identity));
   snapshot.head = std::move(*head);
   return check_parts(disk, snapshot);
 }
@@ -161,18 +159,15 @@ SnapshotReader::Slot* SnapshotReader::free_slot() {
 // Answers the requests for cached parts first, because loading other parts evicts them.
 void SnapshotReader::work() {
   std::optional<Place> answered;
-  for (auto at = requests_.begin(); at != requests_.end();) {
-    const Slot* slot = find(at->place);
-    if (slot == nullptr || slot->loading) {
-      ++at;
-      continue;
-    }
-    const ByteView bytes = ByteView(slot->bytes->data(), slot->bytes->size()).subspan(at->begin);
-    const ByteView wanted = bytes.first(std::min(bytes.size(), at->max_bytes));
-    answered = at->place;
-    answer(std::move(*at), std::vector(wanted.begin(), wanted.end()));
-    at = requests_.erase(at);
-  }
+  requests_.remove_if([&](Request& request) {
+    const Slot* slot = find(request.place);
+    if (slot == nullptr || slot->loading) return false;
+    const ByteView bytes = ByteView(slot->bytes->data(), slot->bytes->size()).subspan(request.begin);
+    const ByteView wanted = bytes.first(std::min(bytes.size(), request.max_bytes));
+    answered = request.place;
+    answer(std::move(request), std::vector(wanted.begin(), wanted.end()));
+    return true;
+  });
   for (const Request& request : requests_) {
     if (find(request.place) != nullptr) continue;
     Slot* slot = free_slot();
@@ -213,14 +208,11 @@ void SnapshotReader::loaded(Slot& slot, Result<BlockPtr> bytes) {
     return work();
   }
   slot = {};
-  for (auto at = requests_.begin(); at != requests_.end();) {
-    if (at->place != place) {
-      ++at;
-      continue;
-    }
-    answer(std::move(*at), std::unexpected(bytes.error()));
-    at = requests_.erase(at);
-  }
+  requests_.remove_if([&](Request& request) {
+    if (request.place != place) return false;
+    answer(std::move(request), std::unexpected(bytes.error()));
+    return true;
+  });
   work();
 }
 
