@@ -10,7 +10,9 @@
 
 #include <fmt/format.h>
 
+#include "core/base/byte_text.hpp"
 #include "core/base/try.hpp"
+#include "keel/port/snapshot_source.hpp"
 #include "runtime/port/fork.hpp"
 #include "stores/storage/disk/posix_io.hpp"
 #include "stores/storage/fields.hpp"
@@ -23,6 +25,10 @@ namespace {
 constexpr std::uint64_t backup_magic = 0x314b4142'4c45454bULL;  // "KEELBAK1"
 constexpr std::uint32_t backup_part_bytes = 4u << 20;
 constexpr std::size_t trailer_size = 16;  // the size of the head, and the magic
+
+std::unexpected<Error> no_backup(const std::filesystem::path& path, std::string_view why) {
+  return fail(ErrorCode::corrupt, fmt::format("{}: {}: it is not a complete snapshot file", path.string(), why));
+}
 
 // Between opening PATH.part and locking it, another writer may have made that very file the finished backup.
 bool has_name(int file, int directory, const std::string& name) {
@@ -146,10 +152,12 @@ Result<void> SnapshotFileWriter::finish(const SnapshotInfo& info, const LogIdent
 
 struct SnapshotFile::State {
   // Fewer bytes than asked for only at the end of the file.
-  [[nodiscard]] Result<std::vector<std::byte>> read(std::uint64_t offset, std::size_t size) const {
-    std::vector<std::byte> bytes(size);
+  template <class Buffer = std::vector<std::byte>>
+  [[nodiscard]] Result<Buffer> read(std::uint64_t offset, std::size_t size) const {
+    Buffer bytes(size, typename Buffer::value_type());
+    const auto into = std::as_writable_bytes(std::span(bytes));
     std::size_t got = 0;
-    const int reason = read_all(bytes, offset, got, 1, [this](std::byte* at, std::size_t left, std::uint64_t where) {
+    const int reason = read_all(into, offset, got, 1, [this](std::byte* at, std::size_t left, std::uint64_t where) {
       return ::pread(file->number, at, left, static_cast<off_t>(where));
     });
     if (reason != 0) return file_error("read", path, reason);
@@ -161,56 +169,6 @@ struct SnapshotFile::State {
   std::unique_ptr<Descriptor> file;
   SnapshotHead head = {};
 };
-
-namespace {
-
-std::unexpected<Error> no_backup(const std::filesystem::path& path, std::string_view why) {
-  return fail(ErrorCode::corrupt, fmt::format("{}: {}: it is not a complete snapshot file", path.string(), why));
-}
-
-// Reads a file part by part, and hands out what has been checked.
-template <class State>
-class PartSource final : public SnapshotSource {
- public:
-  PartSource(std::shared_ptr<const State> file, std::function<void(std::uint64_t)> progress)
-      : file_(std::move(file)), progress_(std::move(progress)) {}
-
-  void read(std::size_t max_bytes, Completion<std::vector<std::byte>> done) override {
-    if (given_ == part_.size()) {
-      if (auto loaded = load(); !loaded) return done(std::unexpected(std::move(loaded.error())));
-    }
-    const ByteView next = ByteView(part_).subspan(given_);
-    const ByteView wanted = next.first(std::min(max_bytes, next.size()));
-    given_ += wanted.size();
-    done(std::vector(wanted.begin(), wanted.end()));
-  }
-
- private:
-  Result<void> load() {
-    part_.clear();
-    given_ = 0;
-    const SnapshotHead& head = file_->head;
-    const std::uint64_t offset = std::uint64_t{next_} * head.part_bytes;
-    if (progress_) progress_(std::min(offset, head.info.bytes));
-    if (next_ == head.parts.size()) return {};
-    KEEL_ASSIGN(auto bytes, file_->read(offset, head.part_size(next_)));
-    if (bytes.size() != head.part_size(next_) || wire::checksum_of(bytes) != head.parts[next_]) {
-      return fail(ErrorCode::corrupt, fmt::format("{}: checksum mismatch in the {} bytes from byte {} on",
-                                                  file_->path.string(), head.part_size(next_), offset));
-    }
-    part_ = std::move(bytes);
-    ++next_;
-    return {};
-  }
-
-  const std::shared_ptr<const State> file_;
-  const std::function<void(std::uint64_t)> progress_;
-  std::size_t next_ = 0;  // the next part to load
-  std::vector<std::byte> part_;
-  std::size_t given_ = 0;  // the bytes of `part_` that have been returned
-};
-
-}  // namespace
 
 SnapshotFile::SnapshotFile(std::shared_ptr<State> state) : state_(std::move(state)) {}
 SnapshotFile::SnapshotFile(SnapshotFile&&) noexcept = default;
@@ -244,8 +202,22 @@ Result<SnapshotFile> SnapshotFile::open(const std::filesystem::path& path) {
 
 const SnapshotInfo& SnapshotFile::info() const { return state_->head.info; }
 const LogIdentity& SnapshotFile::from() const { return state_->head.identity; }
+// Reads the file part by part, and hands out what has been checked.
 std::unique_ptr<SnapshotSource> SnapshotFile::source(std::function<void(std::uint64_t)> progress) const {
-  return std::make_unique<PartSource<State>>(state_, std::move(progress));
+  auto next = [file = state_, progress = std::move(progress), part = std::size_t{0}]() mutable -> Result<std::string> {
+    const SnapshotHead& head = file->head;
+    const std::uint64_t offset = std::uint64_t{part} * head.part_bytes;
+    if (progress) progress(std::min(offset, head.info.bytes));
+    if (part == head.parts.size()) return {};
+    KEEL_ASSIGN(auto bytes, file->read<std::string>(offset, head.part_size(part)));
+    if (bytes.size() != head.part_size(part) || wire::checksum_of(as_bytes(bytes)) != head.parts[part]) {
+      return fail(ErrorCode::corrupt, fmt::format("{}: checksum mismatch in the {} bytes from byte {} on",
+                                                  file->path.string(), head.part_size(part), offset));
+    }
+    ++part;
+    return bytes;
+  };
+  return make_snapshot_source(std::move(next));
 }
 
 }  // namespace keel
