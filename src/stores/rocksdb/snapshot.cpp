@@ -10,6 +10,8 @@ namespace {
 
 constexpr std::size_t step_bytes = 256u << 10;
 constexpr std::size_t bytes_per_key = 128;  // what a key costs beyond its bytes
+// The key of a first record without a family. It tells the receiver that it may store families that it does not list.
+constexpr std::string_view level_two_mark = "2";
 
 }  // namespace
 
@@ -73,28 +75,11 @@ void RocksdbWalk::check(const rocksdb::Status& status) {
   if (!status.ok() && status_) status_ = std::unexpected(error_of(status, open_->path));
 }
 
-namespace {
-
-void put_text(FieldWriter& out, std::string_view text) {
-  out.put(static_cast<std::uint32_t>(text.size()));
-  out.bytes(as_bytes(text));
-}
-
-std::string_view take_text(FieldReader& in, std::size_t size) {
-  const ByteView bytes = in.bytes(size);
-  return as_text(bytes);
-}
-
-// The key of a first record without a family. It tells the receiver that it may store families that it does not list.
-constexpr std::string_view level_two_mark = "2";
-
-}  // namespace
-
 RocksdbDump::RocksdbDump(std::shared_ptr<OpenRocksdb> open, std::uint32_t format_level) : walk_(std::move(open)) {
   if (format_level < 2) return;
   add_record([](FieldWriter& out) {
-    put_text(out, {});
-    put_text(out, level_two_mark);
+    out.sized_text({});
+    out.sized_text(level_two_mark);
   });
 }
 
@@ -103,8 +88,8 @@ bool RocksdbDump::write_more() {
     const bool is_first = family != family_;
     if (is_first) family_ = family;
     add_record([&](FieldWriter& out) {
-      put_text(out, is_first ? family : std::string_view());
-      put_text(out, key);
+      out.sized_text(is_first ? family : std::string_view());
+      out.sized_text(key);
       out.bytes(as_bytes(value));
     });
   });
@@ -123,8 +108,8 @@ Result<void> RocksdbLoad::end() {
 
 Result<void> RocksdbLoad::run(ByteView record) {
   FieldReader in(record);
-  const std::string_view family = take_text(in, in.take<std::uint32_t>());
-  const std::string_view key = take_text(in, in.take<std::uint32_t>());
+  const std::string_view family = take_sized_text(in);
+  const std::string_view key = take_sized_text(in);
   if (!in.ok()) return fail(ErrorCode::corrupt, "a record of the snapshot is too short");
   if (!family.empty()) family_ = family;
   if (family_.empty()) {
@@ -134,7 +119,7 @@ Result<void> RocksdbLoad::run(ByteView record) {
     return {};
   }
   tables_.begin(format_level_);
-  tables_.put(family_, key, take_text(in, in.left()));
+  tables_.put(family_, key, as_text(in.bytes(in.left())));
   const auto failure = tables_.end();
   if (!failure) return {};
   if (failure->is_local) db_.fail(failure->error);

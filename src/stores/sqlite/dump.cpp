@@ -160,8 +160,7 @@ bool SqlDump::write_more() {
 
 void SqlDump::write_record(const std::string& sql, sqlite3_stmt* row) {
   add_record([&](FieldWriter& out) {
-    out.put(static_cast<std::uint32_t>(sql.size()));
-    out.bytes(as_bytes(sql));
+    out.sized_text(sql);
     for (int column = 0; row != nullptr && column < sqlite3_column_count(row); ++column)
       put_value(out, row, column);
   });
@@ -189,8 +188,7 @@ Result<void> SqlLoad::status() {
 
 Result<void> SqlLoad::run(ByteView record) {
   FieldReader in(record);
-  const ByteView bytes = in.bytes(in.take<std::uint32_t>());
-  const std::string_view sql = as_text(bytes);
+  const std::string_view sql = take_sized_text(in);
   if (sql == ignore_checks || sql == enforce_checks) {
     ignores_checks_ = sql == ignore_checks;
     return {};

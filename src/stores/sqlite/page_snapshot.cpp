@@ -14,15 +14,7 @@ constexpr std::uint64_t page_snapshot_magic = 0x31474150'4c45454bULL;  // "KEELP
 
 enum class RecordKind : std::uint8_t { object = 1, page = 2, end = 3 };
 
-void put_text(FieldWriter& out, std::string_view text) {
-  out.put(static_cast<std::uint32_t>(text.size()));
-  out.bytes(as_bytes(text));
-}
-
-std::string take_text(FieldReader& in) {
-  const ByteView bytes = in.bytes(in.take<std::uint32_t>());
-  return std::string(as_text(bytes));
-}
+std::string take_text(FieldReader& in) { return std::string(take_sized_text(in)); }
 
 }  // namespace
 
@@ -66,7 +58,7 @@ void PageDump::write_object(const SchemaObject& object) {
   out.put(object.rowid);
   out.put(static_cast<std::uint8_t>(object.root_page != 0));
   for (const std::string* const text : {&object.type, &object.name, &object.table, &object.sql})
-    put_text(out, *text);
+    out.sized_text(*text);
   write_record();
   if (object.root_page != 0) write_page(object.root_page, 0);
 }

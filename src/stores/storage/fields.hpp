@@ -1,8 +1,10 @@
 #pragma once
 
 #include <algorithm>
+#include <string_view>
 #include <utility>
 
+#include "core/base/byte_text.hpp"
 #include "core/raft/bytes.hpp"
 #include "core/wire/bytes.hpp"
 #include "core/wire/checksum.hpp"
@@ -23,6 +25,11 @@ class FieldWriter : public ByteWriter {
     (store(std::exchange(at, at + sizeof values), values), ...);
   }
 
+  // Appends the size as a u32, and then the text.
+  void sized_text(std::string_view text) {
+    put(static_cast<std::uint32_t>(text.size()));
+    bytes(as_bytes(text));
+  }
   void pad_to(std::size_t multiple, std::size_t from = 0) {
     while ((out_.size() - from) % multiple != 0) {
       out_.push_back({});
@@ -35,6 +42,10 @@ class FieldWriter : public ByteWriter {
 };
 
 using FieldReader = ByteReader;
+
+[[nodiscard]] inline std::string_view take_sized_text(FieldReader& in) {
+  return as_text(in.bytes(in.take<std::uint32_t>()));
+}
 
 [[nodiscard]] inline bool is_zero(ByteView bytes) {
   return std::ranges::all_of(bytes, [](std::byte b) { return b == std::byte{}; });
