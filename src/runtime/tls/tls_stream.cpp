@@ -218,15 +218,13 @@ Result<std::size_t> TlsStream::write(std::span<const ByteView> pieces) {
   if (session_ == nullptr || (failure_ && !net::is_end_of_stream(*failure_))) return std::unexpected(*failure_);
   pieces = pieces.first(std::min(pieces.size(), net::max_gathered));
   if (!unsent_.empty()) {
-    const auto written = send(ByteView(unsent_).subspan(sent_));
-    if (!written) return written;
+    KEEL_TRY(send(ByteView(unsent_).subspan(sent_)));
     if (sent_ == unsent_.size()) unsent_ = std::vector<std::byte>();  // frees the memory
   } else if (unreported_ == 0) {
     std::vector<std::byte>& out = scratch().encrypted;
     out.clear();
     KEEL_TRY(encrypt(pieces, out));
-    const auto written = send(out);
-    if (!written) return written;
+    KEEL_TRY(send(out));
     if (sent_ < out.size()) unsent_ = out;
   }
   if (unsent_.empty()) sent_ = 0;

@@ -275,12 +275,12 @@ Result<void> check_wal_is_found(const std::string& directory, const rocksdb::Opt
 // Returns the column families of the database; none if there is no database.
 Result<FamilyNames> check_existing(const RocksdbOptions& wanted, const rocksdb::Options& options) {
   const std::string path = wanted.directory.string();
-  FamilyNames found;
-  const auto found_if = [&found](const Result<void>& checked) {
-    return checked ? Result<FamilyNames>(found) : std::unexpected(checked.error());
-  };
   std::error_code none;
-  if (!std::filesystem::exists(wanted.directory / "CURRENT", none)) return found_if(check_unused(wanted.directory));
+  if (!std::filesystem::exists(wanted.directory / "CURRENT", none)) {
+    KEEL_TRY(check_unused(wanted.directory));
+    return {};
+  }
+  FamilyNames found;
   const auto listed = rocksdb::DB::ListColumnFamilies(options, path, &found);
   if (!listed.ok()) return std::unexpected(error_of(listed, wanted.directory));
   const bool is_ours = std::ranges::count(found, raft_family) != 0;
@@ -291,7 +291,8 @@ Result<FamilyNames> check_existing(const RocksdbOptions& wanted, const rocksdb::
     return fail(ErrorCode::invalid,
                 fmt::format("{} has the column family '{}': add it to RocksdbOptions::column_families", path, name));
   }
-  return found_if(is_ours ? check_wal_is_found(path, options) : check_empty(wanted.directory, options));
+  KEEL_TRY(is_ours ? check_wal_is_found(path, options) : check_empty(wanted.directory, options));
+  return found;
 }
 
 // Raft's column family comes before the application's, so that a crash during their creation never leaves the
@@ -449,14 +450,12 @@ Result<std::shared_ptr<OpenRocksdb>> open_rocksdb(const RocksdbOptions& wanted) 
   ::mkdir(wanted.directory.c_str(), 0700);
   const FamilyNames names = names_to_open(wanted.column_families, found);
   if (safe.for_old_tables && !found.empty()) {
-    const auto old = connect(wanted.directory, safe, *safe.for_old_tables, names);
-    if (!old) return old;
-    KEEL_TRY(convert_tables(**old));
+    KEEL_ASSIGN(const auto old, connect(wanted.directory, safe, *safe.for_old_tables, names));
+    KEEL_TRY(convert_tables(*old));
   }
-  auto open = connect(wanted.directory, safe, safe.options, names);
-  if (!open) return open;
-  warn_of_ignored(*(*open)->db, safe.ignored);
-  KEEL_TRY(find_families(**open));
+  KEEL_ASSIGN(auto open, connect(wanted.directory, safe, safe.options, names));
+  warn_of_ignored(*open->db, safe.ignored);
+  KEEL_TRY(find_families(*open));
   return open;
 }
 

@@ -16,12 +16,10 @@ constexpr std::string_view level_two_mark = "2";
 }  // namespace
 
 RocksdbWalk::RocksdbWalk(std::shared_ptr<OpenRocksdb> open) : open_(std::move(open)) {
-  options_.snapshot = open_->db->GetSnapshot();
+  options_.snapshot = moment_.snapshot();
   options_.fill_cache = false;
   next_family();
 }
-
-RocksdbWalk::~RocksdbWalk() { open_->db->ReleaseSnapshot(options_.snapshot); }
 
 bool RocksdbWalk::step(const Visit& visit) {
   if (!family_ || !status_) return false;

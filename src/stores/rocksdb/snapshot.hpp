@@ -2,6 +2,8 @@
 // docs/internals/formats-storage.md describes the bytes.
 #pragma once
 
+#include <rocksdb/snapshot.h>
+
 #include <functional>
 
 #include "stores/rocksdb/open.hpp"
@@ -17,7 +19,6 @@ class RocksdbWalk {
   using Visit = std::function<void(std::string_view family, std::string_view key, std::string_view value)>;
 
   explicit RocksdbWalk(std::shared_ptr<OpenRocksdb> open);
-  ~RocksdbWalk();
   RocksdbWalk(const RocksdbWalk&) = delete;
   RocksdbWalk& operator=(const RocksdbWalk&) = delete;
 
@@ -31,6 +32,7 @@ class RocksdbWalk {
   void check(const rocksdb::Status& status);
 
   std::shared_ptr<OpenRocksdb> open_;
+  rocksdb::ManagedSnapshot moment_{open_->db.get()};
   rocksdb::ReadOptions options_;
   std::string name_;
   std::optional<RocksdbFamily> family_;  // the family called `name_`; empty at the end

@@ -110,12 +110,11 @@ class OpensslContext final : public Context {
 
   Result<void> load_authorities() {
     constexpr std::size_t most_announced = 16;  // their names let a browser choose its certificate
-    const auto all = read(files_.authorities, parse_certificates);
-    if (!all) return std::unexpected(all.error());
+    KEEL_ASSIGN(const auto all, read(files_.authorities, parse_certificates));
     // A holder's own name would make a browser think that its certificate does not fit.
-    const bool announces = all->size() <= most_announced &&
-                           std::ranges::all_of(*all, [](const auto& each) { return X509_check_ca(each.get()) != 0; });
-    for (const auto& each : *all) {
+    const bool announces = all.size() <= most_announced &&
+                           std::ranges::all_of(all, [](const auto& each) { return X509_check_ca(each.get()) != 0; });
+    for (const auto& each : all) {
       if (X509_STORE_add_cert(SSL_CTX_get_cert_store(context_.get()), each.get()) != 1)
         return bad_file(files_.authorities, last_error());
       if (announces) SSL_CTX_add_client_CA(context_.get(), each.get());
@@ -126,18 +125,16 @@ class OpensslContext final : public Context {
   }
 
   Result<void> load_own() {
-    const auto chain = read(files_.certificate, parse_certificates);
-    if (!chain) return std::unexpected(chain.error());
-    const auto key = read(files_.key, parse_key);
-    if (!key) return std::unexpected(key.error());
-    if (X509_check_private_key(chain->front().get(), key->get()) != 1)
+    KEEL_ASSIGN(const auto chain, read(files_.certificate, parse_certificates));
+    KEEL_ASSIGN(const auto key, read(files_.key, parse_key));
+    if (X509_check_private_key(chain.front().get(), key.get()) != 1)
       return bad_file(files_.key, "this is not the key of " + excerpt(files_.certificate.path));
     // RFC 8446, section 4.4.2.2. OpenSSL does not insist, but other clients do.
-    if ((X509_get_key_usage(chain->front().get()) & KU_DIGITAL_SIGNATURE) == 0)
+    if ((X509_get_key_usage(chain.front().get()) & KU_DIGITAL_SIGNATURE) == 0)
       note_flaw(files_.certificate, "TLS 1.3 needs the key usage digitalSignature: issue a certificate with it");
-    bool is_good = SSL_CTX_use_certificate(context_.get(), chain->front().get()) == 1 &&
-                   SSL_CTX_use_PrivateKey(context_.get(), key->get()) == 1;
-    for (const auto& each : std::span(*chain).subspan(1))
+    bool is_good = SSL_CTX_use_certificate(context_.get(), chain.front().get()) == 1 &&
+                   SSL_CTX_use_PrivateKey(context_.get(), key.get()) == 1;
+    for (const auto& each : std::span(chain).subspan(1))
       is_good = is_good && SSL_CTX_add1_chain_cert(context_.get(), each.get()) == 1;
     if (!is_good)
       return bad_file(files_.certificate,

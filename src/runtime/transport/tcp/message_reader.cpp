@@ -23,8 +23,6 @@ MessageReader::MessageReader(ClusterId cluster)
       usual_size_(least_block),
       wanted_(wire::length_prefix_bytes) {}
 
-MessageReader::~MessageReader() { block_->release(); }
-
 std::span<std::byte> MessageReader::writable() {
   make_room();
   return {block_->data() + filled_, block_->size() - filled_};
@@ -66,15 +64,14 @@ void MessageReader::make_room() {
     move_to(Block::make(usual_size_));
   } else if (taken_ + wanted_ > block_->size() || filled_ == block_->size()) {
     const std::size_t needed = std::max(wanted_, usual_size_);
-    move_to(free && block_->size() == needed ? block_ : Block::make(needed));
+    move_to(free && block_->size() == needed ? block_.get() : Block::make(needed));
   }
 }
 
 void MessageReader::move_to(Block* block) {
   const std::size_t waiting = filled_ - taken_;
   std::memmove(block->data(), block_->data() + taken_, waiting);
-  if (block != block_) block_->release();
-  block_ = block;
+  if (block != block_.get()) block_.reset(block);
   taken_ = 0;
   filled_ = waiting;
 }

@@ -5,6 +5,7 @@
 
 #include "keel/base/error.hpp"
 #include "keel/base/payload.hpp"
+#include "keel/port/disk.hpp"
 #include "keel/wire/peer_message.hpp"
 
 namespace keel {
@@ -15,9 +16,6 @@ namespace keel {
 class MessageReader {
  public:
   explicit MessageReader(ClusterId cluster);
-  ~MessageReader();
-  MessageReader(const MessageReader&) = delete;
-  MessageReader& operator=(const MessageReader&) = delete;
 
   // Where to put the next bytes of the stream; never empty. Call it once `next` has returned null.
   [[nodiscard]] std::span<std::byte> writable();
@@ -35,7 +33,7 @@ class MessageReader {
   void move_to(Block* block);
 
   ClusterId cluster_;
-  Block* block_;
+  BlockPtr block_;
   std::size_t usual_size_;  // block size; doubles while the stream fills whole blocks
   std::size_t taken_ = 0;   // [taken_, filled_) of the block has arrived and is not decoded yet
   std::size_t filled_ = 0;

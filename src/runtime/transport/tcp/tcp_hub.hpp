@@ -122,8 +122,8 @@ class TcpHub final : public Transport, public std::enable_shared_from_this<TcpHu
   // Called when the handshake is done. Closes an older connection of the same peer for the same purpose.
   void admitted(TcpInbound& connection);
   void gone(TcpInbound& connection);
-  // A connection's messages have named their sender, for the first time or differently.
-  void identified(const TcpInbound& connection);
+  // Call this when a connection's messages have named their sender, for the first time or differently.
+  void choose_machine(NodeId node);
   // Whether the sender leads a cluster of which this very directory is a member.
   [[nodiscard]] bool is_from_own_leader(const PeerMessage& message) const;
   // The receiver may stop the transport: check `is_closed` before going on.
@@ -140,7 +140,6 @@ class TcpHub final : public Transport, public std::enable_shared_from_this<TcpHu
   [[nodiscard]] bool is_stand_in(const TcpPeer& peer, const std::string& dialled, const std::string& claimed) const;
   [[nodiscard]] bool has_member_connected(const TcpPeer& peer, const std::string& address) const;
   void mark_strays(const TcpPeer& peer);
-  void choose_machine(NodeId node);
   void set_own_address(const std::string& address);
   [[nodiscard]] TcpPeer* peer_for(GroupId group, NodeId to, const Sender& sender);
   void add_guest(NodeId node);

@@ -128,7 +128,7 @@ void TcpInbound::identify(const PeerMessage& message) {
   directory_ = message.sender.incarnation;
   added_ = message.sender.added;
   has_led_ = has_led;
-  hub_.identified(*this);
+  hub_.choose_machine(peer_);
 }
 
 void TcpInbound::malformed(const Error& error) {

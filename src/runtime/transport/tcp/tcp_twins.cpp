@@ -175,8 +175,6 @@ bool TcpHub::has_member_connected(const TcpPeer& peer, const std::string& addres
          });
 }
 
-void TcpHub::identified(const TcpInbound& connection) { choose_machine(connection.peer()); }
-
 // A machine that was replaced accepts connections like the member, so a link that has reached it would stay there.
 // While two directories with one id are connected, the links avoid all but the one that was added last. That one's
 // address still comes after the configured one: the connection may be from a clone, and a clone that is taken for the
