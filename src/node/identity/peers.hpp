@@ -3,13 +3,11 @@
 #include <cstddef>
 #include <map>
 #include <memory>
-#include <optional>
 #include <string>
 #include <variant>
 #include <vector>
 
 #include "keel/base/error.hpp"
-#include "keel/base/time.hpp"
 #include "keel/raft/configuration.hpp"
 #include "keel/wire/peer_message.hpp"
 #include "node/identity/recovery_state.hpp"

@@ -1,8 +1,6 @@
 #include "node/io/inbox.hpp"
 
 #include <algorithm>
-#include <array>
-#include <string_view>
 #include <utility>
 
 #include "core/wire/message_fields.hpp"

@@ -7,7 +7,6 @@
 #include "keel/wire/peer_message.hpp"
 #include "node/identity/messenger.hpp"
 #include "node/identity/metadata_store.hpp"
-#include "node/state/completion_queue.hpp"
 #include "node/state/forwards.hpp"
 #include "node/state/runtime.hpp"
 

@@ -1,7 +1,6 @@
 #include "node/members/change_server.hpp"
 
 #include <algorithm>
-#include <string>
 #include <utility>
 
 #include "core/base/byte_text.hpp"

@@ -1,6 +1,5 @@
 #include "node/storage/restorer.hpp"
 
-#include <algorithm>
 #include <string>
 #include <utility>
 

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <array>
 #include <chrono>
-#include <span>
 #include <string>
 #include <type_traits>
 #include <variant>

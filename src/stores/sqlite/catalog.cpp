@@ -1,6 +1,5 @@
 #include "stores/sqlite/catalog.hpp"
 
-#include <algorithm>
 #include <set>
 
 #include <fmt/format.h>

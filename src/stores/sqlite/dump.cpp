@@ -5,7 +5,6 @@
 
 #include <fmt/format.h>
 
-#include "core/base/byte_text.hpp"
 #include "stores/sqlite/catalog.hpp"
 #include "stores/storage/fields.hpp"
 

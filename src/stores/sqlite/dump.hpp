@@ -3,7 +3,6 @@
 #include <deque>
 #include <memory>
 #include <string>
-#include <vector>
 
 #include "stores/sqlite/connection.hpp"
 #include "stores/sqlite/settings.hpp"

@@ -4,8 +4,6 @@
 #include <bit>
 #include <utility>
 
-#include "core/base/byte_text.hpp"
-
 namespace keel {
 namespace {
 

@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <limits>
 
-#include <fmt/format.h>
-
 #include "core/base/try.hpp"
 #include "keel/base/assert.hpp"
 #include "keel/wire/envelope.hpp"

@@ -5,7 +5,6 @@
 #include <random>
 #include <string>
 
-#include "keel/port/executor.hpp"
 #include "keel/transport/tcp_options.hpp"
 #include "keel/wire/codec.hpp"
 #include "runtime/net/stream.hpp"

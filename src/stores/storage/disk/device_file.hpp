@@ -9,7 +9,6 @@
 #include <memory>
 #include <optional>
 #include <span>
-#include <vector>
 
 #include "core/wire/huge_page.hpp"
 #include "keel/port/disk.hpp"
