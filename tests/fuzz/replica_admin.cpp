@@ -65,10 +65,10 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   if (refusal) check(refusal->status >= 400 && refusal->body.starts_with("{\"error\":"));
   (void)request.number("after");
 
-  const auto body = keel::CommandBody::parse(request.body, {"to", "at"});
-  if (body) check(body->node("to").value_or(std::nullopt) != keel::nobody);
-  if (body) (void)body->text("at");
-  if (body) (void)body->flag("at");
+  keel::CommandBody body(request.body, {"to", "at"});
+  check(body.node("to") != keel::nobody || !body.has("to") || !body.status());
+  (void)body.text("at");
+  (void)body.flag("at");
   const auto change = keel::parse_group_change(request.path(), request.body);
   if (change) check(change->timeout <= std::chrono::hours(24));
   const auto offer = keel::parse_backup_offer(request.body);

@@ -12,7 +12,7 @@
 #include "runtime/net/connection.hpp"
 #include "server/admin/compat/refusal_texts.hpp"
 #include "server/admin/http_reader.hpp"
-#include "server/admin/json_fields.hpp"
+#include "server/admin/json_value.hpp"
 #include "server/admin/request.hpp"
 
 namespace keel {
@@ -175,10 +175,9 @@ constexpr std::size_t longest_refusal = 2048;
 
 // Empty unless the body is a JSON object with a string field `name`.
 std::string refusal_field(const AdminReply& reply, std::string_view name) {
-  std::string text;
   const auto object = parse_object(reply.body);
-  if (const auto* const value = object ? find_field(*object, name) : nullptr) read_json(*value, text);
-  return text;
+  const std::string* const text = object ? find_text(*object, name) : nullptr;
+  return text == nullptr ? "" : *text;
 }
 
 }  // namespace

@@ -1,8 +1,9 @@
 #include "server/admin/backup_offer.hpp"
 
 #include "core/base/try.hpp"
+#include "keel/base/json.hpp"
 #include "server/admin/hex.hpp"
-#include "server/admin/json_fields.hpp"
+#include "server/admin/json_value.hpp"
 #include "stores/storage/snapshot/snapshot_format.hpp"
 
 namespace keel {
@@ -21,9 +22,8 @@ std::string backup_offer_json(const BackupInfo& info) {
 
 Result<BackupInfo> parse_backup_offer(std::string_view json) {
   KEEL_ASSIGN(const auto object, parse_object(json));
-  const JsonValue* const field = find_field(object, "description");
-  std::string hex;
-  const auto bytes = field != nullptr && read_json(*field, hex) ? bytes_of_hex(hex) : std::nullopt;
+  const std::string* const hex = find_text(object, "description");
+  const auto bytes = hex == nullptr ? std::nullopt : bytes_of_hex(*hex);
   if (!bytes) return fail(ErrorCode::invalid, "expected the field 'description', in hex");
   KEEL_ASSIGN(auto head, decode_snapshot_head(*bytes));
   if (head.info.base.genesis == nullptr || head.info.base.configuration == nullptr)

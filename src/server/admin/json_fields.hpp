@@ -1,8 +1,8 @@
 #pragma once
 
+#include <algorithm>
 #include <concepts>
 #include <cstdint>
-#include <limits>
 #include <map>
 #include <optional>
 #include <string>
@@ -11,6 +11,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/try.hpp"
 #include "keel/base/error.hpp"
 #include "keel/base/json.hpp"
 #include "server/admin/json_value.hpp"
@@ -78,74 +79,54 @@ JsonObject object_of(const T& value) {
 }
 
 // Each `read_json` returns whether `json` has the type of its output argument.
-inline bool read_json(const JsonValue& json, bool& value) {
-  if (json.is_bool()) value = json.get_bool();
-  return json.is_bool();
-}
-template <std::unsigned_integral T>
-bool read_json(const JsonValue& json, T& value) {
-  if (!json.is_unsigned() || json.get_unsigned() > std::numeric_limits<T>::max()) return false;
-  value = static_cast<T>(json.get_unsigned());
-  return true;
-}
-inline bool read_json(const JsonValue& json, std::string& value) {
-  if (json.is_string()) value = json.get_string();
-  return json.is_string();
-}
-inline bool read_json(const JsonValue& json, Texts& texts) {
-  if (!json.is_object()) return false;
-  for (const JsonField& field : json.get_object()) {
-    if (!read_json(field.value(), texts[field.key()])) return false;
-  }
-  return true;
-}
-template <HasFields T>
+template <class T>
 bool read_json(const JsonValue& json, T& value);
 template <class T>
 bool read_json(const JsonValue& json, std::vector<T>& values) {
-  if (!json.is_array()) return false;
-  for (const JsonValue& item : json.get_array()) {
-    if (!read_json(item, values.emplace_back())) return false;
-  }
-  return true;
+  const auto* const items = json.as<JsonValue::Array>();
+  const auto read = [&](const JsonValue& item) { return read_json(item, values.emplace_back()); };
+  return items != nullptr && std::ranges::all_of(*items, read);
 }
 template <class T>
 bool read_json(const JsonValue& json, std::optional<T>& value) {
   return read_json(json, value.emplace());
 }
-
-struct JsonFieldReader {
-  const JsonValue::Object& object;
-  std::string& wrong;  // the name of the first field with an unexpected type
-
-  template <class T>
-  void operator()(std::string_view name, T& value) const {
-    const JsonValue* const found = find_field(object, name);
-    if (found != nullptr && wrong.empty() && !read_json(*found, value)) wrong = name;
-  }
-};
-
-template <HasFields T>
-bool read_json(const JsonValue& json, T& value) {
-  std::string wrong;
-  if (json.is_object()) for_each_field(value, JsonFieldReader{json.get_object(), wrong});
-  return json.is_object() && wrong.empty();
+inline bool read_json(const JsonValue& json, Texts& texts) {
+  const auto* const object = json.as<JsonValue::Object>();
+  const auto read = [&](const JsonField& field) { return read_json(field.value, texts[field.key]); };
+  return object != nullptr && std::ranges::all_of(*object, read);
 }
 
-// Whether a JSON text can hold these bytes unchanged.
-[[nodiscard]] bool is_json_text(std::string_view bytes);
+// Error: `invalid`, for the first field with an unexpected type.
+template <HasFields T>
+Result<void> read_fields(const JsonValue::Object& object, T& value) {
+  Result<void> read;
+  for_each_field(value, [&](std::string_view name, auto& field) {
+    const auto found = std::ranges::find(object, name, &JsonField::key);
+    if (found != object.end() && read && !read_json(found->value, field))
+      read = fail(ErrorCode::invalid, fmt::format("the field '{}' has an unexpected value", name));
+  });
+  return read;
+}
 
-// Errors are `invalid`.
-[[nodiscard]] Result<JsonValue::Object> parse_object(std::string_view text);
+template <class T>
+bool read_json(const JsonValue& json, T& value) {
+  if constexpr (HasFields<T>) {
+    const auto* const object = json.as<JsonValue::Object>();
+    return object != nullptr && read_fields(*object, value);
+  } else {
+    constexpr bool is_number = std::unsigned_integral<T> && !std::same_as<T, bool>;
+    const auto* const found = json.as<std::conditional_t<is_number, std::uint64_t, T>>();
+    if (found != nullptr) value = static_cast<T>(*found);
+    return found != nullptr && value == *found;  // a number may be too large for its field
+  }
+}
 
 template <HasFields T>
 [[nodiscard]] Result<T> parse_fields(std::string_view text) {
-  const auto object = parse_object(text);
-  if (!object) return std::unexpected(object.error());
+  KEEL_ASSIGN(const auto object, parse_object(text));
   T value;
-  std::string wrong;
-  for_each_field(value, JsonFieldReader{*object, wrong});
-  if (!wrong.empty()) return fail(ErrorCode::invalid, fmt::format("the field '{}' has an unexpected value", wrong));
+  KEEL_TRY(read_fields(object, value));
   return value;
 }
 

@@ -5,6 +5,8 @@
 
 #include <boost/config.hpp>  // it includes files by macros that contain the word `boost`
 
+#include "keel/base/json.hpp"
+
 namespace keel::bundled {
 using namespace ::boost;
 }
@@ -15,43 +17,47 @@ using namespace ::boost;
 
 namespace keel {
 
-template <class Parsed>
-JsonValue JsonValue::copy_of(const Parsed& parsed) {
+namespace {
+
+JsonValue copy_of(const bundled::json::value& parsed) {
+  if (parsed.is_bool()) return {parsed.get_bool()};
+  if (parsed.is_uint64()) return {parsed.get_uint64()};
+  if (parsed.is_int64() && parsed.get_int64() >= 0) return {static_cast<std::uint64_t>(parsed.get_int64())};
+  if (parsed.is_number()) return {parsed.is_double() ? parsed.get_double() : static_cast<double>(parsed.get_int64())};
+  if (parsed.is_string()) return {std::string(parsed.get_string())};
   JsonValue copy;
-  if (parsed.is_bool()) {
-    copy.value_ = parsed.get_bool();
-  } else if (parsed.is_uint64()) {
-    copy.value_ = parsed.get_uint64();
-  } else if (parsed.is_int64() && parsed.get_int64() >= 0) {
-    copy.value_ = static_cast<std::uint64_t>(parsed.get_int64());
-  } else if (parsed.is_number()) {
-    copy.value_ = parsed.is_double() ? parsed.get_double() : static_cast<double>(parsed.get_int64());
-  } else if (parsed.is_string()) {
-    copy.value_ = std::string(parsed.get_string());
-  } else if (parsed.is_array()) {
-    Array& items = copy.value_.emplace<Array>();
-    for (const Parsed& item : parsed.get_array())
+  if (parsed.is_array()) {
+    auto& items = copy.content.emplace<JsonValue::Array>();
+    for (const auto& item : parsed.get_array())
       items.push_back(copy_of(item));
   } else if (parsed.is_object()) {
-    Object& fields = copy.value_.emplace<Object>();
+    auto& fields = copy.content.emplace<JsonValue::Object>();
     for (const auto& field : parsed.get_object())
-      fields.emplace_back(std::string(field.key()), copy_of(field.value()));
+      fields.push_back({std::string(field.key()), copy_of(field.value())});
   }
   return copy;
 }
 
-std::optional<JsonValue> JsonValue::parse(std::string_view text) {
+}  // namespace
+
+Result<JsonValue::Object> parse_object(std::string_view text) {
   bundled::system::error_code error;
   const bundled::json::value parsed = bundled::json::parse(text, error);
-  if (error) return std::nullopt;
-  return copy_of(parsed);
+  if (error || !parsed.is_object()) return fail(ErrorCode::invalid, "expected a JSON object");
+  return std::get<JsonValue::Object>(copy_of(parsed).content);
 }
 
-const JsonValue* find_field(const JsonValue::Object& object, std::string_view key) {
+const std::string* find_text(const JsonValue::Object& object, std::string_view key) {
   for (const JsonField& field : object) {
-    if (field.key() == key) return &field.value();
+    if (field.key == key) return field.value.as<std::string>();
   }
   return nullptr;
+}
+
+bool is_json_text(std::string_view bytes) {
+  bundled::system::error_code error;
+  const bundled::json::value read = bundled::json::parse(json_string(bytes), error);
+  return !error && read.is_string() && std::string_view(read.get_string()) == bytes;
 }
 
 }  // namespace keel

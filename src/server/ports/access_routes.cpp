@@ -17,26 +17,18 @@ constexpr Duration edit_timeout = std::chrono::seconds(30);
 
 // {"name": "alice", "role": "write", "password": "...", "enabled": true}, or {"name": "alice", "remove": true}
 Result<UserChange> user_change_in(std::string_view text) {
-  KEEL_ASSIGN(const auto body, CommandBody::parse(text, {"name", "role", "password", "enabled", "remove", "force"}));
+  CommandBody body(text, {"name", "role", "password", "enabled", "remove", "force"});
   UserChange change;
-  KEEL_ASSIGN(const auto name, body.text("name"));
-  if (!name) return fail(ErrorCode::invalid, "'name' is required");
-  change.name = *name;
-  KEEL_ASSIGN(const auto role, body.text("role"));
-  if (role) {
-    KEEL_ASSIGN(const auto parsed, tls::parse_role(*role));
-    change.role = parsed;
+  change.name = body.text(body.required("name"));
+  const std::string role = body.text("role");
+  if (body.status() && body.has("role")) {
+    KEEL_ASSIGN(change.role, tls::parse_role(role));
   }
-  auto password = body.text("password");
-  if (!password) return fail(ErrorCode::invalid, "'password' must be a text");
-  change.password = std::move(*password);
-  bool is_enabled = false;
-  for (const auto& [field, value] :
-       {std::pair{"enabled", &is_enabled}, {"remove", &change.remove}, {"force", &change.force}}) {
-    KEEL_ASSIGN(const auto flag, body.flag(field));
-    *value = flag;
-  }
-  if (body.has("enabled")) change.is_enabled = is_enabled;
+  if (body.has("password")) change.password = body.text("password");
+  if (body.has("enabled")) change.is_enabled = body.flag("enabled");
+  change.remove = body.flag("remove");
+  change.force = body.flag("force");
+  KEEL_TRY(body.status());
   return change;
 }
 
@@ -59,16 +51,12 @@ void revoke_absent(AccessList& access, NodeId node, WallTime now) {
 }
 
 // {"node": 3} or {"user": "alice"}; with "issued_until_ms", or "undo": true
-Result<AccessEdit> revocation_in(const CommandBody& body, const SeenCertificates& seen) {
-  KEEL_ASSIGN(const auto node, body.node("node"));
-  KEEL_ASSIGN(const auto user, body.text("user"));
-  const auto until = body.number("issued_until_ms");
-  if (!until) return std::unexpected(until.error());
-  const auto undo = body.flag("undo");
-  if (!undo) return std::unexpected(undo.error());
-  if (node.has_value() == user.has_value()) return fail(ErrorCode::invalid, "expected either 'node' or 'user'");
-  return [&seen, named = Revocation{.node = node.value_or(nobody), .user = user.value_or("")}, until = *until,
-          undo = *undo](AccessList& access, WallTime now) -> Result<void> {
+AccessEdit revocation_in(CommandBody& body, const SeenCertificates& seen) {
+  const Revocation named{.node = body.node("node"), .user = body.text("user")};
+  const auto until = body.has("issued_until_ms") ? std::optional(body.number("issued_until_ms")) : std::nullopt;
+  const bool undo = body.flag("undo");
+  if (body.has("node") == body.has("user")) body.refuse("expected either 'node' or 'user'");
+  return [&seen, named, until, undo](AccessList& access, WallTime now) -> Result<void> {
     if (undo) return undo_revocations(access, named);
     Revocation revocation = named;
     const auto milliseconds = std::min<std::uint64_t>(until.value_or(0), std::numeric_limits<WallTime::rep>::max());
@@ -140,14 +128,11 @@ Result<void> AccessRoutes::check_fallbacks(const Revocation& revocation) const {
 }
 
 void AccessRoutes::revoke(std::string_view body, Permit permit, Completion<bool> done) {
-  const auto fields = CommandBody::parse(body, {"node", "user", "issued_until_ms", "undo", "force"});
-  if (!fields) return done(std::unexpected(fields.error()));
-  const auto force = fields->flag("force");
-  if (!force) return done(std::unexpected(force.error()));
-  auto edit = revocation_in(*fields, guard_.seen());
-  if (!edit) return done(std::unexpected(edit.error()));
-  const auto checked = [this, force = *force, edit = std::move(*edit)](AccessList& access,
-                                                                       WallTime now) -> Result<void> {
+  CommandBody fields(body, {"node", "user", "issued_until_ms", "undo", "force"});
+  const bool force = fields.flag("force");
+  const AccessEdit edit = revocation_in(fields, guard_.seen());
+  if (!fields.status()) return done(std::unexpected(fields.status().error()));
+  const auto checked = [this, force, edit](AccessList& access, WallTime now) -> Result<void> {
     const std::vector<Revocation> before = access.revoked;
     if (auto made = edit(access, now); !made) return made;
     for (const Revocation& each : access.revoked) {
@@ -162,12 +147,11 @@ void AccessRoutes::revoke(std::string_view body, Permit permit, Completion<bool>
 
 // {"require": true}
 void AccessRoutes::require_tls(std::string_view body, Permit permit, Completion<bool> done) {
-  const auto fields = CommandBody::parse(body, {"require"});
-  if (!fields) return done(std::unexpected(fields.error()));
-  const auto wanted = fields->has("require") ? fields->flag("require")
-                                             : fail(ErrorCode::invalid, "'require' is required: true or false");
-  if (!wanted) return done(std::unexpected(wanted.error()));
-  const auto edit = [this, wanted = *wanted](AccessList& access, WallTime) {
+  CommandBody fields(body, {"require"});
+  if (!fields.has("require")) fields.refuse("'require' is required: true or false");
+  const bool wanted = fields.flag("require");
+  if (!fields.status()) return done(std::unexpected(fields.status().error()));
+  const auto edit = [this, wanted](AccessList& access, WallTime) {
     return !std::exchange(access.requires_tls, wanted) && wanted ? check_all_use_tls() : Result<void>();
   };
   editor_.edit(edit, edit_timeout, std::move(done), std::move(permit));

@@ -5,10 +5,10 @@
 
 #include <fmt/format.h>
 
+#include "core/base/byte_text.hpp"
 #include "core/base/try.hpp"
 #include "keel/base/json.hpp"
 #include "server/admin/backup_offer.hpp"
-#include "server/admin/command_body.hpp"
 #include "server/admin/configuration_text.hpp"
 #include "server/group/invitation.hpp"
 #include "server/ports/page.hpp"
@@ -76,46 +76,45 @@ Completion<bool> answer_with_changed(HttpServer::Answer answer) {
 // The request's details for the audit log, without any password.
 std::string audit_text_of(const AdminRequest& request) {
   if (request.path() != "/users") {
-    const auto body = CommandBody::parse(request.body, {"changes",
-                                                        "settings",
-                                                        "expected",
-                                                        "to",
-                                                        "node",
-                                                        "user",
-                                                        "issued_until_ms",
-                                                        "undo",
-                                                        "require",
-                                                        "id",
-                                                        "voters",
-                                                        "data",
-                                                        "from",
-                                                        "file",
-                                                        "above",
-                                                        "above_term",
-                                                        "keep_position",
-                                                        "group",
-                                                        "timeout_ms",
-                                                        "force",
-                                                        "local",
-                                                        "without_gate_data",
-                                                        "whole_log",
-                                                        "last_index"});
-    return body ? " " + request.body : "";
+    CommandBody body(request.body, {"changes",
+                                    "settings",
+                                    "expected",
+                                    "to",
+                                    "node",
+                                    "user",
+                                    "issued_until_ms",
+                                    "undo",
+                                    "require",
+                                    "id",
+                                    "voters",
+                                    "data",
+                                    "from",
+                                    "file",
+                                    "above",
+                                    "above_term",
+                                    "keep_position",
+                                    "group",
+                                    "timeout_ms",
+                                    "force",
+                                    "local",
+                                    "without_gate_data",
+                                    "whole_log",
+                                    "last_index"});
+    return body.status() ? " " + request.body : "";
   }
-  const auto body = CommandBody::parse(request.body, {"name", "role", "password", "enabled", "remove", "force"});
-  return body ? " for user " + body->text("name").value_or(std::nullopt).value_or("") : "";
+  CommandBody body(request.body, {"name", "role", "password", "enabled", "remove", "force"});
+  return body.status() ? " for user " + body.text("name") : "";
 }
 
-Result<CommandBody> backup_body_of(const AdminRequest& request) {
-  return CommandBody::parse(request.body,
-                            {"local", "without_gate_data", "timeout_ms", "group", "whole_log", "last_index"});
+CommandBody backup_body_of(const AdminRequest& request) {
+  return CommandBody(request.body, {"local", "without_gate_data", "timeout_ms", "group", "whole_log", "last_index"});
 }
 
 // A backup of what this node has must work when the cluster has lost its majority.
 bool is_local_backup(const AdminRequest& request) {
   if (request.path() != "/backup") return request.path() == "/backup/part";
-  const auto body = backup_body_of(request);
-  return body && (body->flag("local").value_or(false) || body->flag("whole_log").value_or(false));
+  CommandBody body = backup_body_of(request);
+  return body.status() && (body.flag("local") || body.flag("whole_log"));
 }
 
 // A digest is a string, because JSON readers round large numbers.
@@ -217,9 +216,9 @@ void Admin::handle(const AdminRequest& request, Answer answer) {
 
 bool Admin::asks_to_join(const AdminRequest& request, NodeId node) const {
   if (request.path() == "/join") return request.number("id") == node.value() || request.number("id") == 0;
-  const auto body = CommandBody::parse(request.body, {"changes"});
-  if (!body) return false;
-  const auto changes = parse_member_changes(body->text("changes").value_or(std::nullopt).value_or(""));
+  CommandBody body(request.body, {"changes"});
+  if (!body.status()) return false;
+  const auto changes = parse_member_changes(body.text("changes"));
   return changes && is_own_join(*changes, node, node_.raft().configurations().current()->format_level);
 }
 
@@ -328,11 +327,9 @@ void Admin::change_groups(const AdminRequest& request, Answer answer) {
 
 // The body is {"to": 3}. Without "to", the best successor is chosen.
 void Admin::transfer(const AdminRequest& request, Answer answer) {
-  const auto body = CommandBody::parse(request.body, {"to"});
-  if (!body) return answer(answer_to(body.error()));
-  const auto wanted = body->node("to");
-  if (!wanted) return answer(answer_to(wanted.error()));
-  const NodeId to = wanted->value_or(nobody);
+  CommandBody body(request.body, {"to"});
+  const NodeId to = body.node("to");
+  if (!body.status()) return answer(answer_to(body.status().error()));
   node_.transfer_leadership(to, [&node = node_, to, answer = std::move(answer)](const Result<void>& done) mutable {
     // The leader refuses a transfer to itself as `invalid`.
     const bool leads_already =
@@ -344,23 +341,19 @@ void Admin::transfer(const AdminRequest& request, Answer answer) {
 
 // {"changes": "4 voter 10.0.0.4:7101, 3 none", "settings": "election_timeout=2s", "expected": 41}
 void Admin::members(const AdminRequest& request, Answer answer) {
-  const auto body = CommandBody::parse(request.body, {"changes", "settings", "expected"});
-  if (!body) return answer(answer_to(body.error()));
-  const auto text = body->text("changes");
-  const auto expected = body->number("expected");
-  if (!text) return answer(answer_to(text.error()));
-  if (!expected) return answer(answer_to(expected.error()));
-  const auto settings = body->text("settings");
-  if (!settings) return answer(answer_to(settings.error()));
+  CommandBody body(request.body, {"changes", "settings", "expected"});
+  const std::string text = body.text("changes");
   ChangeOptions options;
   if (const Index of_joiner(request.number("expected")); of_joiner != Index()) options.expected = of_joiner;
-  if (*expected) options.expected = Index(**expected);
+  if (body.has("expected")) options.expected = Index(body.number("expected"));
+  const std::string settings = body.text("settings");
+  if (!body.status()) return answer(answer_to(body.status().error()));
   Result<std::vector<MemberChange>> changes;
-  if (*text || !*settings) changes = parse_member_changes(text->value_or(""));
+  if (body.has("changes") || !body.has("settings")) changes = parse_member_changes(text);
   if (!changes) return answer(answer_to(changes.error()));
-  if (*settings) {
+  if (body.has("settings")) {
     const Configurations& known = node_.raft().configurations();
-    auto changed = change_settings(known.current()->settings, **settings);
+    auto changed = change_settings(known.current()->settings, settings);
     if (!changed) return answer(answer_to(changed.error()));
     options.cluster = *changed;
     if (changed->format_level && changed->settings == known.current()->settings) options.cluster.settings.reset();
@@ -381,71 +374,56 @@ void Admin::members(const AdminRequest& request, Answer answer) {
   change_hosts(*parts_.groups, parts_.group, clock, std::move(*changes), options, std::move(then));
 }
 
+GroupId Admin::group_in(CommandBody& body) const {
+  const GroupId group(body.number("group"));
+  if (body.has("group") && parts_.groups == nullptr) body.refuse(has_no_groups().message);
+  return group;
+}
+
 // {"timeout_ms": 60000}
 void Admin::verify(const AdminRequest& request, Answer answer) {
-  const auto body = CommandBody::parse(request.body, {"timeout_ms", "group"});
-  if (!body) return answer(answer_to(body.error()));
-  const auto timeout = body->timeout(usual_verify_timeout);
-  if (!timeout) return answer(answer_to(timeout.error()));
-  const auto group = body->number("group");
-  if (!group) return answer(answer_to(group.error()));
-  if (*group && parts_.groups == nullptr) return answer(answer_to(has_no_groups()));
+  CommandBody body(request.body, {"timeout_ms", "group"});
+  const Duration timeout = body.timeout(usual_verify_timeout);
+  const GroupId group = group_in(body);
+  if (!body.status()) return answer(answer_to(body.status().error()));
   auto report = [answer = std::move(answer)](const Result<StateCheck>& check) mutable {
     answer(check ? AdminAnswer{.body = json_of(*check) + "\n"} : answer_to(check.error()));
   };
-  *group ? parts_.groups->verify(GroupId(**group), *timeout, std::move(report))
-         : node_.verify(*timeout, std::move(report));
+  body.has("group") ? parts_.groups->verify(group, timeout, std::move(report))
+                    : node_.verify(timeout, std::move(report));
 }
 
 // {"local": false, "without_gate_data": false, "timeout_ms": 10000}
 void Admin::backup(const AdminRequest& request, Answer answer) {
-  const auto body = backup_body_of(request);
-  if (!body) return answer(answer_to(body.error()));
-  const auto local = body->flag("local");
-  if (!local) return answer(answer_to(local.error()));
-  const auto without_gate_data = body->flag("without_gate_data");
-  if (!without_gate_data) return answer(answer_to(without_gate_data.error()));
-  const auto timeout = body->timeout(BackupOptions().timeout);
-  if (!timeout) return answer(answer_to(timeout.error()));
-  const auto group = body->number("group");
-  if (!group) return answer(answer_to(group.error()));
-  if (*group && parts_.groups == nullptr) return answer(answer_to(has_no_groups()));
-  const auto whole_log = body->flag("whole_log");
-  if (!whole_log) return answer(answer_to(whole_log.error()));
-  const auto last_index = body->number("last_index");
-  if (!last_index) return answer(answer_to(last_index.error()));
-  const BackupOptions options{.local = *local,
-                              .without_gate_data = *without_gate_data,
-                              .timeout = *timeout,
-                              .group = group->value_or(0),
-                              .whole_log = *whole_log,
-                              .last_index = last_index->value_or(0)};
+  CommandBody body = backup_body_of(request);
+  const BackupOptions options{.local = body.flag("local"),
+                              .without_gate_data = body.flag("without_gate_data"),
+                              .timeout = body.timeout(BackupOptions().timeout),
+                              .group = group_in(body).value(),
+                              .whole_log = body.flag("whole_log"),
+                              .last_index = body.number("last_index")};
+  if (!body.status()) return answer(answer_to(body.status().error()));
   auto offer = [answer = std::move(answer)](const Result<BackupInfo>& saved) mutable {
     answer(saved ? AdminAnswer{.body = backup_offer_json(*saved) + "\n"} : answer_to(saved.error()));
   };
-  *group ? parts_.groups->save_for_backup(options, std::move(offer))
-         : parts_.group.save_for_backup(options, std::move(offer));
+  body.has("group") ? parts_.groups->save_for_backup(options, std::move(offer))
+                    : parts_.group.save_for_backup(options, std::move(offer));
 }
 
 // {"index": 7175, "offset": 0}. The client need not say that it has abandoned a backup.
 void Admin::backup_part(const AdminRequest& request, Answer answer) {
-  const auto body = CommandBody::parse(request.body, {"index", "offset", "group"});
-  if (!body) return answer(answer_to(body.error()));
-  const auto index = body->number("index");
-  if (!index) return answer(answer_to(index.error()));
-  const auto offset = body->number("offset");
-  if (!offset) return answer(answer_to(offset.error()));
-  if (!*index) return answer(answer_to({ErrorCode::invalid, "'index' is required: POST /backup returns it"}));
-  const auto group = body->number("group");
-  if (!group) return answer(answer_to(group.error()));
-  if (*group && parts_.groups == nullptr) return answer(answer_to(has_no_groups()));
+  CommandBody body(request.body, {"index", "offset", "group"});
+  const Index index(body.number("index"));
+  const std::uint64_t offset = body.number("offset");
+  if (!body.has("index")) body.refuse("'index' is required: POST /backup returns it");
+  const GroupId group = group_in(body);
+  if (!body.status()) return answer(answer_to(body.status().error()));
   auto send = [answer = std::move(answer)](const Result<std::vector<std::byte>>& bytes) mutable {
     if (!bytes) return answer(answer_to(bytes.error()));
-    answer({.body = std::string(reinterpret_cast<const char*>(bytes->data()), bytes->size()),
-            .type = "application/octet-stream"});
+    answer({.body = std::string(as_text(*bytes)), .type = "application/octet-stream"});
   };
-  *group ? parts_.groups->read_backup(GroupId(**group), Index(**index), offset->value_or(0), std::move(send))
-         : parts_.group.read_backup(Index(**index), offset->value_or(0), std::move(send));
+  body.has("group") ? parts_.groups->read_backup(group, index, offset, std::move(send))
+                    : parts_.group.read_backup(index, offset, std::move(send));
 }
 
 // Why clients should not be sent to this node; empty if the node is ready.

@@ -8,6 +8,7 @@
 #include "keel/node/node.hpp"
 #include "keel/replica/admin.hpp"
 #include "runtime/transport/tcp/tcp_hub.hpp"
+#include "server/admin/command_body.hpp"
 #include "server/admin/http_server.hpp"
 #include "server/group/group_core.hpp"
 #include "server/ports/access_routes.hpp"
@@ -54,6 +55,7 @@ class Admin {
   void handle(const AdminRequest& request, Answer answer);
   void serve(const Route* route, const AdminRequest& request, const AdminAuth::Admitted& admitted, Answer answer);
   [[nodiscard]] bool asks_to_join(const AdminRequest& request, NodeId node) const;
+  [[nodiscard]] GroupId group_in(CommandBody& body) const;
 
   AdminAnswer page(const AdminRequest& request);
   AdminAnswer health(const AdminRequest& request);

@@ -143,8 +143,10 @@ TEST(AdminToken, IsOneLineOfEnoughCharacters) {
 
 TEST(CommandBody, IsAnObjectWithKnownFields) {
   const auto node = [](std::string_view text) -> Result<std::optional<NodeId>> {
-    const auto body = CommandBody::parse(text, {"to", "at"});
-    return body ? body->node("to") : std::unexpected(body.error());
+    CommandBody body(text, {"to", "at"});
+    const auto value = body.node("to");
+    if (!body.status()) return std::unexpected(body.status().error());
+    return body.has("to") ? std::optional(value) : std::nullopt;
   };
   for (const char* without : {"", "{}", " { } ", R"({"at":"x"})"})
     EXPECT_EQ(node(without).value(), std::optional<NodeId>()) << without;
@@ -162,8 +164,10 @@ TEST(CommandBody, IsAnObjectWithKnownFields) {
 
 TEST(CommandBody, ReadsTexts) {
   const auto text = [](std::string_view json) -> Result<std::optional<std::string>> {
-    const auto body = CommandBody::parse(json, {"at"});
-    return body ? body->text("at") : std::unexpected(body.error());
+    CommandBody body(json, {"at"});
+    const auto value = body.text("at");
+    if (!body.status()) return std::unexpected(body.status().error());
+    return body.has("at") ? std::optional(value) : std::nullopt;
   };
   EXPECT_EQ(text(R"({"at": "a\"b\\c\/dü"})").value(), std::optional<std::string>("a\"b\\c/dü"));
   EXPECT_EQ(text("{}").value(), std::optional<std::string>());
