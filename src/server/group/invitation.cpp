@@ -39,17 +39,14 @@ std::string Invitation::json() const {
 }
 
 Result<Invitation> Invitation::parse(std::string_view json) {
-  const auto body = CommandBody::parse(json, {"genesis", "members", "leader", "restrictions"});
-  if (!body) return fail(ErrorCode::corrupt, "unexpected reply: is this the admin port of a Keel node?");
+  CommandBody body(json, {"genesis", "members", "leader", "restrictions"});
+  if (!body.status()) return fail(ErrorCode::corrupt, "unexpected reply: is this the admin port of a Keel node?");
   const auto field = [&](std::string_view name) {
-    const auto hex = body->text(name).value_or(std::nullopt);
-    return bytes_of_hex(hex.value_or("")).value_or(std::vector<std::byte>());
+    return bytes_of_hex(body.text(name)).value_or(std::vector<std::byte>());
   };
   KEEL_ASSIGN(auto genesis, decode_genesis(field("genesis")));
   KEEL_ASSIGN(auto members, decode_configuration(field("members")));
-  return Invitation{std::move(genesis), std::move(members),
-                    NodeId(body->number("leader").value_or(std::nullopt).value_or(0)),
-                    body->flag("restrictions").value_or(false)};
+  return Invitation{std::move(genesis), std::move(members), NodeId(body.number("leader")), body.flag("restrictions")};
 }
 
 Result<std::vector<AdminTarget>> ports_to_join(Platform& platform, const ReplicaOptions& options,
