@@ -61,10 +61,10 @@ void HostConnections::close() {
 }
 
 GroupRouter::GroupRouter(Connector& client, Executor& executor, bool exactly_once, std::uint64_t seed)
-    : executor_(executor), exactly_once_(exactly_once), random_(seed), lines_(client, executor, [this] {
-        executor_.cancel(resume_);
-        resume_ = executor_.at(executor_.now(), [this] { resume_unconnected(); });
-      }) {}
+    : executor_(executor),
+      exactly_once_(exactly_once),
+      random_(seed),
+      lines_(client, executor, [this] { resume_.at(executor_.now(), [this] { resume_unconnected(); }); }) {}
 
 void GroupRouter::call(Request request, Duration timeout, Completion<Answer> done) {
   if (is_closed_) return done(fail(ErrorCode::stopping, "this client is closed"));
@@ -120,8 +120,7 @@ void GroupRouter::proceed(GroupId group) {
     if (!server && lines_.all_refuse()) return fail_waiting(route, lines_.trouble(), false);
     if (!server) {
       unconnected_.insert(group);
-      if (resume_ == TimerId())
-        resume_ = executor_.at(executor_.now() + HostConnections::dial_pause, [this] { resume_unconnected(); });
+      if (!resume_.is_set()) resume_.after(HostConnections::dial_pause, [this] { resume_unconnected(); });
       return;
     }
     if (route.session.needs_number(call) && route.session.begin_opening()) open_session(group);
@@ -131,7 +130,6 @@ void GroupRouter::proceed(GroupId group) {
 }
 
 void GroupRouter::resume_unconnected() {
-  resume_ = TimerId();
   for (const GroupId group : std::exchange(unconnected_, {}))
     proceed(group);
 }
@@ -252,7 +250,7 @@ void GroupRouter::close() {
     }
   }
   lines_.close();
-  executor_.cancel(resume_);
+  resume_.cancel();
 }
 
 }  // namespace keel::client

@@ -9,6 +9,7 @@
 
 #include "client/connector.hpp"
 #include "client/pending_calls.hpp"
+#include "runtime/port/scoped_timer.hpp"
 
 namespace keel::client {
 
@@ -102,7 +103,7 @@ class GroupRouter {
   HostConnections lines_;
   std::map<GroupId, Route> routes_;
   std::set<GroupId> unconnected_;  // groups that wait for any server
-  TimerId resume_;
+  ScopedTimer resume_{executor_};
   PendingCalls<Call> calls_{executor_};
   bool is_closed_ = false;
 };

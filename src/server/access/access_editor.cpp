@@ -131,7 +131,7 @@ void AccessEditor::extend_revocations() {
   };
   edit(extend, extension_timeout, [this](const Result<bool>&) {
     if (is_stopped_) return;
-    extension_pause_ = executor_.at(executor_.now() + pause_after_extension, [this] {
+    extension_pause_.after(pause_after_extension, [this] {
       is_extending_ = false;
       extend_revocations();
     });
@@ -182,7 +182,7 @@ void AccessEditor::propose() {
 
 void AccessEditor::retry(Error why) {
   if (time_left() <= pause_after_conflict) return finish(std::unexpected(std::move(why)));
-  pause_ = executor_.at(executor_.now() + pause_after_conflict, [this] { read(); });
+  pause_.after(pause_after_conflict, [this] { read(); });
 }
 
 void AccessEditor::finish(Result<bool> result) {
@@ -195,8 +195,8 @@ void AccessEditor::finish(Result<bool> result) {
 void AccessEditor::stop() {
   is_stopped_ = true;
   confirmer_.stop();
-  executor_.cancel(std::exchange(extension_pause_, TimerId()));
-  executor_.cancel(std::exchange(pause_, TimerId()));
+  extension_pause_.cancel();
+  pause_.cancel();
   for (Hashing& each : std::exchange(hashing_, {}))
     each.done(editor_stopped());
   for (Pending& each : std::exchange(waiting_, {}))

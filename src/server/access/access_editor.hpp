@@ -5,6 +5,7 @@
 #include <list>
 #include <string>
 
+#include "runtime/port/scoped_timer.hpp"
 #include "server/access/guard.hpp"
 #include "server/access/list_confirmer.hpp"
 #include "server/group/group_core.hpp"
@@ -39,12 +40,6 @@ class AccessEditor {
 
   AccessEditor(Executor& executor, GroupCore& group, Guard& guard)
       : executor_(executor), group_(group), guard_(guard) {}
-  ~AccessEditor() {
-    executor_.cancel(pause_);
-    executor_.cancel(extension_pause_);
-  }
-  AccessEditor(const AccessEditor&) = delete;
-  AccessEditor& operator=(const AccessEditor&) = delete;
 
   // Edits run in the order of the calls. `done` learns whether anything has changed, when this node has the change; it
   // may be called at once.
@@ -88,8 +83,8 @@ class AccessEditor {
   UserPolicy policy_;
   std::string built_in_user_;
   const Guard::Subscription subscription_ = guard_.subscribe([this] { extend_revocations(); });
-  TimerId pause_;
-  TimerId extension_pause_;
+  ScopedTimer pause_{executor_};
+  ScopedTimer extension_pause_{executor_};
   bool is_extending_ = false;
   bool is_stopped_ = false;
 };

@@ -87,12 +87,10 @@ void AuditLog::warn(std::string_view line) const {
 }
 
 void AuditLog::open_window() {
-  if (window_end_ == TimerId() && !is_stopped_)
-    window_end_ = executor_.at(executor_.now() + window, [this] { close_window(); });
+  if (!window_end_.is_set() && !is_stopped_) window_end_.after(window, [this] { close_window(); });
 }
 
 void AuditLog::close_window() {
-  window_end_ = TimerId();
   told_.clear();
   changes_told_ = 0;
   if (const auto count = std::exchange(refusals_left_out_, 0); count > 0)
@@ -103,7 +101,7 @@ void AuditLog::close_window() {
 
 void AuditLog::stop() {
   is_stopped_ = true;
-  executor_.cancel(std::exchange(window_end_, TimerId()));
+  window_end_.cancel();
 }
 
 }  // namespace keel

@@ -10,6 +10,7 @@
 #include "keel/port/executor.hpp"
 #include "keel/raft/access.hpp"
 #include "runtime/net/address.hpp"
+#include "runtime/port/scoped_timer.hpp"
 
 namespace keel {
 
@@ -21,10 +22,7 @@ class AuditLog {
   static constexpr std::size_t max_refusals = 10;  // per window; each host, port and reason is logged once
   static constexpr std::size_t max_changes = 1000;
 
-  AuditLog(Executor& executor, const EventLog& log) : executor_(executor), log_(log) {}
-  ~AuditLog() { stop(); }
-  AuditLog(const AuditLog&) = delete;
-  AuditLog& operator=(const AuditLog&) = delete;
+  AuditLog(Executor& executor, const EventLog& log) : log_(log), window_end_(executor) {}
 
   // No text may hold a secret. `port` is a name such as "the admin port".
   void refusal(std::string_view port, const net::Address& from, std::string_view why);
@@ -41,9 +39,8 @@ class AuditLog {
   void open_window();
   void close_window();
 
-  Executor& executor_;
   const EventLog& log_;
-  TimerId window_end_;
+  ScopedTimer window_end_;
   std::set<std::string> told_;  // the refusals of this window
   std::size_t changes_told_ = 0;
   std::uint64_t refusals_left_out_ = 0;

@@ -59,8 +59,8 @@ Result<void> Guard::follow(std::shared_ptr<const Configuration> configuration, s
 
 void Guard::stop() {
   is_stopped_ = true;
-  executor_.cancel(std::exchange(clock_timer_, TimerId()));
-  executor_.cancel(std::exchange(notify_timer_, TimerId()));
+  clock_timer_.cancel();
+  notify_timer_.cancel();
   audit_.stop();
   if (has_tls()) certificates_->stop();
   for (TokenFile& each : token_files_) {
@@ -204,9 +204,8 @@ void Guard::on_event(const Event& event) {
 }
 
 void Guard::notify_soon() {
-  if (notify_timer_ != TimerId() || is_stopped_) return;
-  notify_timer_ = executor_.at(executor_.now(), [this] {
-    notify_timer_ = TimerId();
+  if (notify_timer_.is_set() || is_stopped_) return;
+  notify_timer_.at(executor_.now(), [this] {
     first_expiry_ = WallTime::max();
     for (const auto& each : std::vector(subscribers_)) {
       if (const Subscription recheck = each.lock()) (*recheck)();
@@ -215,7 +214,7 @@ void Guard::notify_soon() {
 }
 
 void Guard::watch_time() {
-  clock_timer_ = executor_.at(executor_.now() + clock_interval, [this] { watch_time(); });
+  clock_timer_.after(clock_interval, [this] { watch_time(); });
   if (executor_.wall_now() >= first_expiry_) notify_soon();
   certificates_->warn_if_due(requires_tls());
   older().review(trust());

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "keel/replica/options.hpp"
+#include "runtime/port/scoped_timer.hpp"
 #include "runtime/transport/tcp/peer_guard.hpp"
 #include "server/access/audit_log.hpp"
 #include "server/access/node_certificates.hpp"
@@ -29,9 +30,6 @@ class Guard final : public Observer {
 
   // Errors: `invalid`, `unsupported`, for the person who chose the options. Reads the files, so it blocks.
   static Result<std::unique_ptr<Guard>> open(const ReplicaOptions& options, Platform& platform, const EventLog& log);
-  ~Guard() override { stop(); }
-  Guard(const Guard&) = delete;
-  Guard& operator=(const Guard&) = delete;
 
   // Starts to use the node's configuration; add this object to the node's observers. `confirm` completes once the node
   // has the leader's list. Error: `invalid` if the configuration requires TLS, and this node has none.
@@ -121,8 +119,8 @@ class Guard final : public Observer {
   std::vector<std::weak_ptr<std::function<void()>>> subscribers_;
   // The earliest expiry among the certificates that were identified since the subscribers were last called.
   WallTime first_expiry_ = WallTime::max();
-  TimerId clock_timer_;
-  TimerId notify_timer_;
+  ScopedTimer clock_timer_{executor_};
+  ScopedTimer notify_timer_{executor_};
   bool is_stopped_ = false;
 };
 

@@ -22,7 +22,7 @@ void PeerAccess::watch(TcpHub& hub) {
 
 void PeerAccess::stop() {
   subscription_.reset();
-  executor_.cancel(std::exchange(timer_, TimerId()));
+  timer_.cancel();
 }
 
 Trust PeerAccess::newest_trust() const {
@@ -32,7 +32,7 @@ Trust PeerAccess::newest_trust() const {
 
 void PeerAccess::recheck() {
   const Instant now = executor_.now();
-  executor_.cancel(std::exchange(timer_, executor_.at(now + recheck_interval, [this] { recheck(); })));
+  timer_.at(now + recheck_interval, [this] { recheck(); });
   if (std::exchange(context_, guard_.context()) != context_) ++generation_;
   const Trust trust = newest_trust();
   for (const Member& member : trust.configuration.members) {

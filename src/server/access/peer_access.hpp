@@ -3,6 +3,7 @@
 #include <functional>
 #include <map>
 
+#include "runtime/port/scoped_timer.hpp"
 #include "runtime/transport/tcp/peer_guard.hpp"
 #include "runtime/transport/tcp/tcp_hub.hpp"
 #include "server/access/guard.hpp"
@@ -18,9 +19,6 @@ class PeerAccess final : public PeerGuard {
 
   PeerAccess(Guard& guard, Executor& executor, Newer newer = {})
       : guard_(guard), executor_(executor), newer_(std::move(newer)) {}
-  ~PeerAccess() override { stop(); }
-  PeerAccess(const PeerAccess&) = delete;
-  PeerAccess& operator=(const PeerAccess&) = delete;
 
   // Has the hub check its connections every second, and when something changes, until `stop`.
   void watch(TcpHub& hub);
@@ -51,7 +49,7 @@ class PeerAccess final : public PeerGuard {
   const Newer newer_;
   TcpHub* hub_ = nullptr;
   Guard::Subscription subscription_;
-  TimerId timer_;
+  ScopedTimer timer_{executor_};
   std::shared_ptr<const tls::Context> context_ = guard_.context();  // the TLS context at the last `recheck`
   std::uint64_t generation_ = 0;
   // For each current or recently removed member, the last time that `recheck` found it in the configuration.

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "runtime/net/worker.hpp"
+#include "runtime/port/scoped_timer.hpp"
 
 namespace keel {
 
@@ -34,20 +35,17 @@ class Reloaded {
   Reloaded(Parts parts, Value first) : parts_(std::move(parts)), value_(first), seen_(std::move(first)) {
     wait(interval);
   }
-  ~Reloaded() { stop(); }
-  Reloaded(const Reloaded&) = delete;
-  Reloaded& operator=(const Reloaded&) = delete;
 
   [[nodiscard]] const Value& get() const { return value_; }
   [[nodiscard]] bool is_failing() const { return failure_.has_value(); }
   void stop() {
-    parts_.executor.cancel(std::exchange(timer_, TimerId()));
+    timer_.cancel();
     ticket_.reset();
   }
 
  private:
   void wait(Duration time) {
-    timer_ = parts_.executor.at(parts_.executor.now() + time, [this] {
+    timer_.after(time, [this] {
       ticket_ = parts_.worker.compute(
           "files",
           [read = parts_.read, known = seen_.value_or(value_), now = parts_.executor.wall_now()] {
@@ -81,7 +79,7 @@ class Reloaded {
   Result<Value> seen_;            // the result of the last read
   std::optional<Error> failure_;  // the last reported error, while the files are bad
   Instant complained_at_;
-  TimerId timer_;
+  ScopedTimer timer_{parts_.executor};
   net::Worker::Ticket ticket_;
 };
 

@@ -133,7 +133,7 @@ void GroupCore::watch() {
   watch_->look(node_->status(), executor_.now(), [this](LogSubject subject, std::string_view line) {
     announcer_.log().write(subject, LogLevel::warn, line);
   });
-  look_again_ = executor_.at(executor_.now() + std::max(timeout, shortest_watch_interval), [this] { watch(); });
+  look_again_.after(std::max(timeout, shortest_watch_interval), [this] { watch(); });
 }
 
 std::string GroupCore::first_members() const {
@@ -163,7 +163,7 @@ void GroupCore::hand_over(Task done) {
 }
 
 void GroupCore::stop() {
-  executor_.cancel(std::exchange(look_again_, TimerId()));
+  look_again_.cancel();
   calls_.stop();
   if (node_) node_->stop();
   if (joiner_) joiner_->stop();

@@ -8,6 +8,7 @@
 
 #include "keel/replica/backup.hpp"
 #include "keel/storage/data_directory.hpp"
+#include "runtime/port/scoped_timer.hpp"
 #include "server/group/announcer.hpp"
 #include "server/group/backup_call.hpp"
 #include "server/group/call_queue.hpp"
@@ -34,9 +35,6 @@ class GroupCore {
   };
 
   GroupCore(Platform& platform, Announcer& announcer) : platform_(platform), announcer_(announcer) {}
-  ~GroupCore() { executor_.cancel(look_again_); }
-  GroupCore(const GroupCore&) = delete;
-  GroupCore& operator=(const GroupCore&) = delete;
 
   // The three steps of a start. Their errors are those of Replica::open, but `prepare` does not name the directory.
 
@@ -84,7 +82,7 @@ class GroupCore {
   std::unique_ptr<Node> node_;
   std::unique_ptr<Joiner> joiner_;       // null without ReplicaOptions::join_through
   std::unique_ptr<ClusterWatch> watch_;  // null without ReplicaOptions::log
-  TimerId look_again_;
+  ScopedTimer look_again_{executor_};
   bool has_gate_ = false;
 };
 

@@ -60,7 +60,7 @@ void Joiner::start() {
 }
 
 void Joiner::stop() {
-  executor_.cancel(std::exchange(timer_, TimerId()));
+  timer_.cancel();
   call_.reset();
 }
 
@@ -81,10 +81,7 @@ void Joiner::try_next_port() {
 }
 
 void Joiner::continue_after(Duration pause) {
-  timer_ = executor_.at(executor_.now() + pause, [this] {
-    timer_ = TimerId();
-    take_step();
-  });
+  timer_.after(pause, [this] { take_step(); });
 }
 
 void Joiner::take_step() {
@@ -201,7 +198,7 @@ void Joiner::ask(const std::string& target, std::optional<std::string> changes, 
   if (changes) body = JsonObject().add("changes", *changes).text();
   auto answered = [this, name = fmt::format("{}:{}", port.address.host, port.address.port),
                    is_change = changes.has_value(), next = std::move(next)](Result<AdminReply> reply) mutable {
-    executor_.cancel(std::exchange(timer_, TimerId()));
+    timer_.cancel();
     if (reply && reply->status == 200) return next(*reply);
     const bool is_conflict = reply && is_refused_with(*reply, ErrorCode::conflict);
     may_be_added_ = may_be_added_ || (is_change && !is_conflict);
@@ -215,16 +212,9 @@ void Joiner::ask(const std::string& target, std::optional<std::string> changes, 
                      is_conflict ? ". If this lasts, that member lags: join through another one" : ""));
     try_next_port();
   };
-  if (changes) tell_if_slow();
+  // The node that was asked waits for a leader, too.
+  if (changes) timer_.after(quick_change, [this] { tell(std::string(waiting)); });
   call_.emplace(parts_.network, port, target, body, changes ? longest_change : longest_query, std::move(answered));
-}
-
-// The node that was asked waits for a leader, too.
-void Joiner::tell_if_slow() {
-  timer_ = executor_.at(executor_.now() + quick_change, [this] {
-    timer_ = TimerId();
-    tell(std::string(waiting));
-  });
 }
 
 void Joiner::tell(std::string text) {

@@ -9,6 +9,7 @@
 
 #include "keel/node/node.hpp"
 #include "keel/replica/admin_client.hpp"
+#include "runtime/port/scoped_timer.hpp"
 #include "server/admin/admin_call.hpp"
 
 namespace keel {
@@ -28,9 +29,6 @@ class Joiner {
   };
   // `address`: where the other members reach this replica.
   Joiner(std::vector<AdminTarget> ports, std::string address, Parts parts);
-  ~Joiner() { stop(); }
-  Joiner(const Joiner&) = delete;
-  Joiner& operator=(const Joiner&) = delete;
   void start();
   // May be called from inside `log`.
   void stop();
@@ -54,7 +52,6 @@ class Joiner {
   void promote();
   [[nodiscard]] bool is_final(const AdminReply& refusal);
   void ask(const std::string& target, std::optional<std::string> changes, Next next);
-  void tell_if_slow();
   void tell(std::string text);
 
   const std::vector<AdminTarget> ports_;
@@ -76,7 +73,7 @@ class Joiner {
   std::optional<Configuration> invited_;  // from the last invitation, if that had the restrictions
   Instant told_at_{};
   std::string told_;
-  TimerId timer_;
+  ScopedTimer timer_{executor_};
   std::optional<AdminCall> call_;
 };
 

@@ -32,8 +32,6 @@ class Retries {
   static constexpr std::size_t few = 16;
 
   explicit Retries(Executor& executor) : executor_(executor) {}
-  Retries(const Retries&) = delete;
-  Retries& operator=(const Retries&) = delete;
 
   void add(std::unique_ptr<Retry> call, bool overloaded);
   // Answers all waiting calls, and immediately every call that is added later.

@@ -163,7 +163,7 @@ Result<void> MultiHost::start(ClusterId cluster) {
   service_.serve(parts_.get());
   routes_.serve(parts_.get());
   is_running_ = true;
-  next_tick_ = executor_.at(executor_.now(), [this] { tick(); });
+  next_tick_.at(executor_.now(), [this] { tick(); });
   return {};
 }
 
@@ -173,7 +173,7 @@ void MultiHost::tick() {
             "this host has stopped, because the database of its ranges has failed: " + failure->message);
     return stop();
   }
-  next_tick_ = executor_.at(executor_.now() + options_.heartbeat_interval, [this] { tick(); });
+  next_tick_.after(options_.heartbeat_interval, [this] { tick(); });
   links_.tick(core_.group().node().raft().configurations().current()->members, options_.election_timeout);
   if (ranges_ != nullptr) {
     log_->set_needs_of_ranges(ranges_->flush_space(), ranges_->working_space());
@@ -379,13 +379,12 @@ void MultiHost::close() {
   if (!is_running_ || std::ranges::none_of(links_.peers(), takes_over)) return core_.close({});
   parts_->management.drain(2 * options_.election_timeout, [this](const Result<void>&) { core_.close({}); });
   if (!is_running_) return;
-  executor_.cancel(next_tick_);
   tick();
 }
 
 void MultiHost::stop() {
   is_running_ = false;
-  executor_.cancel(std::exchange(next_tick_, TimerId()));
+  next_tick_.cancel();
   service_.serve(nullptr);
   routes_.serve(nullptr);
   if (parts_ != nullptr) {

@@ -4,6 +4,7 @@
 #include <memory>
 #include <optional>
 
+#include "runtime/port/scoped_timer.hpp"
 #include "server/multi/both_logs.hpp"
 #include "server/multi/ports/group_routes.hpp"
 #include "server/multi/ports/group_service.hpp"
@@ -29,9 +30,6 @@ class MultiHost final : private HostLinks::Listener, private GroupLoop::Owner {
   // `stopped` is called once, when the host has stopped.
   MultiHost(Platform& platform, HostOptions options, std::vector<Executor*> loops = {},
             std::function<void()> stopped = {});
-  ~MultiHost() override = default;
-  MultiHost(const MultiHost&) = delete;
-  MultiHost& operator=(const MultiHost&) = delete;
 
   // For the simulator, whose hosts have few groups: see CommitNotices. Call it before `open`.
   void set_crowd(std::size_t groups) { crowd_ = groups; }
@@ -125,7 +123,7 @@ class MultiHost final : private HostLinks::Listener, private GroupLoop::Owner {
   std::unique_ptr<RangeStore> ranges_;  // null without HostOptions::ranges
   std::unique_ptr<HostParts> parts_;
   Completion<void> opened_;  // set while the shared log is read
-  TimerId next_tick_;
+  ScopedTimer next_tick_{executor_};
   Index watched_index_;             // the catalogue's index at the last tick
   std::int64_t lagging_ticks_ = 0;  // ticks for which the catalogue was stuck here, but not on other hosts
   Index reported_followed_;

@@ -390,7 +390,7 @@ Result<std::unique_ptr<ClientPort>> ClientPort::open(const ClientPortOptions& op
 
 void ClientPort::stop() {
   listener_.reset();
-  parts_.platform.executor().cancel(std::exchange(sweep_timer_, TimerId()));
+  sweep_timer_.cancel();
   for (const auto& connection : std::exchange(connections_, {})) {
     connection->flush();
     connection->close();
@@ -452,8 +452,7 @@ void ClientPort::sweep() {
     connection->close();
     return true;
   });
-  Executor& executor = parts_.platform.executor();
-  sweep_timer_ = executor.at(executor.now() + sweep_interval, [this] { sweep(); });
+  sweep_timer_.after(sweep_interval, [this] { sweep(); });
 }
 
 }  // namespace keel

@@ -6,6 +6,7 @@
 
 #include "client/service.hpp"
 #include "keel/replica/client_port.hpp"
+#include "runtime/port/scoped_timer.hpp"
 #include "server/access/guard.hpp"
 #include "server/group/platform.hpp"
 
@@ -58,7 +59,7 @@ class ClientPort {
   std::unique_ptr<net::Listener> listener_;  // null once stopped
   std::string address_;
   std::list<std::shared_ptr<Connection>> connections_;  // the oldest first
-  TimerId sweep_timer_;
+  ScopedTimer sweep_timer_{parts_.platform.executor()};
   bool is_closing_ = false;
 };
 

@@ -169,8 +169,7 @@ Result<void> ServerCore::listen(const std::string& address) {
     announcer_.log().write(LogSubject::transport, LogLevel::warn, line);
   };
   tell(listening.error().message + "; retrying every second");
-  listen_again_ = executor_.at(executor_.now() + listen_interval, [this, address, tell] {
-    listen_again_ = TimerId();
+  listen_again_.after(listen_interval, [this, address, tell] {
     if (const auto later = listen(address); !later) tell(later.error().message);
   });
   return {};
@@ -192,7 +191,7 @@ void ServerCore::close(Completion<void> done) {
 
 void ServerCore::stop() {
   if (!std::exchange(is_stopped_, true)) {
-    executor_.cancel(std::exchange(listen_again_, TimerId()));
+    listen_again_.cancel();
     if (editor_) editor_->stop();
     leader_work_.close();
     group_.stop();

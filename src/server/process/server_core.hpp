@@ -10,6 +10,7 @@
 #include "client/node_source.hpp"
 #include "keel/node/node.hpp"
 #include "runtime/machine/machine_layers.hpp"
+#include "runtime/port/scoped_timer.hpp"
 #include "runtime/transport/tcp/tcp_hub.hpp"
 #include "server/access/access_editor.hpp"
 #include "server/access/peer_access.hpp"
@@ -118,7 +119,7 @@ class ServerCore {
       executor_, [this] { return std::make_unique<client::NodeSource>(group_.node(), group_.calls().has_sessions()); });
   std::unique_ptr<ClientPort> clients_;  // null without a port for clients
   std::unique_ptr<Admin> admin_;         // null without an admin port
-  TimerId listen_again_;
+  ScopedTimer listen_again_{executor_};
   std::vector<Completion<void>> closing_;  // of pending calls of `close`
   bool is_closing_ = false;
   bool is_stopped_ = false;

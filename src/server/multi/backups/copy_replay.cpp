@@ -60,10 +60,8 @@ void CopyReplay::start(const HostedGroup::Shared& shared, const Label& label, No
 void CopyReplay::wait_until_elected() {
   if (const auto failure = node_->status().failure) return end(std::unexpected(*failure));
   if (node_->raft().role() == RoleName::follower) node_->expire(Timer::election);
-  if (!node_->raft().status().ready) {
-    next_look_ = executor_.at(executor_.now() + std::chrono::milliseconds(1), [this] { wait_until_elected(); });
-    return;
-  }
+  if (!node_->raft().status().ready)
+    return next_look_.after(std::chrono::milliseconds(1), [this] { wait_until_elected(); });
   node_->read({.timeout = std::chrono::days(1)},
               [this](const Result<Index>& applied) { applied ? save() : end(std::unexpected(applied.error())); });
 }
@@ -106,7 +104,7 @@ void CopyReplay::retire(std::unique_ptr<CopyReplay> replay, RetiredMachines& ret
 }
 
 void CopyReplay::stop() {
-  executor_.cancel(std::exchange(next_look_, TimerId()));
+  next_look_.cancel();
   end(fail(ErrorCode::stopping, "this host is closed"));
   if (node_ != nullptr) node_->stop();
 }

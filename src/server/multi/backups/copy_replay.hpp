@@ -5,6 +5,7 @@
 #include "keel/node/node.hpp"
 #include "keel/replica/backup.hpp"
 #include "keel/storage/memory_log_store.hpp"
+#include "runtime/port/scoped_timer.hpp"
 #include "server/group/replay_node.hpp"
 #include "server/multi/backups/log_copier.hpp"
 #include "server/multi/replicas/hosted_group.hpp"
@@ -54,7 +55,7 @@ class CopyReplay final : private SplitMachine::SplitListener {
   MemoryLogStore log_;
   MemorySnapshotStore snapshots_{executor_, image_};
   Completion<BackupInMemory> done_;
-  TimerId next_look_;
+  ScopedTimer next_look_{executor_};
   Task erase_range_;
   std::unique_ptr<SplitMachine> machine_;
   std::unique_ptr<Node> node_;

@@ -87,13 +87,11 @@ std::vector<std::byte> LogBackups::read(std::uint64_t offset) {
 }
 
 void LogBackups::extend_expiry() {
-  Executor& executor = log_.executor();
-  executor.cancel(expiry_);
-  expiry_ = executor.at(executor.now() + patience, [this] { forget(); });
+  expiry_.after(patience, [this] { forget(); });
 }
 
 void LogBackups::forget() {
-  log_.executor().cancel(std::exchange(expiry_, TimerId()));
+  expiry_.cancel();
   made_ = {};
 }
 

@@ -3,6 +3,7 @@
 #include <memory>
 #include <optional>
 
+#include "runtime/port/scoped_timer.hpp"
 #include "server/multi/replicas/replica_reconciler.hpp"
 
 namespace keel::multi {
@@ -40,7 +41,7 @@ class LogBackups {
   Completion<BackupInfo> done_;  // of the backup that is being made
   std::unique_ptr<LogCopier> copier_;
   BackupInMemory made_;  // its `state` is empty if no backup is held
-  TimerId expiry_;
+  ScopedTimer expiry_{log_.executor()};
   bool is_stopped_ = false;
 };
 
