@@ -13,21 +13,11 @@
 #include "node/state/runtime.hpp"
 #include "node/storage/machine_state.hpp"
 #include "node/storage/retention.hpp"
+#include "runtime/port/function_source.hpp"
 
 namespace keel {
 
 using Bytes = std::vector<std::byte>;
-
-// A source whose reads are calls of one function.
-class FunctionSource final : public SnapshotSource {
- public:
-  using Read = std::move_only_function<void(std::size_t max_bytes, Completion<Bytes> done)>;
-  explicit FunctionSource(Read read) : read_(std::move(read)) {}
-  void read(std::size_t max_bytes, Completion<Bytes> done) override { read_(max_bytes, std::move(done)); }
-
- private:
-  Read read_;
-};
 
 struct SnapshotSetNeeds {
   Runtime& node;

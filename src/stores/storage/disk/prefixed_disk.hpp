@@ -8,7 +8,7 @@ namespace keel {
 
 // Presents the files whose names begin with a prefix as a directory of their own, for a second log. `stop` does
 // nothing: the underlying disk is stopped by its owner.
-class PrefixedDisk final : public Disk {
+class PrefixedDisk : public Disk {
  public:
   PrefixedDisk(Disk& disk, std::string prefix) : disk_(disk), prefix_(std::move(prefix)) {}
 
