@@ -13,6 +13,7 @@
 #include "keel/base/assert.hpp"
 #include "runtime/machine/compat/undeclared_traits.hpp"
 #include "runtime/machine/machine_workers.hpp"
+#include "runtime/port/function_source.hpp"
 
 namespace keel {
 namespace {
@@ -131,31 +132,6 @@ class MachineRunner::Stopwatch {
   const Instant begun_ = runner_.executor_.now();
 };
 
-// A machine writes a snapshot in the reads of its source, and loads one in the completions of its own reads.
-class MachineRunner::TimedSource final : public SnapshotSource {
- public:
-  TimedSource(const MachineRunner& runner, Activity activity, Index index, std::unique_ptr<SnapshotSource> source)
-      : runner_(runner), activity_(activity), index_(index), source_(std::move(source)) {}
-
-  void read(std::size_t max_bytes, Completion<std::vector<std::byte>> done) override {
-    if (activity_ == Activity::snapshot) {
-      const Stopwatch timed(runner_, activity_, index_);
-      return source_->read(max_bytes, std::move(done));
-    }
-    source_->read(max_bytes, [&runner = runner_, index = index_,
-                              done = std::move(done)](Result<std::vector<std::byte>> piece) mutable {
-      const Stopwatch timed(runner, Activity::restore, index);
-      done(std::move(piece));
-    });
-  }
-
- private:
-  const MachineRunner& runner_;
-  const Activity activity_;
-  const Index index_;
-  const std::unique_ptr<SnapshotSource> source_;
-};
-
 void MachineRunner::apply(std::span<Command> commands, Index up_to, Completion<Replies> done) {
   if (is_draining_) return;
   reached_ = up_to;
@@ -169,15 +145,26 @@ Result<std::unique_ptr<SnapshotSource>> MachineRunner::snapshot() {
   const Stopwatch timed(*this, Activity::snapshot, reached_);
   auto source = inner().snapshot();
   if (!source || *source == nullptr) return source;
-  return std::make_unique<TimedSource>(*this, Activity::snapshot, reached_, std::move(*source));
+  // A machine writes a snapshot in the reads of its source.
+  return std::make_unique<FunctionSource>(
+      [this, index = reached_, source = std::move(*source)](std::size_t max_bytes, FunctionSource::Done done) {
+        const Stopwatch reading(*this, Activity::snapshot, index);
+        source->read(max_bytes, std::move(done));
+      });
 }
 
 void MachineRunner::restore(std::unique_ptr<SnapshotSource> source, Index index, Completion<void> done) {
   if (is_draining_) return;
   reached_ = index;
+  // A machine loads a snapshot in the completions of its reads.
+  auto read = [this, index, source = std::move(source)](std::size_t max_bytes, FunctionSource::Done load) {
+    source->read(max_bytes, [this, index, load = std::move(load)](Result<std::vector<std::byte>> piece) mutable {
+      const Stopwatch loading(*this, Activity::restore, index);
+      load(std::move(piece));
+    });
+  };
   const Stopwatch timed(*this, Activity::restore, index);
-  inner().restore(std::make_unique<TimedSource>(*this, Activity::restore, index, std::move(source)), index,
-                  std::move(done));
+  inner().restore(std::make_unique<FunctionSource>(std::move(read)), index, std::move(done));
 }
 
 void MachineRunner::appended(std::span<Command> commands, IndexRange range) {

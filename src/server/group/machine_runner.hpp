@@ -74,7 +74,6 @@ class MachineRunner final : public ForwardingMachine {
  private:
   enum class Activity : std::uint8_t { apply, announce, snapshot, restore, digest, query };
   class Stopwatch;
-  class TimedSource;
   void took(Duration time, Activity activity, IndexRange entries) const;
   void halt();
   void end_drain();

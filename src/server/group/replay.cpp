@@ -8,6 +8,7 @@
 #include "keel/raft/configurations.hpp"
 #include "node/storage/repair.hpp"
 #include "runtime/machine/timer_table.hpp"
+#include "runtime/port/function_source.hpp"
 #include "server/group/first_start.hpp"
 #include "server/group/replay_node.hpp"
 #include "stores/storage/fields.hpp"
@@ -38,24 +39,17 @@ class MissingData final : public Observer {
   std::optional<Error> error_;
 };
 
-class StoredState final : public SnapshotSource {
- public:
-  StoredState(SnapshotStore& store, Index index) : store_(store), index_(index) {}
-  void read(std::size_t max_bytes, Completion<std::vector<std::byte>> done) override {
-    store_.read(index_, *offset_, max_bytes,
-                [weak = std::weak_ptr(offset_), done = std::move(done)](Result<std::vector<std::byte>> piece) mutable {
-                  const auto offset = weak.lock();
-                  if (offset == nullptr) return;
-                  if (piece) *offset += piece->size();
-                  done(std::move(piece));
-                });
-  }
-
- private:
-  SnapshotStore& store_;
-  const Index index_;
-  const std::shared_ptr<std::uint64_t> offset_ = std::make_shared<std::uint64_t>();
-};
+FunctionSource::Read stored_state(SnapshotStore& store, Index index) {
+  return [&store, index, next = std::make_shared<std::uint64_t>()](std::size_t max_bytes, FunctionSource::Done done) {
+    store.read(index, *next, max_bytes,
+               [weak = std::weak_ptr(next), done = std::move(done)](Result<std::vector<std::byte>> piece) mutable {
+                 const auto offset = weak.lock();
+                 if (offset == nullptr) return;
+                 if (piece) *offset += piece->size();
+                 done(std::move(piece));
+               });
+  };
+}
 
 class Replay {
  public:
@@ -170,7 +164,8 @@ class Replay {
     });
     if (!dropped && dropped.error().code != ErrorCode::not_found) return dropped;
     const auto saved = wait_for<SnapshotInfo>(directory_.run(), [&](auto done) {
-      store.save(base, std::make_unique<StoredState>(store, snapshot.base.position.index), std::move(done));
+      store.save(base, std::make_unique<FunctionSource>(stored_state(store, snapshot.base.position.index)),
+                 std::move(done));
     });
     store.close();
     if (!saved) return std::unexpected(saved.error());

@@ -14,6 +14,7 @@
 #include "node/identity/founding_number.hpp"
 #include "node/identity/history_rank.hpp"
 #include "node/storage/repair.hpp"
+#include "runtime/port/function_source.hpp"
 #include "server/group/first_start.hpp"
 #include "server/group/genesis.hpp"
 #include "server/offline/fencing.hpp"
@@ -56,26 +57,6 @@ std::vector<std::byte> with_distrust_of(ByteView survivors_notes, ByteView new_n
 }
 
 }  // namespace
-
-// Reads a snapshot's state while it is saved elsewhere.
-class SurvivorData::Source final : public SnapshotSource {
- public:
-  Source(SurvivorData& data, Index index) : data_(data), index_(index) {}
-  void read(std::size_t max_bytes, Completion<std::vector<std::byte>> done) override {
-    auto piece = wait_for<std::vector<std::byte>>(
-        data_.run_, [&](auto read) { data_.snapshots_->read(index_, offset_, max_bytes, std::move(read)); });
-    if (piece) {
-      offset_ += piece->size();
-      data_.count(piece->size());
-    }
-    done(std::move(piece));
-  }
-
- private:
-  SurvivorData& data_;
-  const Index index_;
-  std::uint64_t offset_ = 0;
-};
 
 Result<void> SurvivorData::open(const Progress& progress, std::optional<std::string_view> end_origin) {
   KEEL_ASSIGN(const auto identity, read_data_directory(disk_));
@@ -156,15 +137,20 @@ Result<void> SurvivorData::open_snapshots() {
   return {};
 }
 
+// Advances `offset` past the piece.
+Result<std::vector<std::byte>> SurvivorData::read_piece(Index snapshot, std::uint64_t& offset, std::size_t max_bytes) {
+  const auto begin = [&](auto done) { snapshots_->read(snapshot, offset, max_bytes, std::move(done)); };
+  KEEL_ASSIGN(auto piece, wait_for<std::vector<std::byte>>(run_, begin));
+  offset += piece.size();
+  count(piece.size());
+  return piece;
+}
+
 Result<void> SurvivorData::read_through(const SnapshotInfo& snapshot) {
-  Source source(*this, snapshot.base.position.index);
-  for (std::size_t size = 1; size > 0;) {
-    Result<std::vector<std::byte>> piece;
-    source.read(piece_bytes, [&](auto read) { piece = std::move(read); });
-    if (!piece) return std::unexpected(std::move(piece.error()));
-    size = piece->size();
+  for (std::uint64_t offset = 0;;) {
+    KEEL_ASSIGN(const auto piece, read_piece(snapshot.base.position.index, offset, piece_bytes));
+    if (piece.empty()) return {};
   }
-  return {};
 }
 
 // Where the entries begin that come from the log.
@@ -321,7 +307,10 @@ Result<void> SurvivorData::copy_to(NewDirectory& made, const Genesis& genesis, c
   };
   if (auto written = made.write_log(std::move(first), entries, log_bytes_); !written) return written;
   if (!info_.snapshot) return {};
-  return made.save_snapshot(base, std::make_unique<Source>(*this, base.position.index), info_.snapshot->checksum);
+  auto state = [this, offset = std::uint64_t{0}](std::size_t max_bytes, FunctionSource::Done done) mutable {
+    done(read_piece(start().index, offset, max_bytes));
+  };
+  return made.save_snapshot(base, std::make_unique<FunctionSource>(state), info_.snapshot->checksum);
 }
 
 Result<void> recover_directory(Platform& platform, const ReplicaOptions& options, SurvivorData& data,

@@ -37,14 +37,13 @@ class SurvivorData {
   Result<void> copy_to(NewDirectory& made, const Genesis& genesis, const Progress& progress, Term term = {});
 
  private:
-  class Source;
-
   Result<void> open_log(std::optional<std::string_view> end_origin);
   Result<void> open_snapshots();
   Result<void> read_entries();
   Result<void> salvage_entries(LogSalvage salvage);
   Result<void> prefer_replaced_log();
   [[nodiscard]] Result<void> check_has_data() const;
+  Result<std::vector<std::byte>> read_piece(Index snapshot, std::uint64_t& offset, std::size_t max_bytes);
   Result<void> read_through(const SnapshotInfo& snapshot);
   Result<std::vector<Entry>> read(IndexRange range);
   [[nodiscard]] LogPosition start() const;

@@ -83,7 +83,6 @@ class Imports {
     net::Worker::Ticket checking = {};
   };
   using Jobs = std::list<Job>;
-  class Source;
 
   [[nodiscard]] Result<LogPosition> first_position(const LogBase& backup, const FencingOptions& fencing) const;
   void checked(Jobs::iterator job, const Result<std::shared_ptr<ImportedState>>& state);

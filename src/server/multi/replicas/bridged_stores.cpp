@@ -2,43 +2,9 @@
 
 #include <algorithm>
 
+#include "runtime/port/function_source.hpp"
+
 namespace keel::multi {
-namespace {
-
-class BridgedSource final : public SnapshotSource {
- public:
-  using Piece = std::vector<std::byte>;
-
-  BridgedSource(Bridge& bridge, std::weak_ptr<SnapshotSource> source) : bridge_(bridge), source_(std::move(source)) {}
-
-  void read(std::size_t max_bytes, Completion<Piece> done) override {
-    *waiting_ = std::move(done);
-    auto answer = [&bridge = bridge_, weak = std::weak_ptr(waiting_)](Result<Piece> piece) {
-      bridge.to_host.send([weak, piece = std::move(piece)]() mutable {
-        const auto waiting = weak.lock();
-        if (waiting != nullptr && *waiting) std::exchange(*waiting, nullptr)(std::move(piece));
-      });
-    };
-    bridge_.to_loop.send([weak = source_, max_bytes, answer] {
-      const auto source = weak.lock();
-      if (source == nullptr) return answer(fail(ErrorCode::stopping, "the replica has stopped"));
-      try {
-        source->read(max_bytes, answer);
-      } catch (const std::exception& thrown) {
-        answer(fail(ErrorCode::failed, std::string("the state machine's snapshot threw: ") + thrown.what()));
-      } catch (...) {
-        answer(fail(ErrorCode::failed, "the state machine's snapshot threw an unknown exception"));
-      }
-    });
-  }
-
- private:
-  Bridge& bridge_;
-  const std::weak_ptr<SnapshotSource> source_;
-  const std::shared_ptr<Completion<Piece>> waiting_ = std::make_shared<Completion<Piece>>();
-};
-
-}  // namespace
 
 GroupStores::GroupStores(shared::SharedLog& shared, GroupId group, bool is_bridged)
     : log(shared, group), snapshots(shared, group), is_new(log.stats().last == Index()) {
@@ -51,7 +17,27 @@ void GroupStores::close() {
 }
 
 std::unique_ptr<SnapshotSource> make_bridged_source(Bridge& bridge, std::weak_ptr<SnapshotSource> source) {
-  return std::make_unique<BridgedSource>(bridge, std::move(source));
+  const auto pending = std::make_shared<FunctionSource::Done>();
+  return std::make_unique<FunctionSource>([&bridge, source, pending](std::size_t max_bytes, FunctionSource::Done done) {
+    *pending = std::move(done);
+    auto answer = [&bridge, weak = std::weak_ptr(pending)](Result<std::vector<std::byte>> piece) {
+      bridge.to_host.send([weak, piece = std::move(piece)]() mutable {
+        const auto waiting = weak.lock();
+        if (waiting != nullptr && *waiting) std::exchange(*waiting, nullptr)(std::move(piece));
+      });
+    };
+    bridge.to_loop.send([source, max_bytes, answer] {
+      const auto live = source.lock();
+      if (live == nullptr) return answer(fail(ErrorCode::stopping, "the replica has stopped"));
+      try {
+        live->read(max_bytes, answer);
+      } catch (const std::exception& thrown) {
+        answer(fail(ErrorCode::failed, std::string("the state machine's snapshot threw: ") + thrown.what()));
+      } catch (...) {
+        answer(fail(ErrorCode::failed, "the state machine's snapshot threw an unknown exception"));
+      }
+    });
+  });
 }
 
 BridgedLog::BridgedLog(Bridge& bridge, SpaceLedger& ledger, std::shared_ptr<GroupStores> stores)

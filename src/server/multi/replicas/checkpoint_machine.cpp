@@ -5,6 +5,7 @@
 
 #include "keel/port/snapshot_source.hpp"
 #include "node/state/call_machine.hpp"
+#include "runtime/port/function_source.hpp"
 #include "stores/storage/snapshot/source_piece.hpp"
 
 namespace keel::multi {
@@ -12,26 +13,16 @@ namespace {
 
 constexpr Duration wait_for_readers = std::chrono::milliseconds(5);
 
-class CountedSource final : public SnapshotSource {
- public:
-  CountedSource(std::unique_ptr<SnapshotSource> source, std::shared_ptr<void> readers)
-      : readers_(std::move(readers)), source_(std::move(source)) {}
-  void read(std::size_t max_bytes, Completion<std::vector<std::byte>> done) override {
-    source_->read(max_bytes, std::move(done));
-  }
-
- private:
-  const std::shared_ptr<void> readers_;
-  const std::unique_ptr<SnapshotSource> source_;
-};
-
 }  // namespace
 
 Result<std::unique_ptr<SnapshotSource>> CheckpointMachine::snapshot() {
   if (child_ != nullptr) return std::move(child_);
   auto source = inner().snapshot();
   if (!source || *source == nullptr) return source;
-  return std::make_unique<CountedSource>(std::move(*source), readers_);
+  return std::make_unique<FunctionSource>(
+      [reader = readers_, source = std::move(*source)](std::size_t max_bytes, FunctionSource::Done done) {
+        source->read(max_bytes, std::move(done));
+      });
 }
 
 void CheckpointMachine::compute_digest(Completion<StateDigest> done) {

@@ -17,6 +17,7 @@
 #include "runtime/machine/machine_layers.hpp"
 #include "runtime/machine/session_table.hpp"
 #include "runtime/machine/timer_table.hpp"
+#include "runtime/port/function_source.hpp"
 #include "runtime/port/snapshot_beginning.hpp"
 #include "server/group/machine_runner.hpp"
 #include "server/multi/replicas/checkpoint_machine.hpp"
@@ -34,21 +35,6 @@ std::unique_ptr<SnapshotSource> with_split_head(Index last_split, std::unique_pt
   ByteWriter(head).put(last_split);
   return prepend(std::move(head), std::move(rest));
 }
-
-class ReadCountingSource final : public SnapshotSource {
- public:
-  ReadCountingSource(std::unique_ptr<SnapshotSource> inner, std::shared_ptr<std::uint64_t> reads)
-      : inner_(std::move(inner)), reads_(std::move(reads)) {}
-
-  void read(std::size_t max_bytes, Completion<SnapshotPiece> done) override {
-    ++*reads_;
-    inner_->read(max_bytes, std::move(done));
-  }
-
- private:
-  const std::unique_ptr<SnapshotSource> inner_;
-  const std::shared_ptr<std::uint64_t> reads_;
-};
 
 MachineTraits traits_in_group(StateMachine& own) {
   MachineTraits traits = own.machine_traits();
@@ -368,7 +354,11 @@ Result<std::unique_ptr<SnapshotSource>> SplitMachine::snapshot() {
   if (!state) return state;
   if (flushable_ != nullptr) {
     snapshot_reads_ = std::make_shared<std::uint64_t>();
-    *state = std::make_unique<ReadCountingSource>(std::move(*state), snapshot_reads_);
+    *state = std::make_unique<FunctionSource>(
+        [reads = snapshot_reads_, source = std::move(*state)](std::size_t max_bytes, FunctionSource::Done done) {
+          ++*reads;
+          source->read(max_bytes, std::move(done));
+        });
   }
   return with_split_head(range_ == nullptr ? last_split_ : Index(), std::move(*state));
 }
