@@ -10,6 +10,7 @@
 #include "keel/port/snapshot_source.hpp"
 #include "runtime/machine/session_snapshot.hpp"
 #include "runtime/machine/timer_format.hpp"
+#include "runtime/port/function_source.hpp"
 #include "server/group/backup_call.hpp"
 #include "server/multi/replicas/split_machine.hpp"
 
@@ -100,21 +101,6 @@ Result<std::vector<std::byte>> ImportedState::read(std::size_t max_bytes) {
   return piece;
 }
 
-class Imports::Source final : public SnapshotSource {
- public:
-  Source(net::Worker& worker, std::shared_ptr<ImportedState> state) : worker_(worker), state_(std::move(state)) {}
-
-  void read(std::size_t max_bytes, Completion<std::vector<std::byte>> done) override {
-    reading_ =
-        worker_.compute("pieces", [state = state_, max_bytes] { return state->read(max_bytes); }, std::move(done));
-  }
-
- private:
-  net::Worker& worker_;
-  const std::shared_ptr<ImportedState> state_;
-  net::Worker::Ticket reading_;
-};
-
 void Imports::add(NewGroup group, std::filesystem::path path, const FencingOptions& fencing, Duration timeout,
                   Completion<void> done) {
   if (waiting_.size() >= Management::max_waiting)
@@ -190,14 +176,16 @@ void Imports::save(Jobs::iterator job, const Listing* listing, std::shared_ptr<I
                        {ErrorCode::conflict, "this host has lost its disk since the import began: import again"});
     return end(job);
   }
-  const std::uint64_t bytes_to_load = state->range_bytes();
+  auto read = [this, state, reading = net::Worker::Ticket()](std::size_t max_bytes, FunctionSource::Done done) mutable {
+    reading = worker_.compute("pieces", [state, max_bytes] { return state->read(max_bytes); }, std::move(done));
+  };
   reconciler_.save_initial_state(
-      origin, listing->birth, std::make_unique<Source>(worker_, std::move(state)),
+      origin, listing->birth, std::make_unique<FunctionSource>(std::move(read)),
       [this, job, origin](const Result<void>& saved) {
         if (!saved) management_.refuse(origin, saved.error());
         end(job);
       },
-      bytes_to_load);
+      state->range_bytes());
 }
 
 void Imports::end(Jobs::iterator job) {
