@@ -29,6 +29,10 @@ DirectoryMarkers find_markers(Platform& platform, const std::filesystem::path& d
           .next_index = platform.has_file(directory / next_index_file)};
 }
 
+bool is_log_file(std::string_view name) {
+  return name == vote_file_name || name == notes_file_name || segment_sequence(name);
+}
+
 DirectoryFiles classify_files(const std::vector<std::string>& names) {
   DirectoryFiles files;
   for (const std::string& name : names) {

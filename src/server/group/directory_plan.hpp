@@ -39,6 +39,9 @@ struct DirectoryMarkers {
 };
 [[nodiscard]] DirectoryMarkers find_markers(Platform& platform, const std::filesystem::path& directory);
 
+// Whether the file is a part of a write-ahead log.
+[[nodiscard]] bool is_log_file(std::string_view name);
+
 // What the names in a locked directory say about its log.
 struct DirectoryFiles {
   bool has_log = false;           // a write-ahead log

@@ -109,8 +109,7 @@ Result<void> move_unstarted_log(Platform& platform, const ReplicaOptions& option
     KEEL_TRY(directory.disk().replace_now(moved_log_file, {}));
   }
   for (const std::string& name : names) {
-    if (name != vote_file_name && name != notes_file_name && !segment_sequence(name)) continue;
-    KEEL_TRY(directory.remove(name));
+    if (is_log_file(name)) KEEL_TRY(directory.remove(name));
   }
   return directory.remove(unstarted_file);
 }

@@ -153,8 +153,7 @@ Result<void> begin_again(Disk& disk, const RunUntil& run, const DirectoryIdentit
     if (auto removed = remove("identity"); !removed) return removed;
   }
   for (const std::string& name : names) {
-    const bool is_of_log = name == vote_file_name || name == notes_file_name || segment_sequence(name);
-    if (!is_of_log && !name.starts_with(prefix_of_shared_log) && name != shared::mark_file) continue;
+    if (!is_log_file(name) && !name.starts_with(prefix_of_shared_log) && name != shared::mark_file) continue;
     if (auto removed = remove(name); !removed) return removed;
   }
   if (auto assigned = assign_data_directory(disk, identity); !assigned) return assigned;

@@ -11,6 +11,7 @@
 #include "core/base/try.hpp"
 #include "keel/replica/upgrade.hpp"
 #include "keel/storage/posix_disk.hpp"
+#include "server/group/directory_plan.hpp"
 #include "server/offline/upgrade/staged_log.hpp"
 #include "server/offline/upgrade/upgrade.hpp"
 #include "server/threads/system_platform.hpp"
@@ -23,8 +24,7 @@ namespace {
 constexpr std::string_view lock_file_name = "LOCK";
 
 bool is_written_by_upgrade(std::string_view name) {
-  return name == identity_file_name || name == vote_file_name || name == notes_file_name || name == lock_file_name ||
-         segment_sequence(name) || unstaged_name(name);
+  return name == identity_file_name || name == lock_file_name || is_log_file(name) || unstaged_name(name);
 }
 
 // Looks without the lock: locking creates a file, and this may be anybody's directory.
