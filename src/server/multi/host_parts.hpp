@@ -50,16 +50,15 @@ struct HostParts {
   ReplicaReconciler reconciler{{NodeId(options.id), common.cluster, log, catalogue, catalogue_calls, loops, random,
                                 options, common.format, moved_on, common.ranges, platform.worker_kind(),
                                 std::bind_front(log_line, LogLevel::warn)}};
-  ChangeDriver driver{{executor, options, catalogue, catalogue_calls, reconciler, links, loops,
-                       catalogue_replica.node().raft(), common.format, common.ranges, moved_on}};
-  Management management{{executor, options, catalogue, catalogue_calls, catalogue_replica.node().raft(), reconciler,
-                         links, loops, common.format}};
-  Placer placer{{executor, options, catalogue, catalogue_calls, catalogue_replica.node().raft(), reconciler, links,
-                 common.format, management, log_line}};
+  const HostView view{executor,   options, catalogue, catalogue_calls, catalogue_replica.node().raft(),
+                      reconciler, links,   loops,     common.format};
+  ChangeDriver driver{{view, common.ranges, moved_on}};
+  Management management{view};
+  Placer placer{{view, management, log_line}};
   Imports imports{executor, platform.worker_kind(), options, catalogue_replica.node().raft(), management, reconciler};
   HostVersions versions{{executor, options, catalogue, catalogue_calls, reconciler, links, loops, common.format}};
   LogBackups log_backups{options, log, reconciler, loops};
-  GroupStatusView status_view{catalogue, reconciler, links, loops, catalogue_replica.node().raft()};
+  GroupStatusView status_view{view};
 };
 
 }  // namespace keel::multi

@@ -119,13 +119,6 @@ std::future<Result<T>> with_parts(HostThread& thread, Call call) {
   return future_of<T>([&](Completion<T> done) { thread.with_parts(std::move(done), std::move(call)); });
 }
 
-template <class Call>
-std::future<Result<void>> manage(const std::shared_ptr<HostThread>& thread, Call call) {
-  return with_parts<void>(*thread, [call = std::move(call)](multi::HostParts& parts, Completion<void> done) {
-    call(parts.management, std::move(done));
-  });
-}
-
 // A refusal is delivered on the group's thread, like every other result.
 template <class T, class Call>
 void with_calls(multi::HostedGroup& group, Completion<T> done, Call call) {
@@ -235,16 +228,16 @@ std::future<Result<BackupInfo>> Group::backup(std::filesystem::path path, Backup
 }
 
 std::future<Result<void>> Group::move(GroupMove move, CallOptions options) const {
-  return manage(host_, [id = group_->id(), move, options](multi::Management& management, Completion<void> done) {
-    management.move(id, move, options.timeout, std::move(done));
+  return with_parts<void>(*host_, [id = group_->id(), move, options](multi::HostParts& parts, Completion<void> done) {
+    parts.management.move(id, move, options.timeout, std::move(done));
   });
 }
 
 std::future<Result<void>> Group::split(GroupSplit split, CallOptions options) const {
-  return manage(host_, [id = group_->id(), split = std::move(split), options](multi::Management& management,
-                                                                              Completion<void> done) {
-    management.split(id, split, options.timeout, std::move(done));
-  });
+  return with_parts<void>(
+      *host_, [id = group_->id(), split = std::move(split), options](multi::HostParts& parts, Completion<void> done) {
+        parts.management.split(id, split, options.timeout, std::move(done));
+      });
 }
 
 Result<Host> Host::open(HostOptions options) {
@@ -286,14 +279,14 @@ std::future<Result<void>> Host::import_group(NewGroup group, std::filesystem::pa
 }
 
 std::future<Result<void>> Host::move_group(std::uint64_t id, GroupMove move, CallOptions options) {
-  return manage(thread_, [id, move, options](multi::Management& management, Completion<void> done) {
-    management.move(GroupId(id), move, options.timeout, std::move(done));
+  return with_parts<void>(*thread_, [id, move, options](multi::HostParts& parts, Completion<void> done) {
+    parts.management.move(GroupId(id), move, options.timeout, std::move(done));
   });
 }
 
 std::future<Result<void>> Host::remove_group(std::uint64_t id, CallOptions options) {
-  return manage(thread_, [id, options](multi::Management& management, Completion<void> done) {
-    management.remove(GroupId(id), options.timeout, std::move(done));
+  return with_parts<void>(*thread_, [id, options](multi::HostParts& parts, Completion<void> done) {
+    parts.management.remove(GroupId(id), options.timeout, std::move(done));
   });
 }
 
@@ -304,8 +297,8 @@ std::future<Result<void>> Host::pause_placement(bool is_paused, CallOptions opti
 }
 
 std::future<Result<void>> Host::drain(CallOptions options) {
-  return manage(thread_, [options](multi::Management& management, Completion<void> done) {
-    management.drain(options.timeout, std::move(done));
+  return with_parts<void>(*thread_, [options](multi::HostParts& parts, Completion<void> done) {
+    parts.management.drain(options.timeout, std::move(done));
   });
 }
 

@@ -3,7 +3,7 @@
 #include <map>
 #include <set>
 
-#include "server/multi/replicas/replica_reconciler.hpp"
+#include "server/multi/catalogue/management.hpp"
 
 namespace keel::multi {
 
@@ -14,16 +14,7 @@ class ChangeDriver {
  public:
   static constexpr std::size_t max_steps = 64;  // limit on steps in progress
 
-  struct Needs {
-    Executor& executor;
-    const HostOptions& options;
-    const Catalogue& catalogue;
-    CallQueue& catalogue_calls;
-    const ReplicaReconciler& reconciler;
-    const HostLinks& links;
-    Loops& loops;
-    const Raft& catalogue_raft;
-    const HostsFormat& format;
+  struct Needs : HostView {
     RangeStore* ranges;              // null without HostOptions::ranges
     std::function<void()> moved_on;  // asks for another `run`
   };

@@ -7,23 +7,25 @@
 
 namespace keel::multi {
 
+// What a host knows of its cluster, and how it reaches the catalogue and its own groups.
+struct HostView {
+  Executor& executor;
+  const HostOptions& options;
+  const Catalogue& catalogue;
+  CallQueue& catalogue_calls;
+  const Raft& catalogue_raft;
+  const ReplicaReconciler& reconciler;
+  const HostLinks& links;
+  Loops& loops;
+  const HostsFormat& format;
+};
+
 // The calls of keel::Host that change the catalogue or wait for it. All on the host's executor.
 class Management {
  public:
   static constexpr std::size_t max_waiting = 1u << 16;
 
-  struct Needs {
-    Executor& executor;
-    const HostOptions& options;
-    const Catalogue& catalogue;
-    CallQueue& catalogue_calls;
-    const Raft& catalogue_raft;
-    const ReplicaReconciler& reconciler;
-    const HostLinks& links;
-    Loops& loops;
-    const HostsFormat& format;
-  };
-  explicit Management(const Needs& needs) : needs_(needs) {}
+  explicit Management(const HostView& needs) : needs_(needs) {}
 
   // `is_planned`: placement has chosen the voters, or the split is automatic.
   void create(NewGroup group, Duration timeout, Completion<void> done, bool is_planned = false);
@@ -79,7 +81,7 @@ class Management {
   [[nodiscard]] std::optional<Result<void>> outcome_of(const Request& request) const;
   [[nodiscard]] std::optional<Result<void>> result_of(Call& call) const;
 
-  const Needs needs_;
+  const HostView needs_;
   std::map<std::uint64_t, Call> asking_;  // splits that wait for their parent's loop, which may hang
   std::uint64_t last_question_ = 0;
   std::uint64_t last_child_ = 0;  // of an automatic split

@@ -17,15 +17,7 @@ namespace keel::multi {
 // knows of its unfit replicas, so each host begins the moves that replace those. Lives on the host's executor.
 class Placer {
  public:
-  struct Needs {
-    Executor& executor;
-    const HostOptions& options;
-    const Catalogue& catalogue;
-    CallQueue& catalogue_calls;
-    const Raft& catalogue_raft;
-    const ReplicaReconciler& reconciler;
-    const HostLinks& links;
-    const HostsFormat& format;
+  struct Needs : HostView {
     Management& management;
     std::function<void(LogLevel, const std::string&)> log;
   };

@@ -17,7 +17,7 @@ bool is_held_by_floor(const Listing& listing) {
 }  // namespace
 
 ReplicaState GroupStatusView::state_of(const HostedGroup& group) const {
-  return loops_.is_stalled(group.id()) ? ReplicaState{.problem = Loops::stall_error()} : group.published();
+  return host_.loops.is_stalled(group.id()) ? ReplicaState{.problem = Loops::stall_error()} : group.published();
 }
 
 NodeId GroupStatusView::first_down_voter(const Listing& listing) const {
@@ -32,14 +32,15 @@ std::size_t GroupStatusView::voters_up(const Listing& listing) const {
 // A host with a new disk is up before the catalogue knows of its loss. Until then its Beat::followed is 0.
 std::size_t GroupStatusView::voters_with_replica(const Listing& listing) const {
   return static_cast<std::size_t>(std::ranges::count_if(listing.voters, [&](NodeId host) {
-    if (!links_.works(host)) return false;
-    const Index followed = host == links_.self() ? reconciler_.followed() : links_.peers().at(host).last.followed;
+    if (!host_.links.works(host)) return false;
+    const Index followed =
+        host == host_.links.self() ? host_.reconciler.followed() : host_.links.peers().at(host).last.followed;
     return followed >= listing.holders.at(host);
   }));
 }
 
 std::optional<Error> GroupStatusView::problem_of_absent(const Listing& listing) const {
-  if (reconciler_.waits_for_space(listing.origin.group))
+  if (host_.reconciler.waits_for_space(listing.origin.group))
     return Error{ErrorCode::overloaded, "this host's disk is too full to create its replica: free space"};
   if (voters_up(listing) > 0) return std::nullopt;
   return Error{ErrorCode::no_leader,
@@ -61,7 +62,7 @@ GroupStatus GroupStatusView::status_of(const Listing& listing, const std::option
     status.range->end = here->range_end;
   status.leader = here->leader.value();
   status.is_asleep = here->is_asleep;
-  status.last = reconciler_.last_entry_of(listing.origin.group);
+  status.last = host_.reconciler.last_entry_of(listing.origin.group);
   status.problem = here->problem;
   if (const NodeId host = first_down_voter(listing); !status.problem && host != nobody) {
     const std::string effect = listing.is_moving() && host == listing.moved_to
@@ -81,9 +82,9 @@ GroupStatus GroupStatusView::status_of(const Listing& listing, const std::option
 // refused.
 template <class Visit>
 void GroupStatusView::for_each_after(GroupId after, Visit visit) const {
-  const Listings& listed = catalogue_.state();
+  const Listings& listed = host_.catalogue.state();
   auto next = listed.groups.upper_bound(after);
-  const HostedGroup* replica = reconciler_.next_after(after);
+  const HostedGroup* replica = host_.reconciler.next_after(after);
   for (bool goes_on = true; goes_on && (replica != nullptr || next != listed.groups.end());) {
     if (replica == nullptr || (next != listed.groups.end() && next->first < replica->id())) {
       goes_on = visit((next++)->second, std::nullopt);
@@ -92,9 +93,9 @@ void GroupStatusView::for_each_after(GroupId after, Visit visit) const {
     if (next != listed.groups.end() && next->first == replica->id()) {
       goes_on = visit((next++)->second, state_of(*replica));
     } else if (replica->label().since > listed.index || !listed.removed.contains(replica->id())) {
-      goes_on = visit(Listing{replica->label().origin, reconciler_.voters_of(*replica)}, state_of(*replica));
+      goes_on = visit(Listing{replica->label().origin, host_.reconciler.voters_of(*replica)}, state_of(*replica));
     }
-    replica = reconciler_.next_after(replica->id());
+    replica = host_.reconciler.next_after(replica->id());
   }
 }
 
@@ -116,13 +117,13 @@ std::vector<GroupStatus> GroupStatusView::page(const GroupQuery& query) const {
 
 // The members of a group that is being changed are not known here, so each host that has a part in it is needed.
 void GroupStatusView::limit(Redundancy& redundancy) const {
-  for (const auto& [id, listing] : catalogue_.state().groups) {
+  for (const auto& [id, listing] : host_.catalogue.state().groups) {
     const std::size_t up = listing.is_changing() ? 0 : voters_with_replica(listing);
     const std::size_t spare = up - std::min(up, listing.voters.size() / 2 + 1);
     redundancy.failures_tolerated = std::min(redundancy.failures_tolerated, spare);
     if (spare == 0)
       std::erase_if(redundancy.can_stop, [&, &holders = listing.holders](NodeId host) {
-        return holders.contains(host) && links_.is_up(host);
+        return holders.contains(host) && host_.links.is_up(host);
       });
   }
 }

@@ -3,7 +3,7 @@
 #include <optional>
 #include <vector>
 
-#include "server/multi/replicas/replica_reconciler.hpp"
+#include "server/multi/catalogue/management.hpp"
 
 namespace keel::multi {
 
@@ -20,9 +20,7 @@ class GroupStatusView {
     std::vector<GroupStatus> worst;  // unavailable groups first, then degraded ones, then those being changed
   };
 
-  GroupStatusView(const Catalogue& catalogue, const ReplicaReconciler& reconciler, const HostLinks& links,
-                  const Loops& loops, const Raft& catalogue_raft)
-      : catalogue_(catalogue), reconciler_(reconciler), links_(links), loops_(loops), catalogue_raft_(catalogue_raft) {}
+  explicit GroupStatusView(const HostView& host) : host_(host) {}
 
   [[nodiscard]] std::vector<GroupStatus> page(const GroupQuery& query) const;
   [[nodiscard]] Troubles troubles(std::size_t limit) const;
@@ -33,8 +31,8 @@ class GroupStatusView {
   // Calls `visit(listing, here)` by ascending id while it returns true.
   template <class Visit>
   void for_each_after(GroupId after, Visit visit) const;
-  [[nodiscard]] bool is_removed(NodeId host) const { return !catalogue_raft_.cluster().is_member(host); }
-  [[nodiscard]] bool is_up(NodeId host) const { return links_.is_up(host) && !is_removed(host); }
+  [[nodiscard]] bool is_removed(NodeId host) const { return !host_.catalogue_raft.cluster().is_member(host); }
+  [[nodiscard]] bool is_up(NodeId host) const { return host_.links.is_up(host) && !is_removed(host); }
   [[nodiscard]] std::size_t voters_up(const Listing& listing) const;
   [[nodiscard]] std::size_t voters_with_replica(const Listing& listing) const;
   // For a group that has no replica here.
@@ -44,11 +42,7 @@ class GroupStatusView {
   [[nodiscard]] NodeId first_down_voter(const Listing& listing) const;
   [[nodiscard]] GroupStatus status_of(const Listing& listing, const std::optional<ReplicaState>& here) const;
 
-  const Catalogue& catalogue_;
-  const ReplicaReconciler& reconciler_;
-  const HostLinks& links_;
-  const Loops& loops_;
-  const Raft& catalogue_raft_;
+  const HostView host_;
 };
 
 }  // namespace keel::multi
