@@ -23,30 +23,28 @@ bool has_caught_up(NodeId host, const Raft& raft) {
   return peer != peers.end() && peer->match >= raft.configurations().changed_at();
 }
 
-// Raft promotes only a learner that has had the whole log within an election timeout.
-bool keeps_up(NodeId host, const Raft& raft) {
-  const Progress& peer = *std::ranges::find(std::get<Leader>(raft.role_state()).peers, host, &Progress::id);
-  return peer.match == raft.log().last().index ||
-         (peer.synced_at && raft.now() < *peer.synced_at + raft.options().election_timeout);
-}
-
-// A learner reports that it is loading until it has applied the entry that added it.
-bool has_working_machine(NodeId host, const Node& leader) {
+// A learner reports that it is loading until it has applied the entry that added it. One without a report counts as
+// loading too, whereas SharedNode::fitness_of would call it fit.
+Fitness fitness_of_learner(NodeId host, const Node& leader) {
   const std::map<NodeId, Fitness> reports = leader.status().peer_fitness;
-  return reports.contains(host) && reports.at(host) > Fitness::loading;
+  return reports.contains(host) ? reports.at(host) : Fitness::loading;
 }
 
-// Whether a learner might fail to store the entry that promotes it. A learner with a full disk may drop the commands
+// Raft promotes only a learner that has had the whole log within an election timeout.
+//
+// The learner must also be sure to store the entry that promotes it. A learner with a full disk may drop the commands
 // that it lacks, and a fitness report that is missing or names a worse problem says nothing about space. Under load a
 // slow learner always lacks some entries. Keeping up is enough if the learner replaces no voter, and does not enlarge
 // the majority.
-bool may_miss_promotion(NodeId host, bool is_target, const Node& leader) {
-  const std::map<NodeId, Fitness> reports = leader.status().peer_fitness;
-  if (reports.contains(host) && reports.at(host) > Fitness::full) return false;
+bool may_promote(NodeId host, bool is_target, const Node& leader) {
   const Raft& raft = leader.raft();
+  if (!has_caught_up(host, raft)) return false;
+  const Fitness fitness = fitness_of_learner(host, leader);
+  if (is_target && fitness <= Fitness::loading) return false;
   const Progress& peer = *std::ranges::find(std::get<Leader>(raft.role_state()).peers, host, &Progress::id);
+  const bool keeps_up = peer.synced_at && raft.now() < *peer.synced_at + raft.options().election_timeout;
   const bool is_spare = !is_target && raft.cluster().incoming().size() % 2 == 0;
-  return peer.match < raft.log().last().index && !is_spare;
+  return peer.match == raft.log().last().index || (keeps_up && (fitness > Fitness::full || is_spare));
 }
 
 bool all_replicas_serve(const ReplicaReconciler& reconciler) {
@@ -106,10 +104,7 @@ Result<MemberStep> next_step(const Listing& listing, const Hosts& unready, const
     } else if (member == nullptr && is_ready) {
       learners.push_back({.id = host, .role = MemberRole::learner, .address = wanted.address, .data = wanted.data});
     } else if (member == nullptr || member->role != MemberRole::voter) {
-      const bool is_target = listing.is_moving() && host == listing.moved_to;
-      const bool may_vote = is_ready && has_caught_up(host, raft) && keeps_up(host, raft) &&
-                            (!is_target || has_working_machine(host, node)) &&
-                            !may_miss_promotion(host, is_target, node);
+      const bool may_vote = is_ready && may_promote(host, listing.is_moving() && host == listing.moved_to, node);
       may_vote ? voters.push_back({.id = host, .role = MemberRole::voter}) : awaited.push_back(host);
     }
   }
@@ -139,7 +134,7 @@ Result<MemberStep> next_step(const Listing& listing, const Hosts& unready, const
 void ask_target_for_report(const Listing& listing, const Hosts& unready, Node& node) {
   const NodeId target = listing.moved_to;
   if (!listing.is_moving() || std::ranges::binary_search(unready, target)) return;
-  if (!has_caught_up(target, node.raft()) || has_working_machine(target, node)) return;
+  if (!has_caught_up(target, node.raft()) || fitness_of_learner(target, node) > Fitness::loading) return;
   node.wake();
   node.expire(Timer::heartbeat);
 }

@@ -271,7 +271,6 @@ void GroupLoop::on_group_message(PeerMessage&& message) {
 bool GroupLoop::has_disk_space_for(const SnapshotOffer& offer, const HostedGroup& group) {
   if (offer.bytes <= (4u << 10)) return true;
   if (group.machine().flushable() != nullptr) return disk_replicas_.accept_snapshot(group.id(), offer.bytes);
-  if (offer.bytes <= ledger_.room_to_grow()) return true;
   const NodeStatus status = group.node()->status();
   std::uint64_t own_bytes = status.log.bytes;
   for (const SnapshotInfo& each : group.node()->snapshots())
