@@ -30,11 +30,10 @@ Guard::Guard(const ReplicaOptions& options, Platform& platform, const EventLog& 
 Result<std::unique_ptr<Guard>> Guard::open(const ReplicaOptions& options, Platform& platform, const EventLog& log) {
   std::unique_ptr<Guard> guard(new Guard(options, platform, log));
   guard->warn_of_idle_options(options);
-  auto certificates = NodeCertificates::open(
-      options, {guard->executor_, guard->slow_work_, guard->audit_, [self = guard.get()] { self->notify_soon(); },
-                [self = guard.get()] { return self->trust(); }});
-  if (!certificates) return std::unexpected(certificates.error());
-  guard->certificates_ = std::move(*certificates);
+  Guard& self = *guard;
+  const NodeCertificates::Parts parts{self.executor_, self.slow_work_, self.audit_, [&self] { self.notify_soon(); },
+                                      [&self] { return self.trust(); }};
+  KEEL_ASSIGN(self.certificates_, NodeCertificates::open(options, parts));
   return guard;
 }
 

@@ -137,8 +137,7 @@ void HttpServer::Connection::end() {
 Result<net::Address> HttpServer::listen(const net::Address& address,
                                         const std::function<net::Accepted(net::Accepted)>& guard) {
   const net::Accepted accepted = [this](std::unique_ptr<net::Stream> stream) { add(std::move(stream)); };
-  KEEL_ASSIGN(auto listener, network_.listen(address, {guard ? guard(accepted) : accepted}));
-  listener_ = std::move(listener);
+  KEEL_ASSIGN(listener_, network_.listen(address, {guard ? guard(accepted) : accepted}));
   return listener_->address();
 }
 

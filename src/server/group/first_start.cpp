@@ -62,8 +62,7 @@ Result<void> fill_store(StartingDirectory& directory, const ReplicaOptions& opti
 Result<std::unique_ptr<StartingDirectory>> StartingDirectory::open(Platform& waiting, const ReplicaOptions& options,
                                                                    RunUntil run) {
   auto directory = std::make_unique<StartingDirectory>(waiting, options.directory, std::move(run));
-  KEEL_ASSIGN(auto disk, waiting.open_directory(options.directory));
-  directory->disk_ = std::move(disk);
+  KEEL_ASSIGN(directory->disk_, waiting.open_directory(options.directory));
   const auto identity = read_data_directory(*directory->disk_);
   if (!identity && identity.error().code != ErrorCode::not_found) return std::unexpected(identity.error());
   if (!identity || identity->node != NodeId(options.id)) return nullptr;
@@ -74,8 +73,7 @@ Result<std::unique_ptr<StartingDirectory>> StartingDirectory::open(Platform& wai
 
 Result<void> StartingDirectory::reopen() {
   disk_.reset();
-  KEEL_ASSIGN(auto disk, platform_.open_directory(path_));
-  disk_ = std::move(disk);
+  KEEL_ASSIGN(disk_, platform_.open_directory(path_));
   return disk_->lock();
 }
 

@@ -91,8 +91,7 @@ Result<std::optional<Genesis>> find_genesis(Platform& platform, Disk& disk, Repl
   }
   std::optional<Genesis> genesis;
   if (!owner) {
-    KEEL_ASSIGN(auto told, ask_for_genesis(platform, options));
-    genesis = std::move(told);
+    KEEL_ASSIGN(genesis, ask_for_genesis(platform, options));
   }
   if (options.cluster.empty()) options.cluster = owner ? owner->cluster_name : genesis->cluster_name;
   return genesis;

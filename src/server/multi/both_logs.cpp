@@ -124,8 +124,7 @@ Result<void> LogMarkWriter::write_first() {
   const std::vector<std::byte> bytes = encode(mark_, cluster_);
   if (auto made = is_new ? directory_.replace_now(shared::mark_file, bytes) : Result<void>(); !made)
     return made.error().code == ErrorCode::overloaded ? Result<void>() : made;
-  KEEL_ASSIGN(auto file, directory_.open(shared::mark_file));
-  file_ = std::move(file);
+  KEEL_ASSIGN(file_, directory_.open(shared::mark_file));
   return is_new ? Result<void>() : directory_.write_now(*file_, 0, bytes);
 }
 

@@ -11,9 +11,8 @@ namespace {
 constexpr int most_backup_attempts = 5;
 
 Result<BackupInfo> copy_snapshot(BackupSource& source, SnapshotFileWriter& file, const BackupProgress& progress) {
-  auto info = source.begin();
-  if (!info) return info;
-  const SnapshotInfo& snapshot = info->snapshot;
+  KEEL_ASSIGN(auto info, source.begin());
+  const SnapshotInfo& snapshot = info.snapshot;
   for (std::uint64_t offset = 0; offset < snapshot.bytes;) {
     if (progress) progress(offset, snapshot.bytes);
     KEEL_ASSIGN(const auto piece, source.read(snapshot.base.position.index, offset));
@@ -24,7 +23,7 @@ Result<BackupInfo> copy_snapshot(BackupSource& source, SnapshotFileWriter& file,
     KEEL_TRY(file.add(piece));
     offset += piece.size();
   }
-  KEEL_TRY(file.finish(snapshot, info->from));
+  KEEL_TRY(file.finish(snapshot, info.from));
   return info;
 }
 

@@ -53,8 +53,7 @@ Result<void> NewDirectory::write_log(WriteBatch first, const NextEntries& next, 
                     {.segment_bytes = size, .salt_seed = random_number(), .first_segment_bytes = size}, owner());
   KEEL_TRY(log.open());
   for (WriteBatch batch = std::move(first); !batch.empty();) {
-    auto written = wait_for<void>(run_, [&](Completion<void> done) { log.write(std::move(batch), std::move(done)); });
-    if (!written) return written;
+    KEEL_TRY(wait_for<void>(run_, [&](Completion<void> done) { log.write(std::move(batch), std::move(done)); }));
     KEEL_ASSIGN(auto entries, next());
     batch.clear();
     batch.entries = std::move(entries);

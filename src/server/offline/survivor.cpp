@@ -82,8 +82,7 @@ Result<void> SurvivorData::open(const Progress& progress, std::optional<std::str
     KEEL_TRY(prefer_replaced_log());
   }
   KEEL_TRY(check_has_data());
-  KEEL_ASSIGN(auto members, newest_members());
-  info_.members = std::move(members);
+  KEEL_ASSIGN(info_.members, newest_members());
   info_.term = std::max(recovered_.hard_state.term, info_.last.term);
   info_.committed = std::max({Index(1), start().index, recovered_.base.position.index,
                               all_.empty() ? Index() : all_.back().base.position.index});
@@ -293,16 +292,15 @@ Result<void> SurvivorData::copy_to(NewDirectory& made, const Genesis& genesis, c
   Index next = base.position.index.next();
   const auto entries = [&]() -> Result<std::vector<Entry>> {
     if (next > info_.last.index) return {};
-    auto some = read({next, info_.last.index});
-    if (!some) return some;
-    for (Entry& entry : *some) {
+    KEEL_ASSIGN(auto some, read({next, info_.last.index}));
+    for (Entry& entry : some) {
       Result<Configuration> old;
       if (entry.kind == EntryKind::configuration) old = decode_configuration(entry.payload.bytes());
       if (!old) return std::unexpected(std::move(old).error());
       entry = carried_over(entry, with_members_of(genesis, history, *old), founding);
       wire::frame(entry, made.owner().cluster, made.owner().group);
     }
-    next = some->back().index.next();
+    next = some.back().index.next();
     return some;
   };
   if (auto written = made.write_log(std::move(first), entries, log_bytes_); !written) return written;

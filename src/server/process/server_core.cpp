@@ -55,8 +55,7 @@ Result<void> ServerCore::open(ReplicaOptions options, StateMachine& machine) {
 
 Result<void> ServerCore::open_guard(const ReplicaOptions& options) {
   KEEL_TRY(check_security_options(options));
-  KEEL_ASSIGN(auto guard, Guard::open(options, platform_, announcer_.log()));
-  guard_ = std::move(guard);
+  KEEL_ASSIGN(guard_, Guard::open(options, platform_, announcer_.log()));
   editor_.emplace(executor_, group_, *guard_);
   if (guard_->has_tls()) peer_access_.emplace(*guard_, executor_, [this] { return group_.newer_members(); });
   return {};
@@ -150,14 +149,12 @@ void ServerCore::prefer_changed_addresses(const MemberAddresses& given) {
 
 Result<void> ServerCore::open_ports(const ReplicaOptions& options, StateMachine& machine) {
   if (!options.clients.listen.empty()) {
-    KEEL_ASSIGN(auto clients, ClientPort::open(options.clients, {options.cluster, group_.node(), platform_, *guard_,
-                                                                 machine, parts_.responder}));
-    clients_ = std::move(clients);
+    KEEL_ASSIGN(clients_, ClientPort::open(options.clients, {options.cluster, group_.node(), platform_, *guard_,
+                                                             machine, parts_.responder}));
   }
   if (options.admin.listen.empty()) return {};
-  KEEL_ASSIGN(auto admin, Admin::open(options.admin, {options.cluster, group_, *peers_.hub, *events_, platform_,
-                                                      *guard_, *editor_, clients_.get(), parts_.groups}));
-  admin_ = std::move(admin);
+  KEEL_ASSIGN(admin_, Admin::open(options.admin, {options.cluster, group_, *peers_.hub, *events_, platform_, *guard_,
+                                                  *editor_, clients_.get(), parts_.groups}));
   return {};
 }
 

@@ -32,8 +32,7 @@ Result<Survivor> Survivor::open(const std::filesystem::path& directory, const Pr
 Result<Survivor> Survivor::open_replica(const ReplicaOptions& options, const Progress& progress) {
   const std::filesystem::path& directory = options.directory;
   auto state = std::make_unique<State>();
-  KEEL_ASSIGN(auto disk, PosixDisk::open_read_only(directory, state->platform.executor()));
-  state->disk = std::move(disk);
+  KEEL_ASSIGN(state->disk, PosixDisk::open_read_only(directory, state->platform.executor()));
   state->data = std::make_unique<SurvivorData>(*state->disk, state->platform.executor(), state->platform.runner(),
                                                options.make_log);
   if (auto opened = state->data->open(progress, state->platform.origin_of(directory / store_end_file)); !opened) {

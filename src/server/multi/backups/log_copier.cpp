@@ -46,8 +46,7 @@ void LogCopier::start(Completion<LogCopy> done) {
 }
 
 Result<void> LogCopier::inspect() {
-  KEEL_ASSIGN(auto found, log_.open());
-  found_ = std::move(found);
+  KEEL_ASSIGN(found_, log_.open());
   if (found_.last <= Index(1)) return fail(ErrorCode::no_data, "this replica has not received any data yet");
   terms_ = Log(found_);
   last_ = wish_.last == Index() ? found_.last : std::min(wish_.last, found_.last);

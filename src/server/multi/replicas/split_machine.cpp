@@ -350,17 +350,16 @@ bool SplitMachine::try_detach() {
 
 // A range does not store the last split, so its replicas would disagree about it after a restart.
 Result<std::unique_ptr<SnapshotSource>> SplitMachine::snapshot() {
-  auto state = inner().snapshot();
-  if (!state) return state;
+  KEEL_ASSIGN(auto state, inner().snapshot());
   if (flushable_ != nullptr) {
     snapshot_reads_ = std::make_shared<std::uint64_t>();
-    *state = std::make_unique<FunctionSource>(
-        [reads = snapshot_reads_, source = std::move(*state)](std::size_t max_bytes, FunctionSource::Done done) {
+    state = std::make_unique<FunctionSource>(
+        [reads = snapshot_reads_, source = std::move(state)](std::size_t max_bytes, FunctionSource::Done done) {
           ++*reads;
           source->read(max_bytes, std::move(done));
         });
   }
-  return with_split_head(range_ == nullptr ? last_split_ : Index(), std::move(*state));
+  return with_split_head(range_ == nullptr ? last_split_ : Index(), std::move(state));
 }
 
 void SplitMachine::restore(std::unique_ptr<SnapshotSource> source, Index index, Completion<void> done) {

@@ -30,8 +30,7 @@ Result<std::optional<std::vector<std::byte>>> read_small_file(Disk& disk, std::s
 }
 
 Result<v01::KnownPeers> read_known_peers(Disk& disk) {
-  KEEL_ASSIGN(const auto file, read_small_file(disk, v01::peers_file_name));
-  const auto& bytes = file;
+  KEEL_ASSIGN(const auto bytes, read_small_file(disk, v01::peers_file_name));
   if (!bytes) return {};
   if (auto peers = v01::decode_peers(*bytes)) return std::move(*peers);
   return corrupt(v01::peers_file_name, 0, "this file is damaged");
@@ -73,8 +72,7 @@ Result<void> find_old_genesis(OldLog& log) {
   if (log.base.position.index != Index() || log.last == Index()) return {};
   KEEL_ASSIGN(const auto first, log.read(Index(1), 1));
   if (first.front().kind != EntryKind::genesis) return {};
-  KEEL_ASSIGN(auto genesis, decode_genesis(first.front().payload.bytes()));
-  log.genesis = std::move(genesis);
+  KEEL_ASSIGN(log.genesis, decode_genesis(first.front().payload.bytes()));
   return {};
 }
 
@@ -89,8 +87,7 @@ std::unexpected<Error> without_log(Disk& disk) {
 }  // namespace
 
 Result<std::optional<OldLog>> open_log_of_0_1(Disk& disk, const UpgradeOptions& options, std::uint64_t drawn) {
-  KEEL_ASSIGN(const auto file, read_small_file(disk, identity_file_name));
-  const auto& bytes = file;
+  KEEL_ASSIGN(const auto bytes, read_small_file(disk, identity_file_name));
   const auto identity = bytes ? v01::decode_identity(*bytes) : std::nullopt;
   KEEL_ASSIGN(const auto is_old, bytes ? Result<bool>(identity.has_value()) : has_log_of_0_1(disk));
   if (!is_old) return std::nullopt;
@@ -157,8 +154,7 @@ Result<OldLog> reopen_converted_log(Disk& disk, Executor& executor, const RunUnt
         "the first members of this directory cannot be changed, because it is not one of 0.1, or has a snapshot "
         "or a new configuration since: give its first members to the other nodes instead");
   }
-  KEEL_ASSIGN(auto notes, decode_notes(found.notes));
-  log.notes = std::move(notes);
+  KEEL_ASSIGN(log.notes, decode_notes(found.notes));
   const LogEnd end = std::max(found.doubt.end, found.torn_tail ? LogEnd::torn : LogEnd::certain);
   if (end != LogEnd::certain)
     log.notes.recovery_state.doubt = {std::max(end, log.notes.recovery_state.doubt.end), log.hard_state.term};
@@ -176,9 +172,8 @@ LogCopy::LogCopy(const Needs& needs, const OldLog& old) : needs_(needs), old_(ol
 }
 
 Result<std::vector<Entry>> LogCopy::read_converted(Index first, std::size_t max_bytes) {
-  auto entries = old_.read(first, max_bytes);
-  if (!entries) return entries;
-  for (Entry& entry : *entries) {
+  KEEL_ASSIGN(auto entries, old_.read(first, max_bytes));
+  for (Entry& entry : entries) {
     if (entry.kind == EntryKind::genesis && old_.genesis) entry.payload = encode(*old_.genesis);
     wire::frame(entry, owner_.cluster, owner_.group);
   }
@@ -189,22 +184,19 @@ template <class Read>
 Result<LogCopy::Sum> LogCopy::sum_up(Read read) {
   Sum sum;
   for (Index next = old_.base.position.index.next(); next <= old_.last;) {
-    const Result<std::vector<Entry>> entries = read(next);
-    if (!entries) return std::unexpected(entries.error());
-    for (const Entry& entry : *entries) {
+    KEEL_ASSIGN(const auto entries, read(next));
+    for (const Entry& entry : entries) {
       sum.bytes += entry.payload.frame().size();
       sum.checksum = wire::checksum_of(entry.payload.frame(), sum.checksum);
       count(entry.payload.frame().size());
     }
-    next = entries->back().index.next();
+    next = entries.back().index.next();
   }
   return sum;
 }
 
 Result<void> LogCopy::check() {
-  const auto sum = sum_up([this](Index next) { return read_converted(next, copied_at_once); });
-  if (!sum) return std::unexpected(sum.error());
-  sum_ = *sum;
+  KEEL_ASSIGN(sum_, sum_up([this](Index next) { return read_converted(next, copied_at_once); }));
   KEEL_ASSIGN(const auto free, needs_.disk.free_bytes_now());
   const std::uint64_t needed = sum_.bytes + sum_.bytes / 8 + segment_bytes() + notes_file_size + 4 * vote_file_size;
   if (free >= needed) return {};

@@ -112,8 +112,7 @@ Result<void> remove_each(Disk& disk, const RunUntil& run, Which is_unwanted) {
   KEEL_ASSIGN(const auto names, disk.list());
   for (const std::string& name : names) {
     if (!is_unwanted(name)) continue;
-    auto removed = wait_for<void>(run, [&](Completion<void> done) { disk.remove(name, std::move(done)); });
-    if (!removed) return removed;
+    KEEL_TRY(wait_for<void>(run, [&](Completion<void> done) { disk.remove(name, std::move(done)); }));
   }
   return {};
 }
@@ -124,8 +123,7 @@ Result<void> rename_staged(Disk& disk, const RunUntil& run) {
     const auto final_name = unstaged_name(name);
     if (!final_name || final_name == vote_file_name) continue;
     KEEL_ASSIGN(auto file, disk.open(name));
-    auto renamed = wait_for<void>(run, [&](auto done) { disk.rename(*file, *final_name, std::move(done)); });
-    if (!renamed) return renamed;
+    KEEL_TRY(wait_for<void>(run, [&](auto done) { disk.rename(*file, *final_name, std::move(done)); }));
   }
   return {};
 }

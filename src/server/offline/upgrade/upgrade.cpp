@@ -46,8 +46,7 @@ class DirectoryUpgrade {
   Result<UpgradeReport> run() {
     KEEL_TRY(disk_.lock());
     KEEL_TRY(resume());
-    KEEL_ASSIGN(auto old, open_log_of_0_1(disk_, options_, random_.next()));
-    std::optional<OldLog>& log = old;
+    KEEL_ASSIGN(auto log, open_log_of_0_1(disk_, options_, random_.next()));
     KEEL_TRY(log ? convert(std::move(*log)) : check_current());
     return report_;
   }
@@ -55,8 +54,7 @@ class DirectoryUpgrade {
  private:
   // Somebody may have removed the staged files meanwhile. The old ones may then be the last copy.
   Result<void> resume() {
-    KEEL_ASSIGN(const auto found, find_exchange(disk_));
-    const std::optional<FileExchange>& exchange = found;
+    KEEL_ASSIGN(const auto exchange, find_exchange(disk_));
     if (!exchange) return {};
     if (exchange->has_log && exchange->step == FileExchange::Step::remove) {
       StagedDisk staged(disk_);

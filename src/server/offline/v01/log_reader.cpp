@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/try.hpp"
 #include "keel/base/assert.hpp"
 #include "keel/wire/envelope.hpp"
 #include "stores/storage/log_base.hpp"
@@ -23,9 +24,8 @@ std::unexpected<Error> missing_header(std::uint64_t sequence) {
 }
 
 Result<RecordHead> expect_head(SegmentFile& file, const SegmentHeader& header, std::uint64_t offset) {
-  auto head = file.head_at(offset, header.salt);
-  if (!head) return std::unexpected(std::move(head.error()));
-  if (std::optional<RecordHead>& found = *head) return std::move(*found);
+  KEEL_ASSIGN(auto head, file.head_at(offset, header.salt));
+  if (head) return std::move(*head);
   return corrupt(segment_name(header.sequence), offset, "a synced record is damaged");
 }
 
@@ -74,9 +74,8 @@ Result<void> LogReader::read_votes() {
   auto file = disk_.open(vote_file_name);
   if (!file) return file.error().code == ErrorCode::not_found ? Result<void>() : std::unexpected(file.error());
   for (const std::uint64_t offset : {std::size_t{0}, vote_slot_distance}) {
-    const auto bytes = disk_.read_now(**file, offset, sector_bytes);
-    if (!bytes) return std::unexpected(bytes.error());
-    const auto slot = decode_vote_slot(*bytes);
+    KEEL_ASSIGN(const auto bytes, disk_.read_now(**file, offset, sector_bytes));
+    const auto slot = decode_vote_slot(bytes);
     if (!slot && slot.error().code != ErrorCode::corrupt) return wrong(vote_file_name, slot.error());
     if (!slot) continue;
     if (auto good = check_belongs(vote_file_name, slot->identity); !good) return good;
@@ -86,19 +85,16 @@ Result<void> LogReader::read_votes() {
 }
 
 Result<void> LogReader::find_segments() {
-  const auto names = disk_.list();
-  if (!names) return std::unexpected(names.error());
-  for (const std::string& name : *names) {
+  KEEL_ASSIGN(const auto names, disk_.list());
+  for (const std::string& name : names) {
     const std::uint64_t sequence = segment_sequence(name).value_or(0);
     if (sequence == 0) continue;
-    auto file = SegmentFile::open(disk_, sequence);
-    if (!file) return std::unexpected(std::move(file.error()));
-    const auto outline = file->outline();
-    if (!outline) return std::unexpected(outline.error());
-    if (const auto& header = outline->header) {
+    KEEL_ASSIGN(auto file, SegmentFile::open(disk_, sequence));
+    KEEL_ASSIGN(const auto outline, file.outline());
+    if (const auto& header = outline.header) {
       if (auto good = check_belongs(name, header->identity); !good) return good;
     }
-    segments_[sequence].outline = *outline;
+    segments_[sequence].outline = outline;
   }
   return {};
 }
@@ -150,20 +146,17 @@ Result<void> LogReader::find_end(Segment& segment, std::optional<std::uint64_t> 
     return {};
   }
   const std::uint64_t sequence = segment.header.sequence;
-  auto file = SegmentFile::open(disk_, sequence);
-  if (!file) return std::unexpected(std::move(file.error()));
+  KEEL_ASSIGN(auto file, SegmentFile::open(disk_, sequence));
   if (sequence == last_segment_) {
-    const auto tail = file->find_tail(segment.header, vote_.segment == sequence ? vote_.offset : 0);
-    if (!tail) return std::unexpected(tail.error());
-    segment.end = tail->end;
-    is_torn_ = tail->is_torn;
+    KEEL_ASSIGN(const auto tail, file.find_tail(segment.header, vote_.segment == sequence ? vote_.offset : 0));
+    segment.end = tail.end;
+    is_torn_ = tail.is_torn;
     return {};
   }
   for (auto chain = segment.outline.chain_before; chain && chain != chain_after;) {
-    const auto head = expect_head(*file, segment.header, segment.end);
-    if (!head) return std::unexpected(head.error());
-    segment.end += head->size();
-    chain = head->checksum;
+    KEEL_ASSIGN(const auto head, expect_head(file, segment.header, segment.end));
+    segment.end += head.size();
+    chain = head.checksum;
   }
   return {};
 }
@@ -171,14 +164,12 @@ Result<void> LogReader::find_end(Segment& segment, std::optional<std::uint64_t> 
 // `visit` returns false if the record cannot be right.
 template <class Visit>
 Result<void> LogReader::for_each_record(const Segment& segment, Visit visit) {
-  auto file = SegmentFile::open(disk_, segment.header.sequence);
-  if (!file) return std::unexpected(std::move(file.error()));
+  KEEL_ASSIGN(auto file, SegmentFile::open(disk_, segment.header.sequence));
   for (std::uint64_t offset = segment_prefix; offset < segment.end;) {
-    const auto head = expect_head(*file, segment.header, offset);
-    if (!head) return std::unexpected(head.error());
-    if (!visit(*head, offset))
+    KEEL_ASSIGN(const auto head, expect_head(file, segment.header, offset));
+    if (!visit(head, offset))
       return corrupt(segment_name(segment.header.sequence), offset, "this record does not continue the log");
-    offset += head->size();
+    offset += head.size();
   }
   return {};
 }
@@ -247,9 +238,8 @@ Result<LogReader::Cursor*> LogReader::seek(Index index) {
   if (!cursor_ || index < cursor_->index() || index > cursor_->run.entries.last) {
     const Run& run = *std::ranges::lower_bound(runs_, index, {}, [](const Run& each) { return each.entries.last; });
     cursor_.reset();
-    auto file = SegmentFile::open(disk_, run.segment);
-    if (!file) return std::unexpected(std::move(file.error()));
-    cursor_.emplace(Cursor{.file = std::move(*file), .run = run, .next_record = run.offset});
+    KEEL_ASSIGN(auto file, SegmentFile::open(disk_, run.segment));
+    cursor_.emplace(Cursor{.file = std::move(file), .run = run, .next_record = run.offset});
   }
   Cursor& at = *cursor_;
   while (at.number == at.head.frames.size() || at.index() < index) {
@@ -257,9 +247,7 @@ Result<LogReader::Cursor*> LogReader::seek(Index index) {
       at.frame += at.head.frames[at.number++].size;
       continue;
     }
-    auto head = expect_head(at.file, segments_.at(at.run.segment).header, at.next_record);
-    if (!head) return std::unexpected(std::move(head.error()));
-    at.head = std::move(*head);
+    KEEL_ASSIGN(at.head, expect_head(at.file, segments_.at(at.run.segment).header, at.next_record));
     at.number = 0;
     at.frame = at.next_record + at.head.head_size;
     at.next_record += at.head.size();
@@ -272,18 +260,16 @@ Result<std::vector<Entry>> LogReader::read(Index first, std::size_t max_bytes) {
   std::vector<Entry> entries;
   std::size_t bytes = 0;
   for (Index index = first; index <= last_; ++index) {
-    const auto found = seek(index);
-    if (!found) return std::unexpected(found.error());
-    Cursor& at = **found;
+    KEEL_ASSIGN(const auto found, seek(index));
+    Cursor& at = *found;
     bytes += at.head.frames[at.number].size;
     if (bytes > max_bytes && !entries.empty()) break;
-    auto entry = at.file.entry_at(at.frame, at.head, at.number, owner());
-    if (!entry) return std::unexpected(std::move(entry.error()));
-    if (is_configuration(entry->kind) && !convert_configuration(*entry)) {
+    KEEL_ASSIGN(auto entry, at.file.entry_at(at.frame, at.head, at.number, owner()));
+    if (is_configuration(entry.kind) && !convert_configuration(entry)) {
       return corrupt(segment_name(at.run.segment), at.frame,
                      fmt::format("configuration entry {} is invalid", index.value()));
     }
-    entries.push_back(std::move(*entry));
+    entries.push_back(std::move(entry));
   }
   return entries;
 }
