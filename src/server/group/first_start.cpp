@@ -18,24 +18,19 @@ constexpr std::string_view other_data_advice =
 
 // The notes come first and alone: they are what tells an incomplete copy from the data of others.
 Result<void> copy_log(LogStore& from, const Recovered& found, LogStore& to, const RunUntil& run) {
-  const auto write = [&](WriteBatch batch) {
-    return wait_for<void>(run, [&](Completion<void> done) { to.write(std::move(batch), std::move(done)); });
-  };
   WriteBatch notes;
   notes.notes = found.notes;
-  if (auto written = write(std::move(notes)); !written) return written;
+  KEEL_TRY(write_and_wait(run, to, std::move(notes)));
   WriteBatch base;
   base.hard_state = found.hard_state;
   base.reset_to = found.base;
-  if (auto written = write(std::move(base)); !written) return written;
+  KEEL_TRY(write_and_wait(run, to, std::move(base)));
   for (Index next = found.base.position.index.next(); next <= found.last;) {
-    auto entries = wait_for<std::vector<Entry>>(
-        run, [&](auto done) { from.read({next, found.last}, moved_at_once, std::move(done)); });
-    if (!entries) return std::unexpected(std::move(entries).error());
-    next = entries->back().index.next();
+    const auto read = [&](auto done) { from.read({next, found.last}, moved_at_once, std::move(done)); };
     WriteBatch batch;
-    batch.entries = std::move(*entries);
-    if (auto written = write(std::move(batch)); !written) return written;
+    KEEL_ASSIGN(batch.entries, wait_for<std::vector<Entry>>(run, read));
+    next = batch.entries.back().index.next();
+    KEEL_TRY(write_and_wait(run, to, std::move(batch)));
   }
   return {};
 }
@@ -75,10 +70,6 @@ Result<void> StartingDirectory::reopen() {
   disk_.reset();
   KEEL_ASSIGN(disk_, platform_.open_directory(path_));
   return disk_->lock();
-}
-
-Result<void> StartingDirectory::remove(std::string_view name) {
-  return wait_for<void>(run_, [&](Completion<void> done) { disk_->remove(std::string(name), std::move(done)); });
 }
 
 Result<void> open_unused_store(LogStore& store, ByteView own_notes) {

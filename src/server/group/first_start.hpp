@@ -27,7 +27,7 @@ class StartingDirectory {
   [[nodiscard]] Executor& executor() { return platform_.executor(); }
   [[nodiscard]] const RunUntil& run() const { return run_; }
   [[nodiscard]] const LogIdentity& owner() const { return owner_; }
-  Result<void> remove(std::string_view name);
+  Result<void> remove(std::string_view name) { return remove_and_wait(run_, *disk_, name); }
   // Call this between closing a store and opening the next. A closed store may leave writes, renames and removals in
   // progress, which end only with their Disk.
   Result<void> reopen();

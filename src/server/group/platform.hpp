@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "keel/port/disk.hpp"
+#include "keel/port/log_store.hpp"
 #include "runtime/net/network.hpp"
 #include "runtime/net/worker.hpp"
 #include "runtime/port/thread.hpp"
@@ -28,6 +29,13 @@ Result<T> wait_for(const RunUntil& run, Begin begin) {
   run([&] { return result->has_value(); });
   std::optional<Result<T>>& outcome = *result;
   return outcome ? std::move(*outcome) : fail(ErrorCode::io, "the disk does not answer");
+}
+
+inline Result<void> remove_and_wait(const RunUntil& run, Disk& disk, std::string_view name) {
+  return wait_for<void>(run, [&](Completion<void> done) { disk.remove(std::string(name), std::move(done)); });
+}
+inline Result<void> write_and_wait(const RunUntil& run, LogStore& log, WriteBatch batch) {
+  return wait_for<void>(run, [&](Completion<void> done) { log.write(std::move(batch), std::move(done)); });
 }
 
 // All that a host and its groups use of the machine that they run on: SystemPlatform in a server, SimPlatform in the

@@ -150,8 +150,7 @@ class Replay {
     KEEL_TRY(store->open());
     WriteBatch batch;
     batch.reset_to = std::move(base);
-    auto written =
-        wait_for<void>(directory_.run(), [&](auto done) { store->write(std::move(batch), std::move(done)); });
+    auto written = write_and_wait(directory_.run(), *store, std::move(batch));
     store->close();
     return written;
   }

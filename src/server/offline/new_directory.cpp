@@ -53,10 +53,8 @@ Result<void> NewDirectory::write_log(WriteBatch first, const NextEntries& next, 
                     {.segment_bytes = size, .salt_seed = random_number(), .first_segment_bytes = size}, owner());
   KEEL_TRY(log.open());
   for (WriteBatch batch = std::move(first); !batch.empty();) {
-    KEEL_TRY(wait_for<void>(run_, [&](Completion<void> done) { log.write(std::move(batch), std::move(done)); }));
-    KEEL_ASSIGN(auto entries, next());
-    batch.clear();
-    batch.entries = std::move(entries);
+    KEEL_TRY(write_and_wait(run_, log, std::exchange(batch, {})));
+    KEEL_ASSIGN(batch.entries, next());
   }
   log.close();
   return {};

@@ -144,20 +144,15 @@ EarlierList ask_members(Platform& waiting, Guard& guard, const TcpOptions& tcp, 
 
 // The identity is removed first, because without it no version starts on what is left of the log.
 Result<void> begin_again(Disk& disk, const RunUntil& run, const DirectoryIdentity& identity) {
-  const auto remove = [&](std::string_view name) {
-    return wait_for<void>(run, [&](Completion<void> done) { disk.remove(std::string(name), std::move(done)); });
-  };
   KEEL_ASSIGN(const auto names, disk.list());
-  if (auto noted = disk.replace_now(correcting_file, {}); !noted) return noted;
-  if (std::ranges::count(names, "identity") > 0) {
-    if (auto removed = remove("identity"); !removed) return removed;
-  }
+  KEEL_TRY(disk.replace_now(correcting_file, {}));
+  if (std::ranges::count(names, "identity") > 0) KEEL_TRY(remove_and_wait(run, disk, "identity"));
   for (const std::string& name : names) {
     if (!is_log_file(name) && !name.starts_with(prefix_of_shared_log) && name != shared::mark_file) continue;
-    if (auto removed = remove(name); !removed) return removed;
+    KEEL_TRY(remove_and_wait(run, disk, name));
   }
-  if (auto assigned = assign_data_directory(disk, identity); !assigned) return assigned;
-  return remove(correcting_file);
+  KEEL_TRY(assign_data_directory(disk, identity));
+  return remove_and_wait(run, disk, correcting_file);
 }
 
 DirectoryIdentity corrected_identity(const Genesis& genesis, const ReplicaOptions& options, GroupId group) {
@@ -178,10 +173,9 @@ Result<void> finish_correction(Platform& platform, const ReplicaOptions& options
   KEEL_ASSIGN(const auto disk, waiting->open_directory(options.directory));
   const auto found = read_data_directory(*disk);
   if (!found && found.error().code != ErrorCode::not_found) return std::unexpected(found.error());
-  KEEL_TRY(found ? Result<void>() : check_no_groups_are_left(*disk, survey));
-  if (!found) return begin_again(*disk, waiting->runner(), corrected_identity(corrected, options, group));
-  return wait_for<void>(waiting->runner(),
-                        [&](Completion<void> done) { disk->remove(std::string(correcting_file), std::move(done)); });
+  if (found) return remove_and_wait(waiting->runner(), *disk, correcting_file);
+  KEEL_TRY(check_no_groups_are_left(*disk, survey));
+  return begin_again(*disk, waiting->runner(), corrected_identity(corrected, options, group));
 }
 
 Result<void> correct_first_members(Platform& platform, const ReplicaOptions& options, GroupId group,

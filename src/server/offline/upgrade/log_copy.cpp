@@ -244,10 +244,7 @@ Result<void> LogCopy::write() {
 // old.
 Result<void> LogCopy::write_entries(WriteAheadLog& log) {
   KEEL_TRY(log.open());
-  const auto store = [&](WriteBatch batch) {
-    return wait_for<void>(needs_.run, [&](Completion<void> done) { log.write(std::move(batch), std::move(done)); });
-  };
-  if (auto stored = store(first_write()); !stored) return stored;
+  KEEL_TRY(write_and_wait(needs_.run, log, first_write()));
   const auto record_bytes = static_cast<std::size_t>(std::min<std::uint64_t>(copied_at_once, segment_bytes() / 16));
   for (Index next = old_.base.position.index.next(); next <= old_.last;) {
     KEEL_ASSIGN(auto entries, read_converted(next, record_bytes));
@@ -256,7 +253,7 @@ Result<void> LogCopy::write_entries(WriteAheadLog& log) {
       count(entry.payload.frame().size());
     WriteBatch batch;
     batch.entries = std::move(entries);
-    if (auto stored = store(std::move(batch)); !stored) return stored;
+    KEEL_TRY(write_and_wait(needs_.run, log, std::move(batch)));
   }
   return {};
 }

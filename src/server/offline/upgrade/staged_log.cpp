@@ -111,8 +111,7 @@ template <class Which>
 Result<void> remove_each(Disk& disk, const RunUntil& run, Which is_unwanted) {
   KEEL_ASSIGN(const auto names, disk.list());
   for (const std::string& name : names) {
-    if (!is_unwanted(name)) continue;
-    KEEL_TRY(wait_for<void>(run, [&](Completion<void> done) { disk.remove(name, std::move(done)); }));
+    if (is_unwanted(name)) KEEL_TRY(remove_and_wait(run, disk, name));
   }
   return {};
 }
