@@ -139,7 +139,7 @@ Result<void> NodeCertificates::take(tls::Renewal& renewal) {
   if (const auto before = std::exchange(context_, renewal.in_use); before != context_) {
     announce();
     warn_of_lost_hosts(*before);
-    if (parts_.trust) older_.replaced(before, parts_.trust());
+    older_.replaced(before, parts_.trust());
     parts_.changed();
   }
   if (files_.is_failing() && admitted && !renewal.problem)
@@ -149,7 +149,6 @@ Result<void> NodeCertificates::take(tls::Renewal& renewal) {
 
 // Only the cluster knows whether a certificate is revoked.
 Result<void> NodeCertificates::check_as_peer(const tls::Context& context) const {
-  if (!parts_.trust) return {};
   Trust trust = parts_.trust();
   trust.context = &context;
   const auto admitted = check_peer({true, std::make_shared<net::Certificate>(*context.own())}, nobody, trust);

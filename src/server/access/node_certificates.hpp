@@ -64,8 +64,8 @@ class NodeCertificates {
     Executor& executor;
     net::Worker& worker;
     AuditLog& audit;
-    std::function<void()> changed;      // called when `context()` returns a new context
-    std::function<Trust()> trust = {};  // the rules by which peers would check a new certificate
+    std::function<void()> changed;  // called when `context()` returns a new context
+    std::function<Trust()> trust;   // the rules by which peers would check a new certificate
   };
 
   // Null if the options ask for no TLS. Errors: `invalid`, `unsupported`. Reads the files, so it blocks.

@@ -16,8 +16,17 @@ class Announcer final : public Observer {
   }
   [[nodiscard]] EventLog& log() { return log_; }
 
-  [[nodiscard]] EventMask wants() const override;
-  void on_event(const Event& event) override;
+  [[nodiscard]] EventMask wants() const override {
+    EventMask wanted = log_.wants();
+    for (const Observer* next : next_)
+      wanted |= next->wants();
+    return wanted;
+  }
+  void on_event(const Event& event) override {
+    log_.on_event(event);
+    for (Observer* next : next_)
+      next->on_event(event);
+  }
 
  private:
   EventLog log_;

@@ -27,13 +27,6 @@ GenesisFit fit_of_genesis(const GroupCore::Parts& parts) {
 
 }  // namespace
 
-Result<void> GroupCore::prepare(Preparation due, const ReplicaOptions& options, const ReplicaSettings& settings,
-                                MachineRunner& machine) {
-  if (due.moves_log) KEEL_TRY(move_unstarted_log(platform_, options));
-  if (!due.replays_log) return {};
-  return replay_recovered_log(options, settings, machine, platform_, announcer_.log());
-}
-
 Result<void> GroupCore::start(const ReplicaOptions& options, const ReplicaSettings& settings, Parts parts) {
   has_gate_ = options.gate != nullptr;
   const StateMachine& machine = parts.machine;

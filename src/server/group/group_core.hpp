@@ -36,11 +36,8 @@ class GroupCore {
 
   GroupCore(Platform& platform, Announcer& announcer) : platform_(platform), announcer_(announcer) {}
 
-  // The three steps of a start. Their errors are those of Replica::open, but `prepare` does not name the directory.
+  // The two steps of a start. Their errors are those of Replica::open.
 
-  // Does what a restore or a recovery has left to the first start, before the host opens the directory. Blocks.
-  Result<void> prepare(Preparation due, const ReplicaOptions& options, const ReplicaSettings& settings,
-                       MachineRunner& machine);
   // Opens the stores and starts the node. Founds or joins the cluster if the log is empty.
   Result<void> start(const ReplicaOptions& options, const ReplicaSettings& settings, Parts parts);
   // Begins to ask for the join, through `protect`, and to watch the cluster.

@@ -101,7 +101,7 @@ Result<void> MultiHost::open_catalogue() {
                      .clients = options_.clients,
                      .log = options_.log,
                      .log_levels = options_.log_levels,
-                     .observer = &watch_,
+                     .observer = this,
                      .tune = tune,
                      .start = options_.start,
                      .tls = options_.tls,
@@ -365,11 +365,11 @@ Result<std::shared_ptr<HostedGroup>> MultiHost::group(GroupId id) const {
                                                 options_.id, id.value()));
 }
 
-void MultiHost::CatalogueWatch::on_event(const Event& event) {
+void MultiHost::on_event(const Event& event) {
   const auto* failed = std::get_if<NodeFailed>(&event.what);
-  if (failed == nullptr) return host_.follow_soon();
-  if (host_.opened_) std::exchange(host_.opened_, nullptr)(std::unexpected(failed->error));
-  host_.stop();
+  if (failed == nullptr) return follow_soon();
+  if (opened_) std::exchange(opened_, nullptr)(std::unexpected(failed->error));
+  stop();
 }
 
 // The drain is skipped if no other host could take over the leaderships.

@@ -17,7 +17,7 @@ namespace keel::multi {
 // A whole keel::Host but for the threads, on any platform. Its catalogue is a replica like any other, whose directory,
 // connections, TLS and ports all groups share. Lives on the platform's executor. The tasks of all its executors must be
 // destroyed after `release` and before this object.
-class MultiHost final : private HostLinks::Listener, private GroupLoop::Owner {
+class MultiHost final : private HostLinks::Listener, private GroupLoop::Owner, private Observer {
  public:
   static constexpr std::size_t max_threads = 256;
   // The limit on calls in progress, for all groups together.
@@ -90,15 +90,8 @@ class MultiHost final : private HostLinks::Listener, private GroupLoop::Owner {
   void on_line(LogSubject subject, LogLevel level, const std::string& line) override;
 
   // Stops the host when the catalogue's replica fails: its directory may be an old copy, or its disk broken.
-  class CatalogueWatch final : public Observer {
-   public:
-    explicit CatalogueWatch(MultiHost& host) : host_(host) {}
-    [[nodiscard]] EventMask wants() const override { return bit_of<ConfigurationInForce>(); }
-    void on_event(const Event& event) override;
-
-   private:
-    MultiHost& host_;
-  };
+  void on_event(const Event& event) override;
+  [[nodiscard]] EventMask wants() const override { return bit_of<ConfigurationInForce>(); }
 
   Platform& platform_;
   Executor& executor_ = platform_.executor();
@@ -107,7 +100,6 @@ class MultiHost final : private HostLinks::Listener, private GroupLoop::Owner {
   std::vector<Executor*> executors_;  // of the loops
   const std::function<void()> stopped_;
   Catalogue catalogue_{[this] { follow_soon(); }};
-  CatalogueWatch watch_{*this};
   HostLinks links_{executor_, *this, budget_.outgoing};
   GroupService service_;
   GroupRoutes routes_;

@@ -5,6 +5,8 @@
 #include "core/base/try.hpp"
 #include "runtime/machine/stack.hpp"
 #include "server/access/guard.hpp"
+#include "server/group/first_start.hpp"
+#include "server/group/replay.hpp"
 #include "server/process/correction.hpp"
 #include "stores/storage/wal/wal_recovery.hpp"
 
@@ -105,7 +107,9 @@ Result<void> ServerCore::prepare_directory(const ReplicaOptions& options, const 
   if (due.finishes_correction) KEEL_TRY(finish_correction(platform_, options, parts_.group, survey));
   if (due.tries_correction)
     KEEL_TRY(correct_first_members(platform_, options, parts_.group, survey, settings.tcp, announcer_.log()));
-  return group_.prepare(due, options, settings, *machine_);
+  if (due.moves_log) KEEL_TRY(move_unstarted_log(platform_, options));
+  if (due.replays_log) KEEL_TRY(replay_recovered_log(options, settings, *machine_, platform_, announcer_.log()));
+  return {};
 }
 
 Result<void> ServerCore::start_group(ReplicaOptions& options, ReplicaSettings& settings) {

@@ -49,14 +49,6 @@ class BackupThreads::Source final : public BackupSource {
   const std::stop_token stop_;
 };
 
-struct BackupThreads::Job {
-  Completion<BackupInfo> done;  // empty once it is answered
-  std::jthread thread;
-};
-
-BackupThreads::BackupThreads(Executor& executor) : executor_(executor) {}
-BackupThreads::~BackupThreads() = default;
-
 void BackupThreads::start(std::filesystem::path path, Target target, Completion<BackupInfo> done) {
   if (is_stopped_) return done(backup_abandoned());
   if (jobs_.size() == most_at_once) {

@@ -4,6 +4,7 @@
 #include <filesystem>
 #include <functional>
 #include <list>
+#include <thread>
 
 #include "keel/port/executor.hpp"
 #include "keel/replica/backup.hpp"
@@ -22,11 +23,7 @@ class BackupThreads {
     std::function<void(Index, std::uint64_t offset, Completion<std::vector<std::byte>>)> read;
   };
 
-  explicit BackupThreads(Executor& executor);
-  // Waits for the threads, each of which ends after its current system call.
-  ~BackupThreads();
-  BackupThreads(const BackupThreads&) = delete;
-  BackupThreads& operator=(const BackupThreads&) = delete;
+  explicit BackupThreads(Executor& executor) : executor_(executor) {}
 
   void start(std::filesystem::path path, Target target, Completion<BackupInfo> done);
   // Answers all calls, and every later one, with `stopping`.
@@ -34,7 +31,11 @@ class BackupThreads {
 
  private:
   class Source;
-  struct Job;
+  struct Job {
+    Completion<BackupInfo> done;  // empty once it is answered
+    std::jthread thread;          // its destructor waits, but only for the current system call
+  };
+
   void finish(std::list<Job>::iterator job, Result<BackupInfo> result);
 
   Executor& executor_;

@@ -146,8 +146,7 @@ void HostedGroup::query(CallQueue& calls, const ReadOptions& options,
 void HostedGroup::start() {
   if (!is_waiting()) return;
   unpublish();
-  Result<void> started = make_machine();
-  if (started) started = start_node();
+  const Result<void> started = start_node();
   if (!is_waiting()) return;  // the machine has closed the host
   if (!started) {
     stop({ErrorCode::stopping,
@@ -161,14 +160,10 @@ void HostedGroup::start() {
   shared_.listener.on_started(*this);
 }
 
-Result<void> HostedGroup::make_machine() {
-  KEEL_ASSIGN(auto own, make_machine_for(label_, false, shared_.options, shared_.ranges));
-  machine_ = SplitMachine::make(std::move(own), shared_.options, id(), shared_.listener, shared_.executor, shared_.log);
-  return {};
-}
-
 // The label is written before anything else, and stays. So an empty log has never had a vote.
 Result<void> HostedGroup::start_node() {
+  KEEL_ASSIGN(auto own, make_machine_for(label_, false, shared_.options, shared_.ranges));
+  machine_ = SplitMachine::make(std::move(own), shared_.options, id(), shared_.listener, shared_.executor, shared_.log);
   const bool is_new = stores_->is_new;
   NodeOptions options = shared_.listener.node_options();
   options.raft.group = id();

@@ -66,9 +66,6 @@ class HostedGroup final : private Observer {
 
   // Posted tasks refer to the replica, so it is destroyed on its executor when its last owner releases it.
   static std::shared_ptr<HostedGroup> make(const Shared& shared, Label label, std::shared_ptr<GroupStores> stores);
-  ~HostedGroup() override = default;
-  HostedGroup(const HostedGroup&) = delete;
-  HostedGroup& operator=(const HostedGroup&) = delete;
 
   [[nodiscard]] GroupId id() const { return label_.origin.group; }
   [[nodiscard]] const Label& label() const { return label_; }
@@ -156,7 +153,6 @@ class HostedGroup final : private Observer {
 
   HostedGroup(const Shared& shared, Label label, std::shared_ptr<GroupStores> stores)
       : shared_(shared), label_(std::move(label)), stores_(std::move(stores)) {}
-  Result<void> make_machine();
   void release();
   [[nodiscard]] client::Service& service();
   Result<void> start_node();
