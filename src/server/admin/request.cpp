@@ -91,8 +91,7 @@ std::optional<AdminAnswer> refusal_of_change(const AdminRequest& request) {
 std::string_view AdminRequest::parameter(std::string_view name) const {
   std::string_view query = std::string_view(target).substr(std::min(path().size() + 1, target.size()));
   while (!query.empty()) {
-    const std::string_view part = query.substr(0, query.find('&'));
-    query.remove_prefix(std::min(part.size() + 1, query.size()));
+    const std::string_view part = take_item(query, '&');
     if (part.starts_with(name) && part.substr(name.size(), 1) == "=") return part.substr(name.size() + 1);
   }
   return {};
@@ -134,12 +133,10 @@ std::optional<AdminAnswer> refusal_of_sender(const AdminRequest& request, const 
     return refuse(403,
                   fmt::format("'{}' is not a known name of this server: use its address, or a token", request.host));
   }
-  if (!request.origin.empty() && !is_from_this_server(request)) {
-    return refuse(403, "requests from web pages of other sites are refused");
-  }
   const bool is_link = request.path() == "/" && request.method == AdminRequest::Method::get;
   const std::string_view site = request.fetch_site;
-  if (!site.empty() && site != "same-origin" && site != "none" && !is_link) {
+  const bool is_cross_site = !site.empty() && site != "same-origin" && site != "none" && !is_link;
+  if (is_cross_site || (!request.origin.empty() && !is_from_this_server(request))) {
     return refuse(403, "requests from web pages of other sites are refused");
   }
   return std::nullopt;

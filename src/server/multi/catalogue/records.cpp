@@ -101,23 +101,17 @@ void put_later_parts(ByteWriter& out, const Listings& state) {
   if (count >= 6) wire::put_field<RecordFormat>(out, std::pair(state.programs, floors_in(state)));
 }
 
-void put_later_parts(ByteWriter& out, const Beat& beat) {
-  if (beat.clock) wire::put_field<RecordFormat>(out, *beat.clock);
-}
-void take_later_parts(ByteReader& in, Beat& beat) {
-  if (!in.ok() || in.left() == 0) return;
-  beat.clock = Beat::Clock();
-  wire::take_field<RecordFormat>(in, *beat.clock);
-}
-
-void put_last_range(ByteWriter& out, const std::optional<KeyRange>& range) {
-  if (range) wire::put_field<RecordFormat>(out, *range);
+// An optional field at the end of a record is stored only if it is set.
+template <class T>
+void put_last(ByteWriter& out, const std::optional<T>& field) {
+  if (field) wire::put_field<RecordFormat>(out, *field);
 }
 void put_flag_and_range(ByteWriter& out, bool flag, const std::optional<KeyRange>& range) {
   if (flag || range) wire::put_field<RecordFormat>(out, flag);
-  put_last_range(out, range);
+  put_last(out, range);
 }
-void put_later_parts(ByteWriter& out, const Origin& origin) { put_last_range(out, origin.range); }
+void put_later_parts(ByteWriter& out, const Beat& beat) { put_last(out, beat.clock); }
+void put_later_parts(ByteWriter& out, const Origin& origin) { put_last(out, origin.range); }
 void put_later_parts(ByteWriter& out, const Label& label) {
   put_flag_and_range(out, label.needs_other_voters, label.origin.range);
 }
@@ -151,16 +145,18 @@ void take_later_parts(ByteReader& in, Listings& state) {
   in.require(count == count_later_parts(state));
 }
 
-void take_last_range(ByteReader& in, std::optional<KeyRange>& range) {
-  if (in.ok() && in.left() > 0) wire::take_field<RecordFormat>(in, range.emplace());
+template <class T>
+void take_last(ByteReader& in, std::optional<T>& field) {
+  if (in.ok() && in.left() > 0) wire::take_field<RecordFormat>(in, field.emplace(T()));
 }
 void take_flag_and_range(ByteReader& in, bool& flag, std::optional<KeyRange>& range) {
   if (!in.ok() || in.left() == 0) return;
   wire::take_field<RecordFormat>(in, flag);
-  take_last_range(in, range);
+  take_last(in, range);
   in.require(flag || range);
 }
-void take_later_parts(ByteReader& in, Origin& origin) { take_last_range(in, origin.range); }
+void take_later_parts(ByteReader& in, Beat& beat) { take_last(in, beat.clock); }
+void take_later_parts(ByteReader& in, Origin& origin) { take_last(in, origin.range); }
 void take_later_parts(ByteReader& in, Label& label) {
   take_flag_and_range(in, label.needs_other_voters, label.origin.range);
 }

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/base/byte_text.hpp"
 #include "keel/wire/frame.hpp"
 #include "stores/storage/fields.hpp"
 #include "stores/storage/other_formats.hpp"
@@ -23,8 +24,7 @@ constexpr std::uint64_t highest_index = std::uint64_t{1} << 62;
 constexpr std::size_t shortest_frame = wire::frame_header_min + wire::frame_checksum_size;
 constexpr std::size_t longest_frame = wire::frame_header_max + wire::max_payload_bytes + wire::frame_checksum_size;
 
-std::string text_of(ByteView bytes) { return {reinterpret_cast<const char*>(bytes.data()), bytes.size()}; }
-std::string take_text(FieldReader& in) { return text_of(in.bytes(in.take<std::uint8_t>())); }
+std::string take_text(FieldReader& in) { return std::string(as_text(in.bytes(in.take<std::uint8_t>()))); }
 
 // 0.1 had one format level, whatever the field says, and allowed members without a role.
 Configuration take_members(FieldReader& in) {
@@ -89,7 +89,7 @@ std::optional<DirectoryIdentity> decode_identity(ByteView file) {
   identity.group = in.id<GroupId>();
   identity.node = in.id<NodeId>();
   identity.incarnation = in.id<Incarnation>();
-  identity.cluster_name = text_of(in.bytes(name_size));
+  identity.cluster_name = as_text(in.bytes(name_size));
   return name_size <= max_name_bytes ? std::optional(identity) : std::nullopt;
 }
 
