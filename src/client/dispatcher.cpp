@@ -1,6 +1,5 @@
 #include "client/dispatcher.hpp"
 
-#include <algorithm>
 #include <utility>
 
 #include <fmt/format.h>

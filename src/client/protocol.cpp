@@ -1,7 +1,6 @@
 #include "client/protocol.hpp"
 
 #include <algorithm>
-#include <utility>
 
 #include <fmt/format.h>
 

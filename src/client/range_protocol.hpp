@@ -2,7 +2,6 @@
 // catalogue can list, so a host without ranges answers `not_found`.
 #pragma once
 
-#include <cstddef>
 #include <string>
 #include <string_view>
 #include <vector>

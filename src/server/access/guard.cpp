@@ -5,7 +5,6 @@
 
 #include <fmt/format.h>
 
-#include "core/base/text.hpp"
 #include "core/base/try.hpp"
 #include "runtime/tls/acceptor.hpp"
 #include "runtime/tls/password.hpp"

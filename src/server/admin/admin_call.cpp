@@ -1,6 +1,5 @@
 #include "server/admin/admin_call.hpp"
 
-#include <algorithm>
 #include <utility>
 
 #include <fmt/format.h>

@@ -7,7 +7,6 @@
 #include <fmt/ranges.h>
 
 #include "core/base/text.hpp"
-#include "core/base/try.hpp"
 #include "core/base/units.hpp"
 #include "core/base/words.hpp"
 #include "server/admin/json_value.hpp"

@@ -6,7 +6,6 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <variant>
 
 #include "keel/base/error.hpp"
 #include "keel/base/ids.hpp"

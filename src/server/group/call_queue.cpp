@@ -5,8 +5,6 @@
 #include <exception>
 #include <type_traits>
 
-#include <fmt/format.h>
-
 #include "core/base/byte_text.hpp"
 #include "core/base/timeout.hpp"
 #include "core/base/try.hpp"

@@ -6,7 +6,6 @@
 
 #include "core/base/try.hpp"
 #include "keel/storage/read_only_disk.hpp"
-#include "stores/storage/wal/wal_format.hpp"
 
 namespace keel {
 namespace {

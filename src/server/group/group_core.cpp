@@ -5,11 +5,9 @@
 #include "core/base/try.hpp"
 #include "keel/storage/memory_log_store.hpp"
 #include "runtime/machine/stack.hpp"
-#include "server/group/first_start.hpp"
 #include "server/group/genesis.hpp"
 #include "server/group/invitation.hpp"
 #include "server/group/recorded_log.hpp"
-#include "server/group/replay.hpp"
 #include "stores/storage/catalogue_group.hpp"
 
 namespace keel {

@@ -6,7 +6,6 @@
 
 #include "core/base/try.hpp"
 #include "node/shared_node.hpp"
-#include "server/group/genesis.hpp"
 #include "stores/storage/catalogue_group.hpp"
 
 namespace keel::multi {

@@ -20,7 +20,6 @@
 #include "server/offline/fencing.hpp"
 #include "stores/storage/catalogue_group.hpp"
 #include "stores/storage/log_base.hpp"
-#include "stores/storage/wal/wal_recovery.hpp"
 
 namespace keel {
 namespace {

@@ -1,9 +1,7 @@
 #pragma once
 
-#include <functional>
 #include <memory>
 #include <string>
-#include <vector>
 
 #include "keel/node/node.hpp"
 #include "keel/replica/admin.hpp"

@@ -14,7 +14,6 @@
 #include "stores/storage/disk/prefixed_disk.hpp"
 #include "stores/storage/shared/log_mark.hpp"
 #include "stores/storage/wal/wal_format.hpp"
-#include "stores/storage/wal/wal_recovery.hpp"
 
 namespace keel {
 namespace {

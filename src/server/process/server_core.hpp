@@ -8,7 +8,6 @@
 
 #include "client/consumer_core.hpp"
 #include "client/node_source.hpp"
-#include "keel/node/node.hpp"
 #include "runtime/machine/machine_layers.hpp"
 #include "runtime/port/scoped_timer.hpp"
 #include "runtime/transport/tcp/tcp_hub.hpp"

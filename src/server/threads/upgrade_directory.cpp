@@ -2,7 +2,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include <algorithm>
 #include <cerrno>
 #include <system_error>
 
@@ -16,7 +15,6 @@
 #include "server/offline/upgrade/upgrade.hpp"
 #include "server/threads/system_platform.hpp"
 #include "stores/storage/other_formats.hpp"
-#include "stores/storage/wal/wal_format.hpp"
 
 namespace keel {
 namespace {

@@ -1,7 +1,6 @@
 #pragma once
 
 #include <memory>
-#include <optional>
 
 #include "runtime/port/scoped_timer.hpp"
 #include "server/multi/replicas/replica_reconciler.hpp"

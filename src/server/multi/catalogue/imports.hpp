@@ -5,7 +5,6 @@
 #include <list>
 #include <memory>
 #include <optional>
-#include <string>
 
 #include "keel/port/session_machine.hpp"
 #include "keel/replica/fencing.hpp"

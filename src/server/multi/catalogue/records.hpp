@@ -11,7 +11,6 @@
 #include <utility>
 #include <vector>
 
-#include "keel/raft/write.hpp"
 #include "keel/replica/groups.hpp"
 
 namespace keel::multi {

@@ -6,7 +6,6 @@
 
 #include "core/base/text.hpp"
 #include "core/base/timeout.hpp"
-#include "core/base/try.hpp"
 #include "keel/port/call_options.hpp"
 
 namespace keel::multi {

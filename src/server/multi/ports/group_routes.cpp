@@ -1,6 +1,5 @@
 #include "server/multi/ports/group_routes.hpp"
 
-#include <algorithm>
 #include <array>
 
 #include <fmt/format.h>

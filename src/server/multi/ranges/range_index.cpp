@@ -1,7 +1,5 @@
 #include "server/multi/ranges/range_index.hpp"
 
-#include <algorithm>
-
 #include <fmt/format.h>
 
 #include "core/base/text.hpp"

@@ -1,7 +1,6 @@
 #include "server/multi/replicas/rebuilder.hpp"
 
 #include <algorithm>
-#include <utility>
 
 #include "core/base/timeout.hpp"
 

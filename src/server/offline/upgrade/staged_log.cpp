@@ -1,6 +1,5 @@
 #include "server/offline/upgrade/staged_log.hpp"
 
-#include <algorithm>
 #include <utility>
 
 #include "core/base/byte_text.hpp"

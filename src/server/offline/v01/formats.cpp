@@ -1,7 +1,5 @@
 #include "server/offline/v01/formats.hpp"
 
-#include <algorithm>
-
 #include "core/base/byte_text.hpp"
 #include "keel/wire/frame.hpp"
 #include "stores/storage/fields.hpp"

@@ -2,7 +2,6 @@
 
 #include <memory>
 #include <optional>
-#include <string>
 
 #include "server/offline/v01/formats.hpp"
 #include "stores/storage/wal/wal_scan.hpp"
