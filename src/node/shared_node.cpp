@@ -26,6 +26,8 @@ NodeId SharedNode::hand_over(Node& node, TransferReason reason, const succession
   return node.impl_->jobs().hand_over.request(reason, preference);
 }
 
+void SharedNode::keep_snapshot(Node& node, Index index) { node.impl_->jobs().snapshot_set.keep_for_reader(index); }
+
 bool SharedNode::take_consumer_activity() { return impl_.jobs().applied_reader.take_activity(); }
 
 void SharedNode::use_clock(const SharedClock& hosts) { impl_.jobs().clock.use(hosts); }

@@ -29,6 +29,8 @@ class SharedNode {
   static void defer_commit_notices(Node& node, bool defers) { defer_commit_notices(*node.impl_, defers); }
   // As HandOver::request, also for a node that shares nothing.
   static NodeId hand_over(Node& node, TransferReason reason, const succession::Preference& preference);
+  // As SnapshotSet::keep_for_reader, also for a node that shares nothing.
+  static void keep_snapshot(Node& node, Index index);
   // Whether a consumer waits for entries here, or has asked for some since the last call.
   [[nodiscard]] bool take_consumer_activity();
 

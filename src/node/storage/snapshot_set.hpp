@@ -77,6 +77,8 @@ class SnapshotSet : private SnapshotSetNeeds {
   void read_for_caller(Index index, std::uint64_t offset, std::size_t max_bytes, Completion<Bytes> done);
   // A peer reads this snapshot, so it stays for a while.
   void mark_served(Index index, NodeId peer);
+  // A caller is about to read this snapshot, which must be stored, so it stays for a while too.
+  void keep_for_reader(Index index) { served_[index] = node.now(); }
   // When a peer or a caller has last read this snapshot; Instant::min() if none has.
   [[nodiscard]] Instant last_read_of(Index index) const;
   // A caller has been given this snapshot, and will ask for its pieces.

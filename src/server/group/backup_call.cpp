@@ -4,6 +4,8 @@
 
 #include <fmt/format.h>
 
+#include "node/shared_node.hpp"
+
 namespace keel {
 namespace {
 
@@ -40,9 +42,8 @@ void take_snapshot_for_backup(Node& node, CallQueue& calls, const BackupOptions&
         if (!point) return done(std::unexpected(std::move(point).error()));
         calls.take_snapshot(timeout, [&node, done = std::move(done)](const Result<Index>& saved) mutable {
           Result<BackupInfo> backup = saved ? backup_at(node, *saved) : std::unexpected(saved.error());
-          // A snapshot that is being read stays. Under load, newer ones could replace it before the backup's first
-          // read.
-          if (backup) node.read_snapshot(*saved, backup->snapshot.bytes, 1, {});
+          // Under load, newer snapshots could replace this one before the backup's first read.
+          if (backup) SharedNode::keep_snapshot(node, *saved);
           done(std::move(backup));
         });
       });
