@@ -110,6 +110,50 @@ Fault draw_kinds(const Profile& profile, Random& random) {
   return how < 4 || any == Fault::none ? one : any;
 }
 
+enum class FaultTarget : std::uint8_t { no_node, any_node, leader, often_leader };
+
+// How a kind of fault is drawn. Each seed's run depends on the order of the rows.
+struct FaultRow {
+  FaultKind kind;
+  Fault needs;
+  unsigned weight;
+  FaultTarget target;
+  Duration shortest = {};
+  Duration longest = {};  // 0: the fault has no duration
+};
+constexpr FaultRow fault_rows[] = {
+    {FaultKind::weather, Fault::weather, 3, FaultTarget::no_node, 200ms, 6s},
+    {FaultKind::bad_link, Fault::weather, 2, FaultTarget::any_node, 500ms, 8s},
+    {FaultKind::isolate, Fault::partitions, 3, FaultTarget::often_leader, 100ms, 6s},
+    {FaultKind::split, Fault::partitions, 2, FaultTarget::no_node, 100ms, 6s},
+    {FaultKind::cut_pair, Fault::partitions, 2, FaultTarget::often_leader, 100ms, 8s},
+    {FaultKind::one_way, Fault::partitions, 2, FaultTarget::often_leader, 100ms, 8s},
+    {FaultKind::crash, Fault::crashes, 4, FaultTarget::often_leader, 0ms, 4s},
+    {FaultKind::crash_all, Fault::crashes, 1, FaultTarget::no_node, 0ms, 2s},
+    {FaultKind::pause, Fault::pauses, 2, FaultTarget::often_leader, 10ms, 5s},
+    {FaultKind::transfer, Fault::leadership, 1, FaultTarget::leader},
+    {FaultKind::step_down, Fault::leadership, 1, FaultTarget::leader},
+    {FaultKind::fire_timer, Fault::leadership, 1, FaultTarget::any_node},
+    {FaultKind::slow_disk, Fault::slow_disks, 2, FaultTarget::often_leader, 500ms, 6s},
+    {FaultKind::hang_disk, Fault::slow_disks, 1, FaultTarget::often_leader, 100ms, 8s},
+    {FaultKind::break_disk, Fault::bad_disks, 2, FaultTarget::often_leader, 600ms, 5s},
+    {FaultKind::fill_disk, Fault::bad_disks, 1, FaultTarget::often_leader, 500ms, 8s},
+    {FaultKind::rot, Fault::rot, 1, FaultTarget::no_node, 0ms, 1s},
+    {FaultKind::lose_directory, Fault::losses, 1, FaultTarget::often_leader},
+    {FaultKind::old_copy, Fault::losses, 1, FaultTarget::often_leader, 500ms, 8s},
+    {FaultKind::lose_writes, Fault::losses, 1, FaultTarget::any_node, 5ms, 1s},
+    {FaultKind::clock_rate, Fault::clocks | Fault::leases, 2, FaultTarget::often_leader, 1s, 10s},
+    {FaultKind::clock_stop, Fault::clocks, 1, FaultTarget::often_leader, 500ms, 6s},
+    {FaultKind::clock_jump, Fault::clocks, 1, FaultTarget::often_leader},
+    {FaultKind::change_members, Fault::members, 8, FaultTarget::leader, 500ms, 8s},
+    {FaultKind::renew_disk, Fault::members, 3, FaultTarget::any_node, 0ms, 2s},
+    {FaultKind::stray_leader, Fault::losses, 1, FaultTarget::often_leader},
+    {FaultKind::cut_log, Fault::rot, 2, FaultTarget::often_leader, 500ms, 4s},
+    {FaultKind::lose_entries, Fault::weather, 1, FaultTarget::often_leader, 1s, 8s},
+    {FaultKind::change_settings, Fault::leadership, 1, FaultTarget::leader, 500ms, 4s},
+    {FaultKind::change_settings, Fault::leases, 4, FaultTarget::leader, 500ms, 4s},
+};
+
 class FaultGenerator {
  public:
   FaultGenerator(const Schedule& schedule, const Profile& profile, Random random)
@@ -117,90 +161,92 @@ class FaultGenerator {
     const Fault on = draw_kinds(profile, random_);
     rotten_ = random_.between(1, nodes_);
     if (schedule.world.founders != 0) rotten_ = nodes_ - (nodes_ - 1) / 2;  // see MemberChanges::can_spare
-    for (Kind kind : kinds()) {
-      const auto factor = static_cast<unsigned>(random_.below(std::uint64_t{4}));
-      if (!has(on, kind.needs)) continue;
-      all_.push_back(kind);
-      kind.weight *= factor;
-      weight_ += kind.weight;
-      if (kind.weight > 0) possible_.push_back(kind);
+    std::vector<FaultRow> unscaled;
+    for (const FaultRow& row : fault_rows) {
+      const std::uint64_t factor = random_.below(std::uint64_t{4});
+      if (!has(on, row.needs)) continue;
+      unscaled.insert(unscaled.end(), row.weight, row);
+      rows_.insert(rows_.end(), row.weight * factor, row);
     }
-    if (possible_.empty()) {  // at least one kind
-      possible_ = all_;
-      for (const Kind& kind : possible_)
-        weight_ += kind.weight;
-    }
-    pace_ = random_.between(100ms, 2500ms);
+    if (rows_.empty()) rows_ = unscaled;  // at least one kind
   }
 
   std::vector<PlannedFault> draw() {
-    if (weight_ == 0) return {};
-    for (Duration at = micros(random_, 0ms, 2 * pace_); at < schedule_.storm; at += micros(random_, 0ms, 2 * pace_)) {
-      fault_ = {};
-      fault_.at = at;
-      std::uint64_t draw = random_.below(std::uint64_t{weight_});
-      for (const Kind& kind : possible_) {
-        if (draw < kind.weight) {
-          fault_.kind = kind.kind;
-          (this->*kind.draw)();
-          break;
-        }
-        draw -= kind.weight;
-      }
+    if (rows_.empty()) return {};
+    const Duration pace = random_.between(100ms, 2500ms);  // mean time between faults
+    for (Duration at = micros(random_, 0ms, 2 * pace); at < schedule_.storm; at += micros(random_, 0ms, 2 * pace)) {
+      const FaultRow row = random_.pick(rows_);
+      fault_ = {.at = at, .kind = row.kind};
+      add(row);
     }
     return std::move(faults_);
   }
 
  private:
-  struct Kind {
-    FaultKind kind;
-    Fault needs;
-    unsigned weight;
-    void (FaultGenerator::*draw)();
-  };
-  static const std::vector<Kind>& kinds() {
-    static const std::vector<Kind> all = {
-        {FaultKind::weather, Fault::weather, 3, &FaultGenerator::weather},
-        {FaultKind::bad_link, Fault::weather, 2, &FaultGenerator::bad_link},
-        {FaultKind::isolate, Fault::partitions, 3, &FaultGenerator::isolate},
-        {FaultKind::split, Fault::partitions, 2, &FaultGenerator::split},
-        {FaultKind::cut_pair, Fault::partitions, 2, &FaultGenerator::cut_pairs},
-        {FaultKind::one_way, Fault::partitions, 2, &FaultGenerator::one_way},
-        {FaultKind::crash, Fault::crashes, 4, &FaultGenerator::crash},
-        {FaultKind::crash_all, Fault::crashes, 1, &FaultGenerator::crash_all},
-        {FaultKind::pause, Fault::pauses, 2, &FaultGenerator::pause},
-        {FaultKind::transfer, Fault::leadership, 1, &FaultGenerator::transfer},
-        {FaultKind::step_down, Fault::leadership, 1, &FaultGenerator::step_down},
-        {FaultKind::fire_timer, Fault::leadership, 1, &FaultGenerator::fire_timer},
-        {FaultKind::slow_disk, Fault::slow_disks, 2, &FaultGenerator::slow_disk},
-        {FaultKind::hang_disk, Fault::slow_disks, 1, &FaultGenerator::hang_disk},
-        {FaultKind::break_disk, Fault::bad_disks, 2, &FaultGenerator::break_disk},
-        {FaultKind::fill_disk, Fault::bad_disks, 1, &FaultGenerator::fill_disk},
-        {FaultKind::rot, Fault::rot, 1, &FaultGenerator::rot},
-        {FaultKind::lose_directory, Fault::losses, 1, &FaultGenerator::lose_directory},
-        {FaultKind::old_copy, Fault::losses, 1, &FaultGenerator::old_copy},
-        {FaultKind::lose_writes, Fault::losses, 1, &FaultGenerator::lose_writes},
-        {FaultKind::clock_rate, Fault::clocks | Fault::leases, 2, &FaultGenerator::clock_rate},
-        {FaultKind::clock_stop, Fault::clocks, 1, &FaultGenerator::clock_stop},
-        {FaultKind::clock_jump, Fault::clocks, 1, &FaultGenerator::clock_jump},
-        {FaultKind::change_members, Fault::members, 8, &FaultGenerator::change_members},
-        {FaultKind::renew_disk, Fault::members, 3, &FaultGenerator::renew_disk},
-        {FaultKind::stray_leader, Fault::losses, 1, &FaultGenerator::stray_leader},
-        {FaultKind::cut_log, Fault::rot, 2, &FaultGenerator::cut_log},
-        {FaultKind::lose_entries, Fault::weather, 1, &FaultGenerator::lose_entries},
-        {FaultKind::change_settings, Fault::leadership, 1, &FaultGenerator::change_settings},
-        {FaultKind::change_settings, Fault::leases, 4, &FaultGenerator::change_settings},
-    };
-    return all;
+  NodeId any() { return NodeId(random_.between(1, nodes_)); }
+  std::uint64_t any_place() { return random_.next() >> 16; }
+  void aim(FaultTarget target) {
+    if (target != FaultTarget::no_node) fault_.node = any();
+    fault_.leader = target == FaultTarget::leader || (target == FaultTarget::often_leader && random_.chance(0.5));
   }
 
-  NodeId any() { return NodeId(random_.between(1, nodes_)); }
-  void victim() {  // targets the leader half of the time
-    fault_.node = any();
-    fault_.leader = random_.chance(0.5);
+  void add(const FaultRow& row) {
+    if (row.kind == FaultKind::cut_pair) return add_cut_pairs(row);
+    aim(row.target);
+    if (!draw_parameters()) return;
+    if (row.longest > Duration()) fault_.lasts = micros(random_, row.shortest, row.longest);
+    faults_.push_back(fault_);
   }
-  void lasts(Duration low, Duration high) { fault_.lasts = micros(random_, low, high); }
-  void add() { faults_.push_back(fault_); }
+  // Some pairs of nodes cannot communicate, while others can reach both.
+  void add_cut_pairs(const FaultRow& row) {
+    fault_.lasts = micros(random_, row.shortest, row.longest);
+    for (std::uint64_t pairs = random_.between(1, nodes_); pairs > 0; --pairs) {
+      aim(row.target);
+      fault_.other = any();
+      if (fault_.node != fault_.other) faults_.push_back(fault_);
+    }
+  }
+
+  // Returns false if the fault cannot happen.
+  bool draw_parameters() {
+    switch (fault_.kind) {
+      case FaultKind::weather: weather(); break;
+      case FaultKind::bad_link: return bad_link();
+      case FaultKind::split: fault_.with = random_.between(1, (std::uint64_t{1} << nodes_) - 1); break;
+      case FaultKind::one_way:
+        fault_.inbound = random_.chance(0.5);
+        for (std::uint64_t other = 0; other < nodes_; ++other) {
+          if (!random_.chance(0.3)) fault_.with |= std::uint64_t{1} << other;
+        }
+        break;
+      case FaultKind::crash:
+        fault_.mid_write = random_.chance(0.6);
+        fault_.change_settings = random_.chance(0.1);  // as in a rolling change of settings
+        if (random_.chance(0.4)) fault_.by = micros(random_, 500ms, 2s);
+        break;
+      case FaultKind::transfer: fault_.other = any(); break;
+      case FaultKind::fire_timer: fault_.timer = random_.below(std::uint64_t{3}); break;
+      case FaultKind::slow_disk: fault_.by = micros(random_, 1ms, 100ms); break;
+      case FaultKind::break_disk: break_disk(); break;
+      case FaultKind::fill_disk: fault_.room = random_.below(std::uint64_t{20'000}); break;
+      case FaultKind::rot: return rot();
+      case FaultKind::lose_writes: fault_.power_cut = random_.chance(0.5); break;
+      case FaultKind::clock_rate:
+        fault_.rate = random_.chance(0.5) ? random_.between(1'010'000, 10'000'000) : random_.between(50'000, 990'000);
+        if (schedule_.world.lease > Duration()) fault_.rate = random_.between(955'000, 1'045'000);
+        break;
+      case FaultKind::clock_jump: fault_.by = micros(random_, 1ms, 20s); break;
+      case FaultKind::change_members: change_members(); break;
+      case FaultKind::cut_log:
+        fault_.other = any();
+        fault_.power_cut = random_.chance(0.5);
+        fault_.place = any_place();
+        break;
+      case FaultKind::change_settings: fault_.place = any_place(); break;
+      default: break;
+    }
+    return true;
+  }
 
   void weather() {
     const std::uint64_t strength = random_.chance(0.3) ? 300 : 50;
@@ -214,179 +260,33 @@ class FaultGenerator {
     }
     if (random_.chance(0.3)) fault_.hint = 500;
     if (random_.chance(0.3)) fault_.bandwidth = random_.between(2000, 200'000);
-    lasts(200ms, 6s);
-    add();
   }
-  void bad_link() {
-    fault_.node = any();
+  bool bad_link() {
     fault_.other = any();
-    if (fault_.node == fault_.other) return;
+    if (fault_.node == fault_.other) return false;
     fault_.loss = random_.between(0, 700);
     fault_.reorder = 300;
     fault_.slower = random_.between(1, 200);
     if (random_.chance(0.5)) fault_.bandwidth = random_.between(500, 50'000);
-    lasts(500ms, 8s);
-    add();
-  }
-  void isolate() {
-    victim();
-    lasts(100ms, 6s);
-    add();
-  }
-  void split() {
-    fault_.with = random_.between(1, (std::uint64_t{1} << nodes_) - 1);
-    lasts(100ms, 6s);
-    add();
-  }
-  // Some pairs of nodes cannot communicate, while others can reach both.
-  void cut_pairs() {
-    lasts(100ms, 8s);
-    const std::uint64_t pairs = random_.between(1, nodes_);
-    for (std::uint64_t i = 0; i < pairs; ++i) {
-      victim();
-      fault_.other = any();
-      if (fault_.node != fault_.other) add();
-    }
-  }
-  void one_way() {
-    victim();
-    fault_.inbound = random_.chance(0.5);
-    for (std::uint64_t other = 0; other < nodes_; ++other) {
-      if (!random_.chance(0.3)) fault_.with |= std::uint64_t{1} << other;
-    }
-    lasts(100ms, 8s);
-    add();
-  }
-  void crash() {
-    victim();
-    fault_.mid_write = random_.chance(0.6);
-    fault_.change_settings = random_.chance(0.1);  // as in a rolling change of settings
-    if (random_.chance(0.4)) fault_.by = micros(random_, 500ms, 2s);
-    lasts(0ms, 4s);
-    add();
-  }
-  void crash_all() {
-    lasts(0ms, 2s);
-    add();
-  }
-  void pause() {
-    victim();
-    lasts(10ms, 5s);
-    add();
-  }
-  void transfer() {
-    fault_.node = any();
-    fault_.leader = true;
-    fault_.other = any();
-    add();
-  }
-  void step_down() {
-    fault_.node = any();
-    fault_.leader = true;
-    add();
-  }
-  void fire_timer() {
-    fault_.node = any();
-    fault_.timer = random_.below(std::uint64_t{3});
-    add();
-  }
-  void stray_leader() {
-    victim();
-    add();
-  }
-  void slow_disk() {
-    victim();
-    fault_.by = micros(random_, 1ms, 100ms);
-    lasts(500ms, 6s);
-    add();
-  }
-  void hang_disk() {
-    victim();
-    lasts(100ms, 8s);
-    add();
+    return true;
   }
   void break_disk() {
-    victim();
     static constexpr DiskOp often[] = {DiskOp::write, DiskOp::sync, DiskOp::create, DiskOp::read};
     static constexpr DiskOp seldom[] = {DiskOp::open, DiskOp::rename, DiskOp::remove};
     fault_.op = random_.chance(0.7) ? random_.pick(often) : random_.pick(seldom);
     const bool many = fault_.op == DiskOp::write || fault_.op == DiskOp::sync || fault_.op == DiskOp::read;
     fault_.nth = many ? random_.between(1, 5) : 1;
     fault_.power_cut = random_.chance(0.4);
-    lasts(600ms, 5s);
-    add();
-  }
-  void fill_disk() {
-    victim();
-    fault_.room = random_.below(std::uint64_t{20'000});
-    lasts(500ms, 8s);
-    add();
   }
   // Bit rot always hits the same few nodes, so that a majority keeps all its data.
-  void rot() {
+  bool rot() {
     const std::uint64_t most = (nodes_ - 1) / 2;
-    if (most == 0) return;
+    if (most == 0) return false;
     fault_.node = NodeId((rotten_ + random_.below(most)) % nodes_ + 1);
-    fault_.place = random_.next() >> 16;
-    lasts(0ms, 1s);
-    add();
+    fault_.place = any_place();
+    return true;
   }
-  void cut_log() {
-    victim();
-    fault_.other = any();
-    fault_.power_cut = random_.chance(0.5);
-    fault_.place = random_.next() >> 16;
-    lasts(500ms, 4s);
-    add();
-  }
-  void lose_entries() {
-    victim();
-    lasts(1s, 8s);
-    add();
-  }
-  void change_settings() {
-    fault_.node = any();
-    fault_.leader = true;
-    fault_.place = random_.next() >> 16;
-    lasts(500ms, 4s);
-    add();
-  }
-  void lose_directory() {
-    victim();
-    add();
-  }
-  void old_copy() {
-    victim();
-    lasts(500ms, 8s);
-    add();
-  }
-  void lose_writes() {
-    fault_.node = any();
-    fault_.power_cut = random_.chance(0.5);
-    lasts(5ms, 1s);
-    add();
-  }
-  void clock_rate() {
-    victim();
-    fault_.rate = random_.chance(0.5) ? random_.between(1'010'000, 10'000'000) : random_.between(50'000, 990'000);
-    if (schedule_.world.lease > Duration()) fault_.rate = random_.between(955'000, 1'045'000);
-    lasts(1s, 10s);
-    add();
-  }
-  void clock_stop() {
-    victim();
-    lasts(500ms, 6s);
-    add();
-  }
-  void clock_jump() {
-    victim();
-    fault_.by = micros(random_, 1ms, 20s);
-    add();
-  }
-
   void change_members() {
-    fault_.node = any();
-    fault_.leader = true;
     for (std::uint64_t id = 0; id < nodes_; ++id) {
       const std::uint64_t draw = random_.below(std::uint64_t{20});
       const std::uint64_t bit = std::uint64_t{1} << id;
@@ -394,23 +294,13 @@ class FaultGenerator {
       if (draw == 12) fault_.witnesses |= bit;
       if (draw > 12 && draw < 16) fault_.learners |= bit;
     }
-    lasts(500ms, 8s);
-    add();
-  }
-  void renew_disk() {
-    fault_.node = any();
-    lasts(0ms, 2s);
-    add();
   }
 
   const Schedule& schedule_;
   std::uint64_t nodes_;
   Random random_;
-  std::vector<Kind> all_;
-  std::vector<Kind> possible_;
-  unsigned weight_ = 0;
+  std::vector<FaultRow> rows_;  // has each row as often as its weight in this run
   std::uint64_t rotten_ = 0;
-  Duration pace_{};  // mean time between faults
   PlannedFault fault_;
   std::vector<PlannedFault> faults_;
 };
@@ -425,83 +315,48 @@ void draw_alarms(Schedule& schedule, Random random) {
 
 // The behaviour of all clients in one run.
 struct ClientBehaviour {
-  ClientBehaviour(const Profile& profile, Random& random)
-      : clients(static_cast<std::uint32_t>(random.between(2, 8))),
-        keys(static_cast<std::uint32_t>(random.between(1, random.chance(0.2) ? 20 : 4))),
-        hot(random.chance(0.3) ? 0.8 : 0),
-        reads(random.pick(std::array<std::uint64_t, 4>{10, 40, 40, 80})),
-        follows(random.pick(std::array<double, 3>{0.2, 0.6, 1})),
-        thinking(random.between(20ms, 300ms)),
-        patience(micros(random, 300ms, 3s)),
-        deadlines(random.pick(std::array<double, 3>{0, 0.7, 1})),
-        big(random.chance(0.3) ? 0.02 : 0),
-        largest(random.between(2000, 60'000)),
-        levels(profile.all_reads
-                   ? std::vector{ReadLevel::linearizable, ReadLevel::lease, ReadLevel::bounded, ReadLevel::local}
-               : has(profile.faults, Fault::leases) ? std::vector{ReadLevel::lease}
-                                                    : std::vector{ReadLevel::linearizable}) {}
-
-  std::uint32_t clients;
-  std::uint32_t keys;
-  double hot;           // share of operations on the first key
-  std::uint64_t reads;  // out of 100
-  double follows;       // share of operations sent to the leader
-  Duration thinking;
-  Duration patience;
-  double deadlines;
-  double big;
-  std::uint64_t largest;
-  std::vector<ReadLevel> levels;  // of reads
+  Random& random;  // the other fields are drawn from it, in their order
+  std::uint64_t clients = random.between(2, 8);
+  std::uint64_t keys = random.between(1, random.chance(0.2) ? 20 : 4);
+  double hot = random.chance(0.3) ? 0.8 : 0;  // share of operations on the first key
+  std::uint64_t reads = random.pick(std::array<std::uint64_t, 4>{10, 40, 40, 80});  // out of 100
+  double follows = random.pick(std::array<double, 3>{0.2, 0.6, 1});  // share of operations sent to the leader
+  Duration thinking = random.between(20ms, 300ms);
+  Duration patience = micros(random, 300ms, 3s);
+  double deadlines = random.pick(std::array<double, 3>{0, 0.7, 1});
+  double big = random.chance(0.3) ? 0.02 : 0;
+  std::uint64_t largest = random.between(2000, 60'000);
+  std::vector<ReadLevel> levels = {ReadLevel::linearizable};  // of reads
 };
 
-class OperationGenerator {
- public:
-  OperationGenerator(const ClientBehaviour& habits, std::size_t nodes, std::uint32_t client, Random random)
-      : habits_(habits), nodes_(nodes), random_(random), levels_(random.fork(1)) {
-    operation_.client = client;
-    operation_.node = NodeId(random_.between(1, nodes_));
+// Some operations have a timeout; some writes are valid only in the node's current term.
+void draw_operations(Schedule& schedule, const ClientBehaviour& habits, std::uint32_t client, Random random) {
+  const std::size_t nodes = schedule.world.nodes;
+  Random levels = random.fork(1);
+  PlannedOperation operation{.client = client, .node = NodeId(random.between(1, nodes))};
+  while ((operation.at += micros(random, 1us, 2 * habits.thinking)) < storm_time + recovery_bound + peace_time) {
+    ++operation.number;
+    if (random.chance(0.2)) operation.node = NodeId(random.between(1, nodes));
+    operation.leader = random.chance(habits.follows);
+    operation.key = random.chance(habits.hot) ? 0 : static_cast<std::uint32_t>(random.below(habits.keys));
+    const bool reads = random.below(std::uint64_t{100}) < habits.reads;
+    const std::uint64_t draw = random.below(std::uint64_t{4});
+    operation.call = reads       ? RegisterCall::get
+                     : draw < 2  ? RegisterCall::set
+                     : draw == 2 ? RegisterCall::append
+                                 : RegisterCall::compare_and_set;
+    operation.logged = reads && random.chance(0.2);
+    operation.patience = habits.patience;
+    operation.deadline = random.chance(habits.deadlines);
+    operation.forward = random.chance(0.8);
+    operation.own_term = random.chance(0.05);
+    const bool large = !reads && random.chance(habits.big);
+    operation.level = levels.pick(habits.levels);
+    operation.age = operation.level == ReadLevel::bounded ? micros(levels, 50ms, 3s) : Duration();
+    operation.size = large ? static_cast<std::uint32_t>(random.between(1000, habits.largest)) : 0;
+    schedule.operations.push_back(operation);
   }
-
-  void draw(Duration until, std::vector<PlannedOperation>& into) {
-    for (;;) {
-      operation_.at += micros(random_, 1us, 2 * habits_.thinking);
-      if (operation_.at >= until) return;
-      ++operation_.number;
-      draw_one();
-      into.push_back(operation_);
-    }
-  }
-
- private:
-  // Some operations have a timeout; some writes are valid only in the node's current term.
-  void draw_one() {
-    if (random_.chance(0.2)) operation_.node = NodeId(random_.between(1, nodes_));
-    operation_.leader = random_.chance(habits_.follows);
-    operation_.key =
-        random_.chance(habits_.hot) ? 0 : static_cast<std::uint32_t>(random_.below(std::uint64_t{habits_.keys}));
-    const bool reads = random_.below(std::uint64_t{100}) < habits_.reads;
-    const std::uint64_t draw = random_.below(std::uint64_t{4});
-    operation_.call = reads       ? RegisterCall::get
-                      : draw < 2  ? RegisterCall::set
-                      : draw == 2 ? RegisterCall::append
-                                  : RegisterCall::compare_and_set;
-    operation_.logged = reads && random_.chance(0.2);
-    operation_.patience = habits_.patience;
-    operation_.deadline = random_.chance(habits_.deadlines);
-    operation_.forward = random_.chance(0.8);
-    operation_.own_term = random_.chance(0.05);
-    const bool large = !reads && random_.chance(habits_.big);
-    operation_.level = levels_.pick(habits_.levels);
-    operation_.age = operation_.level == ReadLevel::bounded ? micros(levels_, 50ms, 3s) : Duration();
-    operation_.size = large ? static_cast<std::uint32_t>(random_.between(1000, habits_.largest)) : 0;
-  }
-
-  const ClientBehaviour& habits_;
-  std::size_t nodes_;
-  Random random_;
-  Random levels_;
-  PlannedOperation operation_;
-};
+}
 
 }  // namespace
 
@@ -518,11 +373,12 @@ Schedule draw_schedule(std::uint64_t seed, const Profile& profile) {
   schedule.faults = FaultGenerator(schedule, profile, random.fork(2)).draw();
   draw_alarms(schedule, random.fork(5));
   Random clients = random.fork(3);
-  const ClientBehaviour habits(profile, clients);
-  for (std::uint32_t i = 1; i <= habits.clients; ++i) {
-    OperationGenerator(habits, schedule.world.nodes, i, clients.fork(i))
-        .draw(storm_time + recovery_bound + peace_time, schedule.operations);
-  }
+  ClientBehaviour habits{clients};
+  if (has(profile.faults, Fault::leases)) habits.levels = {ReadLevel::lease};
+  if (profile.all_reads)
+    habits.levels = {ReadLevel::linearizable, ReadLevel::lease, ReadLevel::bounded, ReadLevel::local};
+  for (std::uint32_t i = 1; i <= habits.clients; ++i)
+    draw_operations(schedule, habits, i, clients.fork(i));
   std::ranges::sort(schedule.operations, {},
                     [](const PlannedOperation& each) { return std::tuple(each.at, each.client, each.number); });
   return schedule;
