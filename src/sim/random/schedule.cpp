@@ -4,9 +4,11 @@
 #include <array>
 #include <charconv>
 #include <map>
-#include <optional>
+#include <span>
 
 #include <fmt/format.h>
+
+#include "core/base/words.hpp"
 
 namespace keel::sim {
 namespace {
@@ -203,25 +205,15 @@ bool read(std::string_view text, Duration& value) {
   return true;
 }
 
-template <std::size_t N>
-std::optional<std::size_t> place_in(const std::array<std::string_view, N>& names, std::string_view name) {
-  const auto found = std::ranges::find(names, name);
-  if (found == names.end()) return std::nullopt;
-  return static_cast<std::size_t>(found - names.begin());
-}
-
 std::string whom(NodeId node, bool leader) {
   return node == nobody ? std::string("all") : fmt::format("{}{}", leader ? "leader|" : "node", node.value());
 }
 
 std::vector<std::string_view> words(std::string_view line) {
   std::vector<std::string_view> found;
-  for (std::size_t at = 0; at < line.size();) {
-    const std::size_t begin = line.find_first_not_of(' ', at);
-    if (begin == std::string_view::npos) break;
-    at = std::min(line.find(' ', begin), line.size());
-    found.push_back(line.substr(begin, at - begin));
-  }
+  while (!line.empty())
+    found.push_back(take_item(line, ' '));
+  std::erase(found, "");
   return found;
 }
 
@@ -229,11 +221,10 @@ std::vector<std::string_view> words(std::string_view line) {
 class Parser {
  public:
   Result<Schedule> parse(std::string_view text) {
-    for (std::size_t at = 0; at < text.size() && wrong_.empty();) {
-      const std::size_t end = std::min(text.find('\n', at), text.size());
+    schedule_.storm = 45s;
+    while (!text.empty() && wrong_.empty()) {
       ++line_;
-      read_line(text.substr(at, end - at));
-      at = end + 1;
+      read_line(take_item(text, '\n'));
     }
     if (line_ == 0) wrong_ = fmt::format("the first line must be '{}'", first_line);
     if (!wrong_.empty()) return fail(ErrorCode::invalid, fmt::format("schedule, line {}: {}", line_, wrong_));
@@ -254,43 +245,33 @@ class Parser {
     if (parts[0] == "client") return read_operation(parts);
     if (parts[0] == "operator") return read_step(parts);
     if (parts.size() != 2) return reject("a setting and its value", line);
-    if (parts[0] == "seed") return good(read(parts[1], schedule_.seed), parts[1]);
     if (parts[0] == "profile") {
       schedule_.profile = parts[1];
       return;
     }
-    bool known = false;
-    const auto read_setting = [&](std::string_view name, auto& value) {
-      if (name != parts[0]) return;
-      known = true;
-      good(read(parts[1], value), parts[1]);
-    };
-    each_setting(schedule_, read_setting);
     // `whole_replicas` is not set yet, because the operator's lines come after the settings.
-    if (!known) each_replica_setting(schedule_, read_setting);
-    if (!known) wrong_ = fmt::format("unknown setting '{}'", parts[0]);
+    const auto each = [this](auto f) {
+      f("seed", schedule_.seed);
+      each_setting(schedule_, f);
+      each_replica_setting(schedule_, f);
+    };
+    if (!read_named(parts[0], parts[1], parts[1], each)) complain(fmt::format("unknown setting '{}'", parts[0]));
   }
 
   // fault TIME KIND NODE for TIME name=value ...
-  void read_fault(const std::vector<std::string_view>& parts) {
+  void read_fault(std::span<const std::string_view> parts) {
     if (parts.size() < 6 || parts[4] != "for") return reject("'fault TIME KIND NODE for TIME'", parts[0]);
     PlannedFault fault;
-    const auto kind = place_in(kind_names, parts[2]);
-    if (!kind) {
-      wrong_ = fmt::format("unknown fault '{}'", parts[2]);
-      return;
-    }
-    fault.kind = static_cast<FaultKind>(*kind);
+    if (!read_name(parts[2], kind_names, fault.kind)) return complain(fmt::format("unknown fault '{}'", parts[2]));
     good(read(parts[1], fault.at), parts[1]);
     read_whom(parts[3], fault.node, fault.leader);
     good(read(parts[5], fault.lasts), parts[5]);
-    for (std::size_t i = 6; i < parts.size(); ++i)
-      read_field(parts[i], [&](auto f) { each_parameter(fault, f); });
+    read_fields(parts.subspan(6), [&](auto f) { each_parameter(fault, f); });
     schedule_.faults.push_back(fault);
   }
 
   // client NUMBER #NUMBER TIME NODE CALL KEY name=value ...
-  void read_operation(const std::vector<std::string_view>& parts) {
+  void read_operation(std::span<const std::string_view> parts) {
     if (parts.size() < 7 || !parts[2].starts_with('#') || !parts[6].starts_with('k')) {
       return reject("'client NUMBER #NUMBER TIME NODE CALL kNUMBER'", parts[0]);
     }
@@ -300,44 +281,46 @@ class Parser {
     good(read(parts[3], operation.at), parts[3]);
     read_whom(parts[4], operation.node, operation.leader);
     if (operation.node == nobody) return reject("a node", parts[4]);
-    const auto call = place_in(call_names, parts[5]);
-    if (!call) return reject("get, set, append or compare_and_set", parts[5]);
-    operation.call = static_cast<RegisterCall>(*call);
+    if (!read_name(parts[5], call_names, operation.call))
+      return reject("get, set, append or compare_and_set", parts[5]);
     good(read(parts[6].substr(1), operation.key), parts[6]);
     operation.forward = false;  // fields that are not listed are 0
-    for (std::size_t i = 7; i < parts.size(); ++i)
-      read_field(parts[i], [&](auto f) { each_operation_field(operation, f); });
+    read_fields(parts.subspan(7), [&](auto f) { each_operation_field(operation, f); });
     good(operation.size <= 1u << 20, "size");
     schedule_.operations.push_back(operation);
   }
 
   // operator KIND name=value ...; or `operator found`, which makes it a run of whole replicas
-  void read_step(const std::vector<std::string_view>& parts) {
+  void read_step(std::span<const std::string_view> parts) {
     schedule_.whole_replicas = true;
     if (parts.size() == 2 && parts[1] == "found") return;
-    const auto kind = parts.size() < 2 ? std::nullopt : place_in(step_names, parts[1]);
-    if (!kind) return reject("a step of the operator, such as 'operator grow'", parts.back());
-    PlannedStep step{.kind = static_cast<StepKind>(*kind)};
-    for (std::size_t i = 2; i < parts.size(); ++i) {
-      read_field(parts[i], [&](auto f) {
-        f("calm", step.calm);
-        f("choice", step.choice);
-      });
-    }
+    PlannedStep step;
+    if (parts.size() < 2 || !read_name(parts[1], step_names, step.kind))
+      return reject("a step of the operator, such as 'operator grow'", parts.back());
+    read_fields(parts.subspan(2), [&](auto f) {
+      f("calm", step.calm);
+      f("choice", step.choice);
+    });
     schedule_.steps.push_back(step);
   }
 
-  template <class Each>
-  void read_field(std::string_view field, Each each) {
-    const std::size_t equals = std::min(field.find('='), field.size());
-    const std::string_view value = equals < field.size() ? field.substr(equals + 1) : std::string_view();
+  // Reads `value` into the field that `each` lists under this name. Returns false if there is no such field.
+  bool read_named(std::string_view name, std::string_view value, std::string_view shown, auto each) {
     bool known = false;
-    each([&](std::string_view name, auto& into) {
-      if (name != field.substr(0, equals)) return;
+    each([&](std::string_view listed, auto& into) {
+      if (listed != name) return;
       known = true;
-      good(read(value, into), field);
+      good(read(value, into), shown);
     });
-    if (!known && wrong_.empty()) wrong_ = fmt::format("unknown parameter '{}'", field);
+    return known;
+  }
+
+  void read_fields(std::span<const std::string_view> fields, auto each) {
+    for (const std::string_view field : fields) {
+      std::string_view value = field;
+      const std::string_view name = take_item(value, '=');
+      if (!read_named(name, value, field, each)) complain(fmt::format("unknown parameter '{}'", field));
+    }
   }
 
   void read_whom(std::string_view text, NodeId& node, bool& leader) {
@@ -371,22 +354,19 @@ class Parser {
     if (auto valid = validate(raft); !valid) wrong_ = valid.error().message;
   }
 
+  void complain(std::string text) {
+    if (wrong_.empty()) wrong_ = std::move(text);
+  }
   void good(bool reads, std::string_view what) {
-    if (!reads && wrong_.empty()) wrong_ = fmt::format("invalid value '{}'", what);
+    if (!reads) complain(fmt::format("invalid value '{}'", what));
   }
   void reject(std::string_view wanted, std::string_view found) {
-    if (wrong_.empty()) wrong_ = fmt::format("expected {} at '{}'", wanted, found);
+    complain(fmt::format("expected {} at '{}'", wanted, found));
   }
 
-  Schedule schedule_ = empty();
+  Schedule schedule_;
   std::size_t line_ = 0;
   std::string wrong_;
-
-  static Schedule empty() {
-    Schedule schedule;
-    schedule.storm = 45s;
-    return schedule;
-  }
 };
 
 }  // namespace

@@ -1,6 +1,7 @@
 #include "keel/sim/shrink.hpp"
 
 #include <algorithm>
+#include <iterator>
 #include <set>
 
 namespace keel::sim {
@@ -23,13 +24,6 @@ Schedule with_nodes(Schedule schedule, std::size_t nodes) {
   return schedule;
 }
 
-template <class T>
-std::vector<T> without(const std::vector<T>& all, std::size_t from, std::size_t count) {
-  std::vector<T> rest(all.begin(), all.begin() + static_cast<std::ptrdiff_t>(from));
-  rest.insert(rest.end(), all.begin() + static_cast<std::ptrdiff_t>(std::min(from + count, all.size())), all.end());
-  return rest;
-}
-
 class Shrinker {
  public:
   Shrinker(const Schedule& failing, const ShrinkOptions& options)
@@ -43,9 +37,9 @@ class Shrinker {
       const std::size_t before = size();
       drop_what_never_happened();
       drop_parts(&Schedule::steps);
-      drop_kinds();
+      drop_by(&Schedule::faults, &PlannedFault::kind);
       drop_parts(&Schedule::faults);
-      drop_clients();
+      drop_by(&Schedule::operations, &PlannedOperation::client);
       drop_parts(&Schedule::operations);
       drop_nodes();
       begin_earlier();
@@ -94,24 +88,15 @@ class Shrinker {
     }
   }
 
-  void drop_kinds() {
-    std::set<FaultKind> kinds;
-    for (const PlannedFault& fault : best_.faults)
-      kinds.insert(fault.kind);
-    for (const FaultKind kind : kinds) {
+  // For each value of `field`, tries to remove all parts that have it.
+  template <class T, class Field>
+  void drop_by(std::vector<T> Schedule::* parts, Field T::* field) {
+    std::set<Field> values;
+    for (const T& part : best_.*parts)
+      values.insert(part.*field);
+    for (const Field value : values) {
       Schedule less = best_;
-      std::erase_if(less.faults, [kind](const PlannedFault& fault) { return fault.kind == kind; });
-      keep_if_failing(std::move(less));
-    }
-  }
-
-  void drop_clients() {
-    std::set<std::uint32_t> clients;
-    for (const PlannedOperation& operation : best_.operations)
-      clients.insert(operation.client);
-    for (const std::uint32_t client : clients) {
-      Schedule less = best_;
-      std::erase_if(less.operations, [client](const PlannedOperation& each) { return each.client == client; });
+      std::erase_if(less.*parts, [&](const T& part) { return part.*field == value; });
       keep_if_failing(std::move(less));
     }
   }
@@ -122,7 +107,8 @@ class Shrinker {
     for (std::size_t chunk = (best_.*parts).size(); chunk > 0 && !out_of_budget(); chunk /= 2) {
       for (std::size_t from = 0; from < (best_.*parts).size() && !out_of_budget();) {
         Schedule less = best_;
-        less.*parts = without(best_.*parts, from, chunk);
+        const auto first = (less.*parts).begin() + static_cast<std::ptrdiff_t>(from);
+        (less.*parts).erase(first, std::ranges::next(first, static_cast<std::ptrdiff_t>(chunk), (less.*parts).end()));
         if (!keep_if_failing(std::move(less))) from += chunk;
       }
     }
