@@ -53,57 +53,40 @@ void add_crash_event(TraceFile& source) {
   add("state").set("role", "down");
 }
 
-class TraceFileReader {
- public:
-  explicit TraceFileReader(MergedTrace& report) : report_(report) {}
-
-  Result<TraceFile> read(const std::string& path) {
-    std::ifstream file(path, std::ios::binary);
-    if (!file) return fail(ErrorCode::io, fmt::format("{}: cannot be read: {}", path, std::strerror(errno)));
-    source_ = {};
-    begun_ = ended_ = false;
-    for (std::string text; std::getline(file, text);) {
-      bytes_ += text.size();
-      if (bytes_ > max_merged_bytes) {
-        return fail(ErrorCode::too_large, fmt::format("{}: more than {} bytes in all; cut the files to the time that "
-                                                      "matters, and leave each its last line with \"begin\"",
-                                                      path, max_merged_bytes));
-      }
-      if (!text.empty()) take(text);
+// `bytes` counts what was read of all files.
+Result<TraceFile> read_trace_file(const std::string& path, std::uint64_t& bytes, MergedTrace& report) {
+  std::ifstream file(path, std::ios::binary);
+  if (!file) return fail(ErrorCode::io, fmt::format("{}: cannot be read: {}", path, std::strerror(errno)));
+  TraceFile source;
+  std::optional<std::int64_t> base;  // the wall time of the latest line with "begin"
+  for (std::string text; std::getline(file, text);) {
+    bytes += text.size();
+    if (bytes > max_merged_bytes) {
+      return fail(ErrorCode::too_large, fmt::format("{}: more than {} bytes in all; cut the files to the time that "
+                                                    "matters, and leave each its last line with \"begin\"",
+                                                    path, max_merged_bytes));
     }
-    if (!begun_) return fail(ErrorCode::invalid, fmt::format("{}: no trace as JSON lines", path));
-    source_.ended = ended_;
-    return std::move(source_);
-  }
-
- private:
-  void take(std::string_view text) {
+    if (text.empty()) continue;
     TraceLine fields = TraceLine::parse(text).value_or(TraceLine());
     const std::string_view kind = fields.text("kind");
-    if (kind.empty() || (!begun_ && kind != "begin")) {
-      ++report_.unreadable;
+    if (kind.empty() || (!base && kind != "begin")) {
+      ++report.unreadable;
     } else if (kind == "begin") {
-      if (begun_ && !ended_ && !source_.lines.empty()) add_crash_event(source_);
-      begun_ = true;
-      ended_ = false;
-      base_ = fields.number("wall");
-      source_.has_wall_time = base_ != 0;
-      source_.title = fields.text("title");
+      if (!source.ended && !source.lines.empty()) add_crash_event(source);
+      source.ended = false;
+      base = fields.number("wall");
+      source.has_wall_time = *base != 0;
+      source.title = fields.text("title");
     } else if (kind == "end") {
-      ended_ = true;
-      source_.failure = fields.text("failure");
+      source.ended = true;
+      source.failure = fields.text("failure");
     } else {
-      source_.lines.push_back({base_ + fields.number("at"), std::move(fields)});
+      source.lines.push_back({base.value_or(0) + fields.number("at"), std::move(fields)});
     }
   }
-
-  MergedTrace& report_;
-  TraceFile source_;
-  std::uint64_t bytes_ = 0;
-  std::int64_t base_ = 0;
-  bool begun_ = false;
-  bool ended_ = false;
-};
+  if (!base) return fail(ErrorCode::invalid, fmt::format("{}: no trace as JSON lines", path));
+  return source;
+}
 
 class Merger {
  public:
@@ -231,13 +214,13 @@ Result<MergedTrace> merge_traces(std::span<const std::string> files, std::FILE* 
     return fail(ErrorCode::invalid, "traces that were read are written as json or html only");
   }
   MergedTrace report;
-  TraceFileReader reader(report);
+  std::uint64_t bytes = 0;
   std::vector<TraceFile> sources;
   std::string title;
   std::string failure;
   bool walls = false;
   for (const std::string& path : files) {
-    KEEL_ASSIGN(auto source, reader.read(path));
+    KEEL_ASSIGN(auto source, read_trace_file(path, bytes, report));
     walls = walls || source.has_wall_time;
     title += (title.empty() ? "" : ", ") + source.title;
     if (failure.empty()) failure = source.failure;

@@ -1,6 +1,9 @@
 #include "keel/sim/messages.hpp"
 
 #include <algorithm>
+#include <optional>
+
+#include <fmt/format.h>
 
 #include "core/base/byte_text.hpp"
 #include "core/wire/message_fields.hpp"
@@ -9,9 +12,15 @@ namespace keel::sim {
 namespace {
 
 std::string text_of(NodeId node) { return std::to_string(node.value()); }
+std::string text_of(LogPosition at) { return fmt::format("{}@{}", at.index.value(), at.term.value()); }
 
-bool carries(const AppendRequest& request, Index entry) {
-  return std::ranges::any_of(request.entries, [entry](const Entry& e) { return e.index == entry; });
+// Empty unless the message is a reply that accepts or refuses.
+std::optional<bool> is_accepting(const PeerMessage& message) {
+  const MessageBody* body = protocol_of(message) == nullptr ? nullptr : &protocol_of(message)->body;
+  if (const auto* vote = std::get_if<VoteReply>(body)) return vote->granted;
+  if (const auto* read = std::get_if<ReadIndexReply>(body)) return read->confirmed;
+  if (const auto* append = std::get_if<AppendReply>(body)) return append->accepted;
+  return std::nullopt;
 }
 
 }  // namespace
@@ -22,55 +31,38 @@ std::string_view name_of(const PeerMessage& message) { return wire::type_name(me
 
 std::string short_form(const PeerMessage& message) {
   if (const Message* inner = protocol_of(message)) return keel::short_form(*inner);
-  const std::string between = " " + text_of(message.from) + "→" + text_of(message.to);
-  if (std::holds_alternative<Introduction>(message.body)) {
-    return "Introduction" + between + " start " + std::to_string(message.sender.run.count) + ", knows start " +
-           std::to_string(message.sender.peer_run.count);
-  }
-  const auto state = [&](const SnapshotId& id) {
-    return between + " up to " + std::to_string(id.position.index.value()) + "@" +
-           std::to_string(id.position.term.value());
+  const std::string way = text_of(message.from) + "→" + text_of(message.to);
+  if (std::holds_alternative<Introduction>(message.body))
+    return fmt::format("Introduction {} start {}, knows start {}", way, message.sender.run.count,
+                       message.sender.peer_run.count);
+  if (const auto* offer = std::get_if<SnapshotOffer>(&message.body))
+    return fmt::format("Snapshot {} up to {}, {} bytes", way, text_of(offer->id.position), offer->bytes);
+  if (const auto* wanted = std::get_if<SnapshotRequest>(&message.body))
+    return fmt::format("SnapshotPart? {} up to {} from byte {}", way, text_of(wanted->id.position), wanted->offset);
+  if (const auto* part = std::get_if<SnapshotPart>(&message.body))
+    return fmt::format("SnapshotPart! {} up to {} {}", way, text_of(part->id.position),
+                       part->gone ? "gone" : fmt::format("from byte {}, {} bytes", part->offset, part->bytes.size()));
+  if (const auto* report = std::get_if<MachineReport>(&message.body))
+    return fmt::format("Machine {} version {}, check {}", way, report->facts.version,
+                       report->facts.check.index.value());
+  const auto tagged = [&](std::string_view name, std::uint64_t tag, std::string_view details) {
+    return fmt::format("{} {} tag {} {}", name, way, tag, details);
   };
-  if (const auto* offer = std::get_if<SnapshotOffer>(&message.body)) {
-    return "Snapshot" + state(offer->id) + ", " + std::to_string(offer->bytes) + " bytes";
-  }
-  if (const auto* wanted = std::get_if<SnapshotRequest>(&message.body)) {
-    return "SnapshotPart?" + state(wanted->id) + " from byte " + std::to_string(wanted->offset);
-  }
-  if (const auto* part = std::get_if<SnapshotPart>(&message.body)) {
-    return "SnapshotPart!" + state(part->id) +
-           (part->gone
-                ? " gone"
-                : " from byte " + std::to_string(part->offset) + ", " + std::to_string(part->bytes.size()) + " bytes");
-  }
-  if (const auto* report = std::get_if<MachineReport>(&message.body)) {
-    return "Machine" + between + " version " + std::to_string(report->facts.version) + ", check " +
-           std::to_string(report->facts.check.index.value());
-  }
-  const std::string way = between + " tag ";
-  if (const auto* request = std::get_if<ForwardRequest>(&message.body)) {
-    return "Forward?" + way + std::to_string(request->tag) + " " + std::to_string(request->command.size()) + " bytes";
-  }
-  if (const auto* request = std::get_if<ChangeRequest>(&message.body)) {
-    return "Change?" + way + std::to_string(request->tag) + (request->changes.empty() ? " leadership" : " members");
-  }
+  if (const auto* request = std::get_if<ForwardRequest>(&message.body))
+    return tagged("Forward?", request->tag, fmt::format("{} bytes", request->command.size()));
+  if (const auto* request = std::get_if<ChangeRequest>(&message.body))
+    return tagged("Change?", request->tag, request->changes.empty() ? "leadership" : "members");
   if (const auto* done = std::get_if<ChangeReply>(&message.body)) {
-    return "Change!" + way + std::to_string(done->tag) + " " +
-           (done->members == Index() ? std::string(to_string(done->refusal))
-                                     : "at " + std::to_string(done->members.value()));
+    if (done->members == Index()) return tagged("Change!", done->tag, to_string(done->refusal));
+    return tagged("Change!", done->tag, fmt::format("at {}", done->members.value()));
   }
-  if (const auto* wanted = std::get_if<DataRequest>(&message.body)) {
-    return "Data?" + way + std::to_string(wanted->tag) + " from byte " + std::to_string(wanted->offset);
-  }
-  if (const auto* part = std::get_if<DataPart>(&message.body)) {
-    return "Data!" + way + std::to_string(part->tag) +
-           (part->gone ? " gone" : " " + std::to_string(part->bytes.size()) + " bytes");
-  }
+  if (const auto* wanted = std::get_if<DataRequest>(&message.body))
+    return tagged("Data?", wanted->tag, fmt::format("from byte {}", wanted->offset));
+  if (const auto* part = std::get_if<DataPart>(&message.body))
+    return tagged("Data!", part->tag, part->gone ? "gone" : fmt::format("{} bytes", part->bytes.size()));
   const auto& reply = std::get<ForwardReply>(message.body);
-  const std::string start = "Forward!" + way + std::to_string(reply.tag) + " ";
-  if (reply.position.index == Index(0)) return start + std::string(to_string(reply.refusal));
-  return start + "at " + std::to_string(reply.position.index.value()) + "@" +
-         std::to_string(reply.position.term.value());
+  if (reply.position.index == Index(0)) return tagged("Forward!", reply.tag, to_string(reply.refusal));
+  return tagged("Forward!", reply.tag, "at " + text_of(reply.position));
 }
 
 Messages Messages::any() {
@@ -104,21 +96,11 @@ Messages Messages::involving(NodeArg node) const {
 }
 
 Messages Messages::term_at_least(Term term) const {
-  return and_also(
-      [term](const PeerMessage& m) {
-        const Message* inner = protocol_of(m);
-        return inner != nullptr && inner->term >= term;
-      },
-      "of term " + std::to_string(term.value()) + " or later");
+  return where([term](const Message& m) { return m.term >= term; }, fmt::format("of term {} or later", term.value()));
 }
 
 Messages Messages::term(Term term) const {
-  return and_also(
-      [term](const PeerMessage& m) {
-        const Message* inner = protocol_of(m);
-        return inner != nullptr && inner->term == term;
-      },
-      "of term " + std::to_string(term.value()));
+  return where([term](const Message& m) { return m.term == term; }, fmt::format("of term {}", term.value()));
 }
 
 Messages Messages::pre_vote(bool yes) const {
@@ -132,51 +114,27 @@ Messages Messages::pre_vote(bool yes) const {
 }
 
 Messages Messages::accepted() const {
-  return and_also(
-      [](const PeerMessage& m) {
-        if (const auto* vote = body_of<VoteReply>(m)) return vote->granted;
-        if (const auto* read = body_of<ReadIndexReply>(m)) return read->confirmed;
-        const auto* append = body_of<AppendReply>(m);
-        return append != nullptr && append->accepted;
-      },
-      "that accept");
+  return and_also([](const PeerMessage& m) { return is_accepting(m).value_or(false); }, "that accept");
 }
 
 Messages Messages::refused() const {
-  return and_also(
-      [](const PeerMessage& m) {
-        if (const auto* vote = body_of<VoteReply>(m)) return !vote->granted;
-        if (const auto* read = body_of<ReadIndexReply>(m)) return !read->confirmed;
-        const auto* append = body_of<AppendReply>(m);
-        return append != nullptr && !append->accepted;
-      },
-      "that refuse");
+  return and_also([](const PeerMessage& m) { return !is_accepting(m).value_or(true); }, "that refuse");
 }
 
 Messages Messages::with_entries(std::size_t at_least) const {
-  return and_also(
-      [at_least](const PeerMessage& m) {
-        const auto* request = body_of<AppendRequest>(m);
-        return request != nullptr && request->entries.size() >= at_least;
-      },
-      at_least == 1 ? "with entries" : "with " + std::to_string(at_least) + " entries or more");
+  return where([at_least](const AppendRequest& request) { return request.entries.size() >= at_least; },
+               at_least == 1 ? "with entries" : fmt::format("with {} entries or more", at_least));
 }
 
 Messages Messages::after_entry(Index entry) const {
-  return and_also(
-      [entry](const PeerMessage& m) {
-        const auto* request = body_of<AppendRequest>(m);
-        return request != nullptr && request->previous.index == entry;
-      },
-      "after entry " + std::to_string(entry.value()));
+  return where([entry](const AppendRequest& request) { return request.previous.index == entry; },
+               fmt::format("after entry {}", entry.value()));
 }
 
 Messages Messages::containing(std::string_view bytes) const {
   return and_also(
       [wanted = std::string(bytes)](const PeerMessage& m) {
-        const auto has = [&](ByteView command) {
-          return !std::ranges::search(command, as_bytes(wanted)).empty() || wanted.empty();
-        };
+        const auto has = [&](ByteView command) { return as_text(command).contains(wanted); };
         if (const auto* forward = body_of<ForwardRequest>(m)) return has(forward->command.bytes());
         const auto* request = body_of<AppendRequest>(m);
         return request != nullptr &&
@@ -188,7 +146,8 @@ Messages Messages::containing(std::string_view bytes) const {
 Messages Messages::with(Index entry) const {
   return and_also(
       [entry](const PeerMessage& m) {
-        if (const auto* request = body_of<AppendRequest>(m)) return carries(*request, entry);
+        if (const auto* request = body_of<AppendRequest>(m))
+          return std::ranges::count(request->entries, entry, &Entry::index) > 0;
         const auto* reply = body_of<AppendReply>(m);
         return reply != nullptr && reply->accepted && reply->index >= entry;
       },

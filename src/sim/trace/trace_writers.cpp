@@ -5,11 +5,17 @@
 
 #include <fmt/format.h>
 
-#include "keel/sim/trace_writer.hpp"
 #include "sim/trace/page_files.hpp"
 
 namespace keel::sim {
 namespace {
+
+void write_text(std::FILE* file, std::string_view text) { std::fwrite(text.data(), 1, text.size(), file); }
+
+void write_line(std::FILE* file, std::string_view line) {
+  write_text(file, line);
+  std::fputc('\n', file);
+}
 
 class TextTrace final : public TraceWriter {
  public:
@@ -26,16 +32,151 @@ class TextTrace final : public TraceWriter {
   std::FILE* file_;
 };
 
+// JSON lines, alone or inside a page. The page's code is in src/sim/trace/page/.
 class JsonTrace final : public TraceWriter {
  public:
-  JsonTrace(std::FILE* file, std::string_view title) : file_(file) { write_line(file_, json_begin(title)); }
+  JsonTrace(std::FILE* file, std::string_view title, std::string_view page = "") : file_(file), page_(page) {
+    fill_in("{{style}}\n", page_css);
+    fill_in("{{trace}}\n", "");
+    write_line(file_, json_begin(title));
+  }
 
   void on_trace(const TraceEvent& event) override { write_line(file_, json_line(event)); }
-  void finish(std::string_view failure) override { write_line(file_, json_end(failure)); }
+  void finish(std::string_view failure) override {
+    write_line(file_, json_end(failure));
+    fill_in("{{script}}\n", page_js);
+    write_text(file_, page_);
+  }
 
  private:
+  // Writes the page up to `mark`, and `text` in place of the mark.
+  void fill_in(std::string_view mark, std::string_view text) {
+    const std::size_t at = page_.find(mark);
+    if (at == std::string_view::npos) return;
+    write_text(file_, page_.substr(0, at));
+    write_text(file_, text);
+    page_.remove_prefix(at + mark.size());
+  }
+
   std::FILE* file_;
+  std::string_view page_;  // what is not written yet
 };
+
+constexpr std::size_t cell_width = 31;
+
+std::string cell(const NodeView& state, bool changed) {
+  std::string text = (changed ? "*" : " ") + std::string(role_word(state));
+  if (state.up && !state.failed) {
+    text = fmt::format("{:<14} t{} {}/{}", text, state.term.value(), state.commit.value(), state.last.value());
+  }
+  if (state.paused) text += " paused";
+  return fmt::format("{:<{}}", text, cell_width);
+}
+
+std::string seconds(SimTime at) {
+  return fmt::format("{:>12.6f}", std::chrono::duration<double>(at.time_since_epoch()).count());
+}
+
+// One line with the state of all nodes per moment at which a node has changed, with faults in between.
+class TableTrace final : public TraceWriter {
+ public:
+  TableTrace(std::FILE* file, std::string_view title) : file_(file), title_(title) {}
+
+  void on_trace(const TraceEvent& event) override {
+    if (event.at != at_) {
+      flush();
+      at_ = event.at;
+    }
+    if (event.kind == TraceKind::state) {
+      const auto place = static_cast<std::size_t>(event.node.value()) - 1;
+      if (place >= nodes_.size()) nodes_.resize(place + 1);
+      nodes_[place] = {*event.state, true};
+    } else if (event.other != nobody) {
+      cuts_ += fmt::format(" {} {}→{}", event.name, event.node.value(), event.other.value());
+    } else if (event.kind == TraceKind::life || event.kind == TraceKind::fault) {
+      if (!begun_) head();
+      const std::string where = event.node == nobody ? std::string() : fmt::format(" node {}:", event.node.value());
+      write_line(file_, fmt::format("{}  --{} {}{}{}", seconds(event.at), where, event.name,
+                                    event.name.empty() || event.text.empty() ? "" : " ", event.text));
+    }
+  }
+
+  void finish(std::string_view failure) override {
+    flush();
+    if (!failure.empty()) write_line(file_, "failed: " + std::string(failure));
+  }
+
+ private:
+  struct Column {
+    NodeView state;
+    bool changed = false;
+  };
+
+  void head() {
+    begun_ = true;
+    write_line(file_, title_);
+    write_line(file_, "role, term, commit/last; * has changed");
+    std::string line = "     seconds ";
+    for (const Column& node : nodes_)
+      line += fmt::format(" {:<{}}", fmt::format("node {}", node.state.id.value()), cell_width - 1);
+    write_line(file_, line);
+  }
+
+  // All changes of one moment share a line.
+  void flush() {
+    if (!begun_) head();
+    if (!cuts_.empty()) write_line(file_, seconds(at_) + "  --" + std::exchange(cuts_, {}));
+    std::string line = seconds(at_) + " ";
+    bool changed = false;
+    for (Column& node : nodes_) {
+      changed = changed || node.changed;
+      line += cell(node.state, std::exchange(node.changed, false));
+    }
+    if (changed) write_line(file_, line.substr(0, line.find_last_not_of(' ') + 1));
+  }
+
+  std::FILE* file_;
+  std::string title_;
+  bool begun_ = false;
+  SimTime at_{};
+  std::vector<Column> nodes_;
+  std::string cuts_;  // connections cut and restored at this moment
+};
+
+constexpr std::size_t max_text = 100;  // bytes of a note
+constexpr std::string_view shade = "rect rgb(255, 232, 226)";
+
+// Removes Mermaid's own syntax: entities start with `#`, comments with `%%`, and statements end with `;` or a line
+// break.
+std::string plain(std::string_view text) {
+  std::string out;
+  const bool whole = text.size() <= max_text;
+  if (!whole) {
+    std::size_t end = max_text;
+    while (end > 0 && (static_cast<unsigned char>(text[end]) & 0xc0u) == 0x80u)
+      --end;  // keeps UTF-8 characters whole
+    text = text.substr(0, end);
+  }
+  for (const char c : text) {
+    switch (c) {
+      case '#': out += "#35;"; break;
+      case ';': out += "#59;"; break;
+      case '%': out += "#37;"; break;
+      case '<': out += "#lt;"; break;
+      default: out += static_cast<unsigned char>(c) < 0x20 ? ' ' : c;
+    }
+  }
+  if (!whole) out += "…";
+  return out;
+}
+
+// Omits sender and receiver from the message's text, because the arrow shows them.
+std::string without_endpoints(const PeerMessage& message) {
+  std::string text = short_form(message);
+  const std::string way = fmt::format(" {}→{}", message.from.value(), message.to.value());
+  if (const std::size_t at = text.find(way); at != std::string::npos) text.erase(at, way.size());
+  return text;
+}
 
 struct Named {
   std::string_view name;
@@ -51,11 +192,6 @@ constexpr std::array extensions = {Named{".jsonl", TraceFormat::json},      Name
                                    Named{".htm", TraceFormat::html}};
 
 }  // namespace
-
-void write_line(std::FILE* file, std::string_view line) {
-  std::fwrite(line.data(), 1, line.size(), file);
-  std::fputc('\n', file);
-}
 
 std::optional<TraceFormat> trace_format(std::string_view name) {
   for (const Named& known : formats) {
@@ -77,119 +213,10 @@ std::unique_ptr<TraceWriter> make_trace_writer(std::FILE* file, TraceFormat form
     case TraceFormat::json: return std::make_unique<JsonTrace>(file, title);
     case TraceFormat::table: return std::make_unique<TableTrace>(file, title);
     case TraceFormat::mermaid: return std::make_unique<MermaidTrace>(file, title);
-    case TraceFormat::html: return std::make_unique<PageTrace>(file, title);
+    case TraceFormat::html: return std::make_unique<JsonTrace>(file, title, page_html);
   }
   return nullptr;
 }
-
-namespace {
-
-constexpr std::size_t cell_width = 31;
-
-std::string cell(const NodeView& state, bool changed) {
-  std::string text = (changed ? "*" : " ") + std::string(role_word(state));
-  if (state.up && !state.failed) {
-    text = fmt::format("{:<14} t{} {}/{}", text, state.term.value(), state.commit.value(), state.last.value());
-  }
-  if (state.paused) text += " paused";
-  return fmt::format("{:<{}}", text, cell_width);
-}
-
-std::string seconds(SimTime at) {
-  return fmt::format("{:>12.6f}", std::chrono::duration<double>(at.time_since_epoch()).count());
-}
-
-}  // namespace
-
-void TableTrace::head() {
-  begun_ = true;
-  write_line(file_, title_);
-  write_line(file_, "role, term, commit/last; * has changed");
-  std::string line = "     seconds ";
-  for (const Column& node : nodes_)
-    line += fmt::format(" {:<{}}", fmt::format("node {}", node.state.id.value()), cell_width - 1);
-  write_line(file_, line);
-}
-
-// All changes of one moment share a line.
-void TableTrace::flush() {
-  if (!begun_) head();
-  if (!cuts_.empty()) write_line(file_, seconds(at_) + "  --" + std::exchange(cuts_, {}));
-  std::string line = seconds(at_) + " ";
-  bool changed = false;
-  for (Column& node : nodes_) {
-    changed = changed || node.changed;
-    line += cell(node.state, std::exchange(node.changed, false));
-  }
-  if (changed) write_line(file_, line.substr(0, line.find_last_not_of(' ') + 1));
-}
-
-void TableTrace::on_trace(const TraceEvent& event) {
-  if (event.at != at_) {
-    flush();
-    at_ = event.at;
-  }
-  if (event.kind == TraceKind::state) {
-    const auto place = static_cast<std::size_t>(event.node.value()) - 1;
-    if (place >= nodes_.size()) nodes_.resize(place + 1);
-    nodes_[place] = {*event.state, true};
-  } else if (event.other != nobody) {
-    cuts_ += fmt::format(" {} {}→{}", event.name, event.node.value(), event.other.value());
-  } else if (event.kind == TraceKind::life || event.kind == TraceKind::fault) {
-    if (!begun_) head();
-    const std::string where = event.node == nobody ? std::string() : fmt::format(" node {}:", event.node.value());
-    write_line(file_, fmt::format("{}  --{} {}{}{}", seconds(event.at), where, event.name,
-                                  event.name.empty() || event.text.empty() ? "" : " ", event.text));
-  }
-}
-
-void TableTrace::finish(std::string_view failure) {
-  flush();
-  if (!failure.empty()) write_line(file_, "failed: " + std::string(failure));
-}
-
-namespace {
-
-constexpr std::size_t max_text = 100;  // bytes of a note
-constexpr std::string_view shade = "rect rgb(255, 232, 226)";
-
-// Removes Mermaid's own syntax: entities start with `#`, comments with `%%`, and statements end with `;` or a line
-// break.
-std::string plain(std::string_view text) {
-  std::string out;
-  const bool whole = text.size() <= max_text;
-  if (!whole) {
-    std::size_t end = max_text;
-    while (end > 0 && (static_cast<unsigned char>(text[end]) & 0xc0u) == 0x80u)
-      --end;  // keeps UTF-8 characters whole
-    text = text.substr(0, end);
-  }
-  for (const char c : text) {
-    if (c == '#') {
-      out += "#35;";
-    } else if (c == ';') {
-      out += "#59;";
-    } else if (c == '%') {
-      out += "#37;";
-    } else if (c == '<') {
-      out += "#lt;";
-    } else {
-      out += static_cast<unsigned char>(c) < 0x20 ? ' ' : c;
-    }
-  }
-  if (!whole) out += "…";
-  return out;
-}
-
-// Omits sender and receiver from the message's text, because the arrow shows them.
-std::string without_endpoints(const PeerMessage& message) {
-  std::string text = short_form(message);
-  const std::string way = fmt::format(" {}→{}", message.from.value(), message.to.value());
-  if (const std::size_t at = text.find(way); at != std::string::npos) text.erase(at, way.size());
-  return text;
-}
-
-}  // namespace
 
 void MermaidTrace::add(std::string line) {
   lines_.push_back(std::move(line));
@@ -292,37 +319,6 @@ void MermaidTrace::finish(std::string_view failure) {
     write_line(file_, line);
   if (!cuts_.empty()) write_line(file_, "end");
   if (!failure.empty()) write_line(file_, over_all() + "failed: " + plain(failure.substr(0, failure.find('\n'))));
-}
-
-namespace {
-
-// The text before `mark`, and the text after it.
-std::pair<std::string_view, std::string_view> cut_at(std::string_view text, std::string_view mark) {
-  const std::size_t at = text.find(mark);
-  if (at == std::string_view::npos) return {text, {}};
-  return {text.substr(0, at), text.substr(at + mark.size())};
-}
-
-void write(std::FILE* file, std::string_view text) { std::fwrite(text.data(), 1, text.size(), file); }
-
-constexpr std::string_view trace_mark = "{{trace}}\n";
-
-}  // namespace
-
-PageTrace::PageTrace(std::FILE* file, std::string_view title) : file_(file) {
-  const auto [head, body] = cut_at(cut_at(page_html, trace_mark).first, "{{style}}\n");
-  write(file_, head);
-  write(file_, page_css);
-  write(file_, body);
-  write_line(file_, json_begin(title));
-}
-
-void PageTrace::finish(std::string_view failure) {
-  write_line(file_, json_end(failure));
-  const auto [data_end, rest] = cut_at(cut_at(page_html, trace_mark).second, "{{script}}\n");
-  write(file_, data_end);
-  write(file_, page_js);
-  write(file_, rest);
 }
 
 }  // namespace keel::sim

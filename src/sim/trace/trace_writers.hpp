@@ -2,7 +2,6 @@
 
 #include <cstdint>
 #include <deque>
-#include <optional>
 #include <set>
 #include <string>
 #include <utility>
@@ -11,31 +10,6 @@
 #include "keel/sim/trace_writer.hpp"
 
 namespace keel::sim {
-
-void write_line(std::FILE* file, std::string_view line);
-
-// One line with the state of all nodes per moment at which a node has changed, with faults in between.
-class TableTrace final : public TraceWriter {
- public:
-  TableTrace(std::FILE* file, std::string_view title) : file_(file), title_(title) {}
-  void on_trace(const TraceEvent& event) override;
-  void finish(std::string_view failure) override;
-
- private:
-  struct Column {
-    NodeView state;
-    bool changed = false;
-  };
-  void head();
-  void flush();
-
-  std::FILE* file_;
-  std::string title_;
-  bool begun_ = false;
-  SimTime at_{};
-  std::vector<Column> nodes_;
-  std::string cuts_;  // connections cut and restored at this moment
-};
 
 // A sequence diagram of the last lines, as many as a browser can draw.
 class MermaidTrace final : public TraceWriter {
@@ -65,17 +39,6 @@ class MermaidTrace final : public TraceWriter {
   std::deque<std::string> lines_;
   std::uint64_t left_out_ = 0;
   bool shaded_before_ = false;  // a partition was active at the end of the omitted lines
-};
-
-// A page that contains the trace as JSON lines. Its code is in src/sim/trace/page/.
-class PageTrace final : public TraceWriter {
- public:
-  PageTrace(std::FILE* file, std::string_view title);
-  void on_trace(const TraceEvent& event) override { write_line(file_, json_line(event)); }
-  void finish(std::string_view failure) override;
-
- private:
-  std::FILE* file_;
 };
 
 }  // namespace keel::sim
