@@ -1,9 +1,13 @@
 #include "sim/host.hpp"
 
+#include <algorithm>
+
 #include "keel/base/assert.hpp"
 #include "keel/sim/register_machine.hpp"
 #include "keel/storage/file_snapshot_store.hpp"
 #include "keel/storage/write_ahead_log.hpp"
+#include "node/state/old_log_store.hpp"
+#include "node/storage/snapshot_set.hpp"
 
 namespace keel::sim {
 namespace {
@@ -22,13 +26,113 @@ constexpr EventMask rare_events = bit_of<RoleChanged>() | bit_of<TermChanged>() 
 Instant boot_time(Random& random) { return Instant(random.between(std::chrono::hours(1), std::chrono::hours(1000))); }
 
 DiskTiming timing(const WorldOptions& options) {
-  DiskTiming timing;
-  timing.write_min = options.sync_latency;
-  timing.write_max = options.sync_latency + options.sync_jitter;
-  return timing;
+  return {.write_min = options.sync_latency, .write_max = options.sync_latency + options.sync_jitter};
 }
 
+// Shows a gate the commands as they were submitted, without marks.
+class MarkStrippingGate final : public AppendGate {
+ public:
+  explicit MarkStrippingGate(std::unique_ptr<AppendGate> inner) : inner_(std::move(inner)) {}
+  Result<void> started(GateHost& host) override { return inner_->started(host); }
+  void stopped() override { inner_->stopped(); }
+  bool has(const Entry& entry) override { return inner_->has(bare(entry)); }
+  void fetch(const Entry& entry, NodeId from, Completion<void> done) override {
+    inner_->fetch(bare(entry), from, std::move(done));
+  }
+  void read(std::string_view name, std::uint64_t offset, std::size_t max_bytes, Completion<DataPiece> done) override {
+    inner_->read(name, offset, max_bytes, std::move(done));
+  }
+  void log_starts_at(Index first) override { inner_->log_starts_at(first); }
+
+ private:
+  static Entry bare(const Entry& entry) {
+    if (mark_of(entry.payload.bytes()) == 0) return entry;
+    return {entry.index, entry.term, entry.kind, Payload::copy_of(unmarked(entry.payload.bytes()))};
+  }
+
+  std::unique_ptr<AppendGate> inner_;
+};
+
 }  // namespace
+
+// Tells the World what the node's log store finds, when it gets a batch, and when that batch is durable.
+class Host::WatchedLog final : public LogStore {
+ public:
+  explicit WatchedLog(Host& host) : host_(host), inner_(host.make_log()) {}
+
+  Result<Recovered> open() override { return reported(inner_->open()); }
+  Result<Recovered> open_corrected() override { return reported(inner_->open_corrected()); }
+  Result<Recovered> open_damaged() override {
+    Result<Recovered> rest = inner_->open_damaged();
+    if (rest) host_.world_.checks().opened_damaged(host_.id_, *rest);
+    return rest;
+  }
+  void write(WriteBatch batch, Completion<void> done) override {
+    if (batch.notes && is_store_of_first_release(*inner_)) batch.notes.reset();  // such a store keeps no notes
+    host_.world_.on_write(host_.id_, batch);
+    inner_->write(std::move(batch), [this, done = std::move(done)](Result<void> result) mutable {
+      if (result) report_durable();
+      done(std::move(result));
+    });
+  }
+  void read(IndexRange range, std::size_t max_bytes, Completion<std::vector<Entry>> done) override {
+    inner_->read(range, max_bytes, std::move(done));
+  }
+  [[nodiscard]] LogStats stats() const override { return inner_->stats(); }
+  void close() override { inner_->close(); }
+  [[nodiscard]] bool can_replace() const override { return inner_->can_replace(); }
+  void replace(Entry entry, Completion<void> done) override { inner_->replace(std::move(entry), std::move(done)); }
+
+ private:
+  Result<Recovered> reported(Result<Recovered> found) {
+    if (found) host_.world_.on_opened(host_.id_, *found);
+    return found;
+  }
+  void report_durable() {
+    host_.world_.on_durable(host_.id_);
+    if (host_.world_.checks().durable(host_.id_).last() > Index()) host_.bootstrapped_ = true;
+  }
+
+  Host& host_;
+  std::unique_ptr<LogStore> inner_;
+};
+
+// Tells the checks which snapshots are durable. Reads sources in small pieces, so that a transfer takes many messages.
+class Host::WatchedSnapshots final : public SnapshotStore {
+ public:
+  explicit WatchedSnapshots(Host& host) : host_(host), inner_(host.make_snapshots()) {}
+
+  Result<FoundSnapshots> open() override {
+    Result<FoundSnapshots> found = inner_->open();
+    if (found) host_.world_.checks().found(host_.id_, *found);
+    return found;
+  }
+  void save(LogBase base, std::unique_ptr<SnapshotSource> source, Completion<SnapshotInfo> done) override {
+    const std::size_t piece_bytes = host_.world_.options_.snapshot_piece_bytes;
+    auto pieces =
+        std::make_unique<FunctionSource>([source = std::move(source), piece_bytes](std::size_t most, auto got) {
+          source->read(std::min(most, piece_bytes), std::move(got));
+        });
+    inner_->save(std::move(base), std::move(pieces), [this, done = std::move(done)](auto saved) mutable {
+      if (saved) host_.world_.checks().saved(host_.id_, *saved);
+      done(std::move(saved));
+    });
+  }
+  void read(Index index, std::uint64_t offset, std::size_t max_bytes,
+            Completion<std::vector<std::byte>> done) override {
+    inner_->read(index, offset, max_bytes, std::move(done));
+  }
+  void drop(Index index, Completion<void> done) override {
+    host_.world_.checks().drops(host_.id_, index);
+    inner_->drop(index, std::move(done));
+  }
+  void limit_reserve(std::uint64_t bytes) override { inner_->limit_reserve(bytes); }
+  void close() override { inner_->close(); }
+
+ private:
+  Host& host_;
+  std::unique_ptr<SnapshotStore> inner_;
+};
 
 Host::Host(World& world, NodeId id)
     : world_(world),
@@ -89,21 +193,8 @@ std::unique_ptr<SnapshotStore> Host::make_snapshots() {
 
 // A store can be opened only once, so each start creates new ones.
 void Host::make_stores() {
-  World& world = world_;
-  const NodeId id = id_;
-  log_ = std::make_unique<WatchedLog>(
-      make_log(), WatchedLog::Watcher{[&world, id](const Recovered& found) { world.on_opened(id, found); },
-                                      [&world, id](const Recovered& rest) { world.checks_.opened_damaged(id, rest); },
-                                      [&world, id](const WriteBatch& batch) { world.on_write(id, batch); },
-                                      [this] {
-                                        world_.on_durable(id_);
-                                        if (world_.checks_.durable(id_).last() > Index()) bootstrapped_ = true;
-                                      }});
-  snapshots_ = std::make_unique<WatchedSnapshots>(
-      make_snapshots(), world_.options_.snapshot_piece_bytes,
-      WatchedSnapshots::Watcher{[&world, id](const FoundSnapshots& found) { world.checks_.found(id, found); },
-                                [&world, id](const SnapshotInfo& info) { world.checks_.saved(id, info); },
-                                [&world, id](Index index) { world.checks_.drops(id, index); }});
+  log_ = std::make_unique<WatchedLog>(*this);
+  snapshots_ = std::make_unique<WatchedSnapshots>(*this);
 }
 
 // A node with an empty log bootstraps or joins. If its log has had a durable entry before, the contents were lost, and
@@ -127,17 +218,14 @@ Result<std::unique_ptr<Node>> Host::start_node() {
 }
 
 void Host::make_machine() {
-  const auto make = [this] {
+  const auto applied = std::bind_front(&World::on_applied, &world_, id_);
+  const auto reached = [this](Index up_to, StateMachine& inner) {
+    if (const auto* state = dynamic_cast<const Digestible*>(&inner))
+      world_.checks_.reached(id_, up_to, state->digest());
+  };
+  const auto make = [&] {
     auto machine = world_.options_.machine ? world_.options_.machine(id_) : std::make_unique<RegisterMachine>();
-    return std::make_unique<WatchedMachine>(
-        std::move(machine),
-        WatchedMachine::Watcher{[&world = world_, id = id_](const Command& command, std::string_view reply) {
-                                  world.on_applied(id, command, reply);
-                                },
-                                [&world = world_, id = id_](Index up_to, StateMachine& inner) {
-                                  const auto* state = dynamic_cast<const Digestible*>(&inner);
-                                  if (state != nullptr) world.checks_.reached(id, up_to, state->digest());
-                                }});
+    return std::make_unique<WatchedMachine>(std::move(machine), WatchedMachine::Watcher{applied, reached});
   };
   machine_ = make();
   const bool keeps = world_.options_.durable_machine;

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "keel/node/node.hpp"
+#include "keel/port/append_gate.hpp"
 #include "keel/sim/clock.hpp"
 #include "keel/sim/executor.hpp"
 #include "keel/sim/sim_disk.hpp"
@@ -80,6 +81,9 @@ class Host final : private Observer {
   std::vector<Event> events;
 
  private:
+  class WatchedLog;
+  class WatchedSnapshots;
+
   [[nodiscard]] EventMask wants() const override;
   void on_event(const Event& event) override;
   void make_stores();
@@ -113,8 +117,8 @@ class Host final : private Observer {
   std::unique_ptr<WatchedMachine> machine_;
   // Sits between `machine_` and the node if WorldOptions::machine_latency or durable_machine is set.
   std::unique_ptr<SlowMachine> slow_machine_;
-  std::unique_ptr<Transport> transport_;     // null: the node uses the network directly
-  std::unique_ptr<MarkStrippingGate> gate_;  // null: the node has no gate
+  std::unique_ptr<Transport> transport_;  // null: the node uses the network directly
+  std::unique_ptr<AppendGate> gate_;      // null: the node has no gate
   std::unique_ptr<Node> node_;
 };
 

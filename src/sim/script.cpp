@@ -126,8 +126,7 @@ SubmittedCommand World::post_command(NodeArg node, std::string_view command, Sub
     commands_[id - 1].position = position;
     if (also) also(position);
   };
-  const std::vector<std::byte> bytes = mark(id, as_bytes(command));
-  this->node(node).submit(bytes, std::move(options),
+  this->node(node).submit(as_bytes(mark(id, command)), std::move(options),
                           [this, id](Result<Applied> result) { answer(id, std::move(result)); });
   touch(node.id);
   return {*this, id};

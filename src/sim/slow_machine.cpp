@@ -4,6 +4,8 @@
 
 #include "core/base/byte_text.hpp"
 #include "keel/base/assert.hpp"
+#include "keel/port/snapshot_source.hpp"
+#include "node/storage/snapshot_set.hpp"
 
 namespace keel::sim {
 namespace {
@@ -13,44 +15,12 @@ constexpr double at_once = 0.3;
 constexpr double synced = 0.05;
 constexpr Duration longest_call_for_one_timer = std::chrono::milliseconds(2);
 
-using Bytes = std::vector<std::byte>;
-
-class BytesSource final : public SnapshotSource {
- public:
-  explicit BytesSource(ByteView bytes) : left_(bytes) {}
-  void read(std::size_t max_bytes, Completion<Bytes> done) override {
-    const ByteView piece = left_.first(std::min(left_.size(), max_bytes));
-    left_ = left_.subspan(piece.size());
-    done(Bytes(piece.begin(), piece.end()));
-  }
-
- private:
-  ByteView left_;
-};
-
-// Copies what is read from another source.
-class CopyingSource final : public SnapshotSource {
- public:
-  CopyingSource(std::unique_ptr<SnapshotSource> source, std::shared_ptr<Bytes> copy)
-      : source_(std::move(source)), copy_(std::move(copy)) {}
-  void read(std::size_t max_bytes, Completion<Bytes> done) override {
-    source_->read(max_bytes, [copy = copy_, done = std::move(done)](Result<Bytes> piece) mutable {
-      if (piece) copy->insert(copy->end(), piece->begin(), piece->end());
-      done(std::move(piece));
-    });
-  }
-
- private:
-  std::unique_ptr<SnapshotSource> source_;
-  std::shared_ptr<Bytes> copy_;
-};
-
 }  // namespace
 
 void MachineImage::add(std::span<const Command> commands, Index up_to, Random& random) {
   Batch batch{up_to, {}};
   for (const Command& command : commands) {
-    batch.commands.push_back({command, {reinterpret_cast<const char*>(command.bytes.data()), command.bytes.size()}});
+    batch.commands.push_back({command, std::string(command.text())});
     batch.commands.back().command.context = nullptr;
     batch.commands.back().command.timer_id = {};
     batch.commands.back().command.timers = nullptr;  // the timer table is destroyed with the node
@@ -59,7 +29,7 @@ void MachineImage::add(std::span<const Command> commands, Index up_to, Random& r
   if (random.chance(synced)) sync();
 }
 
-void MachineImage::restored(Index index, Bytes snapshot) {
+void MachineImage::restored(Index index, std::string snapshot) {
   restored_at_ = index;
   snapshot_ = std::move(snapshot);
   batches_.clear();
@@ -76,8 +46,8 @@ bool MachineImage::crash(Random& random) {
 bool MachineImage::load_into(WatchedMachine& machine) const {
   if (restored_at_ > Index()) {
     const auto loaded = std::make_shared<bool>(false);
-    machine.restore(std::make_unique<BytesSource>(snapshot_), restored_at_,
-                    [loaded](const Result<void>& restored) { *loaded = restored.has_value(); });
+    machine.restore(make_snapshot_source([left = snapshot_]() mutable { return std::exchange(left, {}); }),
+                    restored_at_, [loaded](const Result<void>& restored) { *loaded = restored.has_value(); });
     if (!*loaded) return false;
   }
   std::vector<Command> commands;
@@ -138,8 +108,14 @@ void SlowMachine::answer(Result<Replies> replies) {
 // atomically at the end.
 void SlowMachine::restore(std::unique_ptr<SnapshotSource> source, Index index, Completion<void> done) {
   KEEL_ASSERT(!work_, "a machine is restored between two batches");
-  const auto copy = std::make_shared<Bytes>();
-  inner().restore(std::make_unique<CopyingSource>(std::move(source), copy), index,
+  const auto copy = std::make_shared<std::string>();
+  auto read_and_copy = [source = std::move(source), copy](std::size_t most, Completion<std::vector<std::byte>> got) {
+    source->read(most, [copy, got = std::move(got)](Result<std::vector<std::byte>> piece) mutable {
+      if (piece) copy->append(as_text(*piece));
+      got(std::move(piece));
+    });
+  };
+  inner().restore(std::make_unique<FunctionSource>(std::move(read_and_copy)), index,
                   [this, index, copy, done = std::move(done)](Result<void> restored) mutable {
                     if (restored && image_ != nullptr) image_->restored(index, std::move(*copy));
                     done(std::move(restored));

@@ -24,7 +24,7 @@ struct MachineCounts {
 // applied since. Outlives the process.
 class MachineImage {
  public:
-  void restored(Index index, std::vector<std::byte> snapshot);
+  void restored(Index index, std::string snapshot);
   void add(std::span<const Command> commands, Index up_to, Random& random);
   void sync() { synced_ = batches_.size(); }
   // Power loss: may lose the last of the unsynced batches. True if any were lost.
@@ -46,7 +46,7 @@ class MachineImage {
     std::vector<Stored> commands;
   };
   Index restored_at_;  // 0: the machine began empty
-  std::vector<std::byte> snapshot_;
+  std::string snapshot_;
   std::vector<Batch> batches_;
   std::size_t synced_ = 0;  // this many batches survive a crash
 };

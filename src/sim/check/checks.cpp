@@ -362,7 +362,7 @@ void SafetyChecks::applied(NodeId node, const Command& command, std::string_view
   if (command.index.value() > applied_.size()) applied_.resize(command.index.value());
   AppliedEntry& entry = applied_[slot(command.index)];
   const std::uint64_t digest = mix(static_cast<std::uint64_t>(command.kind), digest_of(command.bytes));
-  const std::string_view text = command.text().substr(mark_of(command.bytes) == 0 ? 0 : command_mark_size);
+  const std::string_view text = as_text(unmarked(command.bytes));
   if (entry.first.node == nobody) {
     entry = {command.term, digest, {node, command.index, std::string(text), std::string(reply)}};
     entry.is_of_sessions = command.kind == EntryKind::session;

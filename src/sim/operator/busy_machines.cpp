@@ -8,7 +8,6 @@
 
 #include <fmt/format.h>
 
-#include "core/base/byte_text.hpp"
 #include "sim/operator/site.hpp"
 #include "sim/operator/steps.hpp"
 #include "sim/watched.hpp"
@@ -66,8 +65,7 @@ class Load::Callers : public std::enable_shared_from_this<Callers> {
     Server& server = *members_[number % members_.size()];
     if (!server.runs()) return call_after(shortest_cycle);
     const std::string text = fmt::format("load{}+={:x<{}}", number % 8, "", command_bytes);
-    const std::vector<std::byte> marked = mark(number, as_bytes(text));
-    server.submit(std::string(as_text(marked)), number % 7 < 3 && server.has_sessions(), timeout,
+    server.submit(mark(number, text), number % 7 < 3 && server.has_sessions(), timeout,
                   [self = shared_from_this(), &ledger = server.ledger(), number,
                    begun = site_.now()](const Result<Applied>& result) {
                     self->record(ledger, number, result);

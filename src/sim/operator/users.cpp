@@ -5,7 +5,6 @@
 #include <fmt/format.h>
 
 #include "client/remote_source.hpp"
-#include "core/base/byte_text.hpp"
 #include "sim/watched.hpp"
 
 namespace keel::sim {
@@ -85,9 +84,7 @@ void Users::connect(User& user, bool has_session) {
 
 // An append shows in its reply whether it was applied twice.
 std::string Users::next_command() {
-  const std::string command = make_command_ ? make_command_(random_) : fmt::format("k{}+=x", random_.below(8));
-  const std::vector<std::byte> marked = mark(++commands_, as_bytes(command));
-  return std::string(as_text(marked));
+  return mark(++commands_, make_command_ ? make_command_(random_) : fmt::format("k{}+=x", random_.below(8)));
 }
 
 Completion<Applied> Users::recorded(Ledger& ledger, bool in_session, Completion<Applied> then) {
