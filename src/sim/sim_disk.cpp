@@ -4,10 +4,12 @@
 #include <deque>
 #include <limits>
 #include <optional>
+#include <ranges>
 #include <set>
 
 #include <fmt/format.h>
 
+#include "core/base/try.hpp"
 #include "keel/base/assert.hpp"
 #include "sim/sim_files.hpp"
 
@@ -27,6 +29,16 @@ constexpr std::string_view power_off = "the power is off";
 std::unexpected<Error> refused(DiskOp op, std::string_view file, std::string_view reason) {
   const ErrorCode code = reason == full ? ErrorCode::overloaded : ErrorCode::io;
   return keel::fail(code, fmt::format("{} {}: {}", op_names[slot(op)], file, reason));
+}
+
+std::unexpected<Error> no_such_file(DiskOp op, std::string_view file) {
+  return keel::fail(ErrorCode::not_found, fmt::format("{} {}: No such file or directory", op_names[slot(op)], file));
+}
+
+std::shared_ptr<SimInode> inode_with(ByteView contents) {
+  auto inode = std::make_shared<SimInode>();
+  inode->write(0, contents);
+  return inode;
 }
 
 class SimFile final : public File {
@@ -73,6 +85,9 @@ struct SimMedia::State {
 
   State(std::uint64_t seed, DiskTiming timing) : random(seed), timing(timing) {}
 
+  Duration file_time() { return random.between(timing.file_min, timing.file_max); }
+  Duration read_time() { return random.between(timing.read_min, timing.read_max); }
+  Duration write_time() { return random.between(timing.write_min, timing.write_max); }
   // Whether the operation of this kind that begins now must fail.
   bool count(DiskOp op) {
     const std::uint64_t number = ++begun[slot(op)];
@@ -125,6 +140,10 @@ struct SimMedia::State {
     if (part == Left::part || part == Left::scattered) ++troubles.torn;
     least_left = std::min(least_left, part);
   }
+  [[nodiscard]] std::vector<std::string> names() const {
+    const auto keys = std::views::keys(files);
+    return {keys.begin(), keys.end()};
+  }
   [[nodiscard]] std::uint64_t used() const {
     std::uint64_t bytes = 0;
     for (const auto& [name, inode] : files) {
@@ -168,13 +187,7 @@ SimMedia SimMedia::copy(std::uint64_t seed) const {
   return made;
 }
 
-std::vector<std::string> SimMedia::files() const {
-  std::vector<std::string> names;
-  for (const auto& [name, inode] : state_->files) {
-    names.push_back(name);
-  }
-  return names;
-}
+std::vector<std::string> SimMedia::files() const { return state_->names(); }
 
 std::vector<std::byte> SimMedia::contents(std::string_view name) const {
   const SimInode& inode = state_->inode(name);
@@ -186,9 +199,7 @@ std::vector<std::byte> SimMedia::contents(std::string_view name) const {
 std::uint64_t SimMedia::size(std::string_view name) const { return state_->inode(name).size(); }
 
 void SimMedia::put(std::string_view name, ByteView contents) {
-  auto inode = std::make_shared<SimInode>();
-  inode->write(0, contents);
-  state_->files.insert_or_assign(std::string(name), std::move(inode));
+  state_->files.insert_or_assign(std::string(name), inode_with(contents));
 }
 
 void SimMedia::erase(std::string_view name) {
@@ -225,10 +236,14 @@ const SimMedia::Troubles& SimMedia::troubles() const { return state_->troubles; 
 
 // A pending operation.
 struct SimDisk::Operation {
+  using Survive = std::move_only_function<void(bool power)>;
+  Operation(
+      Duration time, Task whole, Survive part = [](bool) {})
+      : takes(time), finish(std::move(whole)), survive(std::move(part)) {}
+
   Duration takes;
-  std::move_only_function<void()> finish;  // performs the operation and calls its completion
-  std::move_only_function<void(bool power)>
-      survive;  // applies the part that survives a power cut or a kill, without completion
+  Task finish;      // performs the operation and calls its completion
+  Survive survive;  // applies the part that survives a power cut or a kill, without completion
 };
 
 class SimDisk::Lane {
@@ -338,20 +353,14 @@ Result<void> SimDisk::lock() {
 
 Result<std::vector<std::string>> SimDisk::list() {
   if (!alive_) return refused(DiskOp::open, "directory", power_off);
-  std::vector<std::string> names;
-  for (const auto& [name, inode] : media_->files) {
-    names.push_back(name);
-  }
-  return names;
+  return media_->names();
 }
 
 Result<std::unique_ptr<File>> SimDisk::open(std::string_view name) {
   if (!alive_) return refused(DiskOp::open, name, power_off);
   if (media_->count(DiskOp::open)) return media_->refuse(DiskOp::open, name, broken);
   const auto found = media_->files.find(name);
-  if (found == media_->files.end()) {
-    return keel::fail(ErrorCode::not_found, fmt::format("open {}: No such file or directory", name));
-  }
+  if (found == media_->files.end()) return no_such_file(DiskOp::open, name);
   return std::make_unique<SimFile>(found->second, std::string(name));
 }
 
@@ -359,12 +368,9 @@ Result<std::uint64_t> SimDisk::size(File& file) { return sim_file(file).inode()-
 
 Result<std::vector<std::byte>> SimDisk::read_now(File& file, std::uint64_t offset, std::size_t size) {
   if (!alive_) return refused(DiskOp::read, file.name(), power_off);
-  if (media_->count(DiskOp::read)) return media_->refuse(DiskOp::read, file.name(), broken);
-  const SimInode& inode = *sim_file(file).inode();
-  const std::uint64_t left = offset < inode.size() ? inode.size() - offset : 0;
-  std::vector<std::byte> bytes(static_cast<std::size_t>(std::min<std::uint64_t>(size, left)));
-  inode.read(offset, bytes);
-  return bytes;
+  KEEL_ASSIGN(const BlockPtr block,
+              media_->read(*sim_file(file).inode(), file.name(), offset, size, media_->count(DiskOp::read)));
+  return std::vector<std::byte>(block->data(), block->data() + block->size());
 }
 
 Result<void> SimDisk::sync_now(File& file) {
@@ -394,11 +400,7 @@ Result<void> SimDisk::replace_now(std::string_view name, ByteView contents) {
   if (!alive_) return refused(DiskOp::replace, name, power_off);
   if (media_->count(DiskOp::replace)) return media_->refuse(DiskOp::replace, name, broken);
   if (media_->used() + contents.size() > media_->capacity) return media_->refuse(DiskOp::replace, name, full);
-  if (power || media_->random.chance(0.5)) {
-    auto inode = std::make_shared<SimInode>();
-    inode->write(0, contents);
-    media_->files.insert_or_assign(std::string(name), std::move(inode));
-  }
+  if (power || media_->random.chance(0.5)) media_->files.insert_or_assign(std::string(name), inode_with(contents));
   if (power) return {};
   crash();
   return refused(DiskOp::replace, name, power_off);
@@ -407,26 +409,22 @@ Result<void> SimDisk::replace_now(std::string_view name, ByteView contents) {
 void SimDisk::create(std::string name, std::uint64_t size, Completion<std::unique_ptr<File>> done) {
   KEEL_ASSERT(size % block_size == 0, "files are made of whole blocks");
   const bool fails = media_->count(DiskOp::create);
-  auto operation = std::make_unique<Operation>();
-  operation->takes = media_->random.between(media_->timing.file_min, media_->timing.file_max);
-  operation->survive = [this, name, size](bool power) {
+  auto survive = [this, name, size](bool power) {
     if (media_->files.contains(name) || media_->random.chance(0.25)) return;
     const std::uint64_t sectors = size / sector_size + 1;
     const std::uint64_t reached = power ? media_->random.below(sectors) * sector_size : size;
     media_->files.emplace(name, std::make_shared<SimInode>(media_->random.chance(0.25) ? size : reached));
   };
-  operation->finish = [this, name, size, fails, done = std::move(done)]() mutable {
+  auto complete = [this, name, size, fails, done = std::move(done)]() mutable {
     done(media_->create(name, std::make_shared<SimInode>(size), fails));
   };
-  submit(*files_, std::move(operation));
+  submit(*files_, std::make_unique<Operation>(media_->file_time(), std::move(complete), std::move(survive)));
 }
 
 void SimDisk::create_with(std::string name, std::vector<DiskBuffer> contents, Completion<std::unique_ptr<File>> done) {
   const bool fails = media_->count(DiskOp::create);
   auto bytes = std::make_shared<std::vector<std::byte>>(joined(contents));
-  auto operation = std::make_unique<Operation>();
-  operation->takes = media_->random.between(media_->timing.file_min, media_->timing.file_max);
-  operation->survive = [this, name, bytes](bool power) {
+  auto survive = [this, name, bytes](bool power) {
     if (media_->files.contains(name) || media_->random.chance(0.25)) return;
     auto inode = std::make_shared<SimInode>(media_->random.chance(0.5) ? bytes->size() : 0);
     if (power) {
@@ -436,53 +434,45 @@ void SimDisk::create_with(std::string name, std::vector<DiskBuffer> contents, Co
     }
     media_->files.emplace(name, std::move(inode));
   };
-  operation->finish = [this, name, bytes, fails, done = std::move(done)]() mutable {
-    auto inode = std::make_shared<SimInode>();
-    inode->write(0, *bytes);
-    done(media_->create(name, std::move(inode), fails));
+  auto complete = [this, name, bytes, fails, done = std::move(done)]() mutable {
+    done(media_->create(name, inode_with(*bytes), fails));
   };
-  submit(*files_, std::move(operation));
+  submit(*files_, std::make_unique<Operation>(media_->file_time(), std::move(complete), std::move(survive)));
 }
 
 void SimDisk::rename(File& file, std::string to, Completion<void> done) {
   const bool fails = media_->count(DiskOp::rename);
-  auto operation = std::make_unique<Operation>();
-  operation->takes = media_->random.between(media_->timing.file_min, media_->timing.file_max);
   auto act = [media = media_, from = file.name(), to]() -> Result<void> {
     if (media->files.contains(to)) return keel::fail(ErrorCode::exists, fmt::format("rename {}: File exists", from));
     auto node = media->files.extract(from);
-    if (node.empty()) {
-      return keel::fail(ErrorCode::not_found, fmt::format("rename {}: No such file or directory", from));
-    }
+    if (node.empty()) return no_such_file(DiskOp::rename, from);
     node.key() = to;
     media->files.insert(std::move(node));
     return {};
   };
-  operation->survive = [this, act](bool power) {
+  auto survive = [this, act](bool power) {
     if (!power || media_->random.chance(0.5)) (void)act();
   };
-  operation->finish = [this, act, fails, to, name = sim_file(file).shared_name(), done = std::move(done)]() mutable {
+  auto complete = [this, act, fails, to, name = sim_file(file).shared_name(), done = std::move(done)]() mutable {
     if (fails) return done(media_->refuse(DiskOp::rename, *name, broken));
     Result<void> renamed = act();
     if (renamed) *name = to;
     done(std::move(renamed));
   };
-  submit(*files_, std::move(operation));
+  submit(*files_, std::make_unique<Operation>(media_->file_time(), std::move(complete), std::move(survive)));
 }
 
 void SimDisk::remove(std::string name, Completion<void> done) {
   const bool fails = media_->count(DiskOp::remove);
-  auto operation = std::make_unique<Operation>();
-  operation->takes = media_->random.between(media_->timing.file_min, media_->timing.file_max);
-  operation->survive = [this, name](bool power) {
+  auto survive = [this, name](bool power) {
     if (!power || media_->random.chance(0.5)) media_->files.erase(name);
   };
-  operation->finish = [this, name, fails, done = std::move(done)]() mutable {
+  auto complete = [this, name, fails, done = std::move(done)]() mutable {
     if (fails) return done(media_->refuse(DiskOp::remove, name, broken));
     if (media_->files.erase(name) > 0) return done({});
-    done(keel::fail(ErrorCode::not_found, fmt::format("remove {}: No such file or directory", name)));
+    done(no_such_file(DiskOp::remove, name));
   };
-  submit(*files_, std::move(operation));
+  submit(*files_, std::make_unique<Operation>(media_->file_time(), std::move(complete), std::move(survive)));
 }
 
 void SimDisk::write_sync(File& file, std::uint64_t offset, std::vector<DiskBuffer> buffers, Completion<void> done) {
@@ -491,51 +481,38 @@ void SimDisk::write_sync(File& file, std::uint64_t offset, std::vector<DiskBuffe
   auto bytes = std::make_shared<std::vector<std::byte>>(gathered(buffers, offset));
   KEEL_ASSERT(offset + bytes->size() <= inode->size(), "a write lies inside its file");
 
-  auto operation = std::make_unique<Operation>();
-  operation->takes = media_->random.between(media_->timing.write_min, media_->timing.write_max);
-  operation->survive = [this, inode, offset, bytes](bool power) {
+  auto survive = [this, inode, offset, bytes](bool power) {
     if (power) return media_->left(write_torn(*inode, offset, *bytes, media_->random));
     inode->write_unsynced(offset, *bytes, false);
   };
-  operation->finish = [this, inode, offset, bytes, fails, name = file.name(), done = std::move(done)]() mutable {
+  auto complete = [this, inode, offset, bytes, fails, name = file.name(), done = std::move(done)]() mutable {
     done(media_->write(*inode, name, offset, *bytes, fails));
   };
-  submit(*writes_, std::move(operation));
+  submit(*writes_, std::make_unique<Operation>(media_->write_time(), std::move(complete), std::move(survive)));
 }
 
 void SimDisk::read(File& file, std::uint64_t offset, std::size_t size, Completion<BlockPtr> done) {
   const bool fails = media_->count(DiskOp::read);
-  auto operation = std::make_unique<Operation>();
-  operation->takes = media_->random.between(media_->timing.read_min, media_->timing.read_max);
-  operation->survive = [](bool) {};
-  operation->finish = [this, inode = sim_file(file).inode(), offset, size, fails, name = file.name(),
-                       done = std::move(done)]() mutable { done(media_->read(*inode, name, offset, size, fails)); };
-  submit(*reads_, std::move(operation));
+  auto complete = [this, inode = sim_file(file).inode(), offset, size, fails, name = file.name(),
+                   done = std::move(done)]() mutable { done(media_->read(*inode, name, offset, size, fails)); };
+  submit(*reads_, std::make_unique<Operation>(media_->read_time(), std::move(complete)));
 }
 
 void SimDisk::read_file(std::string name, std::size_t size, Completion<BlockPtr> done) {
   const bool fails = media_->count(DiskOp::read);
-  auto operation = std::make_unique<Operation>();
-  operation->takes = media_->random.between(media_->timing.read_min, media_->timing.read_max);
-  operation->survive = [](bool) {};
-  operation->finish = [this, name = std::move(name), size, fails, done = std::move(done)]() mutable {
+  auto complete = [this, name = std::move(name), size, fails, done = std::move(done)]() mutable {
     const auto found = media_->files.find(name);
-    if (found == media_->files.end()) {
-      return done(keel::fail(ErrorCode::not_found, fmt::format("open {}: No such file or directory", name)));
-    }
+    if (found == media_->files.end()) return done(no_such_file(DiskOp::open, name));
     done(media_->read(*found->second, name, 0, size, fails));
   };
-  submit(*reads_, std::move(operation));
+  submit(*reads_, std::make_unique<Operation>(media_->read_time(), std::move(complete)));
 }
 
 Result<std::uint64_t> SimDisk::free_bytes_now() { return media_->free(); }
 
 void SimDisk::free_bytes(Completion<std::uint64_t> done) {
-  auto operation = std::make_unique<Operation>();
-  operation->takes = media_->timing.file_min;
-  operation->survive = [](bool) {};
-  operation->finish = [this, done = std::move(done)]() mutable { done(media_->free()); };
-  submit(*files_, std::move(operation));
+  auto complete = [this, done = std::move(done)]() mutable { done(media_->free()); };
+  submit(*files_, std::make_unique<Operation>(media_->timing.file_min, std::move(complete)));
 }
 
 }  // namespace keel::sim
