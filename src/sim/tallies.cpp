@@ -9,15 +9,12 @@
 namespace keel::sim {
 namespace {
 
-// The names of a variant's alternatives, by their own name_of.
-template <class Variant, std::size_t... I>
-auto names_of(std::index_sequence<I...>) {
-  return std::array<std::string, sizeof...(I)>{
-      std::string(name_of(Variant(std::variant_alternative_t<I, Variant>{})))...};
-}
+// The names of a variant's alternatives.
 template <class Variant>
-auto names_of() {
-  return names_of<Variant>(std::make_index_sequence<std::variant_size_v<Variant>>());
+auto names_of(auto name) {
+  return [&]<std::size_t... I>(std::index_sequence<I...>) {
+    return std::array{std::string(name(Variant(std::in_place_index<I>)))...};
+  }(std::make_index_sequence<std::variant_size_v<Variant>>());
 }
 
 template <class Enum, std::size_t N>
@@ -64,24 +61,17 @@ void World::count(const NodeEvent& event) {
 
 Counters World::counters() const {
   Counters counters;
-  const auto events = names_of<RaftEvent>();
+  const auto events = names_of<RaftEvent>([](const RaftEvent& event) { return name_of(event); });
   for (std::size_t i = 0; i < events.size(); ++i) {
     if ((Host::rare() >> i & 1) != 0) counters.add("event: " + events[i], tallies_.events[i]);
   }
-  const auto messages = names_of<MessageBody>();
+  const auto messages = names_of<MessageBody>([](const MessageBody& body) { return name_of(body); });
   for (std::size_t i = 0; i < messages.size(); ++i)
     counters.add("message: " + messages[i], tallies_.messages[i]);
-  counters.add("message: ForwardRequest", tallies_.peer_messages[1]);
-  counters.add("message: ForwardReply", tallies_.peer_messages[2]);
-  counters.add("message: Introduction", tallies_.peer_messages[3]);
-  counters.add("message: SnapshotOffer", tallies_.peer_messages[4]);
-  counters.add("message: SnapshotRequest", tallies_.peer_messages[5]);
-  counters.add("message: SnapshotPart", tallies_.peer_messages[6]);
-  counters.add("message: ChangeRequest", tallies_.peer_messages[7]);
-  counters.add("message: ChangeReply", tallies_.peer_messages[8]);
-  counters.add("message: DataRequest", tallies_.peer_messages[9]);
-  counters.add("message: DataPart", tallies_.peer_messages[10]);
-  counters.add("message: MachineReport", tallies_.peer_messages[11]);
+  const auto peer_messages = names_of<decltype(PeerMessage::body)>(
+      [](const auto& body) { return name_of(PeerMessage{.group = {}, .from = {}, .to = {}, .body = body}); });
+  for (std::size_t i = 1; i < peer_messages.size(); ++i)  // the first is Message, which is counted by its body
+    counters.add("message: " + peer_messages[i], tallies_.peer_messages[i]);
   add_by<RejectReason>(counters, "rejected: ", tallies_.rejected, 6);
   add_by<StepDownReason>(counters, "stepped down: ", tallies_.stepped_down,
                          static_cast<std::size_t>(StepDownReason::asked) + 1);

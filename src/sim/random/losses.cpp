@@ -21,10 +21,7 @@ constexpr Duration longest_wait_for_a_leader = 5s;
 
 }  // namespace
 
-std::optional<Notes> Losses::notes_of(NodeId node) const {
-  const auto notes = decode_notes(world_.checks().durable(node).notes);
-  return notes ? std::optional(*notes) : std::nullopt;
-}
+Result<Notes> Losses::notes_of(NodeId node) const { return decode_notes(world_.checks().durable(node).notes); }
 
 bool Losses::may_lose(NodeId node) const {
   const bool in_order = readmitting_ == nobody && !reverted_;  // one node at a time
@@ -51,13 +48,6 @@ SimMedia Losses::copy_of(NodeId node) const {
   return world_.disk(node).copy(static_cast<std::uint64_t>(world_.now().time_since_epoch().count()));
 }
 
-SimMedia Losses::empty_disk(NodeId node) const {
-  SimMedia disk = copy_of(node);
-  for (const std::string& name : disk.files())
-    disk.erase(name);
-  return disk;
-}
-
 // The node is on a new machine: its old connections are gone, and so are messages in transit.
 void Losses::lose(NodeId node, SimMedia left, std::string_view what) {
   world_.crash(node);
@@ -73,7 +63,7 @@ void Losses::lose(NodeId node, SimMedia left, std::string_view what) {
 bool Losses::may_start(NodeId node) const { return !stopped_.contains(node); }
 
 void Losses::lose_directory(const PlannedFault&, NodeId node) {
-  if (may_lose(node) && all_have_met(node, 1)) lose(node, empty_disk(node), "directories lost");
+  if (may_lose(node) && all_have_met(node, 1)) lose(node, emptied(copy_of(node)), "directories lost");
 }
 
 void Losses::old_copy(const PlannedFault& fault, NodeId node) {
@@ -95,8 +85,7 @@ void Losses::old_copy(const PlannedFault& fault, NodeId node) {
 void Losses::start_alone(NodeId node, int times) {
   storm_.later(between_lone_starts, [this, node, times] {
     if (times == 0) return world_.network().heal();
-    world_.crash(node);
-    storm_.revive(node);
+    storm_.reboot(node);
     start_alone(node, times - 1);
   });
 }
@@ -176,8 +165,7 @@ void Losses::end_isolation() {
   if (!reverted_->leader_dies || !world_.is_up(leader)) return;
   world_.crash(leader);
   storm_.later(until_noticed, [this, leader] { storm_.revive(leader); });
-  world_.crash(reverted_->node);
-  storm_.revive(reverted_->node);
+  storm_.reboot(reverted_->node);
 }
 
 // Follows docs/guide/troubleshooting.md, "A node that lost its directory": when all others have everything, each of
@@ -211,14 +199,13 @@ void Losses::readmit() {
   if (const NodeId peer = who_remembers(node); peer != nobody) {
     restart_to_forget(peer, node);
   } else if (stopped_.erase(node) > 0) {
-    world_.replace_disk(node, empty_disk(node));
+    world_.replace_disk(node, emptied(copy_of(node)));
     world_.checks().readmit(node);
     // The node receives the whole log at once, and creates a file per segment.
     storm_.expect(node, Trouble::storage_stalls);
     storm_.revive(node);
   } else if (storm_.has_failed(node)) {  // the node was refused by late messages from peers that still remembered it
-    world_.crash(node);
-    storm_.revive(node);
+    storm_.reboot(node);
   } else if (all_have_met(node, 1) && notes_of(node)->peers.size() + 1 == world_.size() && nobody_forgets() &&
              is_named_everywhere(node)) {
     for (const NodeId each : world_.all())
@@ -233,10 +220,10 @@ void Losses::readmit() {
 
 // A peer that remembers `node` with a directory other than its current one, or `nobody`.
 NodeId Losses::who_remembers(NodeId node) const {
-  const auto own = stopped_.contains(node) ? std::nullopt : notes_of(node);
+  const auto own = notes_of(node);
   for (const NodeId other : world_.all()) {
     const auto met = other == node ? std::nullopt : as_known_by(other, node);
-    if (met && (!own || met->incarnation != own->incarnation)) return other;
+    if (met && (stopped_.contains(node) || !own || met->incarnation != own->incarnation)) return other;
   }
   return nobody;
 }

@@ -48,13 +48,12 @@ class Losses {
     SimTime until;
   };
 
-  [[nodiscard]] std::optional<Notes> notes_of(NodeId node) const;
+  [[nodiscard]] Result<Notes> notes_of(NodeId node) const;
   [[nodiscard]] std::optional<Notes::Peer> as_known_by(NodeId other, NodeId node) const;
   [[nodiscard]] bool may_lose(NodeId node) const;
   // Whether every other node knows start number `start` of the node or a later one, and so detects an older directory.
   [[nodiscard]] bool all_have_met(NodeId node, std::uint32_t start) const;
   [[nodiscard]] SimMedia copy_of(NodeId node) const;
-  [[nodiscard]] SimMedia empty_disk(NodeId node) const;
   void lose(NodeId node, SimMedia left, std::string_view what);
   void start_alone(NodeId node, int times);
 

@@ -11,7 +11,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr Duration between_requests = 200ms;  // how often the operator repeats a request to remove a node
+constexpr Duration between_requests = 200ms;  // how often the operator repeats a request
 
 }  // namespace
 
@@ -62,7 +62,7 @@ void MemberChanges::change(const PlannedFault& fault, NodeId node) {
       {.expected = world_.raft(node).configurations().current_index(),
        .cluster = {.settings = settings},
        .timeout = fault.lasts},
-      [results = results_](const Result<Index>& result) {
+      [results = storm_.counters_](const Result<Index>& result) {
         results->add(result ? "changes: completed" : fmt::format("changes: {}", to_string(result.error().code)));
       });
 }
@@ -197,12 +197,6 @@ void MemberChanges::end(SimTime bound) {
 // Machines that come and go in a random run: one that replaces a member by a join, the old one that returns, and a
 // founder that starts without its disk. A World has one host for each id, so two machines with one id take turns.
 
-namespace {
-
-constexpr Duration between_joins = std::chrono::milliseconds(200);  // the time between two requests to join
-
-}  // namespace
-
 // Whether the leader has committed a configuration that names the directory on which the node runs.
 bool MemberChanges::is_recorded(NodeId node) const {
   const NodeId leader = world_.leader();
@@ -228,7 +222,7 @@ void MemberChanges::keep_old_machine(NodeId node, Duration pause) {
 
 void MemberChanges::join(NodeId node) {
   ask_to_join(node);
-  if (joining_.contains(node)) storm_.later(between_joins, [this, node] { join(node); });
+  if (joining_.contains(node)) storm_.later(between_requests, [this, node] { join(node); });
 }
 
 // Asks the leader or any running node. If the member was removed meanwhile, the node comes back as a learner.
@@ -258,7 +252,7 @@ void MemberChanges::finish_joins(SimTime bound) {
     if (world_.now() >= bound) world_.fail("membership", "a node with an empty disk could not join");
     for (const NodeId node : std::set(joining_))
       ask_to_join(node);
-    world_.run_for(between_joins);
+    world_.run_for(between_requests);
   }
 }
 
@@ -266,7 +260,7 @@ void MemberChanges::finish_joins(SimTime bound) {
 void MemberChanges::start_old_machine(NodeId node, Duration pause) {
   const bool is_replaced = !lost_.contains(node) && !joining_.contains(node) && is_recorded(node);
   if (!is_replaced || has_other_disk(node) || !may_swap_disk(node))
-    return storm_.later(between_joins, [this, node, pause] { start_old_machine(node, pause); });
+    return storm_.later(between_requests, [this, node, pause] { start_old_machine(node, pause); });
   storm_.count("replaced machines that returned", node);
   run_on_other_disk(node, std::move(old_machines_.extract(node).mapped()), 3 * pause);
 }
@@ -284,11 +278,8 @@ void MemberChanges::start_without_disk(NodeId node, Duration pause) {
   for (std::uint64_t founder = 1; founder <= storm_.schedule_.world.founders; ++founder) {
     if (!knows_it(NodeId(founder))) return;
   }
-  SimMedia empty = world_.disk(node).copy(storm_.schedule_.seed);
-  for (const std::string& name : empty.files())
-    empty.erase(name);
   storm_.count("founders started without their disk", node);
-  run_on_other_disk(node, std::move(empty), pause);
+  run_on_other_disk(node, emptied(world_.disk(node).copy(storm_.schedule_.seed)), pause);
 }
 
 void MemberChanges::run_on_other_disk(NodeId node, SimMedia disk, Duration pause) {

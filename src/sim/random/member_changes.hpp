@@ -1,11 +1,9 @@
 #pragma once
 
 #include <map>
-#include <memory>
 #include <optional>
 #include <set>
 
-#include "keel/sim/counters.hpp"
 #include "keel/sim/schedule.hpp"
 #include "keel/sim/sim_disk.hpp"
 
@@ -39,7 +37,6 @@ class MemberChanges {
   // After the storm, waits until removed nodes know of their removal, then makes all nodes voters again. Throws Failed
   // if that is not done by `bound`.
   void end(SimTime bound);
-  [[nodiscard]] const Counters& results() const { return *results_; }
 
  private:
   [[nodiscard]] MemberRole role_in(const PlannedFault& fault, NodeId node, const Configuration& current) const;
@@ -73,7 +70,6 @@ class MemberChanges {
   std::map<NodeId, SimMedia> old_machines_;
   std::map<NodeId, OwnDisk> own_disks_;  // the disks of the nodes that currently run on another disk
   bool has_ended_ = false;
-  std::shared_ptr<Counters> results_ = std::make_shared<Counters>();  // nodes may answer after this object is gone
 };
 
 }  // namespace keel::sim

@@ -36,17 +36,13 @@ const std::array<Storm::Begin, fault_kinds>& Storm::beginnings() {
       &Storm::one_way,      &Storm::crash,      &Storm::crash_all,      &Storm::pause,          &Storm::transfer,
       &Storm::step_down,    &Storm::fire_timer, &Storm::slow_disk,      &Storm::hang_disk,      &Storm::break_disk,
       &Storm::fill_disk,    &Storm::rot,        &Storm::lose_directory, &Storm::old_copy,       &Storm::lose_writes,
-      &Storm::clock_rate,   &Storm::clock_stop, &Storm::clock_jump,     &Storm::change_members, &Storm::renew_disk,
+      &Storm::clock_rate,   &Storm::clock_rate, &Storm::clock_jump,     &Storm::change_members, &Storm::renew_disk,
       &Storm::stray_leader, &Storm::cut_log,    &Storm::lose_entries,   &Storm::change_settings};
   return all;
 }
 
 Storm::Storm(World& world, const Schedule& schedule)
-    : world_(world),
-      schedule_(schedule),
-      healthy_link_(schedule.world.link),
-      losses_(world, *this),
-      members_(world, *this) {}
+    : world_(world), schedule_(schedule), losses_(world, *this), members_(world, *this) {}
 
 void Storm::start() {
   is_injecting_ = true;
@@ -77,7 +73,7 @@ void Storm::note(std::string_view what, NodeId node) { world_.note(TraceKind::fa
 
 // Counts faults that took effect. The network, the disks and the World count the effects on messages, disks and events.
 void Storm::count(std::string_view what, NodeId node) {
-  counters_.add(fmt::format("faults: {}", what));
+  counters_->add(fmt::format("faults: {}", what));
   note(what, node);
 }
 
@@ -87,10 +83,18 @@ void Storm::over(NodeId node, Trouble trouble) {
   later(aftermath, [this, node, trouble] { world_.checks().expect_no_more(node, trouble); });
 }
 
+void Storm::stall(NodeId node, Duration lasts, std::function<void()> undo) {
+  expect(node, Trouble::storage_stalls);
+  later(lasts, [this, node, undo = std::move(undo)] {
+    undo();
+    over(node, Trouble::storage_stalls);
+  });
+}
+
 // The network.
 
 Link Storm::changed(const PlannedFault& fault) const {
-  Link link = healthy_link_;
+  Link link = schedule_.world.link;
   link.loss = probability(fault.loss);
   link.duplicate = probability(fault.duplicate);
   link.reorder = probability(fault.reorder);
@@ -124,25 +128,26 @@ void Storm::raise_alarms(const PlannedFault& fault, NodeId node) {
 void Storm::weather(const PlannedFault& fault, NodeId) {
   world_.network().set_links(changed(fault));
   note(describe(fault));
-  later(fault.lasts, [this] { world_.network().set_links(healthy_link_); });
+  later(fault.lasts, [this] { world_.network().set_links(schedule_.world.link); });
 }
 
 void Storm::bad_link(const PlannedFault& fault, NodeId node) {
   if (fault.other == nobody || fault.other == node) return;
   world_.network().set_link(node, fault.other, changed(fault));
   count("bad links");
-  later(fault.lasts, [this, node, other = fault.other] { world_.network().set_link(node, other, healthy_link_); });
+  later(fault.lasts,
+        [this, node, other = fault.other] { world_.network().set_link(node, other, schedule_.world.link); });
 }
 
-void Storm::heal_later(const PlannedFault& fault) {
+void Storm::partitioned(const PlannedFault& fault, std::string_view kind) {
+  count(kind);
   later(fault.lasts, [this] { world_.network().heal(); });
 }
 
 void Storm::isolate(const PlannedFault& fault, NodeId node) {
   if (world_.size() < 2) return;
   world_.network().isolate(node);
-  count("full partitions");
-  heal_later(fault);
+  partitioned(fault, "full partitions");
 }
 
 void Storm::split(const PlannedFault& fault, NodeId) {
@@ -153,16 +158,13 @@ void Storm::split(const PlannedFault& fault, NodeId) {
       any_cut = true;
     });
   });
-  if (!any_cut) return;
-  count("full partitions");
-  heal_later(fault);
+  if (any_cut) partitioned(fault, "full partitions");
 }
 
 void Storm::cut_pair(const PlannedFault& fault, NodeId node) {
   if (fault.other == nobody || fault.other == node) return;
   world_.network().cut_between(node, fault.other);
-  count("partial partitions");
-  heal_later(fault);
+  partitioned(fault, "partial partitions");
 }
 
 void Storm::one_way(const PlannedFault& fault, NodeId node) {
@@ -172,9 +174,7 @@ void Storm::one_way(const PlannedFault& fault, NodeId node) {
     world_.network().cut(fault.inbound ? other : node, fault.inbound ? node : other);
     any_cut = true;
   });
-  if (!any_cut) return;
-  count("one-way cuts");
-  heal_later(fault);
+  if (any_cut) partitioned(fault, "one-way cuts");
 }
 
 void Storm::lose_entries(const PlannedFault& fault, NodeId node) {
@@ -198,7 +198,7 @@ void Storm::change_settings(const PlannedFault& fault, NodeId node) {
   if (schedule_.world.lease > Duration() && random.chance(0.7)) settings.lease = random.between(usual / 10, 3 * usual);
   note("is asked to change the settings", node);
   world_.node(node).change_members({}, {.cluster = {.settings = settings}, .timeout = fault.lasts},
-                                   [results = settings_results_](const Result<Index>& result) {
+                                   [results = counters_](const Result<Index>& result) {
                                      if (result) results->add("settings: changed");
                                      if (!result && result.error().code == ErrorCode::invalid)
                                        results->add("settings: refused");
@@ -244,13 +244,11 @@ void Storm::crash_now(const PlannedFault& fault, NodeId node) {
   if (fault.change_settings) {
     world_.resume(node);
     world_.stop(node);
-  } else {
-    world_.crash(node);
-  }
-  if (fault.change_settings) {
     bool& pre_vote = world_.options(node).raft.pre_vote;
     pre_vote = !pre_vote;
     count("settings changed");
+  } else {
+    world_.crash(node);
   }
   later(fault.lasts, [this, &fault, node] {
     revive(node);
@@ -264,10 +262,7 @@ void Storm::crash_in_transfer(const PlannedFault& fault, NodeId node, SimTime la
     return later(between_looks_for_a_transfer,
                  [this, &fault, node, latest] { crash_in_transfer(fault, node, latest); });
   }
-  later(fault.by % longest_transfer, [this, node] {
-    world_.crash(node);
-    revive(node);
-  });
+  later(fault.by % longest_transfer, [this, node] { reboot(node); });
 }
 
 // All nodes lose power at once, and restart one after the other.
@@ -295,15 +290,16 @@ void Storm::revive(NodeId node) {
   later(before_next_try, [this, node] { revive(node); });
 }
 
+void Storm::reboot(NodeId node) {
+  world_.crash(node);
+  revive(node);
+}
+
 void Storm::pause(const PlannedFault& fault, NodeId node) {
   if (!world_.is_up(node) || world_.is_paused(node)) return;
-  expect(node, Trouble::storage_stalls);
   world_.pause(node);
   count("pauses");
-  later(fault.lasts, [this, node] {
-    world_.resume(node);
-    over(node, Trouble::storage_stalls);
-  });
+  stall(node, fault.lasts, [this, node] { world_.resume(node); });
 }
 
 void Storm::transfer(const PlannedFault& fault, NodeId node) {
@@ -334,22 +330,14 @@ void Storm::fire_timer(const PlannedFault& fault, NodeId node) {
 
 void Storm::slow_disk(const PlannedFault& fault, NodeId node) {
   note("slow disk", node);
-  expect(node, Trouble::storage_stalls);
   world_.disk(node).slow_down(fault.by);
-  later(fault.lasts, [this, node] {
-    world_.disk(node).slow_down(Duration(0));
-    over(node, Trouble::storage_stalls);
-  });
+  stall(node, fault.lasts, [this, node] { world_.disk(node).slow_down(Duration(0)); });
 }
 
 void Storm::hang_disk(const PlannedFault& fault, NodeId node) {
   note("disk hangs", node);
-  expect(node, Trouble::storage_stalls);
   world_.disk(node).hang(true);
-  later(fault.lasts, [this, node] {
-    world_.disk(node).hang(false);
-    over(node, Trouble::storage_stalls);
-  });
+  stall(node, fault.lasts, [this, node] { world_.disk(node).hang(false); });
 }
 
 // One operation fails. Most kinds make the node fail; it restarts when its disk is healthy again. Many operations occur
@@ -365,17 +353,13 @@ void Storm::break_disk(const PlannedFault& fault, NodeId node) {
   }
   later(fault.lasts, [this, node] {
     world_.crash(node);
-    repair_disk(node);
+    world_.disk(node).heal();
+    world_.checks().expect_no_more(node, Trouble::storage_fails);
     revive(node);
   });
 }
 
 bool Storm::has_failed(NodeId node) const { return world_.is_up(node) && world_.holds(sim::node(node).has_failed()); }
-
-void Storm::repair_disk(NodeId node) {
-  world_.disk(node).heal();
-  world_.checks().expect_no_more(node, Trouble::storage_fails);
-}
 
 // Until there is free space again a leader refuses commands, and a follower accepts no entries. A node fails if it had
 // accepted a batch before the disk was full, and the batch is larger than a segment.
@@ -387,9 +371,7 @@ void Storm::fill_disk(const PlannedFault& fault, NodeId node) {
   disk.set_capacity(disk.used_bytes() + fault.room);
   later(fault.lasts, [this, node] {
     world_.disk(node).set_capacity(SimMedia::ample);  // the node notices at its next check, by its own clock
-    if (!has_failed(node)) return;
-    world_.crash(node);
-    revive(node);
+    if (has_failed(node)) reboot(node);
   });
 }
 
@@ -499,22 +481,10 @@ void Storm::flip(NodeId node, const std::string& name, std::uint64_t offset, Ran
 // Clocks.
 
 void Storm::clock_rate(const PlannedFault& fault, NodeId node) {
-  expect(node, Trouble::storage_stalls);
-  world_.set_clock_rate(node, static_cast<std::int64_t>(fault.rate));
-  count("clock rates");
-  later(fault.lasts, [this, node] { repair_clock(node); });
-}
-
-void Storm::clock_stop(const PlannedFault& fault, NodeId node) {
-  expect(node, Trouble::storage_stalls);
-  world_.set_clock_rate(node, 0);
-  count("stopped clocks");
-  later(fault.lasts, [this, node] { repair_clock(node); });
-}
-
-void Storm::repair_clock(NodeId node) {
-  world_.set_clock_rate(node, Clock::true_rate);
-  over(node, Trouble::storage_stalls);
+  const bool stops = fault.kind == FaultKind::clock_stop;
+  world_.set_clock_rate(node, stops ? 0 : static_cast<std::int64_t>(fault.rate));
+  count(stops ? "stopped clocks" : "clock rates");
+  stall(node, fault.lasts, [this, node] { world_.set_clock_rate(node, Clock::true_rate); });
 }
 
 void Storm::clock_jump(const PlannedFault& fault, NodeId node) {
@@ -538,7 +508,7 @@ void Storm::calm() {
   for (const RuleId rule : std::exchange(black_holes_, {}))
     world_.network().remove(rule);
   members_.calm();
-  world_.network().set_links(healthy_link_);
+  world_.network().set_links(schedule_.world.link);
   world_.network().heal();
   for (const NodeId node : world_.all()) {
     world_.set_clock_rate(node, Clock::true_rate);

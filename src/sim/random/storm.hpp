@@ -16,6 +16,12 @@ namespace keel::sim {
 // RaftOptions::absent_member_wait in random runs: short enough for recovery_bound.
 [[nodiscard]] inline Duration usual_wait_for_absent(Duration election_timeout) { return 4 * election_timeout; }
 
+[[nodiscard]] inline SimMedia emptied(SimMedia disk) {
+  for (const std::string& name : disk.files())
+    disk.erase(name);
+  return disk;
+}
+
 // Injects the faults of a schedule into a World, several at the same time, until `calm`.
 class Storm {
  public:
@@ -30,12 +36,7 @@ class Storm {
   void restore_members(SimTime bound) { members_.end(bound); }
   // Nodes may find flipped bits at any later time.
   void expect_rot();
-  [[nodiscard]] Counters counters() const {
-    Counters all = counters_;
-    all.add(members_.results());
-    all.add(*settings_results_);
-    return all;
-  }
+  [[nodiscard]] const Counters& counters() const { return *counters_; }
 
  private:
   friend class Losses;
@@ -50,6 +51,8 @@ class Storm {
   // `node` may report the effects of a fault from its beginning until some time after its end.
   void expect(NodeId node, Trouble trouble);
   void over(NodeId node, Trouble trouble);
+  // For a fault that can stall the writes of `node`, until `undo` ends it.
+  void stall(NodeId node, Duration lasts, std::function<void()> undo);
   [[nodiscard]] Link changed(const PlannedFault& fault) const;
   template <class Each>
   void each_in(std::uint64_t bits, Each each);
@@ -83,7 +86,6 @@ class Storm {
   void old_copy(const PlannedFault& fault, NodeId node) { losses_.old_copy(fault, node); }
   void lose_writes(const PlannedFault& fault, NodeId node) { losses_.lose_writes(fault, node); }
   void clock_rate(const PlannedFault& fault, NodeId node);
-  void clock_stop(const PlannedFault& fault, NodeId node);
   void clock_jump(const PlannedFault& fault, NodeId node);
 
   void change_members(const PlannedFault& fault, NodeId node) { members_.change(fault, node); }
@@ -93,13 +95,12 @@ class Storm {
   void crash_now(const PlannedFault& fault, NodeId node);
   void crash_in_transfer(const PlannedFault& fault, NodeId node, SimTime latest);
   void raise_alarms(const PlannedFault& fault, NodeId node);
-  void heal_later(const PlannedFault& fault);
+  void partitioned(const PlannedFault& fault, std::string_view kind);  // counts the partition, and heals it later
   [[nodiscard]] bool has_failed(NodeId node) const;
   // Whether a majority remains without this node and all damaged ones.
   [[nodiscard]] bool can_spare(NodeId node) const;
-  void repair_disk(NodeId node);
-  void repair_clock(NodeId node);
   void revive(NodeId node);
+  void reboot(NodeId node);
   bool rot_everywhere(const PlannedFault& fault);
   bool flip_a_bit(NodeId node, std::uint64_t place);
   bool damage_newest_snapshot(NodeId node, std::uint64_t place);
@@ -112,16 +113,14 @@ class Storm {
   std::size_t begun_ = 0;
   bool is_injecting_ = false;
   bool is_rotten_everywhere_ = false;
-  Link healthy_link_;
   std::set<NodeId> damaged_;  // nodes with flipped bits, which may be found at any later time
   std::set<NodeId> rotten_;   // damaged nodes that cannot repair themselves without their peers
   std::set<NodeId> cut_;      // nodes whose logs have lost their ends, until they are repaired
   std::set<RuleId> black_holes_;
   Losses losses_;
   MemberChanges members_;
-  Counters counters_;
   // Shared, because a node may answer after the Storm is destroyed.
-  std::shared_ptr<Counters> settings_results_ = std::make_shared<Counters>();
+  std::shared_ptr<Counters> counters_ = std::make_shared<Counters>();
 };
 
 }  // namespace keel::sim
