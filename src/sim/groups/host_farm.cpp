@@ -78,13 +78,12 @@ void HostFarm::lose_disk(std::uint64_t id) {
   }
 }
 
-Result<void> HostFarm::try_start(std::uint64_t id) {
-  Server& each = server(id);
+Result<void> HostFarm::start_process(Server& each, std::size_t crowd) {
   each.process.reset();
   if (each.options.ranges)
     each.options.ranges->database = each.ranges.opener(each.ranges_take_space ? &each.computer.media : nullptr);
   auto process = std::make_unique<Process>(each.computer, each.options);
-  process->host.set_crowd(crowd_);
+  process->host.set_crowd(crowd);
   auto opened = wait<void>([&](Completion<void> done) { process->host.open(std::move(done)); });
   if (opened) each.process = std::move(process);
   return opened;

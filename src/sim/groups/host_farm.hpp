@@ -98,7 +98,8 @@ class HostFarm : public SimCluster {
   Server& add_server();
   // Kills the host and erases its disk. At its next start, the host joins through the other hosts.
   void lose_disk(std::uint64_t id);
-  [[nodiscard]] Result<void> try_start(std::uint64_t id);
+  [[nodiscard]] Result<void> try_start(std::uint64_t id) { return start_process(server(id), crowd_); }
+  [[nodiscard]] Result<void> start_process(Server& each, std::size_t crowd);
   void kill(std::uint64_t id) { server(id).process.reset(); }
   void kill_all();
   void cut_power(std::uint64_t id);

@@ -8,11 +8,11 @@
 
 #include <fmt/format.h>
 
-#include "sim/operator/site.hpp"
 #include "sim/operator/steps.hpp"
 #include "sim/watched.hpp"
 
 namespace keel::sim {
+namespace {
 
 // Callers in the members' own programs, who submit one large command after the other, each time at the next member.
 // Every answer goes to the ledger. Only for the simulator's own machine.
@@ -26,74 +26,45 @@ class Load {
   static constexpr Duration command_time = std::chrono::milliseconds(20);
   static constexpr Duration shortest_cycle = std::chrono::milliseconds(200);  // from a caller's command to its next one
 
-  Load(Site& site, std::vector<Server*> members, std::size_t callers);
+  Load(Site& site, std::vector<Server*> members, std::size_t callers)
+      : members_(std::make_shared<std::vector<Server*>>(std::move(members))) {
+    for (Server* member : *members_)
+      member->slow_down_machine(command_time);
+    for (std::size_t caller = 0; caller < callers; ++caller)
+      call_after(shortest_cycle * caller / callers, site, members_);
+  }
   // No further calls begin, and commands are fast again.
-  ~Load();
+  ~Load() {
+    for (Server* member : std::exchange(*members_, {}))
+      member->slow_down_machine({});
+  }
   Load(const Load&) = delete;
   Load& operator=(const Load&) = delete;
 
  private:
-  class Callers;
-  std::shared_ptr<Callers> callers_;  // pending calls share the ownership
-};
-
-class Load::Callers : public std::enable_shared_from_this<Callers> {
- public:
-  Callers(Site& site, std::vector<Server*> members) : site_(site), members_(std::move(members)) {}
-
-  void start(std::size_t callers) {
-    for (Server* member : members_)
-      member->slow_down_machine(command_time);
-    for (std::size_t caller = 0; caller < callers; ++caller)
-      call_after(shortest_cycle * caller / callers);
-  }
-  void stop() {
-    for (Server* member : std::exchange(members_, {}))
-      member->slow_down_machine({});
-  }
-
- private:
+  using Members = std::shared_ptr<std::vector<Server*>>;  // shared with pending calls; empty when the load has ended
   static constexpr Duration timeout = std::chrono::seconds(3);
 
-  void call_after(Duration pause) {
-    site_.later(std::max(pause, Duration()), [self = shared_from_this()] { self->call(); });
+  static void call_after(Duration pause, Site& site, const Members& members) {
+    site.later(std::max(pause, Duration()), [&site, members] { call(site, members); });
   }
 
-  void call() {
-    if (members_.empty()) return;
-    const std::uint64_t number = site_.new_command_number();
-    Server& server = *members_[number % members_.size()];
-    if (!server.runs()) return call_after(shortest_cycle);
+  static void call(Site& site, const Members& members) {
+    if (members->empty()) return;
+    const std::uint64_t number = site.new_command_number();
+    Server& server = *members->at(number % members->size());
+    if (!server.runs()) return call_after(shortest_cycle, site, members);
     const std::string text = fmt::format("load{}+={:x<{}}", number % 8, "", command_bytes);
     server.submit(mark(number, text), number % 7 < 3 && server.has_sessions(), timeout,
-                  [self = shared_from_this(), &ledger = server.ledger(), number,
-                   begun = site_.now()](const Result<Applied>& result) {
-                    self->record(ledger, number, result);
-                    self->call_after(begun + shortest_cycle - self->site_.now());
+                  [&site, &server, members, number, begun = site.now()](const Result<Applied>& result) {
+                    if (result) site.journal().count("commands: of the load acknowledged");
+                    server.ledger().told(number, result);
+                    call_after(begun + shortest_cycle - site.now(), site, members);
                   });
   }
 
-  void record(Ledger& ledger, std::uint64_t number, const Result<Applied>& result) {
-    if (result) {
-      site_.journal().count("commands: of the load acknowledged");
-      ledger.acknowledged(number, *result);
-    } else if (outcome_of(result.error().code) != Outcome::unknown) {
-      ledger.refused(number, result.error());
-    }
-  }
-
-  Site& site_;
-  std::vector<Server*> members_;  // empty: the load has ended
+  const Members members_;
 };
-
-Load::Load(Site& site, std::vector<Server*> members, std::size_t callers)
-    : callers_(std::make_shared<Callers>(site, std::move(members))) {
-  callers_->start(callers);
-}
-
-Load::~Load() { callers_->stop(); }
-
-namespace {
 
 // Checks that the members keep taking snapshots under a load, and that their logs keep only recent commands.
 class LogWatch {
@@ -172,8 +143,7 @@ Server& leader_or_any_member(Operator& admin) {
 void expect_consumers_to_be_refused(Site& site, const Server& hung) {
   Consumer consumer =
       hung.consumers().follow(hung.node().status().raft.applied.next(), {.wait = std::chrono::seconds(1)});
-  const auto batch = wait_for<FollowedBatch>([&site](const std::function<bool()>& ended) { site.run_until(ended); },
-                                             [&](Completion<FollowedBatch> done) { consumer.next(std::move(done)); });
+  const auto batch = site.await<FollowedBatch>([&](Completion<FollowedBatch> done) { consumer.next(std::move(done)); });
   if (batch && batch->empty())
     site.fail("hung machine", hung.name() + " gives a consumer an empty batch although its machine hangs");
 }

@@ -86,8 +86,10 @@ void FaultInjector::split(const std::vector<std::string>& side, Duration lasts) 
 }
 
 void FaultInjector::cut(const std::string& from, const std::string& to, Duration lasts) {
-  site_.cut(from, to);
-  undo_after(lasts, [this, from, to] { site_.heal(from, to); });
+  if (cuts_[{from, to}]++ == 0) site_.fabric().cut(from, to);
+  undo_after(lasts, [this, from, to] {
+    if (--cuts_[{from, to}] == 0) site_.fabric().heal(from, to);
+  });
 }
 
 void FaultInjector::undo_after(Duration lasts, Task undo) {

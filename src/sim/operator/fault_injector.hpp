@@ -33,7 +33,8 @@ class FaultInjector {
 
   Site& site_;
   Random random_;
-  std::map<std::uint64_t, Task> undo_;  // ends the active faults; ordered by their beginning
+  std::map<std::uint64_t, Task> undo_;                       // ends the active faults; ordered by their beginning
+  std::map<std::pair<std::string, std::string>, int> cuts_;  // how many active faults cut each link
   std::uint64_t begun_ = 0;
   bool is_held_ = false;
 };

@@ -23,11 +23,18 @@ void Journal::violate(std::string_view check, std::string text) {
   violation_ = Violation{std::string(check), fmt::format("at {:.6f} s, {}", now.count(), text)};
 }
 
-std::string Journal::last_lines() const {
-  std::string text;
+void Journal::throw_if_violated() const {
+  if (!violation_) return;
+  std::string text = violation_->text + describe_();
   for (const std::string& line : tail_.lines())
     text.append("\n").append(line);
-  return text;
+  throw Failed(violation_->check, text);
+}
+
+void Journal::fail(std::string_view check, std::string text) {
+  violate(check, std::move(text));
+  throw_if_violated();
+  std::unreachable();
 }
 
 void Journal::report(RunReport& report) const {

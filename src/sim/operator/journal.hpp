@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -9,12 +10,17 @@
 
 namespace keel::sim {
 
-// The record of a run: its trace, its counters, and the first rule that was broken. No function throws, because the
-// nodes' callbacks call them.
+// The record of a run: its trace, its counters, and the first rule that was broken. Only `fail` and `throw_if_violated`
+// throw, so the nodes' callbacks may call the other functions.
 class Journal {
  public:
-  Journal(const Timeline& timeline, const RunOptions& options)
-      : timeline_(timeline), sink_(options.sink), tail_(options.tail), has_tail_(options.tail > 0) {}
+  // `describe` adds the state of the servers to a failure.
+  Journal(const Timeline& timeline, const RunOptions& options, std::function<std::string()> describe)
+      : timeline_(timeline),
+        describe_(std::move(describe)),
+        sink_(options.sink),
+        tail_(options.tail),
+        has_tail_(options.tail > 0) {}
 
   [[nodiscard]] bool is_traced() const { return sink_ != nullptr || has_tail_; }
   [[nodiscard]] bool wants_states() const { return sink_ != nullptr && sink_->wants_states(); }
@@ -23,16 +29,21 @@ class Journal {
   void note(TraceKind kind, NodeId node, std::string_view name, std::string_view text = {}) {
     trace({.at = {}, .kind = kind, .node = node, .name = name, .text = text});
   }
+  void note_call(NodeId node, std::uint64_t number, std::string_view name, std::string_view text) {
+    trace({.at = {}, .kind = TraceKind::client, .node = node, .number = number, .name = name, .text = text});
+  }
   void count(std::string_view name) { counters_.add(name); }
 
   void violate(std::string_view check, std::string text);
   [[nodiscard]] const std::optional<Violation>& violation() const { return violation_; }
+  void throw_if_violated() const;
+  [[noreturn]] void fail(std::string_view check, std::string text);
 
-  [[nodiscard]] std::string last_lines() const;
   void report(RunReport& report) const;
 
  private:
   const Timeline& timeline_;
+  const std::function<std::string()> describe_;
   TraceSink* const sink_;
   TailTrace tail_;
   const bool has_tail_;

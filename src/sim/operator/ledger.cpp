@@ -134,7 +134,10 @@ void Ledger::acknowledged(std::uint64_t number, const Applied& applied) {
   answered_ = std::max(answered_, at.index);
 }
 
-void Ledger::refused(std::uint64_t number, const Error& why) {
+void Ledger::told(std::uint64_t number, const Result<Applied>& result) {
+  if (result) return acknowledged(number, *result);
+  const Error& why = result.error();
+  if (outcome_of(why.code) == Outcome::unknown) return;
   refused_.insert(number);
   if (effective_.contains(number))
     journal_.violate("outcomes", fmt::format("command #{} is applied, but was refused: {}", number, why.message));

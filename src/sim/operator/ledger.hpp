@@ -39,8 +39,7 @@ class Ledger {
   void forget_leaders() { leaders_.clear(); }
 
   // What users are told. `earlier`: `answered()` when the read began.
-  void acknowledged(std::uint64_t number, const Applied& applied);
-  void refused(std::uint64_t number, const Error& why);
+  void told(std::uint64_t number, const Result<Applied>& result);
   void read(Index index, Index earlier);
   // A consumer has received `batch`, which must hold exactly the commands executed in [from, next).
   void followed(Index from, Index next, const FollowedBatch& batch);
@@ -65,6 +64,7 @@ class Ledger {
     bool is_executed = false;
     bool has_reply = true;
   };
+  void acknowledged(std::uint64_t number, const Applied& applied);
   void add(Index index, Line line);
   [[nodiscard]] Index command_up_to(Index index) const;
 

@@ -36,6 +36,14 @@ std::filesystem::path place_for_databases() {
   return !failed && memory.available >= ample_bytes ? "/dev/shm" : std::filesystem::temp_directory_path();
 }
 
+// Hides that a machine is a DurableMachine. A user who needs neither sessions nor timers derives from StateMachine
+// itself.
+class PlainMachine final : public ForwardingMachine {
+ public:
+  explicit PlainMachine(StateMachine& inner) : ForwardingMachine(inner) {}
+  [[nodiscard]] DurableMachine* durable_part() override { return nullptr; }
+};
+
 }  // namespace
 
 Reply execute_on_keys(KeyValues& keys, const Command& command, bool sets_timers) {
@@ -160,18 +168,6 @@ void FileKeyMachine::commit(Index applied, const Values& values) {
   contents.applied = applied;
   contents.history = history_.value_or(contents.history);
 }
-
-namespace {
-
-// Hides that a machine is a DurableMachine. A user who needs neither sessions nor timers derives from StateMachine
-// itself.
-class PlainMachine final : public ForwardingMachine {
- public:
-  explicit PlainMachine(StateMachine& inner) : ForwardingMachine(inner) {}
-  [[nodiscard]] DurableMachine* durable_part() override { return nullptr; }
-};
-
-}  // namespace
 
 MachineRecipe recipe_of(const Schedule& schedule, const RunOptions& options) {
   MachineRecipe recipe{.parts = schedule.machine,

@@ -14,6 +14,10 @@ namespace {
 
 constexpr Duration query_timeout = std::chrono::seconds(1);
 constexpr Duration command_timeout = std::chrono::seconds(10);
+// How long the operator waits after the last fault. A torn log makes an election wait for an absent voter, for
+// RaftOptions::absent_member_wait.
+constexpr Duration longest_wait = std::chrono::seconds(120);
+constexpr Duration longest_poll_pause = std::chrono::milliseconds(400);
 
 }  // namespace
 
@@ -60,15 +64,6 @@ Result<Console::Backup> Console::back_up(const Server& server) {
   }
   return backup;
 }
-
-namespace {
-
-// How long the operator waits after the last fault. A torn log makes an election wait for an absent voter, for
-// RaftOptions::absent_member_wait.
-constexpr Duration longest_wait = std::chrono::seconds(120);
-constexpr Duration longest_poll_pause = std::chrono::milliseconds(400);
-
-}  // namespace
 
 Operator::Operator(Site& site, FaultInjector& injector, Users& users)
     : site_(site), injector_(injector), users_(users), random_(site.new_random()) {}
@@ -244,6 +239,11 @@ void Operator::restart(Server& member) {
   if (const auto applied = users_.submit_at(member, site_.election_timeout()); !applied)
     site_.fail("readiness",
                fmt::format("{} is ready, but a command fails: {}", member.name(), applied.error().message));
+}
+
+void Operator::apply_command(Server& member) {
+  until(member.name() + " has applied a command",
+        [&] { return member.runs() && users_.submit_at(member, recovery_bound); });
 }
 
 }  // namespace keel::sim

@@ -110,6 +110,8 @@ class Operator {
 
   Server& replace(Server& member);
   void restart(Server& member);
+  // Repeats a command in the member's program until it is applied.
+  void apply_command(Server& member);
 
  private:
   [[nodiscard]] bool is_settled();

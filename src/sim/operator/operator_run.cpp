@@ -1,12 +1,10 @@
-#include "sim/random/operator_run.hpp"
-
 #include <array>
 
 #include <fmt/format.h>
 
-#include "sim/judged.hpp"
 #include "sim/operator/steps.hpp"
 #include "sim/operator/users.hpp"
+#include "sim/runs.hpp"
 
 namespace keel::sim {
 namespace {
@@ -107,10 +105,8 @@ class OperatorRun {
 
 }  // namespace
 
-void run_operator(const Schedule& schedule, const RunOptions& options, RunReport& report) {
-  OperatorRun run(schedule, options);
-  judge(report, [&] { run.go(); });
-  run.report(report);
+RunReport run_operator(const Schedule& schedule, const RunOptions& options) {
+  return judge<OperatorRun>(schedule, options);
 }
 
 }  // namespace keel::sim

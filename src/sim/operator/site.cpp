@@ -5,11 +5,13 @@
 namespace keel::sim {
 
 Site::Site(const Schedule& schedule, const RunOptions& options)
-    : schedule_(schedule),
+    : SimCluster({.delay = schedule.world.link.min_latency}),
+      schedule_(schedule),
       recipe_(recipe_of(schedule, options)),
       random_(schedule.seed),
-      journal_(timeline_, options),
-      fabric_(wires_, {.delay = schedule.world.link.min_latency}) {}
+      journal_(timeline_, options, [this] { return describe(); }) {
+  environment_.run = std::bind_front(&Site::block, this);
+}
 
 Server& Site::add_server(Ledger& ledger, std::string host, ReplicaOptions options) {
   return servers_.emplace_back(Server::Parts{environment_, journal_, ledger, schedule_, recipe_}, std::move(host),
@@ -24,14 +26,6 @@ Computer& Site::add_computer() {
 std::string Site::new_host() {
   const std::size_t number = hosts_.size() - computers_.size();
   return hosts_.emplace_back(fmt::format("10.0.{}.{}", number / 250, number % 250 + 1));
-}
-
-void Site::cut(const std::string& from, const std::string& to) {
-  if (cuts_[{from, to}]++ == 0) fabric_.cut(from, to);
-}
-
-void Site::heal(const std::string& from, const std::string& to) {
-  if (--cuts_[{from, to}] == 0) fabric_.heal(from, to);
 }
 
 // This function is reentrant: a server that blocks during its start calls it again.
@@ -51,29 +45,21 @@ void Site::block(const std::function<bool()>& ended) {
 
 void Site::run_until(const std::function<bool()>& ended) {
   run(ended);
-  throw_if_violated();
+  journal_.throw_if_violated();
 }
 
-void Site::run_for(Duration time) {
+void Site::run_for(Duration time, const std::function<bool()>& ends_early) {
   const SimTime end = now() + time;
   later(time, [] {});
-  run_until([&] { return now() >= end; });
+  run_until([&] { return now() >= end || ends_early(); });
 }
 
-void Site::fail(std::string_view check, std::string text) {
-  journal_.violate(check, std::move(text));
-  throw_if_violated();
-  std::unreachable();
-}
-
-void Site::throw_if_violated() {
-  const std::optional<Violation>& violation = journal_.violation();
-  if (!violation) return;
-  std::string text = violation->text;
+std::string Site::describe() const {
+  std::string text;
   for (const Server& server : servers_) {
     if (server.is_on()) text += "\n  " + server.describe();
   }
-  throw Failed(violation->check, text + journal_.last_lines());
+  return text;
 }
 
 void Site::switch_off() {

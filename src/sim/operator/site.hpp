@@ -1,7 +1,7 @@
 #pragma once
 
 #include <deque>
-#include <map>
+#include <functional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -11,7 +11,7 @@
 namespace keel::sim {
 
 // All computers of an operator's run, the network between them, and its time.
-class Site {
+class Site : private SimCluster {
  public:
   Site(const Schedule& schedule, const RunOptions& options);
 
@@ -34,15 +34,18 @@ class Site {
 
   [[nodiscard]] std::deque<Server>& servers() { return servers_; }
   [[nodiscard]] const std::vector<std::string>& hosts() const { return hosts_; }
-  // Cuts the link in one direction only. Each `cut` needs a `heal`.
-  void cut(const std::string& from, const std::string& to);
-  void heal(const std::string& from, const std::string& to);
+  [[nodiscard]] net::MemoryFabric& fabric() { return fabric_; }
 
   void later(Duration pause, Task task) { timeline_.post(0, now() + pause, std::move(task)); }
   // The following functions throw Failed once a rule is broken. Do not call them from a task.
   void run_until(const std::function<bool()>& ended);
-  void run_for(Duration time);
-  [[noreturn]] void fail(std::string_view check, std::string text);
+  void run_for(Duration time, const std::function<bool()>& ends_early = [] { return false; });
+  // Gives `begin` a Completion<T>, and lets time pass until that is called.
+  template <class T, class Begin>
+  Result<T> await(Begin begin) {
+    return wait_for<T>(std::bind_front(&Site::run_until, this), begin);
+  }
+  [[noreturn]] void fail(std::string_view check, std::string text) { journal_.fail(check, std::move(text)); }
 
   // Ends all programs, which answers their callers.
   void switch_off();
@@ -50,20 +53,14 @@ class Site {
  private:
   void run(const std::function<bool()>& ended);
   void block(const std::function<bool()>& ended);
-  void throw_if_violated();
+  [[nodiscard]] std::string describe() const;
 
   const Schedule& schedule_;
   const MachineRecipe recipe_;
   Random random_;
   std::uint64_t last_command_ = 1'000'000'000;
-  Timeline timeline_;
   Journal journal_;
-  Clock clock_{timeline_, Instant(), WallTime()};
-  SimExecutor wires_{timeline_, clock_, 0};
-  net::MemoryFabric fabric_;
-  SimEnvironment environment_{timeline_, fabric_, [this](const std::function<bool()>& ended) { block(ended); }};
   std::vector<std::string> hosts_;
-  std::map<std::pair<std::string, std::string>, int> cuts_;  // how many active faults cut each link
   std::deque<Ledger> ledgers_;
   std::deque<Computer> computers_;
   std::deque<Server> servers_;

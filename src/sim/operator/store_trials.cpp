@@ -15,24 +15,9 @@
 namespace keel::sim {
 namespace {
 
-RunUntil runner_of(Site& site) {
-  return [&site](const std::function<bool()>& ended) { site.run_until(ended); };
-}
-
-void run_until_or_for(Site& site, Duration longest, const std::function<bool()>& ended) {
-  const SimTime limit = site.now() + longest;
-  site.later(longest, [] {});
-  site.run_until([&] { return site.now() >= limit || ended(); });
-}
-
-void apply_command(Operator& admin, Server& member) {
-  admin.until(member.name() + " has applied a command",
-              [&] { return member.runs() && admin.users().submit_at(member, recovery_bound); });
-}
-
 // The new snapshot comes after every damaged one.
 void take_new_snapshot(Operator& admin, Server& member) {
-  apply_command(admin, member);
+  admin.apply_command(member);
   admin.until(member.name() + " has made a backup", [&] { return admin.console().back_up(member).has_value(); });
 }
 
@@ -77,12 +62,9 @@ void damage_segments(SimMedia& media, Random& random) {
 
 // Names a consumer, or with Index(0) releases it.
 void hold_log_at(Operator& admin, Server& member, const std::string& name, Index from) {
-  admin.until(fmt::format("the consumer '{}' is recorded", name), [&] {
-    return wait_for<void>(
-               runner_of(admin.site()),
-               [&](Completion<void> done) { member.node().hold_log(name, from, recovery_bound, std::move(done)); })
-        .has_value();
-  });
+  const auto hold = [&](Completion<void> done) { member.node().hold_log(name, from, recovery_bound, std::move(done)); };
+  admin.until(fmt::format("the consumer '{}' is recorded", name),
+              [&] { return admin.site().await<void>(hold).has_value(); });
 }
 
 }  // namespace
@@ -95,7 +77,7 @@ bool damage_snapshot(Operator& admin) {
   admin.calm_down();
   Server& member = admin.any_member();
   // With only one snapshot the log is still whole, and the node may apply it again.
-  admin.random().chance(0.3) ? take_new_snapshot(admin, member) : apply_command(admin, member);
+  admin.random().chance(0.3) ? take_new_snapshot(admin, member) : admin.apply_command(member);
   admin.users().hold(true);
   admin.until("every call is answered", [&] { return admin.users().are_answered(); });
   if (admin.random().chance(0.3)) {
@@ -139,8 +121,7 @@ bool name_consumers(Operator& admin) {
   hold_log_at(admin, other, "first", other.reached().next());
   const auto after = admin.users().submit_at(other, recovery_bound);
   member.switch_on();
-  run_until_or_for(site, recovery_bound,
-                   [&] { return !after || (member.runs() && member.reached() >= after->position.index); });
+  site.run_for(recovery_bound, [&] { return !after || (member.runs() && member.reached() >= after->position.index); });
   member.crash(false, {});
   admin.settle();
   (void)admin.console().post(other, "/transfer", JsonObject().add("to", member.id().value()));
@@ -167,7 +148,7 @@ bool start_wrong_stack(Operator& admin) {
   admin.until(member.name() + " has ended", [&] { return !member.is_on(); });
   member.leave_out_sessions(true);
   member.switch_on();
-  run_until_or_for(site, site.election_timeout(), [&] { return member.last_failure().has_value(); });
+  site.run_for(site.election_timeout(), [&] { return member.last_failure().has_value(); });
   if (!member.last_failure()) site.fail("stack", member.name() + " starts without the SessionMachine of its store");
   member.switch_off();
   member.leave_out_sessions(false);
@@ -194,7 +175,7 @@ bool damage_log_end(Operator& admin) {
   for (Server* member : lagging)
     admin.stop(*member);
   for (std::uint64_t commands = random.between(1, 20); commands > 0; --commands)
-    apply_command(admin, victim);
+    admin.apply_command(victim);
 
   // The simulator closes the database of a process that crashes, which would empty the journal.
   if (!gets_old_copy) files.copy_from(victim.machine_files());

@@ -1,7 +1,7 @@
 // Restores and recoveries. Each ends one cluster and begins another, which clients, members and files of the old one
 // may meet.
 #include <algorithm>
-#include <memory>
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -9,48 +9,13 @@
 
 #include <fmt/format.h>
 
-#include "client/consumer_core.hpp"
-#include "client/remote_source.hpp"
 #include "keel/port/snapshot_source.hpp"
 #include "server/offline/restore.hpp"
 #include "server/offline/survivor.hpp"
-#include "sim/operator/operator.hpp"
 #include "sim/operator/steps.hpp"
 
 namespace keel::sim {
 namespace {
-
-// A client and its consumer that keep running while their cluster is restored or recovered under its name. The operator
-// drives them, so every call lets time pass.
-class LongLivedClient {
- public:
-  // The client knows the current members and `later_hosts`, where the next cluster will run.
-  LongLivedClient(Operator& admin, const std::vector<std::string>& later_hosts);
-  ~LongLivedClient();
-  LongLivedClient(const LongLivedClient&) = delete;
-  LongLivedClient& operator=(const LongLivedClient&) = delete;
-
-  // Submits a command to the operator's cluster, and follows the log up to that command. If the cluster is new and
-  // lacks a command that the consumer has received, the consumer must be told.
-  void write_and_follow();
-  // While the operator's cluster is switched off, and only the cluster `other` runs, no call may succeed.
-  void expect_no_service_from(std::string_view other);
-
- private:
-  [[nodiscard]] Result<FollowedBatch> next_batch();
-  [[nodiscard]] bool can_read(Duration timeout);
-  void follow_once();
-  void begin_again(const Error& why);
-
-  Operator& admin_;
-  SimPlatform platform_;
-  client::Connector connector_;
-  const std::shared_ptr<client::ConsumerHub> hub_;
-  Consumer consumer_;
-  const Ledger* followed_ = nullptr;  // the history that the consumer's position belongs to
-  std::optional<Index> last_;         // the last command that the consumer has received in `followed_`
-  Index next_{1};                     // where the consumer's next batch must begin
-};
 
 constexpr Duration lasting_timeout = std::chrono::seconds(3);
 
@@ -65,87 +30,84 @@ client::Dispatcher::Options lasting_options(Operator& admin, const std::vector<s
   return options;
 }
 
-template <class T, class Begin>
-Result<T> wait_at(Site& site, Begin begin) {
-  return wait_for<T>([&site](const std::function<bool()>& ended) { site.run_until(ended); }, begin);
-}
-
 FollowOptions lasting_follow_options() {
   return {.wait = std::chrono::milliseconds(200), .timeout = 4 * lasting_timeout};
 }
 
-LongLivedClient::LongLivedClient(Operator& admin, const std::vector<std::string>& later_hosts)
-    : admin_(admin),
-      platform_(admin.site().add_computer()),
-      connector_(platform_.network(), lasting_options(admin, later_hosts),
-                 {.cluster = admin.cluster(), .token = std::string(simulated_token)}),
-      hub_(std::make_shared<client::ConsumerHub>(
-          platform_.executor(), [this] { return std::make_unique<client::RemoteSource>(connector_); })),
-      consumer_(hub_->follow(Index(1), lasting_follow_options())) {}
+// A client and its consumer that keep running while their cluster is restored or recovered under its name. The operator
+// drives them, so every call lets time pass.
+class LongLivedClient {
+ public:
+  // The client knows the current members and `later_hosts`, where the next cluster will run.
+  LongLivedClient(Operator& admin, const std::vector<std::string>& later_hosts)
+      : admin_(admin), client_(admin.site().add_computer(), lasting_options(admin, later_hosts), admin.cluster()) {}
+  ~LongLivedClient() { client_.close(); }
+  LongLivedClient(const LongLivedClient&) = delete;
+  LongLivedClient& operator=(const LongLivedClient&) = delete;
 
-LongLivedClient::~LongLivedClient() {
-  hub_->stop();
-  connector_.close();
-  platform_.executor().drop();
-}
-
-Result<FollowedBatch> LongLivedClient::next_batch() {
-  return wait_at<FollowedBatch>(admin_.site(),
-                                [&](Completion<FollowedBatch> done) { consumer_.next(std::move(done)); });
-}
-
-bool LongLivedClient::can_read(Duration timeout) {
-  const auto read = [&](Completion<client::Answer> done) {
-    connector_.call({.kind = client::RequestKind::read}, timeout, std::move(done));
-  };
-  return wait_at<client::Answer>(admin_.site(), read).has_value();
-}
-
-void LongLivedClient::write_and_follow() {
-  Result<Applied> applied;
-  admin_.until("the lasting client has had a command applied", [&] {
-    applied = admin_.users().submit_through(connector_, admin_.ledger(), lasting_timeout);
-    return applied.has_value();
-  });
-  admin_.until("the lasting consumer has got that command", [&] {
-    follow_once();
-    return followed_ == &admin_.ledger() && next_ > applied->position.index;
-  });
-}
-
-void LongLivedClient::follow_once() {
-  Ledger& ledger = admin_.ledger();
-  const Result<FollowedBatch> batch = next_batch();
-  if (!batch && batch.error().code != ErrorCode::compacted) return;
-  if (followed_ != nullptr && followed_ != &ledger) {
-    const bool is_told = !batch && batch.error().other_history;
-    if (last_ && !is_told && !ledger.has_same_command(*followed_, *last_)) {
-      admin_.site().fail("following", fmt::format("a consumer is not told that the new cluster lacks its command at {}",
-                                                  last_->value()));
-    }
-    admin_.site().journal().count(is_told ? "consumers: told of another history"
-                                          : "consumers: went on in a new history");
-    if (last_) next_ = last_->next();
+  // Submits a command to the operator's cluster, and follows the log up to that command. If the cluster is new and
+  // lacks a command that the consumer has received, the consumer must be told.
+  void write_and_follow() {
+    Result<Applied> applied;
+    admin_.until("the lasting client has had a command applied", [&] {
+      applied = admin_.users().submit_through(client_, admin_.ledger(), lasting_timeout);
+      return applied.has_value();
+    });
+    admin_.until("the lasting consumer has got that command", [&] {
+      follow_once();
+      return followed_ == &admin_.ledger() && next_ > applied->position.index;
+    });
   }
-  followed_ = &ledger;
-  if (!batch) return begin_again(batch.error());
-  ledger.followed(std::exchange(next_, consumer_.position()), consumer_.position(), *batch);
-  if (!batch->empty()) last_ = batch->back().index;
-}
 
-void LongLivedClient::begin_again(const Error& why) {
-  last_.reset();
-  next_ = Index(why.first_available);
-  consumer_ = hub_->follow(next_, lasting_follow_options());
-}
+  // While the operator's cluster is switched off, and only the cluster `other` runs, no call may succeed.
+  void expect_no_service_from(std::string_view other) {
+    Site& site = admin_.site();
+    const auto read = std::bind_front(&RemoteClient::read, &client_, ReadLevel::linearizable, lasting_timeout);
+    const bool is_served = admin_.users().submit_through(client_, admin_.ledger(), lasting_timeout) ||
+                           site.await<Index>(read) || next_batch();
+    if (is_served) site.fail("history", fmt::format("a client has left its cluster for {}", other));
+    site.journal().count(fmt::format("clients: kept from {}", other));
+  }
 
-void LongLivedClient::expect_no_service_from(std::string_view other) {
-  Site& site = admin_.site();
-  const bool is_served = admin_.users().submit_through(connector_, admin_.ledger(), lasting_timeout) ||
-                         can_read(lasting_timeout) || next_batch();
-  if (is_served) site.fail("history", fmt::format("a client has left its cluster for {}", other));
-  site.journal().count(fmt::format("clients: kept from {}", other));
-}
+ private:
+  [[nodiscard]] Result<FollowedBatch> next_batch() {
+    return admin_.site().await<FollowedBatch>([&](Completion<FollowedBatch> done) { consumer_.next(std::move(done)); });
+  }
+
+  void follow_once() {
+    Ledger& ledger = admin_.ledger();
+    const Result<FollowedBatch> batch = next_batch();
+    if (!batch && batch.error().code != ErrorCode::compacted) return;
+    if (followed_ != nullptr && followed_ != &ledger) {
+      const bool is_told = !batch && batch.error().other_history;
+      if (last_ && !is_told && !ledger.has_same_command(*followed_, *last_)) {
+        admin_.site().fail(
+            "following",
+            fmt::format("a consumer is not told that the new cluster lacks its command at {}", last_->value()));
+      }
+      admin_.site().journal().count(is_told ? "consumers: told of another history"
+                                            : "consumers: went on in a new history");
+      if (last_) next_ = last_->next();
+    }
+    followed_ = &ledger;
+    if (!batch) return begin_again(batch.error());
+    ledger.followed(std::exchange(next_, consumer_.position()), consumer_.position(), *batch);
+    if (!batch->empty()) last_ = batch->back().index;
+  }
+
+  void begin_again(const Error& why) {
+    last_.reset();
+    next_ = Index(why.first_available);
+    consumer_ = client_.follow(next_, lasting_follow_options());
+  }
+
+  Operator& admin_;
+  RemoteClient client_;
+  Consumer consumer_ = client_.follow(Index(1), lasting_follow_options());
+  const Ledger* followed_ = nullptr;  // the history that the consumer's position belongs to
+  std::optional<Index> last_;         // the last command that the consumer has received in `followed_`
+  Index next_{1};                     // where the consumer's next batch must begin
+};
 
 class Succession {
  public:
@@ -309,8 +271,7 @@ class Restore {
 
   void repeat_after_commands(Server& kept) {
     start_all(admin_);
-    admin_.until(kept.name() + " has applied a command",
-                 [&] { return kept.runs() && admin_.users().submit_at(kept, recovery_bound); });
+    admin_.apply_command(kept);
     Server& unused = begin_again(kept, false);
     if (admin_.random().chance(0.5)) kept.crash(false, {});
     admin_.settle();

@@ -13,19 +13,35 @@ namespace {
 constexpr Duration call_timeout = std::chrono::seconds(3);
 constexpr Duration longest_pause = std::chrono::milliseconds(600);  // between two calls of a user
 
-void submit_remotely(client::Connector& client, std::string command, Duration timeout, Completion<Applied> done) {
-  client.call({.kind = client::RequestKind::command, .body = std::move(command)}, timeout,
-              [done = std::move(done)](Result<client::Answer> answer) mutable {
-                if (!answer) return done(std::unexpected(std::move(answer).error()));
-                done(Applied{std::move(answer->body), answer->position});
-              });
-}
-
 }  // namespace
 
-Users::Remote::Remote(Computer& computer, const client::Dispatcher::Options& options, const std::string& cluster)
-    : platform(computer),
-      connector(platform.network(), options, {.cluster = cluster, .token = std::string(simulated_token)}) {}
+using namespace std::chrono_literals;
+
+RemoteClient::RemoteClient(Computer& computer, const client::Dispatcher::Options& options, const std::string& cluster)
+    : platform_(computer),
+      connector_(platform_.network(), options, {.cluster = cluster, .token = std::string(simulated_token)}),
+      hub_(std::make_shared<client::ConsumerHub>(
+          platform_.executor(), [this] { return std::make_unique<client::RemoteSource>(connector_); })) {}
+
+void RemoteClient::submit(std::string command, Duration timeout, Completion<Applied> done) {
+  connector_.call({.kind = client::RequestKind::command, .body = std::move(command)}, timeout,
+                  [done = std::move(done)](Result<client::Answer> answer) mutable {
+                    if (!answer) return done(std::unexpected(std::move(answer).error()));
+                    done(Applied{std::move(answer->body), answer->position});
+                  });
+}
+
+void RemoteClient::read(ReadLevel level, Duration timeout, Completion<Index> done) {
+  connector_.call({.kind = client::RequestKind::read, .level = level}, timeout,
+                  [done = std::move(done)](const Result<client::Answer>& answer) mutable {
+                    done(answer ? Result<Index>(Index(std::stoull(answer->body))) : std::unexpected(answer.error()));
+                  });
+}
+
+void RemoteClient::close() {
+  hub_->stop();
+  connector_.close();
+}
 
 Users::Users(Site& site, const RunOptions& options)
     : site_(site), make_command_(options.command), read_level_(options.reads), random_(site.new_random()) {
@@ -75,8 +91,8 @@ void Users::act(User& user) {
 }
 
 void Users::connect(User& user, bool has_session) {
-  if (user.remote) user.remote->connector.close();
-  user.remote = std::make_unique<Remote>(
+  if (user.remote) user.remote->close();
+  user.remote = std::make_unique<RemoteClient>(
       *user.computer, client::Dispatcher::Options{addresses(), has_session, random_.next()}, cluster_);
   user.connected_to = ledger_;
   user.has_session = has_session;
@@ -93,32 +109,23 @@ Completion<Applied> Users::recorded(Ledger& ledger, bool in_session, Completion<
     --waiting_;
     Journal& journal = site_.journal();
     const bool is_unknown = !result && outcome_of(result.error().code) == Outcome::unknown;
-    journal.trace({.at = {},
-                   .kind = TraceKind::client,
-                   .node = nobody,
-                   .number = number,
-                   .name = result ? "ok" : to_string(result.error().code),
-                   .text = result ? std::string_view(result->reply) : std::string_view(result.error().message)});
+    journal.note_call(nobody, number, result ? "ok" : to_string(result.error().code),
+                      result ? result->reply : result.error().message);
     journal.count(result ? "commands: acknowledged" : is_unknown ? "commands: unknown" : "commands: refused");
     if (result && in_session) journal.count("sessions: commands acknowledged");
-    if (result) ledger.acknowledged(number, *result);
-    if (!result && !is_unknown) ledger.refused(number, result.error());
+    ledger.told(number, result);
     then(std::move(result));
   };
 }
 
 void Users::submit(User& user, Server& server) {
   std::string command = next_command();
-  site_.journal().trace({.at = {},
-                         .kind = TraceKind::client,
-                         .node = user.computer == nullptr ? server.id() : nobody,
-                         .number = commands_,
-                         .name = "submits",
-                         .text = user.has_session ? "in a session" : ""});
+  site_.journal().note_call(user.computer == nullptr ? server.id() : nobody, commands_, "submits",
+                            user.has_session ? "in a session" : "");
   auto done = recorded(*ledger_, user.has_session, [this, &user](const Result<Applied>&) { continue_soon(user); });
   if (user.computer == nullptr)
     return server.submit(std::move(command), user.has_session, call_timeout, std::move(done));
-  submit_remotely(user.remote->connector, std::move(command), call_timeout, std::move(done));
+  user.remote->submit(std::move(command), call_timeout, std::move(done));
 }
 
 void Users::read(User& user, Server& server) {
@@ -130,38 +137,22 @@ void Users::read(User& user, Server& server) {
     continue_soon(user);
   };
   if (user.computer == nullptr) return server.read(read_level_, call_timeout, done);
-  user.remote->connector.call(
-      {.kind = client::RequestKind::read, .level = read_level_}, call_timeout,
-      [done](const Result<client::Answer>& answer) {
-        done(answer ? Result<Index>(Index(std::stoull(answer->body))) : std::unexpected(answer.error()));
-      });
+  user.remote->read(read_level_, call_timeout, done);
 }
 
 Result<Applied> Users::submit_at(Server& server, Duration timeout) {
   std::string command = next_command();
-  return wait_for<Applied>([this](const std::function<bool()>& ended) { site_.run_until(ended); },
-                           [&](Completion<Applied> done) {
-                             server.submit(std::move(command), false, timeout,
-                                           recorded(server.ledger(), false, std::move(done)));
-                           });
+  return site_.await<Applied>([&](Completion<Applied> done) {
+    server.submit(std::move(command), false, timeout, recorded(server.ledger(), false, std::move(done)));
+  });
 }
 
-Result<Applied> Users::submit_through(client::Connector& client, Ledger& ledger, Duration timeout) {
+Result<Applied> Users::submit_through(RemoteClient& client, Ledger& ledger, Duration timeout) {
   std::string command = next_command();
-  return wait_for<Applied>([this](const std::function<bool()>& ended) { site_.run_until(ended); },
-                           [&](Completion<Applied> done) {
-                             submit_remotely(client, std::move(command), timeout,
-                                             recorded(ledger, false, std::move(done)));
-                           });
+  return site_.await<Applied>([&](Completion<Applied> done) {
+    client.submit(std::move(command), timeout, recorded(ledger, false, std::move(done)));
+  });
 }
-
-using namespace std::chrono_literals;
-
-Subscribers::Remote::Remote(Computer& computer, const client::Dispatcher::Options& options, const std::string& cluster)
-    : platform_(computer),
-      connector_(platform_.network(), options, {.cluster = cluster, .token = std::string(simulated_token)}),
-      hub_(std::make_shared<client::ConsumerHub>(
-          platform_.executor(), [this] { return std::make_unique<client::RemoteSource>(connector_); })) {}
 
 Subscribers::Subscribers(Site& site, const Users& users) : site_(site), users_(users), random_(site.new_random()) {
   continue_soon(subscribers_.emplace_back(&site.add_computer()));
@@ -194,9 +185,9 @@ bool Subscribers::subscribe(Subscriber& subscriber) {
     return true;
   }
   options.name = "subscriber";
-  subscriber.remote = std::make_unique<Remote>(
+  subscriber.remote = std::make_unique<RemoteClient>(
       *subscriber.computer, client::Dispatcher::Options{users_.addresses(), false, random_.next()}, users_.cluster());
-  subscriber.consumer = subscriber.remote->hub().follow(subscriber.position, options);
+  subscriber.consumer = subscriber.remote->follow(subscriber.position, options);
   return true;
 }
 

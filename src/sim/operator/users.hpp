@@ -13,6 +13,27 @@
 
 namespace keel::sim {
 
+// A keel::Client, on a computer of its own.
+class RemoteClient {
+ public:
+  RemoteClient(Computer& computer, const client::Dispatcher::Options& options, const std::string& cluster);
+  ~RemoteClient() { hub_->stop(); }
+  RemoteClient(const RemoteClient&) = delete;
+  RemoteClient& operator=(const RemoteClient&) = delete;
+
+  void submit(std::string command, Duration timeout, Completion<Applied> done);
+  // Like Server::read.
+  void read(ReadLevel level, Duration timeout, Completion<Index> done);
+  [[nodiscard]] Consumer follow(Index from, FollowOptions options) { return hub_->follow(from, std::move(options)); }
+  // Ends all calls and consumers.
+  void close();
+
+ private:
+  SimPlatform platform_;
+  client::Connector connector_;
+  std::shared_ptr<client::ConsumerHub> hub_;
+};
+
 // The callers that use a cluster while its operator works: remote programs with the code of keel::Client, and the
 // servers' own programs. Each makes one call at a time, and may also reach strays. Every answer goes to the ledger.
 class Users {
@@ -37,20 +58,13 @@ class Users {
   // Submits an extra command in the program of a running server, and waits for the result.
   [[nodiscard]] Result<Applied> submit_at(Server& server, Duration timeout);
   // Submits an extra command through `client`, and waits for the result, which must come from the cluster of `ledger`.
-  [[nodiscard]] Result<Applied> submit_through(client::Connector& client, Ledger& ledger, Duration timeout);
+  [[nodiscard]] Result<Applied> submit_through(RemoteClient& client, Ledger& ledger, Duration timeout);
 
  private:
-  // A client, on a computer of its own.
-  struct Remote {
-    Remote(Computer& computer, const client::Dispatcher::Options& options, const std::string& cluster);
-
-    SimPlatform platform;
-    client::Connector connector;
-  };
   struct User {
     Computer* computer;  // null: the user calls in a server's program
     bool wants_session;
-    std::unique_ptr<Remote> remote = {};
+    std::unique_ptr<RemoteClient> remote = {};
     Ledger* connected_to = nullptr;
     bool has_session = false;
   };
@@ -83,25 +97,11 @@ class Subscribers {
   Subscribers(Site& site, const Users& users);
 
  private:
-  // A client, on a computer of its own.
-  class Remote {
-   public:
-    Remote(Computer& computer, const client::Dispatcher::Options& options, const std::string& cluster);
-    ~Remote() { hub_->stop(); }
-    Remote(const Remote&) = delete;
-    Remote& operator=(const Remote&) = delete;
-    [[nodiscard]] client::ConsumerHub& hub() { return *hub_; }
-
-   private:
-    SimPlatform platform_;
-    client::Connector connector_;
-    std::shared_ptr<client::ConsumerHub> hub_;
-  };
   struct Subscriber {
     Computer* computer;  // null: the subscriber runs in a server's program
     Ledger* ledger = nullptr;
     Index position = {};
-    std::unique_ptr<Remote> remote = {};
+    std::unique_ptr<RemoteClient> remote = {};
     std::optional<Consumer> consumer = {};
   };
 

@@ -5,7 +5,7 @@
 
 #include "keel/sim/random_run.hpp"
 #include "keel/sim/schedule.hpp"
-#include "sim/random/operator_run.hpp"
+#include "sim/runs.hpp"
 
 namespace keel::sim {
 namespace {

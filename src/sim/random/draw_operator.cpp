@@ -1,7 +1,7 @@
 #include <algorithm>
 #include <array>
 
-#include "sim/random/operator_run.hpp"
+#include "sim/runs.hpp"
 
 namespace keel::sim {
 namespace {

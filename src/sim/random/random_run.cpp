@@ -6,10 +6,9 @@
 
 #include "keel/sim/history.hpp"
 #include "keel/sim/register_machine.hpp"
-#include "sim/judged.hpp"
-#include "sim/random/operator_run.hpp"
 #include "sim/random/storm.hpp"
 #include "sim/random/workload.hpp"
+#include "sim/runs.hpp"
 
 namespace keel::sim {
 namespace {
@@ -143,9 +142,12 @@ class Run {
     world_.run_until(over, 20s);
     world_.settle();
     world_.check_commands();
-    check_identities();
-    run_own_check();
-    compare_machines();
+    const auto& cluster = world_.raft(world_.leader()).cluster();
+    std::vector<NodeId> members = world_.running();
+    std::erase_if(members, [&](NodeId id) { return !cluster.is_member(id); });
+    check_identities(members);
+    run_own_check(members);
+    compare_machines(members);
     if (const std::string wrong = workload_.broken_promise(); !wrong.empty()) world_.fail("clients", wrong);
     if (options_.command) return;
     if (auto judged = check_linearizable(workload_.history(), search_budget); !judged) {
@@ -154,10 +156,7 @@ class Run {
   }
 
   // A member can refuse another cluster, or a lost directory, only if it knows the right one.
-  void check_identities() {
-    const auto& cluster = world_.raft(world_.leader()).cluster();
-    std::vector<NodeId> members = world_.running();
-    std::erase_if(members, [&](NodeId id) { return !cluster.is_member(id); });
+  void check_identities(const std::vector<NodeId>& members) {
     for (const NodeId id : members) {
       // A log store written for version 0.1 keeps no notes.
       if (world_.checks().durable(id).notes.empty() && options_.make_log) continue;
@@ -172,32 +171,23 @@ class Run {
 
   // The user's check runs before the machines are compared, because it can say what is wrong with a state, not only
   // that two states differ.
-  void run_own_check() {
-    for (const NodeId id : world_.running()) {
-      if (!options_.check_machine || !world_.raft(world_.leader()).cluster().is_member(id)) continue;
-      if (const std::string wrong = options_.check_machine(world_.machine(id)); !wrong.empty())
-        world_.fail("own check", fmt::format("node {}: {}", id.value(), wrong));
+  void run_own_check(const std::vector<NodeId>& members) {
+    for (const NodeId id : members) {
+      const std::string wrong = options_.check_machine ? options_.check_machine(world_.machine(id)) : "";
+      if (!wrong.empty()) world_.fail("own check", fmt::format("node {}: {}", id.value(), wrong));
     }
     if (!options_.check) return;
     if (const std::string wrong = options_.check(world_); !wrong.empty()) world_.fail("own check", wrong);
   }
 
-  void compare_machines() {
-    NodeId first{};
-    std::uint64_t digest = 0;
-    for (const NodeId id : world_.running()) {
-      if (!world_.raft(world_.leader()).cluster().is_member(id)) continue;
+  void compare_machines(const std::vector<NodeId>& members) {
+    for (const NodeId id : members) {
       const auto* machine = dynamic_cast<const Digestible*>(&world_.machine(id));
       if (machine == nullptr) return;
-      if (first == nobody) {
-        first = id;
-        digest = machine->digest();
-      } else if (machine->digest() != digest) {
-        world_.fail("equal states",
-                    fmt::format("the state machines of nodes {} and {} have different digests after the "
-                                "same commands",
-                                first.value(), id.value()));
-      }
+      if (machine->digest() == dynamic_cast<const Digestible&>(world_.machine(members.front())).digest()) continue;
+      world_.fail("equal states",
+                  fmt::format("the state machines of nodes {} and {} have different digests after the same commands",
+                              members.front().value(), id.value()));
     }
   }
 
@@ -208,20 +198,15 @@ class Run {
   Workload workload_;
 };
 
-void run_nodes(const Schedule& schedule, const RunOptions& options, RunReport& report) {
-  std::unique_ptr<Run> run;
-  judge(report, [&] {
-    run = std::make_unique<Run>(schedule, options);
-    run->go();
-  });
-  if (run != nullptr) run->report(report);
-}
-
 }  // namespace
 
 #ifndef KEEL_SIM_WITH_REPLICAS
-void run_operator(const Schedule& /*schedule*/, const RunOptions& /*options*/, RunReport& report) {
-  judge(report, [] { throw Failed("options", "whole replicas need a Keel that is built with KEEL_WITH_ASIO"); });
+RunReport run_operator(const Schedule& /*schedule*/, const RunOptions& /*options*/) {
+  RunReport report;
+  report.failed = true;
+  report.check = "options";
+  report.text = Failed(report.check, "whole replicas need a Keel that is built with KEEL_WITH_ASIO").what();
+  return report;
 }
 #endif
 
@@ -230,10 +215,9 @@ RunReport run_seed(std::uint64_t seed, const Profile& profile, const RunOptions&
 }
 
 RunReport run_schedule(const Schedule& schedule, const RunOptions& options) {
-  RunReport report;
-  report.seed = schedule.seed;
   if (options.setup) options.setup();
-  (schedule.whole_replicas ? run_operator : run_nodes)(schedule, options, report);
+  RunReport report = schedule.whole_replicas ? run_operator(schedule, options) : judge<Run>(schedule, options);
+  report.seed = schedule.seed;
   if (report.failed) report.text += "\ndrawn: " + summary(schedule);
   return report;
 }

@@ -1,5 +1,5 @@
 #include "keel/sim/tla_trace.hpp"
-#include "sim/judged.hpp"
+#include "sim/runs.hpp"
 
 namespace keel::sim {
 namespace {
@@ -139,15 +139,6 @@ class TlaRun {
 
 }  // namespace
 
-TlaReport run_tla(std::uint64_t seed, std::size_t lines) {
-  TlaReport report;
-  std::unique_ptr<TlaRun> run;
-  judge(report, [&] {
-    run = std::make_unique<TlaRun>(seed, lines);
-    run->go();
-  });
-  if (run != nullptr) run->report(report);
-  return report;
-}
+TlaReport run_tla(std::uint64_t seed, std::size_t lines) { return judge<TlaRun, TlaReport>(seed, lines); }
 
 }  // namespace keel::sim

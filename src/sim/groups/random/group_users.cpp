@@ -97,12 +97,7 @@ void GroupUsers::tell(std::uint64_t host, std::uint64_t group, const KeyWrite& c
   std::string text;
   if (site_.journal().is_traced())
     text = fmt::format("{} in group {}: {}", call.key, group, reply ? *reply : reply.error().message);
-  site_.journal().trace({.at = {},
-                         .kind = TraceKind::client,
-                         .node = NodeId(host),
-                         .number = call.number,
-                         .name = call.number == 0 ? "read" : "write",
-                         .text = text});
+  site_.journal().note_call(NodeId(host), call.number, call.number == 0 ? "read" : "write", text);
 }
 
 void GroupUsers::begin_write(std::uint64_t host, std::uint64_t group, KeyWrite write, Duration timeout,

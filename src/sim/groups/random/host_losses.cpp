@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "core/base/byte_text.hpp"
 #include "sim/groups/random/host_steps.hpp"
 #include "stores/storage/catalogue_group.hpp"
 #include "stores/storage/other_formats.hpp"
@@ -20,10 +21,6 @@ struct DiskPlace {
   std::string file;
   std::uint64_t offset = 0;
 };
-
-std::string_view text_in(const std::vector<std::byte>& bytes) {
-  return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
-}
 
 std::vector<std::string> files_of_groups(const SimMedia& disk) {
   std::vector<std::string> files = disk.files();
@@ -49,7 +46,7 @@ std::map<std::uint64_t, DiskPlace> places_of_writes(const SimMedia& disk) {
   std::map<std::uint64_t, DiskPlace> places;
   for (const std::string& file : files_of_groups(disk)) {
     const std::vector<std::byte> bytes = disk.contents(file);
-    const std::string_view text = text_in(bytes);
+    const std::string_view text = as_text(bytes);
     for (auto at = text.find(KeyWrite::marker, 1); at != std::string_view::npos;
          at = text.find(KeyWrite::marker, at + 1)) {
       const std::size_t padding = text.find('.', at);

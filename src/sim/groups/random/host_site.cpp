@@ -28,7 +28,7 @@ HostSite::HostSite(std::uint64_t seed, const HostsShape& shape, const RunOptions
           seed, [this](HostOptions& each) { complete(each); }, network_for(shape)),
       shape_(shape),
       random_(Random(seed).fork(1)),
-      journal_(environment().timeline, options) {
+      journal_(timeline_, options, [this] { return describe_all(); }) {
   if (shape.is_crowded) set_crowd(1);
 }
 
@@ -117,23 +117,15 @@ void HostSite::on_line(std::uint64_t id, const LogLine& line) {
     journal_.violate("assertion", fmt::format("host {}: {}", id, line.text));
 }
 
-void HostSite::fail(std::string_view check, std::string text) {
-  journal_.violate(check, std::move(text));
-  throw_if_violated();
-  std::unreachable();
-}
-
 void HostSite::require(std::string_view check, std::string_view what, const Result<void>& result) {
   if (!result) fail(check, fmt::format("{} fails: {}", what, result.error().message));
 }
 
-void HostSite::throw_if_violated() {
-  const std::optional<Violation>& violation = journal_.violation();
-  if (!violation) return;
-  std::string text = violation->text;
+std::string HostSite::describe_all() {
+  std::string text;
   for (const std::uint64_t id : all_hosts())
     text += describe(id);
-  throw Failed(violation->check, text + journal_.last_lines());
+  return text;
 }
 
 std::string HostSite::describe(std::uint64_t id) {
@@ -159,7 +151,7 @@ std::string HostSite::describe(std::uint64_t id) {
 
 void HostSite::pass(Duration time) {
   run_until([this] { return journal_.violation().has_value(); }, time);
-  throw_if_violated();
+  journal_.throw_if_violated();
 }
 
 void HostSite::await(std::string_view check, const Complaint& complaint, Duration longest) {
@@ -250,12 +242,10 @@ void HostSite::start_stray(Server stray) {
   kept.options.log = [this, id = NodeId(kept.options.id)](const LogLine& line) {
     journal_.note(TraceKind::event, id, "old machine:", line.text);
   };
-  if (kept.options.ranges) kept.options.ranges->database = kept.ranges.opener(&kept.computer.media);
-  kept.process = std::make_unique<Process>(kept.computer, kept.options);
-  const auto opened = wait<void>([&](Completion<void> done) { kept.process->host.open(std::move(done)); });
+  kept.ranges_take_space = true;
+  const auto opened = start_process(kept, multi::CommitNotices::usual_crowd);
   if (opened) return journal_.count("hosts: old machines started");
   tell(kept.options.id, "the old machine does not start: " + opened.error().message);
-  kept.process.reset();
 }
 
 void HostSite::heal() {

@@ -48,7 +48,7 @@ class HostSite : public HostFarm {
   KeyLedger& ledger() { return ledger_; }
   // Adds a line to the trace. `host` may be 0.
   void tell(std::uint64_t host, std::string_view text) { journal_.note(TraceKind::fault, NodeId(host), {}, text); }
-  [[noreturn]] void fail(std::string_view check, std::string text);
+  [[noreturn]] void fail(std::string_view check, std::string text) { journal_.fail(check, std::move(text)); }
   void require(std::string_view check, std::string_view what, const Result<void>& result);
 
   void pass(Duration time);
@@ -114,15 +114,14 @@ class HostSite : public HostFarm {
   void relieve_sluggish_host();
   void on_line(std::uint64_t id, const LogLine& line);
   std::string describe(std::uint64_t id);
-  void throw_if_violated();
+  std::string describe_all();
 
   const HostsShape shape_;
   Random random_;
   Journal journal_;
   KeyLedger ledger_{journal_};
-  Clock clock_{environment().timeline, Instant(), WallTime()};
   // Runs the tasks of `machine_threads_`.
-  SimExecutor executor_{environment().timeline, clock_, ++environment().last_owner};
+  SimExecutor executor_{timeline_, wires_clock_, ++environment_.last_owner};
   std::deque<SimThread> machine_threads_;
   std::vector<std::uint64_t> hosts_;
   std::map<std::uint64_t, std::shared_ptr<Files>> files_;

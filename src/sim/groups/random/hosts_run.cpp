@@ -6,7 +6,7 @@
 #include <fmt/format.h>
 
 #include "sim/groups/random/host_steps.hpp"
-#include "sim/judged.hpp"
+#include "sim/runs.hpp"
 
 namespace keel::sim {
 namespace {
@@ -226,11 +226,8 @@ void storm_hosts(HostsScene& scene) {
 }
 
 RunReport run_hosts(std::uint64_t seed, const RunOptions& options) {
-  RunReport report;
+  RunReport report = judge<HostsRun>(seed, options);
   report.seed = seed;
-  HostsRun run(seed, options);
-  judge(report, [&] { run.go(); });
-  run.report(report);
   return report;
 }
 
