@@ -16,6 +16,25 @@ constexpr std::size_t longest_list = 1024;
 constexpr std::size_t most_bytes = std::size_t{1} << 31;             // more than any call takes
 constexpr std::int64_t longest_ms = std::int64_t{365} * 86'400'000;  // so that no sum overflows
 
+static_assert(static_cast<int>(Start::existing) == KEEL_START_EXISTING &&
+              static_cast<int>(TlsMode::off) == KEEL_TLS_OFF);
+
+std::map<std::uint64_t, std::string> members_of(const keel_member* members, std::size_t count, std::string_view name) {
+  check_array(members, count, name);
+  std::map<std::uint64_t, std::string> all;
+  for (const keel_member& member : std::span(members, count)) {
+    const char& address = required(member.address, fmt::format("the address of member {} in {}", member.id, name));
+    if (!all.emplace(member.id, &address).second)
+      refuse(ErrorCode::invalid, fmt::format("duplicate member id {} in {}", member.id, name));
+  }
+  return all;
+}
+
+template <class Number>
+void set_unless_zero(Number& option, Number given) {
+  if (given != 0) option = given;
+}
+
 }  // namespace
 
 void refuse_null(std::string_view name) { refuse(ErrorCode::invalid, fmt::format("{} must not be NULL", name)); }
@@ -84,29 +103,6 @@ void copy_sized(const void* given, void* known, std::size_t known_size, std::str
   }
   std::memcpy(known, given, std::min(size, known_size));
 }
-
-namespace {
-
-static_assert(static_cast<int>(Start::existing) == KEEL_START_EXISTING &&
-              static_cast<int>(TlsMode::off) == KEEL_TLS_OFF);
-
-std::map<std::uint64_t, std::string> members_of(const keel_member* members, std::size_t count, std::string_view name) {
-  check_array(members, count, name);
-  std::map<std::uint64_t, std::string> all;
-  for (const keel_member& member : std::span(members, count)) {
-    const char& address = required(member.address, fmt::format("the address of member {} in {}", member.id, name));
-    if (!all.emplace(member.id, &address).second)
-      refuse(ErrorCode::invalid, fmt::format("duplicate member id {} in {}", member.id, name));
-  }
-  return all;
-}
-
-template <class Number>
-void set_unless_zero(Number& option, Number given) {
-  if (given != 0) option = given;
-}
-
-}  // namespace
 
 ReplicaOptions options_of(const keel_replica_options& given) {
   ReplicaOptions options{.cluster = text_or_empty(given.cluster),

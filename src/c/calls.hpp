@@ -2,9 +2,7 @@
 // Completion.
 #pragma once
 
-#include <cstdint>
 #include <exception>
-#include <memory>
 #include <string>
 #include <utility>
 #include <vector>

@@ -1,8 +1,7 @@
 #include "c/errors.hpp"
 
+#include <exception>
 #include <memory>
-
-#include "c/option_names.hpp"
 
 namespace keel::c {
 namespace {

@@ -1,7 +1,6 @@
 // Errors in their C form, and the boundary at which exceptions become errors.
 #pragma once
 
-#include <exception>
 #include <string>
 #include <utility>
 
@@ -21,6 +20,11 @@ T value_or_refuse(Result<T> result) {
   if (!result) throw Refusal{std::move(result).error()};
   return std::move(result).value();
 }
+
+// Gives the options that a message marks their names in keel.h. Leaves the message as it is if memory runs out.
+void use_c_names(std::string& message) noexcept;
+// For the errors of Replica::open. Elsewhere these names are those of the shared settings, which have no unit.
+void use_c_name_of_time(std::string& message);
 
 // Lets the message name the options of keel.h. The view is valid as long as `error` exists.
 [[nodiscard]] keel_error reworded_view_of(Error& error) noexcept;

@@ -5,7 +5,6 @@
 #include <fmt/format.h>
 
 #include "c/errors.hpp"
-#include "c/option_names.hpp"
 #include "keel/port/event_log.hpp"
 #include "runtime/port/thread.hpp"
 

@@ -4,6 +4,7 @@
 #include <atomic>
 #include <condition_variable>
 #include <cstddef>
+#include <functional>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -143,6 +144,14 @@ class ReplicaOwner final : public Owner {
   std::optional<MachineLayers> layers_;
   std::optional<Replica> replica_;
 };
+
+// Makes AdminOptions::metrics of keel_replica_options::metrics. `machine` is the machine's thread; null if it has none.
+// Throws a Refusal if there is no admin port.
+[[nodiscard]] std::function<void(MetricsText&)> metrics_of(const keel_replica_options& given, Executor* machine);
+
+// Only a shared setting can turn leases on. Whenever the replica leads a cluster without that setting, it sets it.
+// It warns if the setting differs from `lease`, which may be 0.
+void share_lease(Replica& replica, Duration lease);
 
 // Owns the Client of a keel_client handle.
 class ClientOwner final : public Owner {

@@ -1,8 +1,7 @@
-#include "c/metrics.hpp"
+#include "keel/replica/metrics.hpp"
 
 #include <algorithm>
 #include <future>
-#include <utility>
 #include <variant>
 #include <vector>
 
@@ -10,6 +9,7 @@
 
 #include "c/arguments.hpp"
 #include "c/callbacks.hpp"
+#include "c/handles.hpp"
 #include "c/sql.hpp"
 
 // Samples are kept until the replica's thread writes them, because they may arrive after their request was answered.

@@ -1,9 +1,9 @@
-#include "c/option_names.hpp"
+#include "core/base/option_names.hpp"
 
 #include <exception>
 #include <string_view>
 
-#include "core/base/option_names.hpp"
+#include "c/errors.hpp"
 
 namespace keel::c {
 namespace {

@@ -1,6 +1,4 @@
 // Changes of the settings that all members share.
-#include "c/settings.hpp"
-
 #include <fmt/format.h>
 
 #include "c/attempts.hpp"
