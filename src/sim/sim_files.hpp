@@ -7,7 +7,6 @@
 #include <memory>
 #include <string>
 #include <unordered_map>
-#include <vector>
 
 #include "keel/base/payload.hpp"
 #include "keel/sim/random.hpp"

@@ -2,8 +2,6 @@
 
 #include <utility>
 
-#include "keel/base/assert.hpp"
-
 namespace keel::sim {
 
 TimerId Timeline::post(Owner owner, SimTime when, Task task, std::optional<Instant> local) {

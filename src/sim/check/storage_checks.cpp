@@ -2,6 +2,8 @@
 #include <algorithm>
 #include <utility>
 
+#include <fmt/format.h>
+
 #include "keel/sim/checks.hpp"
 #include "sim/check/node_text.hpp"
 
@@ -229,12 +231,11 @@ void SafetyChecks::opened_damaged(NodeId node, const Recovered& rest) {
   for (const Pending& batch : store.pending)
     is_last = is_last || rest.hard_state == batch.hard_state;
   if (store.known && (!is_last || rest.acknowledged < store.durable.end())) {
-    violate("recovery", node_text(node) + "'s store has lost a promise together with its log: it remembers term " +
-                            std::to_string(rest.hard_state.term.value()) + " and entries up to index " +
-                            std::to_string(rest.acknowledged.index.value()) + " of term " +
-                            std::to_string(rest.acknowledged.term.value()) + ", but had term " +
-                            std::to_string(store.durable.hard_state.term.value()) + " and entries up to index " +
-                            std::to_string(store.durable.last().value()));
+    violate("recovery", fmt::format("{}'s store has lost a promise together with its log: it remembers term {} and "
+                                    "entries up to index {} of term {}, but had term {} and entries up to index {}",
+                                    node_text(node), rest.hard_state.term.value(), rest.acknowledged.index.value(),
+                                    rest.acknowledged.term.value(), store.durable.hard_state.term.value(),
+                                    store.durable.last().value()));
   }
   give_up(store);
   store.known = true;
@@ -251,19 +252,16 @@ void SafetyChecks::opened(NodeId node, const Recovered& recovered) {
     writes_survived_ += *there;
     writes_lost_ += store.pending.size() - *there;
   } else if (store.known) {
-    violate("recovery", node_text(node) + "'s store opens with term " +
-                            std::to_string(recovered.hard_state.term.value()) + ", last index " +
-                            std::to_string(recovered.last.value()) +
-                            "; before it stopped, the durable state was term " +
-                            std::to_string(store.durable.hard_state.term.value()) + ", last index " +
-                            std::to_string(store.durable.last().value()) + ", and " +
-                            std::to_string(store.pending.size()) + " batches were pending");
+    violate("recovery",
+            fmt::format("{}'s store opens with term {}, last index {}; before it stopped, the durable state was term "
+                        "{}, last index {}, and {} batches were pending",
+                        node_text(node), recovered.hard_state.term.value(), recovered.last.value(),
+                        store.durable.hard_state.term.value(), store.durable.last().value(), store.pending.size()));
   }
   store.known = true;
   store.pending.clear();
   store.durable = {recovered.hard_state, {}, recovered.notes};
-  store.durable.terms.assign(recovered.base.position.index.value(), Term(0));
-  if (!store.durable.terms.empty()) store.durable.terms.back() = recovered.base.position.term;
+  reset(store.durable.terms, recovered.base.position);
   for (std::size_t run = 0; run < recovered.terms.size(); ++run) {
     const bool is_last = run + 1 == recovered.terms.size();
     const Index end = is_last ? recovered.last.next() : recovered.terms[run + 1].first;

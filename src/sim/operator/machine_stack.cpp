@@ -7,7 +7,9 @@
 
 #include <fmt/format.h>
 
+#include "core/base/words.hpp"
 #include "keel/port/session_machine.hpp"
+#include "keel/port/simple_machine.hpp"
 #include "keel/port/snapshot_source.hpp"
 #include "keel/port/threaded_machine.hpp"
 #include "sim/digest.hpp"
@@ -28,6 +30,35 @@ bool change_timer(const Command& command, Random random) {
   return command.schedule(id, command.time() + delay, std::to_string(choice)).has_value();
 }
 
+// Executes "KEY+=TEXT", or a timer. The key's new value, which is also the reply, is a hash of the old value and the
+// command. So each reply shows whether all earlier commands of that key were applied once and in order, and the state
+// stays small.
+Reply execute_on_keys(KeyValues& keys, const Command& command, bool sets_timers) {
+  const std::string_view text = command.text();
+  const std::string_view key = command.is_timer() ? command.timer_id : text.substr(0, text.find_first_of("+\n"));
+  std::uint64_t hash = mix(digest_of(keys.get(key)), digest_of(key) + digest_of(text));
+  if (sets_timers && change_timer(command, Random(hash))) ++hash;
+  std::string value = fmt::format("{:016x}", hash);
+  keys.put(key, value);
+  return value;
+}
+
+// The state machine for StoreKind::memory.
+class MemoryKeyMachine final : public SimpleMachine {
+ public:
+  explicit MemoryKeyMachine(ExecuteOnKeys execute) : execute_(std::move(execute)) {}
+
+  Reply execute(const Command& command) override { return execute_(keys_, command); }
+  [[nodiscard]] std::optional<std::string> save() const override { return keys_.save(); }
+  bool load(std::string_view state) override { return keys_.load(state); }
+  [[nodiscard]] bool takes_timer_batches() const override { return true; }
+  [[nodiscard]] std::optional<StateDigest> quick_digest() const override { return keys_.digest(); }
+
+ private:
+  ExecuteOnKeys execute_;
+  KeyMap keys_;
+};
+
 // A store behaves differently when it is short of space, and containers often have a tiny /dev/shm.
 std::filesystem::path place_for_databases() {
   constexpr std::uintmax_t ample_bytes = std::uintmax_t{4} << 30;
@@ -45,16 +76,6 @@ class PlainMachine final : public ForwardingMachine {
 };
 
 }  // namespace
-
-Reply execute_on_keys(KeyValues& keys, const Command& command, bool sets_timers) {
-  const std::string_view text = command.text();
-  const std::string_view key = command.is_timer() ? command.timer_id : text.substr(0, text.find_first_of("+\n"));
-  std::uint64_t hash = mix(digest_of(keys.get(key)), digest_of(key) + digest_of(text));
-  if (sets_timers && change_timer(command, Random(hash))) ++hash;
-  std::string value = fmt::format("{:016x}", hash);
-  keys.put(key, value);
-  return value;
-}
 
 std::string KeyMap::get(std::string_view key) {
   const auto found = values_.find(key);
@@ -78,11 +99,9 @@ std::string KeyMap::save() const {
 bool KeyMap::load(std::string_view saved) {
   *this = {};
   while (!saved.empty()) {
-    const std::size_t key_end = saved.find('\n');
-    const std::size_t end = saved.find('\n', key_end + 1);
-    if (end == std::string_view::npos) return false;
-    put(saved.substr(0, key_end), saved.substr(key_end + 1, end - key_end - 1));
-    saved.remove_prefix(end + 1);
+    const std::string_view key = take_item(saved, '\n');
+    if (!saved.contains('\n')) return false;
+    put(key, take_item(saved, '\n'));
   }
   return true;
 }
@@ -94,19 +113,15 @@ const std::filesystem::path& MachineFiles::directory() {
   return directory_ = name;
 }
 
+// The directory's name stays, because a store may have been made for it.
 void MachineFiles::copy_from(const MachineFiles& other) {
-  erase();
+  if (!directory_.empty()) {
+    std::filesystem::remove_all(directory_);
+    std::filesystem::create_directory(directory_);
+  }
   contents_ = synced_ = other.contents_;
   if (!other.directory_.empty())
     std::filesystem::copy(other.directory_, directory(), std::filesystem::copy_options::recursive);
-}
-
-// The directory's name stays, because a store may have been made for it.
-void MachineFiles::erase() {
-  contents_ = synced_ = {};
-  if (directory_.empty()) return;
-  std::filesystem::remove_all(directory_);
-  std::filesystem::create_directory(directory_);
 }
 
 MachineFiles::~MachineFiles() {

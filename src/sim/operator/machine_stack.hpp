@@ -12,7 +12,6 @@
 
 #include "keel/port/durable_machine.hpp"
 #include "keel/port/executor.hpp"
-#include "keel/port/simple_machine.hpp"
 #include "keel/replica/options.hpp"
 #include "keel/sim/random.hpp"
 #include "keel/sim/random_run.hpp"
@@ -23,11 +22,6 @@ namespace keel::sim {
 
 // The simulator's own state machine for whole replicas: its commands, its two stores that are not databases, and the
 // stack of wrappers around a store.
-
-// Executes "KEY+=TEXT", or a timer. The key's new value, which is also the reply, is a hash of the old value and the
-// command. So each reply shows whether all earlier commands of that key were applied once and in order, and the state
-// stays small.
-[[nodiscard]] Reply execute_on_keys(KeyValues& keys, const Command& command, bool sets_timers);
 
 // Keys and values in memory. Neither contains a line break.
 class KeyMap final : public KeyValues {
@@ -42,22 +36,6 @@ class KeyMap final : public KeyValues {
  private:
   std::map<std::string, std::string, std::less<>> values_;
   std::uint64_t digest_ = 0;  // a sum over all keys
-};
-
-// The state machine for StoreKind::memory.
-class MemoryKeyMachine final : public SimpleMachine {
- public:
-  explicit MemoryKeyMachine(ExecuteOnKeys execute) : execute_(std::move(execute)) {}
-
-  Reply execute(const Command& command) override { return execute_(keys_, command); }
-  [[nodiscard]] std::optional<std::string> save() const override { return keys_.save(); }
-  bool load(std::string_view state) override { return keys_.load(state); }
-  [[nodiscard]] bool takes_timer_batches() const override { return true; }
-  [[nodiscard]] std::optional<StateDigest> quick_digest() const override { return keys_.digest(); }
-
- private:
-  ExecuteOnKeys execute_;
-  KeyMap keys_;
 };
 
 // What the state machine of a server keeps beside the replica's directory. It outlives the process.
@@ -86,7 +64,6 @@ class MachineFiles {
 
   // No machine may be using these files. `other` may be in use.
   void copy_from(const MachineFiles& other);
-  void erase();
 
  private:
   Contents contents_;

@@ -1,6 +1,7 @@
 #include "sim/operator/operator.hpp"
 
 #include <algorithm>
+#include <ranges>
 
 #include <fmt/format.h>
 
@@ -98,11 +99,8 @@ void Operator::begin_cluster(Ledger& ledger, std::string name, const std::vector
 }
 
 std::vector<Server*> Operator::members() const {
-  std::vector<Server*> all;
-  all.reserve(members_.size());
-  for (const auto& [id, server] : members_)
-    all.push_back(server);
-  return all;
+  const auto all = std::views::values(members_);
+  return {all.begin(), all.end()};
 }
 
 Server& Operator::any_member() {

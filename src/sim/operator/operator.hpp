@@ -89,6 +89,10 @@ class Operator {
   void switch_on(Server& server);
   // Shuts the server down gracefully or cuts its power, at random.
   void stop(Server& server);
+  void stop_when_spare(Server& server) {
+    wait_until_spare(server);
+    stop(server);
+  }
   // `adopt` adds the server to the members that the operator expects, and `retire` removes it.
   void adopt(Server& server);
   void retire(Server& server);

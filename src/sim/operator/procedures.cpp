@@ -119,10 +119,7 @@ bool grow(Operator& admin) {
 bool remove_member(Operator& admin) {
   if (!admin.may_shrink()) return false;
   Server& leaving = admin.any_member();
-  if (admin.has_spare() && admin.random().chance(0.5)) {
-    admin.wait_until_spare(leaving);
-    admin.stop(leaving);
-  }
+  if (admin.has_spare() && admin.random().chance(0.5)) admin.stop_when_spare(leaving);
   admin.retire(leaving);
   admin.settle(fmt::format("{} none", leaving.id().value()));
   if (admin.random().chance(0.7)) leaving.switch_off();
@@ -132,8 +129,7 @@ bool remove_member(Operator& admin) {
 bool replace_member(Operator& admin) {
   if (!admin.has_spare()) return false;
   Server& member = admin.any_member();
-  admin.wait_until_spare(member);
-  admin.stop(member);
+  admin.stop_when_spare(member);
   admin.replace(member);
   return true;
 }
@@ -167,8 +163,7 @@ bool change_role(Operator& admin) {
   admin.expect_role(id, role);
   admin.settle(fmt::format("{} {}", id.value(), role));
   if ((role == "learner" || admin.has_spare()) && admin.random().chance(0.5)) {
-    admin.wait_until_spare(member);
-    admin.stop(member);
+    admin.stop_when_spare(member);
     admin.replace(member);  // keeps the role
   } else if (role == "learner" && admin.random().chance(0.5)) {
     promote_while_dead(admin, member);
@@ -208,13 +203,11 @@ bool cancel_join(Operator& admin) {
 bool work_without_member(Operator& admin) {
   if (admin.members().size() < 3) return false;
   Server& absent = admin.any_member();
-  admin.wait_until_spare(absent);
-  admin.stop(absent);
+  admin.stop_when_spare(absent);
   std::vector<std::string> side{absent.host()};
   if (admin.members().size() == Operator::most_members) {
     Server& old = admin.any_member();
-    admin.wait_until_spare(old);
-    admin.stop(old);
+    admin.stop_when_spare(old);
     if (admin.replace(old).host() != old.host()) {
       admin.switch_on(old);
       side.push_back(old.host());

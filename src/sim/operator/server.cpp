@@ -275,7 +275,7 @@ void Server::end(std::string_view how, Duration down) {
   trace_state();
 }
 
-bool Server::leads() const { return process_->host.group().node().raft().role() == RoleName::leader; }
+bool Server::leads() const { return node().raft().role() == RoleName::leader; }
 bool Server::has_sessions() const { return process_->host.group().calls().has_sessions(); }
 client::ConsumerHub& Server::consumers() const { return process_->host.consumers(); }
 Node& Server::node() const { return process_->host.group().node(); }
@@ -346,7 +346,7 @@ void Server::trace_state() {
   view.id = id();
   view.up = runs();
   if (view.up) {
-    const RaftStatus status = process_->host.group().node().raft().status();
+    const RaftStatus status = node().raft().status();
     view.role = status.role;
     view.ready = status.ready;
     view.term = status.term;
@@ -361,7 +361,7 @@ void Server::trace_state() {
 std::string Server::describe() const {
   const std::string who = name() + (purpose_ == Purpose::stray ? ", stray" : "");
   if (!runs()) return fmt::format("{}: down{}", who, last_failure_ ? "; " + last_failure_->message : "");
-  const NodeStatus status = process_->host.group().node().status();
+  const NodeStatus status = node().status();
   return fmt::format("{}: {} in term {}, last {}, commit {}, members {}{}; {}", who, to_string(status.raft.role),
                      status.raft.term.value(), status.raft.last.value(), status.raft.commit.value(),
                      list_of(status.members->members), status.members->joint ? " (joint)" : "",

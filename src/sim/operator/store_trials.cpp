@@ -114,8 +114,7 @@ bool name_consumers(Operator& admin) {
   Site& site = admin.site();
   admin.calm_down();
   Server& member = admin.any_member();
-  admin.wait_until_spare(member);
-  admin.stop(member);
+  admin.stop_when_spare(member);
   admin.settle();
   Server& other = admin.any_member();
   hold_log_at(admin, other, "first", other.reached().next());

@@ -67,7 +67,9 @@ void Workload::act(const PlannedOperation& plan) {
   operations_.push_back({.plan = &plan, .what = make(plan), .called = world_.now()});
   operations_[operation].what.interval.called = ++moment_;
   open(plan) = operation + 1;
-  send(operation, node);
+  const bool is_read = plan.call == RegisterCall::get && !options_.command && !plan.logged;
+  if (!is_read && !sessions_.empty()) operations_[operation].number = ++sessions_[plan.client].commands;
+  is_read ? send_read(operation, node) : send_command(operation, node);
   world_.timeline().post(0, world_.now() + 2 * plan.patience, [this, operation] { gave_up(operation); });
 }
 
@@ -86,13 +88,6 @@ RegisterOperation Workload::make(const PlannedOperation& plan) const {
       operation.expected = known->what.argument;
   }
   return operation;
-}
-
-void Workload::send(std::size_t operation, NodeId node) {
-  const PlannedOperation& plan = *operations_[operation].plan;
-  if (plan.call == RegisterCall::get && !options_.command && !plan.logged) return send_read(operation, node);
-  if (!sessions_.empty()) operations_[operation].number = ++sessions_[plan.client].commands;
-  send_command(operation, node);
 }
 
 void Workload::send_read(std::size_t operation, NodeId node) {

@@ -5,7 +5,6 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <utility>
 #include <vector>
 
 #include "keel/port/session_machine.hpp"
@@ -71,7 +70,6 @@ class Workload {
   void next();
   void act(const PlannedOperation& plan);
   [[nodiscard]] RegisterOperation make(const PlannedOperation& plan) const;
-  void send(std::size_t operation, NodeId node);
   void send_read(std::size_t operation, NodeId node);
   void send_command(std::size_t operation, NodeId node);
   void ended(std::size_t operation);

@@ -1,4 +1,3 @@
-#include "keel/base/assert.hpp"
 #include "keel/sim/tla_trace.hpp"
 #include "sim/tla/tla_node.hpp"
 #include "sim/tla/tla_writer.hpp"
