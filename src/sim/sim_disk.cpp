@@ -236,13 +236,12 @@ const SimMedia::Troubles& SimMedia::troubles() const { return state_->troubles; 
 // A pending operation.
 struct SimDisk::Operation {
   using Survive = std::move_only_function<void(bool power)>;
-  Operation(
-      Duration time, Task whole, Survive part = [](bool) {})
+  Operation(Duration time, Task whole, Survive part = nullptr)
       : takes(time), finish(std::move(whole)), survive(std::move(part)) {}
 
   Duration takes;
   Task finish;      // performs the operation and calls its completion
-  Survive survive;  // applies the part that survives a power cut or a kill, without completion
+  Survive survive;  // if set, applies the part that survives a power cut or a kill, without completion
 };
 
 class SimDisk::Lane {
@@ -289,7 +288,7 @@ void SimDisk::crash() {
   media_->least_left = Left::all;
   for (Lane* lane : lanes()) {
     for (auto& operation : lane->waiting) {
-      operation->survive(true);
+      if (operation->survive) operation->survive(true);
     }
   }
   for (auto& [name, inode] : media_->files) {
@@ -303,7 +302,7 @@ void SimDisk::stop() {
   for (Lane* lane : lanes()) {
     const std::uint64_t happen = media_->random.below(lane->waiting.size() + 1);
     for (std::uint64_t i = 0; i < happen; ++i) {
-      lane->waiting[i]->survive(false);
+      if (lane->waiting[i]->survive) lane->waiting[i]->survive(false);
     }
   }
   leave();

@@ -51,7 +51,7 @@ void Site::run_until(const std::function<bool()>& ended) {
 void Site::run_for(Duration time, const std::function<bool()>& ends_early) {
   const SimTime end = now() + time;
   later(time, [] {});
-  run_until([&] { return now() >= end || ends_early(); });
+  run_until([&] { return now() >= end || (ends_early && ends_early()); });
 }
 
 std::string Site::describe() const {

@@ -39,7 +39,7 @@ class Site : private SimCluster {
   void later(Duration pause, Task task) { timeline_.post(0, now() + pause, std::move(task)); }
   // The following functions throw Failed once a rule is broken. Do not call them from a task.
   void run_until(const std::function<bool()>& ended);
-  void run_for(Duration time, const std::function<bool()>& ends_early = [] { return false; });
+  void run_for(Duration time, const std::function<bool()>& ends_early = {});
   // Gives `begin` a Completion<T>, and lets time pass until that is called.
   template <class T, class Begin>
   Result<T> await(Begin begin) {

@@ -85,7 +85,7 @@ class Storm {
   void lose_directory(const PlannedFault& fault, NodeId node) { losses_.lose_directory(fault, node); }
   void old_copy(const PlannedFault& fault, NodeId node) { losses_.old_copy(fault, node); }
   void lose_writes(const PlannedFault& fault, NodeId node) { losses_.lose_writes(fault, node); }
-  void clock_rate(const PlannedFault& fault, NodeId node);
+  void clock_rate(const PlannedFault& fault, NodeId node);  // also for a clock that stops
   void clock_jump(const PlannedFault& fault, NodeId node);
 
   void change_members(const PlannedFault& fault, NodeId node) { members_.change(fault, node); }
