@@ -15,11 +15,6 @@ constexpr std::size_t snapshot_head_size = 24 + 1;
 wire::Writer writer_of(std::string& body) { return wire::Writer(std::as_writable_bytes(std::span(body)).data()); }
 wire::Reader reader_of(std::string_view body) { return wire::Reader(as_bytes(body)); }
 
-void put_bytes(wire::Writer& writer, ByteView bytes) {
-  wire::copy_bytes(writer.at(), bytes);
-  writer = wire::Writer(writer.at() + bytes.size());
-}
-
 std::unexpected<Error> malformed_body() {
   return fail(ErrorCode::corrupt, "malformed message about following the log");
 }
@@ -53,8 +48,8 @@ std::string encode_body(const LogPart& part) {
   for (const FollowedCommand& command : part.commands) {
     writer(command.index, command.term, command.time, command.kind, static_cast<std::uint16_t>(command.timer_id.size()),
            static_cast<std::uint32_t>(command.bytes.size()));
-    put_bytes(writer, as_bytes(command.timer_id));
-    put_bytes(writer, command.bytes);
+    writer.bytes(as_bytes(command.timer_id));
+    writer.bytes(command.bytes);
   }
   return body;
 }
@@ -71,10 +66,9 @@ Result<LogPart> decode_log_part(std::string_view body) {
     reader(command.index, command.term, command.time, command.kind, id_size, size);
     const bool is_in_order = command.index > last && command.index < part.next;
     if (!reader.ok() || !is_in_order || reader.left() < std::size_t{id_size} + size) return malformed_body();
-    command.timer_id = {reinterpret_cast<const char*>(reader.at()), id_size};
-    command.bytes = {reader.at() + id_size, size};
+    command.timer_id = as_text(reader.bytes(id_size));
+    command.bytes = reader.bytes(size);
     command.memory = memory;
-    reader.skip(std::size_t{id_size} + size);
     last = command.index;
     part.commands.push_back(std::move(command));
   }

@@ -1,7 +1,5 @@
 #include "client/protocol.hpp"
 
-#include <algorithm>
-
 #include <fmt/format.h>
 
 #include "core/base/byte_text.hpp"
@@ -82,11 +80,8 @@ std::vector<std::byte> encode(const Message& message) {
   wire::Writer writer(bytes.data());
   writer(Size{}, static_cast<std::uint8_t>(type_of(message)));
   fields(writer, message);
-  std::size_t size = static_cast<std::size_t>(writer.at() - bytes.data());
-  if constexpr (requires { message.body; }) {
-    wire::copy_bytes(writer.at(), as_bytes(message.body));
-    size += message.body.size();
-  }
+  if constexpr (requires { message.body; }) writer.bytes(as_bytes(message.body));
+  const auto size = static_cast<std::size_t>(writer.at() - bytes.data());
   wire::store(bytes.data(), static_cast<Size>(size + checksum_size - sizeof(Size)));
   wire::store(bytes.data() + size, wire::checksum_of(ByteView(bytes).first(size).subspan(sizeof(Size))));
   bytes.resize(size + checksum_size);

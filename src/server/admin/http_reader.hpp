@@ -1,7 +1,6 @@
 #pragma once
 
 #include <cstddef>
-#include <string>
 
 #include <boost/beast/http/error.hpp>
 #include <boost/beast/http/parser.hpp>

@@ -5,6 +5,7 @@
 
 #include "keel/port/snapshot_source.hpp"
 #include "node/state/call_machine.hpp"
+#include "runtime/machine/catching.hpp"
 #include "runtime/port/function_source.hpp"
 #include "stores/storage/snapshot/source_piece.hpp"
 
@@ -69,10 +70,7 @@ void CheckpointMachine::read_more() {
     checkpoint_->pieces->emplace_back(reinterpret_cast<const char*>(piece->data()), piece->size());
     read_more();
   };
-  const auto begun = call_machine<void>([&] {
-    read_piece(*executor_, *checkpoint_->source, source_piece_bytes, take);
-    return Result<void>();
-  });
+  const auto begun = catching([&] { read_piece(*executor_, *checkpoint_->source, source_piece_bytes, take); });
   if (!begun) end_reading(begun);
 }
 

@@ -151,7 +151,7 @@ template <class Call>
 void SplitMachine::guarded(const std::shared_ptr<Batch>& batch, Call call) {
   if (tasks_ != nullptr && tasks_->has_failed())
     return end_part(batch, fail(ErrorCode::failed, "a task of the state machine has thrown"));
-  const auto called = call_machine<void>([&] { return call(), Result<void>(); });
+  const auto called = catching(call);
   if (!called) end_part(batch, std::unexpected(called.error()));
 }
 
