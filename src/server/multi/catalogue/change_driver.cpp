@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "keel/port/call_options.hpp"
+#include "server/multi/catalogue/learner_pace.hpp"
 
 namespace keel::multi {
 namespace {
@@ -18,9 +19,8 @@ std::unexpected<Error> not_now() { return fail(ErrorCode::no_leader, "not now");
 bool leads_in(const HostedGroup& group, Term term) { return group.leads() && group.raft()->term() == term; }
 
 bool has_caught_up(NodeId host, const Raft& raft) {
-  const auto& peers = std::get<Leader>(raft.role_state()).peers;
-  const auto peer = std::ranges::find(peers, host, &Progress::id);
-  return peer != peers.end() && peer->match >= raft.configurations().changed_at();
+  const Progress* const peer = progress_of(host, raft);
+  return peer != nullptr && peer->match >= raft.configurations().changed_at();
 }
 
 // A learner reports that it is loading until it has applied the entry that added it. One without a report counts as
@@ -41,7 +41,7 @@ bool may_promote(NodeId host, bool is_target, const Node& leader) {
   if (!has_caught_up(host, raft)) return false;
   const Fitness fitness = fitness_of_learner(host, leader);
   if (is_target && fitness <= Fitness::loading) return false;
-  const Progress& peer = *std::ranges::find(std::get<Leader>(raft.role_state()).peers, host, &Progress::id);
+  const Progress& peer = *progress_of(host, raft);
   const bool keeps_up = peer.synced_at && raft.now() < *peer.synced_at + raft.options().election_timeout;
   const bool is_spare = !is_target && raft.cluster().incoming().size() % 2 == 0;
   return peer.match == raft.log().last().index || (keeps_up && (fitness > Fitness::full || is_spare));

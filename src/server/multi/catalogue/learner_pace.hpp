@@ -1,11 +1,19 @@
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 
 #include "keel/raft/raft.hpp"
 
 namespace keel::multi {
+
+// Null if `host` is no peer of this leader.
+[[nodiscard]] inline const Progress* progress_of(NodeId host, const Raft& leader) {
+  const auto& peers = std::get<Leader>(leader.role_state()).peers;
+  const auto peer = std::ranges::find(peers, host, &Progress::id);
+  return peer == peers.end() ? nullptr : &*peer;
+}
 
 // Slows a group down until its learner has caught up. Under full load the voters take entries as fast as the network or
 // the leader's disk allows. A learner is no faster, so it would keep its distance forever, and its move would never end.

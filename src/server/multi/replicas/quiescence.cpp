@@ -244,12 +244,10 @@ void Quiescence::on_notes(NodeId host, const Beat& beat) {
     if (group == nullptr || !group->leads()) continue;
     const bool has_slept = group->raft()->is_asleep();
     group->node()->wake();
-    const auto is_in_doubt = [host](const Progress& peer) {
-      return peer.id == host && (!peer.is_fit || peer.state == ReplicationState::snapshot);
-    };
     // The follower's election timer is running, and the reply to a heartbeat carries a new fitness report.
     if (!group->leads()) continue;
-    if (has_slept || std::ranges::any_of(std::get<Leader>(group->raft()->role_state()).peers, is_in_doubt))
+    const Progress* const peer = progress_of(host, *group->raft());
+    if (has_slept || (peer != nullptr && (!peer->is_fit || peer->state == ReplicationState::snapshot)))
       group->node()->expire(Timer::heartbeat);
   }
 }
@@ -281,10 +279,8 @@ void Quiescence::on_host_gone(NodeId host) {
 void Quiescence::on_host_back(NodeId host) {
   for (const auto& [id, group] : groups_) {
     if (!group->leads()) continue;
-    const auto lags = [&, commit = group->raft()->commit()](const Progress& peer) {
-      return peer.id == host && peer.match < commit;
-    };
-    if (std::ranges::none_of(std::get<Leader>(group->raft()->role_state()).peers, lags)) continue;
+    const Progress* const peer = progress_of(host, *group->raft());
+    if (peer == nullptr || peer->match >= group->raft()->commit()) continue;
     retries_.forget(id);
     if (group->raft()->is_asleep()) alarms_.try_emplace(id, Alarm::check);
   }

@@ -14,12 +14,6 @@ bool has_majority_with(const Cluster& group, const LoopLinks& links, const auto&
   });
 }
 
-const Progress* progress_of(NodeId host, const Raft& leader) {
-  const auto& peers = std::get<Leader>(leader.role_state()).peers;
-  const auto peer = std::ranges::find(peers, host, &Progress::id);
-  return peer == peers.end() ? nullptr : &*peer;
-}
-
 std::uint64_t size_of_frames(std::span<const Entry> entries) {
   std::uint64_t bytes = 0;
   for (const Entry& entry : entries)
