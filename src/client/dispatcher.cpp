@@ -202,19 +202,15 @@ void Dispatcher::ask_another(Calls::Iterator found, std::size_t server, Error wh
 void Dispatcher::back_off(Error why) {
   last_failure_ = std::move(why);
   if (pause_.is_set() || is_closed_) return;
-  pause_for(pause_after(failures_, last_failure_.code, random_));
+  pause_.after(pause_after(failures_, last_failure_.code, random_), [this] { proceed(); });
   if (++failures_ % failures_to_leave == 0 && last_failure_.code != ErrorCode::overloaded) router_.leave();
-}
-
-void Dispatcher::pause_for(Duration time) {
-  pause_.after(time, [this] { proceed(); });
 }
 
 void Dispatcher::expire(std::uint64_t id) {
   const auto found = calls_.find(id);
   Call& call = found->second;
   // Other calls may be waiting for this one. The zero pause lets those that have also expired end first, unsent.
-  if (!pause_.is_set()) pause_for(Duration());
+  if (!pause_.is_set()) pause_.after(Duration(), [this] { proceed(); });
   if (const auto server = std::exchange(call.server, std::nullopt)) {
     router_.end_request(*server, call.request.body.size());
     // The server's disk may hang, so a consumer tries another server.

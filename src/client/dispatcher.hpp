@@ -74,7 +74,6 @@ class Dispatcher : private Router::Owner {
   void refuse(Calls::Iterator found, Error why);
   void ask_another(Calls::Iterator found, std::size_t server, Error why);
   void back_off(Error why);
-  void pause_for(Duration time);
   void expire(std::uint64_t id);
   void fail_all(const Error& why);
   void finish(Calls::Iterator found, Result<Answer> result);

@@ -109,15 +109,12 @@ Result<void> MultiHost::open_catalogue() {
                     catalogue_);
 }
 
-Result<void> MultiHost::open_ranges() {
-  if (!options_.ranges) return {};
-  ranges_ = std::make_unique<RangeStore>(platform_, options_, executors_);
-  return ranges_->open();
-}
-
 void MultiHost::open(Completion<void> done) {
   if (auto opened = open_catalogue(); !opened) return done(std::move(opened));
-  if (auto opened = open_ranges(); !opened) return done(std::move(opened));
+  if (options_.ranges) {
+    ranges_ = std::make_unique<RangeStore>(platform_, options_, executors_);
+    if (auto opened = ranges_->open(); !opened) return done(std::move(opened));
+  }
   const ClusterId cluster = core_.group().node().raft().genesis()->cluster_id();
   const WriteAheadLogOptions log{.segment_bytes = options_.segment_bytes,
                                  .salt_seed = platform_.random_number(),
@@ -377,8 +374,7 @@ void MultiHost::close() {
   const auto takes_over = [](const auto& peer) { return peer.second.is_up && !peer.second.last.is_draining; };
   if (!is_running_ || std::ranges::none_of(links_.peers(), takes_over)) return core_.close({});
   parts_->management.drain(2 * options_.election_timeout, [this](const Result<void>&) { core_.close({}); });
-  if (!is_running_) return;
-  tick();
+  if (is_running_) tick();
 }
 
 void MultiHost::stop() {

@@ -55,7 +55,6 @@ class MultiHost final : private HostLinks::Listener, private GroupLoop::Owner, p
 
  private:
   [[nodiscard]] Result<void> open_catalogue();
-  [[nodiscard]] Result<void> open_ranges();
   [[nodiscard]] Result<void> start(ClusterId cluster);
   void on_core_stopped();
   void tick();
