@@ -9,6 +9,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/try.hpp"
 #include "core/raft/access_list.hpp"
 
 namespace keel {
@@ -129,7 +130,7 @@ Result<void> park_revocations(AccessList& access, const AccessList& stored, cons
   const auto count = static_cast<std::size_t>(std::ranges::count(access.revoked, nobody, &Revocation::node));
   if (count <= max_revocations) return {};
   const auto check_users = [&] { return validate(AccessList{.users = access.users}); };
-  if (auto good = check_users(); !good) return good;
+  KEEL_TRY(check_users());
   std::set<std::string> names = names_to_park(access, stored, seen, count - max_revocations);
   std::erase_if(access.revoked, [&](const Revocation& each) {
     const bool is_chosen = names.erase(each.user) > 0;

@@ -145,7 +145,7 @@ class Replay {
   Result<void> continue_at(Index next, const SnapshotInfo& snapshot) {
     LogBase base = snapshot.base;
     base.position.index = next;
-    if (auto copied = copy_snapshot(snapshot, base); !copied) return copied;
+    KEEL_TRY(copy_snapshot(snapshot, base));
     const auto store = make_log();
     KEEL_TRY(store->open());
     WriteBatch batch;

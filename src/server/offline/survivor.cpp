@@ -302,7 +302,7 @@ Result<void> SurvivorData::copy_to(NewDirectory& made, const Genesis& genesis, c
     next = some.back().index.next();
     return some;
   };
-  if (auto written = made.write_log(std::move(first), entries, log_bytes_); !written) return written;
+  KEEL_TRY(made.write_log(std::move(first), entries, log_bytes_));
   if (!info_.snapshot) return {};
   auto state = [this, offset = std::uint64_t{0}](std::size_t max_bytes, FunctionSource::Done done) mutable {
     done(read_piece(start().index, offset, max_bytes));

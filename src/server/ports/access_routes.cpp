@@ -134,7 +134,7 @@ void AccessRoutes::revoke(std::string_view body, Permit permit, Completion<bool>
   if (!fields.status()) return done(std::unexpected(fields.status().error()));
   const auto checked = [this, force, edit](AccessList& access, WallTime now) -> Result<void> {
     const std::vector<Revocation> before = access.revoked;
-    if (auto made = edit(access, now); !made) return made;
+    KEEL_TRY(edit(access, now));
     for (const Revocation& each : access.revoked) {
       if (guard_.trust().configuration.find(each.node) == nullptr || std::ranges::count(before, each) > 0) continue;
       KEEL_TRY(check_unused(each));

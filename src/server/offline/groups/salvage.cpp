@@ -26,10 +26,10 @@ class GroupCopier {
             LogIdentity{to.owner().cluster, GroupId(), to.owner().node})) {}
 
   Result<void> copy(const std::vector<StoppedGroup>& groups) {
-    if (auto opened = wait_for<void>(run_, [&](auto done) { log_->open(std::move(done)); }); !opened) return opened;
+    KEEL_TRY(wait_for<void>(run_, [&](auto done) { log_->open(std::move(done)); }));
     for (const StoppedGroup& group : groups) {
       if (group.state == StoppedGroup::State::lost) continue;
-      if (auto copied = copy_group(group, from_.groups().at(group.id)); !copied) return copied;
+      KEEL_TRY(copy_group(group, from_.groups().at(group.id)));
     }
     return flush();
   }
@@ -40,8 +40,7 @@ class GroupCopier {
   Result<void> copy_group(const StoppedGroup& listed, const shared::SurveyedGroup& group) {
     const GroupId id = listed.id;
     log_->begin_group(id, {group.stored.label().begin(), group.stored.label().end()});
-    if (auto copied = group.snapshot ? copy_snapshot(id, group.stored, *group.snapshot) : Result<void>(); !copied)
-      return copied;
+    if (group.snapshot) KEEL_TRY(copy_snapshot(id, group.stored, *group.snapshot));
     if (!group.snapshot && group.start().index != Index()) log_->change({.group = id, .reset_to = group.base}, {});
     for (Index next = group.start().index.next(); next <= group.readable_until;) {
       KEEL_ASSIGN(auto entries, from_.read_entries(group.stored, next));
@@ -50,7 +49,7 @@ class GroupCopier {
       WriteBatch batch;
       batch.entries = std::move(entries);
       shared::GroupLog(*log_, id).write(std::move(batch), {});
-      if (auto written = flush_if_full(); !written) return written;
+      KEEL_TRY(flush_if_full());
     }
     // A machine with files of its own is saved by a local backup, which a log with missing entries would refuse.
     copy_promises(id, group, listed.is_range || listed.needs_state_until == Index());
@@ -63,7 +62,7 @@ class GroupCopier {
       KEEL_ASSIGN(const auto bytes, from_.read_piece(piece));
       const shared::Place place = log_->carry(Payload::copy_of(bytes));
       log_->change({.group = id, .pieces = {{piece.snapshot, piece.offset, place}}}, {});
-      if (auto written = flush_if_full(); !written) return written;
+      KEEL_TRY(flush_if_full());
     }
     log_->change({.group = id, .reset_to = snapshot.base, .saved_snapshots = {snapshot}}, {});
     return {};
@@ -131,8 +130,8 @@ Result<void> salvage_host(Platform& platform, StoppedHost& host, const std::file
                                        .data = fmt::format("salvaged {:x}", platform.random_number())}});
   const ReplicaOptions options{
       .cluster = old.cluster_name, .id = old.node.value(), .members = {}, .directory = directory};
-  const auto fill = [&](NewDirectory& made) {
-    if (auto written = write_lone_catalogue(made, genesis, host); !written) return written;
+  const auto fill = [&](NewDirectory& made) -> Result<void> {
+    KEEL_TRY(write_lone_catalogue(made, genesis, host));
     return GroupCopier(host.survey(), made).copy(host.groups());
   };
   return make_directory(platform, options, genesis, old.cluster, fill, catalogue_group);

@@ -67,8 +67,8 @@ class DirectoryUpgrade {
   }
 
   Result<void> convert(OldLog log) {
-    if (auto changed = readdress(log, options_.first_members); !changed) return changed;
-    if (auto discarded = discard_staged(disk_, run_); !discarded) return discarded;
+    KEEL_TRY(readdress(log, options_.first_members));
+    KEEL_TRY(discard_staged(disk_, run_));
     const auto exchange = stage(std::move(log));
     if (exchange) return finish(*exchange);
     std::ignore = discard_staged(disk_, run_);  // if this fails, the next upgrade discards the files
@@ -86,7 +86,7 @@ class DirectoryUpgrade {
   }
 
   Result<void> finish(const FileExchange& exchange) {
-    if (auto exchanged = exchange_files(disk_, run_, exchange); !exchanged) return exchanged;
+    KEEL_TRY(exchange_files(disk_, run_, exchange));
     report_.converted = true;
     return exchange.has_log ? describe(exchange.owner) : Result<void>();
   }
@@ -98,9 +98,7 @@ class DirectoryUpgrade {
     report_.term = found.hard_state.term;
     report_.last = found.last;
     LogBase base = found.base;
-    if (!found.configurations.empty()) {
-      if (auto taken = take_configuration(base, found.configurations.front()); !taken) return taken;
-    }
+    if (!found.configurations.empty()) KEEL_TRY(take_configuration(base, found.configurations.front()));
     if (base.genesis == nullptr) return {};
     report_.cluster = base.genesis->cluster_name;
     report_.first_members = addresses_of(*base.genesis);
@@ -111,11 +109,11 @@ class DirectoryUpgrade {
     ReadOnlyDisk unchanged(disk_);
     const auto owner = read_data_directory(unchanged);
     if (!owner && owner.error().code != ErrorCode::not_found) return std::unexpected(owner.error());
-    if (auto known = check_log_format(unchanged); !known) return known;
+    KEEL_TRY(check_log_format(unchanged));
     KEEL_ASSIGN(const auto names, disk_.list());
     if (!owner && !names.empty() && std::ranges::count(names, notes_file_name) == 0)
       return std::unexpected(owner.error());
-    if (auto discarded = discard_staged(disk_, run_); !discarded) return discarded;
+    KEEL_TRY(discard_staged(disk_, run_));
     return owner && !options_.first_members.empty() ? change_first_members(*owner) : Result<void>();
   }
 

@@ -50,7 +50,7 @@ bool convert_configuration(Entry& entry) {
 Result<void> LogReader::open() {
   for (const auto step : {&LogReader::read_votes, &LogReader::find_segments, &LogReader::find_last_segment,
                           &LogReader::find_first_segment, &LogReader::replay, &LogReader::check_against_vote}) {
-    if (auto done = (this->*step)(); !done) return done;
+    KEEL_TRY((this->*step)());
   }
   return {};
 }
@@ -78,7 +78,7 @@ Result<void> LogReader::read_votes() {
     const auto slot = decode_vote_slot(bytes);
     if (!slot && slot.error().code != ErrorCode::corrupt) return wrong(vote_file_name, slot.error());
     if (!slot) continue;
-    if (auto good = check_belongs(vote_file_name, slot->identity); !good) return good;
+    KEEL_TRY(check_belongs(vote_file_name, slot->identity));
     if (slot->counter > vote_.counter) vote_ = *slot;
   }
   return {};
@@ -91,9 +91,7 @@ Result<void> LogReader::find_segments() {
     if (sequence == 0) continue;
     KEEL_ASSIGN(auto file, SegmentFile::open(disk_, sequence));
     KEEL_ASSIGN(const auto outline, file.outline());
-    if (const auto& header = outline.header) {
-      if (auto good = check_belongs(name, header->identity); !good) return good;
-    }
+    if (const auto& header = outline.header) KEEL_TRY(check_belongs(name, header->identity));
     segments_[sequence].outline = outline;
   }
   return {};
@@ -125,16 +123,15 @@ Result<void> LogReader::find_first_segment() {
     const SegmentFile::Outline& outline = segment.outline;
     if (!outline.header) return missing_header(at);
     segment.header = *outline.header;
-    if (auto ended = find_end(segment, chain_after); !ended) return ended;
+    KEEL_TRY(find_end(segment, chain_after));
     if (outline.chain_before) chain_after = outline.chain_before;
     if (begins_anywhere_ || (outline.footer && !outline.footer->has_base)) continue;
-    auto read = for_each_record(segment, [&](const RecordHead& head, std::uint64_t /*offset*/) {
+    KEEL_TRY(for_each_record(segment, [&](const RecordHead& head, std::uint64_t /*offset*/) {
       if (!head.base) return true;
       begins_anywhere_ = true;
       first_segment_ = head.base->first_segment;
       return first_segment_ != 0 && first_segment_ <= at;
-    });
-    if (!read) return read;
+    }));
   }
   return {};
 }
@@ -183,10 +180,9 @@ Result<void> LogReader::replay() {
     if (chain && outline.chain_before && chain != outline.chain_before)
       return corrupt(segment_name(at), segment_prefix, "records before this segment are missing");
     continues_run_ = false;
-    auto read = for_each_record(segment, [&](const RecordHead& head, std::uint64_t offset) {
+    KEEL_TRY(for_each_record(segment, [&](const RecordHead& head, std::uint64_t offset) {
       return std::exchange(chain, head.checksum).value_or(head.chain) == head.chain && apply(head, at, offset);
-    });
-    if (!read) return read;
+    }));
     if (outline.footer && chain && chain != outline.footer->chain_after)
       return corrupt(segment_name(at), segment.end, "the footer contradicts the records");
   }
