@@ -23,13 +23,6 @@ void add_escape(std::string& out, char letter, std::uint32_t code, int digits) {
     out += "0123456789abcdef"[code >> shift & 15];
 }
 
-void add_utf8(std::string& out, std::uint32_t code) {
-  const int more = code < 0x80 ? 0 : code < 0x800 ? 1 : code < 0x10000 ? 2 : 3;
-  out += static_cast<char>(more == 0 ? code : (0xff80u >> more & 0xffu) | code >> 6 * more);
-  for (int shift = 6 * (more - 1); shift >= 0; shift -= 6)
-    out += static_cast<char>(0x80u | (code >> shift & 0x3fu));
-}
-
 // A surrogate without its partner becomes invalid UTF-8, and half a unit at the end is dropped.
 std::string from_utf16(std::string_view bytes, std::size_t high_byte) {
   const auto unit = [&](std::size_t at) {
@@ -50,9 +43,7 @@ std::string from_utf16(std::string_view bytes, std::size_t high_byte) {
 }  // namespace
 
 std::size_t utf8_length(std::string_view text) {
-  const auto byte = [text](std::size_t i) {
-    return i < text.size() ? static_cast<unsigned>(static_cast<unsigned char>(text[i])) : 0u;
-  };
+  const auto byte = [text](std::size_t i) { return i < text.size() ? byte_at(text, i) : 0u; };
   const auto follows = [&](std::size_t i) { return (byte(i) & 0xc0u) == 0x80u; };
   const unsigned first = byte(0);
   if (first < 0x80) return 1;
@@ -74,6 +65,13 @@ std::uint32_t code_point_of(std::string_view character) {
   for (std::size_t at = 1; at < character.size(); ++at)
     code = code << 6 | (byte_at(character, at) & 0x3fu);
   return code;
+}
+
+void add_utf8(std::string& out, std::uint32_t code) {
+  const int more = code < 0x80 ? 0 : code < 0x800 ? 1 : code < 0x10000 ? 2 : 3;
+  out += static_cast<char>(more == 0 ? code : (0xff80u >> more & 0xffu) | code >> 6 * more);
+  for (int shift = 6 * (more - 1); shift >= 0; shift -= 6)
+    out += static_cast<char>(0x80u | (code >> shift & 0x3fu));
 }
 
 std::string escape_controls(std::string_view text) {

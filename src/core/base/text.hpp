@@ -1,8 +1,10 @@
 // Text from outside: read from files, and shown in terminals and logs.
 #pragma once
 
+#include <charconv>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -14,6 +16,15 @@ namespace keel {
 [[nodiscard]] std::size_t utf8_length(std::string_view text);
 // `character` is one character of UTF-8.
 [[nodiscard]] std::uint32_t code_point_of(std::string_view character);
+void add_utf8(std::string& out, std::uint32_t code);
+
+// Like std::from_chars, but the number must be the whole text.
+template <class T, class... Base>
+[[nodiscard]] std::optional<T> parse_exactly(std::string_view text, Base... base) {
+  T value{};
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value, base...);
+  return error == std::errc() && end == text.data() + text.size() ? std::optional(value) : std::nullopt;
+}
 
 // Escapes text into one line that a terminal displays without interpreting it. Control characters, line separators,
 // bidirectional controls, and bytes that are not UTF-8 become \n, \x1b, \u202e and so on. A backslash stays, so

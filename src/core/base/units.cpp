@@ -1,10 +1,10 @@
 #include "core/base/units.hpp"
 
 #include <algorithm>
-#include <charconv>
 #include <limits>
 #include <span>
 
+#include "core/base/text.hpp"
 #include "core/base/words.hpp"
 #include "keel/base/assert.hpp"
 
@@ -49,10 +49,7 @@ std::optional<std::uint64_t> value_of_digits(std::string_view text, int base) {
   if (text.starts_with('_') || text.ends_with('_') || text.contains("__")) return std::nullopt;
   std::string digits(text);
   std::erase(digits, '_');
-  std::uint64_t number = 0;
-  const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), number, base);
-  if (error != std::errc() || end != digits.data() + digits.size()) return std::nullopt;
-  return number;
+  return parse_exactly<std::uint64_t>(digits, base);
 }
 
 // "1.5" with the factor 1000 is 1500. A fraction is rounded down, but not to 0, which often means "no limit".

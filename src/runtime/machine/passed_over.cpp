@@ -1,10 +1,11 @@
 #include "runtime/machine/passed_over.hpp"
 
 #include <algorithm>
-#include <charconv>
 #include <utility>
 
 #include <fmt/format.h>
+
+#include "core/base/text.hpp"
 
 namespace keel {
 namespace {
@@ -112,11 +113,9 @@ void PassedOver::take_changes(std::string_view prefix, DurableMachine::Values& v
 }
 
 bool PassedOver::load_value(std::string_view name, std::string_view value) {
-  const std::string_view text = name == forgotten_name ? value : name;
-  std::uint64_t number = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number, 16);
-  if (error != std::errc() || end != text.data() + text.size()) return false;
-  const Index index(number);
+  const auto number = parse_exactly<std::uint64_t>(name == forgotten_name ? value : name, 16);
+  if (!number) return false;
+  const Index index(*number);
   const std::scoped_lock lock(mutex_);
   if (name == forgotten_name) {
     stored_forgotten_ = forgotten_ = index;

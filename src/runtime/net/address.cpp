@@ -5,7 +5,6 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <optional>
 
 #include <fmt/format.h>
@@ -56,12 +55,11 @@ Result<Address> Address::parse(std::string_view text) {
   const bool is_bracketed = host.size() >= 2 && host.front() == '[' && host.back() == ']';
   if (is_bracketed) host = host.substr(1, host.size() - 2);
   const bool is_ambiguous = !is_bracketed && host.contains(':');
-  std::uint16_t port = 0;
-  const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), port);
-  if (host.empty() || is_ambiguous || error != std::errc() || end != digits.data() + digits.size()) {
+  const auto port = parse_exactly<std::uint16_t>(digits);
+  if (host.empty() || is_ambiguous || !port) {
     return invalid_address(text, "expected HOST:PORT, or [ADDRESS]:PORT for IPv6, with a port from 0 to 65535");
   }
-  return Address{std::string(host), port};
+  return Address{std::string(host), *port};
 }
 
 Result<Address> Address::parse_typed(std::string_view text, std::string_view scheme) {

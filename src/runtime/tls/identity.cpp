@@ -45,11 +45,7 @@ std::string uri_unescaped(std::string_view text) {
 }
 
 // Only digits, so that an id has one spelling but for leading zeros.
-NodeId node_named(std::string_view digits) {
-  std::uint64_t id = 0;
-  const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), id);
-  return error == std::errc() && end == digits.data() + digits.size() ? NodeId(id) : nobody;
-}
+NodeId node_named(std::string_view digits) { return NodeId(parse_exactly<std::uint64_t>(digits).value_or(0)); }
 
 // False if the URI is malformed, or says something else than an earlier one.
 bool add_uri(Identity& identity, std::string_view uri) {

@@ -1,28 +1,13 @@
 #include "sim/merge/trace_line.hpp"
 
 #include <algorithm>
-#include <charconv>
 #include <cmath>
 
+#include "core/base/text.hpp"
 #include "keel/base/json.hpp"
 
 namespace keel::sim {
 namespace {
-
-template <class T, class... Base>
-std::optional<T> all_as(std::string_view word, Base... base) {
-  T value{};
-  const auto [end, error] = std::from_chars(word.data(), word.data() + word.size(), value, base...);
-  return error == std::errc() && end == word.data() + word.size() ? std::optional(value) : std::nullopt;
-}
-
-void append_utf8(std::string& text, std::uint32_t code) {
-  const unsigned more = code < 0x80 ? 0 : code < 0x800 ? 1 : code < 0x10000 ? 2 : 3;
-  constexpr std::uint32_t first_byte[] = {0, 0xc0, 0xe0, 0xf0};
-  text += static_cast<char>(first_byte[more] | code >> (6 * more));
-  for (unsigned left = more; left > 0; --left)
-    text += static_cast<char>(0x80 | (code >> (6 * (left - 1)) & 0x3f));
-}
 
 // Consumes JSON tokens from the front of a line. After an error `ok` is false, and all other results are meaningless.
 class JsonScanner {
@@ -43,7 +28,7 @@ class JsonScanner {
     std::string text;
     for (char next = take(); ok_ && next != '"'; next = take()) {
       if (next == '\\') {
-        append_utf8(text, escaped());
+        add_utf8(text, escaped());
       } else {
         text += next;
       }
@@ -58,9 +43,9 @@ class JsonScanner {
     const std::string_view word = rest_.substr(0, rest_.find_first_of(",} \t\r"));
     rest_.remove_prefix(word.size());
     if (word == "true" || word == "false") return word == "true";
-    if (const auto number = all_as<std::int64_t>(word)) return *number;
-    if (const auto number = all_as<std::uint64_t>(word)) return *number;
-    if (const auto number = all_as<double>(word); number && std::isfinite(*number)) return *number;
+    if (const auto number = parse_exactly<std::int64_t>(word)) return *number;
+    if (const auto number = parse_exactly<std::uint64_t>(word)) return *number;
+    if (const auto number = parse_exactly<double>(word); number && std::isfinite(*number)) return *number;
     ok_ = ok_ && word == "null";
     return std::nullopt;
   }
@@ -76,7 +61,7 @@ class JsonScanner {
   }
   std::uint32_t four_digits() {
     const std::string digits{take(), take(), take(), take()};
-    const auto code = all_as<std::uint32_t>(digits, 16);
+    const auto code = parse_exactly<std::uint32_t>(digits, 16);
     ok_ = ok_ && code;
     return code.value_or(0);
   }

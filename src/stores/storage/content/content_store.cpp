@@ -2,11 +2,11 @@
 #include "keel/storage/content_store.hpp"
 
 #include <algorithm>
-#include <charconv>
 
 #include <fmt/format.h>
 
 #include "core/base/byte_text.hpp"
+#include "core/base/text.hpp"
 #include "core/base/try.hpp"
 #include "core/wire/checksum.hpp"
 #include "keel/storage/posix_disk.hpp"
@@ -30,13 +30,8 @@ ContentId ContentId::of(ByteView bytes) {
 
 std::optional<ContentId> ContentId::parse(std::string_view text) {
   if (text.size() != digits) return std::nullopt;
-  const auto number = [](std::string_view half) -> std::optional<std::uint64_t> {
-    std::uint64_t value = 0;
-    const auto [end, error] = std::from_chars(half.data(), half.data() + half.size(), value, 16);
-    return error == std::errc() && end == half.data() + half.size() ? std::optional(value) : std::nullopt;
-  };
-  const auto high = number(text.substr(0, digits / 2));
-  const auto low = number(text.substr(digits / 2));
+  const auto high = parse_exactly<std::uint64_t>(text.substr(0, digits / 2), 16);
+  const auto low = parse_exactly<std::uint64_t>(text.substr(digits / 2), 16);
   return high && low ? std::optional(ContentId{*high, *low}) : std::nullopt;
 }
 
