@@ -2,13 +2,11 @@
 // table in front of the inner machine's snapshots.
 #include "keel/port/session_machine.hpp"
 
-#include <algorithm>
 #include <exception>
 #include <stdexcept>
 #include <string>
 #include <utility>
 
-#include "core/base/byte_text.hpp"
 #include "core/base/try.hpp"
 #include "core/raft/bytes.hpp"
 #include "core/wire/checksum.hpp"
@@ -68,13 +66,9 @@ Result<Head> read_head(ByteView bytes) {
 }
 
 void read_table(const std::shared_ptr<SnapshotSource>& source, Completion<Bytes> done) {
-  const auto bytes = std::make_shared<Bytes>();  // a snapshot without sessions may be shorter than the head
-  const auto take = [bytes](std::string_view piece) -> Result<void> {
-    ByteWriter(*bytes).bytes(as_bytes(piece));
-    return {};
-  };
-  read_up_to(source, head_size, take, [source, bytes, done = std::move(done)](Result<void> read) mutable {
-    const Result<Head> head = read ? read_head(*bytes) : std::unexpected(std::move(read).error());
+  // A snapshot without sessions may be shorter than the head.
+  read_at_most(source, head_size, [source, done = std::move(done)](Result<Bytes> bytes) mutable {
+    const Result<Head> head = bytes ? read_head(*bytes) : std::unexpected(std::move(bytes).error());
     if (!head) return done(std::unexpected(head.error()));
     read_beginning(source, head->size, [sum = head->checksum, done = std::move(done)](Result<Bytes> table) mutable {
       if (table && wire::checksum_of(*table) != sum)
@@ -209,9 +203,8 @@ void SessionMachine::take(Result<Replies> replies) {
 }
 
 Result<std::unique_ptr<SnapshotSource>> SessionMachine::snapshot() {
-  auto state = inner().snapshot();
-  if (!state) return state;
-  return prepend(with_head(table_->save()), std::move(*state));
+  KEEL_ASSIGN(auto state, inner().snapshot());
+  return prepend(with_head(table_->save()), std::move(state));
 }
 
 std::optional<StateDigest> SessionMachine::quick_digest() const {

@@ -154,19 +154,14 @@ std::unique_ptr<SnapshotSource> with_timers(std::shared_ptr<TimerTable> table, s
 void load_timers(std::shared_ptr<TimerTable> table, std::unique_ptr<SnapshotSource> snapshot,
                  Completion<std::unique_ptr<SnapshotSource>> done) {
   const std::shared_ptr<SnapshotSource> source = std::move(snapshot);
-  const auto head = std::make_shared<Piece>();
-  const auto take = [head](std::string_view piece) -> Result<void> {
-    ByteWriter(*head).bytes(as_bytes(piece));
-    return {};
-  };
-  read_up_to(source, timers_head_size, take,
-             [table = std::move(table), source, head, done = std::move(done)](Result<void> read) mutable {
-               const auto size = read ? size_of_timers(*head) : std::unexpected(std::move(read).error());
-               if (!size) return done(std::unexpected(size.error()));
-               table->clear();
-               if (*size == 0) return done(put_back(std::move(*head), source));
-               load_timers_body(std::move(table), source, *size - timers_head_size, std::move(done));
-             });
+  read_at_most(source, timers_head_size,
+               [table = std::move(table), source, done = std::move(done)](Result<Piece> head) mutable {
+                 const auto size = head ? size_of_timers(*head) : std::unexpected(std::move(head).error());
+                 if (!size) return done(std::unexpected(size.error()));
+                 table->clear();
+                 if (*size == 0) return done(put_back(std::move(*head), source));
+                 load_timers_body(std::move(table), source, *size - timers_head_size, std::move(done));
+               });
 }
 
 }  // namespace keel

@@ -33,7 +33,9 @@ namespace keel {
 void read_up_to(std::shared_ptr<SnapshotSource> source, std::uint64_t size,
                 std::move_only_function<Result<void>(std::string_view)> take, Completion<void> done);
 
-// Reads the first `size` bytes of a source, which then continues after them. `corrupt` if it ends before.
+// Reads the first `size` bytes of a source, or all if it has fewer. The source continues after them.
+void read_at_most(std::shared_ptr<SnapshotSource> source, std::uint64_t size, Completion<std::vector<std::byte>> done);
+// Like `read_at_most`, but fails with `corrupt` if the source has fewer bytes.
 void read_beginning(std::shared_ptr<SnapshotSource> source, std::uint64_t size,
                     Completion<std::vector<std::byte>> done);
 

@@ -125,19 +125,24 @@ void read_up_to(std::shared_ptr<SnapshotSource> source, std::uint64_t size,
   std::make_shared<Reading>(std::move(source), size, std::move(take), std::move(done))->run();
 }
 
-void read_beginning(std::shared_ptr<SnapshotSource> source, std::uint64_t size,
-                    Completion<std::vector<std::byte>> done) {
+void read_at_most(std::shared_ptr<SnapshotSource> source, std::uint64_t size, Completion<std::vector<std::byte>> done) {
   const auto bytes = std::make_shared<std::vector<std::byte>>();
   const auto take = [bytes](std::string_view piece) -> Result<void> {
     const ByteView more = as_bytes(piece);
     bytes->insert(bytes->end(), more.begin(), more.end());
     return {};
   };
-  auto end = [bytes, size, done = std::move(done)](Result<void> read) mutable {
-    if (read && bytes->size() < size) read = fail(ErrorCode::corrupt, "the snapshot ends too early");
+  read_up_to(std::move(source), size, take, [bytes, done = std::move(done)](Result<void> read) mutable {
     done(read ? Result<std::vector<std::byte>>(std::move(*bytes)) : std::unexpected(std::move(read).error()));
-  };
-  read_up_to(std::move(source), size, take, std::move(end));
+  });
+}
+
+void read_beginning(std::shared_ptr<SnapshotSource> source, std::uint64_t size,
+                    Completion<std::vector<std::byte>> done) {
+  read_at_most(std::move(source), size, [size, done = std::move(done)](Result<std::vector<std::byte>> bytes) mutable {
+    if (bytes && bytes->size() < size) return done(fail(ErrorCode::corrupt, "the snapshot ends too early"));
+    done(std::move(bytes));
+  });
 }
 
 }  // namespace keel
