@@ -1,6 +1,5 @@
 #include <algorithm>
 
-#include "core/wire/bytes.hpp"
 #include "keel/base/assert.hpp"
 #include "keel/wire/codec.hpp"
 
@@ -58,10 +57,8 @@ void Encoded::clear() {
 std::vector<std::byte> Encoded::flatten() const {
   std::vector<std::byte> all(size_);
   std::byte* at = all.data();
-  for (const ByteView piece : pieces_) {
-    copy_bytes(at, piece);
-    at += piece.size();
-  }
+  for (const ByteView piece : pieces_)
+    at = std::ranges::copy(piece, at).out;
   return all;
 }
 

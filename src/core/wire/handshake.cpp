@@ -36,12 +36,11 @@ void write_rest(Writer& writer, const Hello& hello) {
   if (hello.incarnation != Incarnation()) writer(Incarnation(hello.incarnation));
 }
 void write_rest(Writer&, const Welcome&) {}
+
 bool read_rest(Reader& reader, Hello& hello) {
   if (reader.left() == 0) return true;
-  Incarnation incarnation;
-  reader(incarnation);
-  hello.incarnation = incarnation;
-  return incarnation != Incarnation();
+  hello.incarnation = reader.id<Incarnation>();
+  return hello.incarnation != Incarnation();
 }
 bool read_rest(Reader&, Welcome&) { return true; }
 
@@ -87,11 +86,10 @@ Result<Handshake> decode_any(ByteView bytes) {
 
   Handshake handshake;
   Reader reader(checked);
-  std::uint32_t its_magic = 0;
-  std::uint8_t what = 0;
-  std::uint8_t its_version = 0;
-  std::uint16_t its_size = 0;
-  reader(its_magic, what, its_version, its_size);
+  reader.skip(sizeof magic);
+  const auto what = reader.take<std::uint8_t>();
+  const auto its_version = reader.take<std::uint8_t>();
+  reader.skip(sizeof(std::uint16_t));  // the size
   if (its_version != version) {
     return fail(ErrorCode::wrong_version,
                 fmt::format("handshake version {}, this build supports version {}", its_version, version));

@@ -34,14 +34,7 @@ class JsonFields {
   static std::uint32_t value(std::uint32_t number) { return number; }
   static std::uint32_t value(EntryKind kind) { return static_cast<std::uint32_t>(kind); }
   static std::string value(std::uint64_t number) { return text(number); }
-  template <class Tag>
-  static std::string value(Number<Tag> number) {
-    return text(number);
-  }
-  template <class Tag>
-  static std::string value(Ordinal<Tag> number) {
-    return text(number);
-  }
+  static std::string value(wire::IsId auto number) { return text(number); }
   static std::string value(Duration duration) { return std::to_string(duration.count()); }
   static std::string value(WallTime time) { return std::to_string(time.time_since_epoch().count()); }
   static std::string value(Refusal why) { return text_of(why); }

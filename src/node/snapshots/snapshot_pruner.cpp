@@ -1,6 +1,5 @@
 #include "node/snapshots/snapshot_pruner.hpp"
 
-#include <algorithm>
 #include <limits>
 
 #include "node/state/old_log_store.hpp"

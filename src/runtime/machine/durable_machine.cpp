@@ -29,14 +29,13 @@ void DurableMachine::restore_and_store(std::unique_ptr<SnapshotSource> source, I
 }
 
 Result<DurableMachine::Values> DurableMachine::stored_values() {
-  Result<Values> all = values();
-  if (!all) return all;
+  KEEL_ASSIGN(Values all, values());
   if (timer_table_ == nullptr) {  // a wrapper hides this machine from the node
-    StoredHistory().take_value(*all);
+    StoredHistory().take_value(all);
     return all;
   }
-  timer_table_->history().take_value(*all);
-  KEEL_TRY(timer_table_->take_values(*all));
+  timer_table_->history().take_value(all);
+  KEEL_TRY(timer_table_->take_values(all));
   return all;
 }
 

@@ -102,14 +102,13 @@ class TimersParser {
     return has_passed_over_ = true;
   }
   bool take_timer(ByteReader& in) {
-    const auto text = [&](std::size_t size) { return as_text(in.bytes(size)); };
     const WallTime when(WallTime::duration(static_cast<std::int64_t>(in.take<std::uint64_t>())));
     const auto set_by = in.id<Index>();
     const auto id_size = in.take<std::uint16_t>();
     const auto data_size = in.take<std::uint32_t>();
     is_valid_ = data_size <= TimerTable::max_data_bytes;
-    const std::string_view id = text(id_size);
-    const std::string_view data = text(data_size);
+    const std::string_view id = as_text(in.bytes(id_size));
+    const std::string_view data = as_text(in.bytes(data_size));
     if (!in.ok()) return false;
     is_valid_ = table_->load({when, set_by, std::string(id), std::string(data)});
     return true;

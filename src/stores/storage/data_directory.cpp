@@ -74,11 +74,10 @@ Result<std::optional<DirectoryIdentity>> read_identity(Disk& disk) {
   std::optional<DirectoryIdentity> found;
   std::size_t intact = 0;
   for (std::size_t at = 0; at < bytes.size(); at += copy_bytes) {
-    auto copy = decode_copy(ByteView(bytes).subspan(at));
-    if (!copy) return copy;
-    if (!*copy) continue;
+    KEEL_ASSIGN(auto copy, decode_copy(ByteView(bytes).subspan(at)));
+    if (!copy) continue;
     ++intact;
-    found = std::move(*copy);
+    found = std::move(copy);
   }
   if (!found) {
     const ByteView second = ByteView(bytes).subspan(std::min(copy_bytes, bytes.size()));
@@ -89,8 +88,7 @@ Result<std::optional<DirectoryIdentity>> read_identity(Disk& disk) {
                             "lost (docs/guide/troubleshooting.md)",
                             identity_file_name));
   }
-  if (intact == 2) return found;
-  KEEL_TRY(disk.replace_now(identity_file_name, encode(*found)));
+  if (intact != 2) KEEL_TRY(assign_data_directory(disk, *found));
   return found;
 }
 

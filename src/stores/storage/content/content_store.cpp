@@ -81,18 +81,16 @@ void ContentStore::stopped() {
     alive_.reset();
   }
   if (disk_) disk_->stop();
-  for (auto& [id, waiting] : std::exchange(writing_, {})) {
-    for (Completion<void>& done : waiting)
+  const auto refuse_all = [](auto& waiting) {
+    for (auto& done : waiting)
       done(std::unexpected(not_running()));
-  }
-  for (auto& [id, waiting] : std::exchange(loading_, {})) {
-    for (Completion<Payload>& done : waiting)
-      done(std::unexpected(not_running()));
-  }
-  for (auto& [id, arrival] : std::exchange(arrivals_, {})) {
-    for (Completion<void>& done : arrival->waiting)
-      done(std::unexpected(not_running()));
-  }
+  };
+  for (auto& [id, waiting] : std::exchange(writing_, {}))
+    refuse_all(waiting);
+  for (auto& [id, waiting] : std::exchange(loading_, {}))
+    refuse_all(waiting);
+  for (auto& [id, arrival] : std::exchange(arrivals_, {}))
+    refuse_all(arrival->waiting);
   disk_.reset();
   host_ = nullptr;
   contents_.clear();
