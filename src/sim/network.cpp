@@ -77,10 +77,8 @@ class Network::Port final : public Transport {
 
  private:
   TransportReceiver* receiver_of(GroupId group) {
-    for (const auto& [attached, receiver] : receivers_) {
-      if (attached == group) return receiver;
-    }
-    return nullptr;
+    const auto found = std::ranges::find(receivers_, group, &std::pair<GroupId, TransportReceiver*>::first);
+    return found == receivers_.end() ? nullptr : found->second;
   }
 
   Network& network_;

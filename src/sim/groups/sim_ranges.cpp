@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "core/base/try.hpp"
+
 namespace keel::sim {
 namespace {
 
@@ -52,12 +54,12 @@ class SimRanges::Database final : public RangeDatabase {
   }
   std::unique_ptr<View> view() override { return std::make_unique<SimRangeView>(files_.current_); }
   Result<void> write(const Changes& changes) override {
-    if (auto possible = begin_operation(); !possible) return possible;
+    KEEL_TRY(begin_operation());
     files_.write(changes);
     return {};
   }
   Result<void> flush() override {
-    if (auto possible = begin_operation(); !possible) return possible;
+    KEEL_TRY(begin_operation());
     if (!has_free(0)) return fail(ErrorCode::overloaded, "no space left for a flush");
     for (const Changes& changes : std::exchange(files_.unflushed_, {}))
       apply_to(files_.durable_, changes);
@@ -66,7 +68,7 @@ class SimRanges::Database final : public RangeDatabase {
   }
   // Like a real database, it frees the space at once, whatever was flushed.
   Result<std::vector<Span>> reclaim(const std::vector<Span>& erased, bool /*is_short_of_space*/) override {
-    if (auto possible = begin_operation(); !possible) return std::unexpected(possible.error());
+    KEEL_TRY(begin_operation());
     for (const Span& span : erased)
       apply_to(files_.durable_, {{Change::Kind::erase_span, span.begin, span.end}});
     take_space();

@@ -199,13 +199,6 @@ std::string wall_text(std::int64_t at) {
                      at % one_second / 1'000'000);
 }
 
-// Copies a single trace unchanged.
-void copy_trace(TraceFile& source, std::FILE* out, MergedTrace& report) {
-  for (const TimedLine& line : source.lines)
-    write_fields(out, line.fields);
-  report.events += source.lines.size();
-}
-
 }  // namespace
 
 Result<MergedTrace> merge_traces(std::span<const std::string> files, std::FILE* out, TraceFormat format) {
@@ -225,9 +218,11 @@ Result<MergedTrace> merge_traces(std::span<const std::string> files, std::FILE* 
     if (failure.empty()) failure = source.failure;
     sources.push_back(std::move(source));
   }
-  if (sources.size() == 1 && !walls) {
+  if (sources.size() == 1 && !walls) {  // a single trace is copied unchanged
     const auto writer = make_trace_writer(out, format, title);
-    copy_trace(sources.front(), out, report);
+    for (const TimedLine& line : sources.front().lines)
+      write_fields(out, line.fields);
+    report.events += sources.front().lines.size();
     writer->finish(failure);
     return report;
   }

@@ -75,18 +75,17 @@ bool HostSite::is_threaded(const GroupInfo& group) const {
 CounterMachine::Hooks HostSite::hooks_for(std::uint64_t id, const GroupInfo& group) {
   CounterMachine::Hooks hooks;
   hooks.is_broken = broken_ == std::pair(id, group.id);
-  if (!group.is_copy) hooks.executed = std::bind_front(&KeyLedger::executed, &ledger_, group.id);
   hooks.refuses_split = [this, id](const GroupInfo& child) {
     return child.id == refusal_.first && refusal_.second.contains(id);
   };
-  if (!group.is_copy) {
-    hooks.fate = [this, replica = std::pair(id, group.id)] {
-      const auto fate = fates_.extract(replica);
-      if (!fate) return CounterMachine::Fate::works;
-      if (++fates_met_[replica] > 1) journal_.count("hosts: replicas that lose another machine");
-      return fate.mapped();
-    };
-  }
+  if (group.is_copy) return hooks;
+  hooks.executed = std::bind_front(&KeyLedger::executed, &ledger_, group.id);
+  hooks.fate = [this, replica = std::pair(id, group.id)] {
+    const auto fate = fates_.extract(replica);
+    if (!fate) return CounterMachine::Fate::works;
+    if (++fates_met_[replica] > 1) journal_.count("hosts: replicas that lose another machine");
+    return fate.mapped();
+  };
   return hooks;
 }
 
