@@ -3,7 +3,7 @@
 //
 // Each call has one function for both forms. It blocks, unless keel_recipe_options::done is set; then `result` must be
 // NULL. Each function names the options that it uses besides `timeout_ms`, and the fields of the result that it sets.
-// Any other option gives KEEL_INVALID.
+// Any other option gives KEEL_INVALID, except that every call on a keel_recipes takes `stop`.
 #ifndef KEEL_RECIPES_H
 #define KEEL_RECIPES_H
 
@@ -24,7 +24,8 @@ keel_error* keel_client_recipes(keel_client* client, keel_recipes** recipes);
 // the replica or client does the same.
 void keel_recipes_free(keel_recipes* recipes);
 
-// Ends calls that wait, with KEEL_STOPPING. Keel gives back a lock or job that such a call still gets.
+// Cancels calls, which end with KEEL_STOPPING. Keel gives back a lock or job that such a call still gets. A change that
+// was sent already ends with KEEL_FAILED, and is made before the handle's later changes, or never.
 typedef struct keel_stop keel_stop;
 // NULL without memory.
 keel_stop* keel_stop_new(void);

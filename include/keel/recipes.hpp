@@ -7,7 +7,8 @@
 // once. Errors, which `outcome_of` sorts as for any command:
 // - `invalid`, `too_large`: an argument, or the cluster has no recipes. `overloaded`: a limit of RecipeBounds is
 //   reached.
-// - `no_leader`: nothing has changed. `timed_out`, `failed`: the change may still be made.
+// - `no_leader`: nothing has changed. `timed_out`, `failed`: the change may still be made, but not after a change
+//   that you begin later through the same Recipes object, or a later read of the same object.
 // - `stopping`: the call was stopped, or the Recipes object, its replica or its client is closed.
 // - `failed` also ends the calls of a replica that has failed, or was removed from its cluster.
 // - `wrong_version`: the cluster is below format level 3. `denied`: as for a Client.
@@ -32,6 +33,7 @@ namespace keel {
 
 class Client;
 class Replica;
+struct WaitOptions;
 
 namespace recipes {
 class Calls;
@@ -53,13 +55,20 @@ class Object {
   // Only for Recipes.
   Object(std::shared_ptr<Mailbox> mailbox, std::string name) : mailbox_(std::move(mailbox)), name_(std::move(name)) {}
   [[nodiscard]] const std::string& name() const { return name_; }
+  // Lets `stop` cancel the later calls of this copy, unless they have a WaitOptions::stop. A call then ends with
+  // `stopping`, or with `failed` if its change was sent. Dropping a future cancels nothing. Unlike the calls, this
+  // function needs a copy that no other thread uses.
+  void set_stop(std::stop_token stop) { stop_ = std::move(stop); }
 
  protected:
   [[nodiscard]] Mailbox& mailbox() const { return *mailbox_; }
+  [[nodiscard]] const std::stop_token& stop_token() const { return stop_; }
+  [[nodiscard]] WaitOptions with_stop(WaitOptions options) const;
 
  private:
   std::shared_ptr<Mailbox> mailbox_;
   std::string name_;
+  std::stop_token stop_;
 };
 }  // namespace recipes
 
@@ -93,7 +102,7 @@ struct MapPage {
 
 // Options of Map::put and Map::erase. All conditions must hold, or the call changes nothing.
 struct MapWriteOptions {
-  Duration ttl = {};  // the item is removed this long after the call, or a little later. 0: never
+  Duration ttl = {};  // the item is removed this long after the call, not counting outages. 0: never
   std::optional<std::string> if_value = {};
   std::optional<std::uint64_t> if_version = {};  // 0: there is no such item
   Duration timeout = std::chrono::seconds(10);
@@ -162,7 +171,7 @@ class HeldLock {
   // Is stopped at that moment. A std::stop_callback runs on the thread of the Recipes object, and must not block.
   [[nodiscard]] std::stop_token ended() const;
 
-  // Lets the next waiter have the lock. After an error, it gets it when the lease runs out. May be repeated.
+  // Lets the next waiter have the lock. After an error, Keel keeps trying in the background. May be repeated.
   void release(CallOptions options, Completion<void> done);
   [[nodiscard]] auto release(CallOptions options = {}) {
     return recipes::future_of<void>([&](auto done) { release(options, std::move(done)); });
@@ -174,8 +183,8 @@ class HeldLock {
 
 // Options of Lock::acquire, besides those of waiting.
 struct LockOptions {
-  // How long the lock stays taken after its holder has died; at least 100 ms. A holder also loses the lock if the
-  // cluster has no leader for half of this time.
+  // How long the lock stays taken after its holder has died; at least 100 ms. A holder also gives the lock up if it
+  // reaches no leader for half of this time, because it cannot tell an outage from being cut off.
   Duration lease = std::chrono::seconds(10);
   std::string value = {};  // what others see as LockHolder::value, such as a leader's address
 };

@@ -115,6 +115,10 @@ class RecipeOptions {
   [[nodiscard]] Duration wait() {
     return duration_or_none(std::exchange(left_.wait_ms, 0), Duration::max(), "wait_ms");
   }
+  [[nodiscard]] std::stop_token stop() {
+    const keel_stop* const given = std::exchange(left_.stop, nullptr);
+    return given == nullptr ? std::stop_token() : given->source.get_token();
+  }
 
   // Each of the following functions ends the use of this object.
   [[nodiscard]] CallOptions for_call() const {
@@ -130,10 +134,7 @@ class RecipeOptions {
     }
     return {duration_of(left_.timeout_ms, CallOptions().timeout, "timeout_ms")};
   }
-  [[nodiscard]] WaitOptions for_wait() {
-    const keel_stop* const stop = std::exchange(left_.stop, nullptr);
-    return {wait(), for_call().timeout, stop == nullptr ? std::stop_token() : stop->source.get_token()};
-  }
+  [[nodiscard]] WaitOptions for_wait() { return {wait(), for_call().timeout}; }
   [[nodiscard]] MapWriteOptions for_write(bool has_ttl) {
     MapWriteOptions write;
     if (has_ttl) write.ttl = log_time_of(std::exchange(left_.ttl_ms, 0), {}, "ttl_ms");
@@ -171,7 +172,9 @@ keel_error* call_object(keel_recipes* handle, Open open, const char* name, const
   return call_either_way(handle, options, result, [&](keel_recipes& checked, RecipeOptions given, RecipeDone done) {
     const std::shared_ptr<Recipes> recipes = checked.recipes.lock();
     if (recipes == nullptr) refuse(ErrorCode::stopping, "the replica or client of these recipes is closing");
-    call(std::invoke(open, *recipes, std::string(&required(name, "the name"))), given, std::move(done));
+    auto object = std::invoke(open, *recipes, std::string(&required(name, "the name")));
+    object.set_stop(given.stop());
+    call(object, given, std::move(done));
   });
 }
 

@@ -34,7 +34,7 @@ enum class Operation : std::uint8_t {
   // Commands.
   put_item,     // key, value, time (the ttl), if_value, if_version; number (the version)
   erase_item,   // key, if_value, if_version
-  acquire,      // subject (the claim), time (the lease), value, waits; token
+  acquire,      // subject (the claim), time (the lease), key (the process), value, waits; token
   renew,        // subject, time
   release,      // subject
   put_job,      // value, time (the delay); number (the job)
@@ -49,8 +49,8 @@ enum class Kind : std::uint8_t { none, map, lock, queue, counter };
 [[nodiscard]] Kind kind_of(Operation operation);
 [[nodiscard]] inline bool is_query(Operation operation) { return operation < Operation::put_item; }
 
-// Where a claim is in the line for a lock.
-enum class Place : std::uint8_t { absent, waiting, first };
+// Where a claim is in the line for a lock. Senders of every release repeat their claim unless it is `waiting`.
+enum class Place : std::uint8_t { absent, waiting, first, called };
 
 // Names a command through all its repetitions.
 struct CommandId {
@@ -83,6 +83,13 @@ struct Request {
     return std::tie(operation, name, key, value, subject, token, time, waits, if_value, if_version, id, sent_after);
   }
 };
+
+[[nodiscard]] inline Request release_of(const Request& claim) {
+  return {.operation = Operation::release,
+          .name = claim.name,
+          .subject = claim.subject,
+          .id = id_of_release(claim.subject)};
+}
 
 enum class Status : std::uint8_t {
   done,

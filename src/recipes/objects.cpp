@@ -35,9 +35,10 @@ Completion<Answer> converting(T (*convert)(Answer&), Completion<T> done) {
 }
 
 template <class T>
-void send(Mailbox& mailbox, Request request, Duration timeout, T (*convert)(Answer&), Completion<T> done) {
+void send(Mailbox& mailbox, const std::stop_token& stop, Request request, Duration timeout, T (*convert)(Answer&),
+          Completion<T> done) {
   begin_call(mailbox, std::move(request), std::move(done), [=](Calls& calls, Request admitted, Completion<T> then) {
-    calls.send(std::move(admitted), timeout, converting(convert, std::move(then)));
+    calls.send(std::move(admitted), timeout, converting(convert, std::move(then)), stop);
   });
 }
 
@@ -90,36 +91,43 @@ Request request_for(Operation operation, const std::string& queue, JobReceipt jo
 }
 
 }  // namespace
+
+WaitOptions Object::with_stop(WaitOptions options) const {
+  if (!options.stop.stop_possible()) options.stop = stop_;
+  return options;
+}
+
 }  // namespace recipes
 
 using recipes::Operation;
 
 void Map::get(std::string_view key, CallOptions options, Completion<std::optional<MapItem>> done) const {
-  recipes::send(mailbox(), {Operation::get_item, name(), std::string(key)}, options.timeout, recipes::item_in,
-                std::move(done));
+  recipes::send(mailbox(), stop_token(), {Operation::get_item, name(), std::string(key)}, options.timeout,
+                recipes::item_in, std::move(done));
 }
 
 void Map::put(std::string_view key, std::string_view value, const MapWriteOptions& options,
               Completion<std::optional<std::uint64_t>> done) const {
-  recipes::send(mailbox(), recipes::change_of(Operation::put_item, name(), key, value, options), options.timeout,
-                recipes::version_in, std::move(done));
+  recipes::send(mailbox(), stop_token(), recipes::change_of(Operation::put_item, name(), key, value, options),
+                options.timeout, recipes::version_in, std::move(done));
 }
 
 void Map::erase(std::string_view key, const MapWriteOptions& options, Completion<bool> done) const {
-  recipes::send(mailbox(), recipes::change_of(Operation::erase_item, name(), key, {}, options), options.timeout,
-                recipes::is_done, std::move(done));
+  recipes::send(mailbox(), stop_token(), recipes::change_of(Operation::erase_item, name(), key, {}, options),
+                options.timeout, recipes::is_done, std::move(done));
 }
 
 void Map::list(std::string_view prefix, std::string_view from, CallOptions options, Completion<MapPage> done) const {
-  recipes::send(mailbox(), {Operation::list_items, name(), std::string(prefix), std::string(from)}, options.timeout,
-                recipes::page_in, std::move(done));
+  recipes::send(mailbox(), stop_token(), {Operation::list_items, name(), std::string(prefix), std::string(from)},
+                options.timeout, recipes::page_in, std::move(done));
 }
 
 void Map::changes(std::string_view prefix, std::uint64_t after, const WaitOptions& options,
                   Completion<MapPage> done) const {
   recipes::await(
       mailbox(), {.operation = Operation::get_changes, .name = name(), .key = std::string(prefix), .token = after},
-      [](const recipes::Answer& answer) { return !answer.items.empty(); }, options, recipes::page_in, std::move(done));
+      [](const recipes::Answer& answer) { return !answer.items.empty(); }, with_stop(options), recipes::page_in,
+      std::move(done));
 }
 
 HeldLock& HeldLock::operator=(HeldLock&& other) noexcept {
@@ -146,26 +154,28 @@ void Lock::acquire(const LockOptions& lock, const WaitOptions& options,
                        .name = name(),
                        .value = lock.value,
                        .time = recipes::in_milliseconds(lock.lease)},
-                      std::move(done), [options](recipes::Calls& calls, recipes::Request request, auto then) {
+                      std::move(done),
+                      [options = with_stop(options)](recipes::Calls& calls, recipes::Request request, auto then) {
                         recipes::acquire(calls, std::move(request), options, std::move(then));
                       });
 }
 
 void Lock::holder(CallOptions options, Completion<std::optional<LockHolder>> done) const {
-  recipes::send(mailbox(), {Operation::get_holder, name()}, options.timeout, recipes::holder_in, std::move(done));
+  recipes::send(mailbox(), stop_token(), {Operation::get_holder, name()}, options.timeout, recipes::holder_in,
+                std::move(done));
 }
 
 void Lock::next_holder(std::uint64_t known, const WaitOptions& options,
                        Completion<std::optional<LockHolder>> done) const {
   recipes::await(
       mailbox(), {Operation::get_holder, name()},
-      [known](const recipes::Answer& answer) { return answer.outcome.token != known; }, options, recipes::holder_in,
-      std::move(done));
+      [known](const recipes::Answer& answer) { return answer.outcome.token != known; }, with_stop(options),
+      recipes::holder_in, std::move(done));
 }
 
 void WorkQueue::put(std::string_view payload, Duration delay, CallOptions options,
                     Completion<std::uint64_t> done) const {
-  recipes::send(mailbox(),
+  recipes::send(mailbox(), stop_token(),
                 {.operation = Operation::put_job,
                  .name = name(),
                  .value = std::string(payload),
@@ -175,38 +185,40 @@ void WorkQueue::put(std::string_view payload, Duration delay, CallOptions option
 
 void WorkQueue::take(Duration lease, const WaitOptions& options, Completion<std::optional<Job>> done) const {
   recipes::begin_call(mailbox(), recipes::request_for(Operation::take_job, name(), {}, lease), std::move(done),
-                      [options](recipes::Calls& calls, recipes::Request request, auto then) {
+                      [options = with_stop(options)](recipes::Calls& calls, recipes::Request request, auto then) {
                         recipes::take(calls, std::move(request), options, std::move(then));
                       });
 }
 
 void WorkQueue::acknowledge(JobReceipt job, CallOptions options, Completion<bool> done) const {
-  recipes::send(mailbox(), recipes::request_for(Operation::acknowledge, name(), job, {}), options.timeout,
+  recipes::send(mailbox(), stop_token(), recipes::request_for(Operation::acknowledge, name(), job, {}), options.timeout,
                 recipes::is_done, std::move(done));
 }
 
 void WorkQueue::retry(JobReceipt job, Duration delay, CallOptions options, Completion<bool> done) const {
-  recipes::send(mailbox(), recipes::request_for(Operation::retry_job, name(), job, delay), options.timeout,
-                recipes::is_done, std::move(done));
+  recipes::send(mailbox(), stop_token(), recipes::request_for(Operation::retry_job, name(), job, delay),
+                options.timeout, recipes::is_done, std::move(done));
 }
 
 void WorkQueue::extend(JobReceipt job, Duration lease, CallOptions options, Completion<bool> done) const {
-  recipes::send(mailbox(), recipes::request_for(Operation::extend_job, name(), job, lease), options.timeout,
-                recipes::is_done, std::move(done));
+  recipes::send(mailbox(), stop_token(), recipes::request_for(Operation::extend_job, name(), job, lease),
+                options.timeout, recipes::is_done, std::move(done));
 }
 
 void WorkQueue::size(CallOptions options, Completion<QueueSize> done) const {
-  recipes::send(mailbox(), {Operation::get_size, name()}, options.timeout, recipes::size_in, std::move(done));
+  recipes::send(mailbox(), stop_token(), {Operation::get_size, name()}, options.timeout, recipes::size_in,
+                std::move(done));
 }
 
 void SharedCounter::add(std::int64_t amount, CallOptions options, Completion<std::int64_t> done) const {
-  recipes::send(mailbox(),
+  recipes::send(mailbox(), stop_token(),
                 {.operation = Operation::add_count, .name = name(), .subject = static_cast<std::uint64_t>(amount)},
                 options.timeout, recipes::count_in, std::move(done));
 }
 
 void SharedCounter::get(CallOptions options, Completion<std::int64_t> done) const {
-  recipes::send(mailbox(), {Operation::get_count, name()}, options.timeout, recipes::count_in, std::move(done));
+  recipes::send(mailbox(), stop_token(), {Operation::get_count, name()}, options.timeout, recipes::count_in,
+                std::move(done));
 }
 
 }  // namespace keel

@@ -1,6 +1,9 @@
 // The recipes on a real thread, with a Replica or a Client.
 #include "keel/recipes.hpp"
 
+#include <unistd.h>
+
+#include <array>
 #include <future>
 #include <mutex>
 #include <system_error>
@@ -64,6 +67,12 @@ class ClientChannel final : public SourceChannel<Client::Group> {
   }
 };
 
+std::string name_of_process() {
+  std::array<char, 256> host{};
+  if (::gethostname(host.data(), host.size() - 1) != 0) host = {};
+  return fmt::format("{}@{}", ::getpid(), host.data());
+}
+
 }  // namespace
 
 class Recipes::Thread {
@@ -107,7 +116,7 @@ class Recipes::Thread {
   std::promise<void> closed_;
   const std::shared_future<void> is_closed_ = closed_.get_future();
   ThreadExecutor executor_{[this](Task& task) { run(task); }};
-  recipes::Calls calls_{executor_, *channel_, Seed::draw()};
+  recipes::Calls calls_{executor_, *channel_, Seed::draw(), name_of_process()};
 };
 
 Recipes::Recipes(Replica& replica, const RecipeMachine& machine)

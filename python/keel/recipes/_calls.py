@@ -24,7 +24,7 @@ class Connection:
 
 
 class Stop:
-    """Ends calls that wait."""
+    """Cancels calls."""
 
     def __init__(self) -> None:
         self.handle = Handle("stop", functions()["stop_new"]())
@@ -109,9 +109,10 @@ class Named:
                      **options)
 
     def _call(self, convert: Callable[[Result], T], function: str, *arguments: object, timeout: float | None,
-              **options: Any) -> Call[T]:
-        options["timeout_ms"] = as_milliseconds(timeout, "timeout")
-        return Call(lambda receive: self._begin(receive, function, *arguments, **options), convert)
+              may_stop: bool = True, **options: Any) -> Call[T]:
+        stop = Stop() if may_stop else None
+        options.update(stop=stop.handle.output if stop else None, timeout_ms=as_milliseconds(timeout, "timeout"))
+        return Call(lambda receive: self._begin(receive, function, *arguments, **options), convert, stop)
 
     def _await(self, convert: Callable[[Result], T], function: str, *arguments: object, timeout: float | None,
                undo: Callable[[T], object] | None = None, stop: Stop | None = None, **options: Any) -> Call[T]:

@@ -55,7 +55,7 @@ class Token(int):
             self._was_seen_ended = True
 
     def release(self, *, timeout: float | None = None) -> None:
-        """After an error, the next waiter gets the lock when the lease runs out. It may be repeated."""
+        """After an error, Keel keeps trying in the background. It may be repeated."""
         check_may_wait()
         self._release(timeout).result()
 

@@ -53,7 +53,7 @@ class Job:
         return self.payload.decode(errors="replace")
 
     def acknowledge(self, *, timeout: float | None = None) -> bool:
-        """Removes the job."""
+        """Removes the job. The work is done, so this call goes on if you cancel it."""
         return self._call("acknowledge", timeout).wait()
 
     async def acknowledge_async(self, *, timeout: float | None = None) -> bool:
@@ -96,7 +96,8 @@ class Job:
 
     def _call(self, name: str, timeout: float | None, **options: int) -> Call[bool]:
         self._is_settled = self._is_settled or name != "extend"
-        return self._queue._call(is_ok, f"work_queue_{name}", Receipt(self.id, self.token), timeout=timeout, **options)
+        return self._queue._call(is_ok, f"work_queue_{name}", Receipt(self.id, self.token), timeout=timeout,
+                                 may_stop=name != "acknowledge", **options)
 
     def _extend(self, lease: float | None, timeout: float | None) -> Call[bool]:
         return self._call("extend", timeout, lease_ms=_lease_ms(self._lease if lease is None else lease))

@@ -3,13 +3,15 @@
 #include <algorithm>
 #include <utility>
 
+#include "recipes/calls/withdrawal.hpp"
 #include "recipes/state/locks.hpp"
 
 namespace keel::recipes {
 namespace {
 
-Request release_of(const Request& claim) {
-  return {.operation = Operation::release, .name = claim.name, .subject = claim.subject};
+// A claim does not run out during an outage, so its release tries to outlast one.
+void release_in_background(Calls& calls, const Request& claim) {
+  calls.send(release_of(claim), std::max<Duration>(claim.time, std::chrono::hours(1)));
 }
 
 // The cluster counts a lease from a moment after its request was sent. Its clock may run a tenth faster.
@@ -32,7 +34,7 @@ class Renewal final : public Call {
   }
   // A renewal that was too late may have extended the lease all the same.
   void stop() override {
-    if (holding_->end(sender().executor())) calls().send(release_of(holding_->renewal()), holding_->renewal().time);
+    if (holding_->end(sender().executor())) release_in_background(calls(), holding_->renewal());
     end();
   }
   void abort() override { holding_->end(sender().executor()); }
@@ -47,7 +49,7 @@ class Renewal final : public Call {
 
   const std::shared_ptr<Holding> holding_;
   Instant sent_;
-  Exchange exchange_{sender()};
+  Exchange exchange_{sender(), Exchange::Order::at_once};
   ScopedTimer next_{sender().executor()};
   ScopedTimer expiry_{sender().executor()};
 };
@@ -62,6 +64,7 @@ class Acquisition final : public Call {
         timeout_(options.timeout),
         done_(std::move(done)) {
     request_.subject = sender().next_claim();
+    request_.key = calls.process();
   }
 
   void begin() override {
@@ -70,26 +73,20 @@ class Acquisition final : public Call {
     exchange_.send(request_, sender().after(timeout_),
                    [this, sent](const Result<Answer>& answer) { answered(answer, sent); });
   }
-  // A release must not overtake the command that it undoes.
-  void stop() override {
-    if (!exchange_.awaits_effect()) return give_up(stopped());
-    abort();
-  }
-  void abort() override {
-    if (done_) std::exchange(done_, nullptr)(stopped());
-  }
+  void stop() override { give_up(stopped()); }
+  void abort() override { done_(stopped()); }
 
  private:
   void answered(const Result<Answer>& answer, Instant sent) {
     if (!answer) {
       has_claim_ = has_claim_ || outcome_of(answer.error().code) == keel::Outcome::unknown;
       const bool is_outage = answer.error().code == ErrorCode::no_leader || answer.error().code == ErrorCode::timed_out;
-      if (!done_ || !is_outage || sender().now() >= end_) return give_up(std::unexpected(answer.error()));
+      if (!is_outage || sender().now() >= end_) return give_up(std::unexpected(answer.error()));
       return pause_.after(std::chrono::milliseconds(100), [this] { begin(); });
     }
     const Status status = answer->outcome.status;
     has_claim_ = status != Status::declined;
-    if (!done_ || !has_claim_ || (status == Status::waiting && !request_.waits)) return give_up(std::nullopt);
+    if (!has_claim_ || (status == Status::waiting && !request_.waits)) return give_up(std::nullopt);
     if (status == Status::waiting) return wait_in_line();
     if (sender().now() < end_of_lease(request_, sent)) return hand_over(answer->outcome.token, sent);
     if (++late_grants_ < 3) return begin();
@@ -121,21 +118,25 @@ class Acquisition final : public Call {
   }
 
   void give_up(Result<std::optional<HeldLock>> result) {
-    if (has_claim_) calls().send(release_of(request_), Locks::time_in_line);
+    if (exchange_.awaits_effect()) {
+      withdraw(calls(), exchange_);
+    } else if (has_claim_) {
+      release_in_background(calls(), request_);
+    }
     finish(std::move(result));
   }
 
   void finish(Result<std::optional<HeldLock>> result) {
     Completion<std::optional<HeldLock>> done = std::exchange(done_, nullptr);
     end();
-    if (done) done(std::move(result));
+    done(std::move(result));
   }
 
   Request request_;
   const Instant end_;
   const Duration timeout_;
-  Completion<std::optional<HeldLock>> done_;  // empty once the call was stopped
-  bool has_claim_ = false;                    // or may have one
+  Completion<std::optional<HeldLock>> done_;
+  bool has_claim_ = false;  // or may have one
   int late_grants_ = 0;
   Exchange exchange_{sender()};
   Wait wait_{sender(), calls().watcher()};
@@ -170,10 +171,11 @@ void Holding::release(const std::shared_ptr<Holding>& holding, Duration timeout,
       return;
     }
     calls->send(release_of(holding->renewal_), timeout,
-                [then = calls->in_own_task(std::move(done))](const Result<Answer>& answer) mutable {
+                [calls, holding, then = calls->in_own_task(std::move(done))](const Result<Answer>& answer) mutable {
+                  if (!answer && may_pass(answer.error().code)) release_in_background(*calls, holding->renewal_);
                   then(answer ? Result<void>() : std::unexpected(answer.error()));
                 });
-    calls->stop(holding->call_);
+    calls->cancel(holding->call_);
   });
 }
 

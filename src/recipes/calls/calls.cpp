@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "core/base/try.hpp"
+#include "recipes/calls/withdrawal.hpp"
 
 namespace keel::recipes {
 namespace {
@@ -30,15 +31,21 @@ class SingleRequest final : public Call {
   void stop() override {
     if (!is_command_) finish(stopped());
   }
+  void cancel() override { finish(interruption()); }
   void abort() override {
-    if (!done_) return;
-    if (!exchange_.awaits_effect()) return done_(stopped());
-    done_(
-        fail(ErrorCode::failed, "the recipes were closed before the call had a result; the change may still be made"));
+    if (done_) done_(interruption());
   }
 
  private:
+  [[nodiscard]] std::unexpected<Error> interruption() const {
+    if (!exchange_.awaits_effect()) return stopped();
+    return fail(
+        ErrorCode::failed,
+        "the call was stopped, or the recipes were closed, before it had a result; the change may still be made");
+  }
+
   void finish(Result<Answer> answer) {
+    withdraw(calls(), exchange_);
     Completion<Answer> done = std::move(done_);
     end();
     if (done) done(std::move(answer));
@@ -88,8 +95,10 @@ Sender& Call::sender() const { return calls_.sender(); }
 
 void Call::end() { calls_.end(id_); }
 
-Calls::Calls(Executor& executor, Channel& channel, std::uint64_t id)
-    : mailbox_(std::make_shared<Mailbox>(executor, *this)), sender_(executor, channel, *mailbox_, id) {}
+Calls::Calls(Executor& executor, Channel& channel, std::uint64_t id, std::string process)
+    : mailbox_(std::make_shared<Mailbox>(executor, *this)),
+      process_(std::move(process)),
+      sender_(executor, channel, *mailbox_, id) {}
 
 Calls::~Calls() { abort(); }
 
@@ -111,20 +120,25 @@ std::uint64_t Calls::insert(std::unique_ptr<Call> call, std::size_t bytes) {
 
 std::uint64_t Calls::add(std::unique_ptr<Call> call, std::size_t bytes, const std::stop_token& stop) {
   const std::uint64_t id = insert(std::move(call), bytes);
-  Pending& pending = pending_.at(id);
-  if (stop.stop_possible()) {
-    pending.on_stop = std::make_unique<OnStop>(stop, [mailbox = mailbox_, id] {
-      mailbox->post([id](Calls* calls) {
-        if (calls != nullptr) calls->stop(id);
-      });
-    });
-  }
-  pending.call->begin();
+  if (watch_stop(id, stop)) pending_.at(id).call->begin();
   return id;
 }
 
-void Calls::stop(std::uint64_t id) {
-  if (const auto found = pending_.find(id); found != pending_.end()) found->second.call->stop();
+// False if the call was stopped already, and has ended. A posted task would come after the caller's next call.
+bool Calls::watch_stop(std::uint64_t id, const std::stop_token& stop) {
+  if (!stop.stop_possible()) return true;
+  pending_.at(id).on_stop = std::make_unique<OnStop>(stop, [mailbox = mailbox_, id] {
+    mailbox->post([id](Calls* calls) {
+      if (calls != nullptr) calls->cancel(id);
+    });
+  });
+  if (!stop.stop_requested()) return true;
+  cancel(id);
+  return false;
+}
+
+void Calls::cancel(std::uint64_t id) {
+  if (const auto found = pending_.find(id); found != pending_.end()) found->second.call->cancel();
 }
 
 void Calls::end(std::uint64_t id) {
@@ -137,7 +151,7 @@ void Calls::end(std::uint64_t id) {
   if (pending_.empty() && closed_) closing_.after({}, [this] { abort(); });
 }
 
-void Calls::send(Request request, Duration timeout, Completion<Answer> done) {
+void Calls::send(Request request, Duration timeout, Completion<Answer> done, const std::stop_token& stop) {
   using enum Operation;
   const bool adds = std::ranges::count(std::array{put_item, put_job, add_count}, request.operation) > 0;
   Lane* lane = adds ? &additions_ : nullptr;
@@ -145,8 +159,9 @@ void Calls::send(Request request, Duration timeout, Completion<Answer> done) {
   const std::size_t bytes =
       cost_of(request.name, request.key, request.value) + (request.if_value ? request.if_value->size() : 0);
   auto call = std::make_unique<SingleRequest>(*this, std::move(request), timeout, std::move(done));
-  if (lane == nullptr) return (void)add(std::move(call), bytes);
+  if (lane == nullptr) return (void)add(std::move(call), bytes, stop);
   const std::uint64_t id = insert(std::move(call), bytes);
+  if (!watch_stop(id, stop)) return;
   pending_.at(id).lane = lane;
   lane->queued.insert(id);
   send_queued(*lane);

@@ -6,6 +6,7 @@
 #include <optional>
 #include <set>
 #include <stop_token>
+#include <string>
 
 #include "keel/recipes.hpp"
 #include "recipes/calls/wait.hpp"
@@ -23,6 +24,8 @@ class Call {
   virtual void begin() = 0;
   // Answers the caller if that is possible now, and gives back what the call has got or still gets.
   virtual void stop() = 0;
+  // As `stop`, but the caller has asked for it.
+  virtual void cancel() { stop(); }
   // Answers the caller, because the call is destroyed next.
   virtual void abort() = 0;
 
@@ -51,8 +54,8 @@ class Calls {
   static constexpr std::uint64_t max_sent_bytes = 2u << 20;
   static constexpr Duration time_to_close = std::chrono::seconds(2);
 
-  // `id` must be drawn at random.
-  Calls(Executor& executor, Channel& channel, std::uint64_t id);
+  // `id` must be drawn at random. Operators see `process` as the holder of this object's locks.
+  Calls(Executor& executor, Channel& channel, std::uint64_t id, std::string process = {});
   ~Calls();
   Calls(const Calls&) = delete;
   Calls& operator=(const Calls&) = delete;
@@ -60,13 +63,14 @@ class Calls {
   [[nodiscard]] const std::shared_ptr<Mailbox>& mailbox() const { return mailbox_; }
   [[nodiscard]] Sender& sender() { return sender_; }
   [[nodiscard]] LogWatcher& watcher() { return watcher_; }
+  [[nodiscard]] const std::string& process() const { return process_; }
 
   // Whether a caller may begin a call with this request. Errors: those of `check`, `stopping`, `overloaded`.
   [[nodiscard]] Result<void> admit(const Request& request) const;
   // Begins the call, and returns its id. `bytes` count against the limit until it ends.
   std::uint64_t add(std::unique_ptr<Call> call, std::size_t bytes = 0, const std::stop_token& stop = {});
   // Does nothing if the call has ended.
-  void stop(std::uint64_t id);
+  void cancel(std::uint64_t id);
   void end(std::uint64_t id);
 
   // Wraps a caller's completion, which may be empty, so that it runs outside of all calls, and may close the recipes.
@@ -79,7 +83,7 @@ class Calls {
   }
 
   // Sends one query or command. `done` may be empty.
-  void send(Request request, Duration timeout, Completion<Answer> done = {});
+  void send(Request request, Duration timeout, Completion<Answer> done = {}, const std::stop_token& stop = {});
   // As Wait::until.
   void await(Request query, Wait::IsAwaited is_awaited, const WaitOptions& options, Completion<Answer> done);
 
@@ -102,9 +106,11 @@ class Calls {
   };
 
   std::uint64_t insert(std::unique_ptr<Call> call, std::size_t bytes);
+  [[nodiscard]] bool watch_stop(std::uint64_t id, const std::stop_token& stop);
   void send_queued(Lane& lane);
 
   const std::shared_ptr<Mailbox> mailbox_;
+  const std::string process_;
   Sender sender_;
   LogWatcher watcher_{sender_};
   std::map<std::uint64_t, Pending> pending_;

@@ -29,7 +29,7 @@ std::optional<Error> error_in(Status status, Operation operation) {
       }
       return Error{
           ErrorCode::overloaded,
-          fmt::format("the maps, queues and counters take all of their {} MiB: erase items, or acknowledge jobs",
+          fmt::format("no space is left for this map, queue or counter within {} MiB: erase items, or acknowledge jobs",
                       RecipeBounds::state_bytes >> 20)};
     case Status::overflow: return Error{ErrorCode::too_large, "the counter's new value would not fit into 64 bits"};
     case Status::compacted:
@@ -70,16 +70,28 @@ std::optional<Error> Sender::look_for_removal() {
 
 void Exchange::send(Request request, Instant deadline, Completion<Answer> done) {
   request_ = std::move(request);
-  if (!is_query(request_.operation))
-    request_.id = request_.operation == Operation::release ? id_of_release(request_.subject) : sender_.next_id();
+  if (!is_query(request_.operation) && request_.id == CommandId()) request_.id = sender_.next_id();
   deadline_ = deadline;
   done_ = std::move(done);
   patience_ = first_patience;
-  has_index_ = may_have_effect_ = false;
+  has_index_ = may_have_effect_ = was_answered_ = false;
   attempt();
 }
 
 void Exchange::attempt() {
+  if (order_ == Order::at_once || !sender_.barriers().hold_back(request_)) return transmit();
+  place_ = sender_.barriers().wait([this] {
+    pause_.cancel();
+    transmit();
+  });
+  if (deadline_ == Instant::max()) return;
+  pause_.at(deadline_, [this] {
+    sender_.barriers().leave(place_);
+    refused({ErrorCode::no_leader, "the call has waited for an earlier change, which was cancelled or has timed out"});
+  });
+}
+
+void Exchange::transmit() {
   const bool is_command = !is_query(request_.operation);
   if (const auto index = sender_.recent_index(); is_command && !has_index_ && index) {
     request_.sent_after = *index;
@@ -116,7 +128,8 @@ void Exchange::received(Result<std::string> reply, bool is_for_index) {
   if (is_for_index) return attempt();
   const Status status = answer->outcome.status;
   const std::optional<Error> why = error_in(status, request_.operation);
-  if (status != Status::forgotten) return finish(why ? std::unexpected(*why) : Result<Answer>(std::move(*answer)));
+  was_answered_ = status != Status::forgotten;
+  if (was_answered_) return finish(why ? std::unexpected(*why) : Result<Answer>(std::move(*answer)));
   if (may_have_effect_) return finish(fail(ErrorCode::timed_out, "the change may have been made: " + why->message));
   has_index_ = false;
   refused(*why);

@@ -3,6 +3,7 @@
 #include <memory>
 #include <optional>
 
+#include "recipes/calls/barriers.hpp"
 #include "recipes/calls/channel.hpp"
 #include "recipes/calls/mailbox.hpp"
 #include "recipes/format.hpp"
@@ -19,6 +20,7 @@ class Sender {
   [[nodiscard]] Executor& executor() const { return executor_; }
   [[nodiscard]] Channel& channel() const { return channel_; }
   [[nodiscard]] Mailbox& mailbox() const { return mailbox_; }
+  [[nodiscard]] Barriers& barriers() { return barriers_; }
   [[nodiscard]] Instant now() const { return executor_.now(); }
   // `now() + duration`; Instant::max() for a duration of a year or more.
   [[nodiscard]] Instant after(Duration duration) const;
@@ -40,6 +42,7 @@ class Sender {
   Executor& executor_;
   Channel& channel_;
   Mailbox& mailbox_;
+  Barriers barriers_;
   CommandId last_id_;
   Index seen_;
   std::optional<Instant> seen_at_;
@@ -51,20 +54,33 @@ class Sender {
 // and names an index from before its first attempt, so the state knows whether it could have forgotten that id.
 class Exchange {
  public:
-  explicit Exchange(Sender& sender) : sender_(sender), pause_(sender.executor()) {}
+  enum class Order : std::uint8_t { after_barriers, at_once };
+
+  explicit Exchange(Sender& sender, Order order = Order::after_barriers)
+      : sender_(sender), order_(order), pause_(sender.executor()) {}
+  ~Exchange() { sender_.barriers().leave(place_); }
+  Exchange(const Exchange&) = delete;
+  Exchange& operator=(const Exchange&) = delete;
 
   // An answer has the status `done`, `declined` or `waiting`; any other becomes an error. `done` may destroy this object.
+  // A command gets a new id unless it has one.
   void send(Request request, Instant deadline, Completion<Answer> done);
-  // Whether a command may be in the log, and has no answer yet.
-  [[nodiscard]] bool awaits_effect() const { return done_ != nullptr && (is_submitted_ || may_have_effect_); }
+  // Whether the last command may be in the log or on its way there, and has no answer. An error does not end that.
+  [[nodiscard]] bool awaits_effect() const { return !was_answered_ && (is_submitted_ || may_have_effect_); }
+  // Whether the state has decided on the last request, also if that has become an error.
+  [[nodiscard]] bool was_answered() const { return was_answered_; }
+  [[nodiscard]] const Request& request() const { return request_; }
 
  private:
   void attempt();
+  void transmit();
   void received(Result<std::string> reply, bool is_for_index);
   void refused(Error why);
   void finish(Result<Answer> result);
 
   Sender& sender_;
+  const Order order_;
+  std::uint64_t place_ = 0;  // of the last wait for barriers
   const std::shared_ptr<void> alive_ = std::make_shared<bool>();
   ScopedTimer pause_;
   Request request_;
@@ -74,6 +90,7 @@ class Exchange {
   bool has_index_ = false;        // Request::sent_after is set
   bool is_submitted_ = false;     // an attempt of a command is in flight
   bool may_have_effect_ = false;  // an earlier attempt has ended with an unknown outcome
+  bool was_answered_ = false;
 };
 
 }  // namespace keel::recipes

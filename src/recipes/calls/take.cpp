@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "recipes/calls/withdrawal.hpp"
+
 namespace keel::recipes {
 namespace {
 
@@ -22,41 +24,40 @@ class Taking final : public Call {
         [this](const Result<Answer>& size) {
           if (!size) return finish(std::unexpected(size.error()));
           if (size->ready == 0) return finish(std::nullopt);
-          exchange_.send(request_, sender().after(timeout_),
-                         [this](Result<Answer> taken) { answered(std::move(taken)); });
+          exchange_.emplace(sender()).send(request_, sender().after(timeout_),
+                                           [this](Result<Answer> taken) { answered(std::move(taken)); });
         });
   }
-  void stop() override { exchange_.awaits_effect() ? abort() : finish(stopped()); }
-  void abort() override {
-    if (done_) std::exchange(done_, nullptr)(stopped());
-  }
+  void stop() override { finish(stopped()); }
+  void abort() override { done_(stopped()); }
 
  private:
-  // If the outcome stays unknown, a job that was taken is delivered again after its lease.
   void answered(Result<Answer> answer) {
-    const bool goes_on = done_ && sender().now() < end_;
+    drop_exchange();
+    const bool goes_on = sender().now() < end_;
     if (!answer) return goes_on && may_pass(answer.error().code) ? begin() : finish(std::unexpected(answer.error()));
     if (answer->items.empty()) return goes_on ? begin() : finish(std::nullopt);
     const JobReceipt receipt{answer->outcome.number, answer->outcome.token};
-    if (!done_) {
-      calls().send(
-          {.operation = Operation::retry_job, .name = request_.name, .subject = receipt.id, .token = receipt.token},
-          request_.time);
-    }
     finish(Job{receipt, std::move(answer->items.front().value).value_or(""), answer->deliveries});
   }
 
+  void drop_exchange() {
+    if (exchange_) withdraw(calls(), *exchange_);
+    exchange_.reset();
+  }
+
   void finish(Result<std::optional<Job>> result) {
+    drop_exchange();
     Completion<std::optional<Job>> done = std::exchange(done_, nullptr);
     end();
-    if (done) done(std::move(result));
+    done(std::move(result));
   }
 
   const Request request_;
   const Instant end_;
   const Duration timeout_;
-  Completion<std::optional<Job>> done_;  // empty once the call was stopped
-  Exchange exchange_{sender()};
+  Completion<std::optional<Job>> done_;
+  std::optional<Exchange> exchange_;
   Wait wait_{sender(), calls().watcher()};
 };
 
