@@ -4,6 +4,7 @@
 #include <atomic>
 #include <iterator>
 #include <mutex>
+#include <shared_mutex>
 #include <stdexcept>
 #include <utility>
 
@@ -13,6 +14,7 @@
 #include "runtime/machine/catching.hpp"
 #include "runtime/machine/compat/undeclared_traits.hpp"
 #include "runtime/machine/recipe_marks.hpp"
+#include "runtime/machine/recipe_report.hpp"
 #include "runtime/machine/stack.hpp"
 #include "runtime/port/snapshot_beginning.hpp"
 
@@ -51,12 +53,13 @@ void read_first_bytes(std::shared_ptr<SnapshotSource> source, std::uint64_t size
 }  // namespace
 
 // Has the state, and divides each batch between it and the inner machine, in the order of the log.
-class RecipeMachine::Impl {
+class RecipeMachine::Impl final : public detail::RecipeReporter {
  public:
   explicit Impl(StateMachine& inner) : inner_(inner) {}
 
   void apply(std::span<Command> commands, Index up_to, Completion<Replies> done);
   [[nodiscard]] std::string answer(std::string_view bytes) const;
+  [[nodiscard]] RecipeReport report(std::size_t limit) const override;
   // With the head; empty if the recipes were never used.
   [[nodiscard]] std::vector<std::byte> save() const;
   void replace(recipes::State state, Index index);
@@ -69,7 +72,9 @@ class RecipeMachine::Impl {
   Reply execute(const Command& command);
 
   StateMachine& inner_;
-  mutable std::mutex mutex_;  // guards the next two members: the queries of a ThreadedMachine inside run on its thread
+  // Guards the next two members, because a ThreadedMachine may be on either side. It is shared so that a report on the
+  // node's thread does not wait for a snapshot on another.
+  mutable std::shared_mutex mutex_;
   recipes::State state_;
   Index applied_;  // the state has all commands of the recipes up to this entry
   std::atomic<std::uint64_t> executed_ = 0;
@@ -140,12 +145,14 @@ Reply RecipeMachine::Impl::execute(const Command& command) {
   const auto set_timer = [&] { return command.schedule(recipe_mark, std::min(state_.next_deadline(), far_future)); };
   recipes::Answer answer{.index = command.index};
   if (command.is_timer()) {
+    state_.follow_level(command.format_level);
     state_.expire(command.index, command.time());
   } else if (const auto request = recipes::decode_request(command.text()); !request) {
     return answer.outcome.status = recipes::Status::malformed, encode(answer);
   } else if (!state_.was_used() && !set_timer()) {
     return answer.outcome.status = recipes::Status::no_timers, encode(answer);
   } else {
+    state_.follow_level(command.format_level);
     answer = state_.execute(*request, command.index, command.time());
   }
   (void)set_timer();
@@ -154,14 +161,19 @@ Reply RecipeMachine::Impl::execute(const Command& command) {
 
 std::string RecipeMachine::Impl::answer(std::string_view bytes) const {
   const auto query = recipes::decode_request(bytes);
-  const std::scoped_lock lock(mutex_);
+  const std::shared_lock lock(mutex_);
   recipes::Answer answer = query ? state_.answer(*query) : recipes::Answer{{recipes::Status::malformed}};
   answer.index = applied_;
   return encode(answer);
 }
 
+RecipeReport RecipeMachine::Impl::report(std::size_t limit) const {
+  const std::shared_lock lock(mutex_);
+  return state_.report(limit);
+}
+
 std::vector<std::byte> RecipeMachine::Impl::save() const {
-  const std::scoped_lock lock(mutex_);
+  const std::shared_lock lock(mutex_);
   if (!state_.was_used()) return {};
   std::vector<std::byte> bytes(recipes_head_size);
   state_.save(bytes);
@@ -176,7 +188,7 @@ void RecipeMachine::Impl::replace(recipes::State state, Index index) {
 }
 
 std::uint64_t RecipeMachine::Impl::digest() const {
-  const std::scoped_lock lock(mutex_);
+  const std::shared_lock lock(mutex_);
   return state_.digest();
 }
 
@@ -199,7 +211,7 @@ RecipeMachine::Answerer RecipeMachine::answerer(Answerer own) const {
 
 MachineTraits RecipeMachine::machine_traits() {
   MachineTraits traits = ForwardingMachine::machine_traits();
-  traits.parts.has_recipes = true;
+  traits.parts.recipes = impl_.get();
   return traits;
 }
 
@@ -207,7 +219,7 @@ MachineTraits RecipeMachine::machine_traits() {
 Index RecipeMachine::applied() {
   const auto fits = check_use(describe_machine(inner(), inner().machine_traits()), MachineUse::inside_recipes);
   if (!fits) throw std::logic_error(fits.error().message);
-  StackSurvey::report({.has_recipes = true});
+  StackSurvey::report({.recipes = impl_.get()});
   impl_->replace({}, Index());
   return inner().applied();
 }

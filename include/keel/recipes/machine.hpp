@@ -18,12 +18,15 @@ struct RecipeBounds {
   static constexpr std::size_t name_bytes = 1u << 10;     // of a name, a key or a prefix
   static constexpr std::size_t value_bytes = 256u << 10;  // of a value or a job's payload
   static constexpr std::size_t lock_value_bytes = 4u << 10;
-  // Of all maps, queues and counters. An item counts with its value, twice its name and key, and `item_bytes`.
+  // Of all maps, of all queues, and of all counters; below format level 4, of the three together. An item counts with
+  // its value, twice its name and key, and `item_bytes`.
   static constexpr std::uint64_t state_bytes = 128u << 20;
-  static constexpr std::uint64_t lock_bytes = 16u << 20;  // likewise, of all holders and waiters of locks
+  // Beyond `state_bytes`, an object may still grow while it is smaller than what is left of this.
+  static constexpr std::uint64_t reserve_bytes = 32u << 20;
+  static constexpr std::uint64_t lock_bytes = 16u << 20;  // of all holders and waiters of locks
   static constexpr std::uint64_t item_bytes = 160;
   static constexpr std::size_t waiters_per_lock = 1024;
-  static constexpr std::size_t changes = 65'536;  // that all maps together keep for watchers
+  static constexpr std::size_t changes = 65'536;  // that a map keeps for watchers; all together keep twice as much
   static constexpr std::uint64_t change_bytes = 16u << 20;
   static constexpr std::size_t page_items = 1000;       // of one list of items or changes, which also ends after 1 MiB
   static constexpr std::size_t pending_calls = 65'536;  // of one Recipes object, with 64 MiB at most

@@ -12,7 +12,7 @@ namespace {
 constexpr Duration time_to_keep_consumer = std::chrono::seconds(5);
 constexpr Duration pause_after_error = std::chrono::milliseconds(100);
 constexpr Duration delay_per_claim = std::chrono::milliseconds(2);
-constexpr Duration longest_delay = Locks::time_to_confirm / 3;
+constexpr Duration longest_delay = (Locks::time_to_confirm - Locks::time_to_roll_call) / 2;  // in time for a roll call
 
 // Whether the command can give a Wait the answer that it awaits, or bring a deadline forward.
 bool is_news(Operation operation) { return operation != Operation::renew && operation != Operation::acknowledge; }

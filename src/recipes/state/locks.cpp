@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "recipes/state/tally.hpp"
+
 namespace keel::recipes {
 
 Outcome Locks::acquire(const Request& request, Step& step) {
@@ -15,33 +17,44 @@ Outcome Locks::acquire(const Request& request, Step& step) {
         bytes_ + cost_of(request.name, {}, request.value) > RecipeBounds::lock_bytes)
       return {Status::full};
     claim = &append(request.name, {request.subject, request.value});
+    if (step.has_level_four()) claim->process = request.key.substr(0, process_bytes);
   }
+  claim->is_called = false;
   if (claim != &lines_.at(request.name).front()) {
-    set_deadline(request.name, *claim, step.now() + time_in_line);
+    set_deadline(request.name, *claim, step.deadline_in(time_in_line));
     return {Status::waiting};
   }
   if (claim->token == 0) claim->token = step.next_number();
-  set_deadline(request.name, *claim, step.now() + request.time);
+  set_deadline(request.name, *claim, step.deadline_in(request.time));
   return {.token = claim->token};
 }
 
 Outcome Locks::renew(const Request& request, Step& step) {
   Claim* const claim = find(request.name, request.subject);
   if (claim == nullptr || claim->token == 0 || claim->token != request.token) return {Status::declined};
-  set_deadline(request.name, *claim, step.now() + request.time);
+  set_deadline(request.name, *claim, step.deadline_in(request.time));
   return {};
 }
 
 Outcome Locks::release(const Request& request, Step& step) {
   if (find(request.name, request.subject) == nullptr) return {Status::declined};
-  remove(request.name, request.subject, step.now());
+  remove(request.name, request.subject, step);
   return {};
 }
 
 void Locks::expire(Step& step) {
-  for (int count = 0; count < deadlines_per_step && !deadlines_.empty() && next_deadline() <= step.now(); ++count) {
+  for (int count = 0; count < deadlines_per_step && !deadlines_.empty() && step.has_passed(next_deadline()); ++count) {
     const auto [time, lock, id] = *deadlines_.begin();
-    remove(lock, id, step.now());
+    const Claim& first = lines_.at(lock).front();
+    const bool is_silent = first.id == id && first.token == 0 && !first.is_called;
+    is_silent&& step.has_level_four() ? call_roll(lock, step) : remove(lock, id, step);
+  }
+}
+
+void Locks::call_roll(const std::string& lock, const Step& step) {
+  for (Claim& claim : lines_.at(lock)) {
+    if (!std::exchange(claim.is_called, true))
+      set_deadline(lock, claim, step.deadline_in(time_to_confirm - time_to_roll_call));
   }
 }
 
@@ -52,17 +65,32 @@ void Locks::move_back(WallTime::duration by) {
   }
 }
 
-Answer Locks::holder(const Request& request) const {
+Answer Locks::holder(const Request& request, const LeaseClock& clock) const {
   const auto line = lines_.find(request.name);
   if (line == lines_.end()) return {};
   const Claim& first = line->second.front();
   Place place = Place::absent;
   const auto own = std::ranges::find(line->second, request.subject, &Claim::id);
   if (own != line->second.end()) place = own == line->second.begin() ? Place::first : Place::waiting;
-  Answer answer{.outcome = {Status::done, std::to_underlying(place), first.token}, .due = first.expires};
+  if (place == Place::waiting && own->is_called) place = Place::called;
+  Answer answer{.outcome = {Status::done, std::to_underlying(place), first.token}, .due = clock.due(first.expires)};
   if (place == Place::waiting) answer.ready = static_cast<std::uint64_t>(own - line->second.begin());
   if (first.token != 0) answer.items.push_back({.value = first.value});
   return answer;
+}
+
+void Locks::report(RecipeReport& out, std::size_t limit, const LeaseClock& clock) const {
+  out.locks = {lines_.size(), bytes_};
+  for (const std::string& lock : largest_of(lines_, limit)) {
+    const Line& line = lines_.at(lock);
+    const Claim& first = line.front();
+    if (first.token == 0) {
+      out.longest_lines.push_back({lock, line.size()});
+    } else {
+      out.longest_lines.push_back(
+          {lock, line.size() - 1, first.token, first.process, first.value, clock.due(first.expires)});
+    }
+  }
 }
 
 Locks::Claim* Locks::find(const std::string& lock, std::uint64_t id) {
@@ -78,7 +106,7 @@ Locks::Claim& Locks::append(const std::string& lock, Claim claim) {
   return lines_[lock].emplace_back(std::move(claim));
 }
 
-void Locks::remove(const std::string& lock, std::uint64_t id, WallTime now) {
+void Locks::remove(const std::string& lock, std::uint64_t id, const Step& step) {
   Line& line = lines_.at(lock);
   const auto claim = std::ranges::find(line, id, &Claim::id);
   const bool was_first = claim == line.begin();
@@ -87,8 +115,9 @@ void Locks::remove(const std::string& lock, std::uint64_t id, WallTime now) {
   line.erase(claim);
   if (line.empty()) {
     lines_.erase(lock);
-  } else if (was_first) {
-    set_deadline(lock, line.front(), std::min(line.front().expires, now + time_to_confirm));
+  } else if (was_first && !line.front().is_called) {
+    const Milliseconds time = step.has_level_four() ? time_to_roll_call : time_to_confirm;
+    set_deadline(lock, line.front(), std::min(line.front().expires, step.deadline_in(time)));
   }
 }
 
@@ -117,6 +146,20 @@ void Locks::load(ByteReader& in) {
       if (in.ok()) append(lock, std::move(claim));
     });
   });
+}
+
+void Locks::save_level_four(ByteWriter& out) const {
+  for (const auto& [lock, line] : lines_) {
+    for (const Claim& claim : line)
+      write(out, claim.process, claim.is_called);
+  }
+}
+
+void Locks::load_level_four(ByteReader& in) {
+  for (auto& [lock, line] : lines_) {
+    for (Claim& claim : line)
+      read(in, claim.process, claim.is_called);
+  }
 }
 
 }  // namespace keel::recipes

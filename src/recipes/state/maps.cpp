@@ -38,10 +38,10 @@ Outcome Maps::put(const Request& request, Step& step) {
   if (!conditions_hold(request, old)) return {Status::declined};
   const std::uint64_t cost = cost_of(request.name, request.key, request.value);
   const std::uint64_t freed = old == nullptr ? 0 : cost_of(request.name, request.key, old->value);
-  if (cost > freed && !step.has_room_for(cost - freed)) return {Status::full};
+  if (cost > freed && !step.has_room_for(cost - freed, bytes_.of(request.name), bytes())) return {Status::full};
   const std::uint64_t version = step.next_number();
   remove(request.name, request.key);
-  const WallTime expires = request.time == Milliseconds::zero() ? never : step.now() + request.time;
+  const WallTime expires = request.time == Milliseconds::zero() ? never : step.deadline_in(request.time);
   insert(request.name, request.key, {request.value, version, expires});
   record({request.name, {request.key, request.value, version}});
   return {Status::done, version};
@@ -56,7 +56,7 @@ Outcome Maps::erase(const Request& request, Step& step) {
 }
 
 void Maps::expire(Step& step) {
-  for (int count = 0; count < deadlines_per_step && !deadlines_.empty() && next_deadline() <= step.now(); ++count) {
+  for (int count = 0; count < deadlines_per_step && !deadlines_.empty() && step.has_passed(next_deadline()); ++count) {
     const auto [time, map, key] = *deadlines_.begin();
     remove(map, key);
     record({map, {key, std::nullopt, step.next_number()}});
@@ -74,8 +74,8 @@ Answer Maps::get(const Request& request) const {
   return {.items = {{request.key, stored->value, stored->version}}};
 }
 
-Answer Maps::list(const Request& request) const {
-  Answer page = empty_page(request.name);
+Answer Maps::list(const Request& request, const LeaseClock& clock) const {
+  Answer page = empty_page(request.name, clock);
   const auto map = maps_.find(request.name);
   if (map == maps_.end()) return page;
   PageFiller filler(page);
@@ -87,15 +87,22 @@ Answer Maps::list(const Request& request) const {
 }
 
 // A revision that no kept change has may also be from a history that a restore has replaced.
-Answer Maps::changes(const Request& request) const {
+Answer Maps::changes(const Request& request, const LeaseClock& clock) const {
+  Answer page = empty_page(request.name, clock);
+  PageFiller filler(page);
   auto each = changes_.begin();
-  if (request.token != last_dropped_) {
+  if (request.token < last_dropped_) {
+    const std::deque<Item>* const older = older_ ? older_->complete_after(request.name, request.token) : nullptr;
+    if (older == nullptr) return {{Status::compacted}};
+    auto change = std::ranges::upper_bound(*older, request.token, {}, &Item::version);
+    for (; change != older->end() && !page.has_more; ++change) {
+      if (change->key.starts_with(request.key)) filler.add(*change);
+    }
+  } else if (request.token > last_dropped_) {
     each = std::ranges::lower_bound(changes_, request.token, {}, [](const Change& one) { return one.item.version; });
     if (each == changes_.end() || each->item.version != request.token) return {{Status::compacted}};
     ++each;
   }
-  Answer page = empty_page(request.name);
-  PageFiller filler(page);
   for (; each != changes_.end() && !page.has_more; ++each) {
     if (each->map == request.name && each->item.key.starts_with(request.key)) filler.add(each->item);
   }
@@ -103,11 +110,11 @@ Answer Maps::changes(const Request& request) const {
   return page;
 }
 
-Answer Maps::empty_page(const std::string& map) const {
+Answer Maps::empty_page(const std::string& map, const LeaseClock& clock) const {
   const auto found = maps_.find(map);
   return {.outcome = {Status::done, changes_.empty() ? last_dropped_ : changes_.back().item.version,
                       found == maps_.end() ? 0 : found->second.size()},
-          .due = next_deadline()};
+          .due = clock.due(next_deadline())};
 }
 
 const Maps::Stored* Maps::find(const std::string& map, const std::string& key) const {
@@ -118,7 +125,7 @@ const Maps::Stored* Maps::find(const std::string& map, const std::string& key) c
 }
 
 void Maps::insert(const std::string& map, const std::string& key, Stored stored) {
-  bytes_ += cost_of(map, key, stored.value);
+  bytes_.add(map, cost_of(map, key, stored.value));
   if (stored.expires != never) deadlines_.emplace(stored.expires, map, key);
   maps_[map].emplace(key, std::move(stored));
 }
@@ -126,19 +133,25 @@ void Maps::insert(const std::string& map, const std::string& key, Stored stored)
 void Maps::remove(const std::string& map, const std::string& key) {
   const Stored* const stored = find(map, key);
   if (stored == nullptr) return;
-  bytes_ -= cost_of(map, key, stored->value);
+  bytes_.remove(map, cost_of(map, key, stored->value));
   if (stored->expires != never) deadlines_.erase({stored->expires, map, key});
   auto& items = maps_.at(map);
   items.erase(key);
   if (items.empty()) maps_.erase(map);
 }
 
+// A map keeps no more changes than it would if it were the only one.
 void Maps::record(Change change) {
   change_bytes_ += change.cost();
+  change_weights_.add(change.map, OlderChanges::weight_of(change.map, change.item));
   changes_.push_back(std::move(change));
   while (changes_.size() > RecipeBounds::changes || change_bytes_ > RecipeBounds::change_bytes) {
     change_bytes_ -= changes_.front().cost();
-    last_dropped_ = changes_.front().item.version;
+    auto& [map, item] = changes_.front();
+    last_dropped_ = item.version;
+    change_weights_.remove(map, OlderChanges::weight_of(map, item));
+    const std::uint64_t latest = std::min(change_weights_.of(map), RecipeBounds::change_bytes);
+    if (older_) older_->add(map, std::move(item), RecipeBounds::change_bytes - latest);
     changes_.pop_front();
   }
 }
@@ -174,6 +187,11 @@ void Maps::load(ByteReader& in) {
     in.require(change.item.version > (changes_.empty() ? last_dropped_ : changes_.back().item.version));
     if (in.ok()) record(std::move(change));
   });
+}
+
+void Maps::load_level_four(ByteReader& in) {
+  older_.emplace(0).load(in);
+  in.require(older_->last_revision() == last_dropped_);
 }
 
 }  // namespace keel::recipes

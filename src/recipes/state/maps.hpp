@@ -2,11 +2,14 @@
 
 #include <deque>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <tuple>
 
+#include "recipes/state/older_changes.hpp"
 #include "recipes/state/step.hpp"
+#include "recipes/state/tally.hpp"
 
 namespace keel::recipes {
 
@@ -17,22 +20,26 @@ class Maps {
   Outcome erase(const Request& request, Step& step);
   void expire(Step& step);
   void move_back(WallTime::duration by);
+  void begin_level_four() { older_.emplace(last_dropped_); }
 
   [[nodiscard]] Answer get(const Request& request) const;
-  [[nodiscard]] Answer list(const Request& request) const;
-  [[nodiscard]] Answer changes(const Request& request) const;
+  [[nodiscard]] Answer list(const Request& request, const LeaseClock& clock) const;
+  [[nodiscard]] Answer changes(const Request& request, const LeaseClock& clock) const;
   [[nodiscard]] WallTime next_deadline() const { return first_time(deadlines_); }
-  [[nodiscard]] std::uint64_t bytes() const { return bytes_; }
+  [[nodiscard]] std::uint64_t bytes() const { return bytes_.total(); }
+  [[nodiscard]] std::uint64_t count() const { return maps_.size(); }
 
   void save(ByteWriter& out) const;
   // Only for an empty object.
   void load(ByteReader& in);
+  void save_level_four(ByteWriter& out) const { older_->save(out); }
+  void load_level_four(ByteReader& in);
 
  private:
   struct Stored {
     std::string value;
     std::uint64_t version = 0;
-    WallTime expires = never;
+    WallTime expires = never;  // in lease time
 
     auto parts() { return std::tie(value, version, expires); }
   };
@@ -47,17 +54,19 @@ class Maps {
   };
 
   [[nodiscard]] const Stored* find(const std::string& map, const std::string& key) const;
-  [[nodiscard]] Answer empty_page(const std::string& map) const;
+  [[nodiscard]] Answer empty_page(const std::string& map, const LeaseClock& clock) const;
   void insert(const std::string& map, const std::string& key, Stored stored);
   void remove(const std::string& map, const std::string& key);
   void record(Change change);
 
   std::map<std::string, std::map<std::string, Stored>> maps_;
   std::set<std::tuple<WallTime, std::string, std::string>> deadlines_;  // with the map and the key
-  std::uint64_t bytes_ = 0;
+  ByteTally bytes_;
   std::deque<Change> changes_;  // the oldest first
   std::uint64_t change_bytes_ = 0;
-  std::uint64_t last_dropped_ = 0;  // the revision of the change before the first of `changes_`
+  std::uint64_t last_dropped_ = 0;     // the revision of the change before the first of `changes_`
+  ByteTally change_weights_;           // of `changes_`, as OlderChanges counts them
+  std::optional<OlderChanges> older_;  // from format level 4 on
 };
 
 }  // namespace keel::recipes

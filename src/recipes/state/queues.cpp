@@ -1,11 +1,13 @@
 #include "recipes/state/queues.hpp"
 
+#include <algorithm>
 #include <utility>
 
 namespace keel::recipes {
 
 Outcome Queues::put(const Request& request, Step& step) {
-  if (!step.has_room_for(cost_of(request.name, {}, request.value))) return {Status::full};
+  if (!step.has_room_for(cost_of(request.name, {}, request.value), bytes_.of(request.name), bytes()))
+    return {Status::full};
   const std::uint64_t id = step.next_number();
   insert(request.name, id, {request.value, step.now() + request.time, request.time == Milliseconds::zero()});
   return {Status::done, id};
@@ -17,7 +19,7 @@ Outcome Queues::take(const Request& request, Step& step) {
   const auto [time, id] = *jobs->second.ready.begin();
   Stored job = extract(request.name, id);
   const std::uint64_t token = step.next_number();
-  insert(request.name, id, {std::move(job.payload), step.now() + request.time, false, token, job.deliveries + 1});
+  insert(request.name, id, {std::move(job.payload), step.deadline_in(request.time), false, token, job.deliveries + 1});
   return {Status::done, id, token};
 }
 
@@ -27,40 +29,54 @@ Outcome Queues::settle(const Request& request, Step& step) {
   Stored job = extract(request.name, request.subject);
   if (request.operation == Operation::acknowledge) return {};
   if (request.operation == Operation::retry_job) job.token = 0;
-  job.time = step.now() + request.time;
+  job.time = job.token == 0 ? step.now() + request.time : step.deadline_in(request.time);
   job.is_ready = request.time == Milliseconds::zero();
   insert(request.name, request.subject, std::move(job));
   return {};
 }
 
 void Queues::expire(Step& step) {
-  for (int count = 0; count < deadlines_per_step && !deadlines_.empty() && next_deadline() <= step.now(); ++count) {
-    const auto [time, id, queue] = *deadlines_.begin();
+  const auto first_id = [](const Deadlines& all) { return all.empty() ? 0 : std::get<1>(*all.begin()); };
+  for (int count = 0; count < deadlines_per_step; ++count) {
+    const std::pair delay(next_delayed(), first_id(delays_));
+    const std::pair lease(step.clock().due(next_deadline()), first_id(leases_));
+    const auto [time, id] = std::min(delay, lease);
+    if (time == never || time > step.now()) return;
+    const std::string queue = std::get<2>(*(lease < delay ? leases_ : delays_).begin());
     Stored job = extract(queue, id);
+    job.time = time;
     job.is_ready = true;
     insert(queue, id, std::move(job));
   }
 }
 
 // Ready jobs move too, and so stay ahead of new ones.
-void Queues::move_back(WallTime::duration by) {
+void Queues::move_back(WallTime::duration by, WallTime::duration leases_by) {
   Queues old = std::exchange(*this, {});
   for (auto& [queue, jobs] : old.queues_) {
     for (auto& [id, job] : jobs.by_id) {
-      job.time = moved_back(job.time, by);
+      job.time = moved_back(job.time, job.is_taken() ? leases_by : by);
       insert(queue, id, std::move(job));
     }
   }
 }
 
-Answer Queues::size(const Request& request) const {
+Answer Queues::size(const Request& request, const LeaseClock& clock) const {
   const auto found = queues_.find(request.name);
   if (found == queues_.end()) return {};
   const Jobs& jobs = found->second;
-  return {.due = first_time(jobs.others),
+  return {.due = std::min(first_time(jobs.delayed), clock.due(first_time(jobs.taken))),
           .ready = jobs.ready.size(),
-          .delayed = jobs.others.size() - jobs.taken,
-          .taken = jobs.taken};
+          .delayed = jobs.delayed.size(),
+          .taken = jobs.taken.size()};
+}
+
+void Queues::report(RecipeReport& out, std::size_t limit) const {
+  out.queues = {queues_.size(), bytes()};
+  for (const std::string& queue : largest_of(queues_, limit)) {
+    const Jobs& jobs = queues_.at(queue);
+    out.longest_queues.push_back({queue, jobs.ready.size(), jobs.delayed.size(), jobs.taken.size(), bytes_.of(queue)});
+  }
 }
 
 void Queues::add_payload(const std::string& queue, Answer& answer) const {
@@ -82,20 +98,18 @@ const Queues::Stored* Queues::delivered(const std::string& queue, std::uint64_t 
 
 void Queues::insert(const std::string& queue, std::uint64_t id, Stored job) {
   Jobs& jobs = queues_[queue];
-  bytes_ += cost_of(queue, {}, job.payload);
-  jobs.taken += job.is_taken() ? 1 : 0;
-  (job.is_ready ? jobs.ready : jobs.others).emplace(job.time, id);
-  if (!job.is_ready) deadlines_.emplace(job.time, id, queue);
+  bytes_.add(queue, cost_of(queue, {}, job.payload));
+  jobs.order_of(job).emplace(job.time, id);
+  if (!job.is_ready) (job.is_taken() ? leases_ : delays_).emplace(job.time, id, queue);
   jobs.by_id.emplace(id, std::move(job));
 }
 
 Queues::Stored Queues::extract(const std::string& queue, std::uint64_t id) {
   Jobs& jobs = queues_.at(queue);
   Stored job = std::move(jobs.by_id.extract(id).mapped());
-  bytes_ -= cost_of(queue, {}, job.payload);
-  jobs.taken -= job.is_taken() ? 1 : 0;
-  (job.is_ready ? jobs.ready : jobs.others).erase({job.time, id});
-  if (!job.is_ready) deadlines_.erase({job.time, id, queue});
+  bytes_.remove(queue, cost_of(queue, {}, job.payload));
+  jobs.order_of(job).erase({job.time, id});
+  if (!job.is_ready) (job.is_taken() ? leases_ : delays_).erase({job.time, id, queue});
   if (jobs.by_id.empty()) queues_.erase(queue);
   return job;
 }

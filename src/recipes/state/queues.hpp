@@ -6,10 +6,13 @@
 #include <tuple>
 
 #include "recipes/state/step.hpp"
+#include "recipes/state/tally.hpp"
+#include "runtime/machine/recipe_report.hpp"
 
 namespace keel::recipes {
 
 // All work queues of a cluster. A job is delayed, ready or taken. The first and the last end at the job's time.
+// That is lease time for a taken job, and log time for the others, because a delay goes on during an outage.
 class Queues {
  public:
   Outcome put(const Request& request, Step& step);
@@ -17,13 +20,15 @@ class Queues {
   // For `acknowledge`, `retry_job` and `extend_job`.
   Outcome settle(const Request& request, Step& step);
   void expire(Step& step);
-  void move_back(WallTime::duration by);
+  void move_back(WallTime::duration by, WallTime::duration leases_by);
 
-  [[nodiscard]] Answer size(const Request& request) const;
+  [[nodiscard]] Answer size(const Request& request, const LeaseClock& clock) const;
+  void report(RecipeReport& out, std::size_t limit) const;
   // Completes the answer to `take`. It becomes `declined` if the delivery has ended, which a repetition may find.
   void add_payload(const std::string& queue, Answer& answer) const;
-  [[nodiscard]] WallTime next_deadline() const { return first_time(deadlines_); }
-  [[nodiscard]] std::uint64_t bytes() const { return bytes_; }
+  [[nodiscard]] WallTime next_deadline() const { return first_time(leases_); }
+  [[nodiscard]] WallTime next_delayed() const { return first_time(delays_); }
+  [[nodiscard]] std::uint64_t bytes() const { return bytes_.total(); }
 
   void save(ByteWriter& out) const;
   // Only for an empty object.
@@ -40,12 +45,19 @@ class Queues {
     auto parts() { return std::tie(payload, time, is_ready, token, deliveries); }
     [[nodiscard]] bool is_taken() const { return !is_ready && token != 0; }
   };
-  using Order = std::set<std::tuple<WallTime, std::uint64_t>>;  // with the job's id
+  using Order = std::set<std::tuple<WallTime, std::uint64_t>>;                   // with the job's id
+  using Deadlines = std::set<std::tuple<WallTime, std::uint64_t, std::string>>;  // and with its queue
   struct Jobs {
     std::map<std::uint64_t, Stored> by_id;
     Order ready;
-    Order others;
-    std::uint64_t taken = 0;
+    Order delayed;
+    Order taken;
+
+    [[nodiscard]] std::size_t size() const { return by_id.size(); }
+    [[nodiscard]] Order& order_of(const Stored& job) {
+      if (job.is_ready) return ready;
+      return job.is_taken() ? taken : delayed;
+    }
   };
 
   [[nodiscard]] const Stored* delivered(const std::string& queue, std::uint64_t id, std::uint64_t token) const;
@@ -53,8 +65,9 @@ class Queues {
   Stored extract(const std::string& queue, std::uint64_t id);
 
   std::map<std::string, Jobs> queues_;
-  std::set<std::tuple<WallTime, std::uint64_t, std::string>> deadlines_;  // of the jobs that are not ready
-  std::uint64_t bytes_ = 0;
+  Deadlines delays_;
+  Deadlines leases_;
+  ByteTally bytes_;
 };
 
 }  // namespace keel::recipes

@@ -40,10 +40,14 @@ void Outcomes::load(ByteReader& in) {
   });
 }
 
+void State::follow_level(std::uint32_t level) {
+  if (level >= 4 && !std::exchange(has_level_four_, true)) maps_.begin_level_four();
+}
+
 // A refusal is remembered too. Otherwise a copy that was delayed could succeed after its sender has been told otherwise.
 Answer State::execute(const Request& command, Index index, WallTime now) {
   last_command_ = index;
-  expire(index, now);
+  advance(index, now);
   std::optional<Outcome> outcome = outcomes_.find(command);
   if (!outcome) {
     Step step = step_at(index, now);
@@ -53,15 +57,30 @@ Answer State::execute(const Request& command, Index index, WallTime now) {
   Answer answer{.outcome = *outcome, .index = index};
   if (command.operation == Operation::take_job && outcome->status == Status::done)
     queues_.add_payload(command.name, answer);
+  plan_check(index, command.sent_after);
   return answer;
 }
 
+// A leader appends the timer only after it has applied the entry that has set it.
 void State::expire(Index index, WallTime now) {
+  advance(index, now);
+  plan_check(index, index);
+}
+
+void State::plan_check(Index index, Index seen) {
+  if (has_level_four_) clock_.plan_check(index, seen, last_time_, first_lease_deadline());
+}
+
+// If the log time has gone back, which only its repair does, each deadline first goes back with it. Otherwise a job
+// that was returned, or the lock of a holder that has died, could stay away for years.
+void State::advance(Index index, WallTime now) {
   if (const WallTime before = std::exchange(last_time_, now); before > now) {
-    maps_.move_back(before - now);
-    locks_.move_back(before - now);
-    queues_.move_back(before - now);
+    const WallTime::duration leases_by = clock_.move_back(before - now);
+    maps_.move_back(leases_by);
+    locks_.move_back(leases_by);
+    queues_.move_back(before - now, leases_by);
   }
+  clock_.skip_outage(now);
   Step step = step_at(index, now);
   maps_.expire(step);
   locks_.expire(step);
@@ -69,7 +88,7 @@ void State::expire(Index index, WallTime now) {
 }
 
 Step State::step_at(Index index, WallTime now) {
-  return {index, now, last_number_, maps_.bytes() + queues_.bytes() + counter_bytes_};
+  return {index, now, clock_, has_level_four_, last_number_, maps_.bytes() + queues_.bytes() + counter_bytes_};
 }
 
 Outcome State::carry_out(const Request& command, Step& step) {
@@ -100,7 +119,7 @@ Outcome State::add_to_counter(const Request& command, Step& step) {
                              static_cast<std::int64_t>(command.subject), &sum))
     return {Status::overflow};
   const std::uint64_t cost = cost_of(command.name, {}, {});
-  if (!exists && !step.has_room_for(cost)) return {Status::full};
+  if (!exists && !step.has_room_for(cost, 0, counter_bytes_)) return {Status::full};
   if (!exists) counter_bytes_ += cost;
   counters_[command.name] = static_cast<std::uint64_t>(sum);
   if (sum == 0) {
@@ -115,16 +134,29 @@ Answer State::answer(const Request& query) const {
   switch (query.operation) {
     case get_index: return {};
     case get_item: return maps_.get(query);
-    case list_items: return maps_.list(query);
-    case get_changes: return maps_.changes(query);
-    case get_holder: return locks_.holder(query);
-    case get_size: return queues_.size(query);
+    case list_items: return maps_.list(query, clock_);
+    case get_changes: return maps_.changes(query, clock_);
+    case get_holder: return locks_.holder(query, clock_);
+    case get_size: return queues_.size(query, clock_);
     case get_count: return {{Status::done, counters_.contains(query.name) ? counters_.at(query.name) : 0}};
     default: return {{Status::malformed}};
   }
 }
 
+RecipeReport State::report(std::size_t limit) const {
+  RecipeReport out;
+  out.maps = {maps_.count(), maps_.bytes()};
+  out.counters = {counters_.size(), counter_bytes_};
+  locks_.report(out, limit, clock_);
+  queues_.report(out, limit);
+  return out;
+}
+
 WallTime State::next_deadline() const {
+  return std::min({clock_.next_check(), clock_.due(first_lease_deadline()), queues_.next_delayed()});
+}
+
+WallTime State::first_lease_deadline() const {
   return std::min({maps_.next_deadline(), locks_.next_deadline(), queues_.next_deadline()});
 }
 
@@ -148,6 +180,10 @@ void State::save(std::vector<std::byte>& bytes) const {
     write(out, name, value);
   outcomes_.save(out);
   write(out, last_time_);
+  if (!has_level_four_) return;
+  clock_.save(out);
+  maps_.save_level_four(out);
+  locks_.save_level_four(out);
 }
 
 std::optional<State> State::load(ByteView bytes) {
@@ -166,6 +202,12 @@ std::optional<State> State::load(ByteView bytes) {
   });
   state.outcomes_.load(in);
   read(in, state.last_time_);
+  state.has_level_four_ = in.left() > 0;
+  if (state.has_level_four_) {
+    state.clock_.load(in);
+    state.maps_.load_level_four(in);
+    state.locks_.load_level_four(in);
+  }
   return in.ok() && in.left() == 0 ? std::optional(std::move(state)) : std::nullopt;
 }
 

@@ -32,17 +32,21 @@ class Outcomes {
   Index last_dropped_;
 };
 
-// The replicated state of the recipes. It depends only on the commands, and on their indexes and times.
+// The replicated state of the recipes. It depends only on the commands, and on their indexes, times and levels.
 class State {
  public:
+  // Takes the format level of the next command or timer. Below level 4, rules and bytes are those of release 0.4. The
+  // new ones stay once they have begun, because a group that is imported begins at level 2 again.
+  void follow_level(std::uint32_t level);
   // Applies a command that has passed `check`, after the deadlines up to `now`.
   Answer execute(const Request& command, Index index, WallTime now);
-  // If the log time has gone back, which only its repair does, each deadline first goes back with it. Otherwise a job that
-  // was returned, or the lock of a holder that has died, could stay away for years.
+  // Applies the timer.
   void expire(Index index, WallTime now);
 
   // Leaves Answer::index to the caller.
   [[nodiscard]] Answer answer(const Request& query) const;
+  [[nodiscard]] RecipeReport report(std::size_t limit) const;
+  // The log time at which the timer must fire.
   [[nodiscard]] WallTime next_deadline() const;
   // Whether any command was executed. Until then, the recipes add nothing to snapshots and digests.
   [[nodiscard]] bool was_used() const { return last_command_ != Index(); }
@@ -54,12 +58,17 @@ class State {
 
  private:
   [[nodiscard]] Step step_at(Index index, WallTime now);
+  [[nodiscard]] WallTime first_lease_deadline() const;
+  void advance(Index index, WallTime now);
+  void plan_check(Index index, Index seen);
   Outcome carry_out(const Request& command, Step& step);
   Outcome add_to_counter(const Request& command, Step& step);
 
   Index last_command_;
   WallTime last_time_{};  // of a command or timer
   std::uint64_t last_number_ = 0;
+  bool has_level_four_ = false;
+  LeaseClock clock_;  // shows the log time below level 4
   Maps maps_;
   Locks locks_;
   Queues queues_;

@@ -20,7 +20,7 @@ void StackSurvey::report(const detail::MachineParts& part) {
     detail::MachineParts& found = survey->found_;
     found.has_sessions = found.has_sessions || part.has_sessions;
     found.has_sessions_twice = found.has_sessions_twice || part.has_sessions_twice;
-    found.has_recipes = found.has_recipes || part.has_recipes;
+    if (part.recipes != nullptr) found.recipes = part.recipes;
     if (part.database != nullptr) found.database = part.database;
     for (const auto& worker : part.workers) {
       const auto is_same = [&](const auto& known) { return known.lock() == worker.lock(); };
