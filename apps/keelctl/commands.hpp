@@ -22,6 +22,7 @@ void add_settings_command(CLI::App& app, Chosen& chosen);
 void add_transfer_command(CLI::App& app, Chosen& chosen);
 void add_members_commands(CLI::App& app, Chosen& chosen);
 void add_groups_commands(CLI::App& app, Chosen& chosen);
+void add_recipe_commands(CLI::App& app, Chosen& chosen);
 void add_events_command(CLI::App& app, Chosen& chosen);
 void add_user_commands(CLI::App& app, Chosen& chosen);
 void add_tls_commands(CLI::App& app, Chosen& chosen);

@@ -27,6 +27,7 @@ int run_program(int argc, char** argv) {
   add_groups_commands(app, chosen);
   add_settings_command(app, chosen);
   add_events_command(app, chosen);
+  add_recipe_commands(app, chosen);
   add_cert_commands(app, chosen);
   add_user_commands(app, chosen);
   add_tls_commands(app, chosen);

@@ -28,6 +28,8 @@ NodeId SharedNode::hand_over(Node& node, TransferReason reason, const succession
 
 void SharedNode::keep_snapshot(Node& node, Index index) { node.impl_->jobs().snapshot_set.keep_for_reader(index); }
 
+const detail::RecipeReporter* SharedNode::recipes_of(Node& node) { return node.impl_->jobs().timed.stack().recipes; }
+
 bool SharedNode::take_consumer_activity() { return impl_.jobs().applied_reader.take_activity(); }
 
 void SharedNode::use_clock(const SharedClock& hosts) { impl_.jobs().clock.use(hosts); }

@@ -31,6 +31,8 @@ class SharedNode {
   static NodeId hand_over(Node& node, TransferReason reason, const succession::Preference& preference);
   // As SnapshotSet::keep_for_reader, also for a node that shares nothing.
   static void keep_snapshot(Node& node, Index index);
+  // Null without recipes. Also for a node that shares nothing.
+  [[nodiscard]] static const detail::RecipeReporter* recipes_of(Node& node);
   // Whether a consumer waits for entries here, or has asked for some since the last call.
   [[nodiscard]] bool take_consumer_activity();
 
