@@ -22,6 +22,9 @@ void use(State state, const Request& request) {
   constexpr WallTime now(std::chrono::years(56));
   (void)state.answer(request);
   (void)state.execute(request, Index(7), now);
+  state.follow_level(4);
+  state.expire(Index(8), now + shortest_lease);
+  (void)state.report(2);
   const auto loaded = State::load(bytes_of(state));
   if (loaded && bytes_of(*loaded) != bytes_of(state)) std::abort();
 }

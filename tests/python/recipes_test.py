@@ -2,18 +2,22 @@
 import asyncio
 import contextvars
 import gc
+import json
+import os
 import pickle
 import subprocess
 import sys
 import threading
+import unittest
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import keel
 from keel.recipes import Change, QueueSize
-from sole import LONG, Sole, Text, until
+from sole import LONG, Sole, Text, admin_page, until
 
 SCHEDULER = Path(__file__).resolve().parents[2] / "examples/python/scheduler.py"
+KEELCTL = Path(os.environ.get("KEEL_LIBRARY", "")).parent / "bin/keelctl"  # in a build tree
 
 
 def elsewhere(call):
@@ -319,6 +323,52 @@ class Restarts(Sole):
         self.assertTrue(jobs.take(lease=3600, timeout=LONG).extend(0.1))
         self.assertTrue(jobs.take(lease=3600, timeout=LONG).acknowledge())
         self.assertRaises((keel.OverloadedError, keel.NoLeaderError), jobs.put, "more", timeout=0.2)
+
+
+class Operations(Sole):
+    def test_a_put_that_is_cancelled_in_an_outage_does_not_undo_a_later_delete(self):
+        replicas = self.open_three(recipes=True)
+        items = replicas[0].map("m")
+        items.put("k", "first", timeout=LONG)
+        for replica in replicas[1:]:
+            replica.close()
+
+        async def main():
+            with self.assertRaises(asyncio.TimeoutError):
+                await asyncio.wait_for(items.put_async("k", "old", timeout=LONG), 0.1)
+            self.open_member(2, recipes=True, start="existing")
+            self.assertTrue(await items.delete_async("k", timeout=LONG))
+
+        asyncio.run(main())
+        self.assertIsNone(items.get("k", timeout=LONG))
+
+    def test_the_admin_port_shows_locks_and_queues_with_bounded_names(self):
+        replica = self.open(recipes=True, admin_listen="127.0.0.1:0")
+        token = replica.election('a"\n\x1b[2J').campaign(b"\xff" * 4096).acquire(timeout=LONG)
+        for name in [f"{'q' * 1000}{number}" for number in range(110)] + ["z", "z"]:
+            replica.queue(name).put("job", timeout=LONG)
+        lock, = json.loads(admin_page(replica, "/recipes"))["locks"]
+        self.assertRegex(lock["name"], r'^a"\\n\\x1b\[2J~[0-9a-f]{8}$')
+        self.assertEqual((lock["token"], lock["holder"].split("@")[0]), (str(int(token)), str(os.getpid())))
+        lines = admin_page(replica, "/metrics").splitlines()
+        self.assertIn('keel_queue_jobs{queue="z",state="ready"} 2', lines)
+        self.assertIn('keel_recipe_objects{kind="queue"} 111', lines)
+        self.assertEqual(sum(line.startswith("keel_queue_jobs") for line in lines), 300)
+        self.assertEqual(sum(line.startswith("keel_lock_held") for line in lines), 1)
+        self.assertTrue(all(len(line) < 400 and line.isprintable() for line in lines))
+
+    @unittest.skipUnless(KEELCTL.exists(), "needs keelctl")
+    def test_keelctl_lists_locks_and_queues(self):
+        replica = self.open(recipes=True, admin_listen="127.0.0.1:0")
+        token = replica.election("report").campaign("ada").acquire(timeout=LONG)
+        replica.queue("mails").put("job", delay=3600, timeout=LONG)
+
+        def keelctl(*words):
+            return subprocess.check_output([KEELCTL, *words, "--admin", replica.status().admin_address], text=True)
+
+        self.assertRegex(keelctl("locks"), rf"\nreport +{os.getpid()}@\S* +{int(token)} .*Z +0 +ada\n")
+        self.assertRegex(keelctl("queues"), r"\nmails +0 +1 +0 ")
+        self.assertEqual(json.loads(keelctl("queues", "--json"))["delayed"], 1)
 
 
 class Scheduler(Sole):

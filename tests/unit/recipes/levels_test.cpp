@@ -7,6 +7,7 @@
 #include "key_counters.hpp"
 #include "recipes/format.hpp"
 #include "reserved_port.hpp"
+#include "runtime/machine/recipe_report.hpp"
 #include "temporary_directory.hpp"
 
 namespace keel::test {
@@ -32,6 +33,14 @@ TEST(RecipesAtLevelTwo, AreRefusedUntilTheLevelIsRaised) {
   EXPECT_THAT(refusal.message, testing::HasSubstr("format_level=3"));
   ASSERT_TRUE(replica.change_members({}, {.cluster = {.format_level = 3}}).get());
   EXPECT_EQ(recipes.counter("n").add(1, patient).get(), 1);
+
+  // Only the rules of level 4 store the process of a holder.
+  const auto before = recipes.lock("a").acquire({.lease = std::chrono::hours(1)}).get();
+  ASSERT_TRUE(replica.change_members({}, {.cluster = {.format_level = 4}}).get());
+  const auto after = recipes.lock("b").acquire({.lease = std::chrono::hours(1)}).get();
+  const RecipeReport report = machine.machine_traits().parts.recipes->report(2);
+  EXPECT_EQ(report.longest_lines.at(0).process, "");
+  EXPECT_THAT(report.longest_lines.at(1).process, testing::HasSubstr("@"));
 }
 
 TEST(RecipesAtLevelTwo, LeaveACommandWithTheirMarkToTheProgram) {

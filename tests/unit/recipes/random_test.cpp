@@ -1,4 +1,5 @@
 // The recipes under random faults: maps and counters are linearizable, a lock never has two holders, and no job is lost.
+// A change that was given up overtakes no later one, dead waiters block nobody, and an outage ends no renewed item.
 #include <map>
 #include <set>
 
@@ -45,14 +46,18 @@ class RecipeRun : private VirtualRecipes {
     for (std::uint64_t count = 0; count < users; ++count) {
       RecipeUser& user = add_user();
       for (const auto activity : {&RecipeRun::use_item, &RecipeRun::use_counter, &RecipeRun::use_lock,
-                                  &RecipeRun::put_job, &RecipeRun::work, &RecipeRun::churn})
+                                  &RecipeRun::put_job, &RecipeRun::work, &RecipeRun::churn, &RecipeRun::give_up_put})
         again(user, activity);
     }
     watch(add_user(), std::nullopt);
-    for (int fault = 0; fault < 6; ++fault)
+    for (int fault = 0; fault < 6; ++fault) {
+      if (random_.chance(0.2)) add_dead_waiters();
       strike();
+    }
+    renew_through_outage();
     if (random_.chance(0.3)) join(leader_or_any());
     run_for(2s);
+    add_dead_waiters();
     is_ending_ = true;
     run_for(25s);
     check_end(add_user());
@@ -111,6 +116,55 @@ class RecipeRun : private VirtualRecipes {
       if (!runs(id)) start(id);
     }
     run_for(random_.between(100ms, 3s));
+  }
+
+  void add_dead_waiters() {
+    RecipeUser& user = add_user();
+    for (int count = 0; count < 20; ++count)
+      user.lock().acquire({.lease = 3s}, {}, [this](auto held) { locks_of_dead_.push_back(std::move(held)); });
+    user.queue().take(1s, {}, {});
+    run_for(random_.between(1ms, 300ms));
+    user.calls().abort();
+  }
+
+  void renew(RecipeUser& user) {
+    user.map("services")
+        .put("live", "up", {.ttl = 5s, .if_value = "up", .timeout = some_timeout()},
+             [this, &user](const Result<std::optional<std::uint64_t>>& version) {
+               EXPECT_TRUE(!version || *version || has_wrong_clocks_) << "a renewed item has expired";
+               again(user, &RecipeRun::renew);
+             });
+  }
+
+  void renew_through_outage() {
+    RecipeUser& user = add_user();
+    value_of(user.counter("warm").add(1, {50s}));
+    value_of(user.map("services").put("live", "up", {.ttl = 5s}));
+    renew(user);
+    run_for(random_.between(0ms, 1s));
+    const std::uint64_t spared = random_.below(size() + 1);
+    const bool is_partition = random_.chance(0.5);
+    for (std::uint64_t id = 1; id <= size(); ++id) {
+      if (id != spared) is_partition ? set_isolated(id, true) : cut_power(id);
+    }
+    run_for(random_.between(2s, 12s));
+    for (std::uint64_t id = 1; id <= size(); ++id) {
+      if (id != spared) is_partition ? set_isolated(id, false) : start(id);
+    }
+    run_for(5s);
+  }
+
+  // Each key is written once, and then erased.
+  void give_up_put(RecipeUser& user) {
+    const std::string key = std::to_string(++ticks_);
+    Map map = user.map("erased");
+    map.set_stop(some_wait().stop);
+    map.put(key, "old", {.timeout = some_timeout()}, [this, &user, key](const auto&) {
+      user.map("erased").erase(key, {}, [this, &user, key](const Result<bool>& erased) {
+        if (erased) erased_.insert(key);
+        again(user, &RecipeRun::give_up_put);
+      });
+    });
   }
 
   // One host's clock is wrong at a time. Leases may then end early, but tokens must still keep holders apart.
@@ -261,6 +315,10 @@ class RecipeRun : private VirtualRecipes {
     EXPECT_GT(last_token_, 0u);
     EXPECT_TRUE(value_of(user.lock().acquire({}, {.wait = 15s})));
     EXPECT_TRUE(std::ranges::equal(watched_ | std::views::values, value_of(user.map().list("churn")).items));
+    EXPECT_FALSE(value_of(user.map("services").get("live"))) << "an item has outlived its renewals";
+    const MapPage left = value_of(user.map("erased").list());
+    for (const MapItem& item : left.items)
+      EXPECT_FALSE(erased_.contains(item.key)) << "a put has overtaken a later erase";
     const auto check =
         wait<StateCheck>([&](auto done) { replica(leader_of(1), 1)->node()->verify(20s, std::move(done)); });
     ASSERT_TRUE(check) << check.error().message;
@@ -279,7 +337,9 @@ class RecipeRun : private VirtualRecipes {
   History counter_;
   std::int64_t last_value_ = 0;
   std::map<std::string, MapItem> watched_;
+  std::set<std::string> erased_;
 
+  std::vector<Result<std::optional<HeldLock>>> locks_of_dead_;
   std::weak_ptr<HeldLock> holder_;
   std::uint64_t last_token_ = 0;
   std::set<std::uint64_t> tokens_;  // of the lock and of deliveries

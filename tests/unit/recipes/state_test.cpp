@@ -132,6 +132,109 @@ TEST_F(RecipeState, DeadlinesGoBackWithTheLogTime) {
             "first");
 }
 
+class RecipeStateAtLevelFour : public RecipeState {
+ protected:
+  RecipeStateAtLevelFour() { state_.follow_level(4); }
+
+  std::uint64_t change(std::string map, std::size_t bytes = 1) {
+    return execute({Operation::put_item, std::move(map), "k", std::string(bytes, 'v')}).outcome.number;
+  }
+  void flood(const std::string& map) {
+    for (int count = 0; count < 70; ++count)
+      change(map, RecipeBounds::value_bytes);
+  }
+  Answer changes(std::string map, std::uint64_t after) {
+    return state_.answer({.operation = Operation::get_changes, .name = std::move(map), .token = after});
+  }
+  // Returns the number of jobs that fit.
+  int fill(std::string queue) {
+    const Request job{Operation::put_job, std::move(queue), "", std::string(RecipeBounds::value_bytes, 'j')};
+    int jobs = 0;
+    while (execute(job).outcome.status == Status::done)
+      ++jobs;
+    return jobs;
+  }
+  // Fires the timer until no deadline is left, and returns how often.
+  int run_out(Milliseconds lateness = {}) {
+    int timers = 0;
+    for (; timers < 1000 && state_.next_deadline() != never; ++timers)
+      state_.expire(Index(++index_), now_ = std::max(now_, state_.next_deadline()) + lateness);
+    return timers;
+  }
+};
+
+TEST_F(RecipeStateAtLevelFour, AFullQueueLeavesSpaceForAllOtherObjects) {
+  EXPECT_EQ(fill("first"), 511);
+  EXPECT_EQ(fill("second"), 64);
+  EXPECT_EQ(put("k", RecipeBounds::value_bytes), Status::done);
+  EXPECT_EQ(execute(add(1)).outcome.status, Status::done);
+}
+
+TEST_F(RecipeStateAtLevelFour, BusyMapsPushOutOnlyTheirOwnChanges) {
+  const std::uint64_t start = change("quiet");
+  const std::uint64_t unread = change("quiet");
+  for (const char* map : {"a", "b", "c"})
+    flood(map);
+  const std::uint64_t latest = change("quiet");
+  const Answer page = changes("quiet", start);
+  ASSERT_EQ(page.items.size(), 2u);
+  EXPECT_EQ(std::pair(page.items[0].version, page.items[1].version), std::pair(unread, latest));
+  EXPECT_EQ(changes("unused", start).outcome.status, Status::done);
+  EXPECT_EQ(changes("c", start).outcome.status, Status::compacted);
+  std::vector<std::byte> saved;
+  state_.save(saved);
+  EXPECT_LT(saved.size(), 2 * RecipeBounds::change_bytes + (1u << 20));
+}
+
+TEST_F(RecipeStateAtLevelFour, AWatcherIsToldOfARestoreOrAForgottenMapHoweverLongAgo) {
+  const std::uint64_t kept = change("quiet");
+  index_ += 1'000'000;
+  change("quiet");
+  flood("busy");
+  EXPECT_EQ(changes("quiet", kept).items.size(), 1u);
+  EXPECT_EQ(changes("quiet", kept + 1).outcome.status, Status::compacted);
+  for (std::size_t map = 0; map < OlderChanges::max_maps; ++map)
+    change(std::to_string(map));
+  flood("busy");
+  EXPECT_EQ(changes("quiet", kept).outcome.status, Status::compacted);
+}
+
+TEST_F(RecipeStateAtLevelFour, ALongLeaseEndsOnTimeWithFewChecks) {
+  const WallTime start = now_;
+  put("k", 1, std::chrono::years(1));
+  EXPECT_LT(run_out(), 140);
+  EXPECT_EQ(now_, start + std::chrono::years(1));
+}
+
+TEST_F(RecipeStateAtLevelFour, ALeaseEndsAlthoughEveryCheckIsLate) {
+  put("k", 1, Milliseconds(5000));
+  EXPECT_LT(run_out(Milliseconds(2000)), 40);
+}
+
+TEST_F(RecipeStateAtLevelFour, CommandsThatALeaderCannotCommitDoNotUseUpALease) {
+  put("k", 1, Milliseconds(2000));
+  const Index last_applied(index_);
+  for (int count = 0; count < 100; ++count) {
+    now_ += Milliseconds(100);
+    Request stalled = sent(add(1));
+    stalled.sent_after = last_applied;
+    execute(stalled);
+  }
+  EXPECT_EQ(state_.answer({Operation::get_item, "m", "k"}).items.size(), 1u);
+}
+
+TEST_F(RecipeStateAtLevelFour, ALeaseOutlastsAJumpOfTheLogTimeAndItsRepair) {
+  const WallTime right = now_;
+  acquire(1);
+  now_ += std::chrono::years(10);
+  EXPECT_EQ(state_.answer({Operation::get_holder, "l"}).due, right + Milliseconds(9000));
+  execute(add(1));
+  now_ = right;
+  execute(add(1));
+  run_out();
+  EXPECT_EQ(now_, right + Milliseconds(9000) * 7 / 8);
+}
+
 // The file has commands, each followed by its reply, and then the state after them, without the time at its end.
 TEST_F(RecipeState, KeepsTheBytesOfItsFirstRelease) {
   const std::string golden = test::whole_file(KEEL_SOURCE_DIR "/tests/golden/recipes/commands-and-state");

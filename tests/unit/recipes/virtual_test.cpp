@@ -3,6 +3,7 @@
 #include "core/base/byte_text.hpp"
 #include "recipes/state/state.hpp"
 #include "runtime/machine/recipe_marks.hpp"
+#include "server/multi/ports/group_routes.hpp"
 #include "test_executor.hpp"
 #include "virtual_recipes.hpp"
 
@@ -123,6 +124,67 @@ TEST_F(RecipesTest, AWaiterThatHasDiedDelaysTheNextOnlyBriefly) {
   auto next = bob().lock().acquire();
   held.reset();
   EXPECT_TRUE(value_of(std::move(next), 3500ms));
+}
+
+TEST_F(RecipesTest, DeadWaitersRunOutTogetherAndLiveOnesKeepTheirOrder) {
+  auto held = value_of(bob().lock().acquire());
+  std::vector<int> served;
+  for (int live = 0; live < 3; ++live) {
+    for (int dead = 0; dead < 20 * (3 - live); ++dead)
+      ada().lock().acquire({}, {}, {});
+    run_for(100ms);
+    bob().lock().acquire({}, {}, [&served, live](const auto&) { served.push_back(live); });
+    run_for(100ms);
+  }
+  ada().calls().abort();
+  held.reset();
+  run_for(2800ms);
+  EXPECT_THAT(served, testing::IsEmpty());
+  run_for(700ms);
+  EXPECT_THAT(served, testing::ElementsAre(0, 1, 2));
+}
+
+TEST_F(RecipesTest, AnOutageCountsForDelaysButNotForLeases) {
+  value_of(ada().map().put("k", "up", {.ttl = 8s}));
+  value_of(ada().queue().put("taken"));
+  value_of(ada().queue().take(8s));
+  value_of(ada().queue().put("delayed", 1min));
+  const auto held = value_of(ada().lock().acquire({.lease = 8s}));
+  ada().calls().abort();
+  fill_log();
+  kill_all();
+  run_for(2min);
+  for (std::uint64_t id = 1; id <= size(); ++id)
+    start(id);
+  value_of(bob().counter().add());
+  run_for(5s);
+  EXPECT_TRUE(value_of(bob().map().get("k")) && value_of(bob().lock().holder()));
+  EXPECT_EQ(value_of(bob().queue().size()), (QueueSize{.ready = 1, .taken = 1}));
+  run_for(3s);
+  EXPECT_FALSE(value_of(bob().map().get("k")) || value_of(bob().lock().holder()));
+  EXPECT_EQ(value_of(bob().queue().size()), (QueueSize{.ready = 2}));
+}
+
+TEST_F(RecipesTest, AHolderThatGivesUpInAnOutageFreesItsLockAfterwards) {
+  const auto held = value_of(ada().lock().acquire({.lease = 30s})).value();
+  auto next = bob().lock().acquire();
+  run_for(1s);
+  kill_all();
+  run_for(2min);
+  EXPECT_FALSE(held.is_held());
+  for (std::uint64_t id = 1; id <= size(); ++id)
+    start(id);
+  EXPECT_TRUE(value_of(std::move(next), 10s));
+}
+
+TEST_F(RecipesTest, AHostListsTheLocksAndQueuesOfAGroup) {
+  const auto held = value_of(ada().lock().acquire({.value = "ada"}));
+  value_of(ada().queue().put("job"));
+  multi::GroupRoutes routes;
+  routes.serve(&host(leader_of(1)).parts());
+  const auto json = wait<std::string>([&](auto done) { routes.list_recipes(GroupId(1), std::move(done)); });
+  EXPECT_THAT(json.value(), testing::HasSubstr(R"({"name":"lock","waiters":0,"holder":"","value":"ada",)"));
+  EXPECT_THAT(json.value(), testing::HasSubstr(R"({"name":"queue","ready":1,)"));
 }
 
 TEST_F(RecipesTest, ALongLineCostsFewQueriesForEachHandOver) {
@@ -333,7 +395,7 @@ class ScriptedRecipes : public testing::Test, private recipes::Channel {
     state_.expire(log_.back().index, time_);
   }
   void deliver_delayed() {
-    delays_acquires_ = false;
+    delays_.clear();
     for (std::string& command : std::exchange(delayed_, {}))
       submit(std::move(command), {}, [](const Result<std::string>&) {});
   }
@@ -345,8 +407,9 @@ class ScriptedRecipes : public testing::Test, private recipes::Channel {
   const WorkQueue queue_{calls_.mailbox(), "queue"};
   WallTime time_{std::chrono::years(50)};
   std::optional<ErrorCode> error_of_puts_;
-  bool delays_acquires_ = false;
-  std::vector<std::string> delayed_;  // their senders have given up
+  std::set<recipes::Operation> delays_;
+  std::optional<recipes::Status> status_of_all_;  // replaces the state's
+  std::vector<std::string> delayed_;              // their senders have given up
 
  private:
   struct Log final : client::LogSource {
@@ -367,10 +430,11 @@ class ScriptedRecipes : public testing::Test, private recipes::Channel {
   void submit(std::string command, Duration /*timeout*/, Completion<std::string> done) override {
     const recipes::Request request = recipes::decode_request(command).value();
     if (error_of_puts_ && request.operation == recipes::Operation::put_item) return done(fail(*error_of_puts_, "no"));
-    if (delays_acquires_ && request.operation == recipes::Operation::acquire) {
+    if (delays_.contains(request.operation)) {
       delayed_.push_back(std::move(command));
       return done(fail(ErrorCode::timed_out, "delayed"));
     }
+    if (status_of_all_) return done(encode(recipes::Answer{{*status_of_all_}}));
     const std::string& kept = commands_.emplace_back(std::move(command));
     log_.push_back({Index(log_.size() + 1), Term(1), time_, EntryKind::command, as_bytes(kept)});
     done(encode(state_.execute(request, log_.back().index, time_)));
@@ -403,7 +467,7 @@ TEST_F(ScriptedRecipes, AChangeMayHaveBeenMadeIfItsSessionHasExpired) {
 }
 
 TEST_F(ScriptedRecipes, AnAcquireThatArrivesAfterItsCallHasFailedTakesNoLock) {
-  delays_acquires_ = true;
+  delays_ = {recipes::Operation::acquire};
   EXPECT_EQ(result_of(lock_.acquire({}, {.wait = 0s, .timeout = 100ms})).error().code, ErrorCode::timed_out);
   ASSERT_FALSE(delayed_.empty());
   deliver_delayed();
@@ -411,13 +475,49 @@ TEST_F(ScriptedRecipes, AnAcquireThatArrivesAfterItsCallHasFailedTakesNoLock) {
 }
 
 TEST_F(ScriptedRecipes, AnAcquireThatArrivesAfterItsHolderHasReleasedTakesNoLock) {
-  delays_acquires_ = true;
+  delays_ = {recipes::Operation::acquire};
   auto held = lock_.acquire({}, {.timeout = 100ms});
   executor_.advance(1s);
-  delays_acquires_ = false;
+  delays_.clear();
   ASSERT_TRUE(result_of(result_of(std::move(held)).value().value().release()));
   deliver_delayed();
   EXPECT_FALSE(result_of(lock_.holder()).value());
+}
+
+TEST_F(ScriptedRecipes, AChangeThatWasGivenUpNeverOvertakesALaterOne) {
+  delays_ = {recipes::Operation::put_item, recipes::Operation::put_job};
+  std::stop_source stop;
+  WorkQueue stoppable = queue_;
+  stoppable.set_stop(stop.get_token());
+  auto cancelled = stoppable.put("job");
+  EXPECT_EQ(result_of(map_.put("k", "old", {.timeout = 100ms})).error().code, ErrorCode::timed_out);
+  stop.request_stop();
+  EXPECT_EQ(result_of(std::move(cancelled)).error().code, ErrorCode::failed);
+  EXPECT_EQ(result_of(stoppable.put("unsent")).error().code, ErrorCode::stopping);
+  ASSERT_TRUE(result_of(map_.erase("k")));
+  deliver_delayed();
+  EXPECT_FALSE(result_of(map_.get("k")).value());
+  EXPECT_EQ(result_of(queue_.size()), QueueSize());
+}
+
+TEST_F(ScriptedRecipes, ALockIsRenewedButNotReleasedWhileAnEarlierChangeMayStillBeMade) {
+  auto held = result_of(lock_.acquire({.lease = 500ms})).value().value();
+  delays_ = {recipes::Operation::put_item, recipes::Operation::acknowledge};
+  ASSERT_FALSE(result_of(map_.put("k", "old", {.timeout = 100ms})));
+  EXPECT_FALSE(result_of(map_.get("k", {.timeout = 100ms})));
+  EXPECT_TRUE(held.is_held());
+  EXPECT_FALSE(result_of(held.release({.timeout = 100ms})));
+  EXPECT_TRUE(result_of(lock_.holder()).value());
+  deliver_delayed();
+  EXPECT_TRUE(result_of(map_.get("k")).value());
+  EXPECT_FALSE(result_of(lock_.holder()).value());
+}
+
+TEST_F(ScriptedRecipes, AWithdrawalEndsIfItsCommandWasRefused) {
+  delays_ = {recipes::Operation::put_item};
+  status_of_all_ = recipes::Status::full;
+  ASSERT_FALSE(result_of(map_.put("k", "v", {.timeout = 100ms})));
+  EXPECT_TRUE(result_of(map_.get("k")));
 }
 
 TEST_F(ScriptedRecipes, AWorkerNoticesADeadlineThatARepairOfTheLogTimeHasMoved) {
