@@ -13,12 +13,13 @@ class StateMachine;
 namespace detail {
 
 struct MachineWorker;
+class RecipeReporter;
 
 // What Keel's own machines declare, wherever they are in a stack of wrappers.
 struct MachineParts {
   bool has_sessions = false;
   bool has_sessions_twice = false;
-  bool has_recipes = false;
+  const RecipeReporter* recipes = nullptr;
   bool is_range = false;
   // The release before cannot start once the cluster has the machine's new version. So below format level 3, the
   // version rises only when a command needs it.

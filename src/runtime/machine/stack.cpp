@@ -16,7 +16,8 @@ MachineStack describe_machine(StateMachine& machine, const MachineTraits& traits
   DurableMachine* const durable = machine.durable_part();  // a wrapper may pass this on, but not the traits
   MachineStack is{.has_sessions = traits.parts.has_sessions || has_sessions(machine),
                   .has_sessions_twice = traits.parts.has_sessions_twice,
-                  .has_recipes = traits.parts.has_recipes,
+                  .has_recipes = traits.parts.recipes != nullptr,
+                  .recipes = traits.parts.recipes,
                   .has_late_version = traits.parts.version_rises_on_use,
                   .needs_order = traits.needs_order,
                   .is_in_memory = machine.state_is_in_memory(),

@@ -13,6 +13,7 @@
 #include "server/group/invitation.hpp"
 #include "server/ports/page.hpp"
 #include "server/ports/port_access.hpp"
+#include "server/ports/recipe_view.hpp"
 #include "server/ports/redundancy_report.hpp"
 #include "server/ports/repeated_change.hpp"
 
@@ -159,6 +160,9 @@ struct Admin::Route {
   void (Admin::*command)(const AdminRequest& request, Answer answer) = nullptr;
   void (AccessRoutes::*edit)(std::string_view body, Permit permit, Completion<bool> done) = nullptr;  // a command too
   bool shows_groups = false;
+  void (Admin::*slow_query)(const AdminRequest& request, Answer answer) = nullptr;  // may ask another thread
+
+  [[nodiscard]] bool is_command() const { return command != nullptr || edit != nullptr; }
 };
 
 void Admin::handle(const AdminRequest& request, Answer answer) {
@@ -171,6 +175,7 @@ void Admin::handle(const AdminRequest& request, Answer answer) {
       {.path = "/metrics", .role = UserRole::read, .query = &Admin::metrics, .shows_groups = true},
       {.path = "/groups", .role = UserRole::read, .query = &Admin::groups, .shows_groups = true},
       {.path = "/events", .role = UserRole::read, .query = &Admin::events},
+      {.path = "/recipes", .role = UserRole::read, .slow_query = &Admin::recipes},
       {.path = "/join", .query = &Admin::join},
       {.path = "/access", .query = &Admin::access},
       {.path = "/users", .edit = &AccessRoutes::change_user},
@@ -193,7 +198,7 @@ void Admin::handle(const AdminRequest& request, Answer answer) {
   const Route* route = std::ranges::find(routes, request.path(), &Route::path);
   if (route == std::end(routes)) route = nullptr;
   const UserRole elsewhere = request.path() == "*" ? UserRole::none : UserRole::read;
-  const bool is_command = route != nullptr && route->query == nullptr;
+  const bool is_command = route != nullptr && route->is_command();
   const AdminAuth::Need need{
       .role = route != nullptr ? route->role : elsewhere,
       .is_command = is_command,
@@ -227,7 +232,7 @@ void Admin::serve(const Route* route, const AdminRequest& request, const AdminAu
   using Method = AdminRequest::Method;
   if (request.path() == "*") return answer({.type = {}, .allow = "GET, HEAD, OPTIONS, POST"});
   if (route == nullptr) return answer(refuse(404, "no such path; docs/reference/admin.md lists them"));
-  const bool is_command = route->query == nullptr;
+  const bool is_command = route->is_command();
   if (is_command && request.method == Method::post) {
     if (route->command != &Admin::backup_part)
       parts_.guard.audit().change(
@@ -240,6 +245,8 @@ void Admin::serve(const Route* route, const AdminRequest& request, const AdminAu
     return parts_.groups->survey(
         [this, route, request, answer = std::move(answer)]() mutable { answer((this->*route->query)(request)); });
   }
+  if (route->slow_query != nullptr && request.method == Method::get)
+    return (this->*route->slow_query)(request, std::move(answer));
   if (!is_command && request.method == Method::get) return answer((this->*route->query)(request));
 
   AdminAnswer other = refuse(405, is_command ? "use POST" : "use GET");
@@ -278,6 +285,7 @@ AdminAnswer Admin::metrics(const AdminRequest&) {
   MetricsText text;
   add_metrics(view(), parts_.events, text);
   parts_.guard.add_metrics(text);
+  add_recipe_metrics(node_, text);
   if (parts_.groups != nullptr) parts_.groups->add_metrics(text);
   if (parts_.clients != nullptr)
     text.gauge("keel_clients", "Clients that are connected.", static_cast<double>(parts_.clients->clients()));
@@ -316,6 +324,17 @@ AdminAnswer Admin::access(const AdminRequest&) { return {.body = access_routes_.
 AdminAnswer Admin::groups(const AdminRequest& request) {
   const auto json = parts_.groups == nullptr ? std::unexpected(has_no_groups()) : parts_.groups->list(request);
   return json ? AdminAnswer{.body = *json + "\n"} : answer_to(json.error());
+}
+
+void Admin::recipes(const AdminRequest& request, Answer answer) {
+  auto send = [answer = std::move(answer)](const Result<std::string>& json) mutable {
+    answer(json ? AdminAnswer{.body = *json + "\n"} : answer_to(json.error()));
+  };
+  if (parts_.groups == nullptr)
+    return send(request.parameter("group").empty() ? recipes_json(node_) : std::unexpected(has_no_groups()));
+  const GroupId group(request.number("group"));
+  if (group == GroupId()) return send(fail(ErrorCode::invalid, "this node is a host: name the group with the recipes"));
+  parts_.groups->list_recipes(group, std::move(send));
 }
 
 void Admin::change_groups(const AdminRequest& request, Answer answer) {

@@ -65,6 +65,7 @@ class Admin {
   AdminAnswer join(const AdminRequest& request);
   AdminAnswer access(const AdminRequest& request);
   AdminAnswer groups(const AdminRequest& request);
+  void recipes(const AdminRequest& request, Answer answer);
   void change_groups(const AdminRequest& request, Answer answer);
   void transfer(const AdminRequest& request, Answer answer);
   void members(const AdminRequest& request, Answer answer);

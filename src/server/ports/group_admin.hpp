@@ -34,6 +34,8 @@ class GroupAdmin {
   // A POST to a path below /groups/.
   virtual void change(const AdminRequest& request, Completion<void> done) = 0;
   virtual void verify(GroupId group, Duration timeout, Completion<StateCheck> done) = 0;
+  // As `recipes_json`, for the replica on this host.
+  virtual void list_recipes(GroupId group, Completion<std::string> done) = 0;
   virtual void save_for_backup(const BackupOptions& options, Completion<BackupInfo> done) = 0;
   virtual void read_backup(GroupId group, Index index, std::uint64_t offset,
                            Completion<std::vector<std::byte>> done) = 0;

@@ -9,6 +9,7 @@
 #include "keel/base/json.hpp"
 #include "server/admin/group_change.hpp"
 #include "server/admin/key_text.hpp"
+#include "server/ports/recipe_view.hpp"
 
 namespace keel::multi {
 namespace {
@@ -174,6 +175,13 @@ void GroupRoutes::verify(GroupId group, Duration timeout, Completion<StateCheck>
       [timeout](HostedGroup& replica, Completion<StateCheck> checked) {
         replica.node()->verify(timeout, std::move(checked));
       },
+      std::move(done));
+}
+
+void GroupRoutes::list_recipes(GroupId group, Completion<std::string> done) {
+  if (host_ == nullptr) return done(not_running());
+  host_->loops.ask<std::string>(
+      group, [](HostedGroup& replica, Completion<std::string> listed) { listed(recipes_json(*replica.node())); },
       std::move(done));
 }
 
