@@ -326,21 +326,14 @@ class Restarts(Sole):
 
 
 class Operations(Sole):
-    def test_a_put_that_is_cancelled_in_an_outage_does_not_undo_a_later_delete(self):
-        replicas = self.open_three(recipes=True)
-        items = replicas[0].map("m")
-        items.put("k", "first", timeout=LONG)
-        for replica in replicas[1:]:
-            replica.close()
-
-        async def main():
-            with self.assertRaises(asyncio.TimeoutError):
-                await asyncio.wait_for(items.put_async("k", "old", timeout=LONG), 0.1)
-            self.open_member(2, recipes=True, start="existing")
-            self.assertTrue(await items.delete_async("k", timeout=LONG))
-
-        asyncio.run(main())
-        self.assertIsNone(items.get("k", timeout=LONG))
+    def test_a_put_that_is_cancelled_in_an_outage_is_not_sent_afterwards(self):
+        items = self.open_member(1, recipes=True).map("m")
+        with self.assertRaises(asyncio.TimeoutError):
+            asyncio.run(asyncio.wait_for(items.put_async("k", "old", timeout=LONG), 0.1))
+        for id in (2, 3):
+            self.open_member(id, recipes=True)
+        self.assertFalse(items.delete("k", timeout=LONG))
+        self.assertIsNone(items.watch(after=0).next(0.3))
 
     def test_the_admin_port_shows_locks_and_queues_with_bounded_names(self):
         replica = self.open(recipes=True, admin_listen="127.0.0.1:0")
