@@ -1,12 +1,23 @@
 """For programs outside the cluster."""
+import os
 from typing import Iterable
 
 from . import _abi
 from ._arguments import Data, File, ReadLevel, as_bytes, as_text, as_texts, call_options
-from ._calls import applied_at, begin, wait, wait_async
-from ._handles import log
+from ._calls import Applied, applied_at, begin, wait, wait_async
+from ._errors import StoppingError
+from ._handles import Handle, OwnerHandle, log
 from ._owner import Owner
+from ._queues import running_channel
 from ._threads import Future
+
+_THREADS = {"callbacks_on": "client callbacks"}
+
+
+def _as_path(file: File | None, name: str) -> bytes | None:
+    """The path is absolute, because the child of a fork reads the file again, perhaps after a `chdir`."""
+    path = as_text(file, name)
+    return os.path.join(os.getcwdb(), path) if path and not os.path.isabs(path) else path
 
 
 class Client(Owner):
@@ -14,6 +25,8 @@ class Client(Owner):
 
     `servers` are the `client_listen` of all replicas; none need run before the first call. With `exactly_once`,
     commands belong to a session. `user` signs in with `password_file`, or with its certificate in `tls_directory`.
+
+    In the child of a fork, the first call opens a connection and a session for that process.
     """
     _kind = "client"
 
@@ -22,11 +35,21 @@ class Client(Owner):
                  password_file: File | None = None) -> None:
         """Does not block: it connects at the first call."""
         addresses = as_texts(servers, "servers")
-        super().__init__({"callbacks_on": "client callbacks"}, _abi.ClientOptions(
+        self._is_closed = False
+        self._options = dict(
             cluster=as_text(cluster, "cluster"), servers=addresses, server_count=len(addresses),
-            exactly_once=bool(exactly_once), token_file=as_text(token_file, "token_file"),
-            tls_directory=as_text(tls_directory, "tls_directory"), user_name=as_text(user, "user"),
-            password_file=as_text(password_file, "password_file"), log=log))
+            exactly_once=bool(exactly_once), token_file=_as_path(token_file, "token_file"),
+            tls_directory=_as_path(tls_directory, "tls_directory"), user_name=as_text(user, "user"),
+            password_file=_as_path(password_file, "password_file"), log=log)
+        super().__init__(_THREADS, _abi.ClientOptions(**self._options))
+
+    async def submit_async(self, command: Data, *, timeout: float | None = None) -> Applied:
+        """Like `submit`. A command whose task is cancelled may still be applied."""
+        data = command if type(command) is bytes else as_bytes(command, "command")
+        channel = running_channel()
+        # Looking for a fork takes a system call, so only the first command in a turn of the loop does that.
+        handle = self._handle if self._handle is channel.target else self._open_handle()
+        return await channel.submit(handle, data, timeout)
 
     def read(self, query: Data, *, level: ReadLevel = "linearizable", max_age: float | None = None,
              timeout: float | None = None) -> bytes:
@@ -39,5 +62,21 @@ class Client(Owner):
 
     def _read(self, query: Data, options: _abi.CallOptions) -> "Future[bytes]":
         data = as_bytes(query, "query")
-        return begin(self, lambda address: applied_at(address).reply, "client_read", self._handle, data, len(data),
-                     options)
+        return begin(self, lambda address: applied_at(address).reply, "client_read", self._open_handle(), data,
+                     len(data), options)
+
+    def _open_handle(self) -> Handle:
+        if self._handle.is_inherited():
+            self._handle = self._handle.for_this_process(self._reopen, discard=OwnerHandle.close)
+            if self._is_closed:  # another thread has closed the client meanwhile
+                self._handle.close()
+        return self._handle
+
+    def _reopen(self) -> OwnerHandle:
+        if self._is_closed:
+            raise StoppingError("this client is closed")
+        return self._start(OwnerHandle(self._kind), _THREADS, _abi.ClientOptions(**self._options))
+
+    def _close(self) -> "Future[None] | None":
+        self._is_closed = True
+        return super()._close()

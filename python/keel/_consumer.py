@@ -142,6 +142,7 @@ class Consumer(Closing):
 
     @contextlib.contextmanager
     def _alone(self) -> Iterator[None]:
+        self._handle.usable()  # in the child of a fork, the parent's pending call would never end
         if not self._busy.acquire(blocking=False):
             raise ConflictError("another thread or task is using this consumer")
         try:

@@ -13,17 +13,19 @@ import logging
 import multiprocessing.util  # noqa: F401  (see _close_all)
 import os
 import sys
-from typing import Any, Callable, Iterator
+from typing import Any, Callable, Iterator, TypeVar
 
 from . import _abi
 from ._errors import InvalidError, StoppingError, check, message_of
 from ._threads import Event, Future, start, thread_id
 
+_Self = TypeVar("_Self", bound="Handle")
 logger = logging.getLogger("keel")
 task_process = contextvars.ContextVar("keel_task_process", default=0)  # its id, in a function of while_leading
 blocked_loops: list[asyncio.AbstractEventLoop | None] = []  # whose threads wait in a `close`
 
 kept: dict[int, Any] = {}  # by the numbers that callbacks get as `user`
+after_fork: list[Callable[[], object]] = []  # called in the child, at the latest when it makes its first handle
 _numbers = itertools.count(1)
 _this_process = os.getpid()
 _exiting_thread: int | None = None  # set once `_close_all` has closed what was open
@@ -33,6 +35,8 @@ def _note_process() -> int:
     """Also called for each new handle, because a server such as uWSGI forks without Python's hooks."""
     global _this_process, _exiting_thread
     if (process := os.getpid()) != _this_process:
+        for forget in after_fork:
+            forget()
         _this_process, _exiting_thread = process, None
     return process
 
@@ -105,6 +109,21 @@ class Handle:
         if self._process != _this_process:  # a system call would be a tenth of what a command costs
             raise InvalidError("this object belongs to the parent process: open another one after a fork")
         return self
+
+    def for_this_process(self: _Self, reopen: Callable[[], _Self],
+                         discard: Callable[[_Self], object] = lambda _: None) -> _Self:
+        """Returns this handle, or in the child of a fork the one that replaces it.
+
+        Threads that race here each open one, and all use the first. A lock could be held at the next fork.
+        """
+        handle = self
+        while handle.is_inherited():
+            if "_successor" not in (attributes := vars(handle)):
+                opened = reopen()
+                if attributes.setdefault("_successor", opened) is not opened:
+                    discard(opened)
+            handle = attributes["_successor"]
+        return handle
 
     def free(self) -> None:
         address, self.output.value = self.output.value, None

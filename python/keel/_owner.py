@@ -7,7 +7,7 @@ from . import _abi
 from ._arguments import as_milliseconds, as_number, as_seconds, as_text
 from ._consumer import DEFAULT_WAIT, LONGEST_POLL, Consumer
 from ._errors import check
-from ._handles import Handle, OwnerHandle
+from ._handles import Handle, OwnerHandle, may_wait_for_an_end, wait_for_an_end
 from ._submitter import Submitter
 from ._threads import Future
 from .recipes._entry import RecipeCalls
@@ -21,17 +21,22 @@ def _abandoned(handle: OwnerHandle, kind: str) -> None:
 
 class Owner(Submitter, RecipeCalls):
     def __init__(self, threads: Mapping[str, str], options: Any, *more: Any) -> None:
+        self._handle = OwnerHandle(self._kind)  # before it opens, because a machine may call its replica at once
+        self._start(self._handle, threads, options, *more)
+
+    def _start(self, handle: OwnerHandle, threads: Mapping[str, str], options: Any, *more: Any) -> OwnerHandle:
         """Calls keel_KIND_open. `threads` has the options that get a thread, each with the thread's name."""
-        self._handle = OwnerHandle(self._kind)
         try:
-            with self._handle.opening():
+            with handle.opening():
                 for option, name in threads.items():
-                    setattr(options, option, self._handle.lend_thread(name))
-                check(getattr(_abi.library(), f"keel_{self._kind}_open")(options, *more, self._handle.output))
-            weakref.finalize(self, _abandoned, self._handle, self._kind).atexit = False
+                    setattr(options, option, handle.lend_thread(name))
+                check(getattr(_abi.library(), f"keel_{self._kind}_open")(options, *more, handle.output))
+            weakref.finalize(self, _abandoned, handle, self._kind).atexit = False
         except BaseException:  # after Ctrl-C, it is open
-            self.close()
+            if (closing := handle.close()) is not None and may_wait_for_an_end():
+                wait_for_an_end(closing)
             raise
+        return handle
 
     def _open_handle(self) -> Handle:
         return self._handle.usable()

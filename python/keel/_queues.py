@@ -8,7 +8,6 @@ import asyncio
 import contextvars
 import copy
 import ctypes
-import os
 import struct
 import weakref
 from typing import Any
@@ -17,7 +16,7 @@ from . import _abi
 from ._arguments import as_milliseconds
 from ._calls import Applied, check_may_wait
 from ._errors import Error, check, error_of
-from ._handles import Handle
+from ._handles import Handle, after_fork
 
 _ANSWERS = struct.Struct("PNPN")  # keel_answers
 _ANSWER = struct.Struct("QPQQQQ")  # keel_answer
@@ -52,7 +51,7 @@ def _answers_at(address: int) -> list[tuple[int, Applied | Error]]:
 
 
 _idle: list[_Queue] = []
-os.register_at_fork(after_in_child=_idle.clear)
+after_fork.append(_idle.clear)
 
 
 def submit_and_wait(target: Handle, command: bytes, timeout: float | None) -> Applied:
@@ -87,7 +86,7 @@ class _Channel:
         self._next_ticket = 0
         self._gathered: list[bytes] = []  # their tickets are the latest
         self._is_gathering = False  # `_end_turn` is due
-        self._target: Handle | None = None
+        self.target: Handle | None = None  # of the latest command in this turn; others only read it
         self._timeout: float | None = None
         self._timeout_ms = 0
         descriptor = ctypes.c_int()
@@ -95,7 +94,7 @@ class _Channel:
         contextvars.Context().run(loop.add_reader, descriptor.value, self._deliver)  # keeps no caller's variables
 
     def submit(self, target: Handle, command: bytes, timeout: float | None) -> "asyncio.Future[Applied]":
-        is_first = target is not self._target or timeout != self._timeout
+        is_first = target is not self.target or timeout != self._timeout
         if is_first:
             self._turn_to(target, timeout)
         future = self._waiting[self._next_ticket] = self._loop.create_future()
@@ -114,21 +113,21 @@ class _Channel:
         if not self._is_gathering and self._waiting:  # a lone command saves the loop this turn
             self._is_gathering = True
             self._loop.call_soon(self._end_turn)
-        self._target, self._timeout, self._timeout_ms = target, timeout, timeout_ms
+        self.target, self._timeout, self._timeout_ms = target, timeout, timeout_ms
 
     def _end_turn(self) -> None:
         try:
             self._flush()
         finally:
-            self._target, self._is_gathering = None, False
+            self.target, self._is_gathering = None, False
 
     def _flush(self) -> None:
-        if not self._gathered or self._target is None:
+        if not self._gathered or self.target is None:
             return
         commands, self._gathered = self._gathered, []
         tickets = range(self._next_ticket - len(commands), self._next_ticket)
         try:
-            self._queue.submit(self._target, commands, tickets.start, self._timeout_ms)
+            self._queue.submit(self.target, commands, tickets.start, self._timeout_ms)
         except Exception as error:
             for ticket in tickets:
                 if not (future := self._waiting.pop(ticket)).done():
@@ -147,15 +146,14 @@ class _Channel:
 
 
 _channels: dict[int, "weakref.ref[_Channel]"] = {}  # by the id of their loops
+after_fork.append(_channels.clear)
 
 
-def submit_on_loop(target: Handle, command: bytes, timeout: float | None) -> "asyncio.Future[Applied]":
+def running_channel() -> _Channel:
     loop = asyncio.get_running_loop()
     known = _channels.get(id(loop))
     channel = None if known is None else known()
-    if channel is None:
-        channel = _open_channel(loop)
-    return channel.submit(target, command, timeout)
+    return _open_channel(loop) if channel is None else channel
 
 
 def _open_channel(loop: asyncio.AbstractEventLoop) -> _Channel:

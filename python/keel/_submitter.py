@@ -5,7 +5,7 @@ from typing import TypeVar
 from ._arguments import Data, as_bytes, call_options
 from ._calls import Applied as Applied, applied_at as applied_at, begin, wait
 from ._handles import Handle, may_wait_for_an_end, wait_for_an_end
-from ._queues import submit_and_wait, submit_on_loop
+from ._queues import running_channel, submit_and_wait
 from ._threads import Future, uses_gevent
 
 _Self = TypeVar("_Self", bound="Closing")
@@ -64,7 +64,7 @@ class Submitter(Closing):
     async def submit_async(self, command: Data, *, timeout: float | None = None) -> Applied:
         """Like `submit`. A command whose task is cancelled may still be applied."""
         data = command if type(command) is bytes else as_bytes(command, "command")
-        return await submit_on_loop(self._open_handle(), data, timeout)
+        return await running_channel().submit(self._open_handle(), data, timeout)
 
     def _submit(self, command: Data, timeout: float | None) -> "Future[Applied]":
         data = as_bytes(command, "command")

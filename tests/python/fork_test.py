@@ -101,7 +101,8 @@ class Fork(Sole):
         process = self.run_program("""
             import warnings
             warnings.simplefilter("ignore", DeprecationWarning)  # of a fork with threads
-            with keel.Client([options["members"][1]], cluster="test") as inherited:
+            parents = {**options, "directory": options["directory"] + "-parent", "listen": "127.0.0.1:0"}
+            with keel.Replica(Text(), **parents) as inherited:
                 if os.fork() == 0:
                     keel._handles._this_process = os.getppid()  # as after a fork by uWSGI
                     try:
