@@ -1,5 +1,6 @@
 """The calls of keel/recipes.h, for threads and for coroutines."""
 import contextlib
+import weakref
 from typing import Any, Callable, Generic, TypeVar
 
 from .._abi import NONE, bytes_at
@@ -16,11 +17,23 @@ T = TypeVar("T")
 class Connection:
     """The keel_recipes of a replica or client."""
 
-    def __init__(self, kind: str, owner: Handle) -> None:
-        open_recipes = functions()[f"{kind}_recipes"]
-        self.handle = Handle("recipes")
-        check(open_recipes(owner, self.handle.output))
+    def __init__(self, kind: str, owners_handle: Callable[[], Handle]) -> None:
+        """`owners_handle` is a method of the owner, which this object must not keep from the garbage collector."""
+        self._open_recipes = functions()[f"{kind}_recipes"]
+        self._owners_handle = weakref.WeakMethod(owners_handle)
+        self._handle = self._open()
         self.tokens: dict[int, object] = {}  # from `acquire`, so that the garbage collector does not release them
+
+    @property
+    def handle(self) -> Handle:
+        """Each process has its own, so the child of a fork shares no lock or pending call with its parent."""
+        return self._handle.for_this_process(self._open)
+
+    def _open(self) -> Handle:
+        handle, owners_handle = Handle("recipes"), self._owners_handle()
+        assert owners_handle is not None  # each Named keeps the owner
+        check(self._open_recipes(owners_handle(), handle.output))
+        return handle
 
 
 class Stop:
@@ -105,8 +118,7 @@ class Named:
         return f"<keel.recipes.{type(self).__name__} {self.name!r}>"
 
     def _begin(self, convert: Callable[[Result], T], function: str, *arguments: object, **options: Any) -> "Future[T]":
-        return begin(self, convert, function, self._connection.handle.usable(), self._encoded_name, *arguments,
-                     **options)
+        return begin(self, convert, function, self._connection.handle, self._encoded_name, *arguments, **options)
 
     def _call(self, convert: Callable[[Result], T], function: str, *arguments: object, timeout: float | None,
               may_stop: bool = True, **options: Any) -> Call[T]:

@@ -44,5 +44,5 @@ class RecipeCalls(abc.ABC):
         """Two threads may both make one, and then use the same."""
         attributes = vars(self)
         connection: Connection = attributes.get("_recipes") or attributes.setdefault(
-            "_recipes", Connection(self._kind, self._open_handle()))
+            "_recipes", Connection(self._kind, self._open_handle))
         return connection

@@ -4,6 +4,7 @@ import contextlib
 import contextvars
 import dataclasses
 import functools
+import os
 import threading
 import weakref
 from typing import Any, AsyncIterator, Iterator
@@ -93,6 +94,7 @@ class _Caller:
 
     def __init__(self, runner: object) -> None:
         self.runner = runner
+        self.process = os.getpid()
         self.entered: weakref.WeakValueDictionary[tuple[Connection, str], Lock] = weakref.WeakValueDictionary()
 
 
@@ -102,7 +104,7 @@ _last_caller: contextvars.ContextVar[_Caller] = contextvars.ContextVar("keel_loc
 def _caller() -> _Caller:
     runner = (running_loop() and asyncio.current_task()) or threading.get_ident()
     caller = _last_caller.get(None)
-    if caller is None or caller.runner != runner:
+    if caller is None or caller.runner != runner or caller.process != os.getpid():
         _last_caller.set(caller := _Caller(runner))
     return caller
 
@@ -191,8 +193,9 @@ class Lock(Named):
         """Gives the token if it is still held. An ExitStack or a generator may leave the block on another thread; the
         oldest token counts then, because a holder that has lost the lock must not release its successor's."""
         caller = _caller()
-        if caller not in self._entered:
-            caller = list(self._entered)[0]
+        if caller not in self._entered:  # the child of a fork passes over the blocks of its parent's other threads
+            process, runner = caller.process, caller.runner
+            caller = min(list(self._entered), key=lambda each: each.process != process and each.runner != runner)
         token = self._entered.pop(caller)
         try:
             was_held = token.is_held

@@ -245,10 +245,14 @@ class Watch:
         # A later page has the effects of later changes. Each begins after the last key of the one before.
         self._page_ends = [sized(page.changes[-1].key, "key")[0] for page in pages[:-1]]
         self._page_revisions = [page.revision for page in pages]
+        self._is_closed = False
+        self._prepare_waiting()
+
+    def _prepare_waiting(self) -> None:
+        """The child of a fork does this again, because it lacks its parent's pending call and waiting thread."""
         self._stop = Stop()
         self._pending: Future[_Page] | None = None  # outlasts a caller that gives up, and so keeps up with the cluster
         self._busy = threading.Lock()
-        self._is_closed = False
         weakref.finalize(self, self._stop.request).atexit = False
 
     @property
@@ -316,6 +320,8 @@ class Watch:
     @contextlib.contextmanager
     def _alone(self) -> Iterator[None]:
         check_may_wait()
+        if self._stop.handle.is_inherited():
+            self._prepare_waiting()
         if not self._busy.acquire(blocking=False):
             raise ConflictError("another thread or task is using this watch")
         try:

@@ -1,6 +1,7 @@
 """Work queues."""
 import contextlib
 import dataclasses
+import os
 
 from .._arguments import Data, as_milliseconds, as_seconds
 from .._errors import ConflictError, Error
@@ -35,7 +36,7 @@ class Job:
     """One delivery of a job. `with` and `async with` acknowledge it, or after an exception retry it a second later.
 
     Its calls return False, and change nothing, if the job is gone, was returned, or has been delivered again.
-    `with` raises ConflictError then.
+    `with` raises ConflictError then. The child of a fork leaves the job alone at the end of its parent's block.
     """
 
     def __init__(self, queue: "Queue", result: Result, lease: float) -> None:
@@ -46,6 +47,7 @@ class Job:
         self.deliveries: int = result.deliveries  # 1 the first time
         self._queue, self._lease = queue, lease
         self._is_settled = False  # the program has acknowledged or returned it
+        self._process = os.getpid()  # that has taken the job, or entered its block
 
     @property
     def text(self) -> str:
@@ -74,20 +76,21 @@ class Job:
         return await self._extend(lease, timeout).wait_async()
 
     def __enter__(self) -> "Job":
+        self._process = os.getpid()
         return self
 
     def __exit__(self, raised: type[BaseException] | None, *_: object) -> None:
         if raised is None:
-            self._check_kept(self._is_settled or self.acknowledge())
+            self._check_kept(self._is_settled or self._is_inherited() or self.acknowledge())
         else:
             self._give_back(_DELAY_AFTER_EXCEPTION)
 
     async def __aenter__(self) -> "Job":
-        return self
+        return self.__enter__()
 
     async def __aexit__(self, raised: type[BaseException] | None, *_: object) -> None:
         if raised is None:
-            self._check_kept(self._is_settled or await self.acknowledge_async())
+            self._check_kept(self._is_settled or self._is_inherited() or await self.acknowledge_async())
         else:
             self._give_back(_DELAY_AFTER_EXCEPTION)
 
@@ -102,12 +105,17 @@ class Job:
     def _extend(self, lease: float | None, timeout: float | None) -> Call[bool]:
         return self._call("extend", timeout, lease_ms=_lease_ms(self._lease if lease is None else lease))
 
+    def _is_inherited(self) -> bool:
+        return self._process != os.getpid()
+
     def _check_kept(self, is_fine: bool) -> None:
         if not is_fine:
             raise ConflictError(f"job {self.id} has outlasted its lease, and was delivered again: choose a longer one")
 
     def _give_back(self, delay: float) -> None:
         """Does not wait. After an error, the job is ready when its lease runs out."""
+        if self._is_inherited():
+            return
         with contextlib.suppress(Error):
             self._queue._begin(is_ok, "work_queue_retry", Receipt(self.id, self.token), delay_ms=_delay_ms(delay))
 
