@@ -34,7 +34,8 @@ class _Checked(abc.ABCMeta):
     def __init__(cls, name: str, bases: tuple[type, ...], members: dict[str, Any], **options: Any) -> None:
         super().__init__(name, bases, members, **options)
         for member in members:
-            if declaration_of(members[member]) and hasattr(TypedMachine, member):
+            # Unlike hasattr, dir leaves out the names of the metaclass, such as `register` and `mro`.
+            if declaration_of(members[member]) and member in dir(TypedMachine):
                 raise TypeError(f"{name}.{member} cannot be a command or a query, because keel.TypedMachine uses that "
                                 "name: choose another")
         if issubclass(cls, SqliteStore):  # Keel takes its snapshots

@@ -28,7 +28,8 @@ class Remote:
             machine: Any = reader.machine
             if not isinstance(machine, kind):
                 raise TypeError(f"this replica runs a {type(machine).__name__}, not a {kind.__name__}")
-            self._as_query = lambda call: functools.partial(machine.answer, call)
+            replica = reader  # in keel.testing, a restart replaces its machine
+            self._as_query = lambda call: functools.partial(replica.machine.answer, call)
         options: dict[str, Any] = {"timeout": timeout, "level": level, "max_age": max_age}
         self._read: Callable[[Any], Any] = functools.partial(reader.read, **options)
         self._read_async: Callable[[Any], Awaitable[Any]] = functools.partial(reader.read_async, **options)
