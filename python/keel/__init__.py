@@ -2,7 +2,7 @@
 
 All times are in seconds. Text is passed as UTF-8.
 """
-from . import recipes
+from . import recipes, testing
 from ._client import Client
 from ._consumer import Consumer, History, Snapshot
 from ._errors import (CompactedError, ConflictError, CorruptError, DeniedError, DiscardedError, Error, ExistsError,
@@ -31,4 +31,4 @@ __all__ = ["Applied", "Client", "Command", "CompactedError", "ConflictError", "C
            "Snapshot", "SqliteStore", "StateCheck", "Status", "StoppingError", "StorageFailedError", "TimedOutError",
            "TooLargeError", "TypedMachine", "UnhandledError", "UnsupportedError", "User", "WrongClusterError",
            "WrongIncarnationError", "WrongNodeError", "WrongTermError", "WrongVersionError", "command", "query",
-           "recipes", "restore"]
+           "recipes", "restore", "testing"]

@@ -79,6 +79,13 @@ class Host:
             with contextlib.suppress(OSError):  # nobody needs what it cannot write
                 self._loading.close()
 
+    def version_needed_for(self, command: bytes) -> int:
+        """Unlike the other methods, this one runs on the thread for versions."""
+        needed = self.machine.version_needed_for(command)
+        if needed is None:
+            raise TypeError("version_needed_for must return int, not None")
+        return as_number(needed, "the result of version_needed_for")
+
     def hash_of_pickle(self) -> int | None:
         """None if the state is not a pickle."""
         state = as_bytes(self.machine.save(), "the result of save")
@@ -122,11 +129,18 @@ def _describe(raised: BaseException, method: str, is_logged: bool = True) -> byt
         return type(raised).__name__.encode()
 
 
-def _reply_of(result: Data | None) -> bytes:
+def reply_of(result: Data | None) -> bytes:
     """Text from JSON may have half a surrogate pair, which must not stop every replica."""
     if isinstance(result, str):
         return result.encode(errors="backslashreplace")
     return b"" if result is None else as_bytes(result, "the result of execute")
+
+
+def reply_after(error: Error) -> bytes:
+    """Raises the error of `execute` again, unless every replica gets it, so that they stay equal."""
+    if not error._refuses_timer:
+        raise error
+    return _describe(error, "execute")
 
 
 def _replies_to(address: int, execute: Callable[[Command], Data | None]) -> bytes:
@@ -145,13 +159,11 @@ def _replies_to(address: int, execute: Callable[[Command], Data | None]) -> byte
         try:
             reply = execute(command)
         except Error as error:
-            if not error._refuses_timer:
-                raise
-            reply = _describe(error, "execute")  # every replica gets this error, so they stay equal
+            reply = reply_after(error)
         finally:
             command._address = None
         if type(reply) is not bytes:
-            reply = _reply_of(reply)
+            reply = reply_of(reply)
         replies += pack(len(reply)), reply
         if now() > deadline:
             break
@@ -175,7 +187,7 @@ def _execute_in_database(number: int, address: int, reply: int) -> int:
         command = command_at(address)
         command._address = address
         produced = kept[number].machine.execute(command)
-        status, data = 0, _reply_of(produced)
+        status, data = 0, reply_of(produced)
     except Rollback as rollback:
         status, data = 1, rollback.reply
     except BaseException as raised:
@@ -219,10 +231,7 @@ def _answer(number: int, query: int, size: int, reply: int) -> int:
 @_abi.VersionNeeded
 def _version_needed_for(number: int, command: int, size: int, version: Any, reason: int) -> int:
     def produce() -> None:
-        needed = kept[number].machine.version_needed_for(_abi.bytes_at(command, size))
-        if needed is None:
-            raise TypeError("version_needed_for must return int, not None")
-        version[0] = as_number(needed, "the result of version_needed_for")
+        version[0] = kept[number].version_needed_for(_abi.bytes_at(command, size))
 
     return _fill(reason, "version_needed_for", produce, is_logged=False)
 

@@ -50,7 +50,7 @@ class Command:
             raise InvalidTimerError("a timer needs a time that is a float but not NaN, and valid Unicode") from None
         address = self._executed()
         try:
-            check(_abi.with_gil("command_schedule")(address, name, len(name), milliseconds, content, len(content)))
+            self._set_timer(address, name, milliseconds, content)
         except Error as error:
             error._refuses_timer = not isinstance(error, FailedError)  # such as a lack of memory
             raise
@@ -61,7 +61,13 @@ class Command:
             name = as_bytes(id, "id")
         except UnicodeEncodeError:  # `schedule` refuses such an id
             return False
-        return bool(_abi.with_gil("command_cancel")(self._executed(), name, len(name)))
+        return self._remove_timer(self._executed(), name)
+
+    def _set_timer(self, address: int, id: bytes, time_ms: int, data: bytes) -> None:
+        check(_abi.with_gil("command_schedule")(address, id, len(id), time_ms, data, len(data)))
+
+    def _remove_timer(self, address: int, id: bytes) -> bool:
+        return bool(_abi.with_gil("command_cancel")(address, id, len(id)))
 
     def _executed(self) -> int:
         if self._address is None:

@@ -26,10 +26,12 @@ Start = Literal["automatic", "new_cluster", "existing"]
 TlsMode = Literal["required", "optional", "off"]
 
 
-class _Read(Generic[T]):
+class Read(Generic[T]):
     """Carries a query's value or exception from the machine's thread to the caller."""
 
     def __init__(self, query: Callable[[], T]) -> None:
+        if not callable(query):
+            raise TypeError(f"the query must be a function, not {type(query).__name__}")
         self._query = query
         self._raised: BaseException | None = None
 
@@ -62,6 +64,12 @@ def _outcomes_at(address: int) -> list[Applied | Error]:
     given = _abi.Results.from_address(address)
     return [error_of(_abi.Error.from_address(error)) if error else applied_at(result)
             for result, error in zip(given.results[:given.count], given.errors[:given.count])]
+
+
+def as_commands(commands: Iterable[Data]) -> list[bytes]:
+    if isinstance(commands, (str, bytes, bytearray, memoryview)):
+        raise TypeError("commands must be a list of commands, not one command")
+    return [as_bytes(command, "a command") for command in commands]
 
 
 def _members(members: Mapping[int, str], name: str) -> Any:
@@ -323,14 +331,10 @@ class Replica(Owner):
         return await wait_async(self._backup, path, local, timeout)
 
     def _read(self, query: Callable[[], T], options: _abi.CallOptions) -> "Future[T]":
-        if not callable(query):
-            raise TypeError(f"the query must be a function, not {type(query).__name__}")
-        return begin(self, _Read(query), "replica_read", self._handle, _query, options)
+        return begin(self, Read(query), "replica_read", self._handle, _query, options)
 
     def _submit_all(self, commands: Iterable[Data], timeout: float | None) -> "Future[list[Applied | Error]]":
-        if isinstance(commands, (str, bytes, bytearray, memoryview)):
-            raise TypeError("commands must be a list of commands, not one command")
-        given = [as_bytes(command, "a command") for command in commands]
+        given = as_commands(commands)
         return begin(self, _outcomes_at, "replica_submit_all", self._handle, (ctypes.c_char_p * len(given))(*given),
                      (ctypes.c_size_t * len(given))(*map(len, given)), len(given), call_options(timeout))
 
