@@ -54,7 +54,7 @@ class Run:
             raise kind(f"the state machine has stopped after {self._failure!r}", outcome) from self._failure
 
     def check_version(self, command: bytes, version: int) -> None:
-        if not self._functions.version_needed_for or 0 < self._functions.max_version_needed <= version:
+        if 0 < self._functions.max_version_needed <= version:
             return
         with _reporting("version_needed_for", InvalidError):
             needed = self._host.version_needed_for(command)

@@ -121,6 +121,9 @@ class Replica(_Direct, _replica.Replica):
         The machine may be your next release. Raises FailedError if the replay changes a reply that a caller has got, or
         if a machine of the same class and version ends in another state, as `verify` would see it. After any error the
         old machine keeps running. Sessions and the results of `TypedMachine.on` stay usable.
+
+        Of a typed machine's schema, only the names are checked, whether used or not. The cluster's version never falls,
+        so to test a rollback, upgrade with the old `version`.
         """
         with self._calling():
             if machine is self._machine:
