@@ -58,6 +58,9 @@ const NodeReport& best_informed(const Nodes& nodes) {
 // One row for each node that answered, for each that did not, and for each that was not asked but is a member.
 void print_table(const Nodes& nodes) {
   const NodeReport& leader = best_informed(nodes);
+  for (const auto& node : nodes) {
+    if (node && node->results_changed) say_line(fmt::format("node {}: {}", node->id, *node->results_changed));
+  }
   say_line(line("node", "role", "term", "commit", "lag", "disk", "free", "version", "state"));
   for (const auto& node : nodes) {
     if (node) say_line(line_of(*node, leader));

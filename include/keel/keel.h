@@ -146,6 +146,9 @@ keel_error* keel_command_schedule(const keel_command* command, const void* id, s
                                   const void* data, size_t size);
 // Removes the timer with this id. Returns 1, or 0 if there is none or an argument is invalid.
 int keel_command_cancel(const keel_command* command, const void* id, size_t id_size);
+// With keel_machine::records_results: compares these bytes in place of this command's reply. Leave out what compatible
+// releases may change, such as the text of an error. Call it inside `execute`; only the first call counts.
+keel_error* keel_command_record_result(const keel_command* command, const void* data, size_t size);
 
 // Commands that follow each other in the log. Only the first can be a timer.
 typedef struct keel_run {
@@ -200,6 +203,9 @@ typedef struct keel_machine {
   // their place. It may take long, and a difference only raises an alarm. Return KEEL_UNSUPPORTED to have the snapshots
   // compared after all.
   int (*loose_digest)(void* user, uint64_t* hash, keel_buffer* reason);
+  // 1: the replies are the same on all replicas, so Keel can stop a release that changes past ones: see
+  // docs/guide/upgrades.md. This does not cover a machine with `sqlite_file`.
+  int64_t records_results;
 } keel_machine;
 
 // ---- SQL, for a replica with `sqlite_file`
@@ -406,6 +412,10 @@ typedef struct keel_replica_options {
   // The cluster never has fewer voters than this. It must be the same on all first members, and cannot change later.
   // Default: a majority of the first members, or whatever an existing cluster has.
   uint64_t min_election_voters;
+
+  // How long closing may wait for a last snapshot, from which the next release starts without executing old commands.
+  // KEEL_NONE: no snapshot. Default: 10 s for a machine with `records_results`, and otherwise none.
+  int64_t closing_snapshot_time_ms;
 } keel_replica_options;
 
 // Starts a replica. The machine's functions may be called before this returns. Blocks, for a few seconds at most

@@ -71,7 +71,7 @@ class Machine(Sized):
     _fields_ = _fields(struct_size=c_size_t, user=c_void_p, execute=Execute, save=Save, load=WithBytes,
                        answer=WithBytes, digest=Digest, version=c_uint64, execute_run=Execute, save_piece=SavePiece,
                        save_end=Ended, load_piece=LoadPiece, version_needed_for=VersionNeeded,
-                       max_version_needed=c_uint64, loose_digest=Digest)
+                       max_version_needed=c_uint64, loose_digest=Digest, records_results=c_int64)
 
 
 class Value(Structure):
@@ -110,7 +110,7 @@ class ReplicaOptions(Sized):
         client_max_request_bytes=c_size_t, tls_directory=c_char_p, tls_mode=c_int64, log_levels=c_char_p, log=Log,
         closed=Ended, user=c_void_p, max_machine_stall_ms=c_int64, machine_on=c_void_p, callbacks_on=c_void_p,
         versions_on=c_void_p, tuning=POINTER(Pair), tuning_count=c_size_t, sqlite_file=c_char_p, sqlite_schema=c_char_p,
-        metrics=Collect, recipes=c_int64, min_election_voters=c_uint64)
+        metrics=Collect, recipes=c_int64, min_election_voters=c_uint64, closing_snapshot_time_ms=c_int64)
 
 
 class MemberStatus(Structure):
@@ -195,6 +195,7 @@ FUNCTIONS: dict[str, tuple[Any, ...]] = {
     "error_free": (None, _ERROR),
     "code_name": (c_char_p, c_int),
     "buffer_append": (c_int, _HANDLE, *_BYTES),
+    "command_record_result": (_ERROR, _HANDLE, *_BYTES),
     "command_schedule": (_ERROR, _HANDLE, *_BYTES, c_int64, *_BYTES),
     "command_cancel": (c_int, _HANDLE, *_BYTES),
     "replica_open": (_ERROR, POINTER(ReplicaOptions), POINTER(Machine), _OUTPUT),

@@ -298,4 +298,4 @@ def functions_of(machine: Machine | None) -> _abi.Machine:
         functions.update(digest=_digest)
     elif has("save") and not has("save_stream") and _pickles.may_be_used_by(type(machine).save):
         functions.update(loose_digest=_digest_of_pickle)
-    return _abi.Machine(execute_run=_execute_run, **functions)
+    return _abi.Machine(execute_run=_execute_run, records_results=type(machine).records_results is True, **functions)

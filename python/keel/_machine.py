@@ -69,6 +69,12 @@ class Command:
     def _remove_timer(self, address: int, id: bytes) -> bool:
         return bool(_abi.with_gil("command_cancel")(address, id, len(id)))
 
+    def record_result(self, result: Data) -> None:
+        """With `Machine.records_results`: compares this in place of the reply. Only the first call counts."""
+        content = as_bytes(result, "result")
+        if self._address is not None:
+            check(_abi.with_gil("command_record_result")(self._address, content, len(content)))
+
     def _executed(self) -> int:
         if self._address is None:
             raise InvalidError("timers can be changed only while the machine executes this command")
@@ -82,6 +88,7 @@ class Machine(abc.ABC):
     """A state in memory. Its methods and the queries of reads run one at a time, on one thread of their own."""
     machine_version = 1  # the newest that this program has
     max_version_needed: int | None = None  # from `version_needed_for`, which is not called once the cluster has it
+    records_results = False  # True in a class whose replicas give equal replies: no release may change past ones then
 
     @abc.abstractmethod
     def execute(self, command: Command) -> Data | None:

@@ -127,7 +127,7 @@ class Replica(Owner):
                  tls_mode: TlsMode | None = None, log_levels: str | None = None,
                  max_machine_stall: float | None = None, tuning: Mapping[str, Setting] | None = None,
                  metrics: Callable[[Metrics], object] | None = None, recipes: bool | None = None,
-                 min_election_voters: int | None = None) -> None:
+                 min_election_voters: int | None = None, closing_snapshot_time: float | None = None) -> None:
         """Blocks, for a few seconds at most besides reading the log. Times are in seconds; None selects the default.
 
         machine: a new object, because it gets the log from the last snapshot on.
@@ -144,6 +144,7 @@ class Replica(Owner):
         lease: allows reads with level="lease". It becomes a shared setting, unless the cluster has one.
         check_interval (5 min): between comparisons of the members' states; 0: only `verify` compares them.
         max_machine_stall (10 s): a machine that finishes nothing for this long counts as hung; 0: no limit.
+        closing_snapshot_time (10 s with `records_results`, else 0): how long `close` waits for a last snapshot.
         snapshot_log_bytes (64 MiB): of commands between two snapshots.
         max_held_log_bytes (1 GiB): that named consumers keep from compaction.
         admin_listen, client_listen: "host:port" for keelctl and metrics, and for a keel.Client. Each needs its
@@ -173,6 +174,7 @@ class Replica(Owner):
             lease_ms=as_milliseconds(lease, "lease", _abi.NONE),
             check_interval_ms=as_milliseconds(check_interval, "check_interval", _abi.NONE),
             max_machine_stall_ms=as_milliseconds(max_machine_stall, "max_machine_stall", _abi.NONE),
+            closing_snapshot_time_ms=as_milliseconds(closing_snapshot_time, "closing_snapshot_time", _abi.NONE),
             snapshot_log_bytes=as_number(snapshot_log_bytes, "snapshot_log_bytes"),
             max_held_log_bytes=as_number(max_held_log_bytes, "max_held_log_bytes"),
             admin_listen=as_text(admin_listen, "admin_listen"),

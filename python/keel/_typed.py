@@ -65,6 +65,7 @@ class TypedMachine(Machine, metaclass=_Checked):
     docs/guide/typed-python.md is the manual.
     """
     not_saved: ClassVar[Collection[str]] = ()  # the names of attributes that are not replicated, such as a logger
+    records_results = True
     _keel_schema: ClassVar[Schema]
     _keel_runner: Runner
 

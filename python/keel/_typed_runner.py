@@ -106,6 +106,8 @@ class Runner:
                 if not with_text:
                     kind = name_of(type(refusal))
                     self._report(logging.WARNING, signature.name, kind, f"{signature.name} raised {refusal!r:.300}")
+                if declaration.is_command:  # a later release may reword the text
+                    self.command.record_result(name_of(type(refusal)))
                 return signature.encode_refusal(refusal, with_text, version)
             return signature.encode_result(result, version)
         except Exception as raised:

@@ -119,6 +119,8 @@ ReplicaOptions options_of(const keel_replica_options& given) {
   options.check_interval = duration_or_none(given.check_interval_ms, options.check_interval, "check_interval_ms");
   options.max_machine_stall =
       duration_or_none(given.max_machine_stall_ms, options.max_machine_stall, "max_machine_stall_ms");
+  if (given.closing_snapshot_time_ms != 0)
+    options.closing_snapshot_time = duration_or_none(given.closing_snapshot_time_ms, {}, "closing_snapshot_time_ms");
   if (given.min_election_voters > max_members)
     refuse(ErrorCode::invalid, "min_election_voters is above 64, the limit on members");
   options.min_election_voters = static_cast<std::uint32_t>(given.min_election_voters);

@@ -91,7 +91,9 @@ keel_command Machine::view_for_execute(const Command& command) {
 
 Reply Machine::execute(const Command& command) {
   const keel_command view = view_for_execute(command);
-  return bytes_from("execute", functions_.execute, functions_.user, &view);
+  Reply reply = bytes_from("execute", functions_.execute, functions_.user, &view);
+  if (functions_.records_results != 0) command.record_result(reply);
+  return reply;
 }
 
 Result<Reply> Machine::execute_in_database(const Command& command) {
@@ -131,7 +133,10 @@ void Machine::execute_run(std::span<const Command> commands, Replies& replies) {
     run.bytes = run_bytes_.data();
     run.size = run_bytes_.size();
   }
+  const std::size_t first = replies.size();
   split_replies(bytes_from("execute", functions_.execute_run, functions_.user, &run), commands.size(), replies);
+  for (std::size_t at = first; functions_.records_results != 0 && at < replies.size(); ++at)
+    commands[at - first].record_result(replies[at]);
   ++runs_;
 }
 
@@ -198,6 +203,10 @@ extern "C" keel_error* keel_command_schedule(const keel_command* command, const 
     value_or_refuse(executing(command).schedule(bytes_of(id, id_size, "id"), WallTime(WallTime::duration(time_ms)),
                                                 bytes_of(data, size, "data")));
   });
+}
+
+extern "C" keel_error* keel_command_record_result(const keel_command* command, const void* data, size_t size) {
+  return guarded([&] { executing(command).record_result(bytes_of(data, size, "data")); });
 }
 
 extern "C" int keel_command_cancel(const keel_command* command, const void* id, size_t id_size) {

@@ -29,6 +29,7 @@ class Machine final : public SimpleMachine {
   [[nodiscard]] std::uint32_t version_needed_for(ByteView command) const override;
   [[nodiscard]] bool takes_timer_batches() const override { return true; }
   [[nodiscard]] std::uint64_t steps_finished() const override { return SimpleMachine::steps_finished() + runs_; }
+  [[nodiscard]] MachineTraits machine_traits() override { return {.records_results = functions_.records_results != 0}; }
 
   // For ClientPortOptions::answer.
   [[nodiscard]] std::function<std::string(std::string_view)> answerer() const;

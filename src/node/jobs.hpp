@@ -88,8 +88,9 @@ struct Jobs {
       pilot.machine,
       {node.options().max_apply_bytes, node.options().before_command ? 1 : node.options().max_apply_entries},
       {.base = node.raft().log().base().index, .node = found->last_known(), .machine = found->applied}};
-  MachineDigester digester{pilot.machine, node.executor(),
-                           [this](const DigestAt& digest) { checker.digest_finished(digest); }};
+  MachineDigester digester{pilot.machine, node.executor(), [this](const DigestAt& digest) {
+                             if (!proof.take_digest(digest)) checker.digest_finished(digest);
+                           }};
   MachineReports reports{node.options().raft.seed.drawn};
   CatchUp catch_up;
   SnapshotSpace room;
@@ -157,20 +158,25 @@ struct Jobs {
                              digests, restorer, pruner, snapshotter, member_changes, submitter, holds, progress,
                              relief}};
 
+  // releases/: a new release of the user's program does not change the past.
+  StateProof proof{{node, messenger, applier, digester, catch_up, state, snapshot_set, digests, space, restorer,
+                    hand_over, proposer, submitter, reader, snapshotter, timed.stack()}};
+  ResultCheck results{{node, timed, messenger, applier, state, snapshot_set, submitter, proof}};
+
   // background/: checks and timers.
   Scrubber scrubber{{node, pilot.log, state, snapshot_set, repair, restorer}};
   Checker checker{{node, metadata, messenger, digester, reports, founding, state, snapshot_set, space, versions,
-                   digests, proposer, applier, progress}};
+                   digests, proposer, applier, progress, proof}};
   TimerTrigger timer_trigger{{node, timed, clock, applier, state, space, proposer}};
 
   // io/: input and output.
   MachineFeed machine_feed{{node, timed, applier, founding, state, versions, gate, repair, submitter, snapshotter,
-                            checker, holds, retention, metadata, snapshot_set, restorer}};
+                            checker, holds, retention, metadata, snapshot_set, restorer, results}};
   RaftOutput output{{node,        pilot.log, outbox, metadata,    messenger, clock,      applier,          founding,
                      eligibility, gate,      repair, restorer,    health,    membership, change_forwarder, hand_over,
                      clock_watch, submitter, reader, machine_feed}};
   Inbox inbox{{node, clock, catch_up, founding, identity, space, exchange, gate, repair, change_forwarder, hand_over,
-               change_server, submitter, forward_server, sender, receiver, checker, output}};
+               change_server, submitter, forward_server, sender, receiver, checker, output, results}};
 };
 
 }  // namespace keel

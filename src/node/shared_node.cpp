@@ -30,6 +30,13 @@ void SharedNode::keep_snapshot(Node& node, Index index) { node.impl_->jobs().sna
 
 const detail::RecipeReporter* SharedNode::recipes_of(Node& node) { return node.impl_->jobs().timed.stack().recipes; }
 
+Duration SharedNode::closing_snapshot_time(Node& node, std::optional<Duration> wanted) {
+  const Jobs& jobs = node.impl_->jobs();
+  if (!jobs.state.is_proven() || !jobs.restorer.has_state() || jobs.state.last_command() <= jobs.snapshot_set.newest())
+    return {};
+  return wanted.value_or(std::chrono::seconds(jobs.proof.is_on() ? 10 : 0));
+}
+
 bool SharedNode::take_consumer_activity() { return impl_.jobs().applied_reader.take_activity(); }
 
 void SharedNode::use_clock(const SharedClock& hosts) { impl_.jobs().clock.use(hosts); }

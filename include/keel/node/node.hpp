@@ -210,6 +210,9 @@ struct NodeOptions {
   // The node keeps running although the voters refuse its data directory. A keel::Host sets this, because it rebuilds a
   // lost replica by removing it and adding it again, and the replica may restart in between.
   bool outlasts_refusals = false;
+  // Lets this release change the results of stored entries up to this one (MachineTraits::records_results). For a
+  // Replica, the environment variable KEEL_ACCEPT_RESULTS sets it.
+  Index accept_results_up_to = {};
 };
 
 // A part of the log, for a consumer that follows it.

@@ -32,6 +32,9 @@ enum class Readiness : std::uint8_t {
   receiving_snapshot,
   catching_up,
   unknown_to_leader,
+  // See MachineTraits::records_results.
+  results_changed,
+  comparing_state,
 };
 
 // One phrase for people, without advice or addresses. The text is a null-terminated literal.

@@ -123,6 +123,10 @@ struct ReplicaOptions {
   // Runs the state machine and its queries on a thread of their own, so that slow ones cause no election. The rules of
   // ThreadedMachine apply. Replicas may differ in this.
   bool machine_thread = false;
+  // How long closing may wait for a last snapshot, from which the next release starts without executing old commands.
+  // A call of `save` is not interrupted. 0: no snapshot. Empty: 10 s for a machine that records its results, as typed
+  // ones do, and otherwise 0.
+  std::optional<Duration> closing_snapshot_time = {};
 };
 
 }  // namespace keel

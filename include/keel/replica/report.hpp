@@ -92,6 +92,7 @@ struct NodeReport {
   std::optional<std::string> history = {};   // HistoryId::number in hexadecimal, once the node knows it
   std::vector<SpaceRow> space = {};          // a keel::Host reports the space of its groups
   std::optional<std::string> log_holder = {};
+  std::optional<std::string> results_changed = {};  // what this node's release has changed, and what to do
 
   bool operator==(const NodeReport&) const = default;
 };

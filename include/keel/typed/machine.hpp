@@ -83,8 +83,11 @@ class TypedMachine : public SimpleMachine {
       if (call && detail::was_accepted(command, *call))
         throw std::runtime_error(detail::unreadable_message(command, *call));
     }
+    command.record_result(reply);
     return reply;
   }
+
+  [[nodiscard]] MachineTraits machine_traits() override { return {.records_results = true}; }
 
   // For ClientPortOptions::answer: `[&](std::string_view query) { return machine.answer(query); }`.
   [[nodiscard]] std::string answer(std::string_view query) const {

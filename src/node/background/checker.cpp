@@ -67,14 +67,16 @@ void Checker::note_own_verdict() {
   const std::optional<StateCheck> check = latest();
   if (!check) return;
   const auto own = std::ranges::find(check->members, options.raft.id, &MemberCheck::id);
-  if (own != check->members.end() && own->verdict != CheckVerdict::unknown)
-    state.set_suspect(own->verdict == CheckVerdict::differs);
+  if (own == check->members.end() || own->verdict == CheckVerdict::unknown) return;
+  state.set_suspect(own->verdict == CheckVerdict::differs);
+  if (!state.is_suspect() && check->index == own_digest_.index) proof.keep_agreed(own_digest_);
 }
 
 MachineFacts Checker::own_facts() const {
   const Index wanted = std::max(verify_callers_.wanted_after(), last_skipped_);
   return {.version = versions.own(),
-          .is_applying = !state.is_broken() && versions.held_at() == Index() && !progress.is_hung(),
+          .is_applying = !state.is_broken() && versions.held_at() == Index() && !progress.is_hung() &&
+                         state.trust() != Trust::changed,
           .check = own_digest_,
           .snapshot = digests.newest(),
           .restored_at = state.restored_at(),
@@ -116,7 +118,7 @@ bool Checker::is_steady() const {
 bool Checker::needs_check() {
   if (node.now() < schedule_.retry_at() || !is_check_wanted(raft.log().last().index)) return false;
   const Index last = last_check();
-  if (digester.is_busy() || !space.fits(SpaceUse::command)) return false;
+  if (digester.is_busy() || !proof.is_steady() || !space.fits(SpaceUse::command)) return false;
   return last != schedule_.appended_in(raft.term()) || last == Index() ||
          results_.is_settled(last, checked_members()) || node.now() >= patience_ends_at();
 }
@@ -141,6 +143,7 @@ void Checker::resume_applying() {
 // their digests.
 void Checker::check_state(Index index, std::uint32_t format_level) {
   waits_until_.reset();
+  if (proof.take_check(index)) return;
   const Index newest = results_.newest();
   // The term is compared too, because a later leader may have replaced the end of the log since this node started.
   const bool is_from_before = index <= node.last_index_at_start() && raft.log().term_at(index) <= last_term_at_start_;
@@ -148,6 +151,11 @@ void Checker::check_state(Index index, std::uint32_t format_level) {
   if (digester.is_busy()) return digest_finished({.index = index});
   digester.begin(index, format_level, !snapshot_set.is_saving());
   if (!digester.is_busy()) schedule_.finished(node.now(), digester.cost().total, digester.cost().blocking);
+}
+
+void Checker::compare_state(Index index) {
+  waits_until_.reset();
+  proof.compare_at(index);
 }
 
 void Checker::digest_finished(const DigestAt& digest) {

@@ -16,6 +16,7 @@
 #include "node/identity/founding.hpp"
 #include "node/identity/messenger.hpp"
 #include "node/identity/metadata_store.hpp"
+#include "node/releases/state_proof.hpp"
 #include "node/state/completion_queue.hpp"
 #include "node/state/digester.hpp"
 #include "node/state/machine_reports.hpp"
@@ -114,6 +115,7 @@ struct CheckerNeeds {
   Proposer& proposer;
   Applier& applier;
   const ProgressWatch& progress;
+  StateProof& proof;
   Raft& raft = node.raft();
   const NodeOptions& options = node.options();
 };
@@ -148,6 +150,8 @@ class Checker : private CheckerNeeds {
   void resume_applying();
   // The machine is idle, and has the state at this check entry.
   void check_state(Index index, std::uint32_t format_level);
+  // The same for a comparison that a starting member has asked for.
+  void compare_state(Index index);
   void digest_finished(const DigestAt& digest);
   // Requests a check after a skipped command, in case some member has applied that command.
   void command_skipped(Index index) { last_skipped_ = index; }

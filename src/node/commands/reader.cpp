@@ -124,12 +124,19 @@ void Reads::end_all(const Error& why, CompletionQueue& completions, bool spares_
 std::optional<Error> Reader::refusal_of(ReadLevel level) const {
   if (!node.runs()) return node.failed_error();
   if (state.is_broken()) return state.why_stopped();
+  if (state.trust() == Trust::changed) return state.why_changed();
   if (progress.is_hung() && (level != ReadLevel::local || progress.blocks_queries())) return health.why_hung();
   if (const Readiness why = health.readiness_to_apply(); why != Readiness::ready && level != ReadLevel::local)
     return Error{ErrorCode::failed, std::string(describe(why))};
   if (reads_.size() < options.max_waiting_reads) return std::nullopt;
   return Error{ErrorCode::overloaded, fmt::format("{} reads are already waiting (max_waiting_reads); try again later",
                                                   options.max_waiting_reads)};
+}
+
+// Without a leader nothing can be proven. Local reads then get the state of the snapshot, which no replay has changed.
+bool Reader::can_read() const {
+  if (!restorer.has_state() || applier.is_recalling()) return false;
+  return state.is_proven() || (state.last_command() == Index() && raft.leader() == nobody);
 }
 
 // The call gets a batch of its own.
@@ -148,7 +155,7 @@ void Reader::read(const ReadOptions& wanted, Completion<Index> done) {
   progress.query_may_follow();
   const std::optional<Index> index = known_index(wanted);
   if (!index) return reads_.add(std::move(done), wanted.deadline);
-  if (restorer.has_state() && !applier.is_recalling() && applier.applied() >= *index)
+  if (can_read() && applier.applied() >= *index)
     return node.completions().add<Index>(std::move(done), applier.applied());
   ask_raft();
   reads_.add_confirmed(*index, std::move(done), wanted.deadline);
@@ -187,7 +194,7 @@ void Reader::run() {
   if (reads_.size() == 0 && !reads_.next_deadline()) return;
   if (reads_.size() > 0) progress.query_may_follow();
   if (const auto hung = health.why_hung()) reads_.end_all(*hung, node.completions(), true);
-  if (restorer.has_state() && !applier.is_recalling()) reads_.applied(applier.applied(), node.completions());
+  if (can_read()) reads_.applied(applier.applied(), node.completions());
   reads_.expire(node.now(), node.completions());
 }
 

@@ -118,6 +118,7 @@ class Reader : private ReaderNeeds {
 
  private:
   [[nodiscard]] std::optional<Error> refusal_of(ReadLevel level) const;
+  [[nodiscard]] bool can_read() const;
   [[nodiscard]] std::optional<Index> known_index(const ReadOptions& wanted) const;
 
   Reads reads_;

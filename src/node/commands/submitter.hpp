@@ -55,6 +55,10 @@ class Submitter : private SubmitterNeeds {
   [[nodiscard]] Context context_of(const Entry& entry, const Envelope& envelope);
   // Call this for each applied entry, in order. `envelope` and `reply` are null if the machine did not see it.
   void applied(LogPosition position, const Envelope* envelope, Reply* reply);
+  // False if no caller on this node waits for the reply to that entry.
+  [[nodiscard]] bool may_await(const Envelope& envelope) const {
+    return envelope.origin == options.raft.id || (envelope.origin == nobody && commands_.size() > 0);
+  }
   // A snapshot has replaced the log. Only forwarded commands that are known to follow it can still get their replies.
   void log_replaced(Index snapshot, const Error& unknown);
   // Ends the commands that are in no log with `unsent`, and all others with `unknown`.

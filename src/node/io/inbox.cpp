@@ -12,8 +12,10 @@ namespace {
 // the steady state.
 bool is_routine(const PeerMessage& message, const Raft& raft) {
   const auto* protocol = std::get_if<Message>(&message.body);
-  if (protocol == nullptr)
+  if (protocol == nullptr) {
+    if (const auto* part = std::get_if<DataPart>(&message.body)) return part->tag == result_report_tag;
     return std::holds_alternative<ForwardRequest>(message.body) || std::holds_alternative<ForwardReply>(message.body);
+  }
   if (protocol->term != raft.term()) return false;
   if (const auto* append = std::get_if<AppendRequest>(&protocol->body))
     return std::ranges::none_of(append->entries, is_for_raft, &Entry::kind);
@@ -99,7 +101,8 @@ void Inbox::dispatch(PeerMessage& message, const Route* route) {
   } else if (const auto* data = std::get_if<DataRequest>(&message.body)) {
     if (!repair.handle_request(from, *data)) exchange.handle_request(from, *data);
   } else if (const auto* arrived = std::get_if<DataPart>(&message.body)) {
-    if (!repair.handle_part(from, *arrived)) exchange.handle_part(from, *arrived);
+    if (!results.handle_part(from, *arrived) && !repair.handle_part(from, *arrived))
+      exchange.handle_part(from, *arrived);
   } else if (const auto* report = std::get_if<MachineReport>(&message.body)) {
     checker.handle_report(from, message.sender, *report);
   }

@@ -40,6 +40,7 @@ struct InboxNeeds {
   SnapshotReceiver& receiver;
   Checker& checker;
   RaftOutput& output;
+  ResultCheck& results;
   Raft& raft = node.raft();
 };
 

@@ -12,6 +12,18 @@
 #include "runtime/machine/stack.hpp"
 
 namespace keel {
+namespace {
+
+bool has_report(const Entry& entry, ResultReport::Kind kind) {
+  return entry.kind == EntryKind::check && !entry.payload.empty() &&
+         entry.payload.bytes().front() == std::byte{std::to_underlying(kind)};
+}
+
+bool needs_digest(const Entry& check) {
+  return check.payload.empty() || has_report(check, ResultReport::Kind::comparison);
+}
+
+}  // namespace
 
 MachineFeed::MachineFeed(const MachineFeedNeeds& needs) : MachineFeedNeeds(needs) {
   applier.connect(*this);
@@ -86,7 +98,7 @@ void MachineFeed::truncated(IndexRange range) {
 }
 
 bool MachineFeed::is_ready(const Entry& entry) {
-  if (entry.kind == EntryKind::check && checker.waits_for_snapshot()) return false;
+  if (entry.kind == EntryKind::check && needs_digest(entry) && checker.waits_for_snapshot()) return false;
   if (!versions.may_apply(entry)) return false;
   if (versions.skips(entry.index)) return true;
   if (stops_for_sessions(entry)) return false;
@@ -128,7 +140,7 @@ void MachineFeed::learn(const Entry& entry, const Envelope* envelope) {
   if (entry.index == founding_index) founding.learn(wire::envelope_of(entry.payload).origin_tag);
   retention.applied(entry);
   if (entry.kind == EntryKind::command || entry.kind >= EntryKind::application) return;
-  node.steady().end();
+  if (!has_report(entry, ResultReport::Kind::results)) node.steady().end();
   if (entry.kind == EntryKind::timer) has_fired_timer_ = true;
   if (entry.kind == EntryKind::session) has_opened_session_ = true;
   if (entry.kind == EntryKind::hold) holds.applied(entry);
@@ -148,10 +160,10 @@ void MachineFeed::applied(const Entry& entry, const Envelope* envelope, Reply* r
   learn(entry, envelope);
   if (entry.kind == EntryKind::session && !entry.payload.empty()) warn_of_missing_sessions();
   if (entry.index == options.skip_entry && !reaches_machine(entry.kind)) warn_of_wrong_skip();
-  if (entry.kind != EntryKind::hold) return submitter.applied({entry.term, entry.index}, envelope, reply);
+  if (entry.kind != EntryKind::hold) return results.applied(entry, envelope, reply);
   const Envelope origin = wire::envelope_of(entry.payload);
   Reply none;
-  submitter.applied({entry.term, entry.index}, &origin, &none);
+  results.applied(entry, &origin, &none);
 }
 
 // Missing sessions cause only a warning: a program may have sessions of its own, or a wrapper that hides its
@@ -182,6 +194,10 @@ void MachineFeed::skipped(const Entry& entry) {
 }
 
 void MachineFeed::check_state(Index index, std::uint32_t format_level) { checker.check_state(index, format_level); }
+
+void MachineFeed::check_report(const Entry& entry) {
+  if (needs_digest(entry)) checker.compare_state(entry.index);
+}
 
 // The machine's pending tasks could store the failed batch. A snapshot that needs them would never end.
 void MachineFeed::machine_failed(Index first, Error error) {

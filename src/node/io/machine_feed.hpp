@@ -7,6 +7,7 @@
 #include "node/background/checker.hpp"
 #include "node/commands/submitter.hpp"
 #include "node/identity/founding.hpp"
+#include "node/releases/result_check.hpp"
 #include "node/snapshots/snapshotter.hpp"
 #include "node/state/applier.hpp"
 #include "node/state/runtime.hpp"
@@ -36,6 +37,7 @@ struct MachineFeedNeeds {
   MetadataStore& metadata;
   const SnapshotSet& snapshot_set;
   Restorer& restorer;
+  ResultCheck& results;
   const Raft& raft = node.raft();
   const NodeOptions& options = node.options();
 };
@@ -71,6 +73,7 @@ class MachineFeed final : private MachineFeedNeeds, private ApplySink {
   void recalled(const Entry& entry) override;
   void skipped(const Entry& entry) override;
   void check_state(Index index, std::uint32_t format_level) override;
+  void check_report(const Entry& entry) override;
   void machine_failed(Index first, Error error) override;
   void log_unreadable(Index first, Error error) override;
   void wake() override;

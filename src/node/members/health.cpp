@@ -30,6 +30,8 @@ std::string_view describe(Readiness readiness) {
     case Readiness::receiving_snapshot: return "receiving a snapshot";
     case Readiness::catching_up: return "catching up with the leader";
     case Readiness::unknown_to_leader: return "the leader has not met this node since its start";
+    case Readiness::results_changed: return "this node's release changes past results (docs/guide/upgrades.md)";
+    case Readiness::comparing_state: return "comparing this node's state with what callers were given";
   }
   return "unknown";
 }
@@ -40,14 +42,14 @@ std::string_view describe(Readiness readiness) {
 // Likewise a leader whose machine hangs ranks as loading, and other nodes do so earlier and for longer. A command that
 // is slow everywhere then moves no leadership, although the members begin and end it at different times.
 Fitness Health::fitness() {
-  if (state.is_broken() || raft.is_stalled()) return Fitness::broken;
+  if (state.is_broken() || raft.is_stalled() || state.trust() == Trust::changed) return Fitness::broken;
   const bool leads = raft.role() == RoleName::leader;
   if (progress.is_hung()) return leads ? Fitness::loading : Fitness::broken;
   if (!leads && progress.is_nearly_hung()) return Fitness::loading;
   if (!restorer.has_state() || !clock.known() ||
       applier.position() < std::min(node.last_index_at_start(), raft.commit()) || gate.lacks_data(applier.position()))
     return Fitness::loading;
-  if (is_unproven_replica()) return Fitness::loading;
+  if (is_unproven_replica() || !state.is_proven()) return Fitness::loading;
   space.check_free_bytes();
   const bool has_space = raft.role() == RoleName::leader ? !space.is_full() : space.has_space_to_lead();
   if (!has_space) return Fitness::full;
@@ -72,6 +74,7 @@ bool Health::is_unproven_replica() const {
 Readiness Health::readiness_to_apply() const {
   if (state.differs()) return Readiness::state_differs;
   if (state.is_broken()) return Readiness::machine_failed;
+  if (state.trust() == Trust::changed) return Readiness::results_changed;
   if (versions.held_at() != Index())
     return has_level_two(raft) ? Readiness::skip_needs_majority : Readiness::skip_needs_format;
   if (raft.is_stalled()) return Readiness::disk_stalled;
@@ -89,6 +92,7 @@ std::optional<Error> Health::why_not_ready() {
   const Readiness why = readiness();
   if (why == Readiness::ready) return std::nullopt;
   Error error{why == Readiness::log_full ? ErrorCode::overloaded : ErrorCode::no_leader, std::string(describe(why))};
+  if (why == Readiness::results_changed) error.message = state.why_changed().message;
   return why == Readiness::no_leader ? node.with_cause(std::move(error)) : std::move(error);
 }
 
@@ -104,14 +108,14 @@ Readiness Health::readiness() {
     if (leader->is_cut_off) return Readiness::cut_off;
     if (gate.gated_voter() != nobody) return Readiness::no_gate;
     if (space.is_full() && !space.fits(SpaceUse::command)) return Readiness::log_full;
-    return Readiness::ready;
+    return state.is_proven() ? Readiness::ready : Readiness::comparing_state;
   }
   if (metadata.notes().joining) return Readiness::joining;
   if (!raft.is_member()) return Readiness::not_member;
   if (snapshot_set.is_receiving()) return Readiness::receiving_snapshot;
   if (!catch_up.is_caught_up()) return Readiness::catching_up;
   if (!identity.is_known_to(raft.leader())) return Readiness::unknown_to_leader;
-  return Readiness::ready;
+  return state.is_proven() ? Readiness::ready : Readiness::comparing_state;
 }
 
 }  // namespace keel

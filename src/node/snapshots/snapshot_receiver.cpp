@@ -32,16 +32,16 @@ std::optional<Instant> SnapshotReceiver::next_deadline() const {
   return arriving_->given_up ? std::nullopt : arriving_->window.next_deadline();
 }
 
-// A node that has lost its state asks the leader for an offer. The request names the log's base, because this log must
-// have the entries after the snapshot. A node whose machine is stuck asks likewise.
+// A node that has lost its state asks the leader for an offer, and so does one whose machine is stuck.
 void SnapshotReceiver::ask_for_snapshot() {
   const NodeId leader = raft.leader();
   const Instant now = node.now();
-  const bool needs_one = relief.wanted() || (state.is_lost() && !restorer.is_installing());
-  if (!needs_one || arriving_ || now < next_question_) return;
+  std::optional<Index> wanted = relief.wanted();
+  if (!wanted && !restorer.is_installing()) wanted = state.wanted_snapshot();
+  if (!wanted || arriving_ || now < next_question_) return;
   if (leader == nobody || leader == options.raft.id || (state.is_lost() && raft.is_asleep())) return;
   next_question_ = now + raft.options().heartbeat_interval;
-  const LogPosition first = relief.wanted() ? LogPosition{raft.term(), *relief.wanted()} : raft.log().base();
+  const LogPosition first = wanted == raft.log().base().index ? raft.log().base() : LogPosition{raft.term(), *wanted};
   messenger.send(leader, SnapshotRequest{.id = {.position = first, .checksum = 0}});
 }
 
@@ -54,7 +54,7 @@ bool SnapshotReceiver::waits_for_restore(Index offered) const {
 
 void SnapshotReceiver::handle_offer(NodeId from, const SnapshotOffer& offer) {
   const Index index = offer.id.position.index;
-  const bool is_new = index > raft.commit() || (state.is_lost() && index >= raft.log().base().index);
+  const bool is_new = index > raft.commit() || index >= state.wanted_snapshot().value_or(index.next());
   const bool is_needed = from == raft.leader() && (is_new || relief.wants(index));
   if (store == nullptr || !is_needed || waits_for_restore(index)) return;
   if (metadata.notes().recovery_state.was_contradicted && !raft.log().has(offer.id.position)) {

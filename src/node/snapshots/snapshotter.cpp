@@ -8,6 +8,7 @@
 
 #include "node/state/call_machine.hpp"
 #include "node/state/old_log_store.hpp"
+#include "runtime/machine/catching.hpp"
 
 namespace keel {
 namespace {
@@ -35,6 +36,9 @@ std::unexpected<Error> abandoned_for_leader() {
 void Snapshotter::run() {
   if (store == nullptr) return;
   found_busy_ = applier.is_applying();
+  if (const auto read = catching([this] { read_if_confirmed(); }); !read) {
+    if (auto waiting = take_waiting(reading_)) waiting(std::unexpected(read.error()));
+  }
   snapshot_set.retry_removal();
   if (const auto entry = repair.unreadable_from();
       entry && !keeps_for_consumers(*entry) && snapshot_set.compact_past(*entry))
@@ -115,7 +119,7 @@ void Snapshotter::warn_of_growth() {
 
 bool Snapshotter::needs_snapshot() {
   if (snapshot_set.is_saving() || snapshot_set.is_receiving() || !restorer.has_state() ||
-      !snapshot_set.is_supported() || state.is_broken())
+      !snapshot_set.is_supported() || state.is_broken() || !state.is_proven())
     return false;
   if (digester.holds_snapshot() || node.now() < leader_first_until_) return false;
   if (applier.is_applying() || applier.position() != applier.applied() || applier.position() <= snapshot_set.newest())
@@ -186,14 +190,14 @@ void Snapshotter::save_snapshot() {
     return snapshot_failed(source.error());
   }
   const auto abandoned = std::make_shared<bool>(false);
-  auto reading = std::make_shared<Reading>(std::move(*source));
+  auto reading = std::make_shared<Reading>(std::move(*source), base.position.index,
+                                           node.now() + (timeouts_for_a_leader * raft.options().election_timeout));
   reading_ = reading;
-  auto read = [reading = std::move(reading), abandoned](std::size_t max_bytes, Completion<Bytes> done) {
+  auto read = [this, reading = std::move(reading), abandoned](std::size_t max_bytes, Completion<Bytes> done) {
     if (*abandoned) return done(abandoned_for_leader());
     reading->waiting = std::move(done);
-    reading->source->read(max_bytes, once([weak = std::weak_ptr(reading)](Result<Bytes> piece) {
-                            if (auto waiting = take_waiting(weak)) waiting(std::move(piece));
-                          }));
+    reading->wanted_bytes = max_bytes;
+    read_if_confirmed();
   };
   abandoned_ = abandoned;
   digests.note_own(base.position.index);
@@ -212,6 +216,17 @@ void Snapshotter::save_snapshot() {
                         snapshot_failed(saved.error());
                       }
                     });
+}
+
+// A follower's last results may still turn out to differ from the leader's. Its save then ends before the first byte. The
+// wait is bounded, because a full disk takes no record of results until a snapshot has made room.
+void Snapshotter::read_if_confirmed() {
+  Reading* const reading = reading_.lock().get();  // the store owns it, and may destroy it inside the read
+  if (reading == nullptr || !reading->waiting || reading->wanted_bytes == 0) return;
+  if (!state.is_confirmed(reading->index) && raft.leader() != nobody && node.now() < reading->patience_ends) return;
+  reading->source->read(std::exchange(reading->wanted_bytes, 0), once([weak = reading_](Result<Bytes> piece) {
+                          if (auto waiting = take_waiting(weak)) waiting(std::move(piece));
+                        }));
 }
 
 // Takes the store's pending read; empty if no read is pending.
@@ -270,6 +285,8 @@ void Snapshotter::take(Completion<Index> done) {
     refused = node.failed_error();
   } else if (state.is_broken()) {
     refused = state.why_stopped();
+  } else if (state.trust() == Trust::changed) {
+    refused = state.why_changed();
   } else if (!snapshot_set.is_supported()) {
     refused = Error{ErrorCode::unsupported, "this node has no snapshot store, or its state machine has no snapshots"};
   }
@@ -295,8 +312,8 @@ void Snapshotter::fail_stuck_calls() {
   // After a restart there may be nothing to save until a leader says what is committed, or replaces a lost state or a
   // damaged entry.
   const bool awaits_copy = applier.position() < applier.applied() && repair.seeks_copies();
-  const bool needs_leader =
-      applier.position() == Index() || state.is_lost() || applier.applied() > raft.commit() || awaits_copy;
+  const bool needs_leader = applier.position() == Index() || state.is_lost() || applier.applied() > raft.commit() ||
+                            awaits_copy || !state.is_proven();
   if (!callers_.empty() && needs_leader && raft.leader() == nobody && !state.is_broken()) {
     if (!patience_ends_) patience_ends_ = node.now() + (timeouts_for_a_leader * raft.options().election_timeout);
     if (node.now() < *patience_ends_) return;

@@ -84,7 +84,10 @@ class Snapshotter : private SnapshotterNeeds {
   // The machine's source, and the store's read that waits for it. Ends when the store lets go of the source.
   struct Reading {
     std::unique_ptr<SnapshotSource> source;
+    Index index;
+    Instant patience_ends;  // with results that the leader has not confirmed
     Completion<Bytes> waiting = nullptr;
+    std::size_t wanted_bytes = 0;  // by `waiting`, until the source is asked
   };
 
   [[nodiscard]] bool keeps_for_consumers(Index damaged) const;
@@ -95,6 +98,7 @@ class Snapshotter : private SnapshotterNeeds {
   bool admit_for_peer();
   bool ask_policy();
   void save_snapshot();
+  void read_if_confirmed();
   static Completion<Bytes> take_waiting(const std::weak_ptr<Reading>& weak);
   void snapshot_saved(const SnapshotInfo& saved);
   void snapshot_failed(const Error& why);

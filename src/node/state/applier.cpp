@@ -173,7 +173,7 @@ void Applier::apply_batch(std::vector<Entry> entries, const std::weak_ptr<const 
       KEEL_ASSERT(configuration, "Raft has decoded every configuration in its log");
       follow(*configuration);
     } else if (entry.kind == EntryKind::check) {
-      sink_->check_state(entry.index, format_level_);
+      entry.payload.empty() ? sink_->check_state(entry.index, format_level_) : sink_->check_report(entry);
     } else if (!is_for_raft(entry.kind) && entry.kind != EntryKind::hold) {
       sink_->skipped(entry);
     }

@@ -30,6 +30,8 @@ class ApplySink {
   virtual void skipped(const Entry& entry) = 0;  // called for a skipped command, or an entry of an unknown kind
   // The machine is idle, and has the state at this check entry.
   virtual void check_state(Index index, std::uint32_t format_level) = 0;
+  // The same for a check entry with a payload.
+  virtual void check_report(const Entry& /*entry*/) {}
   virtual void machine_failed(Index first, Error error) = 0;
   virtual void log_unreadable(Index first,
                               Error error) = 0;  // the sink then calls `stop`, `give_up_from` or `wait_for_data`

@@ -51,7 +51,28 @@ void MachineState::stop_applying() {
   node.wake();
 }
 
+bool MachineState::needs_proof() const {
+  const bool has_past = last_command_ != Index() || restores_ > 0 || node.last_index_at_start() > Index(1);
+  return trust_ == Trust::changed ||
+         (has_past && raft.configurations().current()->format_level >= format_with_host_facts);
+}
+
+void MachineState::set_changed(const Error& why) {
+  trust_ = Trust::changed;
+  why_changed_ = why.message;
+  is_lost_ = true;
+  wanted_.reset();
+  applier.hold();
+}
+
+// This log must have the entries after the snapshot.
+std::optional<Index> MachineState::wanted_snapshot() const {
+  if (!is_lost_ || (trust_ == Trust::changed && (!wanted_ || is_broken_))) return std::nullopt;
+  return std::max(raft.log().base().index, wanted_.value_or(Index()));
+}
+
 void MachineState::restored(const LogBase& base) {
+  ++restores_;
   is_lost_ = false;
   applier.restored(base);
   restored_at_ = base.position.index;
@@ -65,7 +86,9 @@ void MachineState::reached(const LogBase& snapshot) {
 
 void MachineState::applied(const Entry& entry, const Envelope* envelope) {
   log_bytes_ += entry.payload.size() + Log::entry_overhead;
-  if (envelope != nullptr) log_time_ = envelope->wall_time;
+  if (envelope == nullptr) return;
+  log_time_ = envelope->wall_time;
+  last_command_ = entry.index;
 }
 
 void MachineState::report_to_raft() {

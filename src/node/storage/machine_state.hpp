@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <string>
 
 #include "node/identity/metadata_store.hpp"
 #include "node/state/applier.hpp"
@@ -11,6 +12,9 @@
 #include "node/state/runtime.hpp"
 
 namespace keel {
+
+// Whether a state is the one that callers were told of: see StateProof.
+enum class Trust : std::uint8_t { proven, unproven, changed };
 
 struct MachineStateNeeds {
   Runtime& node;
@@ -46,10 +50,25 @@ class MachineState : private MachineStateNeeds {
   [[nodiscard]] bool is_suspect() const { return is_suspect_; }
   void set_suspect(bool is_suspect) { is_suspect_ = is_suspect; }
 
+  [[nodiscard]] Trust trust() const { return trust_; }
+  void set_trust(Trust trust) { trust_ = trust; }
+  // Also true while there is nothing to prove.
+  [[nodiscard]] bool is_proven() const { return trust_ == Trust::proven || !needs_proof(); }
+  // The state counts as lost, but no snapshot is asked for until `want_snapshot`.
+  void set_changed(const Error& why);
+  [[nodiscard]] Error why_changed() const { return {ErrorCode::failed, why_changed_}; }
+  // Whether the leader had the same results up to this entry: see ResultCheck.
+  [[nodiscard]] bool is_confirmed(Index index) const { return index <= unconfirmed_after_.value_or(index); }
+  void set_unconfirmed_after(std::optional<Index> index) { unconfirmed_after_ = index; }
+
   // No snapshot here is intact, so the leader's is needed.
   [[nodiscard]] bool is_lost() const { return is_lost_; }
   void lose() { is_lost_ = true; }
+  // The entry that a snapshot must contain to replace the lost state; empty if none is wanted now.
+  [[nodiscard]] std::optional<Index> wanted_snapshot() const;
+  void want_snapshot(Index entry) { wanted_ = entry; }
   void restored(const LogBase& base);
+  [[nodiscard]] std::uint64_t restores() const { return restores_; }
   // The entry up to which the state was built without computing digests: from disk, from a snapshot or by a replay.
   [[nodiscard]] Index restored_at() const { return restored_at_; }
   void passed_check(Index index) { restored_at_ = index; }
@@ -60,6 +79,8 @@ class MachineState : private MachineStateNeeds {
   void reached(const LogBase& snapshot);
   // The time of the last applied command.
   [[nodiscard]] WallTime log_time() const { return log_time_; }
+  // The last command that was applied since the start; 0: none.
+  [[nodiscard]] Index last_command() const { return last_command_; }
   // The bytes of the entries applied since the newest snapshot was taken.
   [[nodiscard]] std::uint64_t log_bytes() const { return log_bytes_; }
   void snapshot_covers(std::uint64_t bytes) { log_bytes_ -= std::min(log_bytes_, bytes); }
@@ -69,13 +90,20 @@ class MachineState : private MachineStateNeeds {
 
  private:
   void stop_applying();
+  [[nodiscard]] bool needs_proof() const;
 
   Stopped stopped_;
   std::optional<Error> failure_;
   bool is_broken_ = false;
   bool is_suspect_ = false;
   bool is_lost_ = false;
+  Trust trust_ = Trust::proven;
+  std::string why_changed_;
+  std::optional<Index> unconfirmed_after_;
+  std::optional<Index> wanted_;
+  std::uint64_t restores_ = 0;
   Index restored_at_;
+  Index last_command_;
   Index reported_;
   WallTime log_time_;
   std::uint64_t log_bytes_ = 0;

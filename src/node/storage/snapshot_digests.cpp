@@ -28,9 +28,9 @@ void SnapshotDigests::note(const DigestAt& digest) {
   metadata.write();
 }
 
-DigestAt SnapshotDigests::newest() const {
+DigestAt SnapshotDigests::at(Index index) const {
   const auto& stored = metadata.notes().snapshot_digests;
-  const auto found = std::ranges::find(stored, snapshot_set.newest(), &DigestAt::index);
+  const auto found = std::ranges::find(stored, index, &DigestAt::index);
   return found == stored.end() ? DigestAt{} : *found;
 }
 

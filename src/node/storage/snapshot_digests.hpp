@@ -24,12 +24,12 @@ class SnapshotDigests : private SnapshotDigestsNeeds {
   void note_own(Index index);
   void note_received(NodeId sender, Index index);
   // The digest of the newest snapshot; empty if there is none.
-  [[nodiscard]] DigestAt newest() const;
+  [[nodiscard]] DigestAt newest() const { return at(snapshot_set.newest()); }
+  // One digest without a snapshot is kept too, until the next one is noted.
+  void note(const DigestAt& digest);
+  [[nodiscard]] DigestAt at(Index index) const;
   // Error: `invalid`.
   [[nodiscard]] Result<void> check_restored(Index index) const;
-
- private:
-  void note(const DigestAt& digest);
 };
 
 }  // namespace keel

@@ -35,6 +35,7 @@ struct MachineStack {
   bool lacks_sessions = false;  // not set if a wrapper may hide them, or the program may have sessions of its own
   bool offers_timers = false;
   bool may_be_on_disk = false;
+  bool records_results = false;
 };
 
 [[nodiscard]] MachineStack describe_machine(StateMachine& machine, const MachineTraits& traits);

@@ -44,6 +44,7 @@ void TimerMachine::load_stored(DurableMachine* durable, DurableMachine* database
 }
 
 void TimerMachine::apply(std::span<Command> commands, Index up_to, Completion<Replies> done) {
+  if (stack_.records_results) table_->results().begin(commands);
   bool has_timer = false;
   for (Command& command : commands) {
     command.timers = stack_.offers_timers ? table_.get() : nullptr;

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "keel/port/durable_machine.hpp"
+#include "runtime/machine/batch_results.hpp"
 #include "runtime/machine/passed_over.hpp"
 #include "runtime/machine/stored_history.hpp"
 #include "runtime/machine/timer_format.hpp"
@@ -83,6 +84,9 @@ class TimerTable {
   [[nodiscard]] PassedOver& passed_over() { return passed_over_; }
   // The history number is kept here because it reaches a DurableMachine by the same path as the timers.
   [[nodiscard]] StoredHistory& history() { return history_; }
+  // Likewise the results, because commands reach this table through all wrappers and threads.
+  [[nodiscard]] BatchResults& results() { return results_; }
+  [[nodiscard]] const BatchResults& results() const { return results_; }
 
   // While this is set, a leader fires no timers. Only on the node's executor.
   void set_paused(bool is_paused) { is_paused_ = is_paused; }
@@ -171,6 +175,7 @@ class TimerTable {
   std::uint64_t digest_ = 0;
   Index newest_;  // no timer was set by a later command
   PassedOver passed_over_;
+  BatchResults results_;
   StoredHistory history_;
   std::vector<std::weak_ptr<Reader>> readers_;
   std::vector<Offer> offers_;

@@ -82,6 +82,7 @@ void for_each_field(Report& report, Field&& field) {
   field("check_index", report.check_index);
   field("check_outcome", report.check_outcome);
   field("differs_at", report.differs_at);
+  field("results_changed", report.results_changed);
   field("tls", report.tls);
   field("certificate_expires_ms", report.certificate_expires_ms);
   field("groups", report.groups);

@@ -4,6 +4,7 @@
 
 #include "core/base/try.hpp"
 #include "keel/storage/memory_log_store.hpp"
+#include "node/shared_node.hpp"
 #include "runtime/machine/stack.hpp"
 #include "server/group/genesis.hpp"
 #include "server/group/invitation.hpp"
@@ -27,6 +28,7 @@ GenesisFit fit_of_genesis(const GroupCore::Parts& parts) {
 
 Result<void> GroupCore::start(const ReplicaOptions& options, const ReplicaSettings& settings, Parts parts) {
   has_gate_ = options.gate != nullptr;
+  closing_snapshot_time_ = options.closing_snapshot_time;
   const StateMachine& machine = parts.machine;
   Disk& disk = parts.disk;
   Result<void> started = start_node(options, settings, std::move(parts));
@@ -153,7 +155,20 @@ void GroupCore::hand_over(Task done) {
       nobody, [this, done = std::move(done)](const Result<void>&) mutable { executor_.post(std::move(done)); });
 }
 
+// Without the snapshot the next start replays the log, so no error matters here.
+void GroupCore::save_last_snapshot(Task done) {
+  const Duration time = SharedNode::closing_snapshot_time(*node_, closing_snapshot_time_);
+  if (time <= Duration()) return done();
+  after_saving_ = std::move(done);
+  const auto finish = [this] { std::exchange(after_saving_, nullptr)(); };
+  saved_by_.after(std::min(time, Duration::max() / 4), finish);
+  node_->take_snapshot([this, finish](const Result<Index>&) {
+    if (saved_by_.is_set()) saved_by_.after({}, finish);
+  });
+}
+
 void GroupCore::stop() {
+  saved_by_.cancel();
   look_again_.cancel();
   calls_.stop();
   if (node_) node_->stop();

@@ -59,6 +59,8 @@ class GroupCore {
 
   // Refuses further calls, and transfers leadership if this node leads. Then runs `done`, perhaps at once.
   void hand_over(Task done);
+  // Saves the snapshot of a closing node, if one is due. Then runs `done`, perhaps at once, unless the group has stopped.
+  void save_last_snapshot(Task done);
   // Answers all calls. May be called from a callback of the node, and before or during the start.
   void stop();
 
@@ -73,6 +75,8 @@ class GroupCore {
   Executor& executor_ = platform_.executor();
   Announcer& announcer_;
   CallQueue calls_{executor_};  // declared before `node_`, which holds calls
+  Task after_saving_;           // likewise these two, which a call uses
+  ScopedTimer saved_by_{executor_};
   std::unique_ptr<LogStore> log_;
   std::unique_ptr<FileSnapshotStore> snapshots_;
   std::unique_ptr<SoleVoterMark> mark_;
@@ -80,6 +84,7 @@ class GroupCore {
   std::unique_ptr<Joiner> joiner_;       // null without ReplicaOptions::join_through
   std::unique_ptr<ClusterWatch> watch_;  // null without ReplicaOptions::log
   ScopedTimer look_again_{executor_};
+  std::optional<Duration> closing_snapshot_time_;
   bool has_gate_ = false;
 };
 

@@ -76,6 +76,7 @@ std::optional<Term> LeaderWork::term_to_lead() const {
   const Member* const self = status.members->find(status.raft.id);
   const bool is_fit = status.state == NodeState::running && !status.failure && status.differs_at == Index() &&
                       self != nullptr && self->role == MemberRole::voter;
+  if (status.readiness == Readiness::results_changed) return std::nullopt;
   if (!is_fit || !status.raft.ready || status.raft.transferring_to != nobody) return std::nullopt;
   return status.raft.term;
 }

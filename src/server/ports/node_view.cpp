@@ -100,6 +100,8 @@ NodeReport report_of(const NodeView& view) {
   if (status.check) report.check_index = status.check->index.value();
   if (status.check) report.check_outcome = to_string(status.check->outcome);
   if (status.differs_at != Index()) report.differs_at = status.differs_at.value();
+  if (status.readiness == Readiness::results_changed && status.not_ready)
+    report.results_changed = status.not_ready->message;
   if (view.certificate_expires) {
     report.tls = view.requires_tls ? "required" : "optional";
     report.certificate_expires_ms = static_cast<std::uint64_t>(view.certificate_expires->time_since_epoch().count());

@@ -186,7 +186,7 @@ void ServerCore::close(Completion<void> done) {
   leader_work_.close();
   if (is_stopped_) return;  // a task's stop callback may have called `stop`
   group_.hand_over([this] {
-    if (!is_stopped_ && machine_) machine_->drain([this] { stop(); });
+    if (!is_stopped_ && machine_) group_.save_last_snapshot([this] { machine_->drain([this] { stop(); }); });
   });
 }
 

@@ -52,6 +52,25 @@ Result<void> read_skip_variable(ReplicaOptions& options) {
   return {};
 }
 
+// Likewise for NodeOptions::accept_results_up_to.
+Result<void> read_accept_variable(ReplicaOptions& options) {
+  const char* const set = std::getenv("KEEL_ACCEPT_RESULTS");
+  const std::string_view text = typed::trimmed(set == nullptr ? "" : set);
+  if (text.empty()) return {};
+  const auto index = units::parse_number(text);
+  if (!index) {
+    return fail(ErrorCode::invalid,
+                fmt::format("invalid environment variable KEEL_ACCEPT_RESULTS '{}': expected the index that the "
+                            "node's message names",
+                            excerpt(text)));
+  }
+  options.tune = [own = std::move(options.tune), last = Index(*index)](ReplicaSettings& settings) {
+    settings.node.accept_results_up_to = last;
+    if (own) own(settings);
+  };
+  return {};
+}
+
 // Each callback gets a handler of its own. One handler for a batch would be cheaper, but would let them overtake the
 // callbacks of other calls, and run after the loop was stopped.
 class PostedAnswers final : public CallQueue::Answers {
@@ -124,6 +143,7 @@ struct Replica::OpenSession {
 
 Result<void> Replica::Core::open(ReplicaOptions options, StateMachine& machine) {
   KEEL_TRY(read_skip_variable(options));
+  KEEL_TRY(read_accept_variable(options));
   if (!options.log)
     options.log =
         default_log("keel: node " + std::to_string(options.id) + ": ", options.log_levels, platform().executor());

@@ -15,16 +15,17 @@ Return with_nulls(Return (*function)(Parameters...)) {
 
 TEST(CArguments, NullsAreInvalid) {
   const auto codes = [](auto... functions) { return std::vector<int>{code_of(with_nulls(functions))...}; };
-  EXPECT_THAT(codes(keel_command_schedule, keel_replica_open, keel_replica_close, keel_replica_submit,
-                    keel_replica_submit_async, keel_replica_read, keel_replica_read_async, keel_session_open,
-                    keel_session_open_async, keel_session_submit, keel_session_submit_async, keel_replica_while_leading,
-                    keel_replica_status, keel_replica_change_members, keel_replica_change_members_async,
-                    keel_replica_change_user, keel_replica_change_user_async, keel_replica_backup,
-                    keel_replica_backup_async, keel_restore, keel_client_open, keel_client_close, keel_client_submit,
-                    keel_client_submit_async, keel_client_read, keel_client_read_async, keel_replica_follow,
-                    keel_client_follow, keel_consumer_next, keel_consumer_next_async, keel_consumer_read_snapshot,
-                    keel_consumer_read_snapshot_async, keel_consumer_release, keel_consumer_release_async),
-              ::testing::Each(KEEL_INVALID));
+  EXPECT_THAT(
+      codes(keel_command_schedule, keel_command_record_result, keel_replica_open, keel_replica_close,
+            keel_replica_submit, keel_replica_submit_async, keel_replica_read, keel_replica_read_async,
+            keel_session_open, keel_session_open_async, keel_session_submit, keel_session_submit_async,
+            keel_replica_while_leading, keel_replica_status, keel_replica_change_members,
+            keel_replica_change_members_async, keel_replica_change_user, keel_replica_change_user_async,
+            keel_replica_backup, keel_replica_backup_async, keel_restore, keel_client_open, keel_client_close,
+            keel_client_submit, keel_client_submit_async, keel_client_read, keel_client_read_async, keel_replica_follow,
+            keel_client_follow, keel_consumer_next, keel_consumer_next_async, keel_consumer_read_snapshot,
+            keel_consumer_read_snapshot_async, keel_consumer_release, keel_consumer_release_async),
+      ::testing::Each(KEEL_INVALID));
   EXPECT_EQ(with_nulls(keel_buffer_append), -1);
   EXPECT_EQ(with_nulls(keel_command_cancel), 0);
   EXPECT_EQ(with_nulls(keel_consumer_position), 0u);

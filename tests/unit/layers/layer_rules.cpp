@@ -115,7 +115,8 @@ std::string layer_of(const File& file) {
 const std::vector<std::vector<std::string>> ordered_folders = {
     {"src/core/", "src/runtime/", "src/node/", "src/stores/", "src/client/", "src/server/", "src/c/", "src/sim/"},
     {"src/node/state/", "src/node/identity/", "src/node/storage/", "src/node/members/", "src/node/commands/",
-     "src/node/consumers/", "src/node/snapshots/", "src/node/background/", "src/node/io/", "src/node/"}};
+     "src/node/consumers/", "src/node/snapshots/", "src/node/releases/", "src/node/background/", "src/node/io/",
+     "src/node/"}};
 
 std::optional<std::string> why_out_of_order(const File& from, const File& to) {
   for (const auto& folders : ordered_folders) {

@@ -1,0 +1,154 @@
+#include "node/releases/result_check.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace keel {
+namespace {
+
+// A result is recorded at once, unless the last record is very recent. These two bound what a dying leader leaves
+// unrecorded, beside the entries in flight.
+constexpr int records_per_heartbeat = 4;
+constexpr std::size_t results_per_record = 256;
+constexpr std::size_t max_early_reports = 16;
+constexpr std::size_t max_held_replies = 1u << 16;
+
+}  // namespace
+
+// Whoever has installed the snapshot has ended the calls before it.
+void ResultCheck::follow_restore() {
+  if (std::exchange(restores_, state.restores()) == restores_) return;
+  own_ = {};
+  last_result_ = confirmed_ = {};
+  held_.clear();
+}
+
+void ResultCheck::note_result(const Entry& entry, const Envelope* envelope) {
+  follow_restore();
+  std::uint32_t hash = envelope == nullptr ? 0 : machine.table().results().hash_at(entry.index);
+  // A timer that no longer fires changes the past too.
+  if (hash == 0 && entry.kind == EntryKind::timer &&
+      raft.configurations().current()->format_level >= format_with_host_facts)
+    hash = 1;
+  own_.add(entry.index, hash);
+  if (hash != 0) last_result_ = entry.index;
+  if (raft.role() == RoleName::leader && entry.term == raft.term() && state.is_proven()) {
+    confirmed_ = entry.index;
+    const NodeId origin = envelope == nullptr ? nobody : envelope->origin;
+    if (origin != nobody && own_.size() > 0 && std::ranges::count(waiting_peers_, origin) == 0)
+      waiting_peers_.push_back(origin);
+  }
+  if (entry.kind != EntryKind::check) return;
+  const auto report = decode_result_report(entry.payload.bytes());
+  if (!report || report->index >= entry.index) return;
+  if (report->kind == ResultReport::Kind::digest) proof.leader_reported(*report);
+  if (report->kind != ResultReport::Kind::results) return;
+  compare(*report, {});  // the log counts, even if an earlier leader's message has confirmed these results
+  own_.forget_up_to(report->index);
+}
+
+void ResultCheck::compare(const ResultReport& theirs, Index after) {
+  const Index accepted = std::min(node.options().accept_results_up_to, node.last_index_at_start());
+  if (const auto index = own_.first_difference(theirs, std::max(after, accepted)))
+    return proof.found_change("the result", *index);
+  confirmed_ = std::max(confirmed_, theirs.index);
+}
+
+void ResultCheck::pass_on(LogPosition position, const Envelope* envelope, Reply* reply) {
+  if (held_.size() == max_held_replies) {
+    const Error unknown{ErrorCode::timed_out, "the leader has not confirmed the result; the command may have applied"};
+    submitter.end_all(unknown, unknown);
+  }
+  if (submitter.waiting() == 0) held_.clear();
+  if (submitter.waiting() == 0 || (held_.empty() && confirmed_ >= last_result_ && state.is_proven()))
+    return submitter.applied(position, envelope, reply);
+  if (envelope == nullptr) return held_.push_back({position, std::nullopt, {}, last_result_});
+  held_.push_back({position, *envelope, submitter.may_await(*envelope) ? std::move(*reply) : Reply(), last_result_});
+}
+
+bool ResultCheck::handle_part(NodeId from, const DataPart& part) {
+  using enum ResultReport::Kind;
+  if (part.tag != result_report_tag) return false;
+  auto report = decode_result_report(part.bytes.bytes());
+  if (!report) {
+    node.reject(from, "DataPart", RejectReason::malformed);
+  } else if (report->kind == ask_results || report->kind == ask_comparison) {
+    if (!is_on_) messenger.send(from, message_of({.kind = records_nothing}));
+    if (is_on_ && report->kind == ask_comparison) proof.peer_asks(report->index);
+    if (is_on_ && report->kind == ask_results && proof.decides()) waiting_peers_.push_back(from);
+  } else if (report->kind == records_nothing && from == raft.leader()) {
+    unrecorded_term_ = raft.term();
+    proof.leader_records_nothing();
+  } else if (report->kind == results && is_on_ && raft.cluster().is_member(from)) {
+    if (messages_.size() == max_early_reports) messages_.pop_back();
+    messages_.push_back(std::move(*report));
+  }
+  return true;
+}
+
+void ResultCheck::exchange_results() {
+  follow_restore();
+  // A message leaves out what earlier entries have recorded, so it counts only after those were applied.
+  std::erase_if(messages_, [this](const ResultReport& report) {
+    if (report.index <= applier.position()) compare(report, confirmed_);
+    return report.index <= applier.position();
+  });
+  const bool decides = proof.decides();
+  if (decides || unrecorded_term_ == raft.term()) confirmed_ = applier.position();
+  state.set_unconfirmed_after(last_result_ > confirmed_ ? std::optional(confirmed_) : std::nullopt);
+  release_replies();
+  if (!decides) return ask_leader();
+  tell_followers();
+  record_if_due();
+}
+
+void ResultCheck::release_replies() {
+  if (held_.empty() || !state.is_proven()) return;
+  auto each = held_.begin();
+  for (; each != held_.end() && each->needs <= confirmed_; ++each) {
+    const Envelope* const envelope = each->envelope ? &*each->envelope : nullptr;
+    submitter.applied(each->position, envelope, envelope == nullptr ? nullptr : &each->reply);
+    due_.reset();
+  }
+  held_.erase(held_.begin(), each);
+}
+
+// The leader's message may be lost, and a new leader may have these entries only in a snapshot.
+void ResultCheck::ask_leader() {
+  waiting_peers_.clear();
+  const bool waits = (!held_.empty() || snapshot_set.is_saving()) && last_result_ > confirmed_ && state.is_proven();
+  if (!waits || raft.leader() == nobody || raft.role() == RoleName::leader) return due_.reset();
+  if (due_ && node.now() < *due_) return;
+  if (due_) messenger.send(raft.leader(), message_of({.kind = ResultReport::Kind::ask_results}));
+  due_ = node.now() + raft.options().heartbeat_interval;
+}
+
+// A leader that hands over can append no record, so its successor needs the message too.
+void ResultCheck::tell_followers() {
+  const auto& leader = std::get<Leader>(raft.role_state());
+  const bool tells_all = leader.transfer && own_.size() > 0 && std::exchange(told_all_, last_result_) != last_result_;
+  if (!tells_all && waiting_peers_.empty()) return;
+  const DataPart message = message_of(own_.report(raft.options().max_entry_bytes));
+  for (const Progress& peer : leader.peers) {
+    if (tells_all || std::ranges::count(waiting_peers_, peer.id) > 0) messenger.send(peer.id, message);
+  }
+  waiting_peers_.clear();
+}
+
+void ResultCheck::record_if_due() {
+  due_.reset();
+  const Index recorded = record_.term == raft.term() ? recorded_ : Index();
+  const bool is_in_flight = record_.term == raft.term() && record_.index > raft.commit();
+  if (own_.size() == 0 || last_result_ <= recorded || is_in_flight || state.is_broken()) return;
+  if (node.now() >= next_record_ || std::min<std::size_t>(own_.size(), last_result_ - recorded) >= results_per_record) {
+    next_record_ = node.now() + (raft.options().heartbeat_interval / records_per_heartbeat);
+    if (const ResultReport report = own_.report(raft.options().max_entry_bytes, recorded); proof.append(report)) {
+      record_ = raft.log().last();
+      recorded_ = report.index;
+      return;
+    }
+  }
+  due_ = next_record_;
+}
+
+}  // namespace keel

@@ -1,0 +1,79 @@
+#include "node/releases/result_report.hpp"
+
+#include <algorithm>
+#include <span>
+#include <utility>
+
+#include "core/raft/bytes.hpp"
+#include "core/wire/arena.hpp"
+
+namespace keel {
+namespace {
+
+constexpr std::size_t result_report_head = 1 + 8 + 4 + 8;
+constexpr std::size_t result_hash_bytes = sizeof(std::uint32_t);
+
+}  // namespace
+
+Payload encode(const ResultReport& report) {
+  std::vector<std::byte> bytes;
+  bytes.reserve(result_report_head + (report.hashes.size() * result_hash_bytes));
+  ByteWriter out(bytes);
+  out.put(std::to_underlying(report.kind));
+  out.put(report.index);
+  out.put(report.method);
+  out.put(report.digest);
+  for (const std::uint32_t hash : report.hashes)
+    out.put(hash);
+  return wire::copy_command(bytes);
+}
+
+std::optional<ResultReport> decode_result_report(ByteView bytes) {
+  using Kind = ResultReport::Kind;
+  ByteReader in(bytes);
+  ResultReport report{Kind{in.take<std::uint8_t>()}, in.id<Index>(), in.take<std::uint32_t>(),
+                      in.take<std::uint64_t>()};
+  const std::size_t count = in.left() / result_hash_bytes;
+  if (!in.ok() || report.kind < Kind::results || report.kind > Kind::records_nothing) return std::nullopt;
+  if (in.left() % result_hash_bytes != 0 || count > OwnResults::max_hashes || count > report.index.value())
+    return std::nullopt;
+  report.hashes.resize(count);
+  for (std::uint32_t& hash : report.hashes)
+    hash = in.take<std::uint32_t>();
+  return report;
+}
+
+void OwnResults::add(Index index, std::uint32_t hash) {
+  if (index != last_.next()) hashes_.clear();
+  if (hashes_.size() == max_hashes) forget_up_to(Index(last_.value() - (max_hashes / 2)));
+  last_ = index;
+  if (hash != 0 || !hashes_.empty()) hashes_.push_back(hash);
+}
+
+void OwnResults::forget_up_to(Index index) {
+  const std::size_t later = std::min<std::size_t>(hashes_.size(), last_ - std::min(index, last_));
+  const auto kept = std::find_if(hashes_.end() - static_cast<std::ptrdiff_t>(later), hashes_.end(),
+                                 [](std::uint32_t hash) { return hash != 0; });
+  hashes_.erase(hashes_.begin(), kept);
+}
+
+ResultReport OwnResults::report(std::size_t max_bytes, Index after) const {
+  const std::size_t most = (max_bytes - std::min(max_bytes, result_report_head)) / result_hash_bytes;
+  const auto newest =
+      std::span(hashes_).last(std::min<std::size_t>({hashes_.size(), most, last_ - std::min(after, last_)}));
+  return {.index = last_, .hashes = {newest.begin(), newest.end()}};
+}
+
+std::optional<Index> OwnResults::first_difference(const ResultReport& theirs, Index after) const {
+  const std::uint64_t before_own = last_.value() - hashes_.size();
+  const std::uint64_t before_theirs = theirs.index.value() - theirs.hashes.size();
+  const std::uint64_t end = std::min(last_, theirs.index).value();
+  for (std::uint64_t before = std::max({before_own, before_theirs, after.value()}); before < end; ++before) {
+    const std::uint32_t own = hashes_[before - before_own];
+    const std::uint32_t other = theirs.hashes[before - before_theirs];
+    if (own != other && own != 0 && other != 0) return Index(before + 1);
+  }
+  return std::nullopt;
+}
+
+}  // namespace keel

@@ -1,0 +1,64 @@
+// What members tell each other so that a new release of the user's program cannot change the past. From format level 4
+// on. A report is the payload of an entry of the kind `check`, or the bytes of a DataPart with `result_report_tag`:
+// programs visit PeerMessage::body, so that variant cannot grow.
+//
+//   kind (1 byte), index (8), the digest's method (4) and value (8), and a hash (4) for each entry up to the index
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "keel/wire/peer_message.hpp"
+
+namespace keel {
+
+inline constexpr std::uint64_t result_report_tag = 0x31534552'4c45454bULL;  // "KEELRES1"
+
+struct ResultReport {
+  enum class Kind : std::uint8_t {
+    results = 1,      // entry or message: the leader's hashes up to `index`, apart from those of earlier entries
+    comparison,       // entry: each member digests its state here
+    digest,           // entry: the leader's digest for the comparison at `index`
+    ask_results,      // message to the leader
+    ask_comparison,   // message to the leader, for a comparison after `index`
+    records_nothing,  // message: the answer of a leader whose state machine records no results
+  };
+
+  Kind kind = Kind::results;
+  Index index = {};
+  std::uint32_t method = MachineReport::no_digest;
+  std::uint64_t digest = 0;
+  std::vector<std::uint32_t> hashes = {};  // the last is that of `index`; 0: the entry has no result
+
+  bool operator==(const ResultReport&) const = default;
+};
+
+[[nodiscard]] Payload encode(const ResultReport& report);
+[[nodiscard]] inline DataPart message_of(const ResultReport& report) {
+  return {.tag = result_report_tag, .bytes = encode(report)};
+}
+// Takes any bytes.
+[[nodiscard]] std::optional<ResultReport> decode_result_report(ByteView bytes);
+
+// The hashes of this node's results that the log has not recorded yet.
+class OwnResults {
+ public:
+  // Older hashes are dropped. That happens only with entries from before the program recorded its results.
+  static constexpr std::size_t max_hashes = 1u << 17;
+
+  // Call this for each applied entry, in order.
+  void add(Index index, std::uint32_t hash);
+  void forget_up_to(Index index);
+  [[nodiscard]] std::size_t size() const { return hashes_.size(); }
+  // The newest hashes after `after` that fit `max_bytes`.
+  [[nodiscard]] ResultReport report(std::size_t max_bytes, Index after = {}) const;
+  // The first entry after `after` for which both sides have a result, and not the same one.
+  [[nodiscard]] std::optional<Index> first_difference(const ResultReport& theirs, Index after) const;
+
+ private:
+  Index last_;
+  std::vector<std::uint32_t> hashes_;  // of the entries up to `last_`; the first is not 0
+};
+
+}  // namespace keel

@@ -1,0 +1,287 @@
+#include "node/releases/state_proof.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "keel/base/assert.hpp"
+
+namespace keel {
+namespace {
+
+// In election timeouts.
+constexpr int patience_with_comparisons = 10;
+constexpr int longest_reload_pause = 64;
+// A digest that blocks the loop may cost the leader its lead, and so may each further one.
+constexpr int attempts_at_comparing = 3;
+// After a reload, the node first applies the commands of this many heartbeats. A release that gets most commands wrong
+// thus never becomes ready under load, and a rolling update stops at it.
+constexpr int heartbeats_of_probation = 3;
+
+// Keel's own methods, apart from the hash of a snapshot, may give different values for equal states.
+bool is_loose(const DigestAt& digest) {
+  return digest.method >= 0x8000'0000 && digest.method != MachineReport::hash_of_snapshot;
+}
+
+}  // namespace
+
+StateProof::StateProof(const StateProofNeeds& needs) : StateProofNeeds(needs) {
+  if (is_on_) doubt();
+}
+
+void StateProof::doubt() {
+  state.set_trust(Trust::unproven);
+  attempts_left_ = attempts_at_comparing;
+  waiting_since_ = node.now();
+}
+
+// Until then, even a leader does not know what was committed.
+bool StateProof::has_applied_term() const { return raft.log().has({raft.term(), applier.position()}); }
+
+void StateProof::run_between_batches() {
+  if (!is_on_ || !restorer.has_state() || state.is_broken()) return;
+  if (std::exchange(restores_, state.restores()) != restores_) state_was_loaded();
+  // Before the first command there is no past, and below format level 4 nobody can be asked.
+  const bool is_empty = state.last_command() == Index() && state.restores() == 0 && !applier.is_applying();
+  const bool is_current = (catch_up.is_caught_up() || raft.role() == RoleName::leader) && has_applied_term();
+  if (state.trust() == Trust::unproven && is_current && (state.is_proven() || is_empty)) {
+    attempts_left_ = 0;
+    prove();
+  }
+}
+
+void StateProof::run() {
+  if (!is_on_ || state.is_broken()) return;
+  follow_term();
+  run_between_batches();
+  conclude();
+  if (state.trust() == Trust::changed) return ask_for_snapshot();
+  if (state.trust() == Trust::unproven || attempts_left_ > 0)
+    raft.role() == RoleName::leader ? prove_as_leader() : prove_as_follower();
+  const bool can_digest = !comparison_ && !digester.is_busy() && !snapshot_set.is_saving();
+  if (is_asked_ && decides() && can_digest && append({.kind = ResultReport::Kind::comparison})) {
+    is_asked_ = false;
+    appended_ = raft.log().last().index;
+  }
+}
+
+std::optional<Instant> StateProof::next_deadline() const {
+  if (is_steady() || state.is_broken()) return std::nullopt;
+  return node.now() + raft.options().heartbeat_interval;
+}
+
+// A new leader finishes no comparison of the last one, and may run another release.
+void StateProof::follow_term() {
+  if (std::exchange(term_, raft.term()) == term_) return;
+  is_asked_ = false;
+  can_compare_ = true;
+  appended_ = {};
+  end_attempt();
+  waiting_since_ = node.now();
+  if (comparison_ && !comparison_->theirs) comparison_.reset();
+}
+
+void StateProof::end_attempt() {
+  if (std::exchange(asked_after_, std::nullopt) && attempts_left_ > 0) --attempts_left_;
+}
+
+void StateProof::prove() {
+  state.set_trust(Trust::proven);
+  has_reloaded_ = false;
+  // The next start must not meet the accepted entries again.
+  if (options.accept_results_up_to > snapshot_set.newest()) snapshotter.want(applier.position());
+  node.wake();
+}
+
+void StateProof::go_by_records(std::string_view because) {
+  if (state.trust() != Trust::unproven) return;
+  const bool has_replayed = state.last_command() > snapshot_set.newest();
+  if (has_replayed && !state.is_proven() && raft.cluster().members().size() > 1) {
+    node.record(OptionsWarning{fmt::format(
+        "this node has not compared its state with a peer's, because {}; it serves because it agrees with all results "
+        "that the log records",
+        because)});
+  }
+  prove();
+}
+
+// HandOver gives the lead to a fitter peer meanwhile.
+void StateProof::prove_as_leader() {
+  if (!has_applied_term() || comparison_ || !restorer.has_state()) {
+    waiting_since_ = node.now();
+    return;
+  }
+  const Duration timeout = raft.options().election_timeout;
+  const auto may_be_proven = [&](const Progress& peer) {
+    if (!raft.cluster().can_lead(peer.id)) return false;
+    const auto report = hand_over.peer_fitness().find(peer.id);
+    if (report == hand_over.peer_fitness().end()) return node.now() < waiting_since_ + timeout;
+    return report->second > Fitness::loading && node.now() < waiting_since_ + (patience_with_comparisons * timeout);
+  };
+  if (!state.is_proven() && std::ranges::any_of(std::get<Leader>(raft.role_state()).peers, may_be_proven)) return;
+  attempts_left_ = 0;
+  go_by_records("no member that has kept running can lead");
+}
+
+// A full disk, here or on the leader, takes no comparison, and only a snapshot would make room for one. So the node
+// does not wait forever, but it goes on asking.
+void StateProof::prove_as_follower() {
+  const bool has_moved = std::exchange(seen_position_, applier.position()) != seen_position_;
+  const bool is_busy = applier.position() < raft.commit() || digester.is_busy() || snapshot_set.is_receiving();
+  if (has_moved || is_busy || raft.leader() == nobody || !restorer.has_state()) waiting_since_ = node.now();
+  const bool is_current = catch_up.is_caught_up() && has_applied_term() && restorer.has_state() && !comparison_;
+  const bool is_late = node.now() >= waiting_since_ + (patience_with_comparisons * raft.options().election_timeout);
+  if (is_late || (is_current && attempts_left_ == 0)) go_by_records("no comparison with the leader was possible");
+  if (is_current && attempts_left_ > 0) ask_for_comparison();
+}
+
+void StateProof::ask_for_comparison() {
+  if (node.now() < next_request_ || raft.leader() == nobody || raft.role() == RoleName::leader) return;
+  next_request_ = node.now() + raft.options().heartbeat_interval;
+  if (!asked_after_) asked_after_ = raft.commit();
+  messenger.send(raft.leader(), message_of({.kind = ResultReport::Kind::ask_comparison, .index = *asked_after_}));
+}
+
+void StateProof::peer_asks(Index after) {
+  node.steady().end();
+  follow_term();
+  is_asked_ = is_asked_ || (raft.role() == RoleName::leader && appended_ <= after);
+}
+
+bool StateProof::append(const ResultReport& report) {
+  return space.fits(SpaceUse::deletion) && proposer.propose(EntryKind::check, encode(report), {}, std::nullopt);
+}
+
+// Members with a proven state take part too. So the last restart of a rolling update leaves all with one state.
+void StateProof::compare_at(Index index) {
+  if (!is_on_) return;
+  follow_term();
+  const bool is_awaited = state.is_proven() || (asked_after_ && index > *asked_after_);
+  if (is_awaited && raft.log().has({raft.term(), index})) begin({Comparison::With::leader, index});
+}
+
+bool StateProof::take_check(Index index) {
+  if (state.is_proven()) return false;
+  state.passed_check(index);
+  if (const DigestAt recorded = digests.at(index); recorded.index == index)
+    begin({Comparison::With::record, index, recorded});
+  return true;
+}
+
+void StateProof::keep_agreed(const DigestAt& digest) {
+  const bool has_level = raft.configurations().current()->format_level >= format_with_host_facts;
+  if (is_on_ && has_level && !is_loose(digest) && digest.index > snapshot_set.newest() && !snapshot_set.is_saving())
+    digests.note(digest);
+}
+
+// A comparison that is still open would be about an earlier state, so its verdict comes first.
+void StateProof::begin(const Comparison& comparison) {
+  node.steady().end();
+  if (comparison_ && comparison_->theirs) return;
+  comparison_ = comparison;
+  if (digester.is_busy()) {
+    comparison_->own = DigestAt{.index = comparison.index};
+    return;
+  }
+  is_digesting_ = true;
+  digester.begin(comparison.index, raft.configurations().current()->format_level, !snapshot_set.is_saving());
+}
+
+bool StateProof::take_digest(const DigestAt& digest) {
+  if (!std::exchange(is_digesting_, false)) return false;
+  if (comparison_ && comparison_->index == digest.index) comparison_->own = digest;
+  node.wake();
+  return true;
+}
+
+void StateProof::leader_reported(const ResultReport& digest) {
+  if (comparison_ && comparison_->index == digest.index) {
+    comparison_->theirs = DigestAt{digest.index, digest.method, digest.digest};
+  } else if (asked_after_ && digest.index > *asked_after_) {
+    end_attempt();  // this node has missed that comparison
+  }
+}
+
+void StateProof::conclude() {
+  using enum Comparison::With;
+  if (!comparison_ || !comparison_->own || !restorer.has_state()) return;
+  const DigestAt own = *comparison_->own;
+  if (!comparison_->theirs) {
+    if (decides() && append({ResultReport::Kind::digest, own.index, own.method, own.value})) comparison_.reset();
+    return;
+  }
+  const DigestAt theirs = *comparison_->theirs;
+  const Comparison::With with = comparison_->with;
+  comparison_.reset();
+  const bool is_known = own.method != MachineReport::no_digest && theirs.method != MachineReport::no_digest;
+  const bool differs = is_known && own.method == theirs.method && own.value != theirs.value;
+  if (with == snapshot) {
+    can_compare_ = !differs && !is_loose(own);
+  } else if (differs && (with == leader ? can_compare_ : own.index > options.accept_results_up_to)) {
+    found_change("the state", own.index);
+  } else if (with == leader && !is_known) {
+    end_attempt();
+  } else if (with == leader && own.method != theirs.method && !state.is_proven() && !has_reloaded_) {
+    found_change("the kind of digest", own.index);  // only the leader's snapshot gives certainty
+  } else if (with == leader) {
+    attempts_left_ = 0;
+    prove();
+  }
+}
+
+// The pauses between reloads double while changes keep appearing soon, because each costs the leader a snapshot.
+void StateProof::found_change(std::string_view what, Index index) {
+  if (state.trust() == Trust::changed || !restorer.has_state()) return;
+  const Error why{
+      ErrorCode::failed,
+      fmt::format("this release changes the past: {} at entry {} differs from what callers were given. This "
+                  "node waits for the state of a member that has kept running. If there is none, start the "
+                  "earlier release, or accept the new results with KEEL_ACCEPT_RESULTS={} "
+                  "(docs/guide/upgrades.md)",
+                  what, index.value(), raft.log().last().index.value())};
+  node.record(OptionsWarning{why.message});
+  const Duration timeout = raft.options().election_timeout;
+  const bool is_frequent = node.now() < changed_at_ + (2 * (reload_pause_ + timeout));
+  reload_pause_ = is_frequent ? std::clamp(2 * reload_pause_, timeout / 4, longest_reload_pause * timeout) : Duration();
+  changed_at_ = node.now();
+  comparison_.reset();
+  asked_after_.reset();
+  state.set_changed(why);
+  snapshotter.abandon_save();
+  snapshotter.end_all(why);
+  reader.end_all(why);
+  const Error unknown{ErrorCode::leadership_lost, why.message + "; the command may have been applied"};
+  submitter.end_all(unknown, unknown);
+  node.wake();
+}
+
+// This node's own newest snapshot may have the change already, so the leader's must be newer. If no entry follows it, a
+// comparison provides one.
+void StateProof::ask_for_snapshot() {
+  KEEL_ASSERT(!restorer.has_state(), "a changed state is neither read nor saved");
+  if (!snapshot_set.unloadable().empty())
+    return state.stop_as_failed(applier.position(), {ErrorCode::failed, state.why_changed().message});
+  if (node.now() < changed_at_ + reload_pause_ || state.wanted_snapshot() || restorer.is_installing()) return;
+  if (raft.commit() <= snapshot_set.newest()) return ask_for_comparison();
+  // A node that only ever reloads saves no snapshot of its own, which would remove the old ones.
+  if (snapshot_set.stored().size() > 2 && snapshot_set.newest() <= state.reported()) snapshot_set.drop_old();
+  state.want_snapshot(raft.commit());
+}
+
+// The snapshot may have passed over a comparison. And a release may save equal states as other bytes: saving what was
+// just loaded shows that.
+void StateProof::state_was_loaded() {
+  comparison_.reset();
+  asked_after_.reset();
+  if (state.trust() != Trust::changed) return;
+  doubt();
+  has_reloaded_ = true;
+  next_request_ = node.now() + (heartbeats_of_probation * raft.options().heartbeat_interval);
+  const Index index = applier.applied();
+  if (index != snapshot_set.newest()) return;
+  const DigestAt saved{index, MachineReport::hash_of_snapshot, snapshot_set.stored().back().checksum};
+  begin({Comparison::With::snapshot, index, saved});
+}
+
+}  // namespace keel

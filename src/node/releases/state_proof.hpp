@@ -1,0 +1,125 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string_view>
+
+#include "node/commands/reader.hpp"
+#include "node/commands/submitter.hpp"
+#include "node/members/hand_over.hpp"
+#include "node/releases/result_report.hpp"
+#include "node/snapshots/snapshotter.hpp"
+
+namespace keel {
+
+struct StateProofNeeds {
+  Runtime& node;
+  Messenger& messenger;
+  Applier& applier;
+  MachineDigester& digester;
+  const CatchUp& catch_up;
+  MachineState& state;
+  SnapshotSet& snapshot_set;
+  SnapshotDigests& digests;
+  LogSpace& space;
+  const Restorer& restorer;
+  const HandOver& hand_over;
+  Proposer& proposer;
+  Submitter& submitter;
+  Reader& reader;
+  Snapshotter& snapshotter;
+  const MachineStack& stack;
+  const Raft& raft = node.raft();
+  const NodeOptions& options = node.options();
+};
+
+// Decides whether a state machine that records its results has the state that callers were told of. Each start may run
+// another release of the program, which applies the same commands in another way.
+//
+//   Trust      the node                          until
+//   ---------  --------------------------------  ---------------------------------------------------------------------
+//   unproven   applies, but holds its replies,   it has the leader's digest at a comparison that it has asked for. A
+//              serves no read, saves nothing,    leader first gives way to any peer with a proven state, and otherwise
+//              and ranks as loading              goes by the log's records. So does a follower that gets no comparison.
+//   proven     serves                            a result or a digest differs from the leader's, or from a recorded one
+//   changed    only votes and stores entries     it has loaded a new snapshot from the leader, and is unproven again
+//
+// No majority decides here: replicas that have replayed the log must not outvote the one that gave the answers.
+class StateProof : private StateProofNeeds {
+ public:
+  explicit StateProof(const StateProofNeeds& needs);
+
+  // Whether this node compares results and states.
+  [[nodiscard]] bool is_on() const { return is_on_; }
+  // Whether this node leads with a proven state, and has applied the records of all earlier leaders.
+  [[nodiscard]] bool decides() const {
+    return state.is_proven() && raft.role() == RoleName::leader && has_applied_term();
+  }
+
+  void run();
+  void run_between_batches();
+  [[nodiscard]] bool is_steady() const {
+    return !is_on_ || (state.is_proven() && attempts_left_ == 0 && !is_asked_ && !comparison_);
+  }
+  [[nodiscard]] std::optional<Instant> next_deadline() const;
+
+  void peer_asks(Index after);
+  void leader_records_nothing() { attempts_left_ = 0; }
+  // The machine is idle, and has the state at this comparison or regular check. `take_check` returns whether the
+  // Checker must leave the entry alone.
+  void compare_at(Index index);
+  [[nodiscard]] bool take_check(Index index);
+  // Returns whether this job has asked for the digest.
+  [[nodiscard]] bool take_digest(const DigestAt& digest);
+  void leader_reported(const ResultReport& digest);
+  // The majority had this digest at a regular check. A replay must arrive at it too.
+  void keep_agreed(const DigestAt& digest);
+
+  // Stops serving, because `what` differs at this entry.
+  void found_change(std::string_view what, Index index);
+  // Appends a report, also from the log's reserve. False if that is not possible now.
+  [[nodiscard]] bool append(const ResultReport& report);
+
+ private:
+  struct Comparison {
+    enum class With : std::uint8_t { leader, record, snapshot };
+    With with;
+    Index index;
+    std::optional<DigestAt> theirs = {};
+    std::optional<DigestAt> own = {};
+  };
+
+  [[nodiscard]] bool has_applied_term() const;
+  void doubt();
+  void end_attempt();
+  void follow_term();
+  void state_was_loaded();
+  void begin(const Comparison& comparison);
+  void conclude();
+  void prove();
+  void go_by_records(std::string_view because);
+  void prove_as_leader();
+  void prove_as_follower();
+  void ask_for_comparison();
+  void ask_for_snapshot();
+
+  // A Host saves no snapshots when it closes, so its groups could not take a bug fix.
+  const bool is_on_ = stack.records_results && !options.shares_space;
+  bool is_asked_ = false;  // a peer waits for a comparison that this leader has yet to append
+  bool is_digesting_ = false;
+  bool can_compare_ = true;    // false once this release was seen to save the leader's state as other bytes
+  bool has_reloaded_ = false;  // since the state was last proven
+  std::optional<Comparison> comparison_;
+  int attempts_left_ = 0;  // at a comparison with the leader; 0 once one has succeeded
+  std::uint64_t restores_ = 0;
+  Term term_;
+  Index appended_;                    // the last comparison that this node has appended in `term_`
+  std::optional<Index> asked_after_;  // only a later comparison proves the state: older ones may be from its absence
+  Index seen_position_;
+  Instant waiting_since_ = node.now();
+  Instant next_request_{};
+  Instant changed_at_ = Instant::min();
+  Duration reload_pause_{};
+};
+
+}  // namespace keel

@@ -1,0 +1,27 @@
+#include "runtime/machine/batch_results.hpp"
+
+#include <algorithm>
+
+#include "core/base/byte_text.hpp"
+#include "core/wire/checksum.hpp"
+#include "runtime/machine/timer_table.hpp"
+
+namespace keel {
+
+void Command::record_result(std::string_view result) const {
+  if (timers != nullptr && format_level >= format_with_host_facts) timers->results().record(index, result);
+}
+
+void BatchResults::begin(std::span<const Command> commands) {
+  if (commands.empty()) return;
+  first_ = commands.front().index;
+  hashes_.assign(commands.back().index - first_ + 1, 0);
+}
+
+// These hashes are in the log, so the function never changes.
+void BatchResults::record(Index index, std::string_view result) {
+  if (has(index) && hashes_[index - first_] == 0)
+    hashes_[index - first_] = std::max(static_cast<std::uint32_t>(wire::checksum_of(as_bytes(result))), 1u);
+}
+
+}  // namespace keel

@@ -1,0 +1,29 @@
+#pragma once
+
+#include <cstdint>
+#include <span>
+#include <string_view>
+#include <vector>
+
+#include "keel/port/state_machine.hpp"
+
+namespace keel {
+
+// The hashes of what a state machine has passed to Command::record_result during one batch. The machine's thread writes
+// them, and the node reads them when the batch is done.
+class BatchResults {
+ public:
+  // Without this call nothing is recorded.
+  void begin(std::span<const Command> commands);
+  void record(Index index, std::string_view result);
+  // 0 if the entry has no result.
+  [[nodiscard]] std::uint32_t hash_at(Index index) const { return has(index) ? hashes_[index - first_] : 0; }
+
+ private:
+  [[nodiscard]] bool has(Index index) const { return index >= first_ && index - first_ < hashes_.size(); }
+
+  Index first_;
+  std::vector<std::uint32_t> hashes_;
+};
+
+}  // namespace keel

@@ -1,0 +1,83 @@
+"""A new release of a typed machine does not change what callers were told."""
+import json
+import os
+from unittest import mock
+
+import keel
+from sole import LONG, Sole, admin_page, until
+
+
+class First(keel.TypedMachine):
+    LAST_NAME = 1  # a bug, for people with one name
+    REFUSAL = "taken"
+
+    def __init__(self):
+        self.seats = {}
+
+    @keel.command(raises=ValueError)
+    def book(self, seat: int, name: str) -> None:
+        if seat in self.seats:
+            raise ValueError(self.REFUSAL)
+        self.seats[seat] = name.split()[self.LAST_NAME]
+
+    @keel.query
+    def all(self) -> dict:
+        return self.seats
+
+
+class Fixed(First):
+    LAST_NAME = -1
+
+
+class Reworded(First):
+    REFUSAL = "that seat is taken"
+
+
+AS_IF_KILLED = {"closing_snapshot_time": 0}
+
+
+class Releases(Sole):
+    def book(self, replica):
+        seats = First.on(replica, timeout=LONG)
+        with self.assertLogs("keel"), self.assertRaises(keel.UnhandledError):
+            seats.book(7, "Ann")
+        seats.book(7, "Bob Baker")
+        self.assertRaises(ValueError, seats.book, 7, "Cy Clark")
+        last = replica.submit(First.book.encode(8, "Di Dean"), timeout=LONG).index
+        until(lambda: replica.status().applied > last)  # the record of the results
+
+    def run_first_release(self, **options):
+        with self.open(First(), **options) as replica:
+            self.book(replica)
+
+    def assert_seat_of(self, name, replica):
+        self.assertEqual(First.on(replica, timeout=LONG).all(), {7: name, 8: "Dean"})
+
+    def test_a_fix_needs_nothing_after_a_clean_close(self):
+        self.run_first_release()
+        self.assert_seat_of("Baker", self.open(Fixed()))
+
+    def test_a_replay_may_reword_a_refusal(self):
+        self.run_first_release(**AS_IF_KILLED)
+        self.assert_seat_of("Baker", self.open(Reworded()))
+
+    def test_a_replay_that_changes_a_result_waits_for_the_operator(self):
+        self.run_first_release(**AS_IF_KILLED)
+        with self.open(Fixed(), admin_listen="127.0.0.1:0") as replica:
+            self.assertRaisesRegex(keel.FailedError, "changes the past", First.on(replica, timeout=LONG).all)
+            advice = json.loads(admin_page(replica, "/status"))["results_changed"]
+        with self.open(First(), **AS_IF_KILLED) as replica:
+            self.assert_seat_of("Baker", replica)
+        with mock.patch.dict(os.environ, KEEL_ACCEPT_RESULTS="yes"):
+            self.assertRaisesRegex(keel.InvalidError, "KEEL_ACCEPT_RESULTS", self.open, Fixed())
+        with mock.patch.dict(os.environ, KEEL_ACCEPT_RESULTS=advice.split("KEEL_ACCEPT_RESULTS=")[1].split()[0]):
+            self.assert_seat_of("Ann", self.open(Fixed()))
+
+    def test_a_fix_takes_the_past_from_its_peers(self):
+        replicas = self.open_three(First, **AS_IF_KILLED)
+        self.book(replicas[0])
+        for id, old in enumerate(replicas, 1):
+            old.close()
+            new = self.open_member(id, Fixed())
+            until(lambda: new.status().not_ready is None)
+            self.assert_seat_of("Baker", new)

@@ -1,0 +1,281 @@
+// A new release of the user's program does not change what callers were told.
+#include <random>
+
+#include "node/releases/result_report.hpp"
+#include "programs.hpp"
+#include "seeds.hpp"
+
+namespace keel::test {
+namespace {
+
+using testing::HasSubstr;
+
+enum class Release : std::uint8_t {
+  first,       // refuses orders that begin with "x", by mistake
+  fixed,       // accepts them
+  typo,        // refuses all orders
+  forgetful,   // answers as the first, and stores nothing
+  new_format,  // is the first, and saves other bytes
+  unrecorded,  // is the first, and records no results
+};
+
+class OrderBook final : public SimpleMachine {
+ public:
+  explicit OrderBook(Release release) : release_(release) {}
+
+  Reply execute(const Command& command) override {
+    const bool refuses = release_ == Release::typo || (command.text().starts_with('x') && release_ != Release::fixed);
+    if (!refuses && release_ != Release::forgetful) orders_ += command.text();
+    Reply reply = refuses ? "refused" : "stored";
+    command.record_result(reply);
+    return reply;
+  }
+  [[nodiscard]] std::optional<std::string> save() const override {
+    return (release_ == Release::new_format ? "2" : "1") + orders_;
+  }
+  bool load(std::string_view state) override {
+    orders_ = state.substr(1);
+    return true;
+  }
+  [[nodiscard]] MachineTraits machine_traits() override { return {.records_results = release_ != Release::unrecorded}; }
+  [[nodiscard]] const std::string& orders() const { return orders_; }
+
+ private:
+  Release release_;
+  std::string orders_;
+};
+
+// A base class, so that the machines outlive the nodes.
+struct OrderBooks {
+  std::map<std::uint64_t, std::unique_ptr<OrderBook>> books;
+};
+
+class Releases : private OrderBooks, public Programs {
+ protected:
+  void SetUp() override {
+    run_everywhere(Release::first);
+    lead(1);
+    ASSERT_EQ(order(1, "a"), "stored");
+    ASSERT_EQ(order(1, "x"), "refused");
+  }
+  // Kills the node, and starts it with this release.
+  void run(std::uint64_t id, Release release, Index accepted = {}) {
+    auto book = std::make_unique<OrderBook>(release);
+    start(id,
+          {.adjust = [=](NodeOptions& options) { options.accept_results_up_to = accepted; }, .instead = book.get()});
+    books[id] = std::move(book);
+  }
+  void run_everywhere(Release release) {
+    for (const std::uint64_t id : {1, 2, 3})
+      run(id, release);
+    wait(8s);
+  }
+  std::string order(std::uint64_t id, std::string_view text) {
+    const Command1 ended = submit(id, text);
+    return ended->ok() ? (*ended->result)->reply : ended->text();
+  }
+  bool is_ready(std::uint64_t id) { return status(id).readiness == Readiness::ready; }
+  // What a local read sees; "-" if the node serves none within 10 ms.
+  std::string read(std::uint64_t id) {
+    const auto seen = std::make_shared<std::string>("-");
+    node(id).read({.level = ReadLevel::local}, [seen, book = books.at(id).get()](const Result<Index>& point) {
+      if (point) *seen = book->orders();
+    });
+    wait(10ms);
+    return *seen;
+  }
+  void expect_everywhere(const std::string& orders) {
+    for (const std::uint64_t id : {1, 2, 3}) {
+      EXPECT_EQ(describe(status(id).readiness), "ready") << id;
+      EXPECT_EQ(read(id), orders) << id;
+    }
+  }
+};
+
+TEST_F(Releases, TheSameReleaseRestartsWithoutASnapshot) {
+  run(2, Release::first);
+  wait(1s);
+  expect_everywhere("a");
+  EXPECT_EQ(observer(2).count("OptionsWarning"), 0u);
+  run_everywhere(Release::first);
+  expect_everywhere("a");
+  for (const std::uint64_t id : {1, 2, 3})
+    EXPECT_EQ(status(id).snapshot, Index());
+}
+
+TEST_F(Releases, ABugFixRollsOutWithKillsAndThePastStays) {
+  for (const std::uint64_t id : {1, 2, 3}) {
+    run(id, Release::fixed);
+    for (int look = 0; look < 800; ++look)
+      ASSERT_NE(read(id), "ax");
+    expect_everywhere("a");
+  }
+  EXPECT_EQ(order(2, "x2"), "stored");
+  expect_everywhere("ax2");
+}
+
+TEST_F(Releases, TwoReplaysDoNotOutvoteTheMemberThatKeptRunning) {
+  run(1, Release::forgetful);
+  run(2, Release::forgetful);
+  wait(10s);
+  expect_everywhere("a");
+}
+
+TEST_F(Releases, ABadReleaseOnAllNodesServesAndSavesNothing) {
+  run_everywhere(Release::typo);
+  for (const std::uint64_t id : {1, 2, 3}) {
+    node(id).take_snapshot({});
+    wait(20s);
+    EXPECT_EQ(status(id).readiness, Readiness::results_changed);
+    EXPECT_THAT(status(id).not_ready.value_or(Error{}).message, HasSubstr("KEEL_ACCEPT_RESULTS="));
+    EXPECT_EQ(read(id), "-");
+    EXPECT_EQ(status(id).snapshot, Index());
+  }
+  run(2, Release::first);
+  wait(10s);
+  expect_everywhere("a");
+}
+
+TEST_F(Releases, AReplayMustArriveAtTheDigestOfTheLastCheck) {
+  ASSERT_EQ(verify(1), "equal: agrees agrees agrees");
+  run_everywhere(Release::forgetful);
+  for (const std::uint64_t id : {1, 2, 3})
+    EXPECT_EQ(status(id).readiness, Readiness::results_changed);
+  run_everywhere(Release::first);
+  expect_everywhere("a");
+}
+
+TEST_F(Releases, TheOperatorAcceptsNewResultsOnOneNodeAndOnce) {
+  run_everywhere(Release::fixed);
+  ASSERT_FALSE(is_ready(3));
+  run(3, Release::fixed, status(3).raft.last);
+  wait(10s);
+  expect_everywhere("ax");
+  run_everywhere(Release::fixed);
+  expect_everywhere("ax");
+}
+
+TEST_F(Releases, ABadReleaseUnderLoadStaysUnreadyAndReloadsSeldom) {
+  for (const Release bad : {Release::typo, Release::forgetful}) {
+    run(3, bad);
+    for (int count = 0; count < 300; ++count) {
+      ASSERT_EQ(order(1, "b"), "stored");
+      ASSERT_FALSE(is_ready(3)) << count;
+    }
+    EXPECT_LE(observer(3).count("SnapshotRestored"), 11u);
+    EXPECT_LE(node(3).snapshots().size(), 3u);
+  }
+}
+
+TEST_F(Releases, AFollowerGivesNoReplyThatDiffersFromTheLeaders) {
+  run(3, Release::fixed);
+  wait(5s);
+  EXPECT_EQ(order(3, "b"), "stored");
+  EXPECT_EQ(submit(3, "x")->code(), ErrorCode::leadership_lost);
+  wait(5s);
+  expect_everywhere("ab");
+}
+
+TEST_F(Releases, AFollowersReplyDoesNotWaitForTheNextRecord) {
+  for (int count = 0; count < 3; ++count) {
+    const auto ended = std::make_shared<Ended<Applied>>();
+    node(2).submit(bytes_of("b"), {}, record(ended));
+    wait(3ms);
+    EXPECT_TRUE(ended->ok()) << count;
+  }
+}
+
+// The order "b" uses up the record, so the result of "x" is not in the log for a moment.
+class UnrecordedResult : public Releases {
+ protected:
+  void SetUp() override {
+    Releases::SetUp();
+    run(3, Release::fixed);
+    wait(5s);
+    for (const std::string_view text : {"b", "x"}) {
+      node(1).submit(bytes_of(text), {}, {});
+      wait(5ms);
+    }
+  }
+};
+
+TEST_F(UnrecordedResult, StaysOutOfAFollowersSnapshot) {
+  node(3).take_snapshot({});
+  wait(5s);
+  EXPECT_EQ(observer(3).count("SnapshotSaved"), 0u);
+  expect_everywhere("ab");
+}
+
+TEST_F(UnrecordedResult, ReachesTheSuccessorInATransfer) {
+  node(1).transfer_leadership(NodeId(3), {});
+  wait(10s);
+  expect_everywhere("ab");
+}
+
+TEST_F(Releases, AReleaseThatSavesOtherBytesReloadsOnce) {
+  run(3, Release::new_format);
+  wait(5s);
+  run(2, Release::first);
+  wait(5s);
+  expect_everywhere("a");
+  EXPECT_EQ(observer(3).count("SnapshotRestored"), 1u);
+}
+
+TEST_F(Releases, FollowersServeUnderALeaderThatRecordsNothing) {
+  run(1, Release::unrecorded);
+  wait(5s);
+  lead(1);
+  run(3, Release::first);
+  wait(1s);
+  EXPECT_EQ(order(2, "b"), "stored");
+  expect_everywhere("ab");
+}
+
+class RandomReleases : public Releases, public testing::WithParamInterface<std::uint64_t> {};
+INSTANTIATE_TEST_SUITE_P(Seeds, RandomReleases,
+                         testing::Range<std::uint64_t>(0, number_in_environment("KEEL_RELEASE_SEEDS", 3)));
+
+// Like a rolling update, the run replaces one node at a time, and only while the other two serve. Each result has time
+// to reach the log before the next kill: docs/guide/upgrades.md names that limit.
+TEST_P(RandomReleases, AcknowledgedResultsStay) {
+  std::mt19937_64 random(GetParam());
+  constexpr std::array releases = {Release::first, Release::fixed, Release::typo, Release::new_format};
+  std::map<std::string, Command1> calls;
+  for (int step = 0; step < 200; ++step) {
+    const std::uint64_t id = 1 + (random() % 3);
+    const auto action = random() % 10;
+    if (action == 0 && is_ready(1 + (id % 3)) && is_ready(1 + ((id + 1) % 3))) {
+      run(id, releases.at(random() % releases.size()));
+    } else if (action == 1) {
+      node(id).take_snapshot({});
+    } else if (action == 2 && leader() != 0) {
+      node(leader()).transfer_leadership(NodeId(id), {});
+    } else if (action < 6) {
+      wait(3s);
+    } else {
+      const std::string text = (random() % 4 == 0 ? "x" : "o") + std::to_string(step) + ";";
+      calls[text] = submit(id, text);
+    }
+  }
+  wait(80s);
+  const std::string orders = read(1);
+  expect_everywhere(orders);
+  std::erase_if(calls, [](const auto& call) { return !call.second->ok(); });
+  EXPECT_GT(calls.size(), 10u);
+  for (const auto& [text, ended] : calls)
+    EXPECT_EQ((*ended->result)->reply, orders.contains(text) ? "stored" : "refused") << text;
+}
+
+TEST(OwnResults, AreComparedOnlyWhereBothSidesHaveOne) {
+  OwnResults own;
+  for (const auto& [index, hash] : {std::pair(4u, 0u), {5u, 50u}, {6u, 0u}, {7u, 70u}, {8u, 80u}})
+    own.add(Index(index), hash);
+  EXPECT_EQ(own.first_difference({.index = Index(9), .hashes = {1, 50, 1, 0, 80, 1}}, {}), std::nullopt);
+  EXPECT_EQ(own.first_difference({.index = Index(8), .hashes = {71, 81}}, {}), Index(7));
+  EXPECT_EQ(own.first_difference({.index = Index(8), .hashes = {71, 81}}, Index(7)), Index(8));
+  own.forget_up_to(Index(5));
+  EXPECT_EQ(own.report(100), (ResultReport{.index = Index(8), .hashes = {70, 80}}));
+}
+
+}  // namespace
+}  // namespace keel::test
