@@ -35,21 +35,6 @@ class NoOwnMachine final : public SimpleMachine {
   bool load(std::string_view state) override { return state.empty(); }
 };
 
-// Reads the first bytes of a source, or all if it has fewer.
-void read_first_bytes(std::shared_ptr<SnapshotSource> source, std::uint64_t size,
-                      Completion<std::vector<std::byte>> done) {
-  const auto bytes = std::make_shared<std::vector<std::byte>>();
-  read_up_to(
-      std::move(source), size,
-      [bytes](std::string_view piece) -> Result<void> {
-        ByteWriter(*bytes).bytes(as_bytes(piece));
-        return {};
-      },
-      [bytes, done = std::move(done)](Result<void> read) mutable {
-        read ? done(std::move(*bytes)) : done(std::unexpected(std::move(read).error()));
-      });
-}
-
 }  // namespace
 
 // Has the state, and divides each batch between it and the inner machine, in the order of the log.
@@ -237,7 +222,7 @@ Result<std::unique_ptr<SnapshotSource>> RecipeMachine::snapshot() {
 void RecipeMachine::restore(std::unique_ptr<SnapshotSource> source, Index index, Completion<void> done) {
   const std::shared_ptr<SnapshotSource> shared = std::move(source);
   using Bytes = Result<std::vector<std::byte>>;
-  read_first_bytes(shared, recipes_head_size, [this, shared, index, done = std::move(done)](Bytes head) mutable {
+  read_at_most(shared, recipes_head_size, [this, shared, index, done = std::move(done)](Bytes head) mutable {
     const auto size = head ? size_of_recipes(*head) : std::unexpected(head.error());
     if (!size) return done(std::unexpected(size.error()));
     if (*size == 0) {
