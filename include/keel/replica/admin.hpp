@@ -22,7 +22,8 @@ struct AdminOptions {
   std::vector<std::string> host_names = {};
   // Shown in the status: your program's version. Empty: Keel's.
   std::string version = {};
-  // Adds your program's metrics. Called on the replica's thread for each request for metrics.
+  // Adds your program's metrics. Called on the replica's thread for each request for metrics. With
+  // ReplicaOptions::machine_thread it runs on that thread, and is left out if that takes more than a second.
   std::function<void(MetricsText&)> metrics = {};
 };
 

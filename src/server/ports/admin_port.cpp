@@ -172,7 +172,7 @@ void Admin::handle(const AdminRequest& request, Answer answer) {
       {.path = "/ready", .role = UserRole::none, .query = &Admin::ready},
       {.path = "/status", .role = UserRole::read, .query = &Admin::status},
       {.path = "/redundancy", .role = UserRole::read, .query = &Admin::redundancy},
-      {.path = "/metrics", .role = UserRole::read, .query = &Admin::metrics, .shows_groups = true},
+      {.path = "/metrics", .role = UserRole::read, .shows_groups = true, .slow_query = &Admin::metrics},
       {.path = "/groups", .role = UserRole::read, .query = &Admin::groups, .shows_groups = true},
       {.path = "/events", .role = UserRole::read, .query = &Admin::events},
       {.path = "/recipes", .role = UserRole::read, .slow_query = &Admin::recipes},
@@ -241,13 +241,13 @@ void Admin::serve(const Route* route, const AdminRequest& request, const AdminAu
       return (access_routes_.*route->edit)(request.body, admitted.permit, answer_with_changed(std::move(answer)));
     return (this->*route->command)(request, std::move(answer));
   }
-  if (route->shows_groups && parts_.groups != nullptr && request.method == Method::get) {
-    return parts_.groups->survey(
-        [this, route, request, answer = std::move(answer)]() mutable { answer((this->*route->query)(request)); });
+  if (!is_command && request.method == Method::get) {
+    auto query = [this, route, request, answer = std::move(answer)]() mutable {
+      if (route->query != nullptr) return answer((this->*route->query)(request));
+      (this->*route->slow_query)(request, std::move(answer));
+    };
+    return route->shows_groups && parts_.groups != nullptr ? parts_.groups->survey(std::move(query)) : query();
   }
-  if (route->slow_query != nullptr && request.method == Method::get)
-    return (this->*route->slow_query)(request, std::move(answer));
-  if (!is_command && request.method == Method::get) return answer((this->*route->query)(request));
 
   AdminAnswer other = refuse(405, is_command ? "use POST" : "use GET");
   // HAProxy checks with OPTIONS by default, and looks only at the status.
@@ -281,7 +281,7 @@ AdminAnswer Admin::redundancy(const AdminRequest&) {
   return {.body = to_json(redundancy_report(node_.status(), parts_.peers.stats(), of_groups)) + "\n"};
 }
 
-AdminAnswer Admin::metrics(const AdminRequest&) {
+void Admin::metrics(const AdminRequest&, Answer answer) {
   MetricsText text;
   add_metrics(view(), parts_.events, text);
   parts_.guard.add_metrics(text);
@@ -289,14 +289,10 @@ AdminAnswer Admin::metrics(const AdminRequest&) {
   if (parts_.groups != nullptr) parts_.groups->add_metrics(text);
   if (parts_.clients != nullptr)
     text.gauge("keel_clients", "Clients that are connected.", static_cast<double>(parts_.clients->clients()));
-  try {
-    if (options_.metrics) options_.metrics(text);
-  } catch (const std::exception& thrown) {
-    return refuse(500, fmt::format("the program's metrics threw an exception: {}", thrown.what()));
-  } catch (...) {
-    return refuse(500, "the program's metrics threw an exception");
-  }
-  return {.body = text.text(), .type = "text/plain; version=0.0.4; charset=utf-8"};
+  program_metrics_.add_to(std::move(text), [answer = std::move(answer)](Result<std::string> all) mutable {
+    if (!all) return answer(refuse(500, all.error().message));
+    answer({.body = std::move(*all), .type = "text/plain; version=0.0.4; charset=utf-8"});
+  });
 }
 
 AdminAnswer Admin::events(const AdminRequest& request) {

@@ -15,6 +15,7 @@
 #include "server/ports/event_record.hpp"
 #include "server/ports/group_admin.hpp"
 #include "server/ports/node_view.hpp"
+#include "server/ports/program_metrics.hpp"
 
 namespace keel {
 
@@ -30,8 +31,9 @@ class Admin {
     Platform& platform;
     Guard& guard;
     AccessEditor& editor;
-    const ClientPort* clients;  // null without a port for clients
-    GroupAdmin* groups;         // null unless this is a keel::Host
+    const ClientPort* clients;         // null without a port for clients
+    GroupAdmin* groups;                // null unless this is a keel::Host
+    StateMachine* threaded = nullptr;  // null without ReplicaOptions::machine_thread
   };
   // Error: `invalid`, for the person who chose the address.
   static Result<std::unique_ptr<Admin>> open(AdminOptions options, Parts parts);
@@ -42,6 +44,7 @@ class Admin {
   void stop() {
     server_.stop();
     auth_.stop();
+    program_metrics_.stop();
   }
   [[nodiscard]] const std::string& address() const { return address_; }  // numeric
 
@@ -60,7 +63,7 @@ class Admin {
   AdminAnswer ready(const AdminRequest& request);
   AdminAnswer status(const AdminRequest& request);
   AdminAnswer redundancy(const AdminRequest& request);
-  AdminAnswer metrics(const AdminRequest& request);
+  void metrics(const AdminRequest& request, Answer answer);
   AdminAnswer events(const AdminRequest& request);
   AdminAnswer join(const AdminRequest& request);
   AdminAnswer access(const AdminRequest& request);
@@ -81,6 +84,7 @@ class Admin {
   Node& node_ = parts_.group.node();
   AdminAuth auth_;
   AccessRoutes access_routes_{parts_.guard, parts_.editor, parts_.peers, node_.raft().options().id};
+  ProgramMetrics program_metrics_{options_.metrics, parts_.threaded, parts_.platform.executor()};
   const Instant started_;
   bool is_closing_ = false;
   HttpServer server_;

@@ -158,7 +158,8 @@ Result<void> ServerCore::open_ports(const ReplicaOptions& options, StateMachine&
   }
   if (options.admin.listen.empty()) return {};
   KEEL_ASSIGN(admin_, Admin::open(options.admin, {options.cluster, group_, *peers_.hub, *events_, platform_, *guard_,
-                                                  *editor_, clients_.get(), parts_.groups}));
+                                                  *editor_, clients_.get(), parts_.groups,
+                                                  options.machine_thread ? &layers_->outermost() : nullptr}));
   return {};
 }
 

@@ -4,6 +4,7 @@
 
 #include "keel/port/session_machine.hpp"
 #include "keel/port/threaded_machine.hpp"
+#include "keel/replica/admin_client.hpp"
 #include "real_replica.hpp"
 
 namespace keel::test {
@@ -54,6 +55,28 @@ TEST_F(MachineOptions, QueriesLeaveTheThreadOfTheReplica) {
   Replica replica = open(scroll_);
   replica.post([&] { loop.set_value(std::this_thread::get_id()); });
   EXPECT_NE(replica.read([] { return std::this_thread::get_id(); }).get().value(), loop.get_future().get());
+}
+
+TEST_F(MachineOptions, MetricsRunOnTheThreadOfTheMachineAndDoNotWaitForIt) {
+  std::promise<std::thread::id> collector;
+  options_.machine_thread = true;
+  options_.admin.listen = "127.0.0.1:0";
+  options_.admin.metrics = [&](MetricsText&) { collector.set_value(std::this_thread::get_id()); };
+  Replica replica = open(scroll_);
+  std::promise<std::thread::id> machine;
+  std::promise<void> scraped;
+  auto query = replica.read([&] {
+    machine.set_value(std::this_thread::get_id());
+    scraped.get_future().wait();
+    return true;
+  });
+  const std::thread::id expected = machine.get_future().get();
+  const std::string address = replica.admin_address();
+  const auto reply = ask_admin({"127.0.0.1", address.substr(address.find(':') + 1)}, "/metrics");
+  scraped.set_value();
+  EXPECT_THAT(reply ? reply->body : reply.error().message, testing::HasSubstr("keel_ready"));
+  EXPECT_EQ(collector.get_future().get(), expected);
+  query.wait();
 }
 
 TEST_F(MachineOptions, SessionsAreNotAddedTwice) {
