@@ -7,7 +7,7 @@
 #include "keel/storage/file_snapshot_store.hpp"
 #include "keel/storage/write_ahead_log.hpp"
 #include "node/state/old_log_store.hpp"
-#include "node/storage/snapshot_set.hpp"
+#include "runtime/port/function_source.hpp"
 
 namespace keel::sim {
 namespace {

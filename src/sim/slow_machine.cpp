@@ -5,7 +5,7 @@
 #include "core/base/byte_text.hpp"
 #include "keel/base/assert.hpp"
 #include "keel/port/snapshot_source.hpp"
-#include "node/storage/snapshot_set.hpp"
+#include "runtime/port/function_source.hpp"
 
 namespace keel::sim {
 namespace {
