@@ -127,9 +127,10 @@ SqliteDatabase::~SqliteDatabase() {
 Result<bool> SqliteDatabase::open() {
   // SQLite would delete the journal, which may have the only copy of the newest writes.
   std::error_code ignored;
-  if (const std::string journal = options_.file.string() + "-wal"; !std::filesystem::exists(options_.file, ignored) &&
-                                                                   std::filesystem::exists(journal, ignored) &&
-                                                                   !std::filesystem::is_empty(journal, ignored)) {
+  const auto has_bytes = [&](const std::filesystem::path& file) {
+    return std::filesystem::exists(file, ignored) && !std::filesystem::is_empty(file, ignored);
+  };
+  if (const std::string journal = options_.file.string() + "-wal"; has_bytes(journal) && !has_bytes(options_.file)) {
     return keel::fail(ErrorCode::invalid,
                       fmt::format("{}: this journal has no database: put the database back, or move the "
                                   "journal aside too",

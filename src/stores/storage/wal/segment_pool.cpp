@@ -266,11 +266,13 @@ std::uint64_t SegmentPool::size_after(std::uint64_t size) const {
   return std::min(std::max(2 * size, options_.first_segment_bytes), options_.segment_bytes);
 }
 
-// A spare takes no further space. More free space does not make a prepared segment too small.
+// A spare takes no further space, and whoever has filled the disk would take the space of one that is removed.
+// More free space does not make a prepared segment too small.
 std::uint64_t SegmentPool::next_size() const {
   const std::uint64_t usual = size_after(last_size_);
   if (const std::uint64_t prepared = prepared_bytes(); prepared != 0) return std::min(usual, prepared);
-  if (keeps_spares() && !spares_.empty() && usual == options_.segment_bytes) return usual;
+  const bool has_spare = !spares_.empty() && spares_.back().header.size == options_.segment_bytes;
+  if (has_spare && (keeps_spares() || free_ < size_after(0))) return options_.segment_bytes;
   return std::min(usual, std::max(std::bit_floor(free_ / free_space_per_segment), size_after(0)));
 }
 

@@ -153,6 +153,9 @@ TEST_F(SqliteStoreTest, KeepsAJournalWhoseDatabaseIsMissing) {
   std::filesystem::copy(file_.string() + "-wal", copy.string() + "-wal");
   EXPECT_FALSE(BankLife(copy).found);
   EXPECT_FALSE(std::filesystem::exists(copy));
+  std::filesystem::copy(file_, copy);
+  std::filesystem::resize_file(copy, 0);
+  EXPECT_FALSE(BankLife(copy).found) << "the database is still being copied";
   EXPECT_TRUE(std::filesystem::exists(copy.string() + "-wal"));
 }
 
