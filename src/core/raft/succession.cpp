@@ -77,12 +77,10 @@ bool is_close(const Progress& peer, const Facts& facts) {
   return lags_less_than(2 * facts.heartbeat_interval, peer, facts);
 }
 
-// The leader appends nothing until its successor has the whole log, so that peer must answer and keep up. Balance is
-// not worth a pause that callers would notice.
+// The leader appends nothing until its successor has the whole log, so that peer must answer and keep up.
 bool is_eligible(const Progress& peer, TransferReason reason, const Facts& facts) {
   if (!is_living_voter(peer, reason, facts)) return false;
   const bool answers = facts.now <= peer.last_heard + facts.election_timeout / 2;
-  if (reason == TransferReason::balance && !is_close(peer, facts)) return false;
   if (answers && lags_less_than(facts.election_timeout, peer, facts)) return true;
   return is_last_chance(reason) && std::ranges::none_of(facts.leader.peers, [&](const Progress& other) {
            return other.match > peer.match && is_living_voter(other, reason, facts);
@@ -119,6 +117,9 @@ bool may_begin(TransferReason reason, const Facts& facts, const TransferPause& p
 
 // An unfit leader takes the fittest peer, and only one that is fitter than itself. So the leadership stays where it is
 // if all disks are full or all state machines have failed.
+//
+// A peer that is not close costs a pause that callers notice. Balance alone is not worth that, and a drain takes such a
+// peer last.
 NodeId choose(TransferReason reason, const Facts& facts, const Preference& preference) {
   const bool is_unfit = reason == TransferReason::unfit;
   const auto is_better = [&](NodeId one, NodeId other) {
@@ -132,7 +133,10 @@ NodeId choose(TransferReason reason, const Facts& facts, const Preference& prefe
     if (!fitness || *fitness < rule_of(reason).least || (is_unfit && *fitness <= facts.own)) continue;
     if (!is_eligible(peer, reason, facts) || (preference.accepts && !preference.accepts(peer.id))) continue;
     const std::tuple merit(is_unfit ? *fitness : Fitness::fit, peer.match, *fitness);
-    const bool is_slow = reason == TransferReason::drain && !is_close(peer, facts);
+    const bool is_slow = (reason == TransferReason::drain || reason == TransferReason::balance) &&
+                         !is_close(peer, facts) &&
+                         !(preference.is_worth_a_pause && preference.is_worth_a_pause(peer.id));
+    if (is_slow && reason == TransferReason::balance) continue;
     const auto is_preferred = [&] {
       return is_better(peer.id, best) || (!is_better(best, peer.id) && merit > best_merit);
     };

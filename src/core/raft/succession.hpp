@@ -29,6 +29,7 @@ struct Facts {
 struct Preference {
   std::function<bool(NodeId)> accepts = {};
   std::function<bool(NodeId, NodeId)> is_better = {};
+  std::function<bool(NodeId)> is_worth_a_pause = {};  // see `choose`
 };
 
 // Whether a transfer that nobody has asked for may begin. `pause` is this node's pause for the reason.

@@ -41,7 +41,8 @@ succession::Preference Balancer::preference(std::uint64_t own) const {
     const PeerState& host = links_.peers().at(id);
     return std::tuple(host.is_on_probation, -host.rank, expected_leads(host));
   };
-  return {accepts, [order](NodeId one, NodeId other) { return order(one) < order(other); }};
+  return {accepts, [order](NodeId one, NodeId other) { return order(one) < order(other); },
+          [this](NodeId id) { return links_.peers().at(id).rank > 0; }};
 }
 
 // A host whose disk is too slow to win an election costs each group that tries it an outage. The group's own pause would

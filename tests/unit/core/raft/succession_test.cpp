@@ -94,6 +94,7 @@ TEST_F(SuccessionTest, ADrainTakesASlowPeerLast) {
   leader.peers[0].synced_at = facts.now - 500ms;
   EXPECT_EQ(succession::choose(drain, facts, lower_id), NodeId(3));
   EXPECT_EQ(succession::choose(priority, facts, lower_id), NodeId(2));
+  EXPECT_EQ(succession::choose(balance, facts, {{}, std::less<>(), [](NodeId) { return true; }}), NodeId(2));
 }
 
 TEST_F(SuccessionTest, FitnessFollowsTheTable) {
