@@ -117,6 +117,10 @@ void print_machines(const Nodes& nodes) {
   const NodeReport& leader = best_informed(nodes);
   if (states_differ(leader))
     say_line(fmt::format("states differ at entry {}: run keelctl verify", leader.check_index.value_or(0)));
+  if (leader.used_machine_version) {
+    say_line(fmt::format("all members have version {} of the state machine; the data needs only version {}",
+                         leader.cluster_machine_version, *leader.used_machine_version));
+  }
   for (const auto& node : nodes) {
     if (!node || node->machine_version == leader.cluster_machine_version) continue;
     say_line(fmt::format("node {} has version {} of the state machine; the cluster uses version {}", node->id,

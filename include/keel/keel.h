@@ -206,6 +206,13 @@ typedef struct keel_machine {
   // 1: the replies are the same on all replicas, so Keel can stop a release that changes past ones: see
   // docs/guide/upgrades.md. This does not cover a machine with `sqlite_file`.
   int64_t records_results;
+
+  // Only for a binding whose calls have the typed encoding of the Python package: see "Schemas" in
+  // docs/internals/formats.md. Without `version_needed_for`, a call then needs the version that it names.
+  const char* schema;
+  // Required with `schema`. Gets the cluster's schema before a command, if it has changed. The machine must read each
+  // call with only the parts that were recorded before its index.
+  int (*use_schema)(void* user, const char* recorded, size_t size, keel_buffer* reason);
 } keel_machine;
 
 // ---- SQL, for a replica with `sqlite_file`

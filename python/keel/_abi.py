@@ -71,7 +71,8 @@ class Machine(Sized):
     _fields_ = _fields(struct_size=c_size_t, user=c_void_p, execute=Execute, save=Save, load=WithBytes,
                        answer=WithBytes, digest=Digest, version=c_uint64, execute_run=Execute, save_piece=SavePiece,
                        save_end=Ended, load_piece=LoadPiece, version_needed_for=VersionNeeded,
-                       max_version_needed=c_uint64, loose_digest=Digest, records_results=c_int64)
+                       max_version_needed=c_uint64, loose_digest=Digest, records_results=c_int64, schema=c_char_p,
+                       use_schema=WithBytes)
 
 
 class Value(Structure):

@@ -223,6 +223,11 @@ def _load_piece(number: int, offset: int, piece: int, size: int, reason: int) ->
 
 
 @_abi.WithBytes
+def _use_schema(number: int, recorded: int, size: int, reason: int) -> int:
+    return _fill(reason, "use_schema", lambda: kept[number].machine._keel_use_schema(_abi.bytes_at(recorded, size)))
+
+
+@_abi.WithBytes
 def _answer(number: int, query: int, size: int, reply: int) -> int:
     # Not logged, or any client could fill the log.
     return _fill(reply, "answer", lambda: kept[number].machine.answer(_abi.bytes_at(query, size)), is_logged=False)
@@ -283,7 +288,10 @@ def functions_of(machine: Machine | None) -> _abi.Machine:
     functions: dict[str, Any] = {"version": as_number(machine.machine_version, "machine_version", 32)}
     if has("answer"):
         functions.update(answer=_answer)
-    if has("version_needed_for"):
+    schema, has_versions = machine._keel_describe()
+    if schema is not None:
+        functions.update(schema=schema, use_schema=_use_schema)
+    if has("version_needed_for") and not has_versions:
         functions.update(version_needed_for=_version_needed_for,
                          max_version_needed=as_number(machine.max_version_needed, "max_version_needed", 32))
     if isinstance(machine, SqliteStore):

@@ -143,6 +143,10 @@ class Machine(abc.ABC):
     def _keel_after_open(self, directory: Path) -> None:
         _opened[id(self)] = self
 
+    def _keel_describe(self) -> tuple[bytes | None, bool]:
+        """keel_machine::schema, and whether that replaces `version_needed_for`."""
+        return None, False
+
 
 _opened: "weakref.WeakValueDictionary[int, Machine]" = weakref.WeakValueDictionary()  # by id
 

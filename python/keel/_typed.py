@@ -1,6 +1,7 @@
 """A machine whose commands and queries are methods."""
 import abc
 import sys
+import threading
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar, Collection, TypeVar, cast, get_origin
 
@@ -8,6 +9,7 @@ from ._arguments import Data, ReadLevel
 from ._errors import InvalidError
 from ._machine import Command, Machine
 from ._sqlite import Rollback, SqliteStore
+from ._typed_description import describe, text_of
 from ._typed_encoding import Unfit
 from ._typed_messages import is_result, version_of
 from ._typed_methods import Place, declaration_of
@@ -19,7 +21,8 @@ from ._typed_state import NOT_SAVED_HINT, State, copy_class_attributes
 
 _Self = TypeVar("_Self", bound="TypedMachine")
 _OWN_ATTRIBUTES = ("_keel_runner", "_keel_schema", "_keel_scope", "machine_version", "max_version_needed",
-                   "not_saved", "__orig_class__", "_abc_impl")
+                   "not_saved", "schema_exceptions", "__orig_class__", "_abc_impl")
+_recording = threading.Lock()  # the thread that opens a replica and that of its machine both write the names
 
 
 def _set_outside_commands(machine: "TypedMachine", name: str, value: object) -> None:
@@ -66,6 +69,7 @@ class TypedMachine(Machine, metaclass=_Checked):
     """
     not_saved: ClassVar[Collection[str]] = ()  # the names of attributes that are not replicated, such as a logger
     records_results = True
+    schema_exceptions: ClassVar[Collection[str]] = ()  # parts that have changed on purpose, such as "self.jobs"
     _keel_schema: ClassVar[Schema]
     _keel_runner: Runner
 
@@ -124,10 +128,25 @@ class TypedMachine(Machine, metaclass=_Checked):
             raise InvalidError(f"another replica has run this {type(self).__name__}, so it would get each command "
                                "twice: make a new object")
         _names_of(self).check(directory)
+        self._keel_runner.directory = directory
 
     def _keel_after_open(self, directory: Path) -> None:
         self._keel_runner.has_replica = True
-        _names_of(self).record(directory)
+        with _recording:
+            _names_of(self).record(directory)
+
+    def _keel_describe(self) -> tuple[bytes, bool]:
+        runner, kind = self._keel_runner, type(self)
+        if not runner.description:
+            first = {name: vars(self).get(name) for name in runner.state.first_names} if runner.state else {}
+            runner.description = describe(_schema_of(kind), first, _exceptions_of(self))
+        return text_of(runner.description), kind.version_needed_for is TypedMachine.version_needed_for
+
+    def _keel_use_schema(self, recorded: bytes) -> None:
+        self._keel_runner.use_schema(recorded)
+        if self._keel_runner.directory:
+            with _recording:
+                _names_of(self).record(self._keel_runner.directory, is_in_cluster=bool(recorded))
 
     @classmethod
     def _keel_place_of(cls, machine: "TypedMachine | None") -> Place:
@@ -167,9 +186,15 @@ def _schema_of(kind: type[TypedMachine]) -> Schema:
     return kind._keel_schema
 
 
+def _exceptions_of(machine: TypedMachine) -> Collection[str]:
+    listed = machine.schema_exceptions
+    return [listed] if isinstance(listed, str) else listed
+
+
 def _names_of(machine: TypedMachine) -> Names:
     state = machine._keel_runner.state
-    return Names(_schema_of(type(machine)), () if state is None else state.first_names, machine.machine_version)
+    return Names(_schema_of(type(machine)), () if state is None else state.first_names, machine.machine_version,
+                 _exceptions_of(machine))
 
 
 def _state_of(machine: TypedMachine) -> State:

@@ -124,6 +124,7 @@ class Catalog:
         """`scope` has the names that annotations may use besides those of their module."""
         self.records: dict[str, Record] = {}
         self.newest_version = 1
+        self.annotations: dict[str, tuple[Any, dict[str, Any]]] = {}  # and globals, by `Job.title` or `self.jobs`
         self._scope = dict(scope)
         self._field_checks: dict[type, dict[str, Check]] = {}
         self._named_checks: dict[Any, Check] = {}  # of aliases and TypedDicts, which may refer to themselves
@@ -150,6 +151,12 @@ class Catalog:
     def is_constant(self, default: Callable[[], Any]) -> bool:
         """False for a default_factory such as uuid4 or time.time."""
         return encode(default(), self.records) == encode(default(), self.records)
+
+    def fits_old_data(self, field: Field) -> bool:
+        try:
+            return field.default is not None and self.is_constant(field.default)
+        except Exception:  # a default_factory may raise anything
+            return False
 
     def offer(self, kind: object) -> None:
         """Adds a class that the machine may or may not use, if it is fit for that."""
@@ -184,7 +191,7 @@ class Catalog:
         if hasattr(annotation, "__supertype__"):  # a NewType
             return self.check_for(annotation.__supertype__, names)
         kind = origin or annotation
-        if isinstance(kind, (str, typing.ForwardRef)) or type(kind).__name__ == "TypeAliasType" or _is_typed_dict(kind):
+        if isinstance(kind, (str, typing.ForwardRef)) or type(kind).__name__ == "TypeAliasType" or is_typed_dict(kind):
             return self._named(kind, names)
         if not isinstance(kind, type):
             raise Unfit(f"unsupported annotation {annotation!r}")
@@ -213,19 +220,22 @@ class Catalog:
         if key not in self._named_checks:
             found: list[Check] = []
             self._named_checks[key] = lambda value: found[0](value)
-            if _is_typed_dict(name):
+            if is_typed_dict(name):
                 found.append(self._typed_dict(name))
             else:
                 found.append(self.check_for(self.resolve(getattr(name, "__value__", name), names), names))
         return self._named_checks[key]
 
-    def _typed_dict(self, kind: Any) -> Check:
-        names = globals_of(kind)
-        hints = {key: self.resolve(hint, names) for key, hint in kind.__annotations__.items()}
-        checks = {key: self.check_for(hint, names) for key, hint in hints.items()}
+    def keys_of(self, kind: Any) -> tuple[dict[str, Any], list[str]]:
+        """The annotations of a TypedDict, and its required keys."""
+        hints = {key: self.resolve(hint, globals_of(kind)) for key, hint in kind.__annotations__.items()}
         marks = {key: getattr(get_origin(hint), "_name", "") for key, hint in hints.items()}
-        required = [key for key, mark in marks.items()
-                    if mark == "Required" or mark != "NotRequired" and key in kind.__required_keys__]
+        return hints, [key for key, mark in marks.items()
+                       if mark == "Required" or mark != "NotRequired" and key in kind.__required_keys__]
+
+    def _typed_dict(self, kind: Any) -> Check:
+        hints, required = self.keys_of(kind)
+        checks = {key: self.check_for(hint, globals_of(kind)) for key, hint in hints.items()}
 
         def check(value: Any) -> None:
             if not isinstance(value, dict):
@@ -267,6 +277,7 @@ class Catalog:
                 annotation = self.resolve(inspect.get_annotations(owner).get(name, Any), globals_of(owner))
                 checks[name] = self.check_for(without_marks(annotation), globals_of(owner))
                 record.fields[name] = self.field(annotation, default)
+                self.annotations[f"{kind.__name__}.{name}"] = annotation, globals_of(owner)
             except Unfit as unfit:
                 raise Unfit(f"{kind.__name__}.{name}: {unfit}") from None
         self._offer_subclasses(kind)
@@ -277,7 +288,7 @@ class Catalog:
             self.offer(subclass)
 
 
-def _is_typed_dict(kind: Any) -> bool:
+def is_typed_dict(kind: Any) -> bool:
     return isinstance(kind, type) and hasattr(kind, "__required_keys__")
 
 

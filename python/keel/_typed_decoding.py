@@ -9,6 +9,10 @@ from ._typed_encoding import (ANY_VERSION, ARRAY, BIG, BIG_NEGATIVE, BUILDERS, B
                               Unfit)
 
 
+class UnknownName(Unfit):
+    """A field, a class or a member of an enum that this release lacks."""
+
+
 class Reader:
     """Takes values from any bytes, and raises Unfit if there are none. Memory grows only with the bytes read.
 
@@ -101,7 +105,7 @@ class Reader:
             elif self._skips_unknown:
                 self._skip()
             else:
-                raise Unfit(f"unknown or repeated field {name!r:.80}")
+                raise UnknownName(f"unknown or repeated field {name!r:.80}")
         if len(values) < len(fields):
             for name, field in fields.items():
                 if name in values:
@@ -218,13 +222,16 @@ class Reader:
             return keep(empty)
         if name in self._records and parts == 1:
             return self._record(self._records[name], keep)
-        raise Unfit(f"unknown class {name!r:.80}")
+        raise UnknownName(f"unknown class {name!r:.80}")
 
     def _record(self, record: Record, keep: Callable[[Any], Any]) -> Any:
         if issubclass(record.kind, enum.Flag):
             return record.kind(self.value())
         if issubclass(record.kind, enum.Enum):
-            return record.kind[self.text()]
+            try:
+                return record.kind[self.text()]
+            except KeyError as member:
+                raise UnknownName(f"unknown member {member!s:.80} of {record.kind.__name__}") from None
         if issubclass(record.kind, tuple):
             values = self.fields(record.fields)
             return tuple.__new__(record.kind, [values[name] for name in record.kind._fields])

@@ -9,7 +9,7 @@ import inspect
 import re
 import sys
 import types
-from typing import Any, Callable, Iterator, Mapping
+from typing import Any, Callable, Iterator, Mapping, Optional
 
 from ._errors import Error, FailedError, InvalidError, Outcome, UnsupportedError, WrongVersionError
 from ._typed_annotations import Catalog, Check, copies_of, or_none, without_marks
@@ -106,7 +106,8 @@ class Signature:
         self._records: Mapping[str, Record] = catalog.records
         self.fields: dict[str, Field] = {}
         self._checks: dict[str, Check] = {}
-        self._annotations: list[Any] = []
+        self.annotations: dict[str, Any] = {}
+        self.result: Any = Any
         self._encoded_name = encode(name, {})
         whole = inspect.signature(declaration.function)
         parameters = list(whole.parameters.values())[1:]
@@ -115,31 +116,32 @@ class Signature:
         self._positions = sum(each.kind is each.POSITIONAL_OR_KEYWORD for each in parameters)
         self._sorted_names = sorted(each.name for each in parameters)  # a timer must have equal bytes in all releases
         self._defaults = [(each.name, each.default) for each in parameters]
-        names = self._globals = getattr(inspect.unwrap(declaration.function), "__globals__", {})
+        names = self.globals = getattr(inspect.unwrap(declaration.function), "__globals__", {})
         for parameter in parameters:
             try:
                 self._add(parameter, catalog, names)
             except Unfit as unfit:
                 raise unfit.within(f".{parameter.name}")
         if whole.return_annotation is not whole.empty:
-            catalog.check_for(catalog.resolve(whole.return_annotation, names), names)
+            self.result = catalog.resolve(whole.return_annotation, names)
+            catalog.check_for(self.result, names)
 
     def _add(self, parameter: inspect.Parameter, catalog: Catalog, names: dict[str, Any]) -> None:
         annotation = Any if parameter.annotation is parameter.empty else catalog.resolve(parameter.annotation, names)
         default = None if parameter.default is parameter.empty else copies_of(parameter.default)
         checked = without_marks(annotation)
-        self._annotations.append(checked)
         if parameter.kind is parameter.VAR_POSITIONAL:
             checked, default = types.GenericAlias(tuple, (checked, ...)), tuple
         elif parameter.kind is parameter.VAR_KEYWORD:
             checked, default = types.GenericAlias(dict, (str, checked)), dict
         check = catalog.check_for(checked, names)
         self._checks[parameter.name] = or_none(check) if parameter.default is None else check
+        self.annotations[parameter.name] = Optional[checked] if parameter.default is None else checked
         self.fields[parameter.name] = catalog.field(annotation, default)
 
     def add_classes_of_arguments(self, catalog: Catalog) -> None:
-        for annotation in self._annotations:
-            catalog.check_for(annotation, self._globals)
+        for annotation in self.annotations.values():
+            catalog.check_for(annotation, self.globals)
 
     def encode_call(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> bytes:
         """Raises TypeError. The defaults travel too, so that a later release may change them."""

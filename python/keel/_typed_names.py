@@ -1,7 +1,8 @@
 """The names that a replica's log and snapshots may contain, kept in its directory.
 
 A command with an unknown name in it gets an error reply. So after a renaming, a restart would silently drop the
-commands in the log that were acknowledged.
+commands in the log that were acknowledged. Once the cluster has recorded a schema, which needs format level 4, that
+decides instead, because it knows which names were used. The file then serves only for a warning.
 """
 import enum
 import json
@@ -12,7 +13,8 @@ from typing import Collection, Mapping
 
 from ._errors import CorruptError, InvalidError, IoError
 from ._handles import logger
-from ._typed_encoding import Field, Unfit
+from ._typed_description import is_excepted
+from ._typed_encoding import Field
 from ._typed_schema import Schema
 
 FILE = "typed-names.json"
@@ -21,7 +23,8 @@ FILE = "typed-names.json"
 class Names:
     """Those of one release, such as `self.jobs`, `add()`, `add(job)`, `Job`, `Job.title` and `Colour.RED`."""
 
-    def __init__(self, schema: Schema, attributes: Collection[str], version: int) -> None:
+    def __init__(self, schema: Schema, attributes: Collection[str], version: int, exceptions: Collection[str]) -> None:
+        self._exceptions = exceptions
         self._schema = schema
         self._version = version
         # With the machine version that has added each.
@@ -40,37 +43,42 @@ class Names:
 
     def check(self, directory: Path) -> None:
         """Names of a later version may be missing, so that an upgrade can be rolled back."""
-        recorded = _read(directory / FILE)
+        recorded, is_in_cluster = _read(directory / FILE)
+        recorded = {name: since for name, since in recorded.items() if not is_excepted(name, self._exceptions)}
         versions = self._versions(recorded)
         added = {name: field for name, (owner, field) in self._fields.items()
-                 if owner in recorded and name not in recorded}
+                 if owner in recorded and name not in recorded and not is_excepted(name, self._exceptions)}
         problems = [f"{name} is gone" for name, since in recorded.items()
                     if max(since, recorded.get(name.partition(".")[0], 1)) <= self._version and name not in versions]
         # A call is read with the parts of its own version, and leaves out a marked field that has its default.
         problems += [f"{name} was of version {since} and is now of version {versions[name]}"
                      for name, since in recorded.items()
                      if versions.get(name, since) != since and not name.startswith("self.")]
-        problems += [f"{name} is new and has no constant default" for name in added if not self._fits_old(added[name])]
-        if problems:
+        problems += [f"{name} is new and has no constant default" for name in added
+                     if not self._schema.catalog.fits_old_data(added[name])]
+        if problems and not is_in_cluster:
             raise InvalidError(f"{self._schema.name} would lose what its log or snapshots hold: "
                                f"{', '.join(problems[:10])}. Put the old names and marks back, or delete "
                                f"{directory / FILE} if no call has used them or that loss is intended")
         new = {name: since for name, since in self._marked.items() if name not in recorded}
         new.update((name, field.since) for name, field in added.items())
         before = max(recorded.values(), default=0)
-        if unversioned := [name for name, since in new.items() if since <= before]:
-            logger.warning("%s adds %s without a new machine_version, so it will differ from any replica that still "
+        if unversioned := [name for name, since in new.items()
+                           if since <= before and not is_excepted(name, self._exceptions)]:
+            logger.warning("%s adds %s without a new machine_version, which is safe to use only once no replica "
                            "runs the earlier release: mark what is new with since= or keel.Since", self._schema.name,
                            ", ".join(unversioned[:10]))
 
-    def record(self, directory: Path) -> None:
+    def record(self, directory: Path, is_in_cluster: bool | None = None) -> None:
         """A full disk must not keep a replica from starting."""
         new = directory / f"{FILE}.new"
         try:
-            recorded = _read(directory / FILE)
-            if (versions := self._versions(recorded)) != recorded:
+            recorded, was_in_cluster = _read(directory / FILE)
+            is_in_cluster = was_in_cluster if is_in_cluster is None else is_in_cluster
+            if (versions := self._versions(recorded)) != recorded or is_in_cluster != was_in_cluster:
                 with new.open("w") as file:
-                    json.dump({"names": versions, "crc32": _checksum(versions)}, file, indent=0)
+                    json.dump({"names": versions, "crc32": _checksum(versions), "in_cluster": is_in_cluster}, file,
+                              indent=0)
                     file.flush()
                     os.fsync(file.fileno())
                 new.replace(directory / FILE)
@@ -85,28 +93,22 @@ class Names:
                         for name, (owner, field) in self._fields.items())
         return versions
 
-    def _fits_old(self, field: Field) -> bool:
-        try:
-            return field.default is not None and self._schema.catalog.is_constant(field.default)
-        except Unfit:
-            return False
-
 
 def _checksum(versions: object) -> int:
     return zlib.crc32(json.dumps(versions).encode())
 
 
-def _read(path: Path) -> dict[str, int]:
-    """Empty before the first start."""
+def _read(path: Path) -> tuple[dict[str, int], bool]:
+    """The names, of which there are none before the first start, and whether the cluster has a schema."""
     way_out = "Delete it once you are sure that this release has all the names of the last one that ran here"
     try:
         with path.open("rb") as file:
             content = json.loads(file.read(1 << 24))
         if content["crc32"] != _checksum(content["names"]):
             raise ValueError("checksum mismatch")
-        return {name: int(since) for name, since in content["names"].items()}
+        return {name: int(since) for name, since in content["names"].items()}, content.get("in_cluster") is True
     except (FileNotFoundError, NotADirectoryError):
-        return {}
+        return {}, False
     except OSError as error:
         raise IoError(f"cannot read {path}: {error.strerror}") from None
     except (ValueError, TypeError, LookupError, AttributeError, OverflowError, RecursionError):

@@ -1,17 +1,21 @@
 """Runs the calls that reach a TypedMachine."""
 import logging
 import threading
+from pathlib import Path
 from typing import Any, Callable, TypeVar
 
 from ._arguments import Data
 from ._errors import InvalidError, WrongVersionError
 from ._faults import is_local_fault
 from ._machine import Command
-from ._typed_decoding import Reader
+from ._typed_decoding import Reader, UnknownName
+from ._typed_description import Line
 from ._typed_encoding import ANY_VERSION, OverBudget, querying
 from ._typed_messages import (MALFORMED, TOO_NEW, UNHANDLED, UNKNOWN, Declaration, Signature, begin_call, failure,
                               is_worded_by_python, name_of, version_of)
+from ._typed_recorded import EarlierReader, Recorded, View
 from ._typed_schema import Schema
+from ._typed_sight import may_reach
 from ._typed_state import State
 
 T = TypeVar("T")
@@ -38,6 +42,10 @@ class Runner:
         self.state: State | None = None  # None during __init__, and for a machine that saves itself
         self.is_initialized = False
         self.has_replica = False  # one has opened with this machine
+        self.description: list[Line] = []  # these two are set when a replica opens
+        self.directory: Path | None = None
+        self._recorded: Recorded | None = None
+        self._needs_all_timers = False
         self._machine = machine
         self._schema = schema
         self._command: Command | None = None
@@ -55,18 +63,31 @@ class Runner:
             raise InvalidError("self.command exists only while a command runs; a query has no time and no index")
         return self._command
 
+    def use_schema(self, text: bytes) -> None:
+        recorded = Recorded(text, self.description, self._schema)
+        self._recorded = recorded if text and recorded.complete_at else None
+        # A timer that is set with plain bytes may have those of a client, which must not stop the replica.
+        self._needs_all_timers = (bool(text) and all(line.kind != "exception" for line in self.description)
+                                  and not may_reach("schedule", self._schema.signatures, self._schema.bases))
+
     def execute(self, command: Command) -> bytes:
         self._command, self._thread = command, threading.get_ident()
         try:
-            return self._run(command.data, command.version or ANY_VERSION, is_command=True)
+            view, recorded = None, self._recorded
+            # A timer has the bytes that this release gives it, also in a replay.
+            if (recorded and (command.index < recorded.complete_at or command.version > recorded.complete_version)
+                    and command.timer_id is None):
+                view = recorded.view_for(command.data, command.index, command.version)
+            return self._run(command.data, command.version or ANY_VERSION, True, view)
         finally:
             self._command = self._thread = None
 
     def answer(self, query: bytes) -> bytes:
         return _as_query(self._run, query, ANY_VERSION, is_command=False)
 
-    def _run(self, call: bytes, version: int, is_command: bool) -> bytes:
-        reader = Reader(call, self._schema.catalog.records)
+    def _run(self, call: bytes, version: int, is_command: bool, view: View | None = None) -> bytes:
+        records = self._schema.catalog.records
+        reader = EarlierReader(call, records, view) if view else Reader(call, records)
         signature = None
         try:
             name = begin_call(reader)
@@ -74,8 +95,9 @@ class Runner:
                 return failure(TOO_NEW, "")
             signature = self._schema.signatures.get(name)
             if (signature is None or signature.declaration.is_command != is_command
-                    or signature.declaration.since > reader.version):
+                    or signature.declaration.since > reader.version or view and view.lacks(f"{name}()")):
                 if is_command:
+                    self._stop_if_timer(f"unknown command {name!r:.100}")
                     self._report(logging.WARNING, "", "unknown", f"unknown command {name!r:.100}")
                 return failure(UNKNOWN, name)
             args, kwargs = signature.decode_arguments(reader)
@@ -84,6 +106,8 @@ class Runner:
                 raise
             if not is_command:
                 return failure(MALFORMED, reader.field, str(problem))
+            if isinstance(problem, UnknownName):
+                self._stop_if_timer(str(problem))
             name = signature.name if signature else ""
             self._report(logging.WARNING, name, "malformed", f"malformed command {name!r}: {str(problem)!r:.300}")
             return failure(MALFORMED, reader.field)
@@ -93,6 +117,12 @@ class Runner:
             if _is_power_of_two(self._runs[name]):
                 self._try_saving(name)
         return reply
+
+    def _stop_if_timer(self, problem: str) -> None:
+        """A snapshot can bring the timer of another release. ImportError counts as a fault of this replica alone."""
+        if self._needs_all_timers and self.command.is_timer:
+            raise ImportError(f"cannot read the timer at index {self.command.index} ({problem}): start the release "
+                              "that has set it, or list what is gone in schema_exceptions")
 
     def _invoke(self, signature: Signature, args: tuple[Any, ...], kwargs: dict[str, Any], version: int) -> bytes:
         declaration = signature.declaration

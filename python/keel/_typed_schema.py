@@ -17,6 +17,8 @@ class Schema:
                  saves_itself: bool) -> None:
         """`bases` are the user's classes, the most derived first. `scope` has the names around their definitions."""
         self.name = kind.__name__
+        self.bases = bases
+        self.scope = scope
         self.catalog = Catalog(scope)
         self.arguments = Catalog(scope)  # only the classes that the parameters of commands name
         self.signatures: dict[str, Signature] = {}

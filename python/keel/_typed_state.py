@@ -58,6 +58,7 @@ def learn_attributes(bases: Collection[type], not_saved: Collection[str], catalo
                 except Unfit as unfit:
                     raise Unfit(f"{unfit}. {NOT_SAVED_HINT}").within(name) from None
                 versions[name] = since_of(annotation)
+                catalog.annotations[f"self.{name}"] = annotation, globals_of(base)
     return versions
 
 

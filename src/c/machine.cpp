@@ -43,6 +43,8 @@ keel_machine checked(const keel_machine* given) {
   if (saves != loads) refuse(ErrorCode::invalid, "the machine has only one of save and load: give it both or neither");
   if (machine.save_end != nullptr && machine.save_piece == nullptr)
     refuse(ErrorCode::invalid, "the machine's save_end needs save_piece");
+  if ((machine.schema == nullptr) != (machine.use_schema == nullptr))
+    refuse(ErrorCode::invalid, "the machine has only one of schema and use_schema: give it both or neither");
   if (machine.version > std::numeric_limits<std::uint32_t>::max())
     refuse(ErrorCode::invalid, "invalid version of the machine: expected less than 2^32");
   return machine;
@@ -76,7 +78,10 @@ void split_replies(std::string_view bytes, std::size_t most, Replies& replies) {
 }  // namespace
 
 Machine::Machine(const keel_machine* functions, LentThread* thread, keel_thread* versions_on)
-    : functions_(checked(functions)), thread_(thread), versions_(functions_, versions_on) {}
+    : functions_(checked(functions)),
+      thread_(thread),
+      versions_(functions_, versions_on),
+      schema_(functions_.schema == nullptr ? nullptr : std::make_unique<BindingSchema>(functions_)) {}
 
 keel_command Machine::view_for_execute(const Command& command) {
   if (command.kind == EntryKind::session)  // a keel_command has no kind, so this would look like a user's command
@@ -97,6 +102,7 @@ Reply Machine::execute(const Command& command) {
 }
 
 Result<Reply> Machine::execute_in_database(const Command& command) {
+  if (schema_ != nullptr) schema_->tell_machine();
   const keel_command view = view_for_execute(command);
   const Inside inside(Place::callback);
   keel_buffer reply;
@@ -107,6 +113,7 @@ Result<Reply> Machine::execute_in_database(const Command& command) {
 }
 
 void Machine::apply(std::span<Command> commands, Index up_to, Completion<Replies> done) {
+  if (schema_ != nullptr) schema_->tell_machine();
   if (functions_.execute_run == nullptr) return SimpleMachine::apply(commands, up_to, std::move(done));
   Replies replies;
   replies.reserve(commands.size());

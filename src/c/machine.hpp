@@ -1,8 +1,10 @@
 #pragma once
 
 #include <atomic>
+#include <memory>
 #include <optional>
 
+#include "c/binding_schema.hpp"
 #include "c/lent_thread.hpp"
 #include "c/version_hook.hpp"
 #include "keel/keel.h"
@@ -29,7 +31,9 @@ class Machine final : public SimpleMachine {
   [[nodiscard]] std::uint32_t version_needed_for(ByteView command) const override;
   [[nodiscard]] bool takes_timer_batches() const override { return true; }
   [[nodiscard]] std::uint64_t steps_finished() const override { return SimpleMachine::steps_finished() + runs_; }
-  [[nodiscard]] MachineTraits machine_traits() override { return {.records_results = functions_.records_results != 0}; }
+  [[nodiscard]] MachineTraits machine_traits() override {
+    return {.parts = {.schema = schema_.get()}, .records_results = functions_.records_results != 0};
+  }
 
   // For ClientPortOptions::answer.
   [[nodiscard]] std::function<std::string(std::string_view)> answerer() const;
@@ -45,8 +49,9 @@ class Machine final : public SimpleMachine {
   const keel_machine functions_;
   LentThread* const thread_;
   mutable VersionHook versions_;
-  std::atomic<std::uint64_t> runs_ = 0;  // calls of `execute_run` that have returned
-  std::vector<keel_command> run_views_;  // these two keep their memory from one run to the next
+  const std::unique_ptr<BindingSchema> schema_;  // null unless the machine is typed
+  std::atomic<std::uint64_t> runs_ = 0;          // calls of `execute_run` that have returned
+  std::vector<keel_command> run_views_;          // these two keep their memory from one run to the next
   std::string run_bytes_;
 };
 

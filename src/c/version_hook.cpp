@@ -6,6 +6,7 @@
 #include "c/callbacks.hpp"
 #include "c/errors.hpp"
 #include "core/base/byte_text.hpp"
+#include "runtime/machine/cbor_call.hpp"
 
 namespace keel::c {
 namespace {
@@ -25,7 +26,9 @@ VersionHook::VersionHook(const keel_machine& functions, keel_thread* thread) : f
 // Without an answer, the machine's own version is the safe guess: it keeps the command from every older member.
 std::uint32_t VersionHook::needed_for(ByteView command) {
   const std::uint64_t highest = functions_.max_version_needed;
-  if (functions_.version_needed_for == nullptr || (highest != 0 && cluster_version_ >= highest)) return 1;
+  if (functions_.version_needed_for == nullptr)
+    return functions_.schema == nullptr ? 1 : parse_cbor_call(as_text(command)).version;
+  if (highest != 0 && cluster_version_ >= highest) return 1;
   if (!loan_) return ask(as_text(command));
   return ask_on(loan_->thread(), as_text(command)).value_or(static_cast<std::uint32_t>(functions_.version));
 }

@@ -136,7 +136,7 @@ struct Jobs {
   ChangeServer change_server{{node, messenger, member_changes, hand_over}};
 
   // commands/: commands and reads.
-  Proposer proposer{{node, pilot.machine, clock, founding, holds, space, gate, applier, timed.stack()}};
+  Proposer proposer{{node, pilot.machine, clock, founding, holds, space, gate, applier, timed.stack(), versions}};
   Submitter submitter{{node, metadata, messenger, space, versions, gate, health, proposer}};
   ForwardServer forward_server{
       {node, messenger, space, versions, gate, proposer, submitter, member_changes, timed.stack()}};
@@ -167,7 +167,7 @@ struct Jobs {
   Scrubber scrubber{{node, pilot.log, state, snapshot_set, repair, restorer}};
   Checker checker{{node, metadata, messenger, digester, reports, founding, state, snapshot_set, space, versions,
                    digests, proposer, applier, progress, proof}};
-  TimerTrigger timer_trigger{{node, timed, clock, applier, state, space, proposer}};
+  TimerTrigger timer_trigger{{node, timed, clock, applier, state, space, proposer, versions}};
 
   // io/: input and output.
   MachineFeed machine_feed{{node, timed, applier, founding, state, versions, gate, repair, submitter, snapshotter,

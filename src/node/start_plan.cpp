@@ -11,8 +11,10 @@
 
 #include "core/base/byte_text.hpp"
 #include "core/base/try.hpp"
+#include "keel/port/machine_schema.hpp"
 #include "node/identity/founding_number.hpp"
 #include "node/state/old_log_store.hpp"
+#include "runtime/machine/schema.hpp"
 
 namespace keel {
 namespace {
@@ -99,6 +101,8 @@ Result<void> check_program(const NodeFacts& facts, const StartPlan& plan, const 
   KEEL_TRY(check_own_format(cluster, options));
   KEEL_ASSIGN(const auto version, machine.version);
   if (version == 0) return fail(ErrorCode::invalid, refusal::version_zero);
+  if (machine.stack.schema != nullptr)
+    KEEL_TRY(SchemaComparison(machine.stack.schema->describe(), cluster.schema, cluster.used_version()).check(version));
   KEEL_TRY(check_own_version(cluster, version));
   if (is_ahead)
     return fail(ErrorCode::invalid, fmt::format(refusal::machine_ahead, machine.applied.value(), end.value()));

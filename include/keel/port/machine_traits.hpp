@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstddef>
 #include <memory>
 #include <vector>
 
@@ -12,6 +13,7 @@ class StateMachine;
 
 namespace detail {
 
+class MachineSchema;
 struct MachineWorker;
 class RecipeReporter;
 
@@ -30,6 +32,9 @@ struct MachineParts {
   // Both lists begin with the outermost.
   std::vector<const StateMachine*> wrapped = {};
   std::vector<std::weak_ptr<MachineWorker>> workers = {};
+  MachineSchema* schema = nullptr;  // of a typed machine; lives as long as the machine
+  bool is_derived = false;          // from that typed machine, so it may do more with a command than its schema says
+  std::size_t host_wrappers = 0;    // how many of the wrappers a Host has added for splits
 };
 
 }  // namespace detail

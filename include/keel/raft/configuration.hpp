@@ -90,6 +90,8 @@ inline constexpr std::uint16_t format_with_directories = 2;
 inline constexpr std::uint16_t format_with_histories = 3;
 // From this format level on, hosts share their clocks and the versions of their state machines.
 inline constexpr std::uint16_t format_with_host_facts = 4;
+// From this format level on, configurations record the schema of a typed machine, and the version that its data needs.
+inline constexpr std::uint16_t format_with_schemas = 4;
 
 // The members of the cluster. Replicated as a log entry and in force as soon as it is appended (thesis 4.1). While
 // `joint`, decisions need a majority of both halves (thesis 4.3).
@@ -111,8 +113,14 @@ struct Configuration {
   // Set from format level 3 on. A restore or recovery writes the source and the lowest rank, and the first leader the
   // rest.
   HistoryRecord history = {};
+  // For a typed machine, from format level 4 on: how many of the versions up to `machine_version` no command has used.
+  // `machine_version` falls again if a member goes back to an earlier release.
+  std::uint32_t unused_versions = 0;
+  std::string schema = {};  // likewise: what its commands and its state may contain (docs/internals/formats.md)
 
   [[nodiscard]] const Member* find(NodeId id) const;
+  // The version that the log and the snapshots need. It never falls, and a program with a lower one does not start.
+  [[nodiscard]] std::uint32_t used_version() const { return machine_version - unused_versions; }
   bool operator==(const Configuration&) const = default;
 };
 
@@ -130,6 +138,9 @@ struct Records {
   Index skipped = {};                       // a command that no member may apply; 0: none
   bool requires_tls = false;                // the cluster was founded with TLS
   HistoryId history = {};                   // ignored if its number is 0, and below `format_with_histories`
+  // These two are ignored below `format_with_schemas`.
+  std::uint32_t offered_version = 0;  // that all members have, without being used; may be lower than before
+  std::optional<std::string> schema = {};
 };
 [[nodiscard]] Configuration with_records(Configuration configuration, const Records& records);
 
@@ -155,6 +166,7 @@ struct Genesis {
 
 inline constexpr std::size_t max_members = 64;
 inline constexpr std::size_t max_skipped_entries = 32;
+inline constexpr std::size_t max_schema_bytes = 64u << 10;
 inline constexpr std::size_t max_name_bytes = 255;  // for a cluster name, an address or a member's data
 
 // Fails with `invalid` and says what is wrong (no voter, duplicate id, id 0, too many members, text too long, ...).

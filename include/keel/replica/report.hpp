@@ -92,7 +92,8 @@ struct NodeReport {
   std::optional<std::string> history = {};   // HistoryId::number in hexadecimal, once the node knows it
   std::vector<SpaceRow> space = {};          // a keel::Host reports the space of its groups
   std::optional<std::string> log_holder = {};
-  std::optional<std::string> results_changed = {};  // what this node's release has changed, and what to do
+  std::optional<std::string> results_changed = {};         // what this node's release has changed, and what to do
+  std::optional<std::uint64_t> used_machine_version = {};  // only while it is below `cluster_machine_version`
 
   bool operator==(const NodeReport&) const = default;
 };
@@ -100,7 +101,7 @@ struct NodeReport {
 [[nodiscard]] Result<NodeReport> parse_report(std::string_view json);
 
 // The members of a cluster and what they share, for example to keep it in a file or to compare two of them. Everything
-// in the struct is in the JSON but the access list, which has password hashes.
+// in the struct is in the JSON but the schema, and the access list, which has password hashes.
 //
 //   {"members":[{"id":1,"role":"voter","address":"10.0.0.1:7101"}],"settings":{"election_timeout":"2s"}}
 [[nodiscard]] std::string to_json(const Configuration& configuration);

@@ -22,6 +22,7 @@ struct StoreVersions {
   std::uint32_t machine_version = 1;
   // Called on the node's executor. Without it, every command needs version 1.
   std::function<std::uint32_t(ByteView command)> version_needed_for = {};
+  detail::MachineSchema* schema = nullptr;  // only Keel sets this
 };
 
 // A state machine whose state is in a database, and the log store in the same database: the common part of SqliteStore
@@ -66,7 +67,9 @@ class DatabaseStore : public DurableMachine {
   [[nodiscard]] bool takes_timer_batches() const override { return true; }
   [[nodiscard]] std::uint64_t steps_finished() const override;
   void use_format_level(std::uint32_t level) override { format_level_ = level; }
-  [[nodiscard]] MachineTraits machine_traits() final { return {.parts = {.durable = this, .database = this}}; }
+  [[nodiscard]] MachineTraits machine_traits() final {
+    return {.parts = {.durable = this, .database = this, .schema = versions_.schema}};
+  }
 
  protected:
   DatabaseStore() = default;

@@ -157,6 +157,11 @@ class TypedApi {
   static void visit(std::string_view name, Visitor visitor) {
     (void)((name == Calls::name && (visitor(Calls()), true)) || ...);
   }
+  // Calls `visitor` with each TypedCommand and TypedQuery.
+  template <class Visitor>
+  static void visit_all([[maybe_unused]] Visitor visitor) {
+    (visitor(Calls()), ...);
+  }
 
  private:
   template <class T>

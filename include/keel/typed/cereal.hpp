@@ -5,7 +5,7 @@
 //     std::string account;
 //     std::int64_t amount = 0;
 //     std::string note = {};
-//     void serialize(auto& archive) { archive(account, amount, keel::since(2, note)); }
+//     void serialize(auto& archive) { archive(CEREAL_NVP(account), CEREAL_NVP(amount), keel::since(2, note)); }
 //   };
 //
 // cereal's own binary archives allocate whatever size their input names, and accept any byte as a bool. So the archives
@@ -48,6 +48,8 @@
 #include <cereal/types/utility.hpp>
 #include <cereal/types/variant.hpp>
 #include <cereal/types/vector.hpp>
+
+#include "keel/typed/cereal_schema.hpp"
 
 namespace keel {
 namespace detail {
@@ -127,6 +129,13 @@ class ArchiveWriter : public cereal::OutputArchive<ArchiveWriter, cereal::AllowE
   }
   [[nodiscard]] std::uint32_t version() const { return version_; }
 
+  // `signs` gets those of the alternatives that the value's variants hold.
+  void collect_signs(std::set<std::string>& signs) { signs_ = &signs; }
+  template <class Variant>
+  void note_alternative(const Variant& value) {
+    if (signs_ != nullptr) signs_->insert(sign_of_alternative<Variant>(value.index()));
+  }
+
   // Replaces cereal's function. The highest bit says that the object follows, and 0 is the null pointer.
   // NOLINTNEXTLINE(readability-identifier-naming,bugprone-derived-method-shadowing-base-method)
   std::uint32_t registerSharedPointer(const std::shared_ptr<const void>& pointer) {
@@ -155,6 +164,7 @@ class ArchiveWriter : public cereal::OutputArchive<ArchiveWriter, cereal::AllowE
 
   std::string* bytes_;
   std::uint32_t version_;
+  std::set<std::string>* signs_ = nullptr;
 };
 
 // Reads the fields up to `version` from any bytes. Throws cereal::Exception.
@@ -372,22 +382,46 @@ concept HasClassVersion = cereal::traits::has_member_versioned_serialize<T, Arch
                           cereal::traits::has_non_member_versioned_save<T, ArchiveWriter>::value;
 
 template <KeelArchive Archive, class T>
-void prologue(Archive& archive, const T& /*value*/) {
+void prologue(Archive& archive, [[maybe_unused]] const T& value) {
   static_assert(
       !requires { typename T::hasher; },
       "the order of an unordered container differs between replicas: use std::map or std::set");
   static_assert(!HasClassVersion<T>,
                 "the cluster cannot see cereal's versions of classes: remove that parameter, and use keel::since");
   if constexpr (is_level<T>) archive.enter();
+  if constexpr (is_instance_of<T, std::variant> && std::is_same_v<Archive, ArchiveWriter>)
+    archive.note_alternative(value);
 }
 template <KeelArchive Archive, class T>
 void epilogue(Archive& archive, const T& /*value*/) {
   if constexpr (is_level<T>) archive.leave();
 }
 
+// Without the fields that later versions have added within it.
+template <class T>
+std::string encode_default(const LaterField<T>& later) {
+  std::string bytes;
+  ArchiveWriter(&bytes, later.version, rules_for_state)(later.before);
+  return bytes;
+}
+
 // See CerealCodec.
 template <ArchiveRules Rules>
 struct CerealCodecWith {
+  template <class T>
+  static void describe(std::type_identity<T> /*type*/, SchemaValue& into) {
+    ArchiveDescriber().describe_type<T>(into);
+  }
+
+  template <class T>
+  [[nodiscard]] static bool has_sign(const T& value, std::string_view sign) {
+    std::set<std::string> signs;
+    ArchiveWriter archive(nullptr, std::numeric_limits<std::uint32_t>::max(), Rules);
+    archive.collect_signs(signs);
+    archive(value);
+    return signs.contains(std::string(sign));
+  }
+
   template <class T>
   [[nodiscard]] static std::uint32_t version_needed_for(const T& value) {
     ArchiveWriter archive(nullptr, 1, Rules);

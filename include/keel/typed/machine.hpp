@@ -8,10 +8,13 @@
 #include <string>
 #include <string_view>
 #include <type_traits>
+#include <typeinfo>
 #include <utility>
 
+#include "keel/port/machine_schema.hpp"
 #include "keel/port/simple_machine.hpp"
 #include "keel/typed/api.hpp"
+#include "keel/typed/schema.hpp"
 
 namespace keel {
 namespace detail {
@@ -31,6 +34,18 @@ inline std::string unreadable_message(const Command& command, const TypedCall& c
          "docs/guide/troubleshooting.md";
 }
 
+// The type stays unknown with a codec of the user's.
+template <class Codec, class T>
+SchemaValue schema_of_type(std::string_view command, std::uint32_t since) {
+  SchemaValue value(command, since);
+  if constexpr (std::is_void_v<T>) {
+    value.set_type("void");
+  } else if constexpr (requires { Codec::describe(std::type_identity<T>(), value); }) {
+    Codec::describe(std::type_identity<T>(), value);
+  }
+  return value;
+}
+
 }  // namespace detail
 
 // Decodes the commands and queries of a TypedApi, and passes them to a `State`, which has one function for each:
@@ -45,6 +60,9 @@ inline std::string unreadable_message(const Command& command, const TypedCall& c
 // `version_needed_for` keeps unknown and malformed commands out of the log, so a wrapper or an override must call it.
 // If one is in the log, another release has accepted it, and the machine stops rather than lose it. Bytes that are no
 // typed call at all get an error reply.
+//
+// The cluster records the schema of the commands and the state, and a release that would misread them does not start.
+// `State` may list parts that have changed on purpose: `static constexpr std::array schema_exceptions = {"close"};`.
 template <class Api, class State>
 class TypedMachine : public SimpleMachine {
   using Codec = Api::Encoding;
@@ -87,8 +105,6 @@ class TypedMachine : public SimpleMachine {
     return reply;
   }
 
-  [[nodiscard]] MachineTraits machine_traits() override { return {.records_results = true}; }
-
   // For ClientPortOptions::answer: `[&](std::string_view query) { return machine.answer(query); }`.
   [[nodiscard]] std::string answer(std::string_view query) const {
     return dispatch<false>(query, Api::version,
@@ -123,12 +139,67 @@ class TypedMachine : public SimpleMachine {
     return call->version;
   }
 
+  [[nodiscard]] MachineTraits machine_traits() override {
+#ifdef __cpp_rtti
+    const bool is_derived = typeid(*this) != typeid(TypedMachine);
+#else
+    const bool is_derived = true;
+#endif
+    return {.parts = {.schema = &own_schema_, .is_derived = is_derived}, .records_results = true};
+  }
+
  protected:
   // For Splittable::split, which takes the child's part from here and returns
   // `TypedMachine(std::move(part)).snapshot()`.
   [[nodiscard]] State& mutable_state() { return state_; }
 
  private:
+  class OwnSchema final : public detail::MachineSchema {
+   public:
+    [[nodiscard]] std::string describe() const override {
+      std::string text;
+      Api::visit_all([&]<class Call>(Call /*declaration*/) {
+        if constexpr (Call::is_command) describe_command<Call>(text);
+      });
+      detail::schema_of_type<Codec, State>("", 1).write(text);
+      if constexpr (requires { State::schema_exceptions; }) {
+        for (const auto& name : State::schema_exceptions)
+          detail::SchemaValue::write_exception(text, name);
+      }
+      return text;
+    }
+    [[nodiscard]] std::string_view command_of(std::string_view bytes) const override {
+      const auto call = detail::parse_call(bytes);
+      return call ? call->name : std::string_view();
+    }
+    [[nodiscard]] bool has_sign(std::string_view bytes, std::string_view sign) const override {
+      const auto call = detail::parse_call(bytes);
+      bool is_found = false;
+      const auto search = [&](auto /*declaration*/, const auto& value) { is_found = OwnSchema::holds(value, sign); };
+      return call && (!detail::try_encoding([&] { TypedMachine::decode<true>(*call, search); }) || is_found);
+    }
+
+   private:
+    template <class T, class Encoding = typename Api::CallEncoding>
+    static bool holds([[maybe_unused]] const T& value, [[maybe_unused]] std::string_view sign) {
+      if constexpr (requires { Encoding::has_sign(value, sign); }) return Encoding::has_sign(value, sign);
+      return false;
+    }
+
+    // A command sees the version through its keel::Command, or through the later fields of its result.
+    template <class Call>
+    static void describe_command(std::string& text) {
+      using Value = typename Call::Value;
+      constexpr bool takes_command =
+          requires(State& state, Value& value, const Command& command) { state.execute(std::move(value), command); };
+      const detail::SchemaValue call =
+          detail::schema_of_type<typename Api::CallEncoding, Value>(Call::name, Call::since);
+      const detail::SchemaValue result = detail::schema_of_type<Codec, typename Call::Returns>("", 1);
+      call.write(text);
+      call.write_seen_version(text, takes_command ? Api::version : result.newest_version());
+    }
+  };
+
   // Passes the call's declaration and value to `use`. A call is read as the release of its own version would read it,
   // so all releases give the same verdict.
   template <bool IsCommand, class Use>
@@ -175,6 +246,7 @@ class TypedMachine : public SimpleMachine {
   }
 
   State state_{};
+  OwnSchema own_schema_;
 };
 
 }  // namespace keel

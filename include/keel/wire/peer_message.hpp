@@ -147,6 +147,7 @@ struct MachineReport {
     Index wants_check_after = {};  // asks the leader for a check after this entry
     Index differs_at = {};         // the check that has taken the sender out of service
     Index held_at = {};            // it waits before this entry, which it is to skip
+    std::uint64_t schema = 0;      // the hash of a typed machine's schema, from format level 4 on
     bool operator==(const Facts&) const = default;
   };
 

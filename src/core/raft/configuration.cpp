@@ -6,6 +6,7 @@
 #include <string_view>
 #include <vector>
 
+#include "core/base/byte_text.hpp"
 #include "core/base/try.hpp"
 #include "core/raft/access_list.hpp"
 #include "core/raft/bytes.hpp"
@@ -22,7 +23,11 @@ constexpr std::uint8_t codec_version_with_directories = 5;  // version 4, follow
 constexpr std::uint8_t codec_version_with_access = 6;       // version 5, followed by a non-empty access list
 // Version 5, the history, a flag, and the access list if the flag is set.
 constexpr std::uint8_t codec_version_with_history = 7;
+constexpr std::uint8_t codec_version_with_schema = 8;  // version 7, the unused versions, and the schema
 
+bool is_typed(const Configuration& configuration) {
+  return configuration.unused_versions != 0 || !configuration.schema.empty();
+}
 bool has_access(const Configuration& configuration) { return configuration.access != AccessList(); }
 bool has_history(const Configuration& configuration) { return configuration.history != HistoryRecord(); }
 
@@ -128,6 +133,7 @@ HistoryRecord read_history(ByteReader& in) {
 }
 
 std::uint8_t version_for(const Configuration& configuration) {
+  if (is_typed(configuration)) return codec_version_with_schema;
   // Level 3 uses this codec version even before the history is recorded, so that release 0.3 refuses a log of level 3
   // before it writes anything.
   if (configuration.format_level >= format_with_histories) return codec_version_with_history;
@@ -272,6 +278,11 @@ Result<void> validate(const Configuration& configuration) {
   if (configuration.format_level < format_with_histories && has_history(configuration))
     return bad("the history is recorded only from format level 3 on");
   if (configuration.machine_version == 0) return bad("machine_version is 0; it must be 1 or more");
+  if (configuration.format_level < format_with_schemas && is_typed(configuration))
+    return bad("schemas and unused versions are recorded only from format level 4 on");
+  if (configuration.unused_versions >= configuration.machine_version)
+    return bad("unused_versions must be less than machine_version");
+  if (configuration.schema.size() > max_schema_bytes) return bad("the schema has more than 64 KiB");
   const auto& skipped = configuration.skipped;
   if (skipped.size() > max_skipped_entries ||
       std::ranges::adjacent_find(skipped, std::greater_equal()) != skipped.end())
@@ -339,7 +350,13 @@ Configuration with_records(Configuration configuration, const Records& records) 
     const auto member = std::ranges::find(configuration.members, id, &Member::id);
     if (member != configuration.members.end()) member->directory = directory;
   }
-  configuration.machine_version = std::max(configuration.machine_version, records.machine_version);
+  const std::uint32_t used = std::max(configuration.used_version(), records.machine_version);
+  if (configuration.format_level >= format_with_schemas) {
+    if (records.offered_version != 0) configuration.machine_version = records.offered_version;
+    if (records.schema) configuration.schema = *records.schema;
+  }
+  configuration.machine_version = std::max(configuration.machine_version, used);
+  configuration.unused_versions = configuration.machine_version - used;
   configuration.access.requires_tls = configuration.access.requires_tls || records.requires_tls;
   if (configuration.format_level >= format_with_histories && records.history.number != 0)
     configuration.history.id = records.history;
@@ -358,6 +375,7 @@ Result<void> validate(const Genesis& genesis) {
   if (genesis.configuration.joint) return bad("the first configuration cannot be joint");
   if (needs_level_two(genesis.configuration)) return bad("the first configuration cannot name directories");
   if (has_history(genesis.configuration)) return bad("the first configuration cannot name a history");
+  if (is_typed(genesis.configuration)) return bad("the first configuration cannot have a schema");
   KEEL_TRY(validate(genesis.configuration));
   const auto voters =
       static_cast<std::uint32_t>(std::ranges::count(genesis.configuration.members, MemberRole::voter, &Member::role));
@@ -381,6 +399,11 @@ Payload encode(const Configuration& configuration) {
     out.put(static_cast<std::uint8_t>(has_access(configuration)));
   }
   if (has_access(configuration)) write(out, configuration.access);
+  if (version >= codec_version_with_schema) {
+    out.put(configuration.unused_versions);
+    out.put(static_cast<std::uint32_t>(configuration.schema.size()));
+    out.bytes(std::as_bytes(std::span(configuration.schema)));
+  }
   return Payload::copy_of(bytes);
 }
 
@@ -397,12 +420,16 @@ Payload encode(const Genesis& genesis) {
 
 Result<Configuration> decode_configuration(ByteView bytes) {
   ByteReader in(bytes);
-  KEEL_ASSIGN(const auto version, read_version(in, "configuration", codec_version_with_history));
+  KEEL_ASSIGN(const auto version, read_version(in, "configuration", codec_version_with_schema));
   Configuration configuration = read_configuration(in);
   if (version >= codec_version_with_directories) read_level_two(in, configuration);
   if (version >= codec_version_with_history) configuration.history = read_history(in);
   const bool lists_access = version >= codec_version_with_history ? in.flag() : version == codec_version_with_access;
   if (lists_access) configuration.access = read_access(in);
+  if (version >= codec_version_with_schema) {
+    configuration.unused_versions = in.take<std::uint32_t>();
+    configuration.schema = as_text(in.bytes(in.take<std::uint32_t>()));
+  }
   // Each configuration has one encoding.
   in.require(version == version_for(configuration) && lists_access == has_access(configuration));
   KEEL_TRY(check_read(in, "configuration"));

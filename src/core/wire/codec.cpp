@@ -46,6 +46,7 @@ enum class Type : std::uint8_t {
   data_request = 40,
   data_part = 41,
   machine_report = 42,
+  typed_machine_report = 43,  // followed by Facts::schema, which is not 0
 };
 
 struct Head {
@@ -106,7 +107,9 @@ Type type_of(const ChangeRequest&) { return Type::change_request; }
 Type type_of(const ChangeReply&) { return Type::change_reply; }
 Type type_of(const DataRequest&) { return Type::data_request; }
 Type type_of(const DataPart&) { return Type::data_part; }
-Type type_of(const MachineReport&) { return Type::machine_report; }
+Type type_of(const MachineReport& body) {
+  return body.facts.schema == 0 ? Type::machine_report : Type::typed_machine_report;
+}
 
 // The bytes that a message has as its tail.
 auto& bytes_of(Of<ForwardRequest> auto& body) { return body.command; }
@@ -146,6 +149,9 @@ template <class Body>
   Writer writer(at);
   head_fields(writer, head, sender);
   fields(writer, body);
+  if constexpr (std::same_as<Body, MachineReport>) {
+    if (body.facts.schema != 0) writer(body.facts.schema);
+  }
   if constexpr (has_tail<Body>) writer(static_cast<std::uint32_t>(tail_count(body)));
   return writer.at();
 }
@@ -247,6 +253,9 @@ class Decoder {
   [[gnu::flatten]] void read_fields(Body& body) {
     Reader reader = reader_;
     fields(reader, body);
+    if constexpr (std::same_as<Body, MachineReport>) {
+      if (static_cast<Type>(head_.type) == Type::typed_machine_report) reader(body.facts.schema);
+    }
     if constexpr (has_tail<Body>) reader(tail_count_);
     reader_ = reader;
   }
@@ -316,7 +325,8 @@ Result<void> Decoder::message(PeerMessage& out) {
     case Type::change_reply: return with<ChangeReply>(out);
     case Type::data_request: return with<DataRequest>(out);
     case Type::data_part: return with<DataPart>(out);
-    case Type::machine_report: return with<MachineReport>(out);
+    case Type::machine_report:
+    case Type::typed_machine_report: return with<MachineReport>(out);
   }
   return corrupt("unknown type");
 }
@@ -328,6 +338,9 @@ Result<void> Decoder::with(PeerMessage& out) {
   if (!head_intact()) return corrupt("truncated, field out of range, or checksum mismatch");
   constexpr bool has_term = std::constructible_from<MessageBody, Body>;
   if (!has_term && head_.term != Term{}) return corrupt("term in a message without one");
+  if constexpr (std::same_as<Body, MachineReport>) {
+    if (static_cast<Type>(head_.type) != type_of(body)) return corrupt("the hash of its schema is 0");
+  }
   if constexpr (has_tail<Body>) {
     KEEL_TRY(tail(body));
   }

@@ -82,7 +82,8 @@ MachineFacts Checker::own_facts() const {
           .restored_at = state.restored_at(),
           .wants_check_after = wanted >= results_.newest() ? wanted : Index(),
           .differs_at = metadata.notes().differs_at,
-          .held_at = versions.held_at()};
+          .held_at = versions.held_at(),
+          .schema = versions.schema_hash()};
 }
 
 void Checker::handle_report(NodeId from, const Sender& sender, const MachineReport& report) {

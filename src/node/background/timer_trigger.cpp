@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/base/try.hpp"
 #include "core/wire/arena.hpp"
 #include "runtime/machine/timer_format.hpp"
 
@@ -78,6 +79,7 @@ Result<LogPosition> TimerTrigger::append(const PendingTimer& timer, Index first_
   auto entry = encode_timer_entry({timer.set_by.value(), timer.id, timer.data});
   if (entry.size() > raft.options().max_entry_bytes) entry = encode_timer_entry({timer.set_by.value(), timer.id, {}});
   if (auto refused = space.check_command(EntryKind::timer, entry)) return std::unexpected(std::move(*refused));
+  KEEL_TRY(versions.check_timer(timer.data));
   return proposer.propose(EntryKind::timer, wire::copy_command(entry), {.origin_tag = first_overtaker.value()},
                           std::nullopt);
 }

@@ -13,6 +13,7 @@
 #include "node/state/runtime.hpp"
 #include "node/storage/log_space.hpp"
 #include "node/storage/machine_state.hpp"
+#include "node/storage/versions.hpp"
 #include "runtime/machine/timer_machine.hpp"
 #include "runtime/machine/timer_table.hpp"
 
@@ -69,6 +70,7 @@ struct TimerTriggerNeeds {
   const MachineState& state;
   LogSpace& space;
   Proposer& proposer;
+  Versions& versions;
   const Raft& raft = node.raft();
 };
 

@@ -71,7 +71,7 @@ void Proposer::await_founding(std::size_t bytes, Task resume) {
 // Releases the commands that wait for the founding. If they have waited too long, `propose` refuses them.
 void Proposer::run() {
   if (founding_queue_.empty()) return;
-  if (raft.role() != RoleName::leader || !founding.is_in_progress() || founding_queue_.is_late(node.now()))
+  if (raft.role() != RoleName::leader || !is_being_founded() || founding_queue_.is_late(node.now()))
     founding_queue_.release();
 }
 

@@ -15,6 +15,7 @@
 #include "node/storage/data_gate.hpp"
 #include "node/storage/holds.hpp"
 #include "node/storage/log_space.hpp"
+#include "node/storage/versions.hpp"
 #include "runtime/machine/stack.hpp"
 
 namespace keel {
@@ -47,8 +48,8 @@ class Backlog {
   std::uint64_t bytes_ = 0;
 };
 
-// Commands that reach the first leader of a cluster before it has recorded the format level, one round trip after its
-// election.
+// Commands that reach the first leader of a cluster before it has recorded the format level and the machine version, a
+// few round trips after its election.
 class FoundingQueue {
  public:
   [[nodiscard]] bool empty() const { return waiting_.empty(); }
@@ -92,6 +93,7 @@ struct ProposerNeeds {
   const DataGate& gate;
   const Applier& applier;
   const MachineStack& stack;
+  const Versions& versions;
   Raft& raft = node.raft();
 };
 
@@ -112,7 +114,9 @@ class Proposer : private ProposerNeeds {
   void release_all() { founding_queue_.release(); }
 
  private:
-  [[nodiscard]] bool is_being_founded() const { return !node.steady().holds() && founding.is_in_progress(); }
+  [[nodiscard]] bool is_being_founded() const {
+    return !node.steady().holds() && (founding.is_in_progress() || versions.awaits_founders());
+  }
   [[nodiscard]] bool is_far_ahead_of_machine();
 
   FoundingQueue founding_queue_;

@@ -77,7 +77,7 @@ void MachineFeed::tell_machine(std::string_view function, Index first, Call call
 
 // Contexts stay with the callers until the commands are applied.
 void MachineFeed::announce(const std::vector<Entry>& entries) {
-  if (state.is_broken() || entries.empty() || raft.configurations().current()->machine_version > versions.own()) return;
+  if (state.is_broken() || entries.empty() || !versions.fits_cluster()) return;
   tell_machine("appended", entries.front().index, [&] {
     if (!machine.wants_appended()) return;
     std::vector<Command> commands;
@@ -86,7 +86,7 @@ void MachineFeed::announce(const std::vector<Entry>& entries) {
       const Configuration& rules = *raft.configurations().at(std::max(entry.index, state.reported()));
       if (options.before_command) options.before_command(entry.index);
       commands.push_back({entry.index, entry.term, entry.kind, entry.payload.bytes(), wire::envelope_of(entry.payload),
-                          nullptr, rules.machine_version, rules.format_level});
+                          nullptr, rules.used_version(), rules.format_level});
     }
     machine.appended(commands, {entries.front().index, entries.back().index});
   });

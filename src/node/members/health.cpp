@@ -104,7 +104,8 @@ Readiness Health::readiness() {
   if (raft.leader() == nobody) return Readiness::no_leader;
   if (outbox.is_paused()) return Readiness::waiting_for_disk;
   if (const auto* leader = std::get_if<Leader>(&raft.role_state())) {
-    if (!leader->ready || !clock.known() || founding.is_in_progress()) return Readiness::taking_over;
+    if (!leader->ready || !clock.known() || founding.is_in_progress() || versions.awaits_founders())
+      return Readiness::taking_over;
     if (leader->is_cut_off) return Readiness::cut_off;
     if (gate.gated_voter() != nobody) return Readiness::no_gate;
     if (space.is_full() && !space.fits(SpaceUse::command)) return Readiness::log_full;

@@ -39,7 +39,7 @@ void Membership::run() {
   if (auto good = check_own_format(*raft.configurations().current(), options); !good) {
     return node.fail_node(good.error(), ErrorCode::failed);
   }
-  if (auto good = check_own_version(*raft.configurations().current(), versions.own()); !good) {
+  if (auto good = versions.check_program(); !good) {
     return node.fail_node(good.error(), ErrorCode::failed);
   }
   const Instant now = node.now();
@@ -105,7 +105,7 @@ Records Membership::records() {
     due.directories = peers.unrecorded(options.raft.id);
   due.history = founding.history_to_record(std::max(current.format_level, due.format_level));
   if (current.format_level >= format_with_directories) {
-    due.machine_version = versions.version_to_record();
+    versions.add_records(due);
     due.skipped = versions.entry_to_skip();
   } else if (due.format_level >= format_with_directories && versions.knows_hosts()) {
     due.machine_version = versions.version_to_record();  // so that a group's first command has it
@@ -122,7 +122,7 @@ void Membership::write_records() {
   if (!may_begin || known.current()->joint || raft.commit() < known.current_index()) return;
   const Records due = records();
   has_due_records_ = due.format_level != 0 || !due.directories.empty() || due.machine_version != 0 ||
-                     due.skipped != Index() || due.history.number != 0;
+                     due.skipped != Index() || due.history.number != 0 || due.offered_version != 0 || due.schema;
   if (has_due_records_) (void)raft.record(due);
 }
 

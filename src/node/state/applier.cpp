@@ -80,7 +80,7 @@ void Applier::restored(const LogBase& base) {
 }
 
 void Applier::follow(const Configuration& configuration) {
-  version_ = configuration.machine_version;
+  version_ = configuration.used_version();
   format_level_ = configuration.format_level;
 }
 

@@ -28,6 +28,10 @@ MachineStack describe_machine(StateMachine& machine, const MachineTraits& traits
                   .stores_values = as_durable(machine, traits) != nullptr && !traits.parts.drops_values,
                   .has_database = traits.parts.database != nullptr ||
                                   (durable != nullptr && durable->machine_traits().parts.database != nullptr)};
+  const std::size_t own_wrappers = traits.parts.workers.size() + traits.parts.host_wrappers +
+                                   (traits.parts.has_sessions ? 1u : 0u) + (traits.parts.recipes != nullptr ? 1u : 0u);
+  is.extends_schema = traits.parts.is_derived || traits.parts.wrapped.size() > own_wrappers;
+  is.schema = traits.parts.schema;
   const bool passes_hooks = is.has_durable_part || is.is_in_memory;
   is.lacks_sessions = !is.has_sessions && (passes_hooks || is.has_database);
   // A speculative machine would have timers for some commands only, and not for the same ones on every node.

@@ -30,6 +30,9 @@ struct MachineStack {
   bool stores_values = false;  // what the outermost machine gets through `apply_with` reaches a disk
   // A DatabaseStore, which never reports index 0 for a state that the log could be applied to twice.
   bool has_database = false;
+  // The user has wrapped or derived from a typed machine, and that code may look at the version of any command.
+  bool extends_schema = false;
+  detail::MachineSchema* schema = nullptr;
 
   // These follow from the above.
   bool lacks_sessions = false;  // not set if a wrapper may hide them, or the program may have sessions of its own

@@ -89,6 +89,7 @@ void for_each_field(Report& report, Field&& field) {
   field("history", report.history);
   field("space", report.space);
   field("log_holder", report.log_holder);
+  field("used_machine_version", report.used_machine_version);
 }
 
 namespace {
@@ -123,6 +124,7 @@ struct PlainConfiguration {
   std::optional<std::uint32_t> machine_version = {};
   std::optional<std::vector<std::uint64_t>> skipped = {};
   std::optional<PlainHistory> history = {};
+  std::optional<std::uint32_t> unused_versions = {};
 };
 
 template <SameAs<PlainHistory> Plain, class Field>
@@ -159,6 +161,7 @@ void for_each_field(Plain& configuration, Field&& field) {
   field("machine_version", configuration.machine_version);
   field("skipped", configuration.skipped);
   field("history", configuration.history);
+  field("unused_versions", configuration.unused_versions);
 }
 
 PlainMember plain_of(const Member& member, bool joint) {
@@ -214,6 +217,7 @@ std::string to_json(const Configuration& configuration) {
                            .settings = texts_of(configuration.settings)};
   if (configuration.changed_at != Index()) plain.changed_at = configuration.changed_at.value();
   if (configuration.machine_version != 1) plain.machine_version = configuration.machine_version;
+  if (configuration.unused_versions != 0) plain.unused_versions = configuration.unused_versions;
   if (!configuration.skipped.empty()) {
     std::ranges::transform(configuration.skipped, std::back_inserter(plain.skipped.emplace()), &Index::value);
   }
@@ -230,6 +234,7 @@ Result<Configuration> parse_configuration(std::string_view json) {
   Configuration configuration{.members = {}, .joint = plain.joint, .format_level = plain.format_level};
   configuration.changed_at = Index(plain.changed_at.value_or(0));
   configuration.machine_version = plain.machine_version.value_or(1);
+  configuration.unused_versions = plain.unused_versions.value_or(0);
   for (const std::uint64_t index : plain.skipped.value_or(std::vector<std::uint64_t>()))
     configuration.skipped.emplace_back(index);
   if (const auto& history = plain.history) {

@@ -28,6 +28,7 @@ constexpr auto retry_pause = std::chrono::milliseconds(200);
 std::string Invitation::json() const {
   Configuration shown = members;
   shown.access = {};
+  shown.schema.clear();
   JsonObject json;
   if (has_restrictions) {
     shown.access = {.revoked = members.access.revoked, .requires_tls = members.access.requires_tls};

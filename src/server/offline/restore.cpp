@@ -36,7 +36,8 @@ Result<void> restore_directory(Platform& platform, const ReplicaOptions& options
   // The members are new, and the first leader records their directories.
   Configuration members = genesis.configuration;
   members.format_level = base.configuration->format_level;
-  members.machine_version = base.configuration->machine_version;
+  members.machine_version = base.configuration->used_version();
+  members.schema = base.configuration->schema;
   members.access = base.configuration->access;
   keep_newcomers_revoked(members, *base.configuration);
   if (members.format_level >= format_with_directories) members.changed_at = position.index;

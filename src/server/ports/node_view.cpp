@@ -97,6 +97,7 @@ NodeReport report_of(const NodeView& view) {
   if (status.history.id.number != 0) report.history = hex_number(status.history.id.number);
   report.machine_version = status.machine_version;
   report.cluster_machine_version = status.members->machine_version;
+  if (status.members->unused_versions != 0) report.used_machine_version = status.members->used_version();
   if (status.check) report.check_index = status.check->index.value();
   if (status.check) report.check_outcome = to_string(status.check->outcome);
   if (status.differs_at != Index()) report.differs_at = status.differs_at.value();

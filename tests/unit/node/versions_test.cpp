@@ -148,6 +148,28 @@ TEST_F(Versions, ACommandThatTheFirstLeaderGetsEarlyWaitsForTheLevel) {
   EXPECT_EQ(machine(1).lowest_level(), newest_format);
 }
 
+TEST_F(Versions, TheFirstCommandHasTheLowestVersionOfTheFounders) {
+  for (const std::uint64_t id : {1, 2, 3})
+    start(id, {.version = id == 3 ? 2u : 3u});
+  network().hold = [](const PeerMessage& message) { return std::holds_alternative<MachineReport>(message.body); };
+  while (status(1).raft.leader == nobody)
+    wait(10ms);
+  submit(1, "version");
+  submit(2, "version");
+  network().hold = nullptr;
+  network().deliver_held();
+  wait(1s);
+  EXPECT_EQ(machine(1).text(), "v2v2");
+}
+
+TEST_F(Versions, ANewClusterServesAlthoughAFounderNeverReports) {
+  network().hold = [](const PeerMessage& message) { return std::holds_alternative<MachineReport>(message.body); };
+  start_all({.version = 2});
+  wait(3s);
+  EXPECT_TRUE(submit(1, "version")->ok());
+  EXPECT_EQ(machine(1).text(), "v1");
+}
+
 TEST_F(Versions, MembersWithOtherSessionLimitsApplyTheSameCommands) {
   start(1, {.sessions = SessionLimits{.sessions = 2}});
   start(2, {.sessions = SessionLimits{.sessions = 1}});

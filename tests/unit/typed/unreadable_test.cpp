@@ -20,7 +20,7 @@ class UnreadableCommands : public testing::Test {
  protected:
   using Other = TypedApi<CerealCodec, 1, TypedCommand<"take", Note>, TypedCommand<"steal", Take>>;
 
-  Replica open(StateMachine& machine, std::uint64_t id, std::uint64_t size) {
+  Replica open(StateMachine& machine, std::uint64_t id, std::uint64_t size, std::uint16_t level = newest_format) {
     ReplicaOptions options{.cluster = "shop",
                            .id = id,
                            .members = {},
@@ -30,6 +30,7 @@ class UnreadableCommands : public testing::Test {
                            .clients = {.listen = "127.0.0.1:0"}};
     for (std::uint64_t member = 1; member <= size; ++member)
       options.members[member] = "127.0.0.1:" + std::to_string(ports_.at(member - 1).number());
+    options.tune = [level](ReplicaSettings& settings) { settings.node.founding_format = level; };
     return Replica::open(std::move(options), machine).value();
   }
 
@@ -72,10 +73,11 @@ TEST_F(UnreadableCommands, AreRefusedOnEveryPath) {
   }
 }
 
+// At format level 3 no schema keeps that release from starting.
 TEST_F(UnreadableCommands, StopAReleaseThatHasRenamedThemAndAreKeptForTheEarlierOne) {
   {
     OldShopMachine earlier;
-    Replica replica = open(earlier, 1, 1);
+    Replica replica = open(earlier, 1, 1, 3);
     ASSERT_TRUE(typed(replica, earlier).submit(Stock<1>{{{"hat"}}}, patient).get());
   }
   {

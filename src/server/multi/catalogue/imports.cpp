@@ -161,7 +161,7 @@ void Imports::checked(Jobs::iterator job, const Result<std::shared_ptr<ImportedS
   const LogBase& base = (*state)->base();
   job->group.range = (*state)->range();
   management_.import_backup(
-      job->group, {*position, base.time, base.configuration->machine_version},
+      job->group, {*position, base.time, base.configuration->used_version()},
       std::max(job->deadline - executor_.now(), options_.election_timeout),
       [this, job, state = *state](const Listing* listing) { save(job, listing, state); }, std::move(done));
 }

@@ -31,6 +31,11 @@ class CheckpointMachine final : public ForwardingMachine {
   void compute_digest(Completion<StateDigest> done) override;
   void use_node_executor(Executor* executor) override;
   [[nodiscard]] bool takes_timer_batches() const override { return inner().takes_timer_batches(); }
+  [[nodiscard]] MachineTraits machine_traits() override {
+    MachineTraits traits = ForwardingMachine::machine_traits();
+    ++traits.parts.host_wrappers;
+    return traits;
+  }
 
  private:
   struct Checkpoint {

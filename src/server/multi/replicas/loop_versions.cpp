@@ -39,7 +39,7 @@ void LoopVersions::inform(HostedGroup& group) const {
   const Raft* const raft = group.raft();
   if (raft == nullptr) return;
   const std::uint32_t own = group.shared_node()->machine_version();
-  if (own <= raft->configurations().at(std::max(raft->commit(), Index(1)))->machine_version) return;
+  if (own <= raft->configurations().at(std::max(raft->commit(), Index(1)))->used_version()) return;
   VersionsOfHosts hosts{.may_expect_more = !table_->is_current && may_be_imported(group.label())};
   if (table_->imports.contains(group.id())) hosts.expected = table_->imports.at(group.id());
   const std::uint64_t kind = kind_of_machine(group);

@@ -81,6 +81,11 @@ class SplitMachine final : public ForwardingMachine {
   [[nodiscard]] Index split_at() const { return split_at_; }
 
   void apply(std::span<Command> commands, Index up_to, Completion<Replies> done) override;
+  [[nodiscard]] MachineTraits machine_traits() override {
+    MachineTraits traits = ForwardingMachine::machine_traits();
+    ++traits.parts.host_wrappers;
+    return traits;
+  }
   Result<std::unique_ptr<SnapshotSource>> snapshot() override;
   [[nodiscard]] bool takes_timer_batches() const override { return inner().takes_timer_batches(); }
   void restore(std::unique_ptr<SnapshotSource> source, Index index, Completion<void> done) override;

@@ -102,7 +102,7 @@ TEST(Configuration, RefusesUnknownVersion) {
   const auto read = decode_configuration(newer);
   ASSERT_FALSE(read);
   EXPECT_EQ(read.error().code, ErrorCode::wrong_version);
-  EXPECT_EQ(read.error().message, "configuration entry: version 9, this build reads 4 to 7");
+  EXPECT_EQ(read.error().message, "configuration entry: version 9, this build reads 4 to 8");
 }
 
 struct Bad {

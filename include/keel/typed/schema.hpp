@@ -1,0 +1,59 @@
+// Writes the schema of a typed machine in C++. Only Keel's own headers use what is declared here.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <list>
+#include <string>
+#include <string_view>
+#include <utility>
+
+namespace keel::detail {
+
+// A command, the state, or a value within one. Values have no names in the bytes, so the schema names them by position:
+//
+//   stock.1[].2      the second field of an element of the first field of the command "stock"
+//   stock.v2_1       the first field that version 2 has added
+//   note.2|0         the first alternative of a variant
+class SchemaValue {
+ public:
+  // `command` is empty for the state.
+  SchemaValue(std::string_view command, std::uint32_t since);
+
+  // Each of these adds a value within this one. `place` is that of the member in the struct, or null.
+  SchemaValue& add_field(const void* place, std::uint32_t since);
+  SchemaValue& add_element();
+  SchemaValue& add_alternative(std::string sign);
+
+  void set_type(std::string type) { type_ = std::move(type); }
+  void set_label(std::string_view label);
+  void set_default(std::string_view bytes);
+  // `function` is the compiler's name of a function whose only template argument is the enumerator.
+  void add_enumerator(std::string_view function, std::size_t number);
+
+  // The highest version of this value and those within it. An unknown type may have any.
+  [[nodiscard]] std::uint32_t newest_version() const;
+  // Appends the lines of MachineSchema::describe.
+  void write(std::string& text) const { write(text, nullptr); }
+  void write_seen_version(std::string& text, std::uint32_t version) const;
+  static void write_exception(std::string& text, std::string_view name);
+
+ private:
+  SchemaValue& add(const std::string& suffix);
+  void write(std::string& text, const SchemaValue* owner) const;
+  [[nodiscard]] std::string shape() const;
+  [[nodiscard]] std::size_t rank_of(const SchemaValue& field) const;
+
+  std::string name_;
+  std::string command_;
+  std::uint32_t since_;
+  std::string type_ = "*";
+  std::string details_;  // further words that must stay
+  std::string label_;    // from CEREAL_NVP
+  std::string sign_;     // only of an alternative
+  std::string enumerators_;
+  const void* place_ = nullptr;
+  std::list<SchemaValue> parts_;
+};
+
+}  // namespace keel::detail

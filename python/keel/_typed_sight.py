@@ -1,0 +1,78 @@
+"""Which version a command can see. The cluster begins to use a version before the first command that can see it."""
+import dis
+import types
+from typing import Any, Iterable, Iterator
+
+from ._typed_annotations import Catalog
+from ._typed_encoding import ANY_VERSION
+from ._typed_messages import Signature
+from ._typed_methods import declaration_of
+from ._typed_schema import Schema
+from ._typed_words import words_of
+
+_ATTRIBUTE = ("LOAD_ATTR", "LOAD_METHOD", "STORE_ATTR", "DELETE_ATTR", "LOAD_SUPER_ATTR")
+_FILLERS = ("EXTENDED_ARG", "COPY", "DUP_TOP", "NOP")
+_OF_COMMAND = ("time", "index", "term", "timer_id", "is_timer", "cancel", "schedule", "version", "data", "text")
+
+
+def version_seen_by(signature: Signature, schema: Schema) -> int:
+    """Through `self.command.version`, or through the later fields of its reply. When in doubt, it sees any."""
+    if may_reach("version", [signature.name], schema.bases):
+        return ANY_VERSION
+    replied = Catalog(schema.scope)
+    replied.check_for(signature.result, signature.globals)
+    words = (word for each in [(signature.result, signature.globals), *replied.annotations.values()]
+             for word in words_of(*each, replied))
+    is_open = signature.declaration.raises or any(word.endswith("*") for word in words)
+    records = (schema.catalog if is_open else replied).records.values()
+    return max((field.since for record in records for field in record.fields.values()), default=1)
+
+
+def may_reach(wanted: str, methods: Iterable[str], bases: list[type]) -> bool:
+    """Whether these methods, or those that they name, can reach this attribute of `self.command`."""
+    if any(name in vars(base) for base in bases for name in ("execute", "version_needed_for", "__getattr__")):
+        return True
+    names = [*methods, "__init__", "__setattr__"]  # __init__ may store a bound method, or give the machine to a helper
+    for name in names:  # which grows meanwhile
+        for function in (each for base in bases for each in _functions_in(vars(base).get(name))):
+            if not isinstance(function, types.FunctionType) or function.__code__.co_argcount == 0:
+                return True
+            for code in _with_nested(function.__code__):
+                if _lets_go_of(function.__code__.co_varnames[0], code, wanted):
+                    return True
+                names += set(code.co_names).difference(names)
+    return False
+
+
+def _functions_in(member: Any) -> list[Any]:
+    """What gets the machine when this member of its class is used."""
+    if declaration := declaration_of(member):
+        function: Any = declaration.function
+        return [function.__wrapped__ if function.__globals__ is declaration_of.__globals__ else function]
+    if isinstance(member, property):
+        return [each for each in (member.fget, member.fset, member.fdel) if each]
+    is_bound = hasattr(type(member), "__get__") and not isinstance(member, (staticmethod, classmethod))
+    return [member] if is_bound else []
+
+
+def _with_nested(code: types.CodeType) -> Iterator[types.CodeType]:
+    yield code
+    for constant in code.co_consts:
+        if isinstance(constant, types.CodeType):
+            yield from _with_nested(constant)
+
+
+def _lets_go_of(machine: str, code: types.CodeType, wanted: str) -> bool:
+    """Whether the code does more with this variable than use its attributes, and the others of `command`."""
+    load = "LOAD_DEREF" if machine in code.co_cellvars + code.co_freevars else "LOAD_FAST"
+    steps = [step for step in dis.get_instructions(code) if step.opname not in _FILLERS]
+    for step, following in zip(steps, steps[1:]):
+        attribute = following.argval if following.opname in _ATTRIBUTE else None
+        is_command = step.opname in _ATTRIBUTE and step.argval == "command"
+        if is_command and (attribute == wanted or attribute not in _OF_COMMAND):
+            return True
+        if load in step.opname:
+            *earlier, last = step.argval if isinstance(step.argval, tuple) else (step.argval,)  # 3.13 loads two at once
+            if machine in earlier or last == machine and attribute is None:
+                return True
+    return False

@@ -1,0 +1,138 @@
+#include "node/storage/schema_keeper.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
+
+namespace keel {
+namespace {
+
+Error unshared_error(std::string_view what, const Member& member) {
+  return {ErrorCode::wrong_version,
+          fmt::format("the command uses {}, and member {} has not reported this release's schema: run the same release "
+                      "on all members",
+                      what, member.id.value())};
+}
+
+Error unrecorded_error() { return {ErrorCode::no_leader, "the leader is about to record what is new; try again"}; }
+
+}  // namespace
+
+bool is_absent_founder(const Member& member, const Configuration& cluster, const MachineReports& reports) {
+  const auto is_absent = [&](const Member& each) {
+    return each.added == Index() && each.directory == Incarnation() && reports.of(each) == nullptr;
+  };
+  return is_absent(member) && 2 * std::ranges::count_if(cluster.members, is_absent) < std::ssize(cluster.members);
+}
+
+SchemaKeeper::SchemaKeeper(const SchemaKeeperNeeds& needs, std::uint32_t own)
+    : SchemaKeeperNeeds(needs), own_(own), hash_(compare().hash(own)) {}
+
+SchemaComparison SchemaKeeper::compare() const {
+  const Configuration& current = *raft.configurations().current();
+  return {stack.schema->describe(), current.schema, current.used_version()};
+}
+
+void SchemaKeeper::follow() {
+  followed_ = raft.configurations().current();
+  has_news_ = any_call_records_ = false;
+  if (followed_->format_level < format_with_schemas) return;
+  const SchemaComparison comparison = compare();
+  const std::string extended = comparison.extended(Scope::any_call, followed_->used_version(), Index());
+  const bool has_unused = followed_->unused_versions != 0;
+  verdict_ = comparison.check(own_);
+  triggers_ = comparison.triggers();
+  if (!has_unused) std::erase_if(triggers_, [](const SchemaLine& line) { return !line.is_part(); });
+  triggers_.shrink_to_fit();
+  any_call_records_ = extended != followed_->schema;
+  has_news_ = any_call_records_ || !triggers_.empty() || (has_unused && stack.extends_schema);
+  reads_by_index_ = stack.schema->follow(followed_->schema);
+  if (extended.empty())
+    node.record(OptionsWarning{"the typed machine's schema has more than 64 KiB, so new releases are not checked"});
+}
+
+std::uint32_t SchemaKeeper::offered_version() const {
+  const Configuration& current = *raft.configurations().current();
+  std::uint32_t lowest = std::min(own_, current.machine_version);
+  for (const Member& member : current.members) {
+    if (const MachineFacts* facts = reports.of(member)) lowest = std::min(lowest, facts->version);
+  }
+  return std::max(lowest, current.used_version());
+}
+
+// A member that is not known to have this node's schema.
+const Member* SchemaKeeper::dissenter() const {
+  for (const Member& member : followed_->members) {
+    const MachineFacts* const facts = reports.of(member);
+    if (facts == nullptr ? !is_absent_founder(member, *followed_, reports) : facts->schema != hash_) return &member;
+  }
+  return nullptr;
+}
+
+// A member that means something else by this node's version. The version vouches for all others, even if they are down.
+const Member* SchemaKeeper::dissenter_of_own_version() const {
+  for (const Member& member : followed_->members) {
+    const MachineFacts* const facts = reports.of(member);
+    if (facts != nullptr && facts->version == own_ && facts->schema != 0 && facts->schema != hash_) return &member;
+  }
+  return nullptr;
+}
+
+// A release that cannot replay the log must not record its schema, which would lock out the release that can.
+bool SchemaKeeper::may_record_for_any_call() const {
+  return any_call_records_ && !state.is_broken() && applier.position() > node.last_index_at_start() &&
+         dissenter() == nullptr;
+}
+
+std::optional<std::string> SchemaKeeper::first_to_record() {
+  if (!is_first_due()) return std::nullopt;
+  return compare().extended(Scope::all, followed_->used_version(), Index());
+}
+
+std::optional<Error> SchemaKeeper::record_use(std::string_view call, std::uint32_t needed) {
+  const std::uint32_t used = followed_->used_version();
+  const std::string_view command = stack.schema->command_of(call);
+  std::uint32_t wanted = stack.extends_schema ? own_ : needed;
+  const SchemaLine* part = nullptr;
+  for (const SchemaLine& line : triggers_) {
+    if (!line.command.empty() && line.command != command) continue;
+    if (!line.is_part()) {
+      wanted = std::max(wanted, line.since);
+    } else if (line.sign.empty() || (part == nullptr && stack.schema->has_sign(call, line.sign))) {
+      part = &line;
+    }
+  }
+
+  if (const std::uint32_t version = wanted > used ? std::min(wanted, offered_version()) : used; version > used) {
+    const Member* const other = dissenter_of_own_version();
+    if (other == nullptr) {
+      // A part without a mark may be of a later release than `version`, so the call is looked at once more.
+      if (auto refused = record(version == own_ ? Scope::all : Scope::new_versions, version)) return refused;
+      return admit(call, needed);
+    }
+    if (needed > used) return unshared_error(fmt::format("version {}", needed), *other);
+  }
+  if (part != nullptr) {
+    const Member* const other = dissenter();
+    if (other == nullptr) return record(Scope::all, used);
+    if (reports.of(*other) == nullptr && !reports.is_silent(other->id)) return unrecorded_error();
+    if (part->sign.empty() || !reads_by_index_) return unshared_error(part->name, *other);
+  } else if (may_record_for_any_call()) {
+    (void)record(Scope::any_call, used);  // if Raft is busy, the next call tries again
+  }
+  return std::nullopt;
+}
+
+// The call can follow at once, because it is committed only together with this entry.
+std::optional<Error> SchemaKeeper::record(Scope scope, std::uint32_t version) {
+  if (followed_->joint || raft.commit() < raft.configurations().current_index()) return unrecorded_error();
+  Records due{.machine_version = version};
+  if (!followed_->schema.empty() || may_record_for_any_call())
+    due.schema = compare().extended(scope, version, raft.log().last().index.next());
+  bool is_recorded = false;
+  node.feed([&] { is_recorded = raft.record(due).has_value(); });
+  return is_recorded ? std::nullopt : std::optional(unrecorded_error());
+}
+
+}  // namespace keel

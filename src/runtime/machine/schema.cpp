@@ -1,0 +1,187 @@
+#include "runtime/machine/schema.hpp"
+
+#include <algorithm>
+#include <array>
+#include <charconv>
+#include <set>
+#include <utility>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "core/base/byte_text.hpp"
+#include "core/wire/checksum.hpp"
+#include "keel/raft/configuration.hpp"
+
+namespace keel {
+namespace {
+
+constexpr std::array<std::string_view, 6> schema_kinds = {"part",  "required", "attribute",
+                                                          "spare", "sees",     "exception"};
+constexpr std::size_t max_problems_shown = 10;
+
+std::vector<std::string_view> split_at(char separator, std::string_view text) {
+  std::vector<std::string_view> pieces;
+  for (std::size_t end = 0; (end = text.find(separator)) != std::string_view::npos; text.remove_prefix(end + 1))
+    pieces.push_back(text.substr(0, end));
+  pieces.push_back(text);
+  return pieces;
+}
+
+template <class Number>
+Number number_or_zero(std::string_view text) {
+  Number number = 0;
+  return std::from_chars(text.data(), text.data() + text.size(), number).ec == std::errc() ? number : 0;
+}
+
+// `item:*` covers `item:int`, and `str` covers `str=red`.
+bool pattern_covers(std::string_view pattern, std::string_view text) {
+  if (pattern.ends_with('*')) return text.starts_with(pattern.substr(0, pattern.size() - 1));
+  return text == pattern || text.substr(0, text.find('=')) == pattern;
+}
+
+}  // namespace
+
+SchemaComparison::SchemaComparison(std::string_view own, std::string_view recorded, std::uint32_t used) : used_(used) {
+  for (const std::string_view line : split_at('\n', own)) {
+    const auto words = split_at('\t', line);
+    const auto kind = std::ranges::find(schema_kinds, words[0]);
+    if (words.size() != 7 || kind == schema_kinds.end()) continue;
+    own_.push_back({static_cast<SchemaLine::Kind>(kind - schema_kinds.begin()), std::string(words[1]),
+                    std::string(words[2]), number_or_zero<std::uint32_t>(words[3]), std::string(words[4]),
+                    std::string(words[5]), std::string(words[6])});
+    if (own_.back().kind == SchemaLine::Kind::exception) exceptions_.emplace_back(words[1]);
+  }
+  std::ranges::sort(own_, {}, &SchemaLine::name);
+  for (const std::string_view line : split_at('\n', recorded)) {
+    const auto words = split_at('\t', line);
+    if (words.size() != 4) continue;
+    Part& part = recorded_[std::string(words[0])];
+    part.since = number_or_zero<std::uint32_t>(words[2]);
+    for (const std::string_view type : split_at(' ', words[1]))
+      part.types.emplace(type, Index(number_or_zero<std::uint64_t>(words[3])));
+  }
+}
+
+Index SchemaComparison::Part::first() const {
+  return std::ranges::min_element(types, {}, [](const auto& type) { return type.second; })->second;
+}
+
+// A sum does not depend on the order of the source.
+std::uint64_t SchemaComparison::hash(std::uint32_t version) const {
+  std::uint64_t sum = 0;
+  for (const SchemaLine& line : own_) {
+    if (!line.is_part() || line.since > version) continue;
+    const std::string text = fmt::format("{}\t{}\t{}", line.name, line.types, line.since);
+    sum += wire::checksum_of(as_bytes(text));
+  }
+  return std::max<std::uint64_t>(sum, 1);
+}
+
+// `add` stands for `add(item)` and `add.1` too, but not for `address`.
+bool SchemaComparison::is_excepted(std::string_view name) const {
+  return std::ranges::any_of(exceptions_, [name](const std::string& exception) {
+    return name == exception ||
+           (name.starts_with(exception) && std::string_view("(.[|:").contains(name[exception.size()]));
+  });
+}
+
+// A part of something that is new itself does not count, because no data can have it without its owner.
+bool SchemaComparison::is_new(const SchemaLine& line) const {
+  if (!line.is_part() || line.since > used_ || (!line.owner.empty() && !recorded_.contains(line.owner))) return false;
+  const auto found = recorded_.find(line.name);
+  return found == recorded_.end() || !std::ranges::all_of(split_at(' ', line.types), [&](std::string_view type) {
+           return found->second.types.contains(type);
+         });
+}
+
+bool SchemaComparison::is_missing_in_old_data(const SchemaLine& line) const {
+  const auto owner = recorded_.find(line.owner);
+  if (line.since > used_ || owner == recorded_.end()) return false;
+  const auto found = recorded_.find(line.name);
+  return found == recorded_.end() ||
+         (found->second.first() > owner->second.first() && line.since <= owner->second.since);
+}
+
+std::string SchemaComparison::problem_with(const std::string& name, const Part& part) const {
+  std::set<std::string_view> readable;
+  std::set<std::string_view> added;
+  for (auto line = std::ranges::lower_bound(own_, name, {}, &SchemaLine::name);
+       line != own_.end() && line->name == name; ++line) {
+    if (line->kind <= SchemaLine::Kind::required && line->since != part.since)
+      return fmt::format("{} was of version {} and is now of version {}", name, part.since, line->since);
+    for (const std::string_view type : split_at(' ', line->types)) {
+      readable.insert(type);
+      if (!part.types.contains(type) && line->is_part()) added.insert(type);
+    }
+  }
+  if (readable.empty()) {
+    const bool may_go = std::ranges::any_of(own_, [&](const SchemaLine& line) {
+      return line.kind == SchemaLine::Kind::spare && pattern_covers(line.name, name);
+    });
+    return may_go ? "" : name + " is gone";
+  }
+  std::vector<std::string_view> lost;
+  for (const auto& type : part.types) {
+    if (std::ranges::none_of(readable, [&](std::string_view own) { return pattern_covers(own, type.first); }))
+      lost.push_back(type.first);
+  }
+  if (lost.empty()) return "";
+  if (added.empty()) return fmt::format("{} no longer takes '{}'", name, fmt::join(lost, " "));
+  return fmt::format("{} was '{}' and is now '{}'", name, fmt::join(lost, " "), fmt::join(added, " "));
+}
+
+// A release that is too old lacks parts as a matter of course, and `check_own_version` gives the better advice.
+Result<void> SchemaComparison::check(std::uint32_t version) const {
+  std::vector<std::string> problems;
+  for (const auto& [name, part] : recorded_) {
+    if (version < used_ || is_excepted(name)) continue;
+    if (std::string problem = problem_with(name, part); !problem.empty()) problems.push_back(std::move(problem));
+  }
+  for (const SchemaLine& line : own_) {
+    if (line.kind == SchemaLine::Kind::required && !is_excepted(line.name) && is_missing_in_old_data(line))
+      problems.push_back(line.name + " is new, and needs a constant default and the mark of a new version");
+  }
+  if (problems.empty()) return {};
+  problems.resize(std::min(problems.size(), max_problems_shown));
+  return fail(ErrorCode::invalid,
+              fmt::format("this release would lose or misread what the cluster's log or snapshots hold: {}. The data "
+                          "is unchanged: start a release that fits, or name these parts in schema_exceptions if the "
+                          "change is intended (docs/guide/typed-commands.md)",
+                          fmt::join(problems, "; ")));
+}
+
+std::vector<SchemaLine> SchemaComparison::triggers() const {
+  std::vector<SchemaLine> lines;
+  for (const SchemaLine& line : own_) {
+    const bool is_new_part = !recorded_.empty() && !line.fits_any_call() && is_new(line) && !is_excepted(line.name);
+    if (is_new_part || (line.kind == SchemaLine::Kind::sees && line.since > used_)) lines.push_back(line);
+  }
+  return lines;
+}
+
+// The first parts and the exceptions get the index 0, because earlier entries may have them.
+std::string SchemaComparison::extended(Scope scope, std::uint32_t version, Index index) const {
+  Parts parts = recorded_;
+  std::erase_if(parts, [this](const auto& part) { return is_excepted(part.first); });
+  for (const SchemaLine& line : own_) {
+    const bool is_old = recorded_.empty() || is_excepted(line.name);
+    const bool is_in_scope =
+        scope == Scope::any_call ? line.fits_any_call() && is_new(line) : scope == Scope::all || line.since > used_;
+    if (!line.is_part() || line.since > version || (!is_old && !is_in_scope)) continue;
+    Part& part = parts.try_emplace(line.name, Part{line.since, {}}).first->second;
+    for (const std::string_view type : split_at(' ', line.types))
+      part.types.emplace(type, is_old ? Index() : index);
+  }
+  std::string text;
+  for (const auto& [name, part] : parts) {
+    std::map<Index, std::vector<std::string_view>> by_entry;
+    for (const auto& [type, entry] : part.types)
+      by_entry[entry].push_back(type);
+    for (const auto& [entry, types] : by_entry)
+      text += fmt::format("{}\t{}\t{}\t{}\n", name, fmt::join(types, " "), part.since, entry.value());
+  }
+  return text.size() <= max_schema_bytes ? text : "";
+}
+
+}  // namespace keel

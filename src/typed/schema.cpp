@@ -1,0 +1,138 @@
+#include "keel/typed/schema.hpp"
+
+#include <algorithm>
+#include <cctype>
+#include <functional>
+#include <limits>
+
+#include <fmt/format.h>
+
+#include "core/base/byte_text.hpp"
+#include "core/wire/checksum.hpp"
+
+namespace keel::detail {
+namespace {
+
+std::string escaped_word(std::string_view text, std::string_view reserved) {
+  std::string word;
+  for (const char letter : text)
+    word += reserved.contains(letter) ? fmt::format("%{:02x}", static_cast<int>(letter)) : std::string(1, letter);
+  return word;
+}
+
+// An enumerator such as `count` moves whenever another one is added.
+bool may_count_enumerators(std::string_view name) {
+  std::string lower;
+  for (const char letter : name)
+    lower += static_cast<char>(std::tolower(static_cast<unsigned char>(letter)));
+  if (lower.starts_with('k') || lower.starts_with('_')) lower.erase(0, 1);
+  for (const std::string_view word : {"count", "max", "last", "size", "num", "end"}) {
+    if (lower.starts_with(word) || lower.ends_with(fmt::format("_{}", word))) return true;
+  }
+  return false;
+}
+
+}  // namespace
+
+// A command whose name does not fit into a line is treated like the state: any call may use it.
+SchemaValue::SchemaValue(std::string_view command, std::uint32_t since)
+    : name_(command.empty() ? "State" : escaped_word(command, command == "State" ? "S" : "\t\n%.[|:*")),
+      command_(command.find_first_of("\t\n") == std::string_view::npos ? command : ""),
+      since_(since) {}
+
+SchemaValue& SchemaValue::add(const std::string& suffix) {
+  SchemaValue& part = parts_.emplace_back(command_, since_);
+  part.name_ = name_ + suffix;
+  return part;
+}
+
+// Each version counts its own fields, so a new field renames no other.
+SchemaValue& SchemaValue::add_field(const void* place, std::uint32_t since) {
+  since = std::max(since, since_);
+  const auto number = std::ranges::count(parts_, since, &SchemaValue::since_) + 1;
+  const auto older = std::ranges::count_if(parts_, [since](const SchemaValue& part) { return part.since_ < since; });
+  SchemaValue& field = add(since == since_ ? fmt::format(".{}", number) : fmt::format(".v{}_{}", since, number));
+  field.since_ = since;
+  field.place_ = place;
+  if (since != since_) field.details_ = fmt::format(" after={}", older);
+  return field;
+}
+
+SchemaValue& SchemaValue::add_element() { return add("[]"); }
+
+SchemaValue& SchemaValue::add_alternative(std::string sign) {
+  SchemaValue& alternative = add(fmt::format("|{}", parts_.size()));
+  alternative.sign_ = std::move(sign);
+  return alternative;
+}
+
+void SchemaValue::set_label(std::string_view label) { label_ = escaped_word(label, "\t\n *"); }
+
+void SchemaValue::set_default(std::string_view bytes) {
+  if (!details_.empty()) details_ += fmt::format(" default={:x}", wire::checksum_of(as_bytes(bytes)) >> 32);
+}
+
+// GCC and Clang end the name with "Colour::red]", or with "(Colour)7]" for a number that has no enumerator.
+void SchemaValue::add_enumerator(std::string_view function, std::size_t number) {
+  function.remove_suffix(1);
+  const std::string_view name = function.substr(function.find_last_of(":) ") + 1);
+  if (name.empty() || name[0] < 'A' || may_count_enumerators(name)) return;
+  enumerators_ += fmt::format("part\t{0}::{1}\t{2}\t{3}\t{0}\t\t\n", name_, name, number, since_);
+}
+
+std::uint32_t SchemaValue::newest_version() const {
+  std::uint32_t newest = type_ == "*" ? std::numeric_limits<std::uint32_t>::max() : since_;
+  for (const SchemaValue& part : parts_)
+    newest = std::max(newest, part.newest_version());
+  return newest;
+}
+
+// Without what later releases may add.
+std::string SchemaValue::shape() const {
+  std::string text = type_ + "(";
+  for (const SchemaValue& part : parts_) {
+    if (part.since_ == since_ && part.sign_.empty()) text += part.shape();
+  }
+  return text + ")";
+}
+
+// Only fields of one shape can change places unnoticed, so the others may be declared in any order. 0: no rival.
+std::size_t SchemaValue::rank_of(const SchemaValue& field) const {
+  if (field.place_ == nullptr) return 0;
+  const std::string own = field.shape();
+  std::size_t equals = 0;
+  std::size_t rank = 1;
+  for (const SchemaValue& other : parts_) {
+    if (other.place_ == nullptr || other.since_ != field.since_ || other.shape() != own) continue;
+    ++equals;
+    if (std::less<>()(other.place_, field.place_)) ++rank;
+  }
+  return equals > 1 ? rank : 0;
+}
+
+// Labels, ranks and enumerators do not change the bytes, so no call waits for them. A release may also lack them.
+void SchemaValue::write(std::string& text, const SchemaValue* owner) const {
+  const auto note = [&](std::string_view kind, const std::string& words) {
+    text += fmt::format("{0}\t{1}\t{2}\t{3}\t{1}\t\t\n", kind, name_, words, since_);
+  };
+  const bool is_optional = owner == nullptr || !sign_.empty();
+  const bool is_in_state = command_.empty() && !sign_.empty();
+  text += fmt::format("{}\t{}\t{}{}\t{}\t{}\t{}\t{}\n", is_optional ? "part" : "required", name_, type_, details_,
+                      since_, owner == nullptr ? "" : owner->name_, is_in_state ? name_ : command_, sign_);
+  const std::size_t rank = owner == nullptr ? 0 : owner->rank_of(*this);
+  label_.empty() ? note("spare", "name=*") : note("part", "name=" + label_);
+  note(rank != 0 && label_.empty() ? "part" : "spare", rank == 0 ? "member=*" : fmt::format("member={}", rank));
+  text += fmt::format("{}spare\t{}::*\t*\t1\t\t\t\n", enumerators_, name_);
+  for (const SchemaValue& part : parts_)
+    part.write(text, this);
+}
+
+void SchemaValue::write_seen_version(std::string& text, std::uint32_t version) const {
+  if (version > since_) text += fmt::format("sees\t\t\t{}\t\t{}\t\n", version, command_);
+}
+
+void SchemaValue::write_exception(std::string& text, std::string_view name) {
+  text += fmt::format("exception\t{}\t\t1\t\t\t\n", name);
+}
+
+}  // namespace keel::detail

@@ -1,0 +1,290 @@
+// The schema and the used version of typed machines: which releases start, and which calls pass.
+#include "runtime/machine/schema.hpp"
+
+#include <array>
+#include <memory>
+
+#include <cereal/types/memory.hpp>
+
+#include "../node/programs.hpp"
+#include "keel/host.hpp"
+#include "keel/typed/caller.hpp"
+#include "reserved_port.hpp"
+#include "temporary_directory.hpp"
+#include "typed_shop.hpp"
+
+namespace keel::test::schemas {
+namespace {
+
+using testing::HasSubstr;
+
+template <class T>
+std::string schema_of() {
+  std::string text;
+  keel::detail::schema_of_type<CerealCodec, T>("put", 1).write(text);
+  return text;
+}
+
+// Why a release with the type `New` does not start after one with `Old`; empty if it does.
+template <class Old, class New>
+std::string refusal(std::uint32_t used = 1) {
+  const std::string recorded =
+      SchemaComparison(schema_of<Old>(), "", used).extended(SchemaComparison::Scope::all, used, Index(5));
+  const auto checked = SchemaComparison(schema_of<New>(), recorded, used).check(used);
+  return checked ? "" : checked.error().message;
+}
+
+enum class Form : std::uint8_t { plain, swapped, named, named_swapped, unmarked, marked, other_default };
+
+template <Form Kind>
+struct Pay {
+  std::string from, to;
+  int fee = 0;
+  void serialize(auto& archive) {
+    switch (Kind) {
+      case Form::plain: archive(from, to); break;
+      case Form::swapped: archive(to, from); break;
+      case Form::named: archive(CEREAL_NVP(from), CEREAL_NVP(to)); break;
+      case Form::named_swapped: archive(CEREAL_NVP(to), CEREAL_NVP(from)); break;
+      case Form::unmarked: archive(from, to, fee); break;
+      case Form::marked: archive(from, since(2, fee), to); break;
+      case Form::other_default: archive(from, since(2, fee, 1), to); break;
+    }
+  }
+};
+using Plain = Pay<Form::plain>;
+template <class T>
+using Nested = std::map<int, std::vector<std::optional<T>>>;
+
+enum class Colour : std::uint8_t { red, green, count };
+enum class Longer : std::uint8_t { rose, green, blue, count };
+enum class Shifted : std::uint8_t { red, blue, green };
+
+template <class T>
+struct Minimal {
+  T value{};
+  template <class Archive>
+  T save_minimal(const Archive& /*archive*/) const {
+    return value;
+  }
+  template <class Archive>
+  void load_minimal(const Archive& /*archive*/, const T& given) {
+    value = given;
+  }
+};
+struct Unusual : Plain {
+  Minimal<int> number;
+  Minimal<std::string> text;
+  std::unique_ptr<Unusual> next;
+  std::tuple<std::array<int, 2>, std::priority_queue<int>, WallTime, std::monostate, Note> rest;
+  void serialize(auto& archive) {
+    archive(cereal::base_class<Plain>(this), number, text, next) & rest;
+    if (from.empty()) throw std::invalid_argument("no sender");
+  }
+};
+
+TEST(TypedSchema, RefusesWhatWouldBeMisread) {
+  using namespace std::chrono;
+  EXPECT_THAT((refusal<Plain, Pay<Form::swapped>>()), HasSubstr("put.1 was 'member=1' and is now 'member=2'"));
+  EXPECT_THAT((refusal<Pay<Form::named>, Pay<Form::named_swapped>>()), HasSubstr("'name=from' and is now 'name=to'"));
+  EXPECT_THAT((refusal<Plain, Pay<Form::named_swapped>>()), HasSubstr("put.1 was"));
+  EXPECT_THAT((refusal<Nested<Plain>, Nested<Pay<Form::swapped>>>()), HasSubstr("put.2[][].1 was"));
+  EXPECT_THAT((refusal<Plain, Pay<Form::unmarked>>()), HasSubstr("put.3 is new"));
+  EXPECT_THAT((refusal<Pay<Form::unmarked>, Plain>()), HasSubstr("put.3 is gone"));
+  EXPECT_THAT((refusal<Plain, Pay<Form::marked>>(2)), HasSubstr("put.v2_1 is new"));
+  EXPECT_THAT((refusal<Pay<Form::marked>, Pay<Form::other_default>>(2)), HasSubstr("default="));
+  EXPECT_THAT((refusal<std::int64_t, std::uint64_t>()), HasSubstr("'int64' and is now 'uint64'"));
+  EXPECT_THAT((refusal<seconds, milliseconds>()), HasSubstr("seconds=1/1000"));
+  EXPECT_THAT((refusal<Colour, Shifted>()), HasSubstr("put::green was '1' and is now '2'"));
+  EXPECT_THAT((refusal<std::variant<int, bool>, std::variant<bool, int>>()), HasSubstr("put|0 was"));
+  EXPECT_THAT((refusal<Unusual, Plain>()), HasSubstr("put.6 is gone"));
+}
+
+TEST(TypedSchema, AcceptsWhatReadsTheSame) {
+  EXPECT_EQ((refusal<Unusual, Unusual>()), "");
+  EXPECT_EQ((refusal<Plain, Pay<Form::named>>()), "");
+  EXPECT_EQ((refusal<Pay<Form::named>, Plain>()), "");
+  EXPECT_EQ((refusal<Plain, Pay<Form::marked>>()), "");
+  EXPECT_EQ((refusal<Pay<Form::marked>, Plain>()), "");
+  EXPECT_EQ((refusal<Colour, Longer>()), "");
+  EXPECT_EQ((refusal<Longer, Colour>()), "");
+  EXPECT_EQ((refusal<std::vector<int>, std::deque<int>>()), "");
+  EXPECT_EQ((refusal<std::variant<int>, std::variant<int, Plain>>()), "");
+}
+
+struct Sink {
+  void execute(const auto& /*command*/) {}
+};
+struct Forgiving : Sink {
+  static constexpr std::array schema_exceptions = {"put"};
+};
+template <class T, class State = Sink, class... More>
+using Putter = TypedMachine<TypedApi<CerealCodec, 1, TypedCommand<"put", T>, More...>, State>;
+
+// The machines outlive the nodes.
+struct KeptMachines {
+  std::vector<std::unique_ptr<StateMachine>> machines;
+};
+
+class TypedReleases : private KeptMachines, public Programs {
+ protected:
+  template <class Machine>
+  Program release() {
+    return {.instead = machines.emplace_back(std::make_unique<Machine>()).get()};
+  }
+  template <class Machine>
+  void roll() {
+    for (const std::uint64_t id : {1u, 2u, 3u})
+      start(id, release<Machine>());
+    lead(1);
+    wait(2s);
+  }
+  // The version that all members have, and the used one.
+  std::string versions() {
+    const auto members = status(1).members;
+    return std::to_string(members->machine_version) + " " + std::to_string(members->used_version());
+  }
+  void upgrade_shop() {
+    roll<OldShopMachine>();
+    ASSERT_TRUE(submit(2, stock)->ok());
+    roll<ShopMachine>();
+    ASSERT_TRUE(submit(2, stock)->ok());
+    ASSERT_EQ(versions(), "2 1");
+  }
+
+  const std::string stock = ShopApi::encode(Stock<2>{{{"hat"}}});
+};
+
+TEST_F(TypedReleases, GoBackUntilSomethingNewIsUsed) {
+  upgrade_shop();
+  compact(3);
+  start(3, release<OldShopMachine>());
+  wait(2s);
+  EXPECT_EQ(versions(), "1 1");
+  EXPECT_EQ(submit(2, ShopApi::encode(Clear{}))->code(), ErrorCode::wrong_version);
+  EXPECT_EQ(verify(1), "equal: agrees agrees agrees");
+  roll<ShopMachine>();
+  EXPECT_TRUE(submit(2, ShopApi::encode(Clear{}))->ok());
+  EXPECT_EQ(try_start(3, release<OldShopMachine>()).error().code, ErrorCode::wrong_version);
+}
+
+TEST_F(TypedReleases, UseTheirVersionWithAResultThatHasNewFields) {
+  upgrade_shop();
+  EXPECT_TRUE(submit(1, ShopApi::encode(Take{"hat"}))->ok());
+  EXPECT_EQ(versions(), "2 2");
+}
+
+TEST_F(TypedReleases, UseTheirVersionWhileAMemberIsDown) {
+  upgrade_shop();
+  crash(3);
+  start(1, release<ShopMachine>());
+  lead(1);
+  EXPECT_TRUE(submit(2, ShopApi::encode(Clear{}))->ok());
+}
+
+TEST_F(TypedReleases, ShowTheirVersionToADerivedMachine) {
+  struct Derived : ShopMachine {};
+  upgrade_shop();
+  roll<Derived>();
+  EXPECT_TRUE(submit(1, stock)->ok());
+  EXPECT_EQ(versions(), "2 2");
+}
+
+TEST_F(TypedReleases, AreFoundedWithoutAnAbsentMinority) {
+  start(1, release<ShopMachine>());
+  start(2, release<ShopMachine>());
+  lead(1);
+  EXPECT_EQ(versions(), "2 2");
+  EXPECT_TRUE(submit(2, stock)->ok());
+  EXPECT_THAT(status(2).members->schema, HasSubstr("clear"));
+}
+
+TEST_F(TypedReleases, ThatWouldMisreadNeitherStartNorJoin) {
+  using Swapped = Putter<Pay<Form::swapped>>;
+  roll<Putter<Plain>>();
+  compact(1);
+  compact(3);
+  EXPECT_EQ(try_start(3, release<Swapped>()).error().code, ErrorCode::invalid);
+  start(3, release<Putter<Plain>>());
+  join(4, release<Swapped>());
+  EXPECT_THAT(status(4).failure.value_or(Error{}).message, HasSubstr("put.1 was"));
+  EXPECT_TRUE(submit(3, "garbage")->ok());
+}
+
+TEST_F(TypedReleases, MayChangeAPartOnPurpose) {
+  roll<Putter<Plain>>();
+  compact(1);
+  roll<Putter<int, Forgiving>>();
+  EXPECT_TRUE(submit(1, Putter<int>::Calls::encode(7))->ok());
+  roll<Putter<int>>();
+  EXPECT_FALSE(try_start(3, release<Putter<Plain>>()));
+}
+
+TEST_F(TypedReleases, KeepUnmarkedPartsOutOfTheLogUntilAllHaveThem) {
+  using Choice = std::variant<int, bool>;
+  using Old = Putter<std::variant<int>>;
+  using New = Putter<Choice, Sink, TypedCommand<"clear", Clear>>;
+  roll<Old>();
+  roll<New>();
+  EXPECT_TRUE(submit(1, New::Calls::encode(Choice(1)))->ok());
+  start(3, release<Old>());
+  wait(2s);
+  EXPECT_TRUE(submit(1, New::Calls::encode(Choice(1)))->ok());
+  EXPECT_EQ(submit(2, New::Calls::encode(Choice(true)))->code(), ErrorCode::wrong_version);
+  EXPECT_THAT(submit(1, New::Calls::encode(Clear{}))->text(), HasSubstr("uses clear, and member 3"));
+  roll<New>();
+  EXPECT_TRUE(submit(2, New::Calls::encode(Choice(true)))->ok());
+  EXPECT_FALSE(try_start(3, release<Old>()));
+}
+
+TEST_F(TypedReleases, RecordTheirSchemaWhenTheFormatLevelRises) {
+  for (const std::uint64_t id : {1u, 2u, 3u}) {
+    Program program = release<OldShopMachine>();
+    program.adjust = [](NodeOptions& options) { options.founding_format = 3; };
+    start(id, program);
+  }
+  lead(1);
+  EXPECT_TRUE(submit(1, stock)->ok());
+  EXPECT_EQ(status(1).members->schema, "");
+  node(1).change_members({}, {.cluster = {.format_level = 4}}, {});
+  wait(2s);
+  EXPECT_THAT(status(2).members->schema, HasSubstr("stock"));
+}
+
+TEST(TypedSchema, IsStoredOnlyFromFormatLevelFour) {
+  const Configuration first = make_genesis("test", TestCluster::members(1)).configuration;
+  const Configuration typed = with_records(first, {.format_level = 4, .offered_version = 3, .schema = "text"});
+  EXPECT_EQ(typed.used_version(), 1u);
+  EXPECT_EQ(decode_configuration(encode(typed).bytes()).value(), typed);
+  EXPECT_EQ(with_records(first, {.format_level = 3, .offered_version = 3, .schema = "text"}),
+            with_records(first, {.format_level = 3}));
+}
+
+TEST(TypedGroups, GoBackUntilSomethingNewIsUsed) {
+  const TemporaryDirectory folder;
+  const ReservedPort port;
+  const auto open = [&]<class Machine>(std::type_identity<Machine> /*machine*/) {
+    return Host::open({.cluster = "shops",
+                       .id = 1,
+                       .hosts = {{1, "127.0.0.1:" + std::to_string(port.number())}},
+                       .directory = folder.path() / "host",
+                       .make_machine = [](const GroupInfo& /*group*/) { return std::make_unique<Machine>(); },
+                       .sessions = SessionLimits(),
+                       .election_timeout = 50ms,
+                       .heartbeat_interval = 10ms});
+  };
+  const auto stocks = [](Result<Host> host) {
+    if (!host) return false;
+    (void)host->create_group({.id = 7, .voters = {1}}).get();
+    const auto stock = [&] { return typed<ShopApi>(*host->group(7)).submit(Stock<2>{{{"hat"}}}).get().has_value(); };
+    return host->group(7) && stock() && stock();
+  };
+  using Changed = TypedMachine<TypedApi<CerealCodec, 1, TypedCommand<"stock", Stock<1>, std::size_t>>, Shop<1>>;
+  EXPECT_TRUE(stocks(open(std::type_identity<OldShopMachine>())));
+  EXPECT_TRUE(stocks(open(std::type_identity<ShopMachine>())));
+  EXPECT_FALSE(stocks(open(std::type_identity<Changed>())));
+  EXPECT_TRUE(stocks(open(std::type_identity<OldShopMachine>())));
+}
+
+}  // namespace
+}  // namespace keel::test::schemas
