@@ -133,9 +133,9 @@ HistoryRecord read_history(ByteReader& in) {
 }
 
 std::uint8_t version_for(const Configuration& configuration) {
-  if (is_typed(configuration)) return codec_version_with_schema;
-  // Level 3 uses this codec version even before the history is recorded, so that release 0.3 refuses a log of level 3
-  // before it writes anything.
+  // Levels 3 and 4 use their codec versions even while the new fields are empty, so that the release before refuses
+  // such a log before it writes anything.
+  if (configuration.format_level >= format_with_schemas) return codec_version_with_schema;
   if (configuration.format_level >= format_with_histories) return codec_version_with_history;
   if (has_access(configuration)) return codec_version_with_access;
   return needs_level_two(configuration) ? codec_version_with_directories : codec_version;
