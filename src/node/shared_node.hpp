@@ -33,7 +33,8 @@ class SharedNode {
   static void keep_snapshot(Node& node, Index index);
   // Null without recipes. Also for a node that shares nothing.
   [[nodiscard]] static const detail::RecipeReporter* recipes_of(Node& node);
-  // How long a closing node may wait for its last snapshot; 0 if it saves none. See ReplicaOptions::closing_snapshot_time.
+  // How long a closing node may wait for its last snapshot; 0 if it saves none. See
+  // ReplicaOptions::closing_snapshot_time.
   [[nodiscard]] static Duration closing_snapshot_time(Node& node, std::optional<Duration> wanted);
   // Whether a consumer waits for entries here, or has asked for some since the last call.
   [[nodiscard]] bool take_consumer_activity();

@@ -70,8 +70,8 @@ struct Command {
   // Removes the timer with this id, which then does not fire. False if there is none.
   bool cancel(std::string_view id) const;
   // For a machine with MachineTraits::records_results: names the result of this command, usually its reply. Call it
-  // while the command is executed. Only the first call counts, so a typed command can leave out what compatible releases
-  // may change, such as the text of an error.
+  // while the command is executed. Only the first call counts, so a typed command can leave out what compatible
+  // releases may change, such as the text of an error.
   void record_result(std::string_view result) const;
   // Whether this is a timer that fires. The timer is gone then, and its id is free again.
   [[nodiscard]] bool is_timer() const { return kind == EntryKind::timer; }

@@ -218,8 +218,8 @@ void Snapshotter::save_snapshot() {
                     });
 }
 
-// A follower's last results may still turn out to differ from the leader's. Its save then ends before the first byte. The
-// wait is bounded, because a full disk takes no record of results until a snapshot has made room.
+// A follower's last results may still turn out to differ from the leader's. Its save then ends before the first byte.
+// The wait is bounded, because a full disk takes no record of results until a snapshot has made room.
 void Snapshotter::read_if_confirmed() {
   Reading* const reading = reading_.lock().get();  // the store owns it, and may destroy it inside the read
   if (reading == nullptr || !reading->waiting || reading->wanted_bytes == 0) return;

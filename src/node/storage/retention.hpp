@@ -27,8 +27,8 @@ struct RetentionNeeds {
 };
 
 // Who holds the log. A node keeps the entries from which it can get its own state back: those after the older of its
-// two snapshots, or after the last flush but one of a machine on disk. A full node checks its newest snapshot, and keeps
-// only what follows that. All before those entries is `recoverable`, and stays only for these holders:
+// two snapshots, or after the last flush but one of a machine on disk. A full node checks its newest snapshot, and
+// keeps only what follows that. All before those entries is `recoverable`, and stays only for these holders:
 //
 //   holder               keeps at most                  until
 //   -------------------  -----------------------------  ------------------------------------------------------------

@@ -59,7 +59,8 @@ class GroupCore {
 
   // Refuses further calls, and transfers leadership if this node leads. Then runs `done`, perhaps at once.
   void hand_over(Task done);
-  // Saves the snapshot of a closing node, if one is due. Then runs `done`, perhaps at once, unless the group has stopped.
+  // Saves the snapshot of a closing node, if one is due. Then runs `done`, perhaps at once, unless the group has
+  // stopped.
   void save_last_snapshot(Task done);
   // Answers all calls. May be called from a callback of the node, and before or during the start.
   void stop();
