@@ -1,6 +1,8 @@
 """A new release of a typed machine does not change what callers were told."""
 import json
 import os
+import subprocess
+from pathlib import Path
 from unittest import mock
 
 import keel
@@ -72,6 +74,14 @@ class Releases(Sole):
             self.assertRaisesRegex(keel.InvalidError, "KEEL_ACCEPT_RESULTS", self.open, Fixed())
         with mock.patch.dict(os.environ, KEEL_ACCEPT_RESULTS=advice.split("KEEL_ACCEPT_RESULTS=")[1].split()[0]):
             self.assert_seat_of("Ann", self.open(Fixed()))
+
+    def test_a_recovery_with_a_fix_is_refused_and_loses_nothing(self):
+        self.run_first_release(**AS_IF_KILLED)
+        old = self.options["directory"].rename(self.folder / "old")
+        keelctl = Path(os.environ["KEEL_LIBRARY"]).parent / "bin/keelctl"
+        subprocess.run([keelctl, "recover", old, self.options["directory"]], check=True, capture_output=True)
+        self.assertRaisesRegex(keel.Error, "KEEL_ACCEPT_RESULTS", self.open, Fixed())
+        self.assert_seat_of("Baker", self.open(First()))
 
     def test_a_fix_takes_the_past_from_its_peers(self):
         replicas = self.open_three(First, **AS_IF_KILLED)

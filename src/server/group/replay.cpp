@@ -128,7 +128,9 @@ class Replay {
     std::optional<Error> failure;
     const RunUntil until_failure = [&](const std::function<bool()>& ended) {
       directory_.run()([&] {
-        failure = missing.error() ? missing.error() : node.status().failure;
+        const NodeStatus status = node.status();
+        failure = missing.error() ? missing.error() : status.failure;
+        if (status.readiness == Readiness::results_changed) failure = status.not_ready;
         return failure || ended();
       });
     };
