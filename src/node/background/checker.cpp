@@ -76,7 +76,7 @@ MachineFacts Checker::own_facts() const {
   const Index wanted = std::max(verify_callers_.wanted_after(), last_skipped_);
   return {.version = versions.own(),
           .is_applying = !state.is_broken() && versions.held_at() == Index() && !progress.is_hung() &&
-                         state.trust() != Trust::changed,
+                         state.trust() != StateTrust::changed,
           .check = own_digest_,
           .snapshot = digests.newest(),
           .restored_at = state.restored_at(),

@@ -124,7 +124,7 @@ void Reads::end_all(const Error& why, CompletionQueue& completions, bool spares_
 std::optional<Error> Reader::refusal_of(ReadLevel level) const {
   if (!node.runs()) return node.failed_error();
   if (state.is_broken()) return state.why_stopped();
-  if (state.trust() == Trust::changed) return state.why_changed();
+  if (state.trust() == StateTrust::changed) return state.why_changed();
   if (progress.is_hung() && (level != ReadLevel::local || progress.blocks_queries())) return health.why_hung();
   if (const Readiness why = health.readiness_to_apply(); why != Readiness::ready && level != ReadLevel::local)
     return Error{ErrorCode::failed, std::string(describe(why))};

@@ -42,7 +42,7 @@ std::string_view describe(Readiness readiness) {
 // Likewise a leader whose machine hangs ranks as loading, and other nodes do so earlier and for longer. A command that
 // is slow everywhere then moves no leadership, although the members begin and end it at different times.
 Fitness Health::fitness() {
-  if (state.is_broken() || raft.is_stalled() || state.trust() == Trust::changed) return Fitness::broken;
+  if (state.is_broken() || raft.is_stalled() || state.trust() == StateTrust::changed) return Fitness::broken;
   const bool leads = raft.role() == RoleName::leader;
   if (progress.is_hung()) return leads ? Fitness::loading : Fitness::broken;
   if (!leads && progress.is_nearly_hung()) return Fitness::loading;
@@ -74,7 +74,7 @@ bool Health::is_unproven_replica() const {
 Readiness Health::readiness_to_apply() const {
   if (state.differs()) return Readiness::state_differs;
   if (state.is_broken()) return Readiness::machine_failed;
-  if (state.trust() == Trust::changed) return Readiness::results_changed;
+  if (state.trust() == StateTrust::changed) return Readiness::results_changed;
   if (versions.held_at() != Index())
     return has_level_two(raft) ? Readiness::skip_needs_majority : Readiness::skip_needs_format;
   if (raft.is_stalled()) return Readiness::disk_stalled;

@@ -31,7 +31,7 @@ StateProof::StateProof(const StateProofNeeds& needs) : StateProofNeeds(needs) {
 }
 
 void StateProof::doubt() {
-  state.set_trust(Trust::unproven);
+  state.set_trust(StateTrust::unproven);
   attempts_left_ = attempts_at_comparing;
   waiting_since_ = node.now();
 }
@@ -45,7 +45,7 @@ void StateProof::run_between_batches() {
   // Before the first command there is no past, and below format level 4 nobody can be asked.
   const bool is_empty = state.last_command() == Index() && state.restores() == 0 && !applier.is_applying();
   const bool is_current = (catch_up.is_caught_up() || raft.role() == RoleName::leader) && has_applied_term();
-  if (state.trust() == Trust::unproven && is_current && (state.is_proven() || is_empty)) {
+  if (state.trust() == StateTrust::unproven && is_current && (state.is_proven() || is_empty)) {
     attempts_left_ = 0;
     prove();
   }
@@ -56,8 +56,8 @@ void StateProof::run() {
   follow_term();
   run_between_batches();
   conclude();
-  if (state.trust() == Trust::changed) return ask_for_snapshot();
-  if (state.trust() == Trust::unproven || attempts_left_ > 0)
+  if (state.trust() == StateTrust::changed) return ask_for_snapshot();
+  if (state.trust() == StateTrust::unproven || attempts_left_ > 0)
     raft.role() == RoleName::leader ? prove_as_leader() : prove_as_follower();
   const bool can_digest = !comparison_ && !digester.is_busy() && !snapshot_set.is_saving();
   if (is_asked_ && decides() && can_digest && append({.kind = ResultReport::Kind::comparison})) {
@@ -87,7 +87,7 @@ void StateProof::end_attempt() {
 }
 
 void StateProof::prove() {
-  state.set_trust(Trust::proven);
+  state.set_trust(StateTrust::proven);
   has_reloaded_ = false;
   // The next start must not meet the accepted entries again.
   if (options.accept_results_up_to > snapshot_set.newest()) snapshotter.want(applier.position());
@@ -95,7 +95,7 @@ void StateProof::prove() {
 }
 
 void StateProof::go_by_records(std::string_view because) {
-  if (state.trust() != Trust::unproven) return;
+  if (state.trust() != StateTrust::unproven) return;
   const bool has_replayed = state.last_command() > snapshot_set.newest();
   if (has_replayed && !state.is_proven() && raft.cluster().members().size() > 1) {
     node.record(OptionsWarning{fmt::format(
@@ -232,7 +232,7 @@ void StateProof::conclude() {
 
 // The pauses between reloads double while changes keep appearing soon, because each costs the leader a snapshot.
 void StateProof::found_change(std::string_view what, Index index) {
-  if (state.trust() == Trust::changed || !restorer.has_state()) return;
+  if (state.trust() == StateTrust::changed || !restorer.has_state()) return;
   const Error why{
       ErrorCode::failed,
       fmt::format("this release changes the past: {} at entry {} differs from what callers were given. This "
@@ -274,7 +274,7 @@ void StateProof::ask_for_snapshot() {
 void StateProof::state_was_loaded() {
   comparison_.reset();
   asked_after_.reset();
-  if (state.trust() != Trust::changed) return;
+  if (state.trust() != StateTrust::changed) return;
   doubt();
   has_reloaded_ = true;
   next_request_ = node.now() + (heartbeats_of_probation * raft.options().heartbeat_interval);

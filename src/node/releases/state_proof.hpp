@@ -36,7 +36,7 @@ struct StateProofNeeds {
 // Decides whether a state machine that records its results has the state that callers were told of. Each start may run
 // another release of the program, which applies the same commands in another way.
 //
-//   Trust      the node                          until
+//   trust      the node                          until
 //   ---------  --------------------------------  ---------------------------------------------------------------------
 //   unproven   applies, but holds its replies,   it has the leader's digest at a comparison that it has asked for. A
 //              serves no read, saves nothing,    leader first gives way to any peer with a proven state, and otherwise

@@ -285,7 +285,7 @@ void Snapshotter::take(Completion<Index> done) {
     refused = node.failed_error();
   } else if (state.is_broken()) {
     refused = state.why_stopped();
-  } else if (state.trust() == Trust::changed) {
+  } else if (state.trust() == StateTrust::changed) {
     refused = state.why_changed();
   } else if (!snapshot_set.is_supported()) {
     refused = Error{ErrorCode::unsupported, "this node has no snapshot store, or its state machine has no snapshots"};

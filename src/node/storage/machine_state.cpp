@@ -53,12 +53,12 @@ void MachineState::stop_applying() {
 
 bool MachineState::needs_proof() const {
   const bool has_past = last_command_ != Index() || restores_ > 0 || node.last_index_at_start() > Index(1);
-  return trust_ == Trust::changed ||
+  return trust_ == StateTrust::changed ||
          (has_past && raft.configurations().current()->format_level >= format_with_host_facts);
 }
 
 void MachineState::set_changed(const Error& why) {
-  trust_ = Trust::changed;
+  trust_ = StateTrust::changed;
   why_changed_ = why.message;
   is_lost_ = true;
   wanted_.reset();
@@ -67,7 +67,7 @@ void MachineState::set_changed(const Error& why) {
 
 // This log must have the entries after the snapshot.
 std::optional<Index> MachineState::wanted_snapshot() const {
-  if (!is_lost_ || (trust_ == Trust::changed && (!wanted_ || is_broken_))) return std::nullopt;
+  if (!is_lost_ || (trust_ == StateTrust::changed && (!wanted_ || is_broken_))) return std::nullopt;
   return std::max(raft.log().base().index, wanted_.value_or(Index()));
 }
 

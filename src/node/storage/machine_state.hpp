@@ -14,7 +14,7 @@
 namespace keel {
 
 // Whether a state is the one that callers were told of: see StateProof.
-enum class Trust : std::uint8_t { proven, unproven, changed };
+enum class StateTrust : std::uint8_t { proven, unproven, changed };
 
 struct MachineStateNeeds {
   Runtime& node;
@@ -50,10 +50,10 @@ class MachineState : private MachineStateNeeds {
   [[nodiscard]] bool is_suspect() const { return is_suspect_; }
   void set_suspect(bool is_suspect) { is_suspect_ = is_suspect; }
 
-  [[nodiscard]] Trust trust() const { return trust_; }
-  void set_trust(Trust trust) { trust_ = trust; }
+  [[nodiscard]] StateTrust trust() const { return trust_; }
+  void set_trust(StateTrust trust) { trust_ = trust; }
   // Also true while there is nothing to prove.
-  [[nodiscard]] bool is_proven() const { return trust_ == Trust::proven || !needs_proof(); }
+  [[nodiscard]] bool is_proven() const { return trust_ == StateTrust::proven || !needs_proof(); }
   // The state counts as lost, but no snapshot is asked for until `want_snapshot`.
   void set_changed(const Error& why);
   [[nodiscard]] Error why_changed() const { return {ErrorCode::failed, why_changed_}; }
@@ -97,7 +97,7 @@ class MachineState : private MachineStateNeeds {
   bool is_broken_ = false;
   bool is_suspect_ = false;
   bool is_lost_ = false;
-  Trust trust_ = Trust::proven;
+  StateTrust trust_ = StateTrust::proven;
   std::string why_changed_;
   std::optional<Index> unconfirmed_after_;
   std::optional<Index> wanted_;
