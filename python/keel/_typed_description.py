@@ -5,10 +5,10 @@ import zlib
 from typing import Any, Collection, Iterable, Iterator, Mapping, NamedTuple
 
 from ._typed_annotations import Catalog, without_marks
-from ._typed_encoding import Field, Record, encode
+from ._typed_encoding import ANY_VERSION, Field, Record, encode
 from ._typed_messages import Signature
 from ._typed_schema import Schema
-from ._typed_sight import version_seen_by
+from ._typed_sight import may_reach, timers_of, version_seen_by
 from ._typed_words import escaped, words_of
 
 
@@ -49,7 +49,21 @@ def describe(schema: Schema, attributes: Mapping[str, Any], exceptions: Collecti
     for name, record in schema.catalog.records.items():
         is_named = name in schema.arguments.records or name in stored.records
         lines += _lines_of_class(name, record, schema.catalog, is_named)
-    return lines
+    if may_reach("version", (), schema.bases):  # the user's own `execute` also gets bytes that are no typed call
+        lines.append(Line("sees", "", "timers", ANY_VERSION))
+    return [*lines, *_lines_of_stored_classes(lines, stored.records)]
+
+
+def _lines_of_stored_classes(lines: list[Line], stored: Collection[str]) -> Iterator[Line]:
+    """Their parts once more without a sign, because any command may store them. A class belongs to what names it."""
+    classes = {line.name: line for line in lines if line.kind == "part" and line.name in stored}
+    for line in lines:
+        if line.owner in classes:
+            yield line._replace(kind="attribute", sign="")
+        if line.owner in classes or line.kind == "attribute":
+            named = {word.rpartition(":")[2].partition("=")[0] for word in line.types.split(" ")}
+            for name in sorted(named.intersection(classes)):
+                yield classes[name]._replace(kind="attribute", owner=line.name, sign="")
 
 
 def _joined(words: Iterable[str]) -> str:
@@ -95,8 +109,9 @@ def _lines_of_command(signature: Signature, schema: Schema) -> Iterator[Line]:
         types = _types_of(field, words_of(signature.annotations[key], signature.globals, catalog), catalog)
         yield Line(_kind_of(field, catalog), f"{name}({key})", types, max(since, field.since), f"{name}()", name,
                    _sign(key))
-    if (seen := version_seen_by(signature, schema)) > since:
-        yield Line("sees", "", since=seen, command=name)
+    seen, sets_timers = version_seen_by(signature, schema), timers_of(signature, schema) != []
+    if seen > since or sets_timers:
+        yield Line("sees", "", "timers" if sets_timers else "", seen, command=name)
 
 
 def _lines_of_class(name: str, record: Record, catalog: Catalog, is_named: bool) -> Iterator[Line]:

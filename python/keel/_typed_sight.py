@@ -3,7 +3,7 @@ import dis
 import types
 from typing import Any, Iterable, Iterator
 
-from ._typed_annotations import Catalog
+from ._typed_annotations import Catalog, without_marks
 from ._typed_encoding import ANY_VERSION
 from ._typed_messages import Signature
 from ._typed_methods import declaration_of
@@ -16,32 +16,61 @@ _OF_COMMAND = ("time", "index", "term", "timer_id", "is_timer", "cancel", "sched
 
 
 def version_seen_by(signature: Signature, schema: Schema) -> int:
-    """Through `self.command.version`, or through the later fields of its reply. When in doubt, it sees any."""
-    if may_reach("version", [signature.name], schema.bases):
+    """Through `self.command.version`, its timers, or the later fields of its reply. When in doubt, it sees any."""
+    timers = timers_of(signature, schema)
+    if timers is None or may_reach("version", [signature.name], schema.bases):
         return ANY_VERSION
-    replied = Catalog(schema.scope)
-    replied.check_for(signature.result, signature.globals)
-    words = (word for each in [(signature.result, signature.globals), *replied.annotations.values()]
-             for word in words_of(*each, replied))
-    is_open = signature.declaration.raises or any(word.endswith("*") for word in words)
-    records = (schema.catalog if is_open else replied).records.values()
+    return max([_version_of_reply(signature, schema), *(_version_of_call(each, schema) for each in timers)])
+
+
+def timers_of(signature: Signature, schema: Schema) -> list[Signature] | None:
+    """The commands that this one may schedule, which are all that it names. None stands for any."""
+    names = _names_used("schedule", [signature.name], schema.bases)
+    if names is None:
+        return None
+    return [each for name, each in schema.signatures.items() if name in names and each.declaration.is_command]
+
+
+def _version_of_call(signature: Signature, schema: Schema) -> int:
+    annotations = [signature.annotations[key] for key in signature.fields]
+    return max(signature.declaration.since, *(field.since for field in signature.fields.values()),
+               _newest_field(map(without_marks, annotations), signature.globals, schema))
+
+
+def _version_of_reply(signature: Signature, schema: Schema) -> int:
+    return _newest_field([Any if signature.declaration.raises else signature.result], signature.globals, schema)
+
+
+def _newest_field(annotations: Iterable[Any], names: dict[str, Any], schema: Schema) -> int:
+    named, outermost = Catalog(schema.scope), [(annotation, names) for annotation in annotations]
+    for each in outermost:
+        named.check_for(*each)
+    words = (word for each in [*outermost, *named.annotations.values()] for word in words_of(*each, named))
+    records = (schema.catalog if any(word.endswith("*") for word in words) else named).records.values()
     return max((field.since for record in records for field in record.fields.values()), default=1)
 
 
 def may_reach(wanted: str, methods: Iterable[str], bases: list[type]) -> bool:
     """Whether these methods, or those that they name, can reach this attribute of `self.command`."""
+    return _names_used(wanted, methods, bases) is None
+
+
+def _names_used(wanted: str, methods: Iterable[str], bases: list[type]) -> set[str] | None:
+    """The names in these methods, and in those that they name. None if they may reach `wanted`."""
     if any(name in vars(base) for base in bases for name in ("execute", "version_needed_for", "__getattr__")):
-        return True
+        return None
+    used: set[str] = set()
     names = [*methods, "__init__", "__setattr__"]  # __init__ may store a bound method, or give the machine to a helper
     for name in names:  # which grows meanwhile
         for function in (each for base in bases for each in _functions_in(vars(base).get(name))):
             if not isinstance(function, types.FunctionType) or function.__code__.co_argcount == 0:
-                return True
+                return None
             for code in _with_nested(function.__code__):
                 if _lets_go_of(function.__code__.co_varnames[0], code, wanted):
-                    return True
-                names += set(code.co_names).difference(names)
-    return False
+                    return None
+                used.update(code.co_names)
+                names += used.difference(names)
+    return used
 
 
 def _functions_in(member: Any) -> list[Any]:

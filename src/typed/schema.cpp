@@ -4,6 +4,7 @@
 #include <cctype>
 #include <functional>
 #include <limits>
+#include <vector>
 
 #include <fmt/format.h>
 
@@ -49,8 +50,10 @@ SchemaValue& SchemaValue::add(const std::string& suffix) {
 // Each version counts its own fields, so a new field renames no other.
 SchemaValue& SchemaValue::add_field(const void* place, std::uint32_t since) {
   since = std::max(since, since_);
-  const auto number = std::ranges::count(parts_, since, &SchemaValue::since_) + 1;
-  const auto older = std::ranges::count_if(parts_, [since](const SchemaValue& part) { return part.since_ < since; });
+  const std::size_t number = ++field_counts_[since];
+  std::size_t older = 0;
+  for (const auto& [version, count] : field_counts_)
+    older += version < since ? count : 0;
   SchemaValue& field = add(since == since_ ? fmt::format(".{}", number) : fmt::format(".v{}_{}", since, number));
   field.since_ = since;
   field.place_ = place;
@@ -96,39 +99,42 @@ std::string SchemaValue::shape() const {
   return text + ")";
 }
 
-// Only fields of one shape can change places unnoticed, so the others may be declared in any order. 0: no rival.
-std::size_t SchemaValue::rank_of(const SchemaValue& field) const {
-  if (field.place_ == nullptr) return 0;
-  const std::string own = field.shape();
-  std::size_t equals = 0;
-  std::size_t rank = 1;
-  for (const SchemaValue& other : parts_) {
-    if (other.place_ == nullptr || other.since_ != field.since_ || other.shape() != own) continue;
-    ++equals;
-    if (std::less<>()(other.place_, field.place_)) ++rank;
+// Only fields of one shape can change places unnoticed, so the others may be declared in any order.
+std::map<const SchemaValue*, std::size_t> SchemaValue::ranks_of_fields() const {
+  std::map<std::pair<std::uint32_t, std::string>, std::vector<const SchemaValue*>> rivals;
+  for (const SchemaValue& field : parts_) {
+    if (field.place_ != nullptr) rivals[{field.since_, field.shape()}].push_back(&field);
   }
-  return equals > 1 ? rank : 0;
+  std::map<const SchemaValue*, std::size_t> ranks;
+  for (auto& [kind, fields] : rivals) {
+    if (fields.size() == 1) continue;
+    std::ranges::stable_sort(fields, std::less<>(), &SchemaValue::place_);
+    for (std::size_t place = 0; place < fields.size(); ++place)
+      ranks[fields[place]] = place + 1;
+  }
+  return ranks;
 }
 
 // Labels, ranks and enumerators do not change the bytes, so no call waits for them. A release may also lack them.
-void SchemaValue::write(std::string& text, const SchemaValue* owner) const {
+// `rank` is 0 for a field without a rival. An alternative in the state has no sign, because any call may store it.
+void SchemaValue::write(std::string& text, const SchemaValue* owner, std::size_t rank) const {
   const auto note = [&](std::string_view kind, const std::string& words) {
     text += fmt::format("{0}\t{1}\t{2}\t{3}\t{1}\t\t\n", kind, name_, words, since_);
   };
   const bool is_optional = owner == nullptr || !sign_.empty();
-  const bool is_in_state = command_.empty() && !sign_.empty();
   text += fmt::format("{}\t{}\t{}{}\t{}\t{}\t{}\t{}\n", is_optional ? "part" : "required", name_, type_, details_,
-                      since_, owner == nullptr ? "" : owner->name_, is_in_state ? name_ : command_, sign_);
-  const std::size_t rank = owner == nullptr ? 0 : owner->rank_of(*this);
+                      since_, owner == nullptr ? "" : owner->name_, command_, command_.empty() ? "" : sign_);
   label_.empty() ? note("spare", "name=*") : note("part", "name=" + label_);
   note(rank != 0 && label_.empty() ? "part" : "spare", rank == 0 ? "member=*" : fmt::format("member={}", rank));
   text += fmt::format("{}spare\t{}::*\t*\t1\t\t\t\n", enumerators_, name_);
+  auto ranks = ranks_of_fields();
   for (const SchemaValue& part : parts_)
-    part.write(text, this);
+    part.write(text, this, ranks[&part]);
 }
 
-void SchemaValue::write_seen_version(std::string& text, std::uint32_t version) const {
-  if (version > since_) text += fmt::format("sees\t\t\t{}\t\t{}\t\n", version, command_);
+void SchemaValue::write_seen_version(std::string& text, std::uint32_t version, bool sets_timers) const {
+  if (version > since_ || sets_timers)
+    text += fmt::format("sees\t\t{}\t{}\t\t{}\t\n", sets_timers ? "timers" : "", version, command_);
 }
 
 void SchemaValue::write_exception(std::string& text, std::string_view name) {

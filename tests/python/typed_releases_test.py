@@ -48,6 +48,14 @@ class App(keel.TypedMachine):
     # member
 """
 SECOND = ("# member", "machine_version = 2\n    reset = keel.command(since=2)(lambda self: self.added.clear())")
+ORDER = ("class App", """Stage = enum.Enum("Stage", "OPEN PAID")
+
+@dataclasses.dataclass
+class Order:
+    stage: Stage
+    # order
+
+class App""")
 # An unmarked change, and a call that needs it.
 WIDER = [(("mode:", "note: str = '', mode:"), "[]"), (("GREEN", "GREEN BLUE"), "[Job(1, Colour.BLUE)]"),
          (("size: int", "size: int | str"), "[Job('big')]"), (("# field", "title: str = ''"), "[Job()]"),
@@ -88,8 +96,8 @@ class Releases(Sole):
         self.replica = self.open(self.module.App(), admin_listen="127.0.0.1:0", **options)
         return self.module.App.on(self.replica, timeout=LONG)
 
-    def upgrade(self):
-        app = self.start(SECOND)
+    def upgrade(self, *changes):
+        app = self.start(SECOND, *changes)
         until(lambda: self.replica.status().machine_version == 2)
         return app
 
@@ -147,6 +155,47 @@ class Releases(Sole):
                 until(lambda: len(app.all()) == len(added))
                 self.assertEqual(app.all(), added)
                 self.assertRaises(keel.WrongVersionError, self.start)
+
+    def test_a_timer_uses_its_unmarked_command_when_it_is_set(self):
+        self.start().add([])
+        self.start(("# member", "expire = keel.command(lambda self: None)"),
+                   ('rule.schedule("t", 0)', 'expire.schedule("t", self.command.time + 3600)')).later()
+        self.assertRaisesRegex(keel.InvalidError, "expire", self.start)
+
+    def test_an_old_command_can_set_a_timer_of_the_new_version(self):
+        for number, code in enumerate(['self.reset.schedule("t", 0)', 'self.command.schedule("t", 0, RESET)']):
+            with self.subTest(code):
+                self.options["directory"] = self.folder / str(number)
+                self.start().add([])
+                app = self.upgrade(('self.rule.schedule("t", 0)', code))
+                self.module.RESET = self.module.App.reset.encode()
+                app.later()
+                self.assertNotIn("used_machine_version", admin_page(self.replica, "/status"))
+                until(lambda: not app.all())
+
+    def test_a_timer_of_the_old_version_leaves_the_way_back_open(self):
+        timer = ('rule.schedule("t", 0)', 'add.schedule("t", self.command.time + 3600, [])')
+        self.start(timer).add([])
+        self.upgrade(timer, ORDER, ("machine_version = 2", "machine_version = 2\n"
+                                    "    orders: Annotated[list[Order], keel.Since(2)] = []")).later()
+        self.assertEqual(self.start(timer).add([]), 2)
+
+    def test_any_command_uses_the_unmarked_parts_of_the_state(self):
+        stored = (ORDER, ("# member", "orders: list[Order] = []"))
+        for name, change in [("SENT", ("PAID", "PAID SENT")), ("note", ("# order", "note: str = ''"))]:
+            with self.subTest(name):
+                self.options["directory"] = self.folder / name
+                self.start().add([])
+                self.start(*stored).add([])
+                self.start(*stored, change).add([])
+                self.assertRaisesRegex(keel.InvalidError, f"{name} is gone", self.start, *stored)
+                self.assertEqual(self.start(*stored, change).add([]), 4)
+
+    def test_an_own_execute_sees_the_new_version(self):
+        self.start().add([])
+        self.upgrade(("    @keel.query", "    def execute(self, command):\n        return b'%d' % command.version "
+                      "if command.data == b'plain' else super().execute(command)\n    @keel.query"))
+        self.assertEqual(self.replica.submit(b"plain", timeout=LONG).reply, b"2")
 
     def test_a_timer_of_the_earlier_release_sees_the_new_version(self):
         again = ("self.added.append(self.command.version)",

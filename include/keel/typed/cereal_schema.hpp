@@ -15,6 +15,7 @@
 #include <memory>
 #include <new>
 #include <optional>
+#include <queue>
 #include <set>
 #include <string>
 #include <type_traits>
@@ -105,9 +106,23 @@ class ArchiveDescriber : public cereal::OutputArchive<ArchiveDescriber, cereal::
     }
   }
 
-  // Null for a base class, whose fields count as those of the derived one.
+  // Loading calls `serialize` on a default value too. But a user's `save` may rely on what `load` or a command has set.
+  template <class T>
+  static constexpr bool can_archive_default() {
+    namespace traits = cereal::traits;
+    constexpr bool is_standard = is_instance_of<T, std::chrono::time_point> || is_instance_of<T, std::queue> ||
+                                 is_instance_of<T, std::priority_queue>;
+    constexpr bool is_split = traits::has_member_save<T, ArchiveDescriber>::value ||
+                              traits::has_non_member_save<T, ArchiveDescriber>::value ||
+                              traits::has_member_save_minimal<T, ArchiveDescriber>::value ||
+                              traits::has_non_member_save_minimal<T, ArchiveDescriber>::value;
+    return traits::is_output_serializable<T, ArchiveDescriber>::value && (is_standard || !is_split);
+  }
+
+  // Null beyond the limit, and for a base class, whose fields count as those of the derived one.
   template <class T>
   SchemaValue* add_field(const T& field, std::uint32_t version) {
+    if (values_ > max_values) return nullptr;
     SchemaValue* added = nullptr;
     if constexpr (is_instance_of<T, cereal::NameValuePair>) {
       added = add_field(field.value, version);
@@ -116,7 +131,11 @@ class ArchiveDescriber : public cereal::OutputArchive<ArchiveDescriber, cereal::
       added = add_field(*field.field, std::max(version, field.version));
       if (added != nullptr) as_far_as_possible([&] { added->set_default(detail::encode_default(field)); });
     } else if constexpr (is_instance_of<T, cereal::base_class> || is_instance_of<T, cereal::virtual_base_class>) {
-      OutputArchive::operator()(*field.base_ptr);
+      if constexpr (can_archive_default<std::remove_cvref_t<decltype(*field.base_ptr)>>()) {
+        OutputArchive::operator()(*field.base_ptr);
+      } else {
+        add_field(*field.base_ptr, version);
+      }
     } else {
       const void* const place = std::addressof(field);
       const bool is_member = reinterpret_cast<std::uintptr_t>(place) - open_.back().address < open_.back().size;
@@ -167,7 +186,7 @@ class ArchiveDescriber : public cereal::OutputArchive<ArchiveDescriber, cereal::
       describe_pair<typename T::value_type, typename T::error_type>("expected", into);
     } else if constexpr (is_instance_of<T, std::variant>) {
       describe_variant<T>(into, std::make_index_sequence<std::variant_size_v<T>>());
-    } else if constexpr (cereal::traits::is_output_serializable<T, ArchiveDescriber>::value) {
+    } else if constexpr (can_archive_default<T>()) {
       into.set_type("struct");
       OutputArchive::operator()(value);
     } else if constexpr (std::is_empty_v<T>) {
@@ -214,14 +233,5 @@ class ArchiveDescriber : public cereal::OutputArchive<ArchiveDescriber, cereal::
   std::vector<Open> open_;  // from the outermost value to the one that is being described
   std::size_t values_ = 0;
 };
-
-// cereal passes the result of `save_minimal` to these, without the archive's operators.
-template <class T>
-  requires std::is_arithmetic_v<T>
-void save(ArchiveDescriber& archive, const T& number) {
-  archive(number);
-}
-template <class T>
-void save(ArchiveDescriber& /*archive*/, const cereal::BinaryData<T>& /*bytes*/) {}
 
 }  // namespace keel::detail

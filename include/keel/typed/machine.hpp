@@ -157,15 +157,7 @@ class TypedMachine : public SimpleMachine {
   class OwnSchema final : public detail::MachineSchema {
    public:
     [[nodiscard]] std::string describe() const override {
-      std::string text;
-      Api::visit_all([&]<class Call>(Call /*declaration*/) {
-        if constexpr (Call::is_command) describe_command<Call>(text);
-      });
-      detail::schema_of_type<Codec, State>("", 1).write(text);
-      if constexpr (requires { State::schema_exceptions; }) {
-        for (const auto& name : State::schema_exceptions)
-          detail::SchemaValue::write_exception(text, name);
-      }
+      static const std::string text = describe_all();
       return text;
     }
     [[nodiscard]] std::string_view command_of(std::string_view bytes) const override {
@@ -180,6 +172,19 @@ class TypedMachine : public SimpleMachine {
     }
 
    private:
+    static std::string describe_all() {
+      std::string text;
+      Api::visit_all([&]<class Call>(Call /*declaration*/) {
+        if constexpr (Call::is_command) describe_command<Call>(text);
+      });
+      detail::schema_of_type<Codec, State>("", 1).write(text);
+      if constexpr (requires { State::schema_exceptions; }) {
+        for (const auto& name : State::schema_exceptions)
+          detail::SchemaValue::write_exception(text, name);
+      }
+      return text;
+    }
+
     template <class T, class Encoding = typename Api::CallEncoding>
     static bool holds([[maybe_unused]] const T& value, [[maybe_unused]] std::string_view sign) {
       if constexpr (requires { Encoding::has_sign(value, sign); }) return Encoding::has_sign(value, sign);
@@ -196,7 +201,7 @@ class TypedMachine : public SimpleMachine {
           detail::schema_of_type<typename Api::CallEncoding, Value>(Call::name, Call::since);
       const detail::SchemaValue result = detail::schema_of_type<Codec, typename Call::Returns>("", 1);
       call.write(text);
-      call.write_seen_version(text, takes_command ? Api::version : result.newest_version());
+      call.write_seen_version(text, takes_command ? Api::version : result.newest_version(), takes_command);
     }
   };
 

@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <list>
+#include <map>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -34,15 +35,15 @@ class SchemaValue {
   // The highest version of this value and those within it. An unknown type may have any.
   [[nodiscard]] std::uint32_t newest_version() const;
   // Appends the lines of MachineSchema::describe.
-  void write(std::string& text) const { write(text, nullptr); }
-  void write_seen_version(std::string& text, std::uint32_t version) const;
+  void write(std::string& text) const { write(text, nullptr, 0); }
+  void write_seen_version(std::string& text, std::uint32_t version, bool sets_timers) const;
   static void write_exception(std::string& text, std::string_view name);
 
  private:
   SchemaValue& add(const std::string& suffix);
-  void write(std::string& text, const SchemaValue* owner) const;
+  void write(std::string& text, const SchemaValue* owner, std::size_t rank) const;
   [[nodiscard]] std::string shape() const;
-  [[nodiscard]] std::size_t rank_of(const SchemaValue& field) const;
+  [[nodiscard]] std::map<const SchemaValue*, std::size_t> ranks_of_fields() const;
 
   std::string name_;
   std::string command_;
@@ -54,6 +55,7 @@ class SchemaValue {
   std::string enumerators_;
   const void* place_ = nullptr;
   std::list<SchemaValue> parts_;
+  std::map<std::uint32_t, std::size_t> field_counts_;  // by version
 };
 
 }  // namespace keel::detail

@@ -39,16 +39,22 @@ void SchemaKeeper::follow() {
   has_news_ = any_call_records_ = false;
   if (followed_->format_level < format_with_schemas) return;
   const SchemaComparison comparison = compare();
-  const std::string extended = comparison.extended(Scope::any_call, followed_->used_version(), Index());
+  const std::uint32_t used = followed_->used_version();
+  std::string extended = comparison.extended(Scope::any_call, used, Index());
+  // A first record without room for the unused versions would lock out this very release.
+  if (followed_->schema.empty() && own_ > used &&
+      !SchemaComparison(stack.schema->describe(), extended, used).check(own_))
+    extended.clear();
   const bool has_unused = followed_->unused_versions != 0;
   verdict_ = comparison.check(own_);
   triggers_ = comparison.triggers();
-  if (!has_unused) std::erase_if(triggers_, [](const SchemaLine& line) { return !line.is_part(); });
+  if (!has_unused)
+    std::erase_if(triggers_, [](const SchemaLine& line) { return !line.is_part() && line.types.empty(); });
   triggers_.shrink_to_fit();
-  any_call_records_ = extended != followed_->schema;
+  any_call_records_ = !extended.empty() && extended != followed_->schema;
   has_news_ = any_call_records_ || !triggers_.empty() || (has_unused && stack.extends_schema);
   reads_by_index_ = stack.schema->follow(followed_->schema);
-  if (extended.empty())
+  if (extended.empty() && verdict_)
     node.record(OptionsWarning{"the typed machine's schema has more than 64 KiB, so new releases are not checked"});
 }
 
@@ -95,10 +101,12 @@ std::optional<Error> SchemaKeeper::record_use(std::string_view call, std::uint32
   const std::string_view command = stack.schema->command_of(call);
   std::uint32_t wanted = stack.extends_schema ? own_ : needed;
   const SchemaLine* part = nullptr;
+  bool may_set_new_timer = stack.extends_schema && std::ranges::any_of(triggers_, &SchemaLine::is_part);
   for (const SchemaLine& line : triggers_) {
     if (!line.command.empty() && line.command != command) continue;
     if (!line.is_part()) {
       wanted = std::max(wanted, line.since);
+      may_set_new_timer = may_set_new_timer || !line.types.empty();
     } else if (line.sign.empty() || (part == nullptr && stack.schema->has_sign(call, line.sign))) {
       part = &line;
     }
@@ -118,8 +126,13 @@ std::optional<Error> SchemaKeeper::record_use(std::string_view call, std::uint32
     if (other == nullptr) return record(Scope::all, used);
     if (reports.of(*other) == nullptr && !reports.is_silent(other->id)) return unrecorded_error();
     if (part->sign.empty() || !reads_by_index_) return unshared_error(part->name, *other);
+  } else if (may_set_new_timer && dissenter() == nullptr) {
+    return record(Scope::all, used);  // when the timer fires, the earlier release may be back
   } else if (may_record_for_any_call()) {
     (void)record(Scope::any_call, used);  // if Raft is busy, the next call tries again
+  } else if (any_call_records_ && !followed_->schema.empty() && !state.is_broken() && dissenter() == nullptr &&
+             raft.log().last().index > node.last_index_at_start()) {
+    return unrecorded_error();  // only the end of the replay is missing, and this call may be the last
   }
   return std::nullopt;
 }
@@ -130,6 +143,8 @@ std::optional<Error> SchemaKeeper::record(Scope scope, std::uint32_t version) {
   Records due{.machine_version = version};
   if (!followed_->schema.empty() || may_record_for_any_call())
     due.schema = compare().extended(scope, version, raft.log().last().index.next());
+  if (due.schema == "")
+    return unrecorded_error();  // too large, so this release is refused and must not erase the record
   bool is_recorded = false;
   node.feed([&] { is_recorded = raft.record(due).has_value(); });
   return is_recorded ? std::nullopt : std::optional(unrecorded_error());

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <charconv>
+#include <limits>
 #include <set>
 #include <utility>
 
@@ -142,7 +143,13 @@ Result<void> SchemaComparison::check(std::uint32_t version) const {
     if (line.kind == SchemaLine::Kind::required && !is_excepted(line.name) && is_missing_in_old_data(line))
       problems.push_back(line.name + " is new, and needs a constant default and the mark of a new version");
   }
-  if (problems.empty()) return {};
+  if (problems.empty()) {
+    const Index longest(std::numeric_limits<std::uint64_t>::max());
+    if (recorded_.empty() || !extended(Scope::all, version, longest).empty()) return {};
+    return fail(ErrorCode::invalid,
+                "this release would take the cluster's schema beyond 64 KiB. The data is unchanged: start a release "
+                "with fewer new parts (docs/guide/typed-commands.md)");
+  }
   problems.resize(std::min(problems.size(), max_problems_shown));
   return fail(ErrorCode::invalid,
               fmt::format("this release would lose or misread what the cluster's log or snapshots hold: {}. The data "
@@ -155,23 +162,40 @@ std::vector<SchemaLine> SchemaComparison::triggers() const {
   std::vector<SchemaLine> lines;
   for (const SchemaLine& line : own_) {
     const bool is_new_part = !recorded_.empty() && !line.fits_any_call() && is_new(line) && !is_excepted(line.name);
-    if (is_new_part || (line.kind == SchemaLine::Kind::sees && line.since > used_)) lines.push_back(line);
+    if (is_new_part) lines.push_back(line);
+  }
+  // A class that belongs to nothing gets into a timer only through another new part.
+  const bool has_new_calls =
+      std::ranges::any_of(lines, [](const SchemaLine& line) { return !line.command.empty() || !line.owner.empty(); });
+  for (const SchemaLine& line : own_) {
+    if (line.kind != SchemaLine::Kind::sees) continue;
+    if (has_new_calls && !line.types.empty()) {
+      lines.push_back(line);
+    } else if (line.since > used_) {
+      lines.emplace_back(line).types.clear();
+    }
   }
   return lines;
 }
 
-// The first parts and the exceptions get the index 0, because earlier entries may have them.
+// The first parts and the exceptions get the index 0, because earlier entries may have them. A part and those
+// within it get one index, or the latter would seem to be missing in old data.
 std::string SchemaComparison::extended(Scope scope, std::uint32_t version, Index index) const {
   Parts parts = recorded_;
   std::erase_if(parts, [this](const auto& part) { return is_excepted(part.first); });
-  for (const SchemaLine& line : own_) {
-    const bool is_old = recorded_.empty() || is_excepted(line.name);
-    const bool is_in_scope =
-        scope == Scope::any_call ? line.fits_any_call() && is_new(line) : scope == Scope::all || line.since > used_;
-    if (!line.is_part() || line.since > version || (!is_old && !is_in_scope)) continue;
-    Part& part = parts.try_emplace(line.name, Part{line.since, {}}).first->second;
-    for (const std::string_view type : split_at(' ', line.types))
-      part.types.emplace(type, is_old ? Index() : index);
+  for (bool has_grown = true; has_grown;) {
+    const std::size_t before = parts.size();
+    for (const SchemaLine& line : own_) {
+      const bool is_old = recorded_.empty() || is_excepted(line.name);
+      const bool is_in_scope = scope == Scope::any_call
+                                   ? line.fits_any_call() && (line.owner.empty() || parts.contains(line.owner))
+                                   : scope == Scope::all || line.since > used_;
+      if (!line.is_part() || line.since > version || (!is_old && !is_in_scope)) continue;
+      Part& part = parts.try_emplace(line.name, Part{line.since, {}}).first->second;
+      for (const std::string_view type : split_at(' ', line.types))
+        part.types.emplace(type, is_old ? Index() : index);
+    }
+    has_grown = parts.size() > before;
   }
   std::string text;
   for (const auto& [name, part] : parts) {

@@ -112,6 +112,46 @@ TEST(TypedSchema, AcceptsWhatReadsTheSame) {
   EXPECT_EQ((refusal<std::variant<int>, std::variant<int, Plain>>()), "");
 }
 
+// Only a value that was loaded can be saved.
+struct Handle {
+  std::unique_ptr<int> number;
+  void save(auto& archive) const { archive(*number); }
+  void load(auto& archive) { archive(*(number = std::make_unique<int>())); }
+};
+struct WithHandle : Handle {};
+struct HandleAsBase {
+  WithHandle inner;
+  void serialize(auto& archive) { archive(cereal::base_class<Handle>(&inner)); }
+};
+
+TEST(TypedSchema, SavesNoValueThatTheProgramHasNotMade) {
+  EXPECT_THAT(schema_of<std::vector<Handle>>(), HasSubstr("required\tput[]\t*\t"));
+  EXPECT_THAT(schema_of<HandleAsBase>(), HasSubstr("required\tput.1\t*\t"));
+  EXPECT_THAT(schema_of<Minimal<int>>(), HasSubstr("part\tput\t*\t"));
+  EXPECT_THAT(schema_of<WallTime>(), HasSubstr("seconds="));
+}
+
+template <std::size_t Size>
+struct Grid {
+  static inline int visits = 0;
+  std::array<int, Size> cells = {};
+  void serialize(auto& archive) {
+    ++visits;
+    for (int& cell : cells)
+      archive(cell);
+  }
+};
+
+TEST(TypedSchema, IsBounded) { EXPECT_LT(schema_of<Grid<100'000>>().size(), 2'000'000u); }
+
+TEST(TypedSchema, MustNotOutgrowItsRecord) {
+  std::string own = "part\ta\tint\t1\t\t\t\n";
+  own += "part\t" + std::string(max_schema_bytes, 'b') + "\tint\t2\t\t\t\n";
+  EXPECT_TRUE(SchemaComparison(own, "", 1).check(2));
+  EXPECT_TRUE(SchemaComparison(own, "a\tint\t1\t0\n", 1).check(1));
+  EXPECT_FALSE(SchemaComparison(own, "a\tint\t1\t0\n", 1).check(2));
+}
+
 struct Sink {
   void execute(const auto& /*command*/) {}
 };
@@ -120,6 +160,24 @@ struct Forgiving : Sink {
 };
 template <class T, class State = Sink, class... More>
 using Putter = TypedMachine<TypedApi<CerealCodec, 1, TypedCommand<"put", T>, More...>, State>;
+
+struct Scheduler {
+  void execute(int /*number*/, const Command& /*command*/) {}
+  void execute(const Plain& /*pay*/) {}
+  void execute(Clear /*clear*/) {}
+};
+template <class T>
+struct Holder : Sink {
+  T held;
+  void serialize(auto& archive) { archive(held); }
+};
+
+TEST(TypedSchema, IsDescribedOnce) {
+  Putter<Grid<2>> first;
+  Putter<Grid<2>> second;
+  EXPECT_EQ(first.machine_traits().parts.schema->describe(), second.machine_traits().parts.schema->describe());
+  EXPECT_EQ(Grid<2>::visits, 1);
+}
 
 // The machines outlive the nodes.
 struct KeptMachines {
@@ -235,6 +293,30 @@ TEST_F(TypedReleases, KeepUnmarkedPartsOutOfTheLogUntilAllHaveThem) {
   roll<New>();
   EXPECT_TRUE(submit(2, New::Calls::encode(Choice(true)))->ok());
   EXPECT_FALSE(try_start(3, release<Old>()));
+}
+
+TEST_F(TypedReleases, UseUnmarkedPartsWithACommandThatCanSetATimer) {
+  using Old = Putter<int, Scheduler, TypedCommand<"pay", Plain>>;
+  using New = Putter<int, Scheduler, TypedCommand<"pay", Plain>, TypedCommand<"clear", Clear>>;
+  roll<Old>();
+  roll<New>();
+  EXPECT_TRUE(submit(1, New::Calls::encode(Plain{}))->ok());
+  start(3, release<Old>());
+  wait(2s);
+  EXPECT_TRUE(submit(1, New::Calls::encode(1))->ok());
+  roll<New>();
+  EXPECT_TRUE(submit(1, New::Calls::encode(1))->ok());
+  EXPECT_FALSE(try_start(3, release<Old>()));
+}
+
+TEST_F(TypedReleases, UseUnmarkedPartsOfTheStateWithAnyCommand) {
+  using Old = Putter<int, Holder<std::variant<int>>>;
+  using New = Putter<int, Holder<std::variant<int, Plain>>>;
+  roll<Old>();
+  roll<New>();
+  EXPECT_TRUE(submit(1, New::Calls::encode(1))->ok());
+  EXPECT_FALSE(try_start(3, release<Old>()));
+  EXPECT_TRUE(try_start(3, release<New>()));
 }
 
 TEST_F(TypedReleases, RecordTheirSchemaWhenTheFormatLevelRises) {
