@@ -149,9 +149,6 @@ template <class Body>
   Writer writer(at);
   head_fields(writer, head, sender);
   fields(writer, body);
-  if constexpr (std::same_as<Body, MachineReport>) {
-    if (body.facts.schema != 0) writer(body.facts.schema);
-  }
   if constexpr (has_tail<Body>) writer(static_cast<std::uint32_t>(tail_count(body)));
   return writer.at();
 }

@@ -65,6 +65,7 @@ void name_fields(auto& out, Of<MachineReport::Facts> auto& facts) {
   out("wants_check_after", facts.wants_check_after);
   out("differs_at", facts.differs_at);
   out("held_at", facts.held_at);
+  if (facts.schema != 0) out("schema", facts.schema);  // the decoder knows it from the type of the message
 }
 
 void name_fields(auto& out, Of<VoteRequest> auto& body) {
