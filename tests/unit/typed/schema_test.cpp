@@ -236,6 +236,7 @@ TEST_F(TypedReleases, UseTheirVersionWhileAMemberIsDown) {
   upgrade_shop();
   crash(3);
   start(1, release<ShopMachine>());
+  wait(5s);  // the node compares its state with that of node 2 first
   lead(1);
   EXPECT_TRUE(submit(2, ShopApi::encode(Clear{}))->ok());
 }

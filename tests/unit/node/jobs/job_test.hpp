@@ -183,7 +183,10 @@ class JobTest : public testing::Test, private Observer {
   }
   void commit(std::uint64_t index) { hear(Heartbeat{.commit = Index(index)}); }
   void append(EntryKind kind = EntryKind::command) {
-    hear(AppendRequest{raft().log().last(), {}, {entry(last() + 1, kind, raft().term().value())}});
+    const Entry next = kind == EntryKind::check
+                           ? framed({Index(last() + 1), raft().term(), kind, Payload::with_size(0)})
+                           : entry(last() + 1, kind, raft().term().value());
+    hear(AppendRequest{raft().log().last(), {}, {next}});
   }
   // Appends a changed configuration.
   void configure(const std::function<void(Configuration&)>& change) {
