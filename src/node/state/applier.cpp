@@ -134,7 +134,8 @@ void Applier::read_entries(const Raft& raft, const std::weak_ptr<const void>& al
 // A check is the first entry of its batch, so that the machine is idle and has exactly the state before it.
 void Applier::cut_batch(std::vector<Entry>& entries) {
   const auto end = std::ranges::find_if(entries, [&](const Entry& entry) {
-    return (entry.kind == EntryKind::check && entry.index != position_.next()) || !sink_->is_ready(entry);
+    const bool is_check = entry.kind == EntryKind::check && entry.payload.empty();
+    return (is_check && entry.index != position_.next()) || !sink_->is_ready(entry);
   });
   entries.erase(end, entries.end());
 }
