@@ -123,7 +123,11 @@ class EarlierReader(Reader):
         missing = [key for key in kind.__members__ if self._view.lacks(name_of_member(kind, key))]
         if issubclass(kind, enum.Flag):
             value = super()._record(record, keep)
-            is_missing = any(kind[key] in value and kind[key].name == key for key in missing)
+            bits = sum(kind[key].value for key in missing if kind[key] in value and kind[key].name == key)
+            boundary = getattr(kind, "_boundary_", "strict")  # Python 3.11.2 drops unknown bits by default
+            if boundary == "conform":
+                return kind(value.value & ~bits)
+            is_missing = bits != 0 and boundary != "keep"
         else:
             name = self.text()
             value, is_missing = kind[name], name in missing

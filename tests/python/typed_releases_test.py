@@ -14,7 +14,8 @@ import collections, dataclasses, enum, keel
 from typing import Annotated, Any, Literal, TypedDict
 
 Colour = enum.Enum("Colour", "RED GREEN")
-Right = enum.Flag("Right", "READ WRITE")
+BOUNDARY = {"boundary": enum.STRICT} if hasattr(enum, "STRICT") else {}
+Right = enum.Flag("Right", "READ WRITE", **BOUNDARY)
 
 class Extra(TypedDict):
     weight: int
@@ -205,17 +206,28 @@ class Releases(Sole):
         until(lambda: app.all() == [2])
 
 
+def beside(old, new):
+    """Gives the new machine the schema that the old one would record."""
+    old._keel_describe()
+    new._keel_describe()
+    lines = (line for line in old._keel_runner.description if line.kind in ("part", "required"))
+    new._keel_runner.use_schema("".join(f"{line.name}\t{line.types}\t1\t0\n" for line in lines).encode())
+    return new
+
+
 class WithoutReplica(unittest.TestCase):
+    def test_unknown_bits_of_a_flag_are_treated_as_in_the_recorded_release(self):
+        for boundary in ("CONFORM", "KEEP"):
+            changes = ("STRICT", boundary), ("return len(self.added)", "return more[1].value")
+            old, module = release(*changes).App(), release(*changes, ("WRITE", "WRITE RUN"))
+            command = keel.Command(call_of(module, "[], more=('', Right.RUN | Right.READ)"), 9)
+            self.assertEqual(beside(old, module.App()).execute(command), old.execute(command))
+
     def test_a_wider_release_gives_the_replies_of_the_recorded_one(self):
-        old, draw = release().App(), random.Random(1)
-        old._keel_describe()
-        recorded = "".join(f"{line.name}\t{line.types}\t1\t0\n" for line in old._keel_runner.description
-                           if line.kind in ("part", "required")).encode()
+        draw = random.Random(1)
         for change, arguments in WIDER:
             old, module = release().App(), release(change)
-            new = module.App()
-            new._keel_describe()
-            new._keel_runner.use_schema(recorded)
+            new = beside(old, module.App())
             calls = [call_of(module, arguments), call_of(release(), "[Job(2)], more=('x', Right.READ)")]
             for call in calls:
                 command = keel.Command(call, 9)
