@@ -72,7 +72,7 @@ class Command:
     def record_result(self, result: Data) -> None:
         """With `Machine.records_results`: compares this in place of the reply. Only the first call counts."""
         content = as_bytes(result, "result")
-        if self._address is not None:
+        if self._address:  # only a real replica has a record
             check(_abi.with_gil("command_record_result")(self._address, content, len(content)))
 
     def _executed(self) -> int:

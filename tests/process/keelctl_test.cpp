@@ -87,9 +87,9 @@ TEST_F(StoppedKeelkv, ShowsItsLogAndSnapshots) {
   EXPECT_EQ(dump.status, done) << dump.err;
   EXPECT_THAT(dump.out, AllOf(ContainsRegex(" +1 +1 +genesis .* cluster keelkv, members 1=127.0.0.1:"),
                               HasSubstr("SET before in-the-snapshot\n"), HasSubstr("SET last word\n")));
-  const Ended json = keelctl({"log", "dump", data(), "--json", "--from", "4", "--to", "4"});
+  const Ended json = keelctl({"log", "dump", data(), "--json", "--from", "5", "--to", "5"});
   EXPECT_EQ(std::ranges::count(json.out, '\n'), 1);
-  EXPECT_THAT(json.out, ContainsRegex(R"(^\{"index":4,"term":[0-9]+,"kind":"command",)"));
+  EXPECT_THAT(json.out, ContainsRegex(R"(^\{"index":5,"term":[0-9]+,"kind":"command",)"));
 
   const Ended log = keelctl({"log", "verify", data()});
   EXPECT_EQ(log.status, done) << log.err;

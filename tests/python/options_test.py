@@ -80,6 +80,13 @@ class Effects(Sole):
         self.assertRaises(keel.WrongClusterError, self.open, **seven, start="existing", cluster="other")
         self.assertEqual(self.open(**seven, start="existing").submit("b", timeout=LONG).text, "ab")
 
+    def test__closing_snapshot_time(self):
+        for time, has_saved in ((None, False), (LONG, True)):
+            with self.open(closing_snapshot_time=time) as replica:
+                replica.submit("a", timeout=LONG)
+            with self.open() as replica:
+                self.assertEqual(replica.status().snapshot > 0, has_saved)
+
     def test__first_members(self):
         replica = self.open(first_members={1: self.address}, members={1: self.address, 2: self.reserve_address()})
         self.assertEqual([each.id for each in replica.status().members], [1])

@@ -79,8 +79,9 @@ class Releases(Sole):
         self.run_first_release(**AS_IF_KILLED)
         old = self.options["directory"].rename(self.folder / "old")
         keelctl = Path(os.environ["KEEL_LIBRARY"]).parent / "bin/keelctl"
-        subprocess.run([keelctl, "recover", old, self.options["directory"], "--yes", "test"], check=True,
-                       capture_output=True)
+        subprocess.run([keelctl, "recover", old, self.options["directory"], "--yes", "test", "--name", "new"],
+                       check=True, stdout=subprocess.DEVNULL)
+        self.options.update(cluster="new")
         self.assertRaisesRegex(keel.Error, "KEEL_ACCEPT_RESULTS", self.open, Fixed())
         self.assert_seat_of("Baker", self.open(First()))
 
