@@ -99,8 +99,8 @@ class Run {
     std::uint64_t missing = 0;
     for (const NodeId node : world_.all())
       missing = std::max(missing, committed - std::min(committed, world_.checks().durable(node).last()));
-    // Each round trip and each sync takes at least one WorldOptions::grain.
-    return missing > usual ? missing * 15ms : missing * 3 * schedule_.world.grain;
+    // Each round trip and each sync takes at least one WorldOptions::grain. A gate also fetches the entries' data.
+    return missing > usual || options_.make_gate ? missing * 15ms : missing * 3 * schedule_.world.grain;
   }
 
   SubmittedCommand submit_fresh() {
