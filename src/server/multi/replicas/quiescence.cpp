@@ -140,7 +140,7 @@ bool Quiescence::has_quorum(const Raft& raft) const {
 bool Quiescence::is_short_of_space(const Progress& peer, const HostedGroup& group) const {
   const bool needs_snapshot = peer.is_fit ? peer.state == ReplicationState::snapshot : is_loading(peer, group);
   if (!needs_snapshot) return !peer.is_fit && group.shared_node()->fitness_of(peer.id) == Fitness::full;
-  const std::uint64_t bytes = 2 * group.node()->status().snapshot_bytes;
+  const std::uint64_t bytes = peer.is_fit ? 2 * group.node()->status().snapshot_bytes : 0;
   return !ledger_.fits_on_peer(links_.peers().at(peer.id).free_bytes, SpaceUse::command, bytes);
 }
 
@@ -217,7 +217,10 @@ void Quiescence::before_message(HostedGroup& group, const PeerMessage& message) 
 bool Quiescence::sleep_as_follower(HostedGroup& group, NodeId leader, LogPosition last) {
   const Raft& raft = *group.raft();
   if (raft.leader() != leader || raft.term() != last.term || last < raft.log().last()) return false;
-  if (raft.log().last() == last && !group.shared_node()->is_restoring()) {
+  // The leader may not know yet that the state is missing, so only the return of space is sure to end that sleep.
+  const bool lacks_state = group.shared_node()->is_restoring();
+  if (lacks_state && space_ != Space::none) return false;
+  if (raft.log().last() == last && !lacks_state) {
     offered_.erase(group.id());
     return raft.is_asleep() || sleep(group);
   }

@@ -83,13 +83,13 @@ TEST_P(RangeDiskSpace, PausedLoadIsNotStarvedByItsOwnLog) {
 
 TEST_P(RangeDiskSpace, GroupSleepsWhileAFullHostLacksItsState) {
   found_range(3);
+  kill(3);
   fill_range(1, 1, "a", 6);
   outlast_log(1, 1, "filler");
-  run_for(5s);
-  kill(3);
-  server(3).ranges.erase();
   start(3);
-  limit_disk(3, 300'000);
+  ASSERT_TRUE(run_until([this] { return count_stored(*this, 3) > 0; }));
+  server(3).ranges.set_keeps_unflushed(false);
+  limit_disk(3, 200'000);
   run_for(2min);
   ASSERT_TRUE(replica(3, 1)->shared_node()->is_restoring());
   int quiet_seconds = 0;
@@ -97,7 +97,7 @@ TEST_P(RangeDiskSpace, GroupSleepsWhileAFullHostLacksItsState) {
     quiet_seconds += is_quiet() ? 1 : 0;
   EXPECT_GE(quiet_seconds, 25);
   leave_free(3, 20'000'000);
-  EXPECT_TRUE(comes_to_store(3, 7));
+  EXPECT_TRUE(comes_to_store(3, 6));
 }
 
 // The keys that arrive while the database hangs would fit in the log, but not there and in the database.
@@ -369,7 +369,7 @@ TEST_P(RangeDiskSpace, WholeLogBackupOnAFullDiskFailsAndHoldsUpNoOther) {
   leave_free(1, 200'000);
   ASSERT_TRUE(create(new_range(3, {"c", "d"}, {1})));
   int count = 0;
-  while (add(1, 2, fmt::format("0{}{}", count, std::string(3000, 'a'))) == "1")
+  while (add(1, 2, fmt::format("0{}{}", count, std::string(2900, 'a'))) == "1")
     ASSERT_LT(++count, 5000);
   run_for(5s);
   const auto expect_refusal = [this](const std::string& reason) {
