@@ -17,7 +17,8 @@ class ByteTally {
     total_ += bytes;
   }
   void remove(const std::string& name, std::uint64_t bytes) {
-    if ((by_name_.at(name) -= bytes) == 0) by_name_.erase(name);
+    by_name_.at(name) -= bytes;
+    if (by_name_.at(name) == 0) by_name_.erase(name);
     total_ -= bytes;
   }
 

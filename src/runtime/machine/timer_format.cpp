@@ -155,7 +155,7 @@ void load_timers(std::shared_ptr<TimerTable> table, std::unique_ptr<SnapshotSour
   const std::shared_ptr<SnapshotSource> source = std::move(snapshot);
   read_at_most(source, timers_head_size,
                [table = std::move(table), source, done = std::move(done)](Result<Piece> head) mutable {
-                 const auto size = head ? size_of_timers(*head) : std::unexpected(std::move(head).error());
+                 const auto size = head ? size_of_timers(*head) : std::unexpected(head.error());
                  if (!size) return done(std::unexpected(size.error()));
                  table->clear();
                  if (*size == 0) return done(put_back(std::move(*head), source));
