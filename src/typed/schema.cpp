@@ -101,16 +101,16 @@ std::string SchemaValue::shape() const {
 
 // Only fields of one shape can change places unnoticed, so the others may be declared in any order.
 std::map<const SchemaValue*, std::size_t> SchemaValue::ranks_of_fields() const {
-  std::map<std::pair<std::uint32_t, std::string>, std::vector<const SchemaValue*>> rivals;
+  std::map<std::pair<std::uint32_t, std::string>, std::multimap<const void*, const SchemaValue*>> rivals;
   for (const SchemaValue& field : parts_) {
-    if (field.place_ != nullptr) rivals[{field.since_, field.shape()}].push_back(&field);
+    if (field.place_ != nullptr) rivals[{field.since_, field.shape()}].emplace(field.place_, &field);
   }
   std::map<const SchemaValue*, std::size_t> ranks;
   for (auto& [kind, fields] : rivals) {
     if (fields.size() == 1) continue;
-    std::ranges::stable_sort(fields, std::less<>(), &SchemaValue::place_);
-    for (std::size_t place = 0; place < fields.size(); ++place)
-      ranks[fields[place]] = place + 1;
+    std::size_t rank = 0;
+    for (const auto& [place, field] : fields)
+      ranks[field] = ++rank;
   }
   return ranks;
 }

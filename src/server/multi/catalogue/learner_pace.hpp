@@ -8,7 +8,7 @@
 
 namespace keel::multi {
 
-// Null if `host` is no peer of this leader.
+// Null if `host` is not a peer of this leader.
 [[nodiscard]] inline const Progress* progress_of(NodeId host, const Raft& leader) {
   const auto& peers = std::get<Leader>(leader.role_state()).peers;
   const auto peer = std::ranges::find(peers, host, &Progress::id);
