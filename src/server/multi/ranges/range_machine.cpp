@@ -259,7 +259,7 @@ void RangeMachine::find_split_key(Completion<std::string> done) {
         lane_.commands.add(group_, [replica = replica_, estimated, measured = size->bytes] {
           replica->correct_size(estimated, measured);
         });
-        progress_.bytes = size->bytes;
+        progress_.bytes = size->bytes + (progress_.bytes - std::min(progress_.bytes, estimated));  // written meanwhile
         measure_above_ = std::max(options_.split_bytes,
                                   size->bytes + (std::max(options_.split_bytes, size->bytes) / measure_divisor));
         if (size->bytes <= options_.split_bytes) return done("");

@@ -48,5 +48,10 @@ TEST(GroupStorms, NoticeStaleReads) {
     ASSERT_LT(++seed, 50u);
 }
 
+TEST(RareSeedsOfHosts, ARangeThatGrowsWhileItIsMeasuredIsSplit) {
+  const sim::RunReport report = sim::run_hosts(5948);
+  EXPECT_FALSE(report.failed) << report.text;
+}
+
 }  // namespace
 }  // namespace keel::test
