@@ -45,11 +45,17 @@ bool LogRelief::is_due() {
   const Index last = raft.log().last().index;
   if (last == raft.log().base().index || raft.is_stalled() || keeps_for_callers()) return false;
   if (space.drops_entries() && !snapshot_set.is_on_demand()) return true;
-  const std::uint64_t bytes = stats_of(log).bytes;
-  stuck_->least_bytes = std::min(stuck_->least_bytes, bytes);
-  const Index covered = std::clamp(snapshot_set.newest(), raft.log().base().index, last);
-  const std::uint64_t per_entry = (bytes - stuck_->least_bytes) / (last - raft.log().base().index);
-  return snapshotter.would_be_due((per_entry * (last - covered)) >> doublings_);
+  stuck_->least_bytes = std::min(stuck_->least_bytes, stats_of(log).bytes);
+  return snapshotter.would_be_due(bytes_after(snapshot_set.newest()) >> doublings_);
+}
+
+// An estimate, as if all entries had one size.
+std::uint64_t LogRelief::bytes_after(Index snapshot) const {
+  const Index base = raft.log().base().index;
+  const Index last = raft.log().last().index;
+  const std::uint64_t stored = stats_of(log).bytes;
+  const std::uint64_t bytes = stuck_->kept_bytes + stored - std::min(stuck_->least_bytes, stored);
+  return last == base ? 0 : std::min(bytes, stored) / (last - base) * (last - std::clamp(snapshot, base, last));
 }
 
 bool LogRelief::fetch(Index entry) {
@@ -68,6 +74,7 @@ void LogRelief::finish(LogPosition snapshot) {
   const SnapshotInfo* const info = snapshot_set.find(snapshot);
   if (info != nullptr && raft.log().has(snapshot) && snapshot.index >= applier.applied()) {
     if (snapshot.index > std::min(raft.commit(), raft.log().stable()) || raft.has_output()) return;
+    stuck_->kept_bytes = bytes_after(snapshot.index);
     if (snapshot.index > raft.log().base().index && !keeps_for_callers()) replace_log(SnapshotInfo(*info));
     stuck_->fetched = snapshot.index;
     stuck_->least_bytes = stats_of(log).bytes;

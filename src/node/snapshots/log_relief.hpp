@@ -57,11 +57,13 @@ class LogRelief : private LogReliefNeeds {
     std::optional<LogPosition> arrived = {};
     Index fetched = {};
     std::uint64_t least_bytes = 0;  // of the log since the last snapshot: a store may free only whole files
+    std::uint64_t kept_bytes = 0;   // of the entries that had arrived while that snapshot was fetched
   };
 
   [[nodiscard]] bool is_stuck() const;
   [[nodiscard]] bool keeps_for_callers() const;
   [[nodiscard]] bool is_due();
+  [[nodiscard]] std::uint64_t bytes_after(Index snapshot) const;
   void finish(LogPosition snapshot);
   void replace_log(const SnapshotInfo& info);
 

@@ -670,6 +670,16 @@ TEST_F(Snapshotting, AFailedMachineKeepsAShortLogAndRemainsAWholeCopy) {
   EXPECT_EQ(text(2), all);
 }
 
+TEST_F(Snapshotting, AFailedMachineAlsoDropsTheEntriesThatArriveDuringASlowFetch) {
+  machine(2).fails = true;
+  network_.hold = [](const PeerMessage& message) { return std::holds_alternative<SnapshotPart>(message.body); };
+  submit(1000);
+  network_.hold = nullptr;
+  network_.deliver_held();
+  executor_.advance(5s);
+  EXPECT_LT(log_entries(2), 300u);
+}
+
 TEST_F(Snapshotting, AHungMachineKeepsAShortLogAndContinuesFromTheLeadersSnapshot) {
   machine(2).hangs = true;
   submit(1000);
