@@ -285,7 +285,8 @@ def functions_of(machine: Machine | None) -> _abi.Machine:
         if any(is_lazy(method) for is_lazy in _LAZY):
             raise TypeError(f"the machine's {name} must not be `async` or have `yield`: its body would never run")
     has = functools.partial(_has, machine)
-    functions: dict[str, Any] = {"version": as_number(machine.machine_version, "machine_version", 32)}
+    functions: dict[str, Any] = {"version": as_number(machine.machine_version, "machine_version", 32),
+                                 "records_results": type(machine).records_results is True}
     if has("answer"):
         functions.update(answer=_answer)
     schema, has_versions = machine._keel_describe()
@@ -306,4 +307,4 @@ def functions_of(machine: Machine | None) -> _abi.Machine:
         functions.update(digest=_digest)
     elif has("save") and not has("save_stream") and _pickles.may_be_used_by(type(machine).save):
         functions.update(loose_digest=_digest_of_pickle)
-    return _abi.Machine(execute_run=_execute_run, records_results=type(machine).records_results is True, **functions)
+    return _abi.Machine(execute_run=_execute_run, **functions)

@@ -20,6 +20,7 @@ from ._typed_state import State
 
 T = TypeVar("T")
 _TRIAL_BUDGET = 20_000  # items; a larger state is tried only by its snapshots
+_CRASH = "keel: the command has crashed"  # BatchResults::crash, by which a node tells a bad release from a fix
 _logger = logging.getLogger("keel")
 
 
@@ -145,7 +146,10 @@ class Runner:
                 raise
             kind = name_of(type(raised))
             self._report(logging.ERROR, signature.name, kind, f"{signature.name} raised an undeclared {kind}", raised)
-            return failure(UNHANDLED, kind) if declaration.is_command else failure(UNHANDLED, kind, str(raised))
+            if not declaration.is_command:
+                return failure(UNHANDLED, kind, str(raised))
+            self.command.record_result(_CRASH)
+            return failure(UNHANDLED, kind)
 
     def _try_saving(self, name: str) -> None:
         """The first snapshot may be weeks away, and whoever wrote the command should know before that."""

@@ -108,6 +108,7 @@ Result<Reply> Machine::execute_in_database(const Command& command) {
   keel_buffer reply;
   const int status = functions_.execute(functions_.user, &view, &reply);
   if (reply.has_failed) throw std::bad_alloc();  // this replica stops, because the others may have the memory
+  if (functions_.records_results != 0) command.record_result(reply.bytes);
   if (status != 0) return fail(ErrorCode::failed, std::move(reply.bytes));
   return std::move(reply.bytes);
 }

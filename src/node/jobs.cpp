@@ -68,6 +68,7 @@ void Jobs::run() {
 void Jobs::run_between_batches() {
   checker.resume_applying();
   proof.run_between_batches();
+  results.run_between_batches();
   if (!snapshotter.has_missed_turn()) return;
   state.report_to_raft();
   results.run();

@@ -159,9 +159,10 @@ struct Jobs {
                              relief}};
 
   // releases/: a new release of the user's program does not change the past.
+  StateReload reload{{node, applier, state, snapshot_set, restorer, submitter, reader, snapshotter}};
   StateProof proof{{node, messenger, applier, digester, catch_up, state, snapshot_set, digests, space, restorer,
-                    hand_over, proposer, submitter, reader, snapshotter, timed.stack()}};
-  ResultCheck results{{node, timed, messenger, applier, state, snapshot_set, submitter, proof}};
+                    hand_over, proposer, reload, snapshotter, timed.stack(), metadata}};
+  ResultCheck results{{node, timed, messenger, applier, state, snapshot_set, submitter, reader, reload, proof}};
 
   // background/: checks and timers.
   Scrubber scrubber{{node, pilot.log, state, snapshot_set, repair, restorer}};

@@ -34,7 +34,7 @@ Duration SharedNode::closing_snapshot_time(Node& node, std::optional<Duration> w
   const Jobs& jobs = node.impl_->jobs();
   if (!jobs.state.is_proven() || !jobs.restorer.has_state() || jobs.state.last_command() <= jobs.snapshot_set.newest())
     return {};
-  return wanted.value_or(std::chrono::seconds(jobs.proof.is_on() ? 10 : 0));
+  return wanted.value_or(std::chrono::seconds(jobs.proof.is_on() && jobs.timed.stack().is_in_memory ? 10 : 0));
 }
 
 bool SharedNode::take_consumer_activity() { return impl_.jobs().applied_reader.take_activity(); }

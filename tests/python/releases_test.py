@@ -35,7 +35,25 @@ class Reworded(First):
     REFUSAL = "that seat is taken"
 
 
+class Orders(keel.TypedMachine, keel.SqliteStore):
+    schema = "CREATE TABLE orders (item TEXT)"
+    INSERT = "INSERT INTO orders VALUES (?)"
+
+    @keel.command
+    def order(self, item: str) -> None:
+        self.sql(self.INSERT, [item])
+
+    @keel.query
+    def count(self) -> int:
+        return self.sql("SELECT count(*) FROM orders")[0][0]
+
+
+class MistypedOrders(Orders):
+    INSERT = "INSERT INTO odrers VALUES (?)"
+
+
 AS_IF_KILLED = {"closing_snapshot_time": 0}
+KEEPS_ITS_LEADER = {"election_timeout": 2}
 
 
 class Releases(Sole):
@@ -93,3 +111,27 @@ class Releases(Sole):
             new = self.open_member(id, Fixed())
             until(lambda: new.status().not_ready is None)
             self.assert_seat_of("Baker", new)
+
+    def test_a_fix_for_a_crash_serves_although_every_call_differs(self):
+        replicas = self.open_three(First, **KEEPS_ITS_LEADER)
+        self.book(replicas[0])
+        replicas[2].close()
+        until(lambda: replicas[0].status().leader in (1, 2))
+        with self.assertLogs("keel"):
+            fixed = self.open_member(3, Fixed(), **KEEPS_ITS_LEADER)
+            until(lambda: fixed.status().not_ready is None)
+            for seat in range(3):
+                self.assertRaises(keel.UnhandledError, First.on(fixed, timeout=LONG).book, seat, "Ann")
+                self.assert_seat_of("Baker", fixed)
+
+    def test_a_database_that_a_typo_has_changed_is_replaced(self):
+        replicas = self.open_three(Orders, **KEEPS_ITS_LEADER)
+        orders = Orders.on(replicas[0], timeout=LONG)
+        orders.order("tea")
+        replicas[2].close()
+        for item in ("milk", "rice"):
+            orders.order(item)
+        with self.assertLogs("keel"):
+            mistyped = self.open_member(3, MistypedOrders(), **KEEPS_ITS_LEADER)
+            until(lambda: mistyped.status().snapshot > 0 and mistyped.status().not_ready is None)
+        self.assertEqual(Orders.on(mistyped, timeout=LONG).count(), 3)

@@ -23,6 +23,7 @@ struct StoreVersions {
   // Called on the node's executor. Without it, every command needs version 1.
   std::function<std::uint32_t(ByteView command)> version_needed_for = {};
   detail::MachineSchema* schema = nullptr;  // only Keel sets this
+  bool records_results = false;             // as in MachineTraits
 };
 
 // A state machine whose state is in a database, and the log store in the same database: the common part of SqliteStore
@@ -68,7 +69,8 @@ class DatabaseStore : public DurableMachine {
   [[nodiscard]] std::uint64_t steps_finished() const override;
   void use_format_level(std::uint32_t level) override { format_level_ = level; }
   [[nodiscard]] MachineTraits machine_traits() final {
-    return {.parts = {.durable = this, .database = this, .schema = versions_.schema}};
+    return {.parts = {.durable = this, .database = this, .schema = versions_.schema},
+            .records_results = versions_.records_results};
   }
 
  protected:

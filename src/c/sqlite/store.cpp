@@ -65,7 +65,7 @@ std::unique_ptr<DatabaseStore> make_store(const keel_replica_options& given, Mac
   };
   options.versions = {machine.machine_version(),
                       [&machine](ByteView command) { return machine.version_needed_for(command); },
-                      machine.machine_traits().parts.schema};
+                      machine.machine_traits().parts.schema, machine.machine_traits().records_results};
   options.lock_timeout = std::chrono::duration_cast<std::chrono::milliseconds>(Tuning(given).lock_timeout());
   free_sqlite_mutexes_at_forks();
   return std::make_unique<SqliteStore>(std::move(options));

@@ -124,7 +124,7 @@ void Reads::end_all(const Error& why, CompletionQueue& completions, bool spares_
 std::optional<Error> Reader::refusal_of(ReadLevel level) const {
   if (!node.runs()) return node.failed_error();
   if (state.is_broken()) return state.why_stopped();
-  if (state.trust() == StateTrust::changed) return state.why_changed();
+  if (state.refuses_callers()) return state.why_changed();
   if (progress.is_hung() && (level != ReadLevel::local || progress.blocks_queries())) return health.why_hung();
   if (const Readiness why = health.readiness_to_apply(); why != Readiness::ready && level != ReadLevel::local)
     return Error{ErrorCode::failed, std::string(describe(why))};
@@ -137,6 +137,12 @@ std::optional<Error> Reader::refusal_of(ReadLevel level) const {
 bool Reader::can_read() const {
   if (!restorer.has_state() || applier.is_recalling()) return false;
   return state.is_proven() || (state.last_command() == Index() && raft.leader() == nobody);
+}
+
+// Without a leader nothing is confirmed, so only a node that is known to differ waits then.
+bool Reader::may_show_other_results() const {
+  const Index shown = applier.is_applying() ? applier.applied().next() : applier.applied();
+  return !state.is_confirmed(shown) && (raft.leader() != nobody || state.has_other_release());
 }
 
 // The call gets a batch of its own.
@@ -155,7 +161,7 @@ void Reader::read(const ReadOptions& wanted, Completion<Index> done) {
   progress.query_may_follow();
   const std::optional<Index> index = known_index(wanted);
   if (!index) return reads_.add(std::move(done), wanted.deadline);
-  if (can_read() && applier.applied() >= *index)
+  if (can_read() && applier.applied() >= *index && !state.has_other_release())
     return node.completions().add<Index>(std::move(done), applier.applied());
   ask_raft();
   reads_.add_confirmed(*index, std::move(done), wanted.deadline);
@@ -194,7 +200,7 @@ void Reader::run() {
   if (reads_.size() == 0 && !reads_.next_deadline()) return;
   if (reads_.size() > 0) progress.query_may_follow();
   if (const auto hung = health.why_hung()) reads_.end_all(*hung, node.completions(), true);
-  if (can_read()) reads_.applied(applier.applied(), node.completions());
+  if (can_read() && !may_show_other_results()) reads_.applied(applier.applied(), node.completions());
   reads_.expire(node.now(), node.completions());
 }
 

@@ -41,6 +41,9 @@ class Reads {
   // Answers a confirmed batch if it does not wait for the state machine.
   void end_if_stateless(ReadId id, CompletionQueue& completions);
   void refused(ReadId id, const Error& why, CompletionQueue& completions);
+  [[nodiscard]] bool has_due(Index applied) const {
+    return !confirmed_.empty() && confirmed_.begin()->second.index <= applied;
+  }
   // The state machine has applied all entries up to `index`.
   void applied(Index index, CompletionQueue& completions);
 
@@ -115,8 +118,13 @@ class Reader : private ReaderNeeds {
   [[nodiscard]] std::optional<Instant> next_deadline() const { return reads_.next_deadline(); }
   void end_all(const Error& why) { reads_.end_all(why, node.completions()); }
   [[nodiscard]] std::size_t waiting() const { return reads_.size(); }
+  // Whether a read waits only for the leader to confirm this node's last results: see ResultCheck.
+  [[nodiscard]] bool awaits_confirmation() const {
+    return reads_.has_due(applier.applied()) && can_read() && may_show_other_results();
+  }
 
  private:
+  [[nodiscard]] bool may_show_other_results() const;
   [[nodiscard]] std::optional<Error> refusal_of(ReadLevel level) const;
   [[nodiscard]] bool can_read() const;
   [[nodiscard]] std::optional<Index> known_index(const ReadOptions& wanted) const;

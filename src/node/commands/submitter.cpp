@@ -177,9 +177,9 @@ void Submitter::applied(LogPosition position, const Envelope* envelope, Reply* r
   if (forwards_.size() > 0) forwards_.term_applied(position, node.completions());
 }
 
-void Submitter::log_replaced(Index snapshot, const Error& unknown) {
+void Submitter::state_replaced(Index snapshot, const Error& unknown, bool spares_unconfirmed) {
   commands_.end_all(last_issued_, unknown, unknown, node.completions());
-  forwards_.end_up_to(snapshot, unknown, node.completions());
+  forwards_.end_up_to(snapshot, unknown, node.completions(), spares_unconfirmed);
 }
 
 void Submitter::end_all(const Error& unsent, const Error& unknown) {

@@ -2,7 +2,9 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <cstdint>
 #include <optional>
+#include <utility>
 
 #include "node/commands/commands.hpp"
 #include "node/commands/proposer.hpp"
@@ -59,8 +61,11 @@ class Submitter : private SubmitterNeeds {
   [[nodiscard]] bool may_await(const Envelope& envelope) const {
     return envelope.origin == options.raft.id || (envelope.origin == nobody && commands_.size() > 0);
   }
-  // A snapshot has replaced the log. Only forwarded commands that are known to follow it can still get their replies.
-  void log_replaced(Index snapshot, const Error& unknown);
+  void leader_replied(std::uint64_t tag, LogPosition position, Reply reply) {
+    forwards_.leader_replied(tag, position, std::move(reply));
+  }
+  // A snapshot replaces the state. Only forwarded commands can still get their replies: see Forwards::end_up_to.
+  void state_replaced(Index snapshot, const Error& unknown, bool spares_unconfirmed);
   // Ends the commands that are in no log with `unsent`, and all others with `unknown`.
   void end_all(const Error& unsent, const Error& unknown);
 

@@ -63,6 +63,7 @@ void Inbox::receive_checked(PeerMessage&& message, ReplyPath&& path) {
 
   if (!node.steady().has_admitted(from, message.sender) && !admit(message, through)) return;
   if (asks) node.guard([&] { checker.repeat_report(from); });
+  if (asks) results.peer_restarted(from);
   if (introduction != nullptr) return;
   node.feed_routine([&] { dispatch(message, through); });
 }
@@ -122,6 +123,8 @@ void Inbox::receive_raft_message(Message&& message, const Route* route) {
   if (!node.steady().holds()) {  // a steady node repairs nothing, and has no gate
     if (std::holds_alternative<AppendRequest>(message.body) && repair.refuses_appends()) return;
     if (!gate.pass(message)) return;
+    const auto* const take_over = std::get_if<TimeoutNow>(&message.body);
+    if (take_over != nullptr && !results.may_take_over(take_over->last.index)) return;
   }
   if (!space.admits(message)) return;
   record_peer_report(message);

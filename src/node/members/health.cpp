@@ -42,7 +42,7 @@ std::string_view describe(Readiness readiness) {
 // Likewise a leader whose machine hangs ranks as loading, and other nodes do so earlier and for longer. A command that
 // is slow everywhere then moves no leadership, although the members begin and end it at different times.
 Fitness Health::fitness() {
-  if (state.is_broken() || raft.is_stalled() || state.trust() == StateTrust::changed) return Fitness::broken;
+  if (state.is_broken() || raft.is_stalled() || state.refuses_callers()) return Fitness::broken;
   const bool leads = raft.role() == RoleName::leader;
   if (progress.is_hung()) return leads ? Fitness::loading : Fitness::broken;
   if (!leads && progress.is_nearly_hung()) return Fitness::loading;
@@ -74,7 +74,7 @@ bool Health::is_unproven_replica() const {
 Readiness Health::readiness_to_apply() const {
   if (state.differs()) return Readiness::state_differs;
   if (state.is_broken()) return Readiness::machine_failed;
-  if (state.trust() == StateTrust::changed) return Readiness::results_changed;
+  if (state.refuses_callers()) return Readiness::results_changed;
   if (versions.held_at() != Index())
     return has_level_two(raft) ? Readiness::skip_needs_majority : Readiness::skip_needs_format;
   if (raft.is_stalled()) return Readiness::disk_stalled;
@@ -100,7 +100,7 @@ Readiness Health::readiness() {
   if (!node.runs()) return Readiness::not_running;
   if (const Readiness why = readiness_to_apply(); why != Readiness::ready) return why;
   if (state.is_lost() && raft.leader() == options.raft.id) return Readiness::state_lost;
-  if (!restorer.has_state()) return Readiness::restoring;
+  if (!restorer.has_state() && !state.holds_callers()) return Readiness::restoring;
   if (raft.leader() == nobody) return Readiness::no_leader;
   if (outbox.is_paused()) return Readiness::waiting_for_disk;
   if (const auto* leader = std::get_if<Leader>(&raft.role_state())) {
@@ -113,6 +113,7 @@ Readiness Health::readiness() {
   }
   if (metadata.notes().joining) return Readiness::joining;
   if (!raft.is_member()) return Readiness::not_member;
+  if (state.holds_callers()) return Readiness::ready;
   if (snapshot_set.is_receiving()) return Readiness::receiving_snapshot;
   if (!catch_up.is_caught_up()) return Readiness::catching_up;
   if (!identity.is_known_to(raft.leader())) return Readiness::unknown_to_leader;

@@ -12,6 +12,15 @@ constexpr int records_per_heartbeat = 4;
 constexpr std::size_t results_per_record = 256;
 constexpr std::size_t max_early_reports = 16;
 constexpr std::size_t max_held_replies = 1u << 16;
+// A follower needs the leader's replies only if its own turn out to differ, so large ones are not worth sending.
+constexpr std::size_t max_sent_reply_bytes = 16u << 10;
+constexpr std::size_t sent_reply_overhead = 32;
+
+ReleaseVerdict::Difference difference_of(const OwnResults::Compared& compared) {
+  using enum ReleaseVerdict::Difference;
+  if (BatchResults::is_crash(compared.own)) return own_crash;
+  return BatchResults::is_crash(compared.theirs) ? leaders_crash : other_result;
+}
 
 }  // namespace
 
@@ -23,7 +32,24 @@ void ResultCheck::follow_restore() {
   held_.clear();
 }
 
-void ResultCheck::note_result(const Entry& entry, const Envelope* envelope) {
+// Reads get a turn with the state that was just loaded, because the very next command may change it again.
+void ResultCheck::run_between_batches() {
+  if (is_on_ && restores_ != state.restores() && state.has_other_release()) applier.pause_after(applier.position());
+}
+
+// A state that turned out to differ after the transfer could not be replaced, because the old leader may be gone.
+bool ResultCheck::may_take_over(Index last) {
+  if (!state.has_other_release() && !state.holds_callers()) return true;
+  reload.hurry();
+  return state.is_proven() && applier.position() >= last && last_result_ <= confirmed_;
+}
+
+ResultCheck::WaitingPeer& ResultCheck::waiting_peer(NodeId id) {
+  const auto found = std::ranges::find(waiting_peers_, id, &WaitingPeer::id);
+  return found != waiting_peers_.end() ? *found : waiting_peers_.emplace_back(WaitingPeer{.id = id});
+}
+
+void ResultCheck::note_result(const Entry& entry, const Envelope* envelope, Reply* reply) {
   follow_restore();
   std::uint32_t hash = envelope == nullptr ? 0 : machine.table().results().hash_at(entry.index);
   // A timer that no longer fires changes the past too.
@@ -35,8 +61,14 @@ void ResultCheck::note_result(const Entry& entry, const Envelope* envelope) {
   if (raft.role() == RoleName::leader && entry.term == raft.term() && state.is_proven()) {
     confirmed_ = entry.index;
     const NodeId origin = envelope == nullptr ? nobody : envelope->origin;
-    if (origin != nobody && own_.size() > 0 && std::ranges::count(waiting_peers_, origin) == 0)
-      waiting_peers_.push_back(origin);
+    if (origin != nobody && origin != raft.options().id && last_result_ != Index()) {
+      WaitingPeer& peer = waiting_peer(origin);
+      const std::size_t bytes = peer.bytes + reply->size() + sent_reply_overhead;
+      if (reply->size() <= max_sent_reply_bytes && bytes <= raft.options().max_entry_bytes / 2) {
+        peer.bytes = bytes;
+        peer.replies.push_back({envelope->origin_tag, {entry.term, entry.index}, std::move(*reply)});
+      }
+    }
   }
   if (entry.kind != EntryKind::check) return;
   const auto report = decode_result_report(entry.payload.bytes());
@@ -49,8 +81,9 @@ void ResultCheck::note_result(const Entry& entry, const Envelope* envelope) {
 
 void ResultCheck::compare(const ResultReport& theirs, Index after) {
   const Index accepted = std::min(node.options().accept_results_up_to, node.last_index_at_start());
-  if (const auto index = own_.first_difference(theirs, std::max(after, accepted)))
-    return proof.found_change("the result", *index);
+  const OwnResults::Compared compared = own_.compare(theirs, std::max(after, accepted), confirmed_);
+  proof.results_agreed(compared.equal);
+  if (compared.first_difference) return proof.result_differs(*compared.first_difference, difference_of(compared));
   confirmed_ = std::max(confirmed_, theirs.index);
 }
 
@@ -75,15 +108,24 @@ bool ResultCheck::handle_part(NodeId from, const DataPart& part) {
   } else if (report->kind == ask_results || report->kind == ask_comparison) {
     if (!is_on_) messenger.send(from, message_of({.kind = records_nothing}));
     if (is_on_ && report->kind == ask_comparison) proof.peer_asks(report->index);
-    if (is_on_ && report->kind == ask_results && proof.decides()) waiting_peers_.push_back(from);
+    if (is_on_ && report->kind == ask_results && proof.decides()) waiting_peer(from);
   } else if (report->kind == records_nothing && from == raft.leader()) {
     unrecorded_term_ = raft.term();
     proof.leader_records_nothing();
   } else if (report->kind == results && is_on_ && raft.cluster().is_member(from)) {
-    if (messages_.size() == max_early_reports) messages_.pop_back();
-    messages_.push_back(std::move(*report));
+    take_results(std::move(*report));
+  } else if (report->kind == runs_fix && is_on_) {
+    proof.peer_runs_fix(from);
   }
   return true;
+}
+
+void ResultCheck::take_results(ResultReport report) {
+  for (ResultReport::Reply& reply : std::exchange(report.replies, {}))
+    submitter.leader_replied(reply.tag, reply.position, std::move(reply.bytes));
+  if (messages_.size() == max_early_reports) messages_.pop_back();
+  messages_.push_back(std::move(report));
+  has_asked_ = false;
 }
 
 void ResultCheck::exchange_results() {
@@ -94,12 +136,27 @@ void ResultCheck::exchange_results() {
     return report.index <= applier.position();
   });
   const bool decides = proof.decides();
-  if (decides || unrecorded_term_ == raft.term()) confirmed_ = applier.position();
-  state.set_unconfirmed_after(last_result_ > confirmed_ ? std::optional(confirmed_) : std::nullopt);
+  const bool needs_leader = !decides && unrecorded_term_ != raft.term();
+  if (!needs_leader) confirmed_ = applier.position();
+  const bool may_follow =
+      needs_leader && applier.is_applying() && (last_result_ != Index() || state.has_other_release());
+  const std::optional<Index> at_batch = may_follow ? std::optional(applier.position()) : std::nullopt;
+  state.set_unconfirmed_after(last_result_ > confirmed_ ? std::optional(confirmed_) : at_batch);
   release_replies();
+  pause_for_reads();
   if (!decides) return ask_leader();
   tell_followers();
   record_if_due();
+}
+
+// Under load this node would otherwise always be ahead of what the leader has confirmed.
+void ResultCheck::pause_for_reads() {
+  if (!reader.awaits_confirmation() || raft.role() != RoleName::follower || raft.leader() == nobody) {
+    has_asked_ = false;
+    return applier.resume();
+  }
+  applier.pause_after(messages_.empty() ? applier.position() : messages_.front().index);
+  if (messages_.empty() && !applier.is_applying() && !std::exchange(has_asked_, true)) due_ = node.now();
 }
 
 void ResultCheck::release_replies() {
@@ -116,7 +173,8 @@ void ResultCheck::release_replies() {
 // The leader's message may be lost, and a new leader may have these entries only in a snapshot.
 void ResultCheck::ask_leader() {
   waiting_peers_.clear();
-  const bool waits = (!held_.empty() || snapshot_set.is_saving()) && last_result_ > confirmed_ && state.is_proven();
+  const bool waits =
+      (!held_.empty() || snapshot_set.is_saving() || has_asked_) && last_result_ > confirmed_ && state.is_proven();
   if (!waits || raft.leader() == nobody || raft.role() == RoleName::leader) return due_.reset();
   if (due_ && node.now() < *due_) return;
   if (due_) messenger.send(raft.leader(), message_of({.kind = ResultReport::Kind::ask_results}));
@@ -128,9 +186,12 @@ void ResultCheck::tell_followers() {
   const auto& leader = std::get<Leader>(raft.role_state());
   const bool tells_all = leader.transfer && own_.size() > 0 && std::exchange(told_all_, last_result_) != last_result_;
   if (!tells_all && waiting_peers_.empty()) return;
-  const DataPart message = message_of(own_.report(raft.options().max_entry_bytes));
   for (const Progress& peer : leader.peers) {
-    if (tells_all || std::ranges::count(waiting_peers_, peer.id) > 0) messenger.send(peer.id, message);
+    if (!tells_all && std::ranges::count(waiting_peers_, peer.id, &WaitingPeer::id) == 0) continue;
+    WaitingPeer& waiting = waiting_peer(peer.id);
+    ResultReport report = own_.report(raft.options().max_entry_bytes - waiting.bytes);
+    report.replies = std::move(waiting.replies);
+    messenger.send(peer.id, message_of(report));
   }
   waiting_peers_.clear();
 }

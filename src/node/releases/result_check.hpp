@@ -13,10 +13,12 @@ struct ResultCheckNeeds {
   Runtime& node;
   const TimerMachine& machine;
   Messenger& messenger;
-  const Applier& applier;
+  Applier& applier;
   MachineState& state;
   const SnapshotSet& snapshot_set;
   Submitter& submitter;
+  const Reader& reader;
+  StateReload& reload;
   StateProof& proof;
   const Raft& raft = node.raft();
 };
@@ -29,7 +31,8 @@ struct ResultCheckNeeds {
 //
 // The record is in the log and not in each node's own files, so one comparison covers a replay, catching up, a join, a
 // recovery and releases that run side by side. The leader's replies do not wait for it. A follower's replies wait for
-// the leader's hashes, which it also gets in a message, so that they need no second commit.
+// the leader's hashes, which it also gets in a message, so that they need no second commit. So do its linearizable
+// reads, for which it pauses at the entry where the message ends.
 class ResultCheck : private ResultCheckNeeds {
  public:
   explicit ResultCheck(const ResultCheckNeeds& needs) : ResultCheckNeeds(needs) {}
@@ -37,13 +40,17 @@ class ResultCheck : private ResultCheckNeeds {
   void run() {
     if (is_on_) exchange_results();
   }
+  void run_between_batches();
+  // Whether to follow the leader's request to take over after this entry. The leader repeats it with each heartbeat.
+  [[nodiscard]] bool may_take_over(Index last);
   [[nodiscard]] std::optional<Instant> next_deadline() const { return due_; }
+  void peer_restarted(NodeId peer) { proof.forget_release_of(peer); }
   // Returns whether the message was for this job.
   [[nodiscard]] bool handle_part(NodeId from, const DataPart& part);
   // As Submitter::applied, which it calls as soon as the reply may be given.
   void applied(const Entry& entry, const Envelope* envelope, Reply* reply) {
     if (!is_on_) return submitter.applied({entry.term, entry.index}, envelope, reply);
-    note_result(entry, envelope);
+    note_result(entry, envelope, reply);
     pass_on({entry.term, entry.index}, envelope, reply);
   }
 
@@ -55,8 +62,17 @@ class ResultCheck : private ResultCheckNeeds {
     Index needs;  // the last entry with a result, up to this one
   };
 
+  struct WaitingPeer {
+    NodeId id;
+    std::vector<ResultReport::Reply> replies = {};
+    std::size_t bytes = 0;
+  };
+
   void follow_restore();
-  void note_result(const Entry& entry, const Envelope* envelope);
+  void note_result(const Entry& entry, const Envelope* envelope, Reply* reply);
+  WaitingPeer& waiting_peer(NodeId id);
+  void take_results(ResultReport report);
+  void pause_for_reads();
   void pass_on(LogPosition position, const Envelope* envelope, Reply* reply);
   void compare(const ResultReport& theirs, Index after);
   void exchange_results();
@@ -74,8 +90,9 @@ class ResultCheck : private ResultCheckNeeds {
   std::vector<HeldReply> held_;
   Term unrecorded_term_;  // whose leader records nothing
   std::optional<Instant> due_;
+  bool has_asked_ = false;  // for the reads that wait
   // A leader's part.
-  std::vector<NodeId> waiting_peers_;
+  std::vector<WaitingPeer> waiting_peers_;
   Index told_all_;
   LogPosition record_;  // the last one that this node has appended
   Index recorded_;      // the last result in `record_`

@@ -4,6 +4,7 @@
 #include <span>
 #include <utility>
 
+#include "core/base/byte_text.hpp"
 #include "core/raft/bytes.hpp"
 #include "core/wire/arena.hpp"
 
@@ -12,6 +13,7 @@ namespace {
 
 constexpr std::size_t result_report_head = 1 + 8 + 4 + 8;
 constexpr std::size_t result_hash_bytes = sizeof(std::uint32_t);
+constexpr unsigned has_replies_bit = 0x80;
 
 }  // namespace
 
@@ -19,10 +21,17 @@ Payload encode(const ResultReport& report) {
   std::vector<std::byte> bytes;
   bytes.reserve(result_report_head + (report.hashes.size() * result_hash_bytes));
   ByteWriter out(bytes);
-  out.put(std::to_underlying(report.kind));
+  out.put(static_cast<std::uint8_t>(std::to_underlying(report.kind) | (report.replies.empty() ? 0 : has_replies_bit)));
   out.put(report.index);
   out.put(report.method);
   out.put(report.digest);
+  if (!report.replies.empty()) out.put(static_cast<std::uint32_t>(report.replies.size()));
+  for (const ResultReport::Reply& reply : report.replies) {
+    out.put(reply.tag);
+    out.put(reply.position);
+    out.put(static_cast<std::uint32_t>(reply.bytes.size()));
+    out.bytes(as_bytes(reply.bytes));
+  }
   for (const std::uint32_t hash : report.hashes)
     out.put(hash);
   return wire::copy_command(bytes);
@@ -31,10 +40,16 @@ Payload encode(const ResultReport& report) {
 std::optional<ResultReport> decode_result_report(ByteView bytes) {
   using Kind = ResultReport::Kind;
   ByteReader in(bytes);
-  ResultReport report{Kind{in.take<std::uint8_t>()}, in.id<Index>(), in.take<std::uint32_t>(),
+  const auto kind = in.take<std::uint8_t>();
+  ResultReport report{static_cast<Kind>(kind & ~has_replies_bit), in.id<Index>(), in.take<std::uint32_t>(),
                       in.take<std::uint64_t>()};
+  for (std::uint32_t left = (kind & has_replies_bit) == 0 ? 0 : in.take<std::uint32_t>(); left > 0 && in.ok(); --left) {
+    const auto tag = in.take<std::uint64_t>();
+    const LogPosition position = in.position();
+    report.replies.push_back({tag, position, std::string(as_text(in.bytes(in.take<std::uint32_t>())))});
+  }
   const std::size_t count = in.left() / result_hash_bytes;
-  if (!in.ok() || report.kind < Kind::results || report.kind > Kind::records_nothing) return std::nullopt;
+  if (!in.ok() || report.kind < Kind::results || report.kind > Kind::runs_fix) return std::nullopt;
   if (in.left() % result_hash_bytes != 0 || count > OwnResults::max_hashes || count > report.index.value())
     return std::nullopt;
   report.hashes.resize(count);
@@ -64,16 +79,19 @@ ResultReport OwnResults::report(std::size_t max_bytes, Index after) const {
   return {.index = last_, .hashes = {newest.begin(), newest.end()}};
 }
 
-std::optional<Index> OwnResults::first_difference(const ResultReport& theirs, Index after) const {
+OwnResults::Compared OwnResults::compare(const ResultReport& theirs, Index after, Index counted) const {
+  std::size_t equal = 0;
   const std::uint64_t before_own = last_.value() - hashes_.size();
   const std::uint64_t before_theirs = theirs.index.value() - theirs.hashes.size();
   const std::uint64_t end = std::min(last_, theirs.index).value();
   for (std::uint64_t before = std::max({before_own, before_theirs, after.value()}); before < end; ++before) {
     const std::uint32_t own = hashes_[before - before_own];
     const std::uint32_t other = theirs.hashes[before - before_theirs];
-    if (own != other && own != 0 && other != 0) return Index(before + 1);
+    if (own == 0 || other == 0) continue;
+    if (own != other) return {equal, Index(before + 1), own, other};
+    if (before >= counted.value()) ++equal;
   }
-  return std::nullopt;
+  return {.equal = equal};
 }
 
 }  // namespace keel

@@ -3,10 +3,13 @@
 // programs visit PeerMessage::body, so that variant cannot grow.
 //
 //   kind (1 byte), index (8), the digest's method (4) and value (8), and a hash (4) for each entry up to the index
+//
+// If the kind has the bit 0x80, the hashes follow a count (4) of replies, each as tag (8), position (16), size (4), bytes.
 #pragma once
 
 #include <cstdint>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "keel/wire/peer_message.hpp"
@@ -23,6 +26,15 @@ struct ResultReport {
     ask_results,      // message to the leader
     ask_comparison,   // message to the leader, for a comparison after `index`
     records_nothing,  // message: the answer of a leader whose state machine records no results
+    runs_fix,         // message to the leader: the sender's results differ like those of a bug fix
+  };
+  // The leader's reply to a command that the receiver has forwarded.
+  struct Reply {
+    std::uint64_t tag;
+    LogPosition position;
+    std::string bytes;
+
+    bool operator==(const Reply&) const = default;
   };
 
   Kind kind = Kind::results;
@@ -30,6 +42,7 @@ struct ResultReport {
   std::uint32_t method = MachineReport::no_digest;
   std::uint64_t digest = 0;
   std::vector<std::uint32_t> hashes = {};  // the last is that of `index`; 0: the entry has no result
+  std::vector<Reply> replies = {};         // only in messages
 
   bool operator==(const ResultReport&) const = default;
 };
@@ -53,8 +66,14 @@ class OwnResults {
   [[nodiscard]] std::size_t size() const { return hashes_.size(); }
   // The newest hashes after `after` that fit `max_bytes`.
   [[nodiscard]] ResultReport report(std::size_t max_bytes, Index after = {}) const;
-  // The first entry after `after` for which both sides have a result, and not the same one.
-  [[nodiscard]] std::optional<Index> first_difference(const ResultReport& theirs, Index after) const;
+  struct Compared {
+    std::size_t equal = 0;  // before the first difference
+    std::optional<Index> first_difference = {};
+    std::uint32_t own = 0;  // the hashes there
+    std::uint32_t theirs = 0;
+  };
+  // Looks at the entries after `after` for which both sides have a result. Only those after `counted` count as equal.
+  [[nodiscard]] Compared compare(const ResultReport& theirs, Index after, Index counted = {}) const;
 
  private:
   Index last_;

@@ -5,14 +5,13 @@
 
 #include <fmt/format.h>
 
-#include "keel/base/assert.hpp"
-
 namespace keel {
 namespace {
 
 // In election timeouts.
 constexpr int patience_with_comparisons = 10;
-constexpr int longest_reload_pause = 64;
+// Replicas that all differ from each other must not pass the lead around forever.
+constexpr int most_hand_overs_to_a_fix = 3;
 // A digest that blocks the loop may cost the leader its lead, and so may each further one.
 constexpr int attempts_at_comparing = 3;
 // After a reload, the node first applies the commands of this many heartbeats. A release that gets most commands wrong
@@ -27,12 +26,12 @@ bool is_loose(const DigestAt& digest) {
 }  // namespace
 
 StateProof::StateProof(const StateProofNeeds& needs) : StateProofNeeds(needs) {
-  if (is_on_) doubt();
+  if (is_on_ && stack.is_in_memory) doubt();
 }
 
 void StateProof::doubt() {
   state.set_trust(StateTrust::unproven);
-  attempts_left_ = attempts_at_comparing;
+  attempts_left_ = stack.is_in_memory ? attempts_at_comparing : 0;
   waiting_since_ = node.now();
 }
 
@@ -47,8 +46,10 @@ void StateProof::run_between_batches() {
   const bool is_current = (catch_up.is_caught_up() || raft.role() == RoleName::leader) && has_applied_term();
   if (state.trust() == StateTrust::unproven && is_current && (state.is_proven() || is_empty)) {
     attempts_left_ = 0;
+    verdict_.served_earlier();
     prove();
   }
+  has_served_ = has_served_ || (is_current && state.is_proven());
 }
 
 void StateProof::run() {
@@ -56,7 +57,10 @@ void StateProof::run() {
   follow_term();
   run_between_batches();
   conclude();
-  if (state.trust() == StateTrust::changed) return ask_for_snapshot();
+  if (state.trust() == StateTrust::changed) {
+    if (!reload.ask_for_snapshot()) ask_for_comparison();
+    return;
+  }
   if (state.trust() == StateTrust::unproven || attempts_left_ > 0)
     raft.role() == RoleName::leader ? prove_as_leader() : prove_as_follower();
   const bool can_digest = !comparison_ && !digester.is_busy() && !snapshot_set.is_saving();
@@ -68,7 +72,7 @@ void StateProof::run() {
 
 std::optional<Instant> StateProof::next_deadline() const {
   if (is_steady() || state.is_broken()) return std::nullopt;
-  return node.now() + raft.options().heartbeat_interval;
+  return earliest(node.now() + raft.options().heartbeat_interval, node.if_ahead(reload.due_at()));
 }
 
 // A new leader finishes no comparison of the last one, and may run another release.
@@ -76,6 +80,10 @@ void StateProof::follow_term() {
   if (std::exchange(term_, raft.term()) == term_) return;
   is_asked_ = false;
   can_compare_ = true;
+  if (has_served_) verdict_.served_earlier();
+  state.leader_changed();
+  reload.hurry();
+  peers_with_fix_.clear();
   appended_ = {};
   end_attempt();
   waiting_since_ = node.now();
@@ -89,6 +97,7 @@ void StateProof::end_attempt() {
 void StateProof::prove() {
   state.set_trust(StateTrust::proven);
   has_reloaded_ = false;
+  has_served_ = true;
   // The next start must not meet the accepted entries again.
   if (options.accept_results_up_to > snapshot_set.newest()) snapshotter.want(applier.position());
   node.wake();
@@ -96,7 +105,7 @@ void StateProof::prove() {
 
 void StateProof::go_by_records(std::string_view because) {
   if (state.trust() != StateTrust::unproven) return;
-  const bool has_replayed = state.last_command() > snapshot_set.newest();
+  const bool has_replayed = stack.is_in_memory && state.last_command() > snapshot_set.newest();
   if (has_replayed && !state.is_proven() && raft.cluster().members().size() > 1) {
     node.record(OptionsWarning{fmt::format(
         "this node has not compared its state with a peer's, because {}; it serves because it agrees with all results "
@@ -132,7 +141,8 @@ void StateProof::prove_as_follower() {
   if (has_moved || is_busy || raft.leader() == nobody || !restorer.has_state()) waiting_since_ = node.now();
   const bool is_current = catch_up.is_caught_up() && has_applied_term() && restorer.has_state() && !comparison_;
   const bool is_late = node.now() >= waiting_since_ + (patience_with_comparisons * raft.options().election_timeout);
-  if (is_late || (is_current && attempts_left_ == 0)) go_by_records("no comparison with the leader was possible");
+  if (is_late || (is_current && attempts_left_ == 0 && node.now() >= next_request_))
+    go_by_records("no comparison with the leader was possible");
   if (is_current && attempts_left_ > 0) ask_for_comparison();
 }
 
@@ -155,7 +165,7 @@ bool StateProof::append(const ResultReport& report) {
 
 // Members with a proven state take part too. So the last restart of a rolling update leaves all with one state.
 void StateProof::compare_at(Index index) {
-  if (!is_on_) return;
+  if (!is_on_ || !stack.is_in_memory) return;
   follow_term();
   const bool is_awaited = state.is_proven() || (asked_after_ && index > *asked_after_);
   if (is_awaited && raft.log().has({raft.term(), index})) begin({Comparison::With::leader, index});
@@ -171,7 +181,8 @@ bool StateProof::take_check(Index index) {
 
 void StateProof::keep_agreed(const DigestAt& digest) {
   const bool has_level = raft.configurations().current()->format_level >= format_with_host_facts;
-  if (is_on_ && has_level && !is_loose(digest) && digest.index > snapshot_set.newest() && !snapshot_set.is_saving())
+  if (!is_on_ || !stack.is_in_memory) return;
+  if (has_level && !is_loose(digest) && digest.index > snapshot_set.newest() && !snapshot_set.is_saving())
     digests.note(digest);
 }
 
@@ -219,19 +230,39 @@ void StateProof::conclude() {
   if (with == snapshot) {
     can_compare_ = !differs && !is_loose(own);
   } else if (differs && (with == leader ? can_compare_ : own.index > options.accept_results_up_to)) {
-    found_change("the state", own.index);
+    found_change("the state", own.index, verdict_.is_fix());
   } else if (with == leader && !is_known) {
     end_attempt();
   } else if (with == leader && own.method != theirs.method && !state.is_proven() && !has_reloaded_) {
-    found_change("the kind of digest", own.index);  // only the leader's snapshot gives certainty
+    found_change("the kind of digest", own.index, false);  // only the leader's snapshot gives certainty
   } else if (with == leader) {
     attempts_left_ = 0;
     prove();
   }
 }
 
-// The pauses between reloads double while changes keep appearing soon, because each costs the leader a snapshot.
-void StateProof::found_change(std::string_view what, Index index) {
+void StateProof::result_differs(Index index, ReleaseVerdict::Difference difference) {
+  if (state.trust() == StateTrust::changed || !restorer.has_state()) return;
+  follow_term();
+  verdict_.differed(difference);
+  found_change("the result", index, verdict_.may_serve());
+  const bool is_of_this_leader = raft.leader() != nobody && raft.log().has({raft.term(), index});
+  if (verdict_.is_fix() && raft.role() == RoleName::follower && is_of_this_leader)
+    messenger.send(raft.leader(), message_of({.kind = ResultReport::Kind::runs_fix}));
+}
+
+// The transfer pauses the commands, so the successor can load a state that stays right: see ResultCheck::may_take_over.
+void StateProof::peer_runs_fix(NodeId peer) {
+  follow_term();
+  if (!decides() || !raft.cluster().is_voter(peer) || hand_overs_ == most_hand_overs_to_a_fix) return;
+  peers_with_fix_.insert(peer);
+  const auto has_fix = [this](NodeId id) { return peers_with_fix_.contains(id); };
+  const auto needs_no_old_release = [&](NodeId id) { return has_fix(id) || !raft.cluster().can_lead(id); };
+  if (!raft.cluster().is_quorum(needs_no_old_release)) return;
+  if (hand_over.request(TransferReason::asked, {.accepts = has_fix}) != nobody) ++hand_overs_;
+}
+
+void StateProof::found_change(std::string_view what, Index index, bool may_serve) {
   if (state.trust() == StateTrust::changed || !restorer.has_state()) return;
   const Error why{
       ErrorCode::failed,
@@ -240,33 +271,13 @@ void StateProof::found_change(std::string_view what, Index index) {
                   "earlier release, or accept the new results with KEEL_ACCEPT_RESULTS={} "
                   "(docs/guide/upgrades.md)",
                   what, index.value(), raft.log().last().index.value())};
-  node.record(OptionsWarning{why.message});
-  const Duration timeout = raft.options().election_timeout;
-  const bool is_frequent = node.now() < changed_at_ + (2 * (reload_pause_ + timeout));
-  reload_pause_ = is_frequent ? std::clamp(2 * reload_pause_, timeout / 4, longest_reload_pause * timeout) : Duration();
-  changed_at_ = node.now();
   comparison_.reset();
   asked_after_.reset();
-  state.set_changed(why);
-  snapshotter.abandon_save();
-  snapshotter.end_all(why);
-  reader.end_all(why);
-  const Error unknown{ErrorCode::leadership_lost, why.message + "; the command may have been applied"};
-  submitter.end_all(unknown, unknown);
-  node.wake();
-}
-
-// This node's own newest snapshot may have the change already, so the leader's must be newer. If no entry follows it, a
-// comparison provides one.
-void StateProof::ask_for_snapshot() {
-  KEEL_ASSERT(!restorer.has_state(), "a changed state is neither read nor saved");
-  if (!snapshot_set.unloadable().empty())
-    return state.stop_as_failed(applier.position(), {ErrorCode::failed, state.why_changed().message});
-  if (node.now() < changed_at_ + reload_pause_ || state.wanted_snapshot() || restorer.is_installing()) return;
-  if (raft.commit() <= snapshot_set.newest()) return ask_for_comparison();
-  // A node that only ever reloads saves no snapshot of its own, which would remove the old ones.
-  if (snapshot_set.stored().size() > 2 && snapshot_set.newest() <= state.reported()) snapshot_set.drop_old();
-  state.want_snapshot(raft.commit());
+  may_serve_ = may_serve;
+  const bool holds_callers = may_serve && state.is_proven() && raft.role() != RoleName::leader;
+  reload.begin(why, holds_callers);
+  if (may_serve && !holds_callers) reload.hurry();
+  if (!stack.is_in_memory && !std::exchange(metadata.edit().recovery_state.distrusts_machine, true)) metadata.write();
 }
 
 // The snapshot may have passed over a comparison. And a release may save equal states as other bytes: saving what was
@@ -275,11 +286,14 @@ void StateProof::state_was_loaded() {
   comparison_.reset();
   asked_after_.reset();
   if (state.trust() != StateTrust::changed) return;
+  reload.finished();
+  attempts_left_ = 0;
+  if (may_serve_) return prove();
   doubt();
   has_reloaded_ = true;
   next_request_ = node.now() + (heartbeats_of_probation * raft.options().heartbeat_interval);
   const Index index = applier.applied();
-  if (index != snapshot_set.newest()) return;
+  if (index != snapshot_set.newest() || !stack.is_in_memory) return;
   const DigestAt saved{index, MachineReport::hash_of_snapshot, snapshot_set.stored().back().checksum};
   begin({Comparison::With::snapshot, index, saved});
 }

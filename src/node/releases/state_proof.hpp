@@ -2,13 +2,13 @@
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string_view>
 
-#include "node/commands/reader.hpp"
-#include "node/commands/submitter.hpp"
 #include "node/members/hand_over.hpp"
+#include "node/releases/release_verdict.hpp"
 #include "node/releases/result_report.hpp"
-#include "node/snapshots/snapshotter.hpp"
+#include "node/releases/state_reload.hpp"
 
 namespace keel {
 
@@ -23,12 +23,12 @@ struct StateProofNeeds {
   SnapshotDigests& digests;
   LogSpace& space;
   const Restorer& restorer;
-  const HandOver& hand_over;
+  HandOver& hand_over;
   Proposer& proposer;
-  Submitter& submitter;
-  Reader& reader;
+  StateReload& reload;
   Snapshotter& snapshotter;
   const MachineStack& stack;
+  MetadataStore& metadata;
   const Raft& raft = node.raft();
   const NodeOptions& options = node.options();
 };
@@ -42,9 +42,15 @@ struct StateProofNeeds {
 //              serves no read, saves nothing,    leader first gives way to any peer with a proven state, and otherwise
 //              and ranks as loading              goes by the log's records. So does a follower that gets no comparison.
 //   proven     serves                            a result or a digest differs from the leader's, or from a recorded one
-//   changed    only votes and stores entries     it has loaded a new snapshot from the leader, and is unproven again
+//   changed    applies nothing                   StateReload has loaded the leader's state. The node is then proven if
+//                                                ReleaseVerdict lets it serve, and otherwise unproven.
 //
-// No majority decides here: replicas that have replayed the log must not outvote the one that gave the answers.
+// No majority decides about the past: replicas that have replayed the log must not outvote the one that gave the
+// answers. But once a majority runs a bug fix, the leader hands over to it. Otherwise all would depend on the last node
+// with the old release, which is the next to be stopped.
+//
+// A database replays nothing at its start, and may take hours to digest. So it starts proven, and only its results are
+// compared. It would keep a change through a restart, so the node records that it distrusts the file.
 class StateProof : private StateProofNeeds {
  public:
   explicit StateProof(const StateProofNeeds& needs);
@@ -75,8 +81,12 @@ class StateProof : private StateProofNeeds {
   // The majority had this digest at a regular check. A replay must arrive at it too.
   void keep_agreed(const DigestAt& digest);
 
-  // Stops serving, because `what` differs at this entry.
-  void found_change(std::string_view what, Index index);
+  void results_agreed(std::size_t count) {
+    if (state.is_proven() || has_reloaded_) verdict_.agreed(count);
+  }
+  void result_differs(Index index, ReleaseVerdict::Difference difference);
+  void peer_runs_fix(NodeId peer);
+  void forget_release_of(NodeId peer) { peers_with_fix_.erase(peer); }
   // Appends a report, also from the log's reserve. False if that is not possible now.
   [[nodiscard]] bool append(const ResultReport& report);
 
@@ -101,7 +111,7 @@ class StateProof : private StateProofNeeds {
   void prove_as_leader();
   void prove_as_follower();
   void ask_for_comparison();
-  void ask_for_snapshot();
+  void found_change(std::string_view what, Index index, bool may_serve);
 
   // A Host saves no snapshots when it closes, so its groups could not take a bug fix.
   const bool is_on_ = stack.records_results && !options.shares_space;
@@ -118,8 +128,11 @@ class StateProof : private StateProofNeeds {
   Index seen_position_;
   Instant waiting_since_ = node.now();
   Instant next_request_{};
-  Instant changed_at_ = Instant::min();
-  Duration reload_pause_{};
+  ReleaseVerdict verdict_;
+  bool may_serve_ = false;   // after the current reload
+  bool has_served_ = false;  // since the start
+  std::set<NodeId> peers_with_fix_;
+  int hand_overs_ = 0;  // to those peers, since the start
 };
 
 }  // namespace keel

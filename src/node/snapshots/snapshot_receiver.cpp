@@ -151,7 +151,7 @@ void SnapshotReceiver::snapshot_arrived(const SnapshotInfo& info) {
   const Error unknown{ErrorCode::leadership_lost,
                       "this node took over a snapshot from the leader; the command may have been applied"};
   // The snapshot may contain the waiting commands.
-  replaces_log ? submitter.log_replaced(info.base.position.index, unknown) : submitter.end_all(unknown, unknown);
+  submitter.state_replaced(info.base.position.index, unknown, state.holds_callers());
   member_changes.end_all(
       {ErrorCode::timed_out,
        "this node took over a snapshot from the leader; the change may have been completed: look at the "

@@ -103,7 +103,7 @@ void Applier::run(const Raft& raft, const std::weak_ptr<const void>& alive) {
       apply_batch(std::exchange(entries_read_, {}), alive);
       continue;
     }
-    const auto cached = raft.cached({position_.next(), target_}, left_this_turn_.bytes);
+    const auto cached = raft.cached({position_.next(), end()}, left_this_turn_.bytes);
     if (cached.empty()) {
       read_entries(raft, alive);
     } else {
@@ -119,7 +119,7 @@ void Applier::run(const Raft& raft, const std::weak_ptr<const void>& alive) {
 void Applier::read_entries(const Raft& raft, const std::weak_ptr<const void>& alive) {
   busy_ = true;
   const std::uint64_t call = ++last_call_;
-  const Index last = position_ < machine_start_ ? std::min(target_, machine_start_) : target_;
+  const Index last = position_ < machine_start_ ? std::min(target_, machine_start_) : end();
   const IndexRange wanted = IndexRange{position_.next(), last}.first_few(limits_.entries);
   log_.read(wanted, limits_.bytes, [this, &raft, wanted, call, alive](Result<std::vector<Entry>> found) {
     if (alive.expired() || call != last_call_ || !busy_ || stopped_) return;

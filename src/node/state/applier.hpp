@@ -65,7 +65,10 @@ class Applier {
   void run(const Raft& raft, const std::weak_ptr<const void>& alive);
   void end_turn() { left_this_turn_ = limits_; }
   // Whether the next turn could continue at once.
-  [[nodiscard]] bool has_more() const { return !stopped_ && !held_ && !busy_ && !lacks_data_ && position_ < target_; }
+  [[nodiscard]] bool has_more() const { return !stopped_ && !held_ && !busy_ && !lacks_data_ && position_ < end(); }
+  // No batch goes beyond this entry until `resume`.
+  void pause_after(Index last) { pause_after_ = last; }
+  void resume() { pause_after_ = unknown_end.index; }
 
   // The last entry that the applier has processed.
   [[nodiscard]] Index position() const { return position_; }
@@ -118,6 +121,7 @@ class Applier {
   void finish_batch(Result<Replies>&& replies);
   void cut_batch(std::vector<Entry>& entries);
   void follow(const Configuration& configuration);
+  [[nodiscard]] Index end() const { return std::min(target_, pause_after_); }
   [[nodiscard]] Index batch_end() const { return batch_.back().index; }
 
   LogStore& log_;
@@ -128,6 +132,7 @@ class Applier {
   WeakSelf<Applier> self_;
   Index position_;
   Index target_;
+  Index pause_after_ = unknown_end.index;
   Index machine_start_;  // the state machine's last entry when this node started
   Index node_start_;     // the last entry of the node's own state at the start; at most `machine_start_`
   Index machine_index_;

@@ -86,6 +86,11 @@ void Forwards::term_applied(LogPosition position, CompletionQueue& completions) 
   for (auto next = waiting_.begin(); next != waiting_.end();) {
     const auto at = next++;
     if (at->second.term >= position.term) continue;
+    if (at->second.may_be_in_snapshot) {
+      complete(at, fail(ErrorCode::leadership_lost, "the leader has changed; the command may have been applied"),
+               completions);
+      continue;
+    }
     const std::string why =
         fmt::format("forwarded to node {} in term {} and never applied: an entry of term {} is committed at index {}",
                     at->second.leader.value(), at->second.term.value(), position.term.value(), position.index.value());
@@ -119,10 +124,26 @@ void Forwards::erase(Map::iterator at) {
   waiting_.erase(at);
 }
 
-void Forwards::end_up_to(Index last, const Error& why, CompletionQueue& completions) {
+// A command with a context must be executed here, because the machine may put its result there.
+void Forwards::leader_replied(std::uint64_t tag, LogPosition position, Reply reply) {
+  const auto at = waiting_.find(tag);
+  if (at == waiting_.end() || at->second.term != position.term || at->second.context != nullptr) return;
+  at->second.index = position.index;
+  at->second.leaders_reply = std::move(reply);
+}
+
+void Forwards::end_up_to(Index last, const Error& why, CompletionQueue& completions, bool spares_unconfirmed) {
   for (auto next = waiting_.begin(); next != waiting_.end();) {
     const auto at = next++;
-    if (at->second.index <= last) complete(at, std::unexpected(why), completions);
+    Waiting& command = at->second;
+    if (command.index > last) continue;
+    if (command.leaders_reply) {
+      applied(at->first, {command.term, command.index}, std::move(*command.leaders_reply), completions);
+    } else if (spares_unconfirmed && command.index == Index()) {
+      command.may_be_in_snapshot = true;
+    } else {
+      complete(at, std::unexpected(why), completions);
+    }
   }
 }
 

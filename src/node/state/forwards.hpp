@@ -58,6 +58,8 @@ class Forwards {
     Incarnation directory = {};  // the leader's directory when the command was first sent
     AccessRestrictions judged_under = {};
     Index index = {};  // where the leader has appended the command; 0 until it has said so
+    std::optional<Reply> leaders_reply = {};
+    bool may_be_in_snapshot = false;  // so it may have been applied without this node seeing it
   };
   struct Resend {
     NodeId leader;
@@ -93,8 +95,11 @@ class Forwards {
 
   void expire(Instant now, CompletionQueue& completions);
   [[nodiscard]] std::optional<Instant> next_deadline() const;
-  // Ends the commands that may be at or before this index.
-  void end_up_to(Index last, const Error& why, CompletionQueue& completions);
+  // The leader has applied the command. Its reply is used if a snapshot passes over the entry.
+  void leader_replied(std::uint64_t tag, LogPosition position, Reply reply);
+  // Ends the commands that may be at or before this index. `spares_unconfirmed`: those whose index is not known go on,
+  // because they are most likely still on their way.
+  void end_up_to(Index last, const Error& why, CompletionQueue& completions, bool spares_unconfirmed = false);
   void end_all(const Error& why, CompletionQueue& completions);
 
  private:

@@ -57,7 +57,9 @@ bool MachineState::needs_proof() const {
          (has_past && raft.configurations().current()->format_level >= format_with_host_facts);
 }
 
-void MachineState::set_changed(const Error& why) {
+void MachineState::set_changed(const Error& why, bool holds_callers) {
+  holds_callers_ = holds_callers;
+  has_other_release_ = true;
   trust_ = StateTrust::changed;
   why_changed_ = why.message;
   is_lost_ = true;

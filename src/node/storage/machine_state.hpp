@@ -55,7 +55,14 @@ class MachineState : private MachineStateNeeds {
   // Also true while there is nothing to prove.
   [[nodiscard]] bool is_proven() const { return trust_ == StateTrust::proven || !needs_proof(); }
   // The state counts as lost, but no snapshot is asked for until `want_snapshot`.
-  void set_changed(const Error& why);
+  void set_changed(const Error& why, bool holds_callers);
+  // Whether callers wait while a changed state is replaced, or are refused: see StateReload.
+  [[nodiscard]] bool holds_callers() const { return trust_ == StateTrust::changed && holds_callers_; }
+  [[nodiscard]] bool refuses_callers() const { return trust_ == StateTrust::changed && !holds_callers_; }
+  void release_callers() { holds_callers_ = false; }
+  // Whether the state has differed from that of the present leader, and so is likely to do so again.
+  [[nodiscard]] bool has_other_release() const { return has_other_release_; }
+  void leader_changed() { has_other_release_ = false; }
   [[nodiscard]] Error why_changed() const { return {ErrorCode::failed, why_changed_}; }
   // Whether the leader had the same results up to this entry: see ResultCheck.
   [[nodiscard]] bool is_confirmed(Index index) const { return index <= unconfirmed_after_.value_or(index); }
@@ -97,6 +104,8 @@ class MachineState : private MachineStateNeeds {
   bool is_broken_ = false;
   bool is_suspect_ = false;
   bool is_lost_ = false;
+  bool holds_callers_ = false;
+  bool has_other_release_ = false;
   StateTrust trust_ = StateTrust::proven;
   std::string why_changed_;
   std::optional<Index> unconfirmed_after_;

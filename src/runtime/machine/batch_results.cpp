@@ -7,6 +7,14 @@
 #include "runtime/machine/timer_table.hpp"
 
 namespace keel {
+namespace {
+
+// These hashes are in the log, so the function never changes.
+std::uint32_t hash_of_result(std::string_view result) {
+  return std::max(static_cast<std::uint32_t>(wire::checksum_of(as_bytes(result))), 1u);
+}
+
+}  // namespace
 
 void Command::record_result(std::string_view result) const {
   if (timers != nullptr && format_level >= format_with_host_facts) timers->results().record(index, result);
@@ -18,10 +26,10 @@ void BatchResults::begin(std::span<const Command> commands) {
   hashes_.assign(commands.back().index - first_ + 1, 0);
 }
 
-// These hashes are in the log, so the function never changes.
 void BatchResults::record(Index index, std::string_view result) {
-  if (has(index) && hashes_[index - first_] == 0)
-    hashes_[index - first_] = std::max(static_cast<std::uint32_t>(wire::checksum_of(as_bytes(result))), 1u);
+  if (has(index) && hashes_[index - first_] == 0) hashes_[index - first_] = hash_of_result(result);
 }
+
+bool BatchResults::is_crash(std::uint32_t hash) { return hash == hash_of_result(crash); }
 
 }  // namespace keel

@@ -13,6 +13,10 @@ namespace keel {
 // them, and the node reads them when the batch is done.
 class BatchResults {
  public:
+  // The result of a command that has raised an undeclared exception in Python. In C++ that stops the machine.
+  static constexpr std::string_view crash = "keel: the command has crashed";
+  [[nodiscard]] static bool is_crash(std::uint32_t hash);
+
   // Without this call nothing is recorded.
   void begin(std::span<const Command> commands);
   void record(Index index, std::string_view result);

@@ -37,7 +37,7 @@ MachineStack describe_machine(StateMachine& machine, const MachineTraits& traits
   // A speculative machine would have timers for some commands only, and not for the same ones on every node.
   is.offers_timers = passes_hooks && !is.is_speculative;
   is.may_be_on_disk = is.has_durable_part || !is.is_in_memory;
-  is.records_results = traits.records_results && is.offers_timers && is.is_in_memory;
+  is.records_results = traits.records_results && is.offers_timers && (is.is_in_memory || is.has_database);
   KEEL_ASSERT(!traits.parts.is_range || (is.is_flushable && is.has_durable_part), "no wrapper hides a range's disk");
   return is;
 }

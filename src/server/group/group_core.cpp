@@ -18,6 +18,7 @@ namespace {
 constexpr int election_timeouts_until_told = 10;
 constexpr Duration start_grace = std::chrono::seconds(10);  // for the other members to start too
 constexpr Duration shortest_watch_interval = std::chrono::milliseconds(100);
+constexpr int most_closing_snapshots = 4;
 
 GenesisFit fit_of_genesis(const GroupCore::Parts& parts) {
   if (!parts.genesis) return GenesisFit::unknown;
@@ -160,10 +161,19 @@ void GroupCore::save_last_snapshot(Task done) {
   const Duration time = SharedNode::closing_snapshot_time(*node_, closing_snapshot_time_);
   if (time <= Duration()) return done();
   after_saving_ = std::move(done);
-  const auto finish = [this] { std::exchange(after_saving_, nullptr)(); };
-  saved_by_.after(std::min(time, Duration::max() / 4), finish);
-  node_->take_snapshot([this, finish](const Result<Index>&) {
-    if (saved_by_.is_set()) saved_by_.after({}, finish);
+  saved_by_.after(std::min(time, Duration::max() / 4), [this] { std::exchange(after_saving_, nullptr)(); });
+  save_while_closing(most_closing_snapshots);
+}
+
+// A leader that has found no successor may be the only node with its state, so it also saves the commands that were
+// still in flight.
+void GroupCore::save_while_closing(int snapshots_left) {
+  node_->take_snapshot([this, snapshots_left](const Result<Index>& saved) {
+    if (!saved_by_.is_set()) return;
+    if (saved && snapshots_left > 1 && node_->raft().role() == RoleName::leader &&
+        SharedNode::closing_snapshot_time(*node_, closing_snapshot_time_) > Duration())
+      return save_while_closing(snapshots_left - 1);
+    saved_by_.after({}, [this] { std::exchange(after_saving_, nullptr)(); });
   });
 }
 

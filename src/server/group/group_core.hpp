@@ -71,6 +71,7 @@ class GroupCore {
   Result<void> start_node(const ReplicaOptions& options, const ReplicaSettings& settings, Parts parts);
   void warn_of_other_members(const ReplicaOptions& options);
   void watch();
+  void save_while_closing(int snapshots_left);
 
   Platform& platform_;
   Executor& executor_ = platform_.executor();

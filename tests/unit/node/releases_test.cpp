@@ -1,6 +1,7 @@
 // A new release of the user's program does not change what callers were told.
 #include <random>
 
+#include "node/releases/release_verdict.hpp"
 #include "node/releases/result_report.hpp"
 #include "programs.hpp"
 #include "seeds.hpp"
@@ -75,6 +76,7 @@ class Releases : private OrderBooks, public Programs {
     return ended->ok() ? (*ended->result)->reply : ended->text();
   }
   bool is_ready(std::uint64_t id) { return status(id).readiness == Readiness::ready; }
+  const std::string& books_of(std::uint64_t id) { return books.at(id)->orders(); }
   // What a local read sees; "-" if the node serves none within 10 ms.
   std::string read(std::uint64_t id) {
     const auto seen = std::make_shared<std::string>("-");
@@ -206,6 +208,11 @@ TEST_F(UnrecordedResult, StaysOutOfAFollowersSnapshot) {
   expect_everywhere("ab");
 }
 
+TEST_F(UnrecordedResult, StaysOutOfAFollowersReads) {
+  ASSERT_EQ(books_of(3), "abx");
+  EXPECT_EQ(read(3), "-");
+}
+
 TEST_F(UnrecordedResult, ReachesTheSuccessorInATransfer) {
   node(1).transfer_leadership(NodeId(3), {});
   wait(10s);
@@ -229,6 +236,125 @@ TEST_F(Releases, FollowersServeUnderALeaderThatRecordsNothing) {
   wait(1s);
   EXPECT_EQ(order(2, "b"), "stored");
   expect_everywhere("ab");
+}
+
+// Every ready node gets an order and a linearizable read each 20 ms. The fix changes one order in seven.
+class ReleasesUnderLoad : public Releases {
+ protected:
+  void work_for(Duration time) {
+    for (; time > Duration(); time -= 20ms) {
+      for (const std::uint64_t id : {1, 2, 3}) {
+        if (is_ready(id)) call(id);
+      }
+      wait(20ms);
+    }
+  }
+  void work_until_ready(std::uint64_t id) {
+    for (int step = 0; step < 100 && !is_ready(id); ++step)
+      work_for(100ms);
+    ASSERT_EQ(describe(status(id).readiness), "ready") << id;
+  }
+  void call(std::uint64_t id) {
+    ++sent_;
+    const std::string text = (sent_ % 7 == 0 ? "x" : "o") + std::to_string(sent_) + ";";
+    node(id).submit(bytes_of(text), {}, [seen = seen_, text](const Result<Applied>& applied) {
+      if (applied) seen->replies[text] = applied->reply;
+    });
+    node(id).read({}, [seen = seen_, &orders = books_of(id)](const Result<Index>& point) {
+      if (point) seen->reads.push_back(orders);
+    });
+  }
+  [[nodiscard]] std::size_t unanswered() const { return (2 * sent_) - seen_->replies.size() - seen_->reads.size(); }
+  void expect_one_past() {
+    wait(80s);
+    const std::string orders = read(1);
+    expect_everywhere(orders);
+    for (const auto& [text, reply] : seen_->replies)
+      ASSERT_EQ(reply, orders.contains(text) ? "stored" : "refused") << text;
+    for (const std::string& earlier : seen_->reads)
+      ASSERT_THAT(orders, testing::StartsWith(earlier));
+  }
+
+ private:
+  struct Seen {
+    std::map<std::string, Reply> replies;
+    std::vector<std::string> reads;
+  };
+  std::shared_ptr<Seen> seen_ = std::make_shared<Seen>();
+  std::size_t sent_ = 0;
+};
+
+TEST_F(ReleasesUnderLoad, ANodeWithAFixStaysReadyAndServesTheLeadersResults) {
+  run(3, Release::fixed);
+  work_until_ready(3);
+  for (int look = 0; look < 150; ++look) {
+    work_for(20ms);
+    ASSERT_EQ(describe(status(3).readiness), "ready") << look;
+    ASSERT_LT(unanswered(), 50u) << look;
+  }
+  EXPECT_EQ(leader(), 1u);
+  EXPECT_LT(observer(3).count("SnapshotRestored"), 35u);
+  EXPECT_LE(node(3).snapshots().size(), 4u);
+  expect_one_past();
+  EXPECT_EQ(unanswered(), 0u);
+}
+
+TEST_F(ReleasesUnderLoad, AFixRollsOutAndBackWithKills) {
+  for (const Release release : {Release::fixed, Release::first}) {
+    const std::uint64_t last = leader();
+    for (const std::uint64_t id : {1 + (last % 3), 1 + ((last + 1) % 3), last}) {
+      ASSERT_NE(leader(), id) << "the last node with the old release has not handed over";
+      run(id, release);
+      work_until_ready(id);
+      work_for(1s);
+      EXPECT_TRUE(is_ready(1) && is_ready(2) && is_ready(3));
+    }
+  }
+  expect_one_past();
+}
+
+TEST_F(ReleasesUnderLoad, ABadReleaseOnTwoNodesDoesNotGetTheLead) {
+  run(2, Release::typo);
+  run(3, Release::typo);
+  work_for(5s);
+  EXPECT_EQ(leader(), 1u);
+  EXPECT_FALSE(is_ready(2) || is_ready(3));
+  expect_one_past();
+}
+
+TEST_F(ReleasesUnderLoad, FollowersWithTheSameReleaseReadWithoutWaitingForARecord) {
+  for (int look = 0; look < 20; ++look) {
+    node(1).submit(bytes_of("b"), {}, {});
+    wait(3ms);
+    const auto ended = std::make_shared<Ended<Index>>();
+    node(2).read({}, record(ended));
+    wait(4ms);
+    ASSERT_TRUE(ended->ok()) << look;
+  }
+}
+
+class RandomRollouts : public ReleasesUnderLoad, public testing::WithParamInterface<std::uint64_t> {};
+INSTANTIATE_TEST_SUITE_P(Seeds, RandomRollouts,
+                         testing::Range<std::uint64_t>(0, number_in_environment("KEEL_RELEASE_SEEDS", 2)));
+
+// Followers are killed at any moment, and a bad release is rolled back. A leader is asked to hand over instead.
+TEST_P(RandomRollouts, RepliesAndReadsShowOnePast) {
+  std::mt19937_64 random(GetParam());
+  for (int step = 0; step < 8; ++step) {
+    work_for(20ms * (random() % 40));
+    const std::uint64_t id = 1 + (random() % 3);
+    if (leader() == id || leader() == 0 || !is_ready(leader())) {
+      node(id).transfer_leadership(nobody, {});
+      continue;
+    }
+    if (random() % 3 == 0) {
+      run(id, random() % 2 == 0 ? Release::typo : Release::forgetful);
+      work_for(20ms * (random() % 60));
+    }
+    run(id, random() % 2 == 0 ? Release::first : Release::fixed);
+    work_until_ready(id);
+  }
+  expect_one_past();
 }
 
 class RandomReleases : public Releases, public testing::WithParamInterface<std::uint64_t> {};
@@ -266,13 +392,35 @@ TEST_P(RandomReleases, AcknowledgedResultsStay) {
     EXPECT_EQ((*ended->result)->reply, orders.contains(text) ? "stored" : "refused") << text;
 }
 
+// = an equal result, d another one, c this node's crash, l the leader's crash, s it has served before a new leader
+TEST(ReleaseVerdict, TellsAFixFromABadRelease) {
+  using enum ReleaseVerdict::Difference;
+  const std::map<std::string, std::string> rows = {
+      {"d", "bad"},         {"=d=d=d=d=d=d", "bad"}, {"=====d", "fix"}, {"==d==d==d==d", "fix"},
+      {"=====dddd", "fix"}, {"=====ddddd", "bad"},   {"l", "fix"},      {"llllll", "fix"},
+      {"========c", "bad"}, {"c========l", "bad"},   {"sc", "older"},   {"sddd", "older"},
+      {"dsd", "bad"}};
+  const std::map<char, ReleaseVerdict::Difference> kinds = {
+      {'d', other_result}, {'c', own_crash}, {'l', leaders_crash}};
+  for (const auto& [events, expected] : rows) {
+    ReleaseVerdict verdict;
+    for (const char event : events) {
+      if (event == '=') verdict.agreed(1);
+      if (event == 's') verdict.served_earlier();
+      if (kinds.contains(event)) verdict.differed(kinds.at(event));
+    }
+    EXPECT_EQ(verdict.is_fix(), expected == "fix") << events;
+    EXPECT_EQ(verdict.may_serve(), expected != "bad") << events;
+  }
+}
+
 TEST(OwnResults, AreComparedOnlyWhereBothSidesHaveOne) {
   OwnResults own;
   for (const auto& [index, hash] : {std::pair(4u, 0u), {5u, 50u}, {6u, 0u}, {7u, 70u}, {8u, 80u}})
     own.add(Index(index), hash);
-  EXPECT_EQ(own.first_difference({.index = Index(9), .hashes = {1, 50, 1, 0, 80, 1}}, {}), std::nullopt);
-  EXPECT_EQ(own.first_difference({.index = Index(8), .hashes = {71, 81}}, {}), Index(7));
-  EXPECT_EQ(own.first_difference({.index = Index(8), .hashes = {71, 81}}, Index(7)), Index(8));
+  EXPECT_EQ(own.compare({.index = Index(9), .hashes = {1, 50, 1, 0, 80, 1}}, {}).first_difference, std::nullopt);
+  EXPECT_EQ(own.compare({.index = Index(8), .hashes = {71, 81}}, {}).first_difference, Index(7));
+  EXPECT_EQ(own.compare({.index = Index(8), .hashes = {71, 81}}, Index(7)).first_difference, Index(8));
   own.forget_up_to(Index(5));
   EXPECT_EQ(own.report(100), (ResultReport{.index = Index(8), .hashes = {70, 80}}));
 }
