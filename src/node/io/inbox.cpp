@@ -50,6 +50,7 @@ void Inbox::receive_checked(PeerMessage&& message, ReplyPath&& path) {
   // The sender has restarted. A follower is told by the leader's heartbeats, unless it was the leader that has.
   const auto* introduction = std::get_if<Introduction>(&message.body);
   const bool asks = introduction != nullptr && introduction->wants_answer;
+  if (asks) results.peer_restarted(from);
   if (raft.is_asleep() && asks && (raft.role() == RoleName::leader || from == raft.leader())) {
     node.feed([this] {
       raft.wake();
@@ -63,7 +64,6 @@ void Inbox::receive_checked(PeerMessage&& message, ReplyPath&& path) {
 
   if (!node.steady().has_admitted(from, message.sender) && !admit(message, through)) return;
   if (asks) node.guard([&] { checker.repeat_report(from); });
-  if (asks) results.peer_restarted(from);
   if (introduction != nullptr) return;
   node.feed_routine([&] { dispatch(message, through); });
 }
