@@ -76,6 +76,7 @@ inline constexpr auto head_sizes = [] {
   sizes[40] = common + 24;
   sizes[41] = common + 21;
   sizes[42] = common + 94;
+  sizes[43] = common + 102;
   return sizes;
 }();
 

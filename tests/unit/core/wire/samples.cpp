@@ -110,6 +110,8 @@ std::vector<Named<PeerMessage>> sample_messages() {
            7007,
            true,
            {3, true, {Index(45), 1, 0xabc}, {Index(40), 2, 0xdef}, Index(30), Index(44), Index(20), Index(46)}})},
+      {"typed_machine_report",
+       message_of(MachineReport{6008, 7009, false, {2, true, {}, {}, {}, {}, {}, Index(47), 0x1122'3344'5566'7788}})},
   };
 }
 
