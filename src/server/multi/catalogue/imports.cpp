@@ -185,7 +185,7 @@ void Imports::save(Jobs::iterator job, const Listing* listing, std::shared_ptr<I
         if (!saved) management_.refuse(origin, saved.error());
         end(job);
       },
-      state->range_bytes());
+      state->range_bytes(), state->base().configuration->schema);
 }
 
 void Imports::end(Jobs::iterator job) {

@@ -447,7 +447,8 @@ std::optional<Index> ReplicaReconciler::first_split_without_child(GroupId parent
 }
 
 void ReplicaReconciler::save_initial_state(const Origin& origin, const Birth& birth, InitialState state,
-                                           Completion<void> done, std::uint64_t bytes_to_load) {
+                                           Completion<void> done, std::uint64_t bytes_to_load,
+                                           const std::string& schema) {
   if (is_stopped_) return done(fail(ErrorCode::stopping, "this host is closed"));
   const std::optional<Label> known = label_of(origin.group);
   if (known && known->origin != origin && is_salvaged(*known, log_, needs_.cluster))
@@ -488,7 +489,8 @@ void ReplicaReconciler::save_initial_state(const Origin& origin, const Birth& bi
   using IfFull = shared::GroupSnapshots::IfFull;
   const bool may_refuse = origin.parent == GroupId() || may_abandon_splits(needs_.format);
   saving.store = std::make_unique<shared::GroupSnapshots>(log_, origin.group, may_refuse ? IfFull::fail : IfFull::wait);
-  saving.store->save(base_of(label), std::get<std::unique_ptr<SnapshotSource>>(std::move(state)),
+  saving.schema = schema;
+  saving.store->save(base_of(label, schema), std::get<std::unique_ptr<SnapshotSource>>(std::move(state)),
                      [this, label](const Result<SnapshotInfo>& saved) {
                        end_saving(Label(label), saved ? Result<void>() : std::unexpected(saved.error()));
                      });
@@ -496,16 +498,17 @@ void ReplicaReconciler::save_initial_state(const Origin& origin, const Birth& bi
 
 void ReplicaReconciler::end_saving(const Label& label, const Result<void>& saved) {
   if (is_stopped_) return;
+  const std::string schema = std::move(births_.at(label.origin.group).schema);
   Completion<void> waiting = std::move(births_.extract(label.origin.group).mapped().done);
   due_.insert(label.origin.group);
-  saved ? finish_birth(label, std::move(waiting)) : waiting(saved);
+  saved ? finish_birth(label, std::move(waiting), schema) : waiting(saved);
 }
 
 // The label comes last, so a crash leaves a whole child or none.
-void ReplicaReconciler::finish_birth(Label label, Completion<void> done) {
+void ReplicaReconciler::finish_birth(Label label, Completion<void> done, const std::string& schema) {
   const GroupId id = label.origin.group;
   const std::uint64_t founding = Random(needs_.cluster.value() ^ label.origin.created.value()).next() | 1;
-  WriteBatch first = first_write_of_restored(base_of(label), founding, needs_.random.next());
+  WriteBatch first = first_write_of_restored(base_of(label, schema), founding, needs_.random.next());
   if (label.origin.parent != GroupId()) first.hard_state = mark_of_undecided(label, needs_.self);
   shared::GroupLog(log_, id).write(std::move(first), {});
   label.state = Label::State::live;
@@ -522,10 +525,12 @@ void ReplicaReconciler::finish_birth(Label label, Completion<void> done) {
   }
 }
 
-LogBase ReplicaReconciler::base_of(const Label& child) const {
+// Only a backup of format level 4 has a schema, and only hosts of that level import it.
+LogBase ReplicaReconciler::base_of(const Label& child, const std::string& schema) const {
   const auto genesis = std::make_shared<const Genesis>(genesis_of_group(child.origin, needs_.cluster));
   Configuration members = genesis->configuration;
-  members.format_level = format_with_directories;
+  members.format_level = schema.empty() ? format_with_directories : format_with_schemas;
+  members.schema = schema;
   members.machine_version = child.birth.machine_version;
   members.changed_at = child.birth.position.index;
   return {child.birth.position, child.birth.time, genesis, std::make_shared<const Configuration>(std::move(members))};

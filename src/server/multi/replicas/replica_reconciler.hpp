@@ -95,9 +95,10 @@ class ReplicaReconciler {
   [[nodiscard]] std::optional<Index> first_split_without_child(GroupId parent) const;
   [[nodiscard]] const OpenSplits& splits() const { return splits_; }
   // Gives the first replica of a group its state, unless it has or had one. `done` may run at once.
-  // `bytes_to_load` is the size of a state that a range will load from the log into the database.
+  // `bytes_to_load` is the size of a state that a range will load from the log into the database. `schema` is that
+  // of an imported backup.
   void save_initial_state(const Origin& origin, const Birth& birth, InitialState state, Completion<void> done,
-                          std::uint64_t bytes_to_load = 0);
+                          std::uint64_t bytes_to_load = 0, const std::string& schema = {});
 
  private:
   struct Replica {
@@ -110,6 +111,7 @@ class ReplicaReconciler {
     SpaceLedger::Reservation files;
     Instant moved_at;         // when `bytes` last changed, or the split was last seen open
     std::uint64_t bytes = 0;  // of the group in the log
+    std::string schema = {};
   };
 
   void follow(GroupId id);
@@ -126,10 +128,10 @@ class ReplicaReconciler {
   [[nodiscard]] bool is_given_up(const Label& label) const;
   void create(const Listing& listing, Index since);
   void remove(GroupId id, Index since);
-  void finish_birth(Label label, Completion<void> done);
+  void finish_birth(Label label, Completion<void> done, const std::string& schema = {});
   void add(Label label);
   [[nodiscard]] std::optional<Label> label_of(GroupId id) const;
-  [[nodiscard]] LogBase base_of(const Label& child) const;
+  [[nodiscard]] LogBase base_of(const Label& child, const std::string& schema) const;
 
   const Needs needs_;
   shared::SharedLog& log_ = needs_.log;
