@@ -84,7 +84,7 @@ void SchemaValue::add_enumerator(std::string_view function, std::size_t number) 
 }
 
 std::uint32_t SchemaValue::newest_version() const {
-  std::uint32_t newest = type_ == "*" ? std::numeric_limits<std::uint32_t>::max() : since_;
+  std::uint32_t newest = type_ == "*" || is_incomplete_ ? std::numeric_limits<std::uint32_t>::max() : since_;
   for (const SchemaValue& part : parts_)
     newest = std::max(newest, part.newest_version());
   return newest;

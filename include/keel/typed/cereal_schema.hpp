@@ -1,4 +1,4 @@
-// A part of keel/typed/cereal.hpp, which finds the schema of a type by archiving a default value of it.
+// A part of keel/typed/cereal.hpp, which finds the schema of a type by archiving a value of it.
 #pragma once
 
 #include <algorithm>
@@ -57,14 +57,46 @@ const char* function_name_with() {
   return __PRETTY_FUNCTION__;
 }
 
-// An archive that writes no bytes. Containers are empty in a default value, so it makes an element of its own for each.
-class ArchiveDescriber : public cereal::OutputArchive<ArchiveDescriber, cereal::AllowEmptyClassElision> {
+// How far a description has come.
+struct SchemaWalk {
+  struct Open {
+    const void* type;
+    std::uintptr_t address;
+    std::size_t size;
+    SchemaValue* value;
+    bool may_leave = false;          // its `serialize`, through an exception
+    bool needs_input = false;        // `serialize` has asked for a value that is no member, such as a local count
+    std::size_t bytes_archived = 0;  // of its members
+  };
+
+  std::vector<Open> open;  // from the outermost value to the one that is being described
+  std::size_t values = 0;
+};
+
+template <class Archive, bool Loads>
+using ArchiveBase = std::conditional_t<Loads, cereal::InputArchive<Archive, cereal::AllowEmptyClassElision>,
+                                       cereal::OutputArchive<Archive, cereal::AllowEmptyClassElision>>;
+
+// An archive without bytes. A `serialize` function must cope with saving a real value, and with loading into a default
+// one, but not with the reverse. So the first state is saved, and the values that Keel makes up are loaded: commands,
+// results, and one element for each container.
+template <bool Loads>
+class ArchiveDescriber;
+using SavingDescriber = ArchiveDescriber<false>;
+using LoadingDescriber = ArchiveDescriber<true>;
+
+template <bool Loads>
+class ArchiveDescriber : public ArchiveBase<ArchiveDescriber<Loads>, Loads> {
+  using Base = ArchiveBase<ArchiveDescriber, Loads>;
+
  public:
-  ArchiveDescriber() : OutputArchive(this) {}
+  explicit ArchiveDescriber(SchemaWalk& walk) : Base(this), walk_(walk) {}
 
   template <class T>
   void describe_type([[maybe_unused]] SchemaValue& into) {
-    if constexpr (std::is_void_v<T>) {
+    if constexpr (!Loads) {
+      ArchiveDescriber<!Loads>(walk_).template describe_type<T>(into);
+    } else if constexpr (std::is_void_v<T>) {
       into.set_type("void");
     } else if constexpr (std::default_initializable<std::remove_cv_t<T>>) {
       struct Sample {
@@ -74,24 +106,34 @@ class ArchiveDescriber : public cereal::OutputArchive<ArchiveDescriber, cereal::
     }
   }
 
+  template <class T>
+  void describe(const T& value, SchemaValue& into) {
+    const void* const type = &tag_of_type<T>;
+    auto& open = walk_.open;
+    if (const auto outer = std::ranges::find(open, type, &SchemaWalk::Open::type); outer != open.end())
+      return into.set_type("recursion" + std::to_string(open.end() - outer));
+    if (++walk_.values > max_values) return;
+    open.push_back({type, reinterpret_cast<std::uintptr_t>(std::addressof(value)), sizeof(T), &into});
+    as_far_as_possible([&] { this->describe_content(value, into); });
+    open.pop_back();
+  }
+
   // These replace cereal's operators, which a `serialize` function calls.
   // NOLINTBEGIN(bugprone-derived-method-shadowing-base-method)
   template <class... Fields>
   ArchiveDescriber& operator()(const Fields&... fields) {
     (add_field(fields, 1), ...);
+    if constexpr (Loads) leave_if_done();
     return *this;
   }
   ArchiveDescriber& operator&(const auto& field) { return (*this)(field); }
   ArchiveDescriber& operator<<(const auto& field) { return (*this)(field); }
+  ArchiveDescriber& operator>>(const auto& field) { return (*this)(field); }
   // NOLINTEND(bugprone-derived-method-shadowing-base-method)
 
  private:
-  struct Open {
-    const void* type;
-    std::uintptr_t address;
-    std::size_t size;
-    SchemaValue* value;
-  };
+  friend class ArchiveDescriber<!Loads>;
+
   static constexpr std::size_t max_values = 8192;  // more than a recorded schema can have
   static constexpr std::size_t enumerators_tried = 64;
 
@@ -106,23 +148,40 @@ class ArchiveDescriber : public cereal::OutputArchive<ArchiveDescriber, cereal::
     }
   }
 
-  // Loading calls `serialize` on a default value too. But a user's `save` may rely on what `load` or a command has set.
+  // The rest of `serialize` may rely on values that were not loaded, so this ends it as short input would.
+  void leave_if_done() {
+    const SchemaWalk::Open& open = walk_.open.back();
+    if (!open.may_leave || (!open.needs_input && open.bytes_archived != open.size)) return;
+    if (open.needs_input) open.value->set_incomplete();
+    throw cereal::Exception("the data ends too early");
+  }
+
+  // A user's `load` usually reads into local variables, and builds the value from those.
   template <class T>
-  static constexpr bool can_archive_default() {
+  static constexpr bool has_serialize() {
     namespace traits = cereal::traits;
-    constexpr bool is_standard = is_instance_of<T, std::chrono::time_point> || is_instance_of<T, std::queue> ||
-                                 is_instance_of<T, std::priority_queue>;
-    constexpr bool is_split = traits::has_member_save<T, ArchiveDescriber>::value ||
-                              traits::has_non_member_save<T, ArchiveDescriber>::value ||
-                              traits::has_member_save_minimal<T, ArchiveDescriber>::value ||
-                              traits::has_non_member_save_minimal<T, ArchiveDescriber>::value;
-    return traits::is_output_serializable<T, ArchiveDescriber>::value && (is_standard || !is_split);
+    constexpr bool is_split = traits::has_member_save<T, SavingDescriber>::value ||
+                              traits::has_non_member_save<T, SavingDescriber>::value ||
+                              traits::has_member_save_minimal<T, SavingDescriber>::value ||
+                              traits::has_non_member_save_minimal<T, SavingDescriber>::value;
+    return !is_split && (traits::has_member_serialize<T, ArchiveDescriber>::value ||
+                         traits::has_non_member_serialize<T, ArchiveDescriber>::value);
+  }
+
+  template <class T>
+  void add_fields_of(const T& value) {
+    T& fields = const_cast<T&>(value);  // as cereal does, because `serialize` is never const
+    if constexpr (
+        requires { requires noexcept(fields.serialize(*this)); } ||
+        requires { requires noexcept(serialize(*this, fields)); })
+      walk_.open.back().may_leave = false;
+    Base::operator()(fields);
   }
 
   // Null beyond the limit, and for a base class, whose fields count as those of the derived one.
   template <class T>
   SchemaValue* add_field(const T& field, std::uint32_t version) {
-    if (values_ > max_values) return nullptr;
+    if (walk_.values > max_values) return nullptr;
     SchemaValue* added = nullptr;
     if constexpr (is_instance_of<T, cereal::NameValuePair>) {
       added = add_field(field.value, version);
@@ -131,29 +190,21 @@ class ArchiveDescriber : public cereal::OutputArchive<ArchiveDescriber, cereal::
       added = add_field(*field.field, std::max(version, field.version));
       if (added != nullptr) as_far_as_possible([&] { added->set_default(detail::encode_default(field)); });
     } else if constexpr (is_instance_of<T, cereal::base_class> || is_instance_of<T, cereal::virtual_base_class>) {
-      if constexpr (can_archive_default<std::remove_cvref_t<decltype(*field.base_ptr)>>()) {
-        OutputArchive::operator()(*field.base_ptr);
+      if constexpr (has_serialize<std::remove_cvref_t<decltype(*field.base_ptr)>>()) {
+        add_fields_of(*field.base_ptr);
       } else {
         add_field(*field.base_ptr, version);
       }
     } else {
       const void* const place = std::addressof(field);
-      const bool is_member = reinterpret_cast<std::uintptr_t>(place) - open_.back().address < open_.back().size;
-      added = &open_.back().value->add_field(is_member ? place : nullptr, version);
+      SchemaWalk::Open& owner = walk_.open.back();
+      const bool is_member = reinterpret_cast<std::uintptr_t>(place) - owner.address < owner.size;
+      owner.needs_input = owner.needs_input || !is_member;
+      if (is_member && !std::is_empty_v<T>) owner.bytes_archived += sizeof(T);
+      added = &owner.value->add_field(is_member ? place : nullptr, version);
       describe(field, *added);
     }
     return added;
-  }
-
-  template <class T>
-  void describe(const T& value, SchemaValue& into) {
-    const void* const type = &tag_of_type<T>;
-    if (const auto outer = std::ranges::find(open_, type, &Open::type); outer != open_.end())
-      return into.set_type("recursion" + std::to_string(open_.end() - outer));
-    if (++values_ > max_values) return;
-    open_.push_back({type, reinterpret_cast<std::uintptr_t>(std::addressof(value)), sizeof(T), &into});
-    as_far_as_possible([&] { this->describe_content(value, into); });
-    open_.pop_back();
   }
 
   template <class T>
@@ -186,9 +237,14 @@ class ArchiveDescriber : public cereal::OutputArchive<ArchiveDescriber, cereal::
       describe_pair<typename T::value_type, typename T::error_type>("expected", into);
     } else if constexpr (is_instance_of<T, std::variant>) {
       describe_variant<T>(into, std::make_index_sequence<std::variant_size_v<T>>());
-    } else if constexpr (can_archive_default<T>()) {
+    } else if constexpr (is_instance_of<T, std::chrono::time_point> || is_instance_of<T, std::queue> ||
+                         is_instance_of<T, std::priority_queue>) {
       into.set_type("struct");
-      OutputArchive::operator()(value);
+      SavingDescriber(walk_).add_fields_of(value);
+    } else if constexpr (has_serialize<T>()) {
+      into.set_type("struct");
+      walk_.open.back().may_leave = true;
+      add_fields_of(value);
     } else if constexpr (std::is_empty_v<T>) {
       into.set_type("struct");
     }
@@ -230,8 +286,9 @@ class ArchiveDescriber : public cereal::OutputArchive<ArchiveDescriber, cereal::
     (describe_type<std::variant_alternative_t<Numbers, T>>(into.add_alternative(sign_of_alternative<T>(Numbers))), ...);
   }
 
-  std::vector<Open> open_;  // from the outermost value to the one that is being described
-  std::size_t values_ = 0;
+  SchemaWalk& walk_;
 };
 
 }  // namespace keel::detail
+
+CEREAL_SETUP_ARCHIVE_TRAITS(keel::detail::LoadingDescriber, keel::detail::SavingDescriber)

@@ -27,6 +27,8 @@ class SchemaValue {
   SchemaValue& add_alternative(std::string sign);
 
   void set_type(std::string type) { type_ = std::move(type); }
+  // More fields may follow those that were added.
+  void set_incomplete() { is_incomplete_ = true; }
   void set_label(std::string_view label);
   void set_default(std::string_view bytes);
   // `function` is the compiler's name of a function whose only template argument is the enumerator.
@@ -53,6 +55,7 @@ class SchemaValue {
   std::string label_;    // from CEREAL_NVP
   std::string sign_;     // only of an alternative
   std::string enumerators_;
+  bool is_incomplete_ = false;
   const void* place_ = nullptr;
   std::list<SchemaValue> parts_;
   std::map<std::uint32_t, std::size_t> field_counts_;  // by version

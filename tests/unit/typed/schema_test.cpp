@@ -131,6 +131,45 @@ TEST(TypedSchema, SavesNoValueThatTheProgramHasNotMade) {
   EXPECT_THAT(schema_of<WallTime>(), HasSubstr("seconds="));
 }
 
+struct Owner {
+  std::unique_ptr<int> number;
+  template <class Archive>
+  void serialize(Archive& archive) {
+    if constexpr (Archive::is_loading::value) number = std::make_unique<int>();
+    ASSERT_NE(number, nullptr);
+    archive(*number);
+  }
+};
+struct Checked {
+  std::string name;
+  std::int64_t amount = 0;
+  void serialize(auto& archive) {
+    archive(name);
+    archive(amount);
+    EXPECT_GT(amount, 0);
+  }
+};
+struct Counted {
+  std::vector<int> items;
+  template <class Archive>
+  void serialize(Archive& archive) {
+    std::size_t count = Archive::is_saving::value ? items.size() : SIZE_MAX;
+    archive(count);
+    EXPECT_NE(count, SIZE_MAX);
+  }
+};
+struct NeverThrows {
+  int number = 0;
+  void serialize(auto& archive) noexcept { archive(number); }
+};
+
+TEST(TypedSchema, LoadsTheValuesThatItMakesUp) {
+  EXPECT_THAT(schema_of<Owner>(), HasSubstr("put.1\tint32"));
+  EXPECT_THAT(schema_of<Checked>(), HasSubstr("put.2\tint64"));
+  EXPECT_THAT(schema_of<NeverThrows>(), HasSubstr("put.1\tint32"));
+  EXPECT_GT((keel::detail::schema_of_type<CerealCodec, Counted>("put", 1).newest_version()), 1u);
+}
+
 template <std::size_t Size>
 struct Grid {
   static inline int visits = 0;
@@ -177,6 +216,15 @@ TEST(TypedSchema, IsDescribedOnce) {
   Putter<Grid<2>> second;
   EXPECT_EQ(first.machine_traits().parts.schema->describe(), second.machine_traits().parts.schema->describe());
   EXPECT_EQ(Grid<2>::visits, 1);
+}
+
+TEST(TypedSchema, SavesTheFirstStateThatTheProgramHasGiven) {
+  using State = Holder<std::pair<Owner, std::vector<Owner>>>;
+  State first;
+  first.held.first.number = std::make_unique<int>(7);
+  Putter<int, State> machine(std::move(first));
+  EXPECT_THAT(machine.machine_traits().parts.schema->describe(), HasSubstr("State.1.2[].1\tint32"));
+  EXPECT_EQ(*machine.state().held.first.number, 7);
 }
 
 // The machines outlive the nodes.
@@ -310,6 +358,36 @@ TEST_F(TypedReleases, UseUnmarkedPartsWithACommandThatCanSetATimer) {
   EXPECT_FALSE(try_start(3, release<Old>()));
 }
 
+template <bool IsNew>
+struct Expiring {
+  int cleared = 0;
+  void execute(int seconds, const Command& command) {
+    using Api = TypedApi<CerealCodec, 1, TypedCommand<"clear", Clear>>;
+    if (IsNew) (void)Api::schedule(command, "t", command.time() + std::chrono::seconds(seconds), Clear{});
+  }
+  void execute(Clear /*clear*/) { ++cleared; }
+  void serialize(auto& archive) { archive(cleared); }
+};
+
+TEST_F(TypedReleases, TakeTheStateOfAMemberThatCanReadATimer) {
+  using Old = Putter<int, Expiring<false>>;
+  using New = Putter<int, Expiring<true>, TypedCommand<"clear", Clear>>;
+  roll<Old>();
+  start(1, release<New>());
+  int fired = 0;
+  for (const std::uint64_t firing_leader : {1u, 2u}) {
+    lead(1);
+    ASSERT_TRUE(submit(1, Old::Calls::encode(20))->ok());
+    const Program old = release<Old>();
+    start(2, old);  // at its comparison, both old members get the timer
+    wait(5s);
+    lead(firing_leader);
+    wait(30s);
+    EXPECT_EQ(verify(1), "equal: agrees agrees agrees");
+    EXPECT_EQ(dynamic_cast<Old&>(*old.instead).state().cleared, ++fired);
+  }
+}
+
 TEST_F(TypedReleases, UseUnmarkedPartsOfTheStateWithAnyCommand) {
   using Old = Putter<int, Holder<std::variant<int>>>;
   using New = Putter<int, Holder<std::variant<int, Plain>>>;
@@ -367,6 +445,34 @@ TEST(TypedGroups, GoBackUntilSomethingNewIsUsed) {
   EXPECT_TRUE(stocks(open(std::type_identity<ShopMachine>())));
   EXPECT_FALSE(stocks(open(std::type_identity<Changed>())));
   EXPECT_TRUE(stocks(open(std::type_identity<OldShopMachine>())));
+}
+
+TEST(TypedGroups, AreImportedOnlyByAReleaseThatFitsTheBackup) {
+  using Old = Putter<int, Holder<Plain>>;
+  const TemporaryDirectory folder;
+  const ReservedPort port;
+  const auto make = [](const GroupInfo& group) -> std::unique_ptr<StateMachine> {
+    if (group.id == 8) return std::make_unique<Putter<int, Holder<Pay<Form::swapped>>>>();
+    return std::make_unique<Old>();
+  };
+  auto host = Host::open({.cluster = "shops",
+                          .id = 1,
+                          .hosts = {{1, "127.0.0.1:" + std::to_string(port.number())}},
+                          .directory = folder.path() / "host",
+                          .make_machine = make,
+                          .election_timeout = 50ms,
+                          .heartbeat_interval = 10ms});
+  ASSERT_TRUE(host && host->create_group({.id = 7, .voters = {1}}).get());
+  ASSERT_TRUE(host->group(7)->submit(Old::Calls::encode(1)).get());
+  const auto backup = folder.path() / "backup";
+  ASSERT_TRUE(host->group(7)->backup(backup).get());
+
+  const auto refused = host->import_group({.id = 8, .voters = {1}}, backup).get();
+  ASSERT_FALSE(refused);
+  EXPECT_EQ(refused.error().code, ErrorCode::invalid);
+  EXPECT_THAT(refused.error().message, HasSubstr("State.1.1 was"));
+  ASSERT_TRUE(host->import_group({.id = 9, .voters = {1}}, backup).get());
+  EXPECT_TRUE(host->group(9)->submit(Old::Calls::encode(1)).get());
 }
 
 }  // namespace
