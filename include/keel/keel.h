@@ -210,10 +210,14 @@ typedef struct keel_machine {
   // Only for a binding whose calls have the typed encoding of the Python package: see "Schemas" in
   // docs/internals/formats.md. Without `version_needed_for`, a call then needs the version that it names.
   const char* schema;
-  // Required with `schema`. Gets the cluster's schema before a command, if it has changed. The machine must read each
-  // call with only the parts that were recorded before its index.
+  // Required with `schema`. Gets the cluster's schema before a command or a snapshot, if it has changed. The machine
+  // must read each call with only the parts that were recorded before its index.
   int (*use_schema)(void* user, const char* recorded, size_t size, keel_buffer* reason);
 } keel_machine;
+
+// Only for a machine with a `schema` that cannot read this timer. Returns 1 if the replica will take the leader's state
+// instead, and 0 if the command must fail.
+int keel_command_report_unreadable(const keel_command* command);
 
 // ---- SQL, for a replica with `sqlite_file`
 
@@ -281,6 +285,12 @@ typedef struct keel_result {
 
 // A blocking function accepts NULL in place of `keel_result**` if you need no result.
 void keel_result_free(keel_result* result);
+// Only for the unit tests that a binding offers: what a cluster does with keel_machine::schema if all members have it,
+// and `version`. Fails with KEEL_INVALID if they would not start. Otherwise `data` replaces `recorded` and `index`
+// replaces `used_version` before `call`, which is the entry `index`, or NULL at a start. After `is_last`, no call
+// changes them.
+keel_error* keel_schema_follow(const char* schema, uint32_t version, const char* recorded, uint32_t used_version,
+                               const void* call, size_t size, uint64_t index, keel_result** result);
 // Gets either an error or a result; the other is NULL.
 typedef void (*keel_done)(void* user, const keel_error* error, const keel_result* result);
 

@@ -17,6 +17,7 @@ from ._errors import (Error, FailedError, InvalidError, NoLeaderError, Outcome, 
 from ._machine import Machine
 from ._submitter import Submitter
 from ._testing_run import TERM, Entry, Run, Saved
+from ._testing_schema import ClusterSchema
 from ._testing_timers import Timer
 from ._threads import Future
 
@@ -122,8 +123,8 @@ class Replica(_Direct, _replica.Replica):
         if a machine of the same class and version ends in another state, as `verify` would see it. After any error the
         old machine keeps running. Sessions and the results of `TypedMachine.on` stay usable.
 
-        Of a typed machine's schema, only the names are checked, whether used or not. The cluster's version never falls,
-        so to test a rollback, upgrade with the old `version`.
+        As in a cluster, a typed machine that would misread the recorded schema raises InvalidError, and one that lacks
+        a version that was used raises WrongVersionError.
         """
         with self._calling():
             if machine is self._machine:
@@ -133,11 +134,13 @@ class Replica(_Direct, _replica.Replica):
     def _boot(self, machine: Machine, version: int | None, before: Run | None) -> None:
         run = Run(machine, self._directory)
         version = run.version if version is None else as_number(version, "version", 32)
-        if run.version < self._version:
-            raise WrongVersionError(f"the cluster has machine version {self._version}, and this machine {run.version}")
-        if not self._version <= version <= run.version:
-            raise ValueError(f"invalid version {version}: expected {self._version} to {run.version}")
+        used = self._schema.used_version if before else 1
+        if run.version < used:
+            raise WrongVersionError(f"the cluster has machine version {used}, and this machine {run.version}")
+        if not used <= version <= run.version:
+            raise ValueError(f"invalid version {version}: expected {used} to {run.version}")
         machine._keel_before_open(self._directory)
+        schema = ClusterSchema(machine, version, self._schema if before else None)
         self._replay(run)
         if before is not None and (type(before.machine), before.version) == (type(machine), run.version):
             expected = before.fingerprint()
@@ -146,6 +149,7 @@ class Replica(_Direct, _replica.Replica):
                                   "state and the command, queries must change nothing, and load must restore all state")
         machine._keel_after_open(self._directory)
         self._run: Run = run
+        self._schema: ClusterSchema = schema
         self._machine, self._version = machine, version
 
     def _replay(self, run: Run) -> None:
@@ -175,7 +179,8 @@ class Replica(_Direct, _replica.Replica):
 
     def _append(self, content: bytes | Timer) -> Applied:
         self._index += 1
-        entry = Entry(content, self._index, self._now_ms(), self._version)
+        self._schema.admit(content if isinstance(content, bytes) else content.data, self._index)
+        entry = Entry(content, self._index, self._now_ms(), self._schema.used_version)
         self._log.append(entry)
         reply = self._run.apply(entry)
         if isinstance(content, bytes):

@@ -22,7 +22,7 @@ class BindingSchema final : public keel::detail::MachineSchema {
   [[nodiscard]] bool has_sign(std::string_view call, std::string_view sign) const override;
   bool follow(std::string_view recorded) override;
 
-  // On the machine's thread, before a command. Throws if the program's function fails.
+  // On the machine's thread, before a command or a snapshot. Throws if the program's function fails.
   void tell_machine();
 
  private:

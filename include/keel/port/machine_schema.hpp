@@ -4,7 +4,15 @@
 #include <string>
 #include <string_view>
 
+namespace keel {
+struct Command;
+}  // namespace keel
+
 namespace keel::detail {
+
+// A snapshot can bring a timer of another release. Returns whether the node will replace its state with the leader's,
+// and use no result from this command on. Otherwise the machine must stop.
+[[nodiscard]] bool report_unreadable_timer(const Command& command);
 
 // All functions are called on the node's executor, and do not use the state. A `call` may be any bytes.
 class MachineSchema {

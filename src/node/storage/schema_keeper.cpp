@@ -98,19 +98,11 @@ std::optional<std::string> SchemaKeeper::first_to_record() {
 
 std::optional<Error> SchemaKeeper::record_use(std::string_view call, std::uint32_t needed) {
   const std::uint32_t used = followed_->used_version();
-  const std::string_view command = stack.schema->command_of(call);
-  std::uint32_t wanted = stack.extends_schema ? own_ : needed;
-  const SchemaLine* part = nullptr;
-  bool may_set_new_timer = stack.extends_schema && std::ranges::any_of(triggers_, &SchemaLine::is_part);
-  for (const SchemaLine& line : triggers_) {
-    if (!line.command.empty() && line.command != command) continue;
-    if (!line.is_part()) {
-      wanted = std::max(wanted, line.since);
-      may_set_new_timer = may_set_new_timer || !line.types.empty();
-    } else if (line.sign.empty() || (part == nullptr && stack.schema->has_sign(call, line.sign))) {
-      part = &line;
-    }
-  }
+  const SchemaUse use = use_by(call, *stack.schema, triggers_);
+  const std::uint32_t wanted = std::max(use.version, stack.extends_schema ? own_ : needed);
+  const SchemaLine* const part = use.part;
+  const bool may_set_new_timer =
+      use.may_set_new_timer || (stack.extends_schema && std::ranges::any_of(triggers_, &SchemaLine::is_part));
 
   if (const std::uint32_t version = wanted > used ? std::min(wanted, offered_version()) : used; version > used) {
     const Member* const other = dissenter_of_own_version();

@@ -43,6 +43,21 @@ bool pattern_covers(std::string_view pattern, std::string_view text) {
 
 }  // namespace
 
+SchemaUse use_by(std::string_view call, const detail::MachineSchema& schema, const std::vector<SchemaLine>& triggers) {
+  const std::string_view command = schema.command_of(call);
+  SchemaUse use;
+  for (const SchemaLine& line : triggers) {
+    if (!line.command.empty() && line.command != command) continue;
+    if (!line.is_part()) {
+      use.version = std::max(use.version, line.since);
+      use.may_set_new_timer = use.may_set_new_timer || !line.types.empty();
+    } else if (line.sign.empty() || (use.part == nullptr && schema.has_sign(call, line.sign))) {
+      use.part = &line;
+    }
+  }
+  return use;
+}
+
 SchemaComparison::SchemaComparison(std::string_view own, std::string_view recorded, std::uint32_t used) : used_(used) {
   for (const std::string_view line : split_at('\n', own)) {
     const auto words = split_at('\t', line);

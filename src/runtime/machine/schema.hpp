@@ -11,6 +11,7 @@
 
 #include "keel/base/error.hpp"
 #include "keel/base/ids.hpp"
+#include "keel/port/machine_schema.hpp"
 
 namespace keel {
 
@@ -29,6 +30,15 @@ struct SchemaLine {
   [[nodiscard]] bool is_part() const { return kind <= Kind::attribute; }
   [[nodiscard]] bool fits_any_call() const { return command.empty() && sign.empty(); }
 };
+
+// What a call may use, among SchemaComparison::triggers.
+struct SchemaUse {
+  std::uint32_t version = 1;
+  const SchemaLine* part = nullptr;  // one of the new parts
+  bool may_set_new_timer = false;
+};
+[[nodiscard]] SchemaUse use_by(std::string_view call, const detail::MachineSchema& schema,
+                               const std::vector<SchemaLine>& triggers);
 
 class SchemaComparison {
  public:

@@ -58,6 +58,7 @@ class TimerMachine final : public ForwardingMachine, public std::enable_shared_f
   // The next three functions are valid only after `applied`.
   [[nodiscard]] const MachineStack& stack() const { return stack_; }
   [[nodiscard]] const TimerTable& table() const { return *table_; }
+  void allow_unreadable_timers() { table_->results().allow_unreadable(); }
   [[nodiscard]] const PassedOver& timers_passed_over() const { return table_->passed_over(); }
 
  private:

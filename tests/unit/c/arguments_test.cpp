@@ -24,10 +24,11 @@ TEST(CArguments, NullsAreInvalid) {
             keel_replica_backup, keel_replica_backup_async, keel_restore, keel_client_open, keel_client_close,
             keel_client_submit, keel_client_submit_async, keel_client_read, keel_client_read_async, keel_replica_follow,
             keel_client_follow, keel_consumer_next, keel_consumer_next_async, keel_consumer_read_snapshot,
-            keel_consumer_read_snapshot_async, keel_consumer_release, keel_consumer_release_async),
+            keel_consumer_read_snapshot_async, keel_consumer_release, keel_consumer_release_async, keel_schema_follow),
       ::testing::Each(KEEL_INVALID));
   EXPECT_EQ(with_nulls(keel_buffer_append), -1);
   EXPECT_EQ(with_nulls(keel_command_cancel), 0);
+  EXPECT_EQ(with_nulls(keel_command_report_unreadable), 0);
   EXPECT_EQ(with_nulls(keel_consumer_position), 0u);
   EXPECT_EQ(with_nulls(keel_leadership_token), 0u);
   EXPECT_EQ(with_nulls(keel_leadership_wait), 1);
