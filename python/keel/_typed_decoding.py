@@ -24,6 +24,7 @@ class Reader:
                  skips_unknown: bool = False) -> None:
         self.version = ANY_VERSION
         self.field = ""  # the outermost field that was begun last
+        self.absent: set[tuple[int, str]] = set()  # fields that have got their defaults, with the id() of their mapping
         self._data = data
         self._position = 0
         self._records = records
@@ -114,6 +115,7 @@ class Reader:
                     self.field = self.field if self._depth else name
                     raise Unfit(f"missing field {name!r}")
                 values[name] = field.default()
+                self.absent.add((id(fields), name))
         return values
 
     def _head(self) -> tuple[int, int]:

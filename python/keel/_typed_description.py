@@ -8,8 +8,10 @@ from ._typed_annotations import Catalog, without_marks
 from ._typed_encoding import ANY_VERSION, Field, Record, encode
 from ._typed_messages import Signature
 from ._typed_schema import Schema
-from ._typed_sight import may_reach, timers_of, version_seen_by
+from ._typed_sight import may_reach, names_in_methods, timers_of, version_seen_by
 from ._typed_words import escaped, words_of
+
+MENTIONED = "~"  # before the name of a part that is recorded only for its date, and may change or go
 
 
 class Line(NamedTuple):
@@ -51,7 +53,21 @@ def describe(schema: Schema, attributes: Mapping[str, Any], exceptions: Collecti
         lines += _lines_of_class(name, record, schema.catalog, is_named)
     if may_reach("version", (), schema.bases):  # the user's own `execute` also gets bytes that are no typed call
         lines.append(Line("sees", "", "timers", ANY_VERSION))
-    return [*lines, *_lines_of_stored_classes(lines, stored.records)]
+    return [*lines, *_lines_of_stored_classes(lines, stored.records),
+            *_lines_of_mentioned_classes(schema, {*schema.arguments.records, *stored.records})]
+
+
+def _lines_of_mentioned_classes(schema: Schema, named: set[str]) -> Iterator[Line]:
+    """A method may store or return a class that no annotation names. LateParts must know which fields are new."""
+    mentioned = Catalog(schema.scope)
+    for name in sorted(names_in_methods(schema.bases).intersection(schema.catalog.records)):
+        mentioned.offer(schema.catalog.records[name].kind)
+    yield Line("spare", f"{MENTIONED}*", "*")
+    for name in sorted(mentioned.records.keys() - named):
+        yield Line("attribute", MENTIONED + name, "class")
+        for key, field in mentioned.records[name].fields.items():
+            if field.since == 1:
+                yield Line("attribute", f"{MENTIONED}{name}.{key}", "field", owner=MENTIONED + name)
 
 
 def _lines_of_stored_classes(lines: list[Line], stored: Collection[str]) -> Iterator[Line]:

@@ -3,6 +3,7 @@
 A call is [version, name, {parameter: value}], and a reply is [status, content]. Sessions keep replies in the replicated
 state, so the reply to a command holds no text that could differ between releases or processes.
 """
+import copy
 import dataclasses
 import dis
 import inspect
@@ -138,6 +139,12 @@ class Signature:
         self._checks[parameter.name] = or_none(check) if parameter.default is None else check
         self.annotations[parameter.name] = Optional[checked] if parameter.default is None else checked
         self.fields[parameter.name] = catalog.field(annotation, default)
+
+    def writing(self, fields: dict[str, Field], records: Mapping[str, Record]) -> "Signature":
+        """A copy that encodes with these parameters and classes."""
+        other = copy.copy(self)
+        other.fields, other._records = fields, records
+        return other
 
     def add_classes_of_arguments(self, catalog: Catalog) -> None:
         for annotation in self.annotations.values():

@@ -11,7 +11,7 @@ import math
 from typing import Any, Callable, Collection, Mapping
 
 from ._typed_decoding import Reader
-from ._typed_description import Line, is_excepted, name_of_member
+from ._typed_description import MENTIONED, Line, is_excepted, name_of_member
 from ._typed_encoding import ANY_VERSION, Field, Record, Unfit
 from ._typed_schema import Schema
 from ._typed_words import may_fit
@@ -33,6 +33,13 @@ class Recorded:
         self.complete_version = ANY_VERSION
         self.complete_at = max((self._entries.get(line.name, {}).get(word, math.inf)
                                 for line in self._own for word in line.types.split(" ")), default=0)
+        # For LateParts: the parts that came after their owners, with their entries.
+        self.late = {line.name.removeprefix(MENTIONED): self._entry_of(line.name) for line in own
+                     if line.kind in ("part", "attribute") and not is_excepted(line.name, exceptions)
+                     and self._entry_of(line.name) > self._entry_of(line.owner or "self")}
+
+    def _entry_of(self, name: str) -> float:
+        return min(self._entries.get(name, {}).values(), default=math.inf)
 
     def view_for(self, call: bytes, index: int, version: int) -> "View | None":
         """None if the call cannot have a part that was missing then."""

@@ -51,6 +51,9 @@ class Schema:
             raise unfit.within(name)
         self._by_function[declaration.function] = self.signatures[name]
 
+    def signature_of(self, declaration: Declaration) -> Signature:
+        return self._by_function[declaration.function]
+
     def encode(self, declaration: Declaration, args: tuple[Any, ...], kwargs: dict[str, Any]) -> bytes:
         return self._by_function[declaration.function].encode_call(args, kwargs)
 

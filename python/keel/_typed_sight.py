@@ -55,6 +55,12 @@ def may_reach(wanted: str, methods: Iterable[str], bases: list[type]) -> bool:
     return _names_used(wanted, methods, bases) is None
 
 
+def names_in_methods(bases: list[type]) -> set[str]:
+    functions = (each for base in bases for member in vars(base).values() for each in _functions_in(member))
+    return {name for each in functions if isinstance(each, types.FunctionType)
+            for code in _with_nested(each.__code__) for name in code.co_names + code.co_freevars}
+
+
 def _names_used(wanted: str, methods: Iterable[str], bases: list[type]) -> set[str] | None:
     """The names in these methods, and in those that they name. None if they may reach `wanted`."""
     if any(name in vars(base) for base in bases for name in ("execute", "version_needed_for", "__getattr__")):

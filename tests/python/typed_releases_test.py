@@ -6,6 +6,7 @@ import types
 import unittest
 
 import keel
+from keel import testing
 from keel._typed_sight import version_seen_by
 from sole import LONG, Sole, admin_page, until
 
@@ -65,6 +66,10 @@ WIDER = [(("mode:", "note: str = '', mode:"), "[]"), (("GREEN", "GREEN BLUE"), "
          (("tuple[str,", "tuple[str | int,"), "[], more=(1, Right.READ)"),
          (("weight: int", "weight: float"), "[], more={'weight': 0.5}"),
          (("# field", "\n@dataclasses.dataclass\nclass Big(Job): pass"), "[Big()]")]
+# A release that stores and returns jobs, and unmarked additions that no command fills.
+STORING = (("self.command.time > 0", "Job()"), ("-> int", "-> Job"), ("len(self.added)", "Job()"),
+           ('rule.schedule("t", 0)', 'rule.schedule("t", 1e10)'))
+UNFILLED = (("# field", "title: str = ''"), ("# member", "extra = {}"), ("rule(self)", "rule(self, why: str = '')"))
 
 
 def release(*changes):
@@ -192,6 +197,15 @@ class Releases(Sole):
                 self.assertRaisesRegex(keel.InvalidError, f"{name} is gone", self.start, *stored)
                 self.assertEqual(self.start(*stored, change).add([]), 4)
 
+    def test_unmarked_additions_with_their_defaults_do_not_change_the_past(self):
+        app = self.start(*STORING, closing_snapshot_time=0)
+        app.add([])
+        app.later()
+        self.replica.verify(timeout=LONG)
+        app.add([])
+        self.assertEqual(len(self.start(*STORING, *UNFILLED).all()), 2)
+        self.assertEqual(len(self.start(*STORING).all()), 2)
+
     def test_an_own_execute_sees_the_new_version(self):
         self.start().add([])
         self.upgrade(("    @keel.query", "    def execute(self, command):\n        return b'%d' % command.version "
@@ -204,6 +218,49 @@ class Releases(Sole):
         self.start(again).rule()
         app = self.start(again, SECOND)
         until(lambda: app.all() == [2])
+
+
+class InUnitTests(unittest.TestCase):
+    def setUp(self):
+        self.replica = testing.Replica(release(*STORING).App())
+        self.restart().add([])
+
+    def restart(self, *changes):
+        kind = release(*STORING, *changes).App
+        self.replica.restart(kind())
+        return kind.on(self.replica)
+
+    def test_a_release_that_would_misread_is_refused(self):
+        self.assertRaisesRegex(keel.InvalidError, "Job.size was", self.restart, ("size: int", "size: str"))
+
+    def test_the_way_back_ends_with_the_first_use(self):
+        note = ("rule(self)", "rule(self, note: str = '')")
+        for change in (SECOND, note):
+            self.restart(change).add([])
+            self.restart()
+        self.restart(note).rule()
+        self.assertRaisesRegex(keel.InvalidError, "note", self.restart)
+        self.restart(note, SECOND).reset()
+        self.assertRaises(keel.WrongVersionError, self.restart, note)
+
+    def test_a_new_field_of_a_class_without_an_annotation_does_not_change_a_reply(self):
+        returned = (ORDER, ("self.added.append(self.command.version)", "return Order(Stage.OPEN)"))
+        self.restart(*returned).rule()
+        self.restart(*returned, ("# order", "note: str = ''")).rule()
+        self.replica.snapshot()
+        self.restart()
+
+    def test_snapshots_get_unmarked_additions_once_those_are_recorded(self):
+        before = self.replica.machine.save()
+        for _ in ("replayed", "loaded"):
+            app = self.restart(*UNFILLED)
+            self.assertEqual(self.replica.machine.save(), before)
+            self.replica.snapshot()
+        app.later()
+        for _ in ("executed", "loaded"):
+            self.assertRegex(self.replica.machine.save(), b"(?s)title.*extra")
+            self.replica.snapshot()
+            self.restart(*UNFILLED)
 
 
 def beside(old, new):
