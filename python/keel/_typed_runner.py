@@ -4,6 +4,7 @@ import threading
 from pathlib import Path
 from typing import Any, Callable, TypeVar
 
+from . import _abi
 from ._arguments import Data
 from ._errors import InvalidError, WrongVersionError
 from ._faults import is_local_fault
@@ -11,6 +12,7 @@ from ._machine import Command
 from ._typed_decoding import Reader, UnknownName
 from ._typed_description import Line
 from ._typed_encoding import ANY_VERSION, OverBudget, querying
+from ._typed_late import LateParts
 from ._typed_messages import (MALFORMED, TOO_NEW, UNHANDLED, UNKNOWN, Declaration, Signature, begin_call, failure,
                               is_worded_by_python, name_of, version_of)
 from ._typed_recorded import EarlierReader, Recorded, View
@@ -45,6 +47,7 @@ class Runner:
         self.has_replica = False  # one has opened with this machine
         self.description: list[Line] = []  # these two are set when a replica opens
         self.directory: Path | None = None
+        self.late = LateParts(schema.catalog.records)
         self._recorded: Recorded | None = None
         self._needs_all_timers = False
         self._machine = machine
@@ -67,12 +70,14 @@ class Runner:
     def use_schema(self, text: bytes) -> None:
         recorded = Recorded(text, self.description, self._schema)
         self._recorded = recorded if text and recorded.complete_at else None
+        self.late.follow(recorded.late)
         # A timer that is set with plain bytes may have those of a client, which must not stop the replica.
         self._needs_all_timers = (bool(text) and all(line.kind != "exception" for line in self.description)
                                   and not may_reach("schedule", self._schema.signatures, self._schema.bases))
 
     def execute(self, command: Command) -> bytes:
         self._command, self._thread = command, threading.get_ident()
+        self.late.index = command.index
         try:
             view, recorded = None, self._recorded
             # A timer has the bytes that this release gives it, also in a replay.
@@ -112,6 +117,8 @@ class Runner:
             name = signature.name if signature else ""
             self._report(logging.WARNING, name, "malformed", f"malformed command {name!r}: {str(problem)!r:.300}")
             return failure(MALFORMED, reader.field)
+        if self.late.complete_at and is_command and self.command.index < self.late.complete_at:
+            signature = self.late.signature(signature)
         reply = self._invoke(signature, args, kwargs, version)
         if is_command:
             self._runs[name] += 1
@@ -122,6 +129,8 @@ class Runner:
     def _stop_if_timer(self, problem: str) -> None:
         """A snapshot can bring the timer of another release. ImportError counts as a fault of this replica alone."""
         if self._needs_all_timers and self.command.is_timer:
+            if self.command._address and _abi.with_gil("command_report_unreadable")(self.command._address):
+                return
             raise ImportError(f"cannot read the timer at index {self.command.index} ({problem}): start the release "
                               "that has set it, or list what is gone in schema_exceptions")
 
@@ -191,6 +200,8 @@ class Runner:
         command.schedule(id, time, call)
 
     def encode(self, declaration: Declaration, args: tuple[Any, ...], kwargs: dict[str, Any]) -> bytes:
+        if self.is_executing and self.command.index < self.late.complete_at:
+            return self.late.signature(self._schema.signature_of(declaration)).encode_call(args, kwargs)
         return self._schema.encode(declaration, args, kwargs)
 
     def decode(self, declaration: Declaration, reply: bytes) -> Any:

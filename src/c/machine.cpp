@@ -149,6 +149,7 @@ void Machine::execute_run(std::span<const Command> commands, Replies& replies) {
 }
 
 Result<std::unique_ptr<SnapshotSource>> Machine::snapshot() {
+  if (schema_ != nullptr) schema_->tell_machine();
   if (functions_.save_piece == nullptr) return SimpleMachine::snapshot();
   return save_in_pieces(functions_, thread_);
 }

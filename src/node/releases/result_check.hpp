@@ -11,7 +11,7 @@ namespace keel {
 
 struct ResultCheckNeeds {
   Runtime& node;
-  const TimerMachine& machine;
+  TimerMachine& machine;
   Messenger& messenger;
   Applier& applier;
   MachineState& state;
@@ -35,7 +35,9 @@ struct ResultCheckNeeds {
 // reads, for which it pauses at the entry where the message ends.
 class ResultCheck : private ResultCheckNeeds {
  public:
-  explicit ResultCheck(const ResultCheckNeeds& needs) : ResultCheckNeeds(needs) {}
+  explicit ResultCheck(const ResultCheckNeeds& needs) : ResultCheckNeeds(needs) {
+    if (is_on_) machine.allow_unreadable_timers();
+  }
 
   void run() {
     if (is_on_) exchange_results();

@@ -4,6 +4,7 @@
 
 #include "core/base/byte_text.hpp"
 #include "core/wire/checksum.hpp"
+#include "keel/port/machine_schema.hpp"
 #include "runtime/machine/timer_table.hpp"
 
 namespace keel {
@@ -20,8 +21,21 @@ void Command::record_result(std::string_view result) const {
   if (timers != nullptr && format_level >= format_with_host_facts) timers->results().record(index, result);
 }
 
+bool detail::report_unreadable_timer(const Command& command) {
+  return command.is_timer() && command.timers != nullptr && command.format_level >= format_with_host_facts &&
+         command.timers->results().record_unreadable(command.index);
+}
+
+bool BatchResults::record_unreadable(Index index) {
+  if (allows_unreadable_) unreadable_.push_back(index);
+  return allows_unreadable_;
+}
+
+bool BatchResults::is_unreadable(Index index) const { return std::ranges::binary_search(unreadable_, index); }
+
 void BatchResults::begin(std::span<const Command> commands) {
   if (commands.empty()) return;
+  unreadable_.clear();
   first_ = commands.front().index;
   hashes_.assign(commands.back().index - first_ + 1, 0);
 }

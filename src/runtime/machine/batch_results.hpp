@@ -23,11 +23,18 @@ class BatchResults {
   // 0 if the entry has no result.
   [[nodiscard]] std::uint32_t hash_at(Index index) const { return has(index) ? hashes_[index - first_] : 0; }
 
+  // See `detail::report_unreadable_timer`. The node allows that before the first batch.
+  void allow_unreadable() { allows_unreadable_ = true; }
+  [[nodiscard]] bool record_unreadable(Index index);
+  [[nodiscard]] bool is_unreadable(Index index) const;
+
  private:
   [[nodiscard]] bool has(Index index) const { return index >= first_ && index - first_ < hashes_.size(); }
 
   Index first_;
   std::vector<std::uint32_t> hashes_;
+  bool allows_unreadable_ = false;
+  std::vector<Index> unreadable_;
 };
 
 }  // namespace keel
