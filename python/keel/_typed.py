@@ -221,6 +221,6 @@ def _finish(machine: TypedMachine) -> None:
     if any(vars(base).get("__slots__") for base in _bases_of(kind)):
         raise TypeError(f"cannot save the __slots__ of {kind.__name__}: remove them, or define save and load")
     try:
-        runner.state = State(machine, schema.catalog, schema.attribute_versions, _not_saved(kind))
+        runner.state = State(machine, schema.catalog, schema.attribute_versions, _not_saved(kind), runner.late)
     except Unfit as unfit:
         raise TypeError(f"cannot save {kind.__name__}.{unfit}. {NOT_SAVED_HINT}") from None

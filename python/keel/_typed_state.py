@@ -9,9 +9,9 @@ from typing import Any, Collection, Mapping
 from ._typed_annotations import Catalog, globals_of, since_of, without_marks
 from ._typed_decoding import Reader
 from ._typed_encoding import BUILT_IN, Field, QuietDefaults, StateWriter, Unfit, encode, encode_default, is_record
+from ._typed_late import LateParts
 
 _START = b"\x83\1"  # an array of three, and the format
-_PLAIN = Field()
 NOT_SAVED_HINT = "If it is not part of the replicated state, name the attribute in not_saved"
 
 
@@ -66,10 +66,11 @@ class State:
     """Saves and loads the attributes of one machine. Its methods raise Unfit."""
 
     def __init__(self, machine: object, catalog: Catalog, versions: Mapping[str, int],
-                 not_saved: Collection[str]) -> None:
+                 not_saved: Collection[str], late: LateParts) -> None:
         """For a machine that has just been initialized."""
         self._attributes = vars(machine)
         self._records = catalog.records
+        self._late = late
         self._not_saved = not_saved
         self._caches = {name for base in type(machine).__mro__ for name in vars(base)
                         if isinstance(inspect.getattr_static(type(machine), name), functools.cached_property)}
@@ -96,8 +97,9 @@ class State:
 
     def save(self, budget: float = float("inf")) -> bytes:
         values = self._saved()
-        writer = StateWriter(self._records, _START, budget)
-        writer.fields({name: self._fields.get(name, _PLAIN) for name in values}, values)
+        writer = StateWriter(self._late.records(), _START, budget)
+        writer.fields({name: self._fields.get(name) or self._late.attribute(name, lambda: self._decode(self._first)[0])
+                       for name in values}, values)
         writer.data += encode([name for name in self._first_names if name not in values], {})
         writer.finish()
         return bytes(writer.data)
@@ -108,7 +110,8 @@ class State:
 
     def load(self, snapshot: bytes) -> None:
         """An attribute that the snapshot lacks gets its first value. Nothing changes if the snapshot is not valid."""
-        values, deleted = self._decode(snapshot)
+        values, deleted, absent = self._decode(snapshot)
+        self._late.loaded(set(self._first_names).difference(values), absent)
         values = {**self._decode(self._first)[0], **values}
         for name in (*self._saved(), *self._caches):
             self._attributes.pop(name, None)
@@ -118,7 +121,7 @@ class State:
     def _saved(self) -> dict[str, Any]:
         return {name: self._attributes[name] for name in sorted(self._attributes) if name not in self._not_saved}
 
-    def _decode(self, snapshot: bytes) -> tuple[dict[str, Any], list[str]]:
+    def _decode(self, snapshot: bytes) -> tuple[dict[str, Any], list[str], set[tuple[int, str]]]:
         if not snapshot.startswith(_START):
             raise Unfit("this is not the snapshot of a TypedMachine")
         reader = Reader(snapshot, self._records, is_state=True)
@@ -127,4 +130,4 @@ class State:
         values = {reader.text(): reader.value() for _ in range(reader.map())}
         deleted = [reader.text() for _ in range(reader.array())]
         reader.end()
-        return values, deleted
+        return values, deleted, reader.absent

@@ -410,7 +410,13 @@ template <ArchiveRules Rules>
 struct CerealCodecWith {
   template <class T>
   static void describe(std::type_identity<T> /*type*/, SchemaValue& into) {
-    ArchiveDescriber().describe_type<T>(into);
+    SchemaWalk walk;
+    LoadingDescriber(walk).describe_type<T>(into);
+  }
+  template <class T>
+  static void describe_value(const T& value, SchemaValue& into) {
+    SchemaWalk walk;
+    SavingDescriber(walk).describe(value, into);
   }
 
   template <class T>

@@ -98,7 +98,7 @@ class TypedMachine : public SimpleMachine {
     const auto status = static_cast<detail::ReplyStatus>(reply[1]);
     if (status == detail::ReplyStatus::unknown || status == detail::ReplyStatus::malformed) {
       const auto call = detail::parse_call(command.text());
-      if (call && detail::was_accepted(command, *call))
+      if (call && detail::was_accepted(command, *call) && !detail::report_unreadable_timer(command))
         throw std::runtime_error(detail::unreadable_message(command, *call));
     }
     command.record_result(reply);
@@ -145,7 +145,8 @@ class TypedMachine : public SimpleMachine {
 #else
     const bool is_derived = true;
 #endif
-    return {.parts = {.schema = &own_schema_, .is_derived = is_derived}, .records_results = true};
+    static auto* const schema = new OwnSchema(state_);  // never destroyed, because a replica may outlive `main`
+    return {.parts = {.schema = schema, .is_derived = is_derived}, .records_results = true};
   }
 
  protected:
@@ -156,10 +157,9 @@ class TypedMachine : public SimpleMachine {
  private:
   class OwnSchema final : public detail::MachineSchema {
    public:
-    [[nodiscard]] std::string describe() const override {
-      static const std::string text = describe_all();
-      return text;
-    }
+    explicit OwnSchema(const State& first) : text_(describe_all(first)) {}
+
+    [[nodiscard]] std::string describe() const override { return text_; }
     [[nodiscard]] std::string_view command_of(std::string_view bytes) const override {
       const auto call = detail::parse_call(bytes);
       return call ? call->name : std::string_view();
@@ -172,12 +172,14 @@ class TypedMachine : public SimpleMachine {
     }
 
    private:
-    static std::string describe_all() {
+    static std::string describe_all([[maybe_unused]] const State& first) {
       std::string text;
       Api::visit_all([&]<class Call>(Call /*declaration*/) {
         if constexpr (Call::is_command) describe_command<Call>(text);
       });
-      detail::schema_of_type<Codec, State>("", 1).write(text);
+      detail::SchemaValue state("", 1);
+      if constexpr (requires { Codec::describe_value(first, state); }) Codec::describe_value(first, state);
+      state.write(text);
       if constexpr (requires { State::schema_exceptions; }) {
         for (const auto& name : State::schema_exceptions)
           detail::SchemaValue::write_exception(text, name);
@@ -203,6 +205,8 @@ class TypedMachine : public SimpleMachine {
       call.write(text);
       call.write_seen_version(text, takes_command ? Api::version : result.newest_version(), takes_command);
     }
+
+    const std::string text_;
   };
 
   // Passes the call's declaration and value to `use`. A call is read as the release of its own version would read it,
@@ -251,7 +255,6 @@ class TypedMachine : public SimpleMachine {
   }
 
   State state_{};
-  OwnSchema own_schema_;
 };
 
 }  // namespace keel
