@@ -58,7 +58,7 @@ void ResultCheck::note_result(const Entry& entry, const Envelope* envelope, Repl
     hash = 1;
   if (entry.kind == EntryKind::timer && machine.table().results().is_unreadable(entry.index) &&
       entry.index > std::min(node.options().accept_results_up_to, node.last_index_at_start()))
-    proof.found_change("it cannot read a timer of another release, so the state", entry.index);
+    proof.timer_is_unreadable(entry.index);
   own_.add(entry.index, hash);
   if (hash != 0) last_result_ = entry.index;
   if (raft.role() == RoleName::leader && entry.term == raft.term() && state.is_proven()) {

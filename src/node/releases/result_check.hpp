@@ -36,7 +36,8 @@ struct ResultCheckNeeds {
 class ResultCheck : private ResultCheckNeeds {
  public:
   explicit ResultCheck(const ResultCheckNeeds& needs) : ResultCheckNeeds(needs) {
-    if (is_on_) machine.allow_unreadable_timers();
+    // A database could not undo the loss of the timer, if it turns out that no member can read it.
+    if (is_on_ && machine.stack().is_in_memory) machine.allow_unreadable_timers();
   }
 
   void run() {

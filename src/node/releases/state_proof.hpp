@@ -85,6 +85,9 @@ class StateProof : private StateProofNeeds {
     if (state.is_proven() || has_reloaded_) verdict_.agreed(count);
   }
   void result_differs(Index index, ReleaseVerdict::Difference difference);
+  void timer_is_unreadable(Index index) {
+    found_change("it cannot read a timer of another release, so the state", index, verdict_.may_serve());
+  }
   void peer_runs_fix(NodeId peer);
   void forget_release_of(NodeId peer) { peers_with_fix_.erase(peer); }
   // Appends a report, also from the log's reserve. False if that is not possible now.
