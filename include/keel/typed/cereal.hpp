@@ -49,7 +49,9 @@
 #include <cereal/types/variant.hpp>
 #include <cereal/types/vector.hpp>
 
+#include "keel/typed/cereal_entries.hpp"
 #include "keel/typed/cereal_schema.hpp"
+#include "keel/typed/snapshot_draft.hpp"
 
 namespace keel {
 namespace detail {
@@ -110,6 +112,19 @@ class ArchiveWriter : public cereal::OutputArchive<ArchiveWriter, cereal::AllowE
   ArchiveWriter(std::string* bytes, std::uint32_t version, ArchiveRules rules)
       : OutputArchive(this), ArchiveLimits(rules), bytes_(bytes), version_(version) {}
 
+  // Appends `value` to a draft, and finds the version that it needs in the same pass. `limits` has the value's depth.
+  template <class T>
+  static void draft(const T& value, ArchiveLimits limits, SnapshotDraft& into,
+                    const std::shared_ptr<DraftTotals>& totals) {
+    Drafting drafting{into, totals};
+    ArchiveWriter archive(&into.tail().bytes, totals->version_needed, limits.rules());
+    static_cast<ArchiveLimits&>(archive) = limits;
+    archive.drafting_ = &drafting;
+    archive(value);
+    totals->version_needed = std::max(totals->version_needed, archive.version());
+    totals->elements += archive.elements() - limits.elements();
+  }
+
   void write(const void* data, std::size_t size) {
     if (bytes_ != nullptr && size > 0) bytes_->append(static_cast<const char*>(data), size);
   }
@@ -125,9 +140,28 @@ class ArchiveWriter : public cereal::OutputArchive<ArchiveWriter, cereal::AllowE
   template <class T>
   void write_later(const LaterField<T>& later) {
     if (bytes_ == nullptr && later.version > version_ && !is_same(*later.field, later.before)) version_ = later.version;
-    if (later.version <= version_) (*this)(*later.field);
+    if (later.version <= version_) {
+      (*this)(*later.field);
+    } else if (drafting_ != nullptr) {
+      draft_later(later);
+    }
   }
   [[nodiscard]] std::uint32_t version() const { return version_; }
+
+  template <class Map>
+  void write_map(const Map& map) {
+    (*this)(cereal::make_size_tag(static_cast<cereal::size_type>(map.size())));
+    if (drafting_ != nullptr && !drafting_->is_tentative) {
+      const ArchiveLimits& limits = *this;
+      map.freeze_into(drafting_->draft, [limits, totals = drafting_->totals](const auto& entry, SnapshotDraft& into) {
+        ArchiveWriter::draft(cereal::make_map_item(entry.first, entry.second), limits, into, totals);
+      });
+      bytes_ = &drafting_->draft.tail().bytes;
+    } else if (map.size() <= max_map_size_) {
+      for (const auto& [key, value] : map)
+        (*this)(cereal::make_map_item(key, value));
+    }
+  }
 
   // `signs` gets those of the alternatives that the value's variants hold.
   void collect_signs(std::set<std::string>& signs) { signs_ = &signs; }
@@ -139,23 +173,52 @@ class ArchiveWriter : public cereal::OutputArchive<ArchiveWriter, cereal::AllowE
   // Replaces cereal's function. The highest bit says that the object follows, and 0 is the null pointer.
   // NOLINTNEXTLINE(readability-identifier-naming,bugprone-derived-method-shadowing-base-method)
   std::uint32_t registerSharedPointer(const std::shared_ptr<const void>& pointer) {
+    if (pointer && drafting_ != nullptr && drafting_->is_tentative)
+      throw cereal::Exception("the numbers of later pointers depend on whether this one is left out");
     return rules().shares_objects || !pointer ? OutputArchive::registerSharedPointer(pointer) : 0x8000'0001;
   }
 
  private:
+  struct Drafting {
+    SnapshotDraft& draft;
+    const std::shared_ptr<DraftTotals>& totals;
+    bool is_tentative = false;  // within a TentativeField
+  };
+
+  template <class T>
+  void draft_later(const LaterField<T>& later) {
+    if (!drafting_->is_tentative && !is_same(*later.field, later.before)) {
+      version_ = later.version;
+      (*this)(*later.field);
+    } else if (later.version <= drafting_->totals->newest_version) {
+      std::vector<TentativeField>& fields = drafting_->draft.tail().tentative;
+      const std::size_t position = fields.size();
+      fields.push_back({.offset = bytes_->size(), .size = 0, .version = later.version});
+      const ArchiveLimits limits = *this;
+      const bool was_tentative = std::exchange(drafting_->is_tentative, true);
+      (*this)(*later.field);
+      drafting_->is_tentative = was_tentative;
+      static_cast<ArchiveLimits&>(*this) = limits;  // elements that may be left out do not count
+      fields[position].size = bytes_->size() - fields[position].offset;
+    }
+  }
+
   // Not with `==`, which may look at only an id, and is wrong for -0.0 and NaN.
   template <class T>
   [[nodiscard]] bool is_same(const T& left, const T& right) const {
     if constexpr (std::is_integral_v<T> || std::is_same_v<T, std::string>) {
       return left == right;
     } else {
-      const auto bytes_of = [this](const T& value) {
+      const auto bytes_of = [this](const T& value, std::size_t max_map_size) {
         std::string bytes;
-        ArchiveWriter(&bytes, std::numeric_limits<std::uint32_t>::max(), rules())(value);
+        ArchiveWriter archive(&bytes, std::numeric_limits<std::uint32_t>::max(), rules());
+        archive.max_map_size_ = max_map_size;
+        archive(value);
         return bytes;
       };
       try {
-        return bytes_of(left) == bytes_of(right);
+        const std::string expected = bytes_of(right, max_map_size_);
+        return bytes_of(left, expected.size()) == expected;
       } catch (const cereal::Exception&) {
         return false;  // a pointer may lead to a long chain, which is flat in the whole state
       }
@@ -165,6 +228,9 @@ class ArchiveWriter : public cereal::OutputArchive<ArchiveWriter, cereal::AllowE
   std::string* bytes_;
   std::uint32_t version_;
   std::set<std::string>* signs_ = nullptr;
+  Drafting* drafting_ = nullptr;
+  // For `is_same`: a larger SnapshotMap differs in its size already, so its entries are left out.
+  std::size_t max_map_size_ = std::numeric_limits<std::size_t>::max();
 };
 
 // Reads the fields up to `version` from any bytes. Throws cereal::Exception.
@@ -316,6 +382,12 @@ void load(ArchiveReader& archive, std::expected<T, E>& value) {
   } else if constexpr (!std::is_void_v<T>) {
     archive(*value);
   }
+}
+
+template <class Key, class Value, class Less>
+void save(ArchiveWriter& archive, const SnapshotMap<Key, Value, Less>& map) {
+  [[maybe_unused]] const auto must_compile = &EntryCheck::check<std::pair<const Key, Value>>;
+  archive.write_map(map);
 }
 
 // cereal would create all elements before it reads one, so a wrong size would cost that many times `sizeof(T)`. It
@@ -477,6 +549,17 @@ struct CerealCodec : detail::CerealCodecWith<detail::rules_for_state> {
   using ForCalls = detail::CerealCodecWith<detail::rules_for_calls>;
 };
 
+namespace detail {
+
+template <>
+struct Drafter<CerealCodec> {
+  template <class T>
+  static void write(const T& state, SnapshotDraft& draft, const std::shared_ptr<DraftTotals>& totals) {
+    ArchiveWriter::draft(state, ArchiveLimits(rules_for_state), draft, totals);
+  }
+};
+
+}  // namespace detail
 }  // namespace keel
 
 CEREAL_SETUP_ARCHIVE_TRAITS(keel::detail::ArchiveReader, keel::detail::ArchiveWriter)

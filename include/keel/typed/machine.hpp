@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <stdexcept>
 #include <string>
@@ -15,6 +16,7 @@
 #include "keel/port/simple_machine.hpp"
 #include "keel/typed/api.hpp"
 #include "keel/typed/schema.hpp"
+#include "keel/typed/state_saver.hpp"
 
 namespace keel {
 namespace detail {
@@ -55,7 +57,8 @@ SchemaValue schema_of_type(std::string_view command, std::uint32_t since) {
 //   std::int64_t answer(const Balance& query) const;
 //
 // The rules of SimpleMachine::execute apply: an exception stops the machine, so return a refusal as a result, such as a
-// std::expected. A snapshot is the `State` in the encoding of the API's codec.
+// std::expected. A snapshot is the `State` in the encoding of the API's codec. Commands wait while it is encoded,
+// except for the entries of each SnapshotMap (keel/typed/snapshot_map.hpp).
 //
 // `version_needed_for` keeps unknown and malformed commands out of the log, so a wrapper or an override must call it.
 // If one is in the log, another release has accepted it, and the machine stops rather than lose it. Bytes that are no
@@ -113,11 +116,16 @@ class TypedMachine : public SimpleMachine {
 
   // A field of a later version is left out while no such field is in use, so that the earlier release can load the
   // snapshot. Throws std::logic_error if the state uses a field of a later version than the API has.
+  //
+  // An override that returns other bytes is saved in one piece. If the state has a SnapshotMap, each snapshot finds
+  // that out with a first call, in which this function returns a placeholder.
   [[nodiscard]] std::optional<std::string> save() const override {
+    if constexpr (requires(detail::SnapshotDraft& draft) { detail::Drafter<Codec>::write(state_, draft, nullptr); }) {
+      const auto write = [this](auto& draft, auto& totals) { detail::Drafter<Codec>::write(state_, draft, totals); };
+      if (auto drafted = saver_.try_draft(Api::version, write)) return drafted;
+    }
     const std::uint32_t needed = Codec::version_needed_for(state_);
-    if (needed > Api::version)
-      throw std::logic_error("the state has a field of version " + std::to_string(needed) +
-                             ": raise that of the TypedApi");
+    detail::check_state_version(needed, Api::version);
     std::string bytes = detail::begin_snapshot(needed);
     Codec::encode(state_, needed, bytes);
     return bytes;
@@ -126,6 +134,8 @@ class TypedMachine : public SimpleMachine {
     const auto value = detail::parse_snapshot(snapshot);
     return value && value->version <= Api::version && Codec::decode(value->bytes, value->version, state_);
   }
+  Result<std::unique_ptr<SnapshotSource>> snapshot() override { return saver_.snapshot_of(*this); }
+  void use_node_executor(Executor* executor) override { saver_.use_executor(executor); }
 
   // Return a lower one to keep the way back to the previous release open.
   [[nodiscard]] std::uint32_t machine_version() const override { return Api::version; }
@@ -255,6 +265,7 @@ class TypedMachine : public SimpleMachine {
   }
 
   State state_{};
+  detail::StateSaver saver_;
 };
 
 }  // namespace keel
