@@ -40,7 +40,8 @@ class Host:
 
     def next_piece(self, offset: int) -> bytes:
         if offset == 0:
-            self._saving = iter(self.machine.save_stream()) if _has(self.machine, "save_stream") else self._slices()
+            self._saving = (iter(self.machine.save_stream()) if _has(self.machine, "save_stream")
+                            else self.machine._keel_save_in_pieces() or self._slices())
         parts, size, end = [], 0, time.monotonic() + _SLICE
         for part in self._saving:
             parts.append(as_bytes(part, "a piece from save_stream"))

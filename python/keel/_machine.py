@@ -2,7 +2,7 @@
 import abc
 import weakref
 from pathlib import Path
-from typing import IO, Iterable
+from typing import IO, Iterable, Iterator
 
 from . import _abi
 from ._arguments import Data, as_bytes, as_seconds
@@ -133,6 +133,10 @@ class Machine(abc.ABC):
     def digest(self) -> int:
         """A hash of the state, of 64 bits, with which replicas compare it. `hash()` differs between processes."""
         raise NotImplementedError
+
+    def _keel_save_in_pieces(self) -> Iterator[bytes] | None:
+        """The bytes of `save` in the manner of `save_stream`, if Keel itself has defined `save`."""
+        return None
 
     def _keel_before_open(self, directory: Path) -> None:
         """Called by Replica, which does not open if this raises an exception."""

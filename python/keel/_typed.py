@@ -3,7 +3,7 @@ import abc
 import sys
 import threading
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, ClassVar, Collection, TypeVar, cast, get_origin
+from typing import TYPE_CHECKING, Any, ClassVar, Collection, Iterator, TypeVar, cast, get_origin
 
 from ._arguments import Data, ReadLevel
 from ._errors import InvalidError
@@ -123,6 +123,9 @@ class TypedMachine(Machine, metaclass=_Checked):
         except Unfit as unfit:
             raise ValueError(f"invalid snapshot for {type(self).__name__}: {unfit}") from None
 
+    def _keel_save_in_pieces(self) -> Iterator[bytes] | None:
+        return _pieces_of(self) if getattr(self.save, "__func__", None) is TypedMachine.save else None
+
     def _keel_before_open(self, directory: Path) -> None:
         if self._keel_runner.has_replica and not isinstance(self, SqliteStore):
             raise InvalidError(f"another replica has run this {type(self).__name__}, so it would get each command "
@@ -202,6 +205,13 @@ def _state_of(machine: TypedMachine) -> State:
     if state is None:
         raise TypeError("TypedMachine's save and load work after __init__, in a class that does not define both")
     return state
+
+
+def _pieces_of(machine: TypedMachine) -> Iterator[bytes]:
+    try:
+        yield from _state_of(machine).save_in_pieces()
+    except Unfit as unfit:
+        raise TypeError(f"cannot save {type(machine).__name__}.{unfit}") from None
 
 
 def _finish(machine: TypedMachine) -> None:

@@ -129,15 +129,15 @@ def encode(value: Any, records: Mapping[str, Record], max_version: int = ANY_VER
     return bytes(writer.data)
 
 
-def encode_default(value: Any, records: Mapping[str, Record], limit: float = float("inf")) -> bytes:
-    """For `Field.left_out`. May raise Unfit if that takes more than `limit` bytes."""
-    writer = _DefaultWriter(records, limit)
+def encode_default(value: Any, records: Mapping[str, Record]) -> bytes:
+    """For `Field.left_out`."""
+    writer = DefaultWriter(records, float("inf"))
     writer.value(value)
     return bytes(writer.data)
 
 
 @functools.lru_cache(maxsize=4096)
-def _encoded_name(name: str) -> bytes:
+def encoded_name(name: str) -> bytes:
     return encode(name, {})
 
 
@@ -187,18 +187,26 @@ class Writer:
                 else:
                     self.version = max(self.version, field.since)
         self._head(MAP, len(values))
+        self._named(values)
+
+    def _named(self, values: Mapping[str, Any]) -> None:
         for name, value in values.items():
-            self.data += _encoded_name(name)
+            self.data += encoded_name(name)
             try:
                 self.value(value)
             except Unfit as unfit:
                 raise unfit.within(f".{name}")
 
     def _is_default(self, value: Any, field: Field) -> bool:
+        writer = self._default_writer(len(field.left_out or b""))
         try:
-            return encode_default(value, self._records, len(field.left_out or b"")) == field.left_out
+            writer.value(value)
         except Unfit:
             return False
+        return writer.data == field.left_out
+
+    def _default_writer(self, limit: int) -> "Writer":
+        return DefaultWriter(self._records, limit)
 
     def _refer_to(self, value: Any) -> bool:
         """Writes a reference if the value was written before. Messages have none."""
@@ -307,19 +315,25 @@ class Writer:
         self._object(record.kind.__name__, 1)
         if isinstance(value, enum.Enum):
             self.value(value.value if isinstance(value, enum.Flag) else value.name)
-            return
-        for name in getattr(value, "__dict__", ()):
-            if name not in record.fields and name != "__orig_class__" and not isinstance(
-                    getattr(record.kind, name, None), functools.cached_property):
-                raise Unfit(f"the attribute {name} is not a field of {record.kind.__name__}, and would be lost")
+        else:
+            self.fields(record.fields, self._fields_of(value, record))
+
+    def _fields_of(self, value: Any, record: Record) -> dict[str, Any]:
+        check_attributes(value, record)
         try:
-            values = {name: getattr(value, name) for name in record.fields}
+            return {name: getattr(value, name) for name in record.fields}
         except AttributeError as error:
             raise Unfit(str(error)) from None
-        self.fields(record.fields, values)
 
 
-class _DefaultWriter(Writer):
+def check_attributes(value: Any, record: Record) -> None:
+    for name in getattr(value, "__dict__", ()):
+        if name not in record.fields and name != "__orig_class__" and not isinstance(
+                getattr(record.kind, name, None), functools.cached_property):
+            raise Unfit(f"the attribute {name} is not a field of {record.kind.__name__}, and would be lost")
+
+
+class DefaultWriter(Writer):
     """Leaves out no field, and gives up early: the value may lead to the whole state, and back to itself."""
 
     def __init__(self, records: Mapping[str, Record], limit: float) -> None:

@@ -4,11 +4,12 @@ import copy
 import functools
 import inspect
 import logging
-from typing import Any, Collection, Mapping
+from typing import Any, Collection, Iterator, Mapping
 
 from ._typed_annotations import Catalog, globals_of, since_of, without_marks
 from ._typed_decoding import Reader
 from ._typed_encoding import BUILT_IN, Field, QuietDefaults, StateWriter, Unfit, encode, encode_default, is_record
+from ._typed_frozen import FrozenWriter
 from ._typed_late import LateParts
 
 _START = b"\x83\1"  # an array of three, and the format
@@ -98,11 +99,25 @@ class State:
     def save(self, budget: float = float("inf")) -> bytes:
         values = self._saved()
         writer = StateWriter(self._late.records(), _START, budget)
-        writer.fields({name: self._fields.get(name) or self._late.attribute(name, lambda: self._decode(self._first)[0])
-                       for name in values}, values)
-        writer.data += encode([name for name in self._first_names if name not in values], {})
+        writer.fields(self._fields_for(values), values)
+        writer.data += self._deleted_names(values)
         writer.finish()
         return bytes(writer.data)
+
+    def save_in_pieces(self) -> Iterator[bytes]:
+        """What `save` would return at the first piece. After an error, `save` runs too, because it names the place."""
+        values = self._saved()
+        try:
+            writer = FrozenWriter(self._late.records(), _START, values)
+        except Unfit:
+            yield self.save()
+            return
+        try:
+            writer.fields(self._fields_for(values), values)
+            yield from writer.pieces(self._deleted_names(values))
+        except Unfit:
+            self.save()
+            raise
 
     def try_snapshot(self, budget: float) -> None:
         """Saves the state, and reads that without loading it."""
@@ -120,6 +135,13 @@ class State:
 
     def _saved(self) -> dict[str, Any]:
         return {name: self._attributes[name] for name in sorted(self._attributes) if name not in self._not_saved}
+
+    def _fields_for(self, values: Mapping[str, Any]) -> dict[str, Field]:
+        return {name: self._fields.get(name) or self._late.attribute(name, lambda: self._decode(self._first)[0])
+                for name in values}
+
+    def _deleted_names(self, values: Mapping[str, Any]) -> bytes:
+        return encode([name for name in self._first_names if name not in values], {})
 
     def _decode(self, snapshot: bytes) -> tuple[dict[str, Any], list[str], set[tuple[int, str]]]:
         if not snapshot.startswith(_START):

@@ -1,6 +1,8 @@
 """A typed machine that has loaded a snapshot behaves like the one that has saved it."""
+import collections
 import dataclasses
 import datetime
+import enum
 import functools
 import json
 import re
@@ -8,6 +10,7 @@ import unittest
 from typing import Annotated
 
 import keel
+from keel._hosting import Host
 
 
 @dataclasses.dataclass(eq=False)
@@ -32,6 +35,13 @@ class Denied(Exception):
     why: str
 
 
+class Colour(enum.Enum):
+    RED = 1
+
+
+Point = collections.namedtuple("Point", "x y")
+
+
 class Holder(keel.TypedMachine):
     def __init__(self, value=None):
         self.value = value
@@ -45,10 +55,61 @@ class Holder(keel.TypedMachine):
         return datetime.datetime.fromtimestamp(seconds, datetime.timezone.utc).year
 
 
+def saved_by_replica(machine, after_first_piece=lambda: None):
+    host = Host(machine, ".", None)
+    saved = host.next_piece(0)
+    after_first_piece()
+    while piece := host.next_piece(len(saved)):
+        saved += piece
+    return saved
+
+
 def copy_of(value):
-    loaded = Holder()
-    loaded.load(Holder(value).save())
+    machine, loaded = Holder(value), Holder()
+    assert saved_by_replica(machine) == machine.save()
+    loaded.load(machine.save())
     return loaded.value
+
+
+class Pieces(unittest.TestCase):
+    FIRST_PIECE = bytes(1 << 18)
+
+    def test_later_changes_do_not_show(self):
+        ann, bob, hidden = User("ann"), User("bob", friends=["eve"]), [1]
+        ordered = collections.OrderedDict({ann: 1, "b": 2})
+        ordered.move_to_end(ann)
+        containers = [[ann], {bob: ann}, {(1, Link(2)), frozenset([3]), Colour.RED}, bytearray(b"ab"), ordered,
+                      collections.deque([1], 5), collections.Counter("aab"), collections.defaultdict(list, a=[1])]
+        machine = Holder([self.FIRST_PIECE, containers, (Link(Point(hidden, datetime.date.min)),)])
+        machine.word = "last"
+        expected = machine.save()
+
+        def change():
+            for container in (*containers, hidden, bob.friends, machine.value):
+                container.clear()
+            ann.friends.extend(range(100))
+            ann.name, ann.boss, machine.word = "other", bob, object()
+
+        self.assertTrue(saved_by_replica(machine, change) == expected)
+
+    def test_later_pieces_are_encoded_later_and_errors_name_their_place(self):
+        machine, began = Holder(), []
+        machine.value = [self.FIRST_PIECE, {User("ann")}]
+        with self.assertRaisesRegex(TypeError, r"Holder.value\[1\]: a member of a set"):
+            saved_by_replica(machine, lambda: began.append(True))
+        self.assertTrue(began)
+        machine.value = [User("ann")]
+        machine.value[0].age = 5
+        self.assertRaisesRegex(TypeError, r"value\[0\]: the attribute age", saved_by_replica, machine)
+        machine.value = {"key": object()}
+        self.assertRaisesRegex(TypeError, r"value\['key'\]: cannot encode", saved_by_replica, machine)
+
+    def test_a_subclass_keeps_the_bytes_of_its_own_save(self):
+        class Marked(Holder):
+            def save(self):
+                return b"own" + super().save()
+
+        self.assertEqual(saved_by_replica(Marked()), Marked().save())
 
 
 class Snapshots(unittest.TestCase):
