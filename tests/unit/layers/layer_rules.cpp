@@ -45,7 +45,7 @@ const std::map<std::string, LayerNames> built_on = {
     {"offline/groups", {"offline", "multi"}},
     {"replica", {"offline/groups", "client/thread"}},
     {"typed", {"replica"}},
-    {"recipes", {"replica"}},
+    {"recipes", {"typed"}},
     {"c/headers", {}},
     {"c", {"c/headers", "recipes", "sqlite"}},
     {"sim", {"node", "storage", "transport", "machine", "events"}},
