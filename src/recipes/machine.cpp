@@ -9,7 +9,10 @@
 #include <utility>
 
 #include "core/base/byte_text.hpp"
+#include "core/base/try.hpp"
+#include "keel/base/assert.hpp"
 #include "keel/port/simple_machine.hpp"
+#include "keel/port/snapshot_source.hpp"
 #include "recipes/state/state.hpp"
 #include "runtime/machine/catching.hpp"
 #include "runtime/machine/compat/undeclared_traits.hpp"
@@ -35,6 +38,26 @@ class NoOwnMachine final : public SimpleMachine {
   bool load(std::string_view state) override { return state.empty(); }
 };
 
+// `first` has `size` bytes, and `rest` follows them.
+class JoinedSource final : public SnapshotSource {
+ public:
+  JoinedSource(std::unique_ptr<SnapshotSource> first, std::uint64_t size, std::unique_ptr<SnapshotSource> rest)
+      : first_(std::move(first)), left_(size), rest_(std::move(rest)) {}
+
+  void read(std::size_t max_bytes, Completion<std::vector<std::byte>> done) override {
+    if (left_ == 0) return rest_->read(max_bytes, std::move(done));
+    first_->read(max_bytes, [this, done = std::move(done)](Result<std::vector<std::byte>> piece) mutable {
+      if (piece) left_ -= piece->size();
+      done(std::move(piece));
+    });
+  }
+
+ private:
+  const std::unique_ptr<SnapshotSource> first_;
+  std::uint64_t left_;
+  const std::unique_ptr<SnapshotSource> rest_;
+};
+
 }  // namespace
 
 // Has the state, and divides each batch between it and the inner machine, in the order of the log.
@@ -45,8 +68,8 @@ class RecipeMachine::Impl final : public detail::RecipeReporter {
   void apply(std::span<Command> commands, Index up_to, Completion<Replies> done);
   [[nodiscard]] std::string answer(std::string_view bytes) const;
   [[nodiscard]] RecipeReport report(std::size_t limit) const override;
-  // With the head; empty if the recipes were never used.
-  [[nodiscard]] std::vector<std::byte> save() const;
+  // Puts the state with its head before `rest`, unless the recipes were never used.
+  [[nodiscard]] std::unique_ptr<SnapshotSource> snapshot_before(std::unique_ptr<SnapshotSource> rest) const;
   void replace(recipes::State state, Index index);
   [[nodiscard]] std::uint64_t digest() const;
   [[nodiscard]] std::uint64_t executed() const { return executed_; }
@@ -157,13 +180,22 @@ RecipeReport RecipeMachine::Impl::report(std::size_t limit) const {
   return state_.report(limit);
 }
 
-std::vector<std::byte> RecipeMachine::Impl::save() const {
+std::unique_ptr<SnapshotSource> RecipeMachine::Impl::snapshot_before(std::unique_ptr<SnapshotSource> rest) const {
   const std::shared_lock lock(mutex_);
-  if (!state_.was_used()) return {};
-  std::vector<std::byte> bytes(recipes_head_size);
-  state_.save(bytes);
-  std::ranges::copy(recipes_head(bytes.size() - recipes_head_size), bytes.begin());
-  return bytes;
+  if (!state_.was_used()) return rest;
+  recipes::Draft draft;
+  const std::uint64_t size = state_.save(draft);
+  auto state = make_snapshot_source([this, draft = std::move(draft), left = size]() mutable -> Result<std::string> {
+    const std::shared_lock reading(mutex_);
+    std::string piece;
+    KEEL_TRY(catching([&] {
+      piece = draft.take_piece().bytes;
+      left -= piece.size();
+      KEEL_ASSERT(draft.empty() == (left == 0), "the recipes know the size of their snapshot");
+    }));
+    return piece;
+  });
+  return prepend(recipes_head(size), std::make_shared<JoinedSource>(std::move(state), size, std::move(rest)));
 }
 
 void RecipeMachine::Impl::replace(recipes::State state, Index index) {
@@ -216,7 +248,7 @@ void RecipeMachine::apply(std::span<Command> commands, Index up_to, Completion<R
 Result<std::unique_ptr<SnapshotSource>> RecipeMachine::snapshot() {
   auto own = inner().snapshot();
   if (!own) return own;
-  return prepend(impl_->save(), std::move(*own));
+  return impl_->snapshot_before(std::move(*own));
 }
 
 void RecipeMachine::restore(std::unique_ptr<SnapshotSource> source, Index index, Completion<void> done) {

@@ -127,7 +127,10 @@ const Maps::Stored* Maps::find(const std::string& map, const std::string& key) c
 void Maps::insert(const std::string& map, const std::string& key, Stored stored) {
   bytes_.add(map, cost_of(map, key, stored.value));
   if (stored.expires != never) deadlines_.emplace(stored.expires, map, key);
-  maps_[map].emplace(key, std::move(stored));
+  auto& items = maps_[map];
+  if (items.empty()) saved_bytes_ += saved_size(map) + saved_number_size;
+  saved_bytes_ += saved_size(key) + stored.saved_bytes();
+  items.emplace(key, std::move(stored));
 }
 
 void Maps::remove(const std::string& map, const std::string& key) {
@@ -135,9 +138,12 @@ void Maps::remove(const std::string& map, const std::string& key) {
   if (stored == nullptr) return;
   bytes_.remove(map, cost_of(map, key, stored->value));
   if (stored->expires != never) deadlines_.erase({stored->expires, map, key});
+  saved_bytes_ -= saved_size(key) + stored->saved_bytes();
   auto& items = maps_.at(map);
   items.erase(key);
-  if (items.empty()) maps_.erase(map);
+  if (!items.empty()) return;
+  saved_bytes_ -= saved_size(map) + saved_number_size;
+  maps_.erase(map);
 }
 
 // A map keeps no more changes than it would if it were the only one.
@@ -156,16 +162,14 @@ void Maps::record(Change change) {
   }
 }
 
-void Maps::save(ByteWriter& out) const {
-  write(out, std::uint64_t{maps_.size()});
-  for (const auto& [map, items] : maps_) {
-    write(out, map, std::uint64_t{items.size()});
-    for (const auto& [key, stored] : items)
-      write(out, key, stored);
-  }
-  write(out, last_dropped_, std::uint64_t{changes_.size()});
-  for (const Change& change : changes_)
-    write(out, change);
+std::uint64_t Maps::save(Draft& draft) const {
+  write_later(draft, maps_, [](Draft& later, const auto& items) { write_later(later, items); });
+  const auto save_changes = [this](ByteWriter& out) {
+    write(out, last_dropped_, std::uint64_t{changes_.size()});
+    for (const Change& change : changes_)
+      write(out, change);
+  };
+  return saved_bytes_ + write_now(draft, save_changes);
 }
 
 void Maps::load(ByteReader& in) {

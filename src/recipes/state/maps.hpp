@@ -1,12 +1,12 @@
 #pragma once
 
 #include <deque>
-#include <map>
 #include <optional>
 #include <set>
 #include <string>
 #include <tuple>
 
+#include "recipes/state/draft.hpp"
 #include "recipes/state/older_changes.hpp"
 #include "recipes/state/step.hpp"
 #include "recipes/state/tally.hpp"
@@ -29,7 +29,8 @@ class Maps {
   [[nodiscard]] std::uint64_t bytes() const { return bytes_.total(); }
   [[nodiscard]] std::uint64_t count() const { return maps_.size(); }
 
-  void save(ByteWriter& out) const;
+  // Returns the size of what it has appended.
+  std::uint64_t save(Draft& draft) const;
   // Only for an empty object.
   void load(ByteReader& in);
   void save_level_four(ByteWriter& out) const { older_->save(out); }
@@ -42,6 +43,7 @@ class Maps {
     WallTime expires = never;  // in lease time
 
     auto parts() { return std::tie(value, version, expires); }
+    [[nodiscard]] std::uint64_t saved_bytes() const { return saved_size(value) + 2 * saved_number_size; }
   };
   struct Change {
     std::string map;
@@ -59,7 +61,8 @@ class Maps {
   void remove(const std::string& map, const std::string& key);
   void record(Change change);
 
-  std::map<std::string, std::map<std::string, Stored>> maps_;
+  SnapshotMap<std::string, SnapshotMap<std::string, Stored>> maps_;
+  std::uint64_t saved_bytes_ = saved_number_size;                       // of `maps_`
   std::set<std::tuple<WallTime, std::string, std::string>> deadlines_;  // with the map and the key
   ByteTally bytes_;
   std::deque<Change> changes_;  // the oldest first

@@ -98,6 +98,8 @@ const Queues::Stored* Queues::delivered(const std::string& queue, std::uint64_t 
 
 void Queues::insert(const std::string& queue, std::uint64_t id, Stored job) {
   Jobs& jobs = queues_[queue];
+  if (jobs.by_id.empty()) saved_bytes_ += saved_size(queue) + saved_number_size;
+  saved_bytes_ += sizeof id + job.saved_bytes();
   bytes_.add(queue, cost_of(queue, {}, job.payload));
   jobs.order_of(job).emplace(job.time, id);
   if (!job.is_ready) (job.is_taken() ? leases_ : delays_).emplace(job.time, id, queue);
@@ -110,17 +112,17 @@ Queues::Stored Queues::extract(const std::string& queue, std::uint64_t id) {
   bytes_.remove(queue, cost_of(queue, {}, job.payload));
   jobs.order_of(job).erase({job.time, id});
   if (!job.is_ready) (job.is_taken() ? leases_ : delays_).erase({job.time, id, queue});
-  if (jobs.by_id.empty()) queues_.erase(queue);
+  saved_bytes_ -= sizeof id + job.saved_bytes();
+  if (jobs.by_id.empty()) {
+    saved_bytes_ -= saved_size(queue) + saved_number_size;
+    queues_.erase(queue);
+  }
   return job;
 }
 
-void Queues::save(ByteWriter& out) const {
-  write(out, std::uint64_t{queues_.size()});
-  for (const auto& [queue, jobs] : queues_) {
-    write(out, queue, std::uint64_t{jobs.by_id.size()});
-    for (const auto& [id, job] : jobs.by_id)
-      write(out, id, job);
-  }
+std::uint64_t Queues::save(Draft& draft) const {
+  write_later(draft, queues_, [](Draft& later, const Jobs& jobs) { write_later(later, jobs.by_id); });
+  return saved_bytes_;
 }
 
 void Queues::load(ByteReader& in) {

@@ -1,10 +1,10 @@
 #pragma once
 
-#include <map>
 #include <set>
 #include <string>
 #include <tuple>
 
+#include "recipes/state/draft.hpp"
 #include "recipes/state/step.hpp"
 #include "recipes/state/tally.hpp"
 #include "runtime/machine/recipe_report.hpp"
@@ -30,7 +30,8 @@ class Queues {
   [[nodiscard]] WallTime next_delayed() const { return first_time(delays_); }
   [[nodiscard]] std::uint64_t bytes() const { return bytes_.total(); }
 
-  void save(ByteWriter& out) const;
+  // Returns the size of what it has appended.
+  std::uint64_t save(Draft& draft) const;
   // Only for an empty object.
   void load(ByteReader& in);
 
@@ -43,12 +44,13 @@ class Queues {
     std::uint64_t deliveries = 0;
 
     auto parts() { return std::tie(payload, time, is_ready, token, deliveries); }
+    [[nodiscard]] std::uint64_t saved_bytes() const { return saved_size(payload) + 1 + 3 * saved_number_size; }
     [[nodiscard]] bool is_taken() const { return !is_ready && token != 0; }
   };
   using Order = std::set<std::tuple<WallTime, std::uint64_t>>;                   // with the job's id
   using Deadlines = std::set<std::tuple<WallTime, std::uint64_t, std::string>>;  // and with its queue
   struct Jobs {
-    std::map<std::uint64_t, Stored> by_id;
+    SnapshotMap<std::uint64_t, Stored> by_id;
     Order ready;
     Order delayed;
     Order taken;
@@ -64,7 +66,8 @@ class Queues {
   void insert(const std::string& queue, std::uint64_t id, Stored job);
   Stored extract(const std::string& queue, std::uint64_t id);
 
-  std::map<std::string, Jobs> queues_;
+  SnapshotMap<std::string, Jobs> queues_;
+  std::uint64_t saved_bytes_ = saved_number_size;  // of `queues_`
   Deadlines delays_;
   Deadlines leases_;
   ByteTally bytes_;

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "core/wire/checksum.hpp"
+#include "keel/base/assert.hpp"
 
 namespace keel::recipes {
 
@@ -15,17 +16,17 @@ std::optional<Outcome> Outcomes::find(const Request& request) const {
 
 void Outcomes::add(CommandId id, Index index, Outcome outcome) {
   by_id_.emplace(id, outcome);
-  order_.emplace_back(index, id);
+  order_.emplace_back(index, id, outcome);
   if (order_.size() <= max_kept) return;
-  last_dropped_ = order_.front().first;
-  by_id_.erase(order_.front().second);
+  last_dropped_ = std::get<Index>(order_.front());
+  by_id_.erase(std::get<CommandId>(order_.front()));
   order_.pop_front();
 }
 
 void Outcomes::save(ByteWriter& out) const {
   write(out, last_dropped_, std::uint64_t{order_.size()});
-  for (const auto& [index, id] : order_)
-    write(out, index, id, by_id_.at(id));
+  for (const auto& [index, id, outcome] : order_)
+    write(out, index, id, outcome);
 }
 
 void Outcomes::load(ByteReader& in) {
@@ -120,11 +121,15 @@ Outcome State::add_to_counter(const Request& command, Step& step) {
     return {Status::overflow};
   const std::uint64_t cost = cost_of(command.name, {}, {});
   if (!exists && !step.has_room_for(cost, 0, counter_bytes_)) return {Status::full};
-  if (!exists) counter_bytes_ += cost;
+  if (!exists) {
+    counter_bytes_ += cost;
+    saved_counter_bytes_ += saved_size(command.name) + saved_number_size;
+  }
   counters_[command.name] = static_cast<std::uint64_t>(sum);
   if (sum == 0) {
     counters_.erase(command.name);
     counter_bytes_ -= cost;
+    saved_counter_bytes_ -= saved_size(command.name) + saved_number_size;
   }
   return {Status::done, static_cast<std::uint64_t>(sum)};
 }
@@ -170,14 +175,23 @@ std::uint64_t State::digest() const {
 }
 
 void State::save(std::vector<std::byte>& bytes) const {
-  ByteWriter out(bytes);
-  write(out, last_command_, last_number_);
-  maps_.save(out);
-  locks_.save(out);
-  queues_.save(out);
-  write(out, std::uint64_t{counters_.size()});
-  for (const auto& [name, value] : counters_)
-    write(out, name, value);
+  Draft draft;
+  const std::uint64_t end = bytes.size() + save(draft);
+  while (!draft.empty())
+    ByteWriter(bytes).bytes(as_bytes(draft.take_piece().bytes));
+  KEEL_ASSERT(bytes.size() == end, "the recipes know the size of their snapshot");
+}
+
+std::uint64_t State::save(Draft& draft) const {
+  std::uint64_t size = write_now(draft, [this](ByteWriter& out) { write(out, last_command_, last_number_); });
+  size += maps_.save(draft);
+  size += write_now(draft, [this](ByteWriter& out) { locks_.save(out); });
+  size += queues_.save(draft);
+  write_later(draft, counters_);
+  return size + saved_counter_bytes_ + write_now(draft, [this](ByteWriter& out) { save_end(out); });
+}
+
+void State::save_end(ByteWriter& out) const {
   outcomes_.save(out);
   write(out, last_time_);
   if (!has_level_four_) return;
@@ -198,6 +212,7 @@ std::optional<State> State::load(ByteView bytes) {
     std::uint64_t value = 0;
     read(in, name, value);
     state.counter_bytes_ += cost_of(name, {}, {});
+    state.saved_counter_bytes_ += saved_size(name) + saved_number_size;
     in.require(state.counters_.emplace(std::move(name), value).second);
   });
   state.outcomes_.load(in);

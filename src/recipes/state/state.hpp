@@ -4,8 +4,10 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <tuple>
 #include <vector>
 
+#include "recipes/state/draft.hpp"
 #include "recipes/state/locks.hpp"
 #include "recipes/state/maps.hpp"
 #include "recipes/state/queues.hpp"
@@ -28,7 +30,7 @@ class Outcomes {
 
  private:
   std::map<CommandId, Outcome> by_id_;
-  std::deque<std::pair<Index, CommandId>> order_;  // the oldest first
+  std::deque<std::tuple<Index, CommandId, Outcome>> order_;  // the oldest first; `save` needs no lookups
   Index last_dropped_;
 };
 
@@ -53,6 +55,8 @@ class State {
   // A hash of a few totals, which costs nothing. It shows a replica that has missed a command, but not a changed value.
   [[nodiscard]] std::uint64_t digest() const;
 
+  // Returns the size of what it has appended. Locks, outcomes and changes have low bounds, and are encoded at once.
+  std::uint64_t save(Draft& draft) const;
   void save(std::vector<std::byte>& bytes) const;
   [[nodiscard]] static std::optional<State> load(ByteView bytes);
 
@@ -63,6 +67,7 @@ class State {
   void plan_check(Index index, Index seen);
   Outcome carry_out(const Request& command, Step& step);
   Outcome add_to_counter(const Request& command, Step& step);
+  void save_end(ByteWriter& out) const;
 
   Index last_command_;
   WallTime last_time_{};  // of a command or timer
@@ -72,8 +77,9 @@ class State {
   Maps maps_;
   Locks locks_;
   Queues queues_;
-  std::map<std::string, std::uint64_t> counters_;  // those that are not 0, in two's complement
+  SnapshotMap<std::string, std::uint64_t> counters_;  // those that are not 0, in two's complement
   std::uint64_t counter_bytes_ = 0;
+  std::uint64_t saved_counter_bytes_ = saved_number_size;
   Outcomes outcomes_;
 };
 

@@ -34,8 +34,7 @@ class ByteTally {
 };
 
 // The names of at most `limit` objects, the largest first, and equal ones in the order of their names.
-template <class Object>
-[[nodiscard]] std::vector<std::string> largest_of(const std::map<std::string, Object>& objects, std::size_t limit) {
+[[nodiscard]] std::vector<std::string> largest_of(const auto& objects, std::size_t limit) {
   std::multimap<std::size_t, const std::string*, std::greater<>> largest;
   for (const auto& [name, object] : objects) {
     if (largest.size() < limit || (limit > 0 && object.size() > largest.rbegin()->first))
