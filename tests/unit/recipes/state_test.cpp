@@ -235,6 +235,38 @@ TEST_F(RecipeStateAtLevelFour, ALeaseOutlastsAJumpOfTheLogTimeAndItsRepair) {
   EXPECT_EQ(now_, right + Milliseconds(9000) * 7 / 8);
 }
 
+TEST_F(RecipeState, ASnapshotInPiecesShowsNoLaterCommand) {
+  const auto change = [&](int number) {
+    const std::string name = std::to_string(number % 3);
+    const std::string key = std::to_string(number * 7 % 200);
+    const std::string value(3000, static_cast<char>(number));
+    execute({.operation = Operation::put_item, .name = name, .key = key, .value = value});
+    execute({.operation = Operation::erase_item, .name = name, .key = std::to_string(number % 50)});
+    execute({.operation = Operation::put_job, .name = name, .value = value});
+    execute({.operation = Operation::add_count, .name = key, .subject = 1});
+    const Outcome job = execute({.operation = Operation::take_job, .name = "1", .time = Milliseconds(9000)}).outcome;
+    execute({.operation = Operation::acknowledge, .name = name, .subject = job.number, .token = job.token});
+  };
+  int changes = 0;
+  while (changes < 300)
+    change(changes++);
+  std::vector<std::byte> expected;
+  state_.save(expected);
+
+  Draft draft;
+  EXPECT_EQ(state_.save(draft), expected.size());
+  std::string bytes;
+  int pieces = 0;
+  for (; !draft.empty(); ++pieces) {
+    if (pieces == 3) now_ -= Milliseconds(500);  // which rebuilds the queues
+    for (int count = 0; count < 20; ++count)
+      change(changes++);
+    bytes += draft.take_piece().bytes;
+  }
+  EXPECT_GE(pieces, 6);
+  EXPECT_TRUE(bytes == as_text(expected));
+}
+
 // The file has commands, each followed by its reply, and then the state after them, without the time at its end.
 TEST_F(RecipeState, KeepsTheBytesOfItsFirstRelease) {
   const std::string golden = test::whole_file(KEEL_SOURCE_DIR "/tests/golden/recipes/commands-and-state");
