@@ -1,77 +1,11 @@
-"""Writes a state in pieces, while commands change it.
-
-A state has plain dicts, lists and dataclasses, which report no change. So commands wait for a shallow copy of each
-object, which is several times faster than encoding the object. A forked process would need no such pause, but a
-library cannot know whether the program's other threads and libraries survive a fork.
-"""
-import collections
-import contextlib
-import enum
-import gc
+"""Writes a state in pieces, while commands change it."""
 import itertools
-import operator
-from typing import Any, Callable, Collection, Iterable, Iterator, Mapping
+from typing import Any, Iterable, Iterator, Mapping
 
-from ._typed_encoding import (BUILT_IN, MAP, DefaultWriter, Record, StateWriter, Unfit, Writer, check_attributes,
-                              encoded_name)
+from ._typed_copies import Copies
+from ._typed_encoding import MAP, DefaultWriter, Record, StateWriter, Writer, encoded_name
 
-Copies = dict[int, Any]  # by the id() of the original, which the copy of its parent keeps alive
-_PIECE = 4096  # bytes, which take less than a millisecond
-_flatten = itertools.chain.from_iterable
-_COPIERS: dict[type, Callable[[Any], Any]] = {
-    **{kind: kind.copy for kind in BUILT_IN if issubclass(kind, (dict, list, collections.deque))},
-    collections.OrderedDict: dict,  # a loop over an OrderedDict hashes its keys again, and those may change
-    bytearray: bytes, set: tuple, frozenset: tuple, tuple: tuple}
-_CONSTANTS = BUILT_IN.difference(_COPIERS)
-
-
-@contextlib.contextmanager
-def _without_collector() -> Iterator[None]:
-    """So many new objects would make the garbage collector search the whole state several times."""
-    with contextlib.ExitStack() as at_end:
-        if gc.isenabled():
-            at_end.callback(gc.enable)
-            gc.disable()
-        yield
-
-
-def _copy_records(values: Collection[Any], record: Record) -> list[Any]:
-    """The copy of a record is the tuple of its fields."""
-    if record.kind.__dictoffset__ and set(_flatten(map(vars, values))).difference(record.fields):
-        for value in values:
-            check_attributes(value, record)
-    try:
-        return list(zip(*(map(operator.attrgetter(name), values) for name in record.fields))) or [()] * len(values)
-    except AttributeError as error:
-        raise Unfit(str(error)) from None
-
-
-def _copy_each(values: Collection[Any], kind: type, records: Mapping[str, Record]) -> list[Any]:
-    if kind in _COPIERS:
-        return list(map(_COPIERS[kind], values))
-    record = records.get(kind.__name__)
-    if record is None or record.kind is not kind:
-        raise Unfit(f"cannot copy a value of type {kind.__name__}")
-    return _copy_records(values, record)
-
-
-def _copy_all(root: object, records: Mapping[str, Record]) -> Copies:
-    """This is the pause of a snapshot. It takes the objects of one class and depth together, so most loops run in C."""
-    copies: Copies = {}
-    waiting = [[root]]
-    while waiting:
-        values = waiting.pop()
-        for kind in set(map(type, values)) - _CONSTANTS:
-            if issubclass(kind, (int, enum.Enum)):  # such as a lock's token
-                continue
-            new = {key: value for value in values if type(value) is kind and (key := id(value)) not in copies}
-            made = _copy_each(new.values(), kind, records)
-            copies.update(zip(new, made))
-            if kind is not bytearray:
-                waiting.append(list(_flatten(made)))
-            if kind in _COPIERS and issubclass(kind, dict):
-                waiting.append(list(_flatten(map(dict.values, made))))
-    return copies
+_PIECE = 4096  # bytes, which take about a millisecond
 
 
 class _CopyWriter(Writer):
@@ -79,7 +13,7 @@ class _CopyWriter(Writer):
     _copies: Copies
 
     def _compound(self, value: Any, kind: type) -> None:
-        super()._compound(self._copies.get(id(value), value), kind)
+        super()._compound(self._copies.of(value), kind)
 
     def _fields_of(self, value: Any, record: Record) -> dict[str, Any]:
         return dict(zip(record.fields, value))
@@ -91,7 +25,7 @@ class _FrozenDefaultWriter(_CopyWriter, DefaultWriter):
         self._copies = copies
 
     def _refer_to(self, value: Any) -> bool:
-        return super()._refer_to(self._copies.get(id(value), value))
+        return super()._refer_to(self._copies.of(value))
 
 
 class FrozenWriter(_CopyWriter, StateWriter):
@@ -103,9 +37,7 @@ class FrozenWriter(_CopyWriter, StateWriter):
 
     def __init__(self, records: Mapping[str, Record], start: bytes, root: object) -> None:
         super().__init__(records, start)
-        self._root = root
-        with _without_collector():
-            self._copies = _copy_all(root, records)
+        self._copies = Copies(root, records)
         self._open: list[tuple[Iterator[Any], int]] = []  # with the depth that is left there
 
     def pieces(self, before_postponed: bytes) -> Iterator[bytes]:
@@ -140,7 +72,7 @@ class FrozenWriter(_CopyWriter, StateWriter):
 
     def _pairs(self, pairs: Mapping[Any, Any]) -> None:
         self._head(MAP, len(pairs))
-        self._items(_flatten(pairs.items()))
+        self._items(itertools.chain.from_iterable(pairs.items()))
 
     def _named(self, values: Mapping[str, Any]) -> None:
         self._items(self._after_their_names(values))

@@ -35,6 +35,11 @@ class Denied(Exception):
     why: str
 
 
+@dataclasses.dataclass(slots=True)
+class Cell:
+    number: int
+
+
 class Colour(enum.Enum):
     RED = 1
 
@@ -81,12 +86,15 @@ class Pieces(unittest.TestCase):
         containers = [[ann], {bob: ann}, {(1, Link(2)), frozenset([3]), Colour.RED}, bytearray(b"ab"), ordered,
                       collections.deque([1], 5), collections.Counter("aab"), collections.defaultdict(list, a=[1])]
         machine = Holder([self.FIRST_PIECE, containers, (Link(Point(hidden, datetime.date.min)),)])
-        machine.word = "last"
+        cells = [Cell(number) for number in range(1024)]
+        machine.word, machine.with_cells = "last", [cells[::-1], cells]
         expected = machine.save()
 
         def change():
             for container in (*containers, hidden, bob.friends, machine.value):
                 container.clear()
+            for cell in cells:
+                cell.number = -1
             ann.friends.extend(range(100))
             ann.name, ann.boss, machine.word = "other", bob, object()
 
