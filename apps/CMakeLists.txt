@@ -72,10 +72,14 @@ else()
   install(TARGETS keelctl COMPONENT wheel EXCLUDE_FROM_ALL)
 endif()
 
-if(KEEL_BUILD_BENCH AND KEEL_WITH_SIM AND KEEL_WITH_SQLITE AND KEEL_WITH_ROCKSDB AND KEEL_WITH_LMDB)
+find_path(KEEL_CEREAL_INCLUDE cereal/cereal.hpp)
+if(KEEL_BUILD_BENCH AND KEEL_WITH_SIM AND KEEL_WITH_SQLITE AND KEEL_WITH_ROCKSDB AND KEEL_WITH_LMDB
+   AND KEEL_CEREAL_INCLUDE)
   add_subdirectory(keel-bench/etcd)
   keel_app(keel-bench server WITHOUT "etcd/|preload/"
-           LINKS keel_sqlite keel_rocksdb keel_lmdb keel_sim keel_c Boost::json bench_etcd app_keel-demo app_keelkv)
+           LINKS keel_sqlite keel_rocksdb keel_lmdb keel_sim keel_c keel_typed Boost::json bench_etcd app_keel-demo
+                 app_keelkv)
+  target_include_directories(app_keel-bench SYSTEM PRIVATE "${KEEL_CEREAL_INCLUDE}")
 endif()
 
 if(KEEL_WITH_SIM)

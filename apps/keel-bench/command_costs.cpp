@@ -6,6 +6,8 @@
 #include <cstdlib>
 #include <deque>
 #include <fstream>
+#include <memory>
+#include <optional>
 #include <sstream>
 #include <thread>
 
@@ -19,6 +21,8 @@
 #include "keel-bench/kernel_counters.hpp"
 #include "keel-bench/range_commands.hpp"
 #include "keel/replica/admin_client.hpp"
+#include "keel/typed/cereal.hpp"
+#include "keel/typed/machine.hpp"
 
 #if __has_include(<valgrind/callgrind.h>)
 #include <valgrind/callgrind.h>
@@ -40,13 +44,42 @@ using namespace std::chrono_literals;
 constexpr int slowness_before_counting = 4;
 constexpr int slowness_while_counting = 60;
 
+// The smallest typed machine with results, so that recording them has its largest share of the costs.
+struct AddText {
+  std::string text;
+  void serialize(auto& archive) { archive(CEREAL_NVP(text)); }
+};
+struct TextLength {
+  std::uint64_t total = 0;
+  std::uint64_t execute(const AddText& add) { return total += add.text.size(); }
+  void serialize(auto& archive) { archive(CEREAL_NVP(total)); }
+};
+using LengthApi = keel::TypedApi<keel::CerealCodec, 1, keel::TypedCommand<"add", AddText, std::uint64_t>>;
+
+class LengthMachine final : public keel::TypedMachine<LengthApi, TextLength> {
+ public:
+  explicit LengthMachine(bool records_results) : records_results_(records_results) {}
+
+  [[nodiscard]] keel::MachineTraits machine_traits() override {
+    keel::MachineTraits traits = TypedMachine::machine_traits();
+    traits.records_results = records_results_;
+    return traits;
+  }
+
+ private:
+  bool records_results_;
+};
+
 struct Workload {
   std::size_t groups = 0;  // 0: a Replica in place of each host
   std::size_t in_flight = 1;
   std::size_t commands = 0;
   bool are_ranges = false;
+  bool is_typed = false;
+  bool records_results = true;  // if it is typed
 
   [[nodiscard]] std::string name() const {
+    if (is_typed) return fmt::format("{}, {} in flight", records_results ? "typed" : "unrecorded", in_flight);
     return fmt::format("{}, {} in flight",
                        groups == 0 ? "Replica" : fmt::format("{} {}", groups, are_ranges ? "ranges" : "groups"),
                        in_flight);
@@ -76,7 +109,7 @@ class ThreeServers {
                       admin_ports_.at(id - 1),
                       workload.are_ranges ? ServerKind::range_host : ServerKind::host};
       if (workload.groups == 0) {
-        replicas_.push_back(seat.open_replica(machines_.at(id - 1)));
+        replicas_.push_back(seat.open_replica(*machines_.emplace_back(make_machine())));
       } else {
         hosts_.push_back(seat.open_host());
       }
@@ -105,6 +138,11 @@ class ThreeServers {
   }
 
  private:
+  [[nodiscard]] std::unique_ptr<keel::StateMachine> make_machine() const {
+    if (workload_.is_typed) return std::make_unique<LengthMachine>(workload_.records_results);
+    return std::make_unique<Stateless>();
+  }
+
   void run_while(const std::function<bool(std::size_t sent)>& goes_on) {
     const auto submit = [this](keel::Completion<keel::Applied> done) {
       if (leader_ != nullptr) return leader_->submit(command_, patient, std::move(done));
@@ -148,12 +186,14 @@ class ThreeServers {
   }
 
   const Workload workload_;
-  const std::string command_ = std::string(256, 'x');
+  // Both have 256 bytes.
+  const std::string command_ =
+      workload_.is_typed ? LengthApi::encode(AddText{std::string(241, 'x')}) : std::string(256, 'x');
   CommandMaker maker_;
   Folder folder_;
   demo::HeldPorts held_;
   const std::vector<int> admin_ports_ = value_or_throw(held_.take(3));
-  std::array<Stateless, 3> machines_;
+  std::vector<std::unique_ptr<keel::StateMachine>> machines_;
   std::deque<keel::Replica> replicas_;
   std::deque<keel::Host> hosts_;
   keel::Replica* leader_ = nullptr;
@@ -183,13 +223,14 @@ keel::Result<double> count_instructions(const Workload& workload, const CountOpt
   const std::string profile = folder.path() / "profile";
   const std::string log = folder.path() / "log";
   demo::Child child;
-  value_or_throw(
-      child.launch({"/usr/bin/env", "valgrind", "--tool=callgrind", "--instr-atstart=no", "--fair-sched=yes",
-                    "--callgrind-out-file=" + profile, built_program("keel-bench"), "counts", "--in-callgrind",
-                    fmt::format("--groups={}", workload.groups), fmt::format("--in-flight={}", workload.in_flight),
-                    fmt::format("--commands={}", workload.commands), fmt::format("--ranges={}", workload.are_ranges),
-                    "--folder=" + folder.path().string()},
-                   log));
+  value_or_throw(child.launch(
+      {"/usr/bin/env", "valgrind", "--tool=callgrind", "--instr-atstart=no", "--fair-sched=yes",
+       "--callgrind-out-file=" + profile, built_program("keel-bench"), "counts", "--in-callgrind",
+       fmt::format("--groups={}", workload.groups), fmt::format("--in-flight={}", workload.in_flight),
+       fmt::format("--commands={}", workload.commands), fmt::format("--ranges={}", workload.are_ranges),
+       fmt::format("--typed={}", workload.is_typed), fmt::format("--records-results={}", workload.records_results),
+       "--folder=" + folder.path().string()},
+      log));
   for (; child.running(); std::this_thread::sleep_for(100ms))
     value_or_throw(check_interrupt());
   std::ifstream dump(profile + ".1");
@@ -226,27 +267,46 @@ Costs count_natively(const Workload& workload, const CountOptions& options) {
   return costs;
 }
 
-void print_row(const Workload& workload, const CountOptions& options) {
+// Returns the instructions, if they were counted.
+std::optional<double> print_row(const Workload& workload, const CountOptions& options) {
   const auto commands = static_cast<double>(workload.commands);
   const auto cell = [commands](const keel::Result<double>& total, std::string_view what, int digits) {
     if (!total) fmt::print(stderr, "cannot count {}: {}\n", what, total.error().message);
     return total ? fmt::format("{:.{}f}", *total / commands, digits) : std::string("-");
   };
   const Costs costs = count_natively(workload, options);
-  const std::string instructions =
-      options.skips_instructions ? "-" : cell(count_instructions(workload, options), "instructions", 0);
+  std::optional<double> counted;
+  std::string instructions = "-";
+  if (!options.skips_instructions) {
+    const keel::Result<double> total = count_instructions(workload, options);
+    instructions = cell(total, "instructions", 0);
+    if (total) counted = *total;
+  }
   fmt::print("{:<30}{:>13}{:>13.1f}{:>16.1f}{:>10.2f}{:>14}\n", workload.name(), instructions,
              costs.allocations / commands, costs.clock_readings / commands, costs.messages / commands,
              cell(costs.system_calls, "system calls", 2));
+  return counted;
+}
+
+// A typed machine is counted twice. The run that records comes last, so its profile is the one that is kept.
+void print_rows(const Workload& workload, const CountOptions& options) {
+  Workload unrecorded = workload;
+  unrecorded.records_results = false;
+  const auto without = workload.is_typed ? print_row(unrecorded, options) : std::nullopt;
+  const auto with = print_row(workload, options);
+  if (with && without)
+    fmt::print("recording results: {:+.1f} % instructions; aim: at most 5 %\n", 100 * (*with / *without - 1));
 }
 
 void count(const CountOptions& options) {
+  if (options.own.is_typed && options.own.groups > 0)
+    throw std::runtime_error("--typed counts a Replica: leave out --groups");
   if (options.is_in_callgrind) run_in_callgrind(options);
   fmt::print("{:<30}{:>13}{:>13}{:>16}{:>10}{:>14}\n", "per command, on three servers", "instructions", "allocations",
              "clock readings", "messages", "system calls");
-  if (options.own.commands > 0) return print_row(options.own, options);
+  if (options.own.commands > 0) return print_rows(options.own, options);
   for (const Workload& workload : usual_workloads)
-    print_row(workload, options);
+    print_rows(workload, options);
 }
 
 }  // namespace
@@ -266,6 +326,10 @@ void add_counts_bench(CLI::App& app) {
                             ->capture_default_str();
   counts->add_flag("--ranges", options->own.are_ranges, "These groups are ranges, and each command writes a key")
       ->needs(groups);
+  counts
+      ->add_flag("--typed", options->own.is_typed,
+                 "Count that load on a small typed machine, without and with records_results")
+      ->needs(commands);
   counts->add_option("--in-flight", options->own.in_flight, "Commands in flight in that load")
       ->check(CLI::Range(1, 16'384))
       ->needs(commands)
@@ -278,7 +342,8 @@ void add_counts_bench(CLI::App& app) {
       ->excludes(skips);
   counts->add_option("--folder", options->folder, "Directory for the data, on a disk; default: a temporary directory")
       ->type_name("DIR");
-  counts->add_flag("--in-callgrind", options->is_in_callgrind)->group("");
+  CLI::Option* inside = counts->add_flag("--in-callgrind", options->is_in_callgrind)->group("");
+  counts->add_flag("--records-results", options->own.records_results)->needs(inside)->group("");
   counts->callback([options] {
     bench::end_on_signals();
     std::setvbuf(stdout, nullptr, _IOLBF, 0);

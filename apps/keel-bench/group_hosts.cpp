@@ -136,7 +136,7 @@ keel::Host Seat::open_host() const {
   return value_or_throw(keel::Host::open(std::move(options)));
 }
 
-keel::Replica Seat::open_replica(Stateless& machine) const {
+keel::Replica Seat::open_replica(keel::StateMachine& machine) const {
   keel::ReplicaOptions options{.cluster = "bench",
                                .id = id,
                                .members = addresses_at(ports),

@@ -66,7 +66,7 @@ struct Seat {
   int client_port = 0;  // of a host; 0: none
 
   [[nodiscard]] keel::Host open_host() const;
-  [[nodiscard]] keel::Replica open_replica(Stateless& machine) const;
+  [[nodiscard]] keel::Replica open_replica(keel::StateMachine& machine) const;
 };
 
 // What a process uses.

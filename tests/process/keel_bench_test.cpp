@@ -70,6 +70,13 @@ TEST_F(KeelBench, CountsTheCostsOfACommand) {
   EXPECT_TRUE(std::filesystem::is_empty(data()));
 }
 
+TEST_F(KeelBench, CountsATypedMachineWithAndWithoutRecords) {
+  ChildProcess bench(
+      {KEEL_APP_KEEL_BENCH, "counts", "--typed", "--commands=50", "--no-instructions", "--folder", data()});
+  EXPECT_EQ(bench.wait(soon()), std::optional(0)) << bench.err().text();
+  EXPECT_THAT(all_of(bench.out()), ContainsRegex("unrecorded, 1 in flight +- +[1-9].*typed, 1 in flight +- +[1-9]"));
+}
+
 TEST_F(KeelBench, MeasuresRanges) {
   ChildProcess bench({KEEL_APP_KEEL_BENCH, "groups", "--only=writes,split,move,size", "--ranges=3", "--data-mib=1",
                       "--split-mib=1", "--move-mib=1", "--runs=1", "--seconds=0.01", "--folder", data()});

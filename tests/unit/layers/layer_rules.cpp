@@ -51,7 +51,7 @@ const std::map<std::string, LayerNames> built_on = {
     {"sim", {"node", "storage", "transport", "machine", "events"}},
     {"sim/operator", {"sim", "process", "offline"}},
     {"sim/groups", {"sim/operator", "multi"}},
-    {"apps", {"keelkv/server", "c/headers", "sqlite", "rocksdb", "lmdb"}},
+    {"apps", {"keelkv/server", "typed", "c/headers", "sqlite", "rocksdb", "lmdb"}},
     {"common", {"base"}},
     {"keelkv", {}},
     {"keelkv/data", {"keelkv", "port"}},
