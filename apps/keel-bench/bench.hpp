@@ -5,6 +5,7 @@
 // Each benchmark adds its subcommand, which measures and prints a table, or JSON lines with --json.
 void add_core_bench(CLI::App& app);
 void add_node_bench(CLI::App& app);
+void add_sustained_bench(CLI::App& app);
 void add_catchup_bench(CLI::App& app);
 void add_check_bench(CLI::App& app);
 void add_c_bench(CLI::App& app);

@@ -14,7 +14,7 @@ struct MemberOptions {
   std::string data;
   unsigned spin_us = 0;  // see keel::run
   // wal, sqlite, rocksdb or lmdb. In sqlite and rocksdb, each command also updates a row or key. sessions: wal, and a
-  // SessionMachine.
+  // SessionMachine. The members of the sustained benchmark have further names.
   std::string store = "wal";
   std::string tls_directory;  // empty: plain text
 };

@@ -208,6 +208,11 @@ void ThreeMembers::verify() {
     throw std::runtime_error("the members were not found equal");
 }
 
+std::string ThreeMembers::ask(int id, const std::string& line, double seconds) {
+  member(id).say(line);
+  return member(id).hear(line.substr(0, line.find_first_of(" \n")), static_cast<int>(seconds * 1000));
+}
+
 double ThreeMembers::restart(int id) {
   stop(id);
   const auto begun = std::chrono::steady_clock::now();

@@ -45,6 +45,9 @@ class ThreeMembers {
   // Returns when all members have computed their digests, and these are equal.
   void verify();
 
+  // Sends a line to a member, and waits so long for the next one that begins with the same word.
+  std::string ask(int id, const std::string& line, double seconds);
+
   [[nodiscard]] int leader() const { return leader_; }
   void stop(int id);
   void start(int id);

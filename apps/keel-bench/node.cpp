@@ -10,6 +10,7 @@
 #include "keel-bench/limits.hpp"
 #include "keel-bench/member.hpp"
 #include "keel-bench/members.hpp"
+#include "keel-bench/sustained_member.hpp"
 #include "keel/base/json.hpp"
 
 namespace {
@@ -145,5 +146,8 @@ void add_node_bench(CLI::App& app) {
   one->add_option("--spin", member->spin_us);
   one->add_option("--store", member->store);
   one->add_option("--tls-dir", member->tls_directory);
-  one->callback([member] { std::exit(run_member(*member)); });
+  one->callback([member] {
+    if (member->store == "map") bench::sustained::run_map_member(*member);
+    std::exit(run_member(*member));
+  });
 }

@@ -1,6 +1,5 @@
 #include "keel-bench/node_rounds.hpp"
 
-#include <algorithm>
 #include <array>
 #include <stdexcept>
 
@@ -127,10 +126,7 @@ class NodeRounds {
   }
 
   void add(const std::string& who, const std::string& load, const Sample& sample) {
-    auto row =
-        std::ranges::find_if(report_.rows, [&](const Row& each) { return each.who == who && each.load == load; });
-    if (row == report_.rows.end()) row = report_.rows.insert(row, {.who = who, .load = load, .median = {}, .runs = {}});
-    row->add(sample);
+    add_run(report_, who, load, sample);
   }
 
   void ratio(const char* who, const char* load, const char* base, const char* base_load, const char* wanted) {

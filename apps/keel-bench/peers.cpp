@@ -2,7 +2,6 @@
 // same run.
 #include <cstdio>
 #include <filesystem>
-#include <fstream>
 #include <memory>
 
 #include <fmt/format.h>
@@ -68,26 +67,6 @@ void add_plan(std::vector<Plan>& plans, const keel::Result<Contender>& contender
   } else {
     report.notes.push_back(fmt::format("skipped {}: {}", who, contender.error().message));
   }
-}
-
-bool write_file(const fs::path& file, const std::string& text) {
-  std::ofstream out(file);
-  out << text;
-  out.close();
-  if (!out) fmt::print(stderr, "keel-bench: cannot write {}\n", file.string());
-  return static_cast<bool>(out);
-}
-
-bool show(const Report& report, const Machine& machine, const PeerOptions& options) {
-  fmt::print("{}", options.json ? as_json(report, machine) : as_table(report, machine));
-  if (options.out.empty()) return true;
-  const fs::path folder(options.out);
-  std::error_code failed;
-  fs::create_directories(folder, failed);
-  if (!write_file(folder / "bench.json", as_json(report, machine))) return false;
-  if (!write_file(folder / "bench.svg", as_picture(report, machine))) return false;
-  fmt::print(stderr, "\nwritten: {} and {}\n", (folder / "bench.json").string(), (folder / "bench.svg").string());
-  return true;
 }
 
 enum class Which { kv, redis, etcd, reads, locks, failover, snapshot, start, tls, aims, all };
@@ -232,7 +211,7 @@ int run(Which which, const PeerOptions& options) {
     fmt::print(stderr, "keel-bench: {}\n", (on ? measured : on).error().message);
     return 1;
   }
-  return show(report, machine, options) ? 0 : 1;
+  return show(report, machine, options.json, options.out) ? 0 : 1;
 }
 
 void add(CLI::App& app, Which which, const char* name, const char* help) {

@@ -15,6 +15,7 @@ int run_program(int argc, char** argv) {
   app.require_subcommand(1);
   add_core_bench(app);
   add_node_bench(app);
+  add_sustained_bench(app);
   add_catchup_bench(app);
   add_check_bench(app);
   add_c_bench(app);

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 #include <cmath>
+#include <cstdio>
+#include <fstream>
 #include <functional>
 #include <iterator>
 
@@ -40,6 +42,21 @@ void rows_of(const Report& report, Text out) {
   }
 }
 
+bool is_sustained(const Row& row) { return row.median.longest_pause_ms.has_value(); }
+
+void sustained_rows_of(const Report& report, Text out) {
+  static constexpr std::string_view columns = "{:<26}{:<27}{:>17}{:>14}{:>11}{:>12}{:>21}\n";
+  fmt::format_to(out, "\n");
+  fmt::format_to(out, columns, "", "", "longest pause ms", "written/byte", "snapshots", "hand-overs",
+                 "unplanned elections");
+  for (const Row& row : report.rows) {
+    const Sample& s = row.median;
+    fmt::format_to(out, columns, row.who, row.load, cell(s.longest_pause_ms, "{:.0f}"),
+                   cell(s.written_per_byte, "{:.2f}"), cell(s.snapshots, "{:.1f}"), cell(s.hand_overs, "{:.0f}"),
+                   cell(s.unplanned_elections, "{:.0f}"));
+  }
+}
+
 JsonObject json_of(const Sample& sample) {
   JsonObject json;
   json.add("per_second", sample.per_second)
@@ -52,6 +69,11 @@ JsonObject json_of(const Sample& sample) {
       .add("syscalls_each", sample.syscalls)
       .add("syncs_each", sample.syncs)
       .add("allocations_each", sample.allocations)
+      .add("longest_pause_ms", sample.longest_pause_ms)
+      .add("written_per_byte", sample.written_per_byte)
+      .add("snapshots", sample.snapshots)
+      .add("hand_overs", sample.hand_overs)
+      .add("unplanned_elections", sample.unplanned_elections)
       .add("failures", sample.failures);
   if (!sample.first_failure.empty()) json.add("first_failure", sample.first_failure);
   return json;
@@ -100,6 +122,14 @@ JsonObject json_of(const Row& row) {
       .add("runs", json_of(row.runs));
 }
 
+bool write_file(const std::filesystem::path& file, const std::string& text) {
+  std::ofstream out(file);
+  out << text;
+  out.close();
+  if (!out) fmt::print(stderr, "keel-bench: cannot write {}\n", file.string());
+  return static_cast<bool>(out);
+}
+
 }  // namespace
 
 std::string grouped(double value) {
@@ -121,6 +151,7 @@ std::string as_table(const Report& report, const Machine& machine) {
   std::string text = in_words(machine) + "\n\n";
   const Text out(text);
   if (!report.rows.empty()) rows_of(report, out);
+  if (std::ranges::any_of(report.rows, is_sustained)) sustained_rows_of(report, out);
   if (!report.ratios.empty()) fmt::format_to(out, "\n");
   for (const Ratio& ratio : report.ratios)
     fmt::format_to(out, "{:<76}{:>8.2f}   {}\n", ratio.what, ratio.value, ratio.wanted);
@@ -144,6 +175,17 @@ std::string as_json(const Report& report, const Machine& machine) {
              .add("notes", report.notes)
              .text() +
          "\n";
+}
+
+bool show(const Report& report, const Machine& machine, bool is_json, const std::filesystem::path& folder) {
+  fmt::print("{}", is_json ? as_json(report, machine) : as_table(report, machine));
+  if (folder.empty()) return true;
+  std::error_code failed;
+  std::filesystem::create_directories(folder, failed);
+  if (!write_file(folder / "bench.json", as_json(report, machine))) return false;
+  if (!write_file(folder / "bench.svg", as_picture(report, machine))) return false;
+  fmt::print(stderr, "\nwritten: {} and {}\n", (folder / "bench.json").string(), (folder / "bench.svg").string());
+  return true;
 }
 
 // Draws the report as bar charts in one self-contained SVG file.
@@ -177,7 +219,9 @@ const char* colour_of(const std::string& who) {
   return "#7a8088";
 }
 
-bool is_store(const Row& row) { return row.who == "keelkv" || row.who == "etcd" || row.who.starts_with("redis"); }
+bool is_store(const Row& row) {
+  return row.who == "keelkv" || row.who == "etcd" || row.who.starts_with("redis") || is_sustained(row);
+}
 
 struct Panel {
   const char* title;
@@ -225,6 +269,7 @@ std::string as_picture(const Report& report, const Machine& machine) {
       {"commands per second (longer is better)",
        [](const Row& row) { return is_store(row) ? std::optional(row.median.per_second) : std::nullopt; }},
       {"99th percentile latency, microseconds (shorter is better)", [](const Row& row) { return row.median.p99_us; }},
+      {"longest pause, milliseconds (shorter is better)", [](const Row& row) { return row.median.longest_pause_ms; }},
       {"CPU time of all servers per command, microseconds (shorter is better)",
        [](const Row& row) { return row.median.cpu_us; }},
       {"parts of keelkv: commands per second through the protocol alone, and through whole nodes",

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <filesystem>
 #include <string>
 
 #include "keel-bench/machine.hpp"
@@ -11,6 +12,9 @@ namespace bench {
 [[nodiscard]] std::string as_table(const Report& report, const Machine& machine);
 [[nodiscard]] std::string as_json(const Report& report, const Machine& machine);
 [[nodiscard]] std::string as_picture(const Report& report, const Machine& machine);
+// Prints the table or the JSON, and writes bench.json and bench.svg unless `folder` is empty. False if that fails.
+[[nodiscard]] bool show(const Report& report, const Machine& machine, bool is_json,
+                        const std::filesystem::path& folder);
 
 // Formats a number like "123,456", or with one decimal place if it is below 100.
 [[nodiscard]] std::string grouped(double value);

@@ -37,12 +37,21 @@ void Row::add(const Sample& run) {
   least = std::ranges::min(all);
   most = std::ranges::max(all);
   median.per_second = bench::median(all).value_or(0);
-  for (const auto figure :
-       {&Sample::p50_us, &Sample::p99_us, &Sample::cpu_us, &Sample::kernel_us, &Sample::client_cpu_us,
-        &Sample::other_load, &Sample::syscalls, &Sample::syncs, &Sample::allocations}) {
+  for (const auto figure : {&Sample::p50_us, &Sample::p99_us, &Sample::cpu_us, &Sample::kernel_us,
+                            &Sample::client_cpu_us, &Sample::other_load, &Sample::syscalls, &Sample::syncs,
+                            &Sample::allocations, &Sample::longest_pause_ms, &Sample::written_per_byte}) {
     median.*figure = median_of(runs, figure);
   }
+  for (const auto count : {&Sample::snapshots, &Sample::hand_overs, &Sample::unplanned_elections}) {
+    if (run.*count) median.*count = (median.*count).value_or(0) + *(run.*count);
+  }
   median.add_failures(run.failures, run.first_failure);
+}
+
+void add_run(Report& report, const std::string& who, const std::string& load, const Sample& run) {
+  auto row = std::ranges::find_if(report.rows, [&](const Row& r) { return r.who == who && r.load == load; });
+  if (row == report.rows.end()) row = report.rows.insert(row, {.who = who, .load = load, .median = {}, .runs = {}});
+  row->add(run);
 }
 
 const Row* find(const Report& report, const std::string& who, const std::string& load) {

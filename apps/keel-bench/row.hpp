@@ -22,6 +22,12 @@ struct Sample {
   std::optional<double> allocations;    // calls of operator new, per command
   std::uint64_t failures = 0;           // commands answered with an error; excluded from all other values
   std::string first_failure;
+  std::optional<double> longest_pause_ms;  // without a successful answer
+  std::optional<double> written_per_byte;  // bytes that a node writes to its disk, per byte of command
+  // A Row sums these up, because a median would hide a rare event.
+  std::optional<double> snapshots;  // per member
+  std::optional<double> hand_overs;
+  std::optional<double> unplanned_elections;
 
   void add_failures(std::uint64_t number, const std::string& first);
 };
@@ -58,6 +64,8 @@ struct Report {
   std::vector<std::string> notes;  // what was skipped and why, and what disturbed the measurement
 };
 
+// Adds a run to its row, which it creates if necessary.
+void add_run(Report& report, const std::string& who, const std::string& load, const Sample& run);
 [[nodiscard]] const Row* find(const Report& report, const std::string& who, const std::string& load);
 
 }  // namespace bench

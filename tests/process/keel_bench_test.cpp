@@ -77,6 +77,18 @@ TEST_F(KeelBench, CountsATypedMachineWithAndWithoutRecords) {
   EXPECT_THAT(all_of(bench.out()), ContainsRegex("unrecorded, 1 in flight +- +[1-9].*typed, 1 in flight +- +[1-9]"));
 }
 
+TEST_F(KeelBench, MeasuresSustainedLoads) {
+  ChildProcess bench({KEEL_APP_KEEL_BENCH, "sustained", "--only=tiny,map", "--runs=1", "--seconds=0.2", "--mb=0.1",
+                      "--folder", data(), "--out", out()});
+  EXPECT_EQ(bench.wait(soon()), std::optional(0)) << bench.err().text();
+  const std::string table = all_of(bench.out());
+  EXPECT_THAT(table, ContainsRegex("of 0.1 MB / tiny state: a Client's longest pause +[0-9]"));
+  EXPECT_THAT(table, ContainsRegex("of 0.1 MB / tiny state: p99 at [0-9,.]+ per second +[0-9]"));
+  EXPECT_THAT(table, HasSubstr("less than one snapshot per member"));
+  EXPECT_THAT(written("bench.json"), HasSubstr("\"unplanned_elections\":"));
+  EXPECT_TRUE(std::filesystem::is_empty(data()));
+}
+
 TEST_F(KeelBench, MeasuresRanges) {
   ChildProcess bench({KEEL_APP_KEEL_BENCH, "groups", "--only=writes,split,move,size", "--ranges=3", "--data-mib=1",
                       "--split-mib=1", "--move-mib=1", "--runs=1", "--seconds=0.01", "--folder", data()});

@@ -1,0 +1,287 @@
+// Measures what users with state get: long runs of three durable processes with default options, and so with snapshots.
+#include <algorithm>
+#include <array>
+#include <chrono>
+#include <cstdint>
+#include <cstdio>
+#include <cstdlib>
+#include <map>
+#include <memory>
+#include <optional>
+#include <stdexcept>
+#include <string>
+#include <string_view>
+#include <thread>
+#include <vector>
+
+#include <fmt/format.h>
+
+#include "keel-bench/bench.hpp"
+#include "keel-bench/interrupt.hpp"
+#include "keel-bench/members.hpp"
+#include "keel-bench/report.hpp"
+#include "keel-bench/rounds.hpp"
+#include "keel-bench/sustained_lines.hpp"
+#include "keel-bench/sustained_member.hpp"
+
+namespace bench::sustained {
+namespace {
+
+struct SustainedOptions {
+  std::vector<std::string> only;
+  std::vector<std::string> loads = {"full", "half", "client"};
+  LoadPlan plan;
+  double megabytes = 100;
+  double rate = 0;
+  int runs = 3;
+  std::string folder;
+  std::string out;
+  bool json = false;
+
+  [[nodiscard]] bool has_load(std::string_view name) const { return std::ranges::count(loads, name) > 0; }
+  [[nodiscard]] bool has_variant(std::string_view flag) const { return std::ranges::count(only, flag) > 0; }
+};
+
+struct Variant {
+  std::string_view flag;
+  const char* name;
+  const char* store;  // see MemberOptions
+  bool is_large = false;
+  const char* pause_aim = "";
+  const char* p99_aim = "";
+};
+constexpr Variant tiny{.flag = "tiny", .name = "tiny state", .store = "map"};
+// The tiny state comes first, because it sets the half load of all.
+constexpr std::array variants{
+    tiny,
+    Variant{.flag = "map", .name = "std::map", .store = "map", .is_large = true, .pause_aim = "aim: at most 2.3"},
+};
+
+constexpr std::uint64_t tiny_keys = 100;
+// Further commands of a fixed rate wait in the benchmark, where their time counts too.
+constexpr std::size_t most_in_flight = 8192;
+
+enum class Caller : std::uint8_t { leader, client };
+
+// The members of one variant in one round.
+class LoadedCluster {
+ public:
+  LoadedCluster(const Variant& variant, const std::string& folder) : members_(folder, 0, variant.store) {}
+
+  // The load stays in the process that leads at its beginning, as an application's callers would.
+  Sample run(const LoadPlan& plan, Caller caller) {
+    const int leader = wait_for_leader();
+    const Statuses before = statuses();
+    const double others_before = busy_cpu() - own_cpu();
+    const LoadFigures figures =
+        caller == Caller::client
+            ? load_through_client({before[0].client_address, before[1].client_address, before[2].client_address}, plan)
+            : parse_line<LoadFigures>(members_.ask(leader, line_of("load", plan), plan.seconds + 60));
+    if (figures.answered < std::max<std::uint64_t>(plan.commands, 1)) {
+      throw std::runtime_error(fmt::format("only {} commands succeeded in {:.0f} s. {}", figures.answered,
+                                           figures.seconds, figures.first_failure));
+    }
+    const Statuses after = statuses();
+    const auto added = [&](double MemberStatus::* count) { return sum(after, count) - sum(before, count); };
+    const auto commands = static_cast<double>(figures.answered);
+    const double cpu = added(&MemberStatus::cpu_seconds);
+    Sample sample;
+    sample.per_second = commands / figures.seconds;
+    sample.p50_us = figures.p50_us;
+    sample.p99_us = figures.p99_us;
+    sample.cpu_us = cpu * 1e6 / commands;
+    sample.other_load = std::max(0.0, busy_cpu() - own_cpu() - others_before - cpu) / (figures.seconds * cores());
+    sample.add_failures(figures.failures, figures.first_failure);
+    sample.longest_pause_ms = figures.longest_pause_ms;
+    sample.written_per_byte =
+        added(&MemberStatus::written_bytes) / (3 * commands * static_cast<double>(plan.command_bytes));
+    sample.snapshots = added(&MemberStatus::snapshots) / 3;
+    sample.hand_overs = added(&MemberStatus::hand_overs);
+    sample.unplanned_elections = added(&MemberStatus::unplanned_elections);
+    return sample;
+  }
+
+  // Of all members since their start, and so also between the loads.
+  double total(double MemberStatus::* count) {
+    wait_for_leader();
+    return sum(statuses(), count);
+  }
+
+ private:
+  using Statuses = std::array<MemberStatus, 3>;
+
+  static double sum(const Statuses& all, double MemberStatus::* count) {
+    return all[0].*count + all[1].*count + all[2].*count;
+  }
+  MemberStatus status_of(int id) { return parse_line<MemberStatus>(members_.ask(id, "status\n", 30)); }
+  Statuses statuses() { return {status_of(1), status_of(2), status_of(3)}; }
+
+  int wait_for_leader() {
+    for (int tries = 0; tries < 3000; ++tries) {
+      for (int id = 1; id <= 3; ++id) {
+        if (status_of(id).leads) return id;
+      }
+      std::this_thread::sleep_for(std::chrono::milliseconds(10));
+    }
+    throw std::runtime_error("no leader within 30 s");
+  }
+
+  ThreeMembers members_;
+};
+
+class SustainedRounds {
+ public:
+  SustainedRounds(const SustainedOptions& options, Report& report) : options_(options), report_(report) {}
+
+  void run(const Variant& variant) {
+    LoadedCluster cluster(variant, options_.folder);
+    const std::uint64_t large_keys = keys_in(options_.megabytes, options_.plan.command_bytes);
+    LoadPlan plan = options_.plan;
+    plan.keys = variant.is_large ? large_keys : tiny_keys;
+    // A tiny state gets as many commands, which warm it up.
+    cluster.run({.in_flight = 256,
+                 .seconds = 60 + options_.megabytes,
+                 .commands = large_keys,
+                 .keys = plan.keys,
+                 .command_bytes = plan.command_bytes},
+                Caller::leader);
+
+    const std::string who = name_of(variant);
+    if (options_.has_load("full")) {
+      const Sample sample = cluster.run(plan, Caller::leader);
+      if (rate_ == 0) rate_ = sample.per_second / 2;
+      add_run(report_, who, full_load(), sample);
+    }
+    if (options_.has_load("half")) {
+      LoadPlan fixed = plan;
+      fixed.rate = rate_;
+      fixed.in_flight = most_in_flight;
+      add_run(report_, who, half_load(), cluster.run(fixed, Caller::leader));
+    }
+    if (options_.has_load("client")) add_run(report_, who, client_load(), cluster.run(plan, Caller::client));
+    totals_[who].unplanned_elections += cluster.total(&MemberStatus::unplanned_elections) - 1;  // without the first
+    totals_[who].snapshots += cluster.total(&MemberStatus::snapshots) / 3;
+  }
+
+  void add_ratios(const Variant& variant) {
+    const std::string who = name_of(variant);
+    if (const Totals& all = totals_[who]; all.snapshots > 0)
+      report_.ratios.push_back(
+          {who + ": unplanned elections per snapshot", all.unplanned_elections / all.snapshots, "aim: 0"});
+    const Row* const full = find(report_, who, full_load());
+    if (variant.is_large) {
+      compare(who, "a Client's longest pause", client_load(), &Sample::longest_pause_ms, variant.pause_aim);
+      compare(who, "p99 at " + half_load(), half_load(), &Sample::p99_us, variant.p99_aim);
+      compare(who, "commands per second", full_load(), &Sample::per_second, "");
+    }
+    if (full != nullptr) {
+      report_.ratios.push_back({who + ": bytes written per byte of command and node",
+                                full->median.written_per_byte.value_or(0), "aim: at most 2.2"});
+    }
+  }
+
+  // Says which rows do not show what they should.
+  void add_notes() {
+    for (const Row& row : report_.rows) {
+      const auto note = [&](const char* text) {
+        report_.notes.push_back(fmt::format("{}, {}: {}", row.who, row.load, text));
+      };
+      if (std::ranges::any_of(row.runs, [](const Sample& each) { return each.snapshots < 1.0; }))
+        note("a run had less than one snapshot per member; raise --seconds");
+      if (row.load == half_load() && row.least < 0.95 * rate_)
+        note("a run fell behind this rate, so its latencies are lower bounds");
+    }
+    if (const auto folder = data_folder(options_.folder); in_memory(folder))
+      report_.notes.push_back(folder.string() + " is an in-memory file system, so syncs cost nothing");
+    note_other_load(report_);
+  }
+
+ private:
+  struct Totals {
+    double unplanned_elections = 0;
+    double snapshots = 0;  // per member
+  };
+
+  [[nodiscard]] std::string name_of(const Variant& variant) const {
+    return variant.is_large ? fmt::format("{} of {:g} MB", variant.name, options_.megabytes) : variant.name;
+  }
+  [[nodiscard]] std::string full_load() const { return fmt::format("{} in flight", options_.plan.in_flight); }
+  [[nodiscard]] std::string half_load() const { return grouped(rate_) + " per second"; }
+  [[nodiscard]] std::string client_load() const { return "Client, " + full_load(); }
+
+  // Failures do not spoil these ratios, because a failed command is sent again while its time goes on.
+  template <class Figure>
+  void compare(const std::string& who, const std::string& what, const std::string& load, Figure Sample::* figure,
+               const char* aim) {
+    const Row* const row = find(report_, who, load);
+    const Row* const base = find(report_, tiny.name, load);
+    if (row == nullptr || base == nullptr) return;
+    const auto value = [&](const Row* each) { return std::optional<double>(each->median.*figure).value(); };
+    report_.ratios.push_back({fmt::format("{} / {}: {}", who, tiny.name, what), value(row) / value(base), aim});
+  }
+
+  const SustainedOptions& options_;
+  Report& report_;
+  double rate_ = options_.rate;
+  std::map<std::string, Totals> totals_;
+};
+
+void run_sustained(const SustainedOptions& options) {
+  if (options.has_load("half") && options.rate == 0 && !(options.has_load("full") && options.has_variant(tiny.flag)))
+    throw std::runtime_error("the half load follows from the full load on the tiny state: include both, or set --rate");
+  if (options.rate > 0 && !options.has_load("half"))
+    throw std::runtime_error("--rate is that of the half load: add half to --loads");
+  end_on_signals();
+  const Machine machine = look_at_machine();
+  Report report;
+  std::vector<Variant> chosen;
+  for (const Variant& variant : variants) {
+    if (options.has_variant(variant.flag)) chosen.push_back(variant);
+  }
+  SustainedRounds rounds(options, report);
+  for (int round = 1; round <= options.runs; ++round) {
+    for (const Variant& variant : chosen) {
+      fmt::print(stderr, "round {} of {}: {}\n", round, options.runs, variant.name);
+      rounds.run(variant);
+    }
+  }
+  for (const Variant& variant : chosen)
+    rounds.add_ratios(variant);
+  rounds.add_notes();
+  if (!show(report, machine, options.json, options.out)) std::exit(1);
+}
+
+}  // namespace
+}  // namespace bench::sustained
+
+void add_sustained_bench(CLI::App& app) {
+  const auto options = std::make_shared<bench::sustained::SustainedOptions>();
+  CLI::App* command =
+      app.add_subcommand("sustained", "Long runs of three replicas with state, snapshots and default options");
+  const auto option = [&](const char* flag, auto& value, const char* what) {
+    return command->add_option(flag, value, what)->capture_default_str();
+  };
+  for (const auto& variant : bench::sustained::variants)
+    options->only.emplace_back(variant.flag);
+  option("--only", options->only, "What takes turns in each round")
+      ->delimiter(',')
+      ->check(CLI::IsMember(options->only));
+  option("--loads", options->loads,
+         "Commands in flight from a member, a fixed rate from there, commands in flight from a Client")
+      ->delimiter(',')
+      ->check(CLI::IsMember(options->loads));
+  option("--runs", options->runs, "Number of rounds; the median is reported")->check(CLI::Range(1, 1000));
+  option("--seconds", options->plan.seconds, "Seconds per load")->check(CLI::Range(0.1, 86'400.0));
+  option("--mb", options->megabytes, "Megabytes of keys and values in the large states")
+      ->check(CLI::Range(0.001, 10'000.0));
+  option("--payload", options->plan.command_bytes, "Bytes per command")->check(CLI::Range(32, 4096));
+  option("--in-flight", options->plan.in_flight, "Commands in flight")
+      ->check(CLI::Range(std::size_t{1}, bench::sustained::most_in_flight));
+  option("--rate", options->rate, "Commands per second of the half load; 0: half of the tiny state's first full load")
+      ->check(CLI::Range(0, 10'000'000));
+  option("--folder", options->folder, "Directory for the data, on a disk; default: a temporary directory")
+      ->type_name("DIR");
+  option("--out", options->out, "Directory for bench.json and bench.svg")->type_name("DIR");
+  command->add_flag("--json", options->json, "Print JSON instead of a table");
+  command->callback([options] { bench::sustained::run_sustained(*options); });
+}
