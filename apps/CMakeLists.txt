@@ -80,6 +80,15 @@ if(KEEL_BUILD_BENCH AND KEEL_WITH_SIM AND KEEL_WITH_SQLITE AND KEEL_WITH_ROCKSDB
            LINKS keel_sqlite keel_rocksdb keel_lmdb keel_sim keel_c keel_typed Boost::json bench_etcd app_keel-demo
                  app_keelkv)
   target_include_directories(app_keel-bench SYSTEM PRIVATE "${KEEL_CEREAL_INCLUDE}")
+  find_path(KEEL_LIBRAFT_INCLUDE raft/uv.h)
+  find_library(KEEL_LIBRAFT raft)
+  find_library(KEEL_LIBUV uv)
+  if(KEEL_LIBRAFT_INCLUDE AND KEEL_LIBRAFT AND KEEL_LIBUV)
+    # A source with its own definitions stays out of the unity build, and so do the macros of these C headers.
+    set_source_files_properties(keel-bench/libraft_member.cpp PROPERTIES COMPILE_DEFINITIONS KEEL_BENCH_LIBRAFT)
+    target_include_directories(app_keel-bench SYSTEM PRIVATE "${KEEL_LIBRAFT_INCLUDE}")
+    target_link_libraries(app_keel-bench PRIVATE "${KEEL_LIBRAFT}" "${KEEL_LIBUV}")
+  endif()
 endif()
 
 if(KEEL_WITH_SIM)

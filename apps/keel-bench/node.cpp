@@ -7,6 +7,7 @@
 
 #include "keel-bench/bench.hpp"
 #include "keel-bench/interrupt.hpp"
+#include "keel-bench/libraft_member.hpp"
 #include "keel-bench/limits.hpp"
 #include "keel-bench/member.hpp"
 #include "keel-bench/members.hpp"
@@ -148,6 +149,7 @@ void add_node_bench(CLI::App& app) {
   one->add_option("--tls-dir", member->tls_directory);
   one->callback([member] {
     if (member->store == "map") bench::sustained::run_map_member(*member);
+    if (member->store == "libraft") bench::sustained::run_libraft_member(*member);
     std::exit(run_member(*member));
   });
 }

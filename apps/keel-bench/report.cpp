@@ -213,8 +213,10 @@ std::string escaped(const std::string& text) {
   return out;
 }
 
-const char* colour_of(const std::string& who) {
-  if (who == "keelkv" || who == "core" || who == "node") return "#2563a8";
+const char* colour_of(const Row& row) {
+  const std::string& who = row.who;
+  const bool is_replica = is_sustained(row) && !who.starts_with("libraft");
+  if (who == "keelkv" || who == "core" || who == "node" || is_replica) return "#2563a8";
   if (who == "etcd") return "#c2571a";
   return "#7a8088";
 }
@@ -254,7 +256,7 @@ int draw(const Panel& panel, const std::vector<Bar>& bars, int top, Text out) {
     fmt::format_to(out, "<text x=\"{}\" y=\"{}\" text-anchor=\"end\">{}</text>\n", label_width - 8, y + bar_height - 4,
                    escaped(bar.row->who + ", " + bar.row->load));
     fmt::format_to(out, "<rect x=\"{}\" y=\"{}\" width=\"{:.0f}\" height=\"{}\" fill=\"{}\"/>\n", label_width, y,
-                   length, bar_height, colour_of(bar.row->who));
+                   length, bar_height, colour_of(*bar.row));
     fmt::format_to(out, "<text x=\"{:.0f}\" y=\"{}\">{}</text>\n", label_width + length + 6, y + bar_height - 4,
                    grouped(bar.value));
     y += bar_step;

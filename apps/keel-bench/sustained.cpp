@@ -18,6 +18,7 @@
 
 #include "keel-bench/bench.hpp"
 #include "keel-bench/interrupt.hpp"
+#include "keel-bench/libraft_member.hpp"
 #include "keel-bench/members.hpp"
 #include "keel-bench/report.hpp"
 #include "keel-bench/rounds.hpp"
@@ -46,6 +47,7 @@ struct Variant {
   std::string_view flag;
   const char* name;
   const char* store;  // see MemberOptions
+  bool is_keel = true;
   bool is_large = false;
   const char* pause_aim = "";
   const char* p99_aim = "";
@@ -54,6 +56,7 @@ constexpr Variant tiny{.flag = "tiny", .name = "tiny state", .store = "map"};
 // The tiny state comes first, because it sets the half load of all.
 constexpr std::array variants{
     tiny,
+    Variant{.flag = "libraft", .name = "libraft, tiny state", .store = "libraft", .is_keel = false},
     Variant{.flag = "map", .name = "std::map", .store = "map", .is_large = true, .pause_aim = "aim: at most 2.3"},
 };
 
@@ -158,17 +161,21 @@ class SustainedRounds {
       fixed.in_flight = most_in_flight;
       add_run(report_, who, half_load(), cluster.run(fixed, Caller::leader));
     }
-    if (options_.has_load("client")) add_run(report_, who, client_load(), cluster.run(plan, Caller::client));
+    if (options_.has_load("client") && variant.is_keel)
+      add_run(report_, who, client_load(), cluster.run(plan, Caller::client));
     totals_[who].unplanned_elections += cluster.total(&MemberStatus::unplanned_elections) - 1;  // without the first
     totals_[who].snapshots += cluster.total(&MemberStatus::snapshots) / 3;
   }
 
   void add_ratios(const Variant& variant) {
     const std::string who = name_of(variant);
+    const Row* const full = find(report_, who, full_load());
+    if (!variant.is_keel)
+      return add_rate_ratio(report_.ratios, fmt::format("Keel / {}: commands per second", who),
+                            find(report_, tiny.name, full_load()), full, "");
     if (const Totals& all = totals_[who]; all.snapshots > 0)
       report_.ratios.push_back(
           {who + ": unplanned elections per snapshot", all.unplanned_elections / all.snapshots, "aim: 0"});
-    const Row* const full = find(report_, who, full_load());
     if (variant.is_large) {
       compare(who, "a Client's longest pause", client_load(), &Sample::longest_pause_ms, variant.pause_aim);
       compare(who, "p99 at " + half_load(), half_load(), &Sample::p99_us, variant.p99_aim);
@@ -236,13 +243,23 @@ void run_sustained(const SustainedOptions& options) {
   Report report;
   std::vector<Variant> chosen;
   for (const Variant& variant : variants) {
-    if (options.has_variant(variant.flag)) chosen.push_back(variant);
+    if (!options.has_variant(variant.flag)) continue;
+    if (variant.is_keel || built_with_libraft()) {
+      chosen.push_back(variant);
+    } else {
+      report.notes.emplace_back("skipped libraft: keel-bench was built without it (Debian: libraft-dev, libuv1-dev)");
+    }
   }
   SustainedRounds rounds(options, report);
   for (int round = 1; round <= options.runs; ++round) {
     for (const Variant& variant : chosen) {
       fmt::print(stderr, "round {} of {}: {}\n", round, options.runs, variant.name);
-      rounds.run(variant);
+      try {
+        rounds.run(variant);
+      } catch (const std::runtime_error& error) {
+        if (variant.is_keel || !check_interrupt()) throw;
+        report.notes.push_back(fmt::format("libraft did not finish round {}: {}", round, error.what()));
+      }
     }
   }
   for (const Variant& variant : chosen)
