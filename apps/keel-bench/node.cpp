@@ -148,7 +148,7 @@ void add_node_bench(CLI::App& app) {
   one->add_option("--store", member->store);
   one->add_option("--tls-dir", member->tls_directory);
   one->callback([member] {
-    if (member->store == "map") bench::sustained::run_map_member(*member);
+    if (member->store == "map" || member->store == "snapshot-map") bench::sustained::run_map_member(*member);
     if (member->store == "libraft") bench::sustained::run_libraft_member(*member);
     std::exit(run_member(*member));
   });

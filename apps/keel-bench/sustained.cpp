@@ -58,6 +58,11 @@ constexpr std::array variants{
     tiny,
     Variant{.flag = "libraft", .name = "libraft, tiny state", .store = "libraft", .is_keel = false},
     Variant{.flag = "map", .name = "std::map", .store = "map", .is_large = true, .pause_aim = "aim: at most 2.3"},
+    Variant{.flag = "snapshot-map",
+            .name = "SnapshotMap",
+            .store = "snapshot-map",
+            .is_large = true,
+            .p99_aim = "aim: at most 2.6"},
 };
 
 constexpr std::uint64_t tiny_keys = 100;

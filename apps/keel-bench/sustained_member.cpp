@@ -27,6 +27,7 @@
 #include "keel/replica.hpp"
 #include "keel/typed/cereal.hpp"
 #include "keel/typed/machine.hpp"
+#include "keel/typed/snapshot_map.hpp"
 
 namespace bench::sustained {
 namespace {
@@ -167,6 +168,10 @@ void exit_when_input_closes() {
 }  // namespace
 
 void run_map_member(const MemberOptions& options) {
+  if (options.store == "snapshot-map") {
+    keel::TypedMachine<PutApi, Table<keel::SnapshotMap<std::string, std::string>>> machine;
+    serve_parent(options, machine);
+  }
   keel::TypedMachine<PutApi, Table<std::map<std::string, std::string>>> machine;
   serve_parent(options, machine);
 }
