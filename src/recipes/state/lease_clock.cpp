@@ -11,19 +11,21 @@ namespace {
 constexpr int checks_per_deadline = 8;
 constexpr Milliseconds shortest_check_interval{250};
 constexpr Milliseconds tolerated_lateness{500};
+// Graces keep a lease at most this long after its deadline. Otherwise none would end in a cluster that is always late.
+constexpr Milliseconds longest_overtime = 2 * LeaseClock::grace;
 constexpr WallTime end_of_lease_time{Milliseconds::max() / 4};  // keeps sums from overflowing
 
 }  // namespace
 
 WallTime LeaseClock::due(WallTime deadline) const {
-  return deadline >= end_of_lease_time ? never : std::max(deadline, grace_end_) + paused_;
+  return deadline >= end_of_lease_time ? never
+                                       : std::clamp(grace_end_, deadline, deadline + longest_overtime) + paused_;
 }
 
-// A grace must be used up before the next begins. Otherwise no lease would end in a cluster that is always late.
 void LeaseClock::skip_outage(WallTime now) {
   if (now - tolerated_lateness <= check_at_) return;
   paused_ += now - std::exchange(check_at_, now);
-  if (lease_time(now) > grace_end_) grace_end_ = lease_time(now) + grace;
+  grace_end_ = lease_time(now) + grace;
 }
 
 // A leader that cannot commit still appends commands for a while, so an entry alone proves nothing.

@@ -26,7 +26,7 @@ namespace keel::recipes {
 // A lease thus only ever ends later than its holder believes.
 class LeaseClock {
  public:
-  // Nothing runs out for this long after an outage, because clients need time to find the new leader.
+  // Nothing runs out for this long after each outage, because clients need time to find the new leader.
   static constexpr Milliseconds grace = std::chrono::seconds(3);
 
   [[nodiscard]] WallTime lease_time(WallTime log_time) const { return log_time - paused_; }

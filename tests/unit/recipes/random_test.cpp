@@ -142,16 +142,24 @@ class RecipeRun : private VirtualRecipes {
     value_of(user.map("services").put("live", "up", {.ttl = 5s}));
     renew(user);
     run_for(random_.between(0ms, 1s));
+    if (random_.chance(0.5)) {
+      lose_majority(random_.between(500ms, 2s));
+      run_for(random_.between(0ms, 4s));
+    }
+    lose_majority(random_.between(2s, 12s));
+    run_for(5s);
+  }
+
+  void lose_majority(Duration time) {
     const std::uint64_t spared = random_.below(size() + 1);
     const bool is_partition = random_.chance(0.5);
     for (std::uint64_t id = 1; id <= size(); ++id) {
       if (id != spared) is_partition ? set_isolated(id, true) : cut_power(id);
     }
-    run_for(random_.between(2s, 12s));
+    run_for(time);
     for (std::uint64_t id = 1; id <= size(); ++id) {
       if (id != spared) is_partition ? set_isolated(id, false) : start(id);
     }
-    run_for(5s);
   }
 
   // Each key is written once, and then erased.

@@ -211,6 +211,18 @@ TEST_F(RecipeStateAtLevelFour, ALeaseEndsAlthoughEveryCheckIsLate) {
   EXPECT_LT(run_out(Milliseconds(2000)), 40);
 }
 
+TEST_F(RecipeStateAtLevelFour, AnOutageGetsItsWholeGraceHoweverSoonItFollowsAnother) {
+  for (Milliseconds between{}; between < LeaseClock::grace; between += Milliseconds(100)) {
+    put("k", 1, Milliseconds(500));
+    state_.expire(Index(++index_), now_ += Milliseconds(1000));
+    for (const WallTime end = now_ + between; now_ < end;)
+      state_.expire(Index(++index_), now_ += Milliseconds(100));
+    const WallTime back = now_ += std::chrono::minutes(1);
+    run_out();
+    ASSERT_EQ(now_, back + LeaseClock::grace) << between.count();
+  }
+}
+
 TEST_F(RecipeStateAtLevelFour, CommandsThatALeaderCannotCommitDoNotUseUpALease) {
   put("k", 1, Milliseconds(2000));
   const Index last_applied(index_);
