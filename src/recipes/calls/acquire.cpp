@@ -34,7 +34,7 @@ class Renewal final : public Call {
   }
   // A renewal that was too late may have extended the lease all the same.
   void stop() override {
-    if (holding_->end(sender().executor())) release_in_background(calls(), holding_->renewal());
+    if (holding_->end(sender().executor())) holding_->keep_releasing(calls());
     end();
   }
   void abort() override { holding_->end(sender().executor()); }
@@ -158,6 +158,10 @@ bool Holding::extend(Instant until) {
   return true;
 }
 
+void Holding::keep_releasing(Calls& calls) {
+  if (!std::exchange(keeps_releasing_, true)) release_in_background(calls, renewal_);
+}
+
 bool Holding::end(Executor& executor) {
   executor.post([ended = ended_]() mutable { ended.request_stop(); });
   return !is_released_.exchange(true);
@@ -172,7 +176,7 @@ void Holding::release(const std::shared_ptr<Holding>& holding, Duration timeout,
     }
     calls->send(release_of(holding->renewal_), timeout,
                 [calls, holding, then = calls->in_own_task(std::move(done))](const Result<Answer>& answer) mutable {
-                  if (!answer && may_pass(answer.error().code)) release_in_background(*calls, holding->renewal_);
+                  if (!answer && may_pass(answer.error().code)) holding->keep_releasing(*calls);
                   then(answer ? Result<void>() : std::unexpected(answer.error()));
                 });
     calls->cancel(holding->call_);

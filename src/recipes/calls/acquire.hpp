@@ -25,6 +25,8 @@ class Holding {
   void renewed_by(std::uint64_t call) { call_ = call; }
   // False if the lease has ended; it never begins again.
   [[nodiscard]] bool extend(Instant until);
+  // Releases the lock in the background. Only the first call counts.
+  void keep_releasing(Calls& calls);
   // True if nobody has released the lock yet.
   bool end(Executor& executor);
 
@@ -36,6 +38,7 @@ class Holding {
   std::atomic<bool> is_released_ = false;
   std::stop_source ended_;
   std::uint64_t call_ = 0;
+  bool keeps_releasing_ = false;
 };
 
 // Begins Lock::acquire. `request` has the name, the value and the lease.

@@ -9,6 +9,7 @@ namespace {
 // acknowledgement without a receipt is such a command in every release, wakes no waiter, and passes a full disk.
 Request replacement_of(const Request& command) {
   if (command.operation == Operation::acquire) return release_of(command);
+  if (command.operation == Operation::acknowledge) return command;  // or finished work would be done again
   return {.operation = Operation::acknowledge, .name = command.name, .id = command.id};
 }
 
@@ -18,7 +19,8 @@ class Withdrawal final : public Call {
       : Call(calls),
         request_(replacement_of(command)),
         may_have_job_(command.operation == Operation::take_job),
-        barrier_(sender().barriers().raise(command.name)) {}
+        target_(Barriers::target_of(command)),
+        barrier_(sender().barriers().raise(target_)) {}
 
   // It tries in rounds, because the patience of one exchange keeps growing, and other calls wait meanwhile.
   void begin() override {
@@ -40,12 +42,13 @@ class Withdrawal final : public Call {
                   .token = answer->outcome.token};
       return begin();
     }
-    sender().barriers().lower(barrier_, request_.name);
+    sender().barriers().lower(barrier_, target_);
     end();
   }
 
   Request request_;
   bool may_have_job_;
+  const Barriers::Target target_;
   const std::uint64_t barrier_;
   Exchange exchange_{sender(), Exchange::Order::at_once};
 };

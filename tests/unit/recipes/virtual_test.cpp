@@ -513,6 +513,35 @@ TEST_F(ScriptedRecipes, ALockIsRenewedButNotReleasedWhileAnEarlierChangeMayStill
   EXPECT_FALSE(result_of(lock_.holder()).value());
 }
 
+TEST_F(ScriptedRecipes, OnlyReadsThatCouldShowAChangeWaitForItsWithdrawal) {
+  delays_ = {recipes::Operation::put_item, recipes::Operation::acknowledge};
+  ASSERT_FALSE(result_of(map_.put("k", "v", {.timeout = 100ms})));
+  EXPECT_TRUE(result_of(map_.get("other")));
+  EXPECT_TRUE(result_of(Map(calls_.mailbox(), "another").list()));
+  EXPECT_TRUE(result_of(Lock(calls_.mailbox(), map_.name()).holder()));
+  EXPECT_FALSE(result_of(map_.get("k")));
+  EXPECT_FALSE(result_of(map_.list("other")));
+}
+
+TEST_F(ScriptedRecipes, AnAcknowledgementThatHasTimedOutIsCompleted) {
+  ASSERT_TRUE(result_of(queue_.put("job")));
+  const Job job = result_of(queue_.take()).value().value();
+  delays_ = {recipes::Operation::acknowledge};
+  EXPECT_EQ(result_of(queue_.acknowledge(job, {100ms})).error().code, ErrorCode::timed_out);
+  delays_.clear();
+  EXPECT_EQ(result_of(queue_.size()), QueueSize());
+}
+
+TEST_F(ScriptedRecipes, ReleasesThatFailLeaveOnlyOneInTheBackground) {
+  auto held = result_of(lock_.acquire()).value().value();
+  delays_ = {recipes::Operation::release};
+  for (int count = 0; count < 5; ++count)
+    ASSERT_FALSE(result_of(held.release({100ms})));
+  delayed_.clear();
+  executor_.advance(50ms);
+  EXPECT_EQ(delayed_.size(), 1u);
+}
+
 TEST_F(ScriptedRecipes, AWithdrawalEndsIfItsCommandWasRefused) {
   delays_ = {recipes::Operation::put_item};
   status_of_all_ = recipes::Status::full;
