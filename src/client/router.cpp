@@ -18,6 +18,8 @@ constexpr int ticks_to_give_up = 50;
 constexpr int ticks_to_dial_another = 3;
 constexpr std::size_t bytes_per_tick = 25'000;  // a slow link, on which a ping waits for the requests before it
 constexpr Duration longest_dial_pause = std::chrono::seconds(10);
+// While no server serves this client. It must find a cluster that is back before its leases run out there.
+constexpr Duration longest_unserved_dial_pause = std::chrono::seconds(1);
 // Minimum time between following two leader hints, so that servers which disagree cannot keep this client moving.
 constexpr Duration follow_interval = std::chrono::milliseconds(100);
 // How long leader hints are ignored after a server could not serve: the other servers may still name it as their
@@ -50,7 +52,7 @@ void Router::try_next(bool must_dial) {
     const std::size_t next = (last_ + step) % servers_.size();
     const Server& it = servers_[next];
     if (it.answers()) return switch_to(next);
-    if (it.state == State::closed && (must_dial || executor_.now() >= it.dial_at)) {
+    if (it.state == State::closed && (must_dial || executor_.now() >= std::min(it.dial_at, it.urgent_dial_at))) {
       last_ = next;
       return connect(next);
     }
@@ -129,6 +131,7 @@ void Router::connect(std::size_t server) {
   it.state = State::connecting;
   it.silence = {};
   it.dialled = executor_.now();
+  it.urgent_dial_at = it.dialled + longest_unserved_dial_pause;
   it.dial_at = it.dialled + std::min(follow_interval * (2 << it.unsuccessful_dials), longest_dial_pause);
   it.unsuccessful_dials = std::min(it.unsuccessful_dials + 1, 10);
   start_ticking();
@@ -195,7 +198,8 @@ void Router::watch(std::size_t server) {
   Silence& silence = it.silence;
   if (++silence.ticks >= ticks_to_give_up) {
     if (it.state == State::connecting && connections_.needs_more_time(server)) return;
-    it.dial_at = std::max(it.dial_at, executor_.now() + follow_pause);
+    it.urgent_dial_at = executor_.now() + follow_pause;
+    it.dial_at = std::max(it.dial_at, it.urgent_dial_at);
     return give_up(server, "the server does not answer");
   }
   if (it.state != State::connected) return;

@@ -101,8 +101,9 @@ class Router {
     int greeting_ticks = 0;  // how long it took to connect
     bool refuses = false;
     Instant dialled = Instant::min();
-    int unsuccessful_dials = 0;  // dials since this server was chosen or the leader changed
-    Instant dial_at = {};        // before this time, the server is dialled only as a last resort
+    int unsuccessful_dials = 0;   // dials since this server was chosen or the leader changed
+    Instant dial_at = {};         // before this time, the server is dialled only as a last resort
+    Instant urgent_dial_at = {};  // limits `dial_at` while no server serves this client
 
     [[nodiscard]] bool is_silent() const { return state == State::connected && silence.is_too_long; }
     [[nodiscard]] bool answers() const { return state == State::connected && !silence.is_too_long; }

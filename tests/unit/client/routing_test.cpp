@@ -154,6 +154,18 @@ TEST(Routing, SeldomDialsForALeaderThatItCannotReachButDoesNotGiveUp) {
   EXPECT_EQ(cluster.work_for(11s), cluster.leader);
 }
 
+TEST(Routing, AFrozenServerDoesNotHideTheEndOfALongOutage) {
+  for (Duration outage = 30s; outage < 50s; outage += 500ms) {
+    FakeCluster cluster(3);
+    cluster.servers[0].health = Health::frozen;
+    cluster.servers[1].health = cluster.servers[2].health = Health::dead;
+    const auto call = cluster.call("renew", 100s);
+    cluster.run_for(outage);
+    cluster.servers[1].health = cluster.servers[2].health = Health::up;
+    ASSERT_LT(cluster.finish(call), 2500ms) << outage / 1ms;
+  }
+}
+
 TEST(Routing, MovesWhatIsSafeToRepeatAwayFromAFrozenServer) {
   FakeCluster cluster(3, 1, true);
   cluster.work_for(1s);
