@@ -55,6 +55,14 @@ Outcome Maps::erase(const Request& request, Step& step) {
   return {};
 }
 
+void Maps::prolong(const std::string& map, const std::string& key, std::uint64_t version, WallTime deadline) {
+  const Stored* const old = find(map, key);
+  if (old == nullptr || old->version != version || old->expires >= deadline) return;
+  Stored item{old->value, version, deadline};
+  remove(map, key);
+  insert(map, key, std::move(item));
+}
+
 void Maps::expire(Step& step) {
   for (int count = 0; count < deadlines_per_step && !deadlines_.empty() && step.has_passed(next_deadline()); ++count) {
     const auto [time, map, key] = *deadlines_.begin();

@@ -18,6 +18,8 @@ class Maps {
  public:
   Outcome put(const Request& request, Step& step);
   Outcome erase(const Request& request, Step& step);
+  // Keeps the item at least until `deadline`, if it still has this version.
+  void prolong(const std::string& map, const std::string& key, std::uint64_t version, WallTime deadline);
   void expire(Step& step);
   void move_back(WallTime::duration by);
   void begin_level_four() { older_.emplace(last_dropped_); }

@@ -35,6 +35,14 @@ Outcome Queues::settle(const Request& request, Step& step) {
   return {};
 }
 
+void Queues::prolong(const std::string& queue, std::uint64_t id, std::uint64_t token, WallTime deadline) {
+  const Stored* const old = delivered(queue, id, token);
+  if (old == nullptr || !old->is_taken() || old->time >= deadline) return;
+  Stored job = extract(queue, id);
+  job.time = deadline;
+  insert(queue, id, std::move(job));
+}
+
 void Queues::expire(Step& step) {
   const auto first_id = [](const Deadlines& all) { return all.empty() ? 0 : std::get<1>(*all.begin()); };
   for (int count = 0; count < deadlines_per_step; ++count) {

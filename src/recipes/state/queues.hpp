@@ -19,6 +19,8 @@ class Queues {
   Outcome take(const Request& request, Step& step);
   // For `acknowledge`, `retry_job` and `extend_job`.
   Outcome settle(const Request& request, Step& step);
+  // Keeps the job taken at least until `deadline`, if this delivery still lasts.
+  void prolong(const std::string& queue, std::uint64_t id, std::uint64_t token, WallTime deadline);
   void expire(Step& step);
   void move_back(WallTime::duration by, WallTime::duration leases_by);
 

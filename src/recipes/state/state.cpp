@@ -54,6 +54,8 @@ Answer State::execute(const Request& command, Index index, WallTime now) {
     Step step = step_at(index, now);
     outcome = carry_out(command, step);
     outcomes_.add(command.id, index, *outcome);
+  } else if (has_level_four_ && outcome->status == Status::done) {
+    restart_lease(command, *outcome, step_at(index, now));
   }
   Answer answer{.outcome = *outcome, .index = index};
   if (command.operation == Operation::take_job && outcome->status == Status::done)
@@ -109,6 +111,18 @@ Outcome State::carry_out(const Request& command, Step& step) {
     case extend_job: return queues_.settle(command, step);
     case add_count: return add_to_counter(command, step);
     default: return {Status::malformed};
+  }
+}
+
+// The sender of a repetition lives, and could not renew while it waited for the answer. Locks need none of this,
+// because their holders count from the first attempt.
+void State::restart_lease(const Request& command, const Outcome& outcome, const Step& step) {
+  const WallTime deadline = step.deadline_in(command.time);
+  switch (command.operation) {
+    case Operation::put_item: return maps_.prolong(command.name, command.key, outcome.number, deadline);
+    case Operation::take_job: return queues_.prolong(command.name, outcome.number, outcome.token, deadline);
+    case Operation::extend_job: return queues_.prolong(command.name, command.subject, command.token, deadline);
+    default: return;
   }
 }
 

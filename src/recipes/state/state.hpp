@@ -66,6 +66,7 @@ class State {
   void advance(Index index, WallTime now);
   void plan_check(Index index, Index seen);
   Outcome carry_out(const Request& command, Step& step);
+  void restart_lease(const Request& command, const Outcome& outcome, const Step& step);
   Outcome add_to_counter(const Request& command, Step& step);
   void save_end(ByteWriter& out) const;
 

@@ -223,6 +223,33 @@ TEST_F(RecipeStateAtLevelFour, AnOutageGetsItsWholeGraceHoweverSoonItFollowsAnot
   }
 }
 
+TEST_F(RecipeStateAtLevelFour, ARepetitionRestartsOnlyTheLeaseThatItsCommandGave) {
+  constexpr Milliseconds lease{8000};
+  const auto time_left_after = [&](const Request& repetition) {
+    const WallTime repeated = now_ += Milliseconds(200);
+    execute(repetition);
+    run_out();
+    return (now_ - repeated).count();
+  };
+  const Request item = sent({.operation = Operation::put_item, .name = "m", .key = "k", .time = lease});
+  execute(item);
+  EXPECT_EQ(time_left_after(item), 8000);
+  EXPECT_EQ(time_left_after(item), 0);
+  put("k", 1, Milliseconds(1000));
+  EXPECT_EQ(time_left_after(item), 800);
+
+  execute({Operation::put_job, "q"});
+  const Request take = sent({.operation = Operation::take_job, .name = "q", .time = lease});
+  const Outcome job = execute(take).outcome;
+  EXPECT_EQ(time_left_after(take), 8000);
+  EXPECT_EQ(time_left_after(take), 0);
+  const Request extension = sent({Operation::extend_job, "q", "", "", job.number, job.token, 2 * lease});
+  execute(extension);
+  EXPECT_EQ(time_left_after(extension), 16'000);
+  execute(sent(extension));
+  EXPECT_EQ(time_left_after(take), 15'800);
+}
+
 TEST_F(RecipeStateAtLevelFour, CommandsThatALeaderCannotCommitDoNotUseUpALease) {
   put("k", 1, Milliseconds(2000));
   const Index last_applied(index_);
