@@ -246,7 +246,8 @@ void Admin::serve(const Route* route, const AdminRequest& request, const AdminAu
       if (route->query != nullptr) return answer((this->*route->query)(request));
       (this->*route->slow_query)(request, std::move(answer));
     };
-    return route->shows_groups && parts_.groups != nullptr ? parts_.groups->survey(std::move(query)) : query();
+    if (!route->shows_groups || parts_.groups == nullptr) return query();
+    return parts_.groups->survey(route->slow_query == &Admin::metrics, std::move(query));
   }
 
   AdminAnswer other = refuse(405, is_command ? "use POST" : "use GET");

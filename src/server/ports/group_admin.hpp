@@ -16,8 +16,8 @@ class GroupAdmin {
  public:
   virtual ~GroupAdmin() = default;
 
-  // Brings what `list` and `add_metrics` show up to date.
-  virtual void survey(Task then) = 0;
+  // Brings what `list` shows up to date, and with `for_metrics` also what `add_metrics` shows.
+  virtual void survey(bool for_metrics, Task then) = 0;
   // The JSON for GET /groups.
   [[nodiscard]] virtual Result<std::string> list(const AdminRequest& request) const = 0;
   virtual void add_metrics(MetricsText& out) const = 0;

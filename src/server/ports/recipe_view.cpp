@@ -1,6 +1,7 @@
 #include "server/ports/recipe_view.hpp"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 #include <vector>
 
@@ -11,7 +12,6 @@
 #include "core/wire/checksum.hpp"
 #include "keel/base/json.hpp"
 #include "node/shared_node.hpp"
-#include "runtime/machine/recipe_report.hpp"
 
 namespace keel {
 namespace {
@@ -29,6 +29,34 @@ std::string display_text(std::string_view text) {
     left.remove_prefix(length);
   }
   return shown == text ? shown : fmt::format("{}~{:08x}", shown, wire::checksum_of(as_bytes(text)) & 0xffff'ffffu);
+}
+
+// Each sample also gets the labels in `common`.
+void add_recipe_samples(const RecipeReport& report, MetricsText& out, const auto&... common) {
+  for (const auto& [kind, total] : {std::pair("map", report.maps),
+                                    {"lock", report.locks},
+                                    {"queue", report.queues},
+                                    {"counter", report.counters}}) {
+    out.gauge("keel_recipe_objects", "Objects that are not empty.", static_cast<double>(total.objects),
+              {common..., {"kind", kind}});
+    out.gauge("keel_recipe_bytes", "What the objects count against their limit.", static_cast<double>(total.bytes),
+              {common..., {"kind", kind}});
+  }
+  for (const LockReport& lock : report.longest_lines) {
+    const std::string name = display_text(lock.name);
+    out.gauge("keel_lock_waiters", "Calls that wait for a lock.", static_cast<double>(lock.waiters),
+              {common..., {"lock", name}});
+    if (lock.token == 0) continue;
+    out.gauge("keel_lock_held", "1 for the holder of a lock.", 1,
+              {common..., {"lock", name}, {"holder", display_text(lock.process)}, {"value", display_text(lock.value)}});
+  }
+  for (const QueueReport& queue : report.longest_queues) {
+    const std::string name = display_text(queue.name);
+    for (const auto& [state, jobs] :
+         {std::pair("ready", queue.ready), {"delayed", queue.delayed}, {"taken", queue.taken}})
+      out.gauge("keel_queue_jobs", "Jobs in a queue.", static_cast<double>(jobs),
+                {common..., {"queue", name}, {"state", state}});
+  }
 }
 
 }  // namespace
@@ -57,29 +85,32 @@ Result<std::string> recipes_json(Node& node) {
 
 void add_recipe_metrics(Node& node, MetricsText& out) {
   const detail::RecipeReporter* const recipes = SharedNode::recipes_of(node);
+  if (recipes != nullptr) add_recipe_samples(recipes->report(recipes_in_metrics), out);
+}
+
+void GroupRecipeMetrics::collect(GroupId group, Node& node) {
+  if (reports_.size() == max_groups && group > reports_.rbegin()->first) return;
+  const detail::RecipeReporter* const recipes = SharedNode::recipes_of(node);
   if (recipes == nullptr) return;
-  const RecipeReport report = recipes->report(recipes_in_metrics);
-  for (const auto& [kind, total] : {std::pair("map", report.maps),
-                                    {"lock", report.locks},
-                                    {"queue", report.queues},
-                                    {"counter", report.counters}}) {
-    out.gauge("keel_recipe_objects", "Objects that are not empty.", static_cast<double>(total.objects),
-              {{"kind", kind}});
-    out.gauge("keel_recipe_bytes", "What the objects count against their limit.", static_cast<double>(total.bytes),
-              {{"kind", kind}});
-  }
-  for (const LockReport& lock : report.longest_lines) {
-    const std::string name = display_text(lock.name);
-    out.gauge("keel_lock_waiters", "Calls that wait for a lock.", static_cast<double>(lock.waiters), {{"lock", name}});
-    if (lock.token == 0) continue;
-    out.gauge("keel_lock_held", "1 for the holder of a lock.", 1,
-              {{"lock", name}, {"holder", display_text(lock.process)}, {"value", display_text(lock.value)}});
-  }
-  for (const QueueReport& queue : report.longest_queues) {
-    const std::string name = display_text(queue.name);
-    for (const auto& [state, jobs] :
-         {std::pair("ready", queue.ready), {"delayed", queue.delayed}, {"taken", queue.taken}})
-      out.gauge("keel_queue_jobs", "Jobs in a queue.", static_cast<double>(jobs), {{"queue", name}, {"state", state}});
+  RecipeReport report = recipes->report(recipes_in_metrics);
+  if (report.maps.objects + report.locks.objects + report.queues.objects + report.counters.objects > 0)
+    keep(group, std::move(report));
+}
+
+void GroupRecipeMetrics::merge(const GroupRecipeMetrics& other) {
+  for (const auto& [group, report] : other.reports_)
+    keep(group, report);
+}
+
+void GroupRecipeMetrics::keep(GroupId group, RecipeReport report) {
+  reports_.emplace(group, std::move(report));
+  if (reports_.size() > max_groups) reports_.erase(std::prev(reports_.end()));
+}
+
+void GroupRecipeMetrics::add_to(MetricsText& out) const {
+  for (const auto& [group, report] : reports_) {
+    const std::string id = std::to_string(group.value());
+    add_recipe_samples(report, out, MetricsText::Labels::value_type("group", id));
   }
 }
 

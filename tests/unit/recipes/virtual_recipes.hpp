@@ -66,7 +66,7 @@ class VirtualRecipes : public VirtualHosts {
  public:
   static constexpr std::uint64_t first_user = 100;
 
-  explicit VirtualRecipes(std::uint64_t seed = 1) : VirtualHosts(seed), seed_(seed) {}
+  explicit VirtualRecipes(std::uint64_t seed = 1, std::size_t threads = 1) : VirtualHosts(seed, threads), seed_(seed) {}
   ~VirtualRecipes() { users_.clear(); }
 
   static void use_recipes(HostOptions& options) {

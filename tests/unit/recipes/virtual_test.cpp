@@ -187,6 +187,26 @@ TEST_F(RecipesTest, AHostListsTheLocksAndQueuesOfAGroup) {
   EXPECT_THAT(json.value(), testing::HasSubstr(R"({"name":"queue","ready":1,)"));
 }
 
+TEST(RecipesOfAHost, AreInTheMetricsForTheFirstGroupsThatUseThem) {
+  constexpr std::uint64_t last = GroupRecipeMetrics::max_groups + 2;
+  VirtualRecipes cluster(1, 3);
+  cluster.found(3, VirtualRecipes::use_recipes);
+  cluster.create_many(last);
+  RecipeUser& user = cluster.add_user();
+  for (std::uint64_t group = 2; group <= last; ++group)
+    (void)cluster.add(user.client(), group, encode(recipes::Request{recipes::Operation::put_job, "mail"}));
+  cluster.run_for(1s);
+  multi::GroupRoutes routes;
+  routes.serve(&cluster.host(1).parts());
+  MetricsText metrics;
+  routes.survey(true, [&] { routes.add_metrics(metrics); });
+  cluster.run_for(100ms);
+  for (std::uint64_t group = 1; group <= last; ++group) {
+    const std::string sample = fmt::format(R"(keel_queue_jobs{{group="{}",queue="mail",state="ready"}} 1)", group);
+    EXPECT_EQ(metrics.text().contains(sample), group != 1 && group != last) << sample;
+  }
+}
+
 TEST_F(RecipesTest, ALongLineCostsFewQueriesForEachHandOver) {
   constexpr int waiters = 300;
   int served = 0;

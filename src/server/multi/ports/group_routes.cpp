@@ -54,7 +54,11 @@ JsonObject json_of(const PlacementStatus& placement) {
 
 }  // namespace
 
-void GroupRoutes::survey(Task then) { host_ == nullptr ? then() : host_->loops.survey(true, std::move(then)); }
+void GroupRoutes::survey(bool for_metrics, Task then) {
+  if (host_ == nullptr) return then();
+  if (for_metrics) host_->loops.collect_recipes();
+  host_->loops.survey(true, std::move(then));
+}
 
 Result<std::string> GroupRoutes::list(const AdminRequest& request) const {
   if (host_ == nullptr) return not_running();
@@ -88,7 +92,7 @@ Result<std::string> GroupRoutes::list(const AdminRequest& request) const {
   return json.add("groups", groups).text();
 }
 
-// No sample names a group: there are too many.
+// Only the samples of the recipes name a group, because there are too many groups.
 void GroupRoutes::add_metrics(MetricsText& out) const {
   if (host_ == nullptr) return;
   const GroupList list = host_->list({.limit = 0});
@@ -112,6 +116,7 @@ void GroupRoutes::add_metrics(MetricsText& out) const {
   out.counter("keel_groups_sent_messages_total", "Messages of groups, and beats.", host_->links.sent_messages());
   out.counter("keel_groups_dropped_queues_total", "Times that a group's messages for one host were dropped.",
               host_->links.dropped_queues());
+  host_->loops.recipes().add_to(out);
 }
 
 void GroupRoutes::add_to(NodeReport& report) const {

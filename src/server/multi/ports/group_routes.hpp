@@ -11,7 +11,7 @@ class GroupRoutes final : public GroupAdmin {
   // `host` is null while the host does not run.
   void serve(HostParts* host) { host_ = host; }
 
-  void survey(Task then) override;
+  void survey(bool for_metrics, Task then) override;
   [[nodiscard]] Result<std::string> list(const AdminRequest& request) const override;
   void add_metrics(MetricsText& out) const override;
   void add_to(NodeReport& report) const override;

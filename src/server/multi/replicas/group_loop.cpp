@@ -251,6 +251,14 @@ GroupLoop::Totals GroupLoop::totals() const {
           rebuilder_.has_given_up(), rebuilder_.has_last_copy()};
 }
 
+GroupRecipeMetrics GroupLoop::recipes() const {
+  GroupRecipeMetrics found;
+  for (const auto& [id, group] : groups_) {
+    if (group->node() != nullptr) found.collect(id, *group->node());
+  }
+  return found;
+}
+
 void GroupLoop::on_group_message(PeerMessage&& message) {
   HostedGroup* const group = find_started(message.group);
   if (group == nullptr || group->shared_node() == nullptr) return;

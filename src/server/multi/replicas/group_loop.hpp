@@ -18,6 +18,7 @@
 #include "server/multi/replicas/rebuilder.hpp"
 #include "server/multi/space/disk_replicas.hpp"
 #include "server/multi/space/space_reclaimer.hpp"
+#include "server/ports/recipe_view.hpp"
 
 namespace keel::multi {
 
@@ -116,6 +117,7 @@ class GroupLoop final : private HostedGroup::Listener {
   void publish();
   [[nodiscard]] LoopVersions& versions() { return versions_; }
   [[nodiscard]] Totals totals() const;
+  [[nodiscard]] GroupRecipeMetrics recipes() const;
   [[nodiscard]] Unfit unfit() const { return {rebuilder_.unfit(), peer_watch_.found()}; }
   // `stop` and `release` apply to every replica, with the rules of HostedGroup::stop and HostedGroup::retire.
   void stop();

@@ -141,6 +141,23 @@ GroupLoop::Totals Loops::totals() const {
   return all;
 }
 
+void Loops::collect_recipes() {
+  for (Lane& lane : lanes_) {
+    if (is_stopped_ || is_stalled(lane)) continue;
+    tell(lane, [&lane](const GroupLoop& loop) {
+      lane.bridge.to_host.send([&lane, found = loop.recipes()]() mutable { lane.recipes = std::move(found); });
+    });
+  }
+}
+
+GroupRecipeMetrics Loops::recipes() const {
+  GroupRecipeMetrics all;
+  for (const Lane& lane : lanes_) {
+    if (!is_stalled(lane)) all.merge(lane.recipes);
+  }
+  return all;
+}
+
 std::uint64_t Loops::leads() const {
   std::uint64_t all = 0;
   for (const Lane& lane : lanes_)

@@ -51,6 +51,9 @@ class Loops {
   // does not wait for a stalled loop.
   void survey(bool publishes, Task then);
   [[nodiscard]] GroupLoop::Totals totals() const;
+  // Brings `recipes` up to date by the end of the next survey. They leave out the groups of a stalled loop.
+  void collect_recipes();
+  [[nodiscard]] GroupRecipeMetrics recipes() const;
   [[nodiscard]] std::uint64_t leads() const;
   // What the loops have found at their last tick: of a replica here, and of the followers of the leaders here.
   [[nodiscard]] bool is_unfit(GroupId group) const;
@@ -76,6 +79,7 @@ class Loops {
     GroupLoop loop;  // apart from `shared` and `leads`, only for tasks on the bridge
     GroupLoop::Totals totals = {};
     GroupLoop::Unfit unfit = {};
+    GroupRecipeMetrics recipes = {};
     std::uint64_t surveyed = 0;     // the number of the last survey that the loop has answered
     std::int64_t open_ticks = 0;    // ticks since the loop's unanswered tick, including that tick
     std::size_t waiting_bytes = 0;  // of the messages sent after the unanswered tick
