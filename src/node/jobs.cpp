@@ -8,10 +8,10 @@ namespace {
 // The jobs that have work in each turn, in the order in which they run.
 auto in_order(auto& jobs) {
   return std::tie(jobs.progress, jobs.repair, jobs.eligibility, jobs.member_changes, jobs.versions, jobs.proof,
-                  jobs.results, jobs.checker, jobs.membership, jobs.proposer, jobs.timer_trigger, jobs.holds,
-                  jobs.applied_reader, jobs.hold_requests, jobs.trimmer, jobs.snapshotter, jobs.sender, jobs.relief,
-                  jobs.receiver, jobs.gate, jobs.exchange, jobs.scrubber, jobs.hand_over, jobs.clock_watch, jobs.output,
-                  jobs.submitter, jobs.change_forwarder, jobs.reader, jobs.identity, jobs.machine_history);
+                  jobs.results, jobs.leader_choice, jobs.checker, jobs.membership, jobs.proposer, jobs.timer_trigger,
+                  jobs.holds, jobs.applied_reader, jobs.hold_requests, jobs.trimmer, jobs.snapshotter, jobs.sender,
+                  jobs.relief, jobs.receiver, jobs.gate, jobs.exchange, jobs.scrubber, jobs.hand_over, jobs.clock_watch,
+                  jobs.output, jobs.submitter, jobs.change_forwarder, jobs.reader, jobs.identity, jobs.machine_history);
 }
 
 template <class Job>
@@ -68,6 +68,7 @@ void Jobs::run() {
 void Jobs::run_between_batches() {
   checker.resume_applying();
   proof.run_between_batches();
+  leader_choice.run_between_batches();
   results.run_between_batches();
   if (!snapshotter.has_missed_turn()) return;
   state.report_to_raft();

@@ -159,10 +159,13 @@ struct Jobs {
                              relief}};
 
   // releases/: a new release of the user's program does not change the past.
+  Seniority seniority{{node, messenger, state, hand_over}};
   StateReload reload{{node, applier, state, snapshot_set, restorer, submitter, reader, snapshotter}};
   StateProof proof{{node, messenger, applier, digester, catch_up, state, snapshot_set, digests, space, restorer,
-                    hand_over, proposer, reload, snapshotter, timed.stack(), metadata}};
-  ResultCheck results{{node, timed, messenger, applier, state, snapshot_set, submitter, reader, reload, proof}};
+                    hand_over, proposer, reload, snapshotter, timed.stack(), metadata, seniority}};
+  LeaderChoice leader_choice{{node, applier, state, hand_over, seniority, reload, proof}};
+  ResultCheck results{
+      {node, timed, messenger, applier, state, snapshot_set, submitter, reader, seniority, proof, leader_choice}};
 
   // background/: checks and timers.
   Scrubber scrubber{{node, pilot.log, state, snapshot_set, repair, restorer}};
@@ -176,8 +179,9 @@ struct Jobs {
   RaftOutput output{{node,        pilot.log, outbox, metadata,    messenger, clock,      applier,          founding,
                      eligibility, gate,      repair, restorer,    health,    membership, change_forwarder, hand_over,
                      clock_watch, submitter, reader, machine_feed}};
-  Inbox inbox{{node, clock, catch_up, founding, identity, space, exchange, gate, repair, change_forwarder, hand_over,
-               change_server, submitter, forward_server, sender, receiver, checker, output, results}};
+  Inbox inbox{{node,   clock,    catch_up,         founding,  identity,      space,        exchange,
+               gate,   repair,   change_forwarder, hand_over, change_server, submitter,    forward_server,
+               sender, receiver, checker,          output,    results,       leader_choice}};
 };
 
 }  // namespace keel

@@ -7,8 +7,7 @@ namespace {
 
 // Why the node is not ready to serve. The checks that every command must pass come first.
 std::optional<Error> why_not_ready(Jobs& jobs) {
-  if (jobs.node.runs() && jobs.state.trust() == StateTrust::changed)
-    return jobs.health.why_not_ready();  // with the ways out
+  if (jobs.node.runs() && jobs.state.refuses_callers()) return jobs.health.why_not_ready();  // with the ways out
   auto refused = jobs.submitter.check({}, {});
   return refused && refused->code != ErrorCode::overloaded ? refused : jobs.health.why_not_ready();
 }

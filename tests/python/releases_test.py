@@ -133,5 +133,7 @@ class Releases(Sole):
             orders.order(item)
         with self.assertLogs("keel"):
             mistyped = self.open_member(3, MistypedOrders(), **KEEPS_ITS_LEADER)
-            until(lambda: mistyped.status().snapshot > 0 and mistyped.status().not_ready is None)
-        self.assertEqual(Orders.on(mistyped, timeout=LONG).count(), 3)
+            until(lambda: "changes the past" in str(mistyped.status().not_ready))
+            mistyped.close()
+        repaired = self.open_member(3, Orders(), **KEEPS_ITS_LEADER)
+        self.assertEqual(Orders.on(repaired, timeout=LONG).count(), 3)

@@ -50,7 +50,7 @@ void Inbox::receive_checked(PeerMessage&& message, ReplyPath&& path) {
   // The sender has restarted. A follower is told by the leader's heartbeats, unless it was the leader that has.
   const auto* introduction = std::get_if<Introduction>(&message.body);
   const bool asks = introduction != nullptr && introduction->wants_answer;
-  if (asks) results.peer_restarted(from);
+  if (asks) leader_choice.peer_restarted(from);
   if (raft.is_asleep() && asks && (raft.role() == RoleName::leader || from == raft.leader())) {
     node.feed([this] {
       raft.wake();
@@ -122,9 +122,7 @@ void Inbox::receive_protocol(PeerMessage& message, const Route* route) {
 void Inbox::receive_raft_message(Message&& message, const Route* route) {
   if (!node.steady().holds()) {  // a steady node repairs nothing, and has no gate
     if (std::holds_alternative<AppendRequest>(message.body) && repair.refuses_appends()) return;
-    if (!gate.pass(message)) return;
-    const auto* const take_over = std::get_if<TimeoutNow>(&message.body);
-    if (take_over != nullptr && !results.may_take_over(take_over->last.index)) return;
+    if (!gate.pass(message) || leader_choice.delays(message)) return;
   }
   if (!space.admits(message)) return;
   record_peer_report(message);

@@ -41,6 +41,7 @@ struct InboxNeeds {
   Checker& checker;
   RaftOutput& output;
   ResultCheck& results;
+  LeaderChoice& leader_choice;
   Raft& raft = node.raft();
 };
 

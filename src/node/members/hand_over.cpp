@@ -97,13 +97,24 @@ void HandOver::transfer(NodeId target, Completion<void> done) {
 // Chooses the target if that is `nobody`.
 Result<void> HandOver::begin_transfer(NodeId& target) {
   if (raft.role() != RoleName::leader) return raft.transfer_leadership(target);
-  if (target == nobody) target = succession::choose(TransferReason::asked, facts());
+  if (target == nobody) target = succession::choose(TransferReason::asked, facts(), by_seniority());
   if (target == nobody) return fail(ErrorCode::no_quorum, "no other member can lead now");
   const auto report = peer_fitness_.find(target);
   if (report == peer_fitness_.end() || report->second != Fitness::broken) return raft.transfer_leadership(target);
   return fail(ErrorCode::invalid, fmt::format("node {} could not serve as leader: its state differs or has failed, or "
                                               "its disk or its state machine does not respond",
                                               target.value()));
+}
+
+std::optional<Index> HandOver::agrees_since(NodeId peer) const {
+  const auto found = agrees_since_.find(peer);
+  return found == agrees_since_.end() ? std::nullopt : std::optional(found->second);
+}
+
+succession::Preference HandOver::by_seniority(std::function<bool(NodeId)> accepts) const {
+  return {.accepts = std::move(accepts), .is_better = [this](NodeId one, NodeId other) {
+            return agrees_since(one).value_or(unknown_end.index) < agrees_since(other).value_or(unknown_end.index);
+          }};
 }
 
 void HandOver::run() {
@@ -120,6 +131,7 @@ std::optional<Instant> HandOver::next_deadline() const {
 
 void HandOver::became_leader() {
   peer_fitness_.clear();  // reported to an earlier leadership
+  agrees_since_.clear();
   asked_for_fitness_ = false;
   leading_since_ = raft.now();
   loading_since_.reset();

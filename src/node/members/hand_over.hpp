@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <map>
 #include <optional>
 #include <vector>
@@ -82,7 +83,14 @@ class HandOver : private HandOverNeeds {
   void transfer_ended(const TransferEnded& event) { transfers_.ended(event, node.now(), node.completions()); }
 
   void peer_reported(NodeId peer, Fitness fitness) { peer_fitness_[peer] = fitness; }
-  void forget_peer(NodeId peer) { peer_fitness_.erase(peer); }
+  void forget_peer(NodeId peer) {
+    peer_fitness_.erase(peer);
+    agrees_since_.erase(peer);
+  }
+  // See Seniority. Only members whose state machines record their results report this.
+  void peer_agrees_since(NodeId peer, Index index) { agrees_since_[peer] = index; }
+  [[nodiscard]] std::optional<Index> agrees_since(NodeId peer) const;
+  [[nodiscard]] succession::Preference by_seniority(std::function<bool(NodeId)> accepts = {}) const;
   // What the current members have reported since this node became leader.
   [[nodiscard]] const std::map<NodeId, Fitness>& peer_fitness() const { return peer_fitness_; }
 
@@ -98,6 +106,7 @@ class HandOver : private HandOverNeeds {
 
   Transfers transfers_{2 * options.raft.election_timeout};
   std::map<NodeId, Fitness> peer_fitness_;
+  std::map<NodeId, Index> agrees_since_;
   Fitness own_fitness_ = Fitness::loading;  // when this node last looked as the leader
   bool asked_for_fitness_ = false;          // whether a heartbeat was sent early to get these reports
   std::optional<Instant> loading_since_;    // set while it leads but still applies the entries from before its start

@@ -6,7 +6,7 @@
 
 namespace keel {
 
-// Decides whether a follower whose results differ from its leader's stays ready, so that a rolling update goes on.
+// Decides whether a follower that has started after its leader, and gets other results, lets a rolling update go on.
 //
 // Nothing shows which of two releases is right. But a bug fix leaves most results as they were, or answers where the
 // leader's release has crashed. A release that changes most results, or crashes where the leader answers, counts as bad.
@@ -17,28 +17,22 @@ class ReleaseVerdict {
 
   // Only the first difference after each reload counts, because all later ones may follow from it.
   void differed(Difference difference) {
-    has_differed_ = true;
     has_crashed_ = has_crashed_ || difference == Difference::own_crash;
     credit_ = difference == Difference::leaders_crash ? std::max(credit_, credit_of_a_fix)
                                                       : credit_ - std::min<std::size_t>(credit_, 1);
     is_fix_ = !has_crashed_ && credit_ >= (is_fix_ ? 1 : credit_of_a_fix);
   }
   void agreed(std::size_t results) { credit_ = std::min(credit_ + results, most_credit); }
-  // This node has served before the present leader did. If they differ, the leader has the new release.
-  void served_earlier() { is_older_ = is_older_ || !has_differed_; }
 
   [[nodiscard]] bool is_fix() const { return is_fix_; }
-  [[nodiscard]] bool may_serve() const { return is_fix_ || is_older_; }
 
  private:
   static constexpr std::size_t credit_of_a_fix = 4;
   static constexpr std::size_t most_credit = 16;
 
   std::size_t credit_ = 0;  // equal results, less the differences
-  bool has_differed_ = false;
   bool has_crashed_ = false;
   bool is_fix_ = false;
-  bool is_older_ = false;
 };
 
 }  // namespace keel

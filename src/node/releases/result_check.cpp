@@ -37,13 +37,6 @@ void ResultCheck::run_between_batches() {
   if (is_on_ && restores_ != state.restores() && state.has_other_release()) applier.pause_after(applier.position());
 }
 
-// A state that turned out to differ after the transfer could not be replaced, because the old leader may be gone.
-bool ResultCheck::may_take_over(Index last) {
-  if (!state.has_other_release() && !state.holds_callers()) return true;
-  reload.hurry();
-  return state.is_proven() && applier.position() >= last && last_result_ <= confirmed_;
-}
-
 ResultCheck::WaitingPeer& ResultCheck::waiting_peer(NodeId id) {
   const auto found = std::ranges::find(waiting_peers_, id, &WaitingPeer::id);
   return found != waiting_peers_.end() ? *found : waiting_peers_.emplace_back(WaitingPeer{.id = id});
@@ -118,7 +111,13 @@ bool ResultCheck::handle_part(NodeId from, const DataPart& part) {
   } else if (report->kind == results && is_on_ && raft.cluster().is_member(from)) {
     take_results(std::move(*report));
   } else if (report->kind == runs_fix && is_on_) {
-    proof.peer_runs_fix(from);
+    choice.peer_runs_fix(from);
+  } else if (report->kind == age && is_on_) {
+    seniority.peer_told(from, *report);
+  } else if (report->kind == ask_digest) {
+    proof.successor_asks(from, report->index);
+  } else if (report->kind == digest && from == raft.leader()) {
+    proof.leader_reported(*report);
   }
   return true;
 }

@@ -3,6 +3,7 @@
 #include <optional>
 #include <vector>
 
+#include "node/releases/leader_choice.hpp"
 #include "node/releases/result_report.hpp"
 #include "node/releases/state_proof.hpp"
 #include "runtime/machine/timer_machine.hpp"
@@ -18,8 +19,9 @@ struct ResultCheckNeeds {
   const SnapshotSet& snapshot_set;
   Submitter& submitter;
   const Reader& reader;
-  StateReload& reload;
+  Seniority& seniority;
   StateProof& proof;
+  LeaderChoice& choice;
   const Raft& raft = node.raft();
 };
 
@@ -44,10 +46,7 @@ class ResultCheck : private ResultCheckNeeds {
     if (is_on_) exchange_results();
   }
   void run_between_batches();
-  // Whether to follow the leader's request to take over after this entry. The leader repeats it with each heartbeat.
-  [[nodiscard]] bool may_take_over(Index last);
   [[nodiscard]] std::optional<Instant> next_deadline() const { return due_; }
-  void peer_restarted(NodeId peer) { proof.forget_release_of(peer); }
   // Returns whether the message was for this job.
   [[nodiscard]] bool handle_part(NodeId from, const DataPart& part);
   // As Submitter::applied, which it calls as soon as the reply may be given.

@@ -22,11 +22,13 @@ struct ResultReport {
   enum class Kind : std::uint8_t {
     results = 1,      // entry or message: the leader's hashes up to `index`, apart from those of earlier entries
     comparison,       // entry: each member digests its state here
-    digest,           // entry: the leader's digest for the comparison at `index`
+    digest,           // entry or message: the leader's digest for the comparison at `index`
     ask_results,      // message to the leader
     ask_comparison,   // message to the leader, for a comparison after `index`
     records_nothing,  // message: the answer of a leader whose state machine records no results
     runs_fix,         // message to the leader: the sender's results differ like those of a bug fix
+    age,              // message: the sender has agreed since `index`, and has started at `digest`
+    ask_digest,       // message to a leader that hands over at `index`
   };
   // The leader's reply to a command that the receiver has forwarded.
   struct Reply {

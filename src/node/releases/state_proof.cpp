@@ -10,8 +10,6 @@ namespace {
 
 // In election timeouts.
 constexpr int patience_with_comparisons = 10;
-// Replicas that all differ from each other must not pass the lead around forever.
-constexpr int most_hand_overs_to_a_fix = 3;
 // A digest that blocks the loop may cost the leader its lead, and so may each further one.
 constexpr int attempts_at_comparing = 3;
 // After a reload, the node first applies the commands of this many heartbeats. A release that gets most commands wrong
@@ -26,17 +24,15 @@ bool is_loose(const DigestAt& digest) {
 }  // namespace
 
 StateProof::StateProof(const StateProofNeeds& needs) : StateProofNeeds(needs) {
-  if (is_on_ && stack.is_in_memory) doubt();
+  if (is_on_) doubt();
+  if (!stack.is_in_memory) state.set_trust(StateTrust::proven);
 }
 
 void StateProof::doubt() {
   state.set_trust(StateTrust::unproven);
-  attempts_left_ = stack.is_in_memory ? attempts_at_comparing : 0;
+  attempts_left_ = attempts_at_comparing;
   waiting_since_ = node.now();
 }
-
-// Until then, even a leader does not know what was committed.
-bool StateProof::has_applied_term() const { return raft.log().has({raft.term(), applier.position()}); }
 
 void StateProof::run_between_batches() {
   if (!is_on_ || !restorer.has_state() || state.is_broken()) return;
@@ -44,19 +40,21 @@ void StateProof::run_between_batches() {
   // Before the first command there is no past, and below format level 4 nobody can be asked.
   const bool is_empty = state.last_command() == Index() && state.restores() == 0 && !applier.is_applying();
   const bool is_current = (catch_up.is_caught_up() || raft.role() == RoleName::leader) && has_applied_term();
-  if (state.trust() == StateTrust::unproven && is_current && (state.is_proven() || is_empty)) {
-    attempts_left_ = 0;
-    verdict_.served_earlier();
-    prove();
-  }
-  has_served_ = has_served_ || (is_current && state.is_proven());
+  if (!is_current) return;
+  seniority.note_start(is_empty && node.last_index_at_start() <= Index(1) ? Index() : raft.commit());
+  if (!is_empty && raft.configurations().current()->format_level >= format_with_host_facts) return;
+  attempts_left_ = 0;
+  if (state.trust() == StateTrust::unproven) prove();
 }
 
 void StateProof::run() {
   if (!is_on_ || state.is_broken()) return;
   follow_term();
   run_between_batches();
+  answer_successor();
   conclude();
+  seniority.tell_leader();
+  if (state.trust() == StateTrust::suspended) return;
   if (state.trust() == StateTrust::changed) {
     if (!reload.ask_for_snapshot()) ask_for_comparison();
     return;
@@ -80,10 +78,8 @@ void StateProof::follow_term() {
   if (std::exchange(term_, raft.term()) == term_) return;
   is_asked_ = false;
   can_compare_ = true;
-  if (has_served_) verdict_.served_earlier();
   state.leader_changed();
   reload.hurry();
-  peers_with_fix_.clear();
   appended_ = {};
   end_attempt();
   waiting_since_ = node.now();
@@ -97,7 +93,6 @@ void StateProof::end_attempt() {
 void StateProof::prove() {
   state.set_trust(StateTrust::proven);
   has_reloaded_ = false;
-  has_served_ = true;
   // The next start must not meet the accepted entries again.
   if (options.accept_results_up_to > snapshot_set.newest()) snapshotter.want(applier.position());
   node.wake();
@@ -141,8 +136,7 @@ void StateProof::prove_as_follower() {
   if (has_moved || is_busy || raft.leader() == nobody || !restorer.has_state()) waiting_since_ = node.now();
   const bool is_current = catch_up.is_caught_up() && has_applied_term() && restorer.has_state() && !comparison_;
   const bool is_late = node.now() >= waiting_since_ + (patience_with_comparisons * raft.options().election_timeout);
-  if (is_late || (is_current && attempts_left_ == 0 && node.now() >= next_request_))
-    go_by_records("no comparison with the leader was possible");
+  if (is_late || (is_current && attempts_left_ == 0)) go_by_records("no comparison with the leader was possible");
   if (is_current && attempts_left_ > 0) ask_for_comparison();
 }
 
@@ -165,7 +159,7 @@ bool StateProof::append(const ResultReport& report) {
 
 // Members with a proven state take part too. So the last restart of a rolling update leaves all with one state.
 void StateProof::compare_at(Index index) {
-  if (!is_on_ || !stack.is_in_memory) return;
+  if (!is_on_) return;
   follow_term();
   const bool is_awaited = state.is_proven() || (asked_after_ && index > *asked_after_);
   if (is_awaited && raft.log().has({raft.term(), index})) begin({Comparison::With::leader, index});
@@ -216,8 +210,11 @@ void StateProof::leader_reported(const ResultReport& digest) {
 
 void StateProof::conclude() {
   using enum Comparison::With;
+  const bool is_over = comparison_ && comparison_->with == transfer && applier.position() > comparison_->index;
+  if (is_over && !comparison_->theirs) comparison_.reset();
   if (!comparison_ || !comparison_->own || !restorer.has_state()) return;
   const DigestAt own = *comparison_->own;
+  if (comparison_->with == transfer && raft.role() == RoleName::leader) return conclude_transfer(own);
   if (!comparison_->theirs) {
     if (decides() && append({ResultReport::Kind::digest, own.index, own.method, own.value})) comparison_.reset();
     return;
@@ -227,9 +224,13 @@ void StateProof::conclude() {
   comparison_.reset();
   const bool is_known = own.method != MachineReport::no_digest && theirs.method != MachineReport::no_digest;
   const bool differs = is_known && own.method == theirs.method && own.value != theirs.value;
+  const bool yields = stack.is_in_memory || seniority.leader_kept_running();
+  if (is_known && own == theirs) compared_at_ = own.index;
   if (with == snapshot) {
     can_compare_ = !differs && !is_loose(own);
-  } else if (differs && (with == leader ? can_compare_ : own.index > options.accept_results_up_to)) {
+  } else if (with == transfer) {
+    if (is_known && own != theirs && yields) found_change("the state", own.index, true);
+  } else if (differs && (with == leader ? can_compare_ && yields : own.index > options.accept_results_up_to)) {
     found_change("the state", own.index, verdict_.is_fix());
   } else if (with == leader && !is_known) {
     end_attempt();
@@ -245,21 +246,49 @@ void StateProof::result_differs(Index index, ReleaseVerdict::Difference differen
   if (state.trust() == StateTrust::changed || !restorer.has_state()) return;
   follow_term();
   verdict_.differed(difference);
-  found_change("the result", index, verdict_.may_serve());
+  if (difference == ReleaseVerdict::Difference::own_crash && seniority.is_newer()) state.set_barred(true);
+  found_change(state.is_barred() ? "a command crashes, so the result" : "the result", index, may_serve());
   const bool is_of_this_leader = raft.leader() != nobody && raft.log().has({raft.term(), index});
   if (verdict_.is_fix() && raft.role() == RoleName::follower && is_of_this_leader)
     messenger.send(raft.leader(), message_of({.kind = ResultReport::Kind::runs_fix}));
 }
 
-// The transfer pauses the commands, so the successor can load a state that stays right: see ResultCheck::may_take_over.
-void StateProof::peer_runs_fix(NodeId peer) {
-  follow_term();
-  if (!decides() || !raft.cluster().is_voter(peer) || hand_overs_ == most_hand_overs_to_a_fix) return;
-  peers_with_fix_.insert(peer);
-  const auto has_fix = [this](NodeId id) { return peers_with_fix_.contains(id); };
-  const auto needs_no_old_release = [&](NodeId id) { return has_fix(id) || !raft.cluster().can_lead(id); };
-  if (!raft.cluster().is_quorum(needs_no_old_release)) return;
-  if (hand_over.request(TransferReason::asked, {.accepts = has_fix}) != nobody) ++hand_overs_;
+// All callers wait during a transfer, so a state that takes long to digest is left to the regular checks.
+bool StateProof::compare_for_take_over() {
+  if (comparison_ && (comparison_->with == Comparison::With::transfer || comparison_->theirs)) return false;
+  const bool is_slow = digester.cost().total > raft.options().election_timeout / 4;
+  if (!has_uncompared_commands() || is_slow || tried_at_ == applier.position()) return true;
+  if (digester.is_busy() || snapshot_set.is_saving() || applier.is_applying() || !restorer.has_state()) return false;
+  tried_at_ = applier.position();
+  if (raft.leader() == nobody) return true;
+  messenger.send(raft.leader(), message_of({.kind = ResultReport::Kind::ask_digest, .index = tried_at_}));
+  begin({Comparison::With::transfer, tried_at_});
+  return false;
+}
+
+void StateProof::successor_asks(NodeId peer, Index index) {
+  node.steady().end();
+  const auto* const leader = std::get_if<Leader>(&raft.role_state());
+  if (is_on_ && leader != nullptr && leader->transfer && state.is_proven() && !state.is_broken()) {
+    successor_waits_at_ = index;
+  } else {
+    messenger.send(peer, message_of({.kind = ResultReport::Kind::digest, .index = index}));
+  }
+}
+
+void StateProof::answer_successor() {
+  if (raft.role() != RoleName::leader || applier.position() > successor_waits_at_) successor_waits_at_.reset();
+  if (applier.position() != successor_waits_at_ || !decides() || !restorer.has_state()) return;
+  if (applier.is_applying() || digester.is_busy() || snapshot_set.is_saving()) return;
+  successor_waits_at_.reset();
+  appended_ = {};  // an open comparison is given up, so whoever has asked for it must get another
+  begin({Comparison::With::transfer, applier.position()});
+}
+
+void StateProof::conclude_transfer(const DigestAt& own) {
+  comparison_.reset();
+  if (const auto& transfer = std::get<Leader>(raft.role_state()).transfer)
+    messenger.send(transfer->target, message_of({ResultReport::Kind::digest, own.index, own.method, own.value}));
 }
 
 void StateProof::found_change(std::string_view what, Index index, bool may_serve) {
@@ -273,8 +302,9 @@ void StateProof::found_change(std::string_view what, Index index, bool may_serve
                   what, index.value(), raft.log().last().index.value())};
   comparison_.reset();
   asked_after_.reset();
+  seniority.note_difference();
   may_serve_ = may_serve;
-  const bool holds_callers = may_serve && state.is_proven() && raft.role() != RoleName::leader;
+  const bool holds_callers = may_serve && state.is_proven() && !state.is_barred() && raft.role() != RoleName::leader;
   reload.begin(why, holds_callers);
   if (may_serve && !holds_callers) reload.hurry();
   if (!stack.is_in_memory && !std::exchange(metadata.edit().recovery_state.distrusts_machine, true)) metadata.write();
@@ -287,6 +317,7 @@ void StateProof::state_was_loaded() {
   asked_after_.reset();
   if (state.trust() != StateTrust::changed) return;
   reload.finished();
+  compared_at_ = applier.applied();
   attempts_left_ = 0;
   if (may_serve_) return prove();
   doubt();

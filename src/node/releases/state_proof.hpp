@@ -2,12 +2,12 @@
 
 #include <cstdint>
 #include <optional>
-#include <set>
 #include <string_view>
 
 #include "node/members/hand_over.hpp"
 #include "node/releases/release_verdict.hpp"
 #include "node/releases/result_report.hpp"
+#include "node/releases/seniority.hpp"
 #include "node/releases/state_reload.hpp"
 
 namespace keel {
@@ -23,12 +23,13 @@ struct StateProofNeeds {
   SnapshotDigests& digests;
   LogSpace& space;
   const Restorer& restorer;
-  HandOver& hand_over;
+  const HandOver& hand_over;
   Proposer& proposer;
   StateReload& reload;
   Snapshotter& snapshotter;
   const MachineStack& stack;
   MetadataStore& metadata;
+  Seniority& seniority;
   const Raft& raft = node.raft();
   const NodeOptions& options = node.options();
 };
@@ -42,15 +43,15 @@ struct StateProofNeeds {
 //              serves no read, saves nothing,    leader first gives way to any peer with a proven state, and otherwise
 //              and ranks as loading              goes by the log's records. So does a follower that gets no comparison.
 //   proven     serves                            a result or a digest differs from the leader's, or from a recorded one
+//   suspended  as unproven                       LeaderChoice has found that this new leader need not give way
 //   changed    applies nothing                   StateReload has loaded the leader's state. The node is then proven if
-//                                                ReleaseVerdict lets it serve, and otherwise unproven.
+//                                                it runs a fix or is no newer than the leader, and otherwise unproven.
 //
-// No majority decides about the past: replicas that have replayed the log must not outvote the one that gave the
-// answers. But once a majority runs a bug fix, the leader hands over to it. Otherwise all would depend on the last node
-// with the old release, which is the next to be stopped.
+// No majority decides here: replicas that have replayed the log must not outvote the one that gave the answers.
 //
-// A database replays nothing at its start, and may take hours to digest. So it starts proven, and only its results are
-// compared. It would keep a change through a restart, so the node records that it distrusts the file.
+// A database replays nothing at its start, and may take hours to digest. So it starts proven, compares meanwhile, and
+// yields only to the digest of a leader that has kept running. It would keep a change through a restart, so the node
+// records that it distrusts the file.
 class StateProof : private StateProofNeeds {
  public:
   explicit StateProof(const StateProofNeeds& needs);
@@ -65,7 +66,8 @@ class StateProof : private StateProofNeeds {
   void run();
   void run_between_batches();
   [[nodiscard]] bool is_steady() const {
-    return !is_on_ || (state.is_proven() && attempts_left_ == 0 && !is_asked_ && !comparison_);
+    return !is_on_ || (state.is_proven() && attempts_left_ == 0 && !is_asked_ && !comparison_ && !successor_waits_at_ &&
+                       !state.is_barred() && seniority.knows_start());
   }
   [[nodiscard]] std::optional<Instant> next_deadline() const;
 
@@ -86,23 +88,29 @@ class StateProof : private StateProofNeeds {
   }
   void result_differs(Index index, ReleaseVerdict::Difference difference);
   void timer_is_unreadable(Index index) {
-    found_change("it cannot read a timer of another release, so the state", index, verdict_.may_serve());
+    found_change("it cannot read a timer of another release, so the state", index, may_serve());
   }
-  void peer_runs_fix(NodeId peer);
-  void forget_release_of(NodeId peer) { peers_with_fix_.erase(peer); }
+  // Until then, even a leader does not know what was committed.
+  [[nodiscard]] bool has_applied_term() const { return raft.log().has({raft.term(), applier.position()}); }
+  [[nodiscard]] bool has_uncompared_commands() const { return state.last_command() > compared_at_; }
+  // Compares the present state with that of a leader that hands over. Returns whether nothing is left to do.
+  [[nodiscard]] bool compare_for_take_over();
+  void successor_asks(NodeId peer, Index index);
   // Appends a report, also from the log's reserve. False if that is not possible now.
   [[nodiscard]] bool append(const ResultReport& report);
 
  private:
   struct Comparison {
-    enum class With : std::uint8_t { leader, record, snapshot };
+    enum class With : std::uint8_t { leader, record, snapshot, transfer };
     With with;
     Index index;
     std::optional<DigestAt> theirs = {};
     std::optional<DigestAt> own = {};
   };
 
-  [[nodiscard]] bool has_applied_term() const;
+  [[nodiscard]] bool may_serve() const { return verdict_.is_fix() || !seniority.is_newer(); }
+  void answer_successor();
+  void conclude_transfer(const DigestAt& own);
   void doubt();
   void end_attempt();
   void follow_term();
@@ -132,10 +140,10 @@ class StateProof : private StateProofNeeds {
   Instant waiting_since_ = node.now();
   Instant next_request_{};
   ReleaseVerdict verdict_;
-  bool may_serve_ = false;   // after the current reload
-  bool has_served_ = false;  // since the start
-  std::set<NodeId> peers_with_fix_;
-  int hand_overs_ = 0;  // to those peers, since the start
+  bool may_serve_ = false;  // after the current reload
+  Index compared_at_;       // the state was the leader's here
+  Index tried_at_;          // the last comparison for a take-over
+  std::optional<Index> successor_waits_at_;
 };
 
 }  // namespace keel

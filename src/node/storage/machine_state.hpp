@@ -14,7 +14,7 @@
 namespace keel {
 
 // Whether a state is the one that callers were told of: see StateProof.
-enum class StateTrust : std::uint8_t { proven, unproven, changed };
+enum class StateTrust : std::uint8_t { proven, suspended, unproven, changed };
 
 struct MachineStateNeeds {
   Runtime& node;
@@ -58,7 +58,12 @@ class MachineState : private MachineStateNeeds {
   void set_changed(const Error& why, bool holds_callers);
   // Whether callers wait while a changed state is replaced, or are refused: see StateReload.
   [[nodiscard]] bool holds_callers() const { return trust_ == StateTrust::changed && holds_callers_; }
-  [[nodiscard]] bool refuses_callers() const { return trust_ == StateTrust::changed && !holds_callers_; }
+  [[nodiscard]] bool refuses_callers() const {
+    return is_barred_ || (trust_ == StateTrust::changed && !holds_callers_);
+  }
+  // This release has crashed on a command that an older leader has answered, so no reload makes the node ready.
+  [[nodiscard]] bool is_barred() const { return is_barred_; }
+  void set_barred(bool is_barred) { is_barred_ = is_barred; }
   void release_callers() { holds_callers_ = false; }
   // Whether the state has differed from that of the present leader, and so is likely to do so again.
   [[nodiscard]] bool has_other_release() const { return has_other_release_; }
@@ -105,6 +110,7 @@ class MachineState : private MachineStateNeeds {
   bool is_suspect_ = false;
   bool is_lost_ = false;
   bool holds_callers_ = false;
+  bool is_barred_ = false;
   bool has_other_release_ = false;
   StateTrust trust_ = StateTrust::proven;
   std::string why_changed_;

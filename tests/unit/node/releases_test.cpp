@@ -4,6 +4,7 @@
 #include "node/releases/release_verdict.hpp"
 #include "node/releases/result_report.hpp"
 #include "programs.hpp"
+#include "runtime/machine/batch_results.hpp"
 #include "seeds.hpp"
 
 namespace keel::test {
@@ -18,6 +19,7 @@ enum class Release : std::uint8_t {
   forgetful,   // answers as the first, and stores nothing
   new_format,  // is the first, and saves other bytes
   unrecorded,  // is the first, and records no results
+  crashing,    // is the first, and crashes where that refuses
 };
 
 class OrderBook final : public SimpleMachine {
@@ -28,7 +30,7 @@ class OrderBook final : public SimpleMachine {
     const bool refuses = release_ == Release::typo || (command.text().starts_with('x') && release_ != Release::fixed);
     if (!refuses && release_ != Release::forgetful) orders_ += command.text();
     Reply reply = refuses ? "refused" : "stored";
-    command.record_result(reply);
+    command.record_result(refuses && release_ == Release::crashing ? BatchResults::crash : reply);
     return reply;
   }
   [[nodiscard]] std::optional<std::string> save() const override {
@@ -185,6 +187,57 @@ TEST_F(Releases, AFollowersReplyDoesNotWaitForTheNextRecord) {
     wait(3ms);
     EXPECT_TRUE(ended->ok()) << count;
   }
+}
+
+TEST_F(Releases, AReleaseThatHasCrashedStaysUnreadyUntilANewerNodeLeads) {
+  run(3, Release::crashing);
+  wait(20s);
+  lead(2);
+  wait(5s);
+  EXPECT_EQ(status(3).readiness, Readiness::results_changed);
+  EXPECT_THAT(order(3, "b"), HasSubstr("changes past results"));
+  run(1, Release::first);
+  wait(2s);
+  lead(1);
+  wait(2s);
+  expect_everywhere("a");
+}
+
+// Node 2 has become ready, and has then forgotten an order without any result showing it.
+class UnnoticedChange : public Releases {
+ protected:
+  void SetUp() override {
+    Releases::SetUp();
+    run(2, Release::forgetful);
+    wait(5s);
+    ASSERT_EQ(order(1, "b"), "stored");
+    wait(1s);
+    ASSERT_EQ(read(2), "a");
+  }
+};
+
+TEST_F(UnnoticedChange, MakesTheLeaderPreferTheNodeThatKeptRunning) {
+  node(1).transfer_leadership(nobody, {});
+  wait(2s);
+  EXPECT_EQ(leader(), 3u);
+}
+
+TEST_F(UnnoticedChange, IsRepairedBeforeATransfer) {
+  node(1).transfer_leadership(NodeId(2), {});
+  wait(2s);
+  EXPECT_EQ(leader(), 2u);
+  expect_everywhere("ab");
+}
+
+TEST_F(UnnoticedChange, DoesNotSpreadFromTheWinnerOfAnElection) {
+  network().isolate(NodeId(3));  // so that its log is too short to win
+  ASSERT_EQ(order(1, "c"), "stored");
+  network().isolate(NodeId(1));
+  wait(5s);
+  network().heal();
+  run(1, Release::first);
+  wait(5s);
+  expect_everywhere("abc");
 }
 
 // The order "b" uses up the record, so the result of "x" is not in the log for a moment.
@@ -392,25 +445,22 @@ TEST_P(RandomReleases, AcknowledgedResultsStay) {
     EXPECT_EQ((*ended->result)->reply, orders.contains(text) ? "stored" : "refused") << text;
 }
 
-// = an equal result, d another one, c this node's crash, l the leader's crash, s it has served before a new leader
+// = an equal result, d another one, c this node's crash, l the leader's crash
 TEST(ReleaseVerdict, TellsAFixFromABadRelease) {
   using enum ReleaseVerdict::Difference;
   const std::map<std::string, std::string> rows = {
       {"d", "bad"},         {"=d=d=d=d=d=d", "bad"}, {"=====d", "fix"}, {"==d==d==d==d", "fix"},
       {"=====dddd", "fix"}, {"=====ddddd", "bad"},   {"l", "fix"},      {"llllll", "fix"},
-      {"========c", "bad"}, {"c========l", "bad"},   {"sc", "older"},   {"sddd", "older"},
-      {"dsd", "bad"}};
+      {"========c", "bad"}, {"c========l", "bad"}};
   const std::map<char, ReleaseVerdict::Difference> kinds = {
       {'d', other_result}, {'c', own_crash}, {'l', leaders_crash}};
   for (const auto& [events, expected] : rows) {
     ReleaseVerdict verdict;
     for (const char event : events) {
       if (event == '=') verdict.agreed(1);
-      if (event == 's') verdict.served_earlier();
       if (kinds.contains(event)) verdict.differed(kinds.at(event));
     }
     EXPECT_EQ(verdict.is_fix(), expected == "fix") << events;
-    EXPECT_EQ(verdict.may_serve(), expected != "bad") << events;
   }
 }
 
