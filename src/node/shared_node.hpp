@@ -16,6 +16,8 @@ enum class MachineFault : std::uint8_t { none, hung, failed, differs };
 // outlive it, and is used on that executor.
 class SharedNode {
  public:
+  static constexpr Duration usual_closing_time = std::chrono::seconds(10);
+
   // From now on `turns` runs the node's turns. `transport` and `log` must be those of the node's Pilot.
   SharedNode(Node& node, TurnQueue& turns, SharedTransport& transport, SharedLogStore& log);
 
@@ -36,8 +38,19 @@ class SharedNode {
   // How long a closing node may wait for its last snapshot; 0 if it saves none. See
   // ReplicaOptions::closing_snapshot_time.
   [[nodiscard]] static Duration closing_snapshot_time(Node& node, std::optional<Duration> wanted);
+  // How often the node has started in its directory, including this time.
+  [[nodiscard]] static std::uint32_t starts_of(Node& node);
   // Whether a consumer waits for entries here, or has asked for some since the last call.
   [[nodiscard]] bool take_consumer_activity();
+
+  // As MachineState::is_proven.
+  [[nodiscard]] bool is_proven() const;
+  // Empty unless this node waits for another state, because its release has changed the past.
+  [[nodiscard]] std::optional<Error> why_changed() const;
+  // As StateProof::advise_accepting_with, also for a node that shares nothing.
+  static void advise_accepting_with(Node& node, std::uint64_t number);
+  // As Founding::require_level.
+  void require_format(std::uint32_t level);
 
   // As LogClock::use.
   void use_clock(const SharedClock& hosts);

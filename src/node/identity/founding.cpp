@@ -95,9 +95,11 @@ void Founding::recall_proposal() {
   }));
 }
 
-// Once a cluster has format level 2, only an operator raises the level.
+// Once a cluster has format level 2, only an operator or a host raises the level. A leader that had not loaded its
+// first state by then would have to prove it, and its first commands would wait for that.
 std::uint32_t Founding::level_to_record() const {
-  if (has_level_two(raft)) return 0;
+  if (has_level_two(raft))
+    return owes_required_level() && raft.log().has({raft.term(), applier.position()}) ? required_level_ : 0;
   const std::uint32_t founded = founded_level();
   return founded > raft.configurations().current()->format_level ? founded : 0;
 }
@@ -115,7 +117,7 @@ std::uint32_t Founding::founded_level() const {
 // A new cluster takes its first command only when it has the level that it was founded with. Otherwise the machine's
 // rules for that command would depend on a race.
 bool Founding::is_in_progress() const {
-  if (!options.start || has_level_two(raft)) return false;
+  if (!options.start || has_level_two(raft)) return owes_required_level();
   const std::uint64_t founding = metadata.notes().founding;
   if (founding == 0) return applier.applied() < founding_index;
   return level_to_record() != 0;

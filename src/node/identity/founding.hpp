@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <utility>
 #include <vector>
 
 #include "node/identity/metadata_store.hpp"
@@ -41,6 +42,9 @@ class Founding : private FoundingNeeds {
   // The level that the cluster was founded with, if the configuration does not have it yet; otherwise 0.
   [[nodiscard]] std::uint32_t level_to_record() const;
   [[nodiscard]] bool is_in_progress() const;
+  // For a cluster that has begun with a snapshot of a lower level than all its members are known to read. Its leader
+  // records this level before it takes a command. Returns whether that is news.
+  bool require_level(std::uint32_t level) { return std::exchange(required_level_, level) != level; }
   // Whether this node knows the founding, and no entry or message can change it.
   [[nodiscard]] bool is_final() const;
   // Whether the state that the machine has now is from before the cluster had the format level that it was founded
@@ -55,10 +59,15 @@ class Founding : private FoundingNeeds {
  private:
   [[nodiscard]] std::uint64_t draw() const;
   [[nodiscard]] std::uint32_t founded_level() const;
+  [[nodiscard]] bool owes_required_level() const {
+    return required_level_ != 0 && raft.role() == RoleName::leader &&
+           required_level_ > raft.configurations().current()->format_level;
+  }
   void recall_proposal();
   [[nodiscard]] bool has_committed_in_this_term() const { return raft.log().has({raft.term(), raft.commit()}); }
 
   std::uint64_t leaders_founding_ = 0;  // the founding that the leader sent last
+  std::uint32_t required_level_ = 0;
   // The first leader did not complete the founding, because it or another member ran version 0.3.
   bool stays_provisional_ = false;
 };
