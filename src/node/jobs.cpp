@@ -110,10 +110,10 @@ bool Jobs::have_more() const {
   return applier.has_more() || node.raft().has_output() || reader.has_new() || messenger.has_queued();
 }
 
-// A follower that still replays its log must stay awake until its leader has heard of that.
+// A follower that still replays its log or compares its state must stay awake until its leader has heard of that.
 bool Jobs::are_idle() const {
   const Index replayed = std::min(node.last_index_at_start(), node.raft().commit());
-  if (restorer.has_state() && applier.position() < replayed) return false;
+  if (restorer.has_state() && (applier.position() < replayed || !state.is_proven())) return false;
   return submitter.waiting() == 0 && !member_changes.next_deadline() && !change_forwarder.next_deadline() &&
          !checker.has_callers() && !progress.is_hung() && !state.is_broken() && !snapshot_set.is_receiving() &&
          !repair.unreadable_from() && !outbox.is_paused() && !metadata.notes().joining &&

@@ -34,10 +34,27 @@ Duration SharedNode::closing_snapshot_time(Node& node, std::optional<Duration> w
   const Jobs& jobs = node.impl_->jobs();
   if (!jobs.state.is_proven() || !jobs.restorer.has_state() || jobs.state.last_command() <= jobs.snapshot_set.newest())
     return {};
-  return wanted.value_or(std::chrono::seconds(jobs.proof.is_on() && jobs.timed.stack().is_in_memory ? 10 : 0));
+  return wanted.value_or(jobs.proof.is_on() && jobs.timed.stack().is_in_memory ? usual_closing_time : Duration());
 }
 
+std::uint32_t SharedNode::starts_of(Node& node) { return node.impl_->jobs().metadata.notes().starts; }
+
 bool SharedNode::take_consumer_activity() { return impl_.jobs().applied_reader.take_activity(); }
+
+bool SharedNode::is_proven() const { return impl_.jobs().state.is_proven(); }
+
+std::optional<Error> SharedNode::why_changed() const {
+  const MachineState& state = impl_.jobs().state;
+  return state.refuses_callers() ? std::optional(state.why_changed()) : std::nullopt;
+}
+
+void SharedNode::advise_accepting_with(Node& node, std::uint64_t number) {
+  node.impl_->jobs().proof.advise_accepting_with(number);
+}
+
+void SharedNode::require_format(std::uint32_t level) {
+  if (impl_.jobs().founding.require_level(level)) impl_.wake();
+}
 
 void SharedNode::use_clock(const SharedClock& hosts) { impl_.jobs().clock.use(hosts); }
 

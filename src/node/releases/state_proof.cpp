@@ -69,7 +69,7 @@ void StateProof::run() {
 }
 
 std::optional<Instant> StateProof::next_deadline() const {
-  if (is_steady() || state.is_broken()) return std::nullopt;
+  if (is_steady() || state.is_broken() || raft.is_asleep()) return std::nullopt;
   return earliest(node.now() + raft.options().heartbeat_interval, node.if_ahead(reload.due_at()));
 }
 
@@ -94,7 +94,8 @@ void StateProof::prove() {
   state.set_trust(StateTrust::proven);
   has_reloaded_ = false;
   // The next start must not meet the accepted entries again.
-  if (options.accept_results_up_to > snapshot_set.newest()) snapshotter.want(applier.position());
+  if (std::min(options.accept_results_up_to, node.last_index_at_start()) > snapshot_set.newest())
+    snapshotter.want(applier.position());
   node.wake();
 }
 
@@ -299,7 +300,7 @@ void StateProof::found_change(std::string_view what, Index index, bool may_serve
                   "node waits for the state of a member that has kept running. If there is none, start the "
                   "earlier release, or accept the new results with KEEL_ACCEPT_RESULTS={} "
                   "(docs/guide/upgrades.md)",
-                  what, index.value(), raft.log().last().index.value())};
+                  what, index.value(), advised_number_.value_or(raft.log().last().index.value()))};
   comparison_.reset();
   asked_after_.reset();
   seniority.note_difference();

@@ -71,6 +71,8 @@ class StateProof : private StateProofNeeds {
   }
   [[nodiscard]] std::optional<Instant> next_deadline() const;
 
+  // A host has one value of KEEL_ACCEPT_RESULTS for all its groups, which messages name in place of an index.
+  void advise_accepting_with(std::uint64_t number) { advised_number_ = number; }
   void peer_asks(Index after);
   void leader_records_nothing() { attempts_left_ = 0; }
   // The machine is idle, and has the state at this comparison or regular check. `take_check` returns whether the
@@ -124,8 +126,7 @@ class StateProof : private StateProofNeeds {
   void ask_for_comparison();
   void found_change(std::string_view what, Index index, bool may_serve);
 
-  // A Host saves no snapshots when it closes, so its groups could not take a bug fix.
-  const bool is_on_ = stack.records_results && !options.shares_space;
+  const bool is_on_ = stack.records_results && (stack.is_in_memory || !options.shares_space);
   bool is_asked_ = false;  // a peer waits for a comparison that this leader has yet to append
   bool is_digesting_ = false;
   bool can_compare_ = true;    // false once this release was seen to save the leader's state as other bytes
@@ -133,6 +134,7 @@ class StateProof : private StateProofNeeds {
   std::optional<Comparison> comparison_;
   int attempts_left_ = 0;  // at a comparison with the leader; 0 once one has succeeded
   std::uint64_t restores_ = 0;
+  std::optional<std::uint64_t> advised_number_;
   Term term_;
   Index appended_;                    // the last comparison that this node has appended in `term_`
   std::optional<Index> asked_after_;  // only a later comparison proves the state: older ones may be from its absence
