@@ -223,9 +223,10 @@ class Host {
   // Hands over all leaderships, and keeps doing so until this host is opened again. Done when it leads no group that
   // has another voter. Error: `timed_out`.
   [[nodiscard]] std::future<Result<void>> drain(CallOptions options = management_call);
-  // Drains for two election timeouts at most, and stops: all pending calls are answered, the state machines are
-  // destroyed, and the tasks of `while_leading` have returned. On one of the host's own threads it neither drains nor
-  // waits, and inside a ThreadedMachine or a range's command or query it only begins to close.
+  // Drains for two election timeouts at most, saves snapshots within HostOptions::closing_snapshot_time, and stops: all
+  // pending calls are answered, the state machines are destroyed, and the tasks of `while_leading` have returned. On
+  // one of the host's own threads it neither drains, saves nor waits, and inside a ThreadedMachine or a range's command
+  // or query it only begins to close.
   // The hung state machine of a replica that was removed, moved away or rebuilt is left behind, and destroyed if it
   // returns. So is one that hung before this call, and makes no progress for HostOptions::max_machine_hang.
   void close();

@@ -144,6 +144,10 @@ struct HostOptions {
   // A state machine that counts as hung may only be slow. After this much more time without progress, the host gives it
   // up: it rebuilds the replica if the state is in memory, and closes without waiting. Keep it above your longest call.
   Duration max_machine_hang = std::chrono::minutes(10);
+  std::optional<Duration> closing_snapshot_time = {};  // for all groups in memory together
+  // Lets this release change the past results of all groups on this host. The message "this release changes the past"
+  // names the number, which holds only for the host's next start. The environment variable KEEL_ACCEPT_RESULTS sets it.
+  std::uint64_t accept_results = 0;
 };
 
 // For Host::create_group and Host::import_group.

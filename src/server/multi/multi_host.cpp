@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/timeout.hpp"
 #include "core/base/try.hpp"
 #include "node/shared_node.hpp"
 #include "stores/storage/catalogue_group.hpp"
@@ -141,10 +142,17 @@ void MultiHost::open(Completion<void> done) {
 
 Result<void> MultiHost::start(ClusterId cluster) {
   log_->ledger().set_planned_log_bytes(options_.log_bytes);
+  const Incarnation directory = core_.group().node().status().directory;
+  const Acceptance acceptance(options_.accept_results, directory, SharedNode::starts_of(core_.group().node()));
+  if (options_.accept_results != 0) {
+    on_line(LogSubject::replication, LogLevel::warn,
+            acceptance.is_given() ? "KEEL_ACCEPT_RESULTS lets this release change the past of this host's groups"
+                                  : "KEEL_ACCEPT_RESULTS is ignored: its number is for another host or another start");
+  }
   // NOLINTNEXTLINE(modernize-make-unique): it cannot pass braces on
   parts_.reset(new HostParts{platform_,
                              {options_, cluster, links_, *this, admission_, log_->ledger(), format_, crowd_,
-                              trim_rounds_, ranges_.get(), platform_.worker_kind()},
+                              trim_rounds_, ranges_.get(), platform_.worker_kind(), acceptance},
                              executors_,
                              catalogue_,
                              core_.group(),
@@ -153,7 +161,6 @@ Result<void> MultiHost::start(ClusterId cluster) {
                              std::bind_front(&MultiHost::on_line, this, LogSubject::membership)});
   if (auto opened = parts_->reconciler.open(); !opened)
     return std::unexpected(of_shared_log(opened.error(), options_.directory));
-  const Incarnation directory = core_.group().node().status().directory;
   KEEL_TRY(parts_->reconciler.open_ranges(directory));
   links_.start(*hub_, NodeId(options_.id), cluster, directory, platform_.random_number());
   service_.serve(parts_.get());
@@ -372,14 +379,25 @@ void MultiHost::on_event(const Event& event) {
 void MultiHost::close() {
   if (std::exchange(is_closing_, true)) return;
   const auto takes_over = [](const auto& peer) { return peer.second.is_up && !peer.second.last.is_draining; };
-  if (!is_running_ || std::ranges::none_of(links_.peers(), takes_over)) return core_.close({});
-  parts_->management.drain(2 * options_.election_timeout, [this](const Result<void>&) { core_.close({}); });
+  if (!is_running_ || std::ranges::none_of(links_.peers(), takes_over)) return save_and_close();
+  parts_->management.drain(2 * options_.election_timeout, [this](const Result<void>&) { save_and_close(); });
   if (is_running_) tick();
+}
+
+void MultiHost::save_and_close() {
+  const Instant deadline =
+      executor_.now() + bounded_timeout(options_.closing_snapshot_time.value_or(SharedNode::usual_closing_time));
+  const auto close = [this] { core_.close({}); };
+  if (!is_running_ || !parts_->loops.save_for_closing(deadline, close)) return close();
+  service_.serve(nullptr);
+  routes_.serve(nullptr);
+  if (is_running_) saved_by_.at(deadline, close);
 }
 
 void MultiHost::stop() {
   is_running_ = false;
   next_tick_.cancel();
+  saved_by_.cancel();
   service_.serve(nullptr);
   routes_.serve(nullptr);
   if (parts_ != nullptr) {

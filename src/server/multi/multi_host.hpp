@@ -36,7 +36,7 @@ class MultiHost final : private HostLinks::Listener, private GroupLoop::Owner, p
   // Blocks like ServerCore::open, and then reads the shared log on the executor. `done` may run at once. After an error,
   // call `stop`.
   void open(Completion<void> done);
-  // Hands over the leaderships, and stops.
+  // Hands over the leaderships, saves the last snapshots, and stops.
   void close();
   // Stops the host at once, though groups on other loops stop later. May be called from any callback, because it
   // destroys nothing.
@@ -56,6 +56,7 @@ class MultiHost final : private HostLinks::Listener, private GroupLoop::Owner, p
  private:
   [[nodiscard]] Result<void> open_catalogue();
   [[nodiscard]] Result<void> start(ClusterId cluster);
+  void save_and_close();
   void on_core_stopped();
   void tick();
   void watch_space();
@@ -115,6 +116,7 @@ class MultiHost final : private HostLinks::Listener, private GroupLoop::Owner, p
   std::unique_ptr<HostParts> parts_;
   Completion<void> opened_;  // set while the shared log is read
   ScopedTimer next_tick_{executor_};
+  ScopedTimer saved_by_{executor_};
   Index watched_index_;             // the catalogue's index at the last tick
   std::int64_t lagging_ticks_ = 0;  // ticks for which the catalogue was stuck here, but not on other hosts
   Index reported_followed_;

@@ -4,6 +4,7 @@
 #include "keel/base/assert.hpp"
 #include "keel/port/future.hpp"
 #include "server/multi/multi_host.hpp"
+#include "server/threads/accept_variable.hpp"
 #include "server/threads/default_log.hpp"
 #include "server/threads/server_threads.hpp"
 
@@ -242,6 +243,8 @@ std::future<Result<void>> Group::split(GroupSplit split, CallOptions options) co
 
 Result<Host> Host::open(HostOptions options) {
   KEEL_TRY(multi::MultiHost::check(options));
+  KEEL_ASSIGN(const auto accepted, accept_variable());
+  if (accepted != 0) options.accept_results = accepted;
   try {
     auto thread = std::make_shared<HostThread>(std::move(options));
     KEEL_TRY(thread->open());

@@ -15,6 +15,7 @@
 #include "core/base/words.hpp"
 #include "keel/base/assert.hpp"
 #include "server/process/server_core.hpp"
+#include "server/threads/accept_variable.hpp"
 #include "server/threads/default_log.hpp"
 #include "server/threads/server_threads.hpp"
 
@@ -54,17 +55,9 @@ Result<void> read_skip_variable(ReplicaOptions& options) {
 
 // Likewise for NodeOptions::accept_results_up_to.
 Result<void> read_accept_variable(ReplicaOptions& options) {
-  const char* const set = std::getenv("KEEL_ACCEPT_RESULTS");
-  const std::string_view text = typed::trimmed(set == nullptr ? "" : set);
-  if (text.empty()) return {};
-  const auto index = units::parse_number(text);
-  if (!index) {
-    return fail(ErrorCode::invalid,
-                fmt::format("invalid environment variable KEEL_ACCEPT_RESULTS '{}': expected the index that the "
-                            "node's message names",
-                            excerpt(text)));
-  }
-  options.tune = [own = std::move(options.tune), last = Index(*index)](ReplicaSettings& settings) {
+  KEEL_ASSIGN(const auto index, accept_variable());
+  if (index == 0) return {};
+  options.tune = [own = std::move(options.tune), last = Index(index)](ReplicaSettings& settings) {
     settings.node.accept_results_up_to = last;
     if (own) own(settings);
   };

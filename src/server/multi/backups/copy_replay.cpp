@@ -52,13 +52,16 @@ void CopyReplay::start(const HostedGroup::Shared& shared, const Label& label, No
       executor_);
   if (!node) return done(std::unexpected(std::move(node).error()));
   node_ = std::move(*node);
+  SharedNode::advise_accepting_with(*node_, shared.acceptance.next_number());
   done_ = std::move(done);
   wait_until_elected();
 }
 
 // The read ends when all entries are applied.
 void CopyReplay::wait_until_elected() {
-  if (const auto failure = node_->status().failure) return end(std::unexpected(*failure));
+  const NodeStatus status = node_->status();
+  if (const auto failure = status.readiness == Readiness::results_changed ? status.not_ready : status.failure)
+    return end(std::unexpected(*failure));
   if (node_->raft().role() == RoleName::follower) node_->expire(Timer::election);
   if (!node_->raft().status().ready)
     return next_look_.after(std::chrono::milliseconds(1), [this] { wait_until_elected(); });

@@ -138,8 +138,13 @@ Result<Entry> LogCopier::carry_over(const Entry& entry) {
   }
   if (entry.kind == EntryKind::split) {
     KEEL_ASSIGN(const auto child, decode_record<Origin>(entry.payload.bytes()));
-    if (!wish_.has_child(child)) return without_effect(entry);
+    if (!wish_.has_child(child)) {
+      has_omitted_split_ = true;
+      return without_effect(entry);
+    }
   }
+  // The recorded results are those of a state without the child's keys.
+  if (entry.kind == EntryKind::check && has_omitted_split_) return without_effect(entry);
   return carried_over(entry, {}, founding_);
 }
 

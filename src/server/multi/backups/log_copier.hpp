@@ -62,6 +62,7 @@ class LogCopier {
   Index last_;
   std::uint64_t founding_ = 0;
   std::uint32_t format_level_ = 1;
+  bool has_omitted_split_ = false;
 
   std::optional<SnapshotImage::Snapshot> snapshot_;
   LogBase base_;

@@ -16,7 +16,7 @@ struct UnfitPeer {
 };
 
 // Finds the unfit replicas of the groups that one loop leads. Only a leader knows that the fault is the replica's own: it
-// has a majority, and its own state machine works. A group with an unfit replica stays awake.
+// has a majority, and its own state machine works and has a proven state. A group with an unfit replica stays awake.
 class PeerWatch {
  public:
   explicit PeerWatch(const LoopLinks& links) : links_(links) {}

@@ -123,6 +123,10 @@ void GroupRoutes::add_to(NodeReport& report) const {
   report.groups = host_ == nullptr ? 0 : host_->catalogue.state().groups.size();
   report.space.clear();
   if (host_ == nullptr) return;
+  if (const ReleaseFindings found = host_->loops.totals().release; found.changed > 0) {
+    const std::string others = found.changed == 1 ? "" : fmt::format("{} groups differ, such as ", found.changed);
+    report.results_changed = others + found.first_change;
+  }
   const SpaceLedger& ledger = host_->log.ledger();
   for (std::size_t row = 0; row < space_uses; ++row) {
     const auto use = static_cast<SpaceUse>(row);
@@ -142,6 +146,11 @@ std::string GroupRoutes::why_not_ready() const {
   if (host_ == nullptr) return not_running().error().message;
   if (const auto stall = host_->stall()) return stall->message;
   if (host_->is_full()) return "this host's disk is full";
+  if (const ReleaseFindings found = host_->loops.totals().release; found.is_in_doubt) {
+    return found.changed > 0
+               ? "this host's release changes past results of its groups (docs/guide/upgrades.md)"
+               : "some groups have not shown yet that this host's release keeps their past: see keelctl groups";
+  }
   return host_->management.is_draining() ? "this host is drained" : "";
 }
 

@@ -1,6 +1,8 @@
 #include "server/multi/replicas/group_loop.hpp"
 
 #include <algorithm>
+#include <iterator>
+#include <limits>
 
 #include <fmt/format.h>
 
@@ -25,16 +27,26 @@ GroupLoop::GroupLoop(const Common& common, Executor& executor, Bridge& bridge, s
       ledger_(common.ledger),
       retired_(executor, common.worker_kind, options_, log_),
       turns_(executor),
-      shared_{executor, options_,      common.cluster,
-              links_,   *this,         common.admission,
-              bridge,   common.ledger, peer_space_,
-              log_,     turns_,        common.ranges == nullptr ? nullptr : &common.ranges->lane_of(executor)},
+      shared_{executor,
+              options_,
+              common.cluster,
+              links_,
+              *this,
+              common.admission,
+              bridge,
+              common.ledger,
+              peer_space_,
+              log_,
+              turns_,
+              common.ranges == nullptr ? nullptr : &common.ranges->lane_of(executor),
+              common.acceptance},
       notices_(links_, common.crowd),
       disk_replicas_(options_, executor, common.trim_rounds, common.ledger) {}
 
 void GroupLoop::add(std::shared_ptr<HostedGroup> group) {
   const GroupId id = group->id();
   unstarted_.push_back(id);
+  release_watch_.add(*group);
   by_id_.emplace(id.value(), group.get());
   groups_.emplace(id, std::move(group));
 }
@@ -43,6 +55,7 @@ void GroupLoop::remove(GroupId id, bool is_moved) {
   rebuilder_.remove(id, is_moved);
   if (const auto work = kept_work_.extract(id)) work.mapped()->close();
   take_out(id, fmt::format("group {} was removed from this host", id.value()));
+  release_watch_.remove(id);
 }
 
 void GroupLoop::ask_for_restart(const HostedGroup& group) {
@@ -88,6 +101,9 @@ void GroupLoop::report_machine(std::uint64_t kind, std::uint32_t version) {
 void GroupLoop::on_started(HostedGroup& group) {
   group.shared_node()->use_clock(links_.clock());
   versions_.add(group);
+  if (group.records_results()) group.raise_format(format_.level());
+  release_watch_.look(group);
+  closing_.look(group);
   quiescence_.add(group.id());
   if (const auto work = kept_work_.extract(group.id())) group.adopt_leader_work(work.mapped());
   if (group.machine().flushable() != nullptr) disk_replicas_.add(group);
@@ -170,6 +186,7 @@ void GroupLoop::tick(Tick tick) {
     if (group.leads()) balancer_.look_for_space(group, ledger_.reported_bytes());
   }
   rebuilder_.tick([this](GroupId id) { return is_paused(id); });
+  release_watch_.tick(shared_.executor.now());
   backlog_.end_tick(shared_.executor.now());
   const bool is_nearly_full = !ledger_.fits(SpaceUse::leadership) || links_.has_full_peer();
   reclaimer_.tick(share_of_log(), is_nearly_full);
@@ -246,9 +263,16 @@ void GroupLoop::publish() {
 }
 
 GroupLoop::Totals GroupLoop::totals() const {
-  const bool is_busy = unstarted_.size() > Quiescence::max_settling || backlog_.is_busy(shared_.executor.now());
-  return {quiescence_.awake().size(), balancer_.is_drained(), is_busy || !ledger_.fits(SpaceUse::leadership),
-          rebuilder_.has_given_up(), rebuilder_.has_last_copy()};
+  const bool is_busy = unstarted_.size() > Quiescence::max_settling || backlog_.is_busy(shared_.executor.now()) ||
+                       release_watch_.findings().avoids_leading;
+  return {quiescence_.awake().size(), balancer_.is_drained(),     is_busy || !ledger_.fits(SpaceUse::leadership),
+          rebuilder_.has_given_up(),  rebuilder_.has_last_copy(), release_watch_.findings()};
+}
+
+GroupLoop::Unfit GroupLoop::unfit() const {
+  Unfit found{{}, peer_watch_.found()};
+  std::ranges::set_union(rebuilder_.unfit(), release_watch_.changed(), std::back_inserter(found.own));
+  return found;
 }
 
 GroupRecipeMetrics GroupLoop::recipes() const {
@@ -346,7 +370,8 @@ void GroupLoop::deliver(GroupId parent, const Origin& child, const Birth& birth,
   Completion<SplitOutcome> resume = hold(parent, std::move(done));
   if (auto* const source = state ? std::get_if<std::unique_ptr<SnapshotSource>>(&*state) : nullptr)
     *source = make_bridged_source(bridge_, deliveries_.at(parent)->state = std::move(*source));
-  AppliedSplit split{groups_.at(parent)->label().since, child, birth, std::move(state)};
+  AppliedSplit split{groups_.at(parent)->label().since, child, birth, std::move(state),
+                     groups_.at(parent)->is_proven()};
   bridge_.to_host.send([&owner = owner_, split = std::move(split), resume = std::move(resume)]() mutable {
     owner.on_split(std::move(split), std::move(resume));
   });
@@ -354,6 +379,7 @@ void GroupLoop::deliver(GroupId parent, const Origin& child, const Birth& birth,
 
 void GroupLoop::on_event(HostedGroup& group, const NodeEvent& event) {
   balancer_.set_leading(group.id(), group.leads());
+  release_watch_.look(group);
   if (std::holds_alternative<NodeFailed>(event)) {
     links_.lapse();
     rebuilder_.look(group);
@@ -390,6 +416,7 @@ NodeOptions GroupLoop::node_options() {
   node.min_free_bytes = ledger_.mark_of(SpaceUse::command);
   node.founding_format = format_.level();
   node.shares_space = true;
+  if (shared_.acceptance.is_given()) node.accept_results_up_to = Index(std::numeric_limits<std::uint64_t>::max());
   return node;
 }
 
@@ -399,6 +426,7 @@ std::uint64_t GroupLoop::share_of_log() const {
 }
 
 void GroupLoop::stop() {
+  closing_.stop();
   if (replay_ != nullptr) replay_->stop();
   for (const auto& [id, work] : kept_work_)
     work->close();

@@ -13,9 +13,11 @@
 #include "server/multi/placement/peer_watch.hpp"
 #include "server/multi/ranges/range_splitter.hpp"
 #include "server/multi/replicas/balancer.hpp"
+#include "server/multi/replicas/closing_snapshots.hpp"
 #include "server/multi/replicas/loop_versions.hpp"
 #include "server/multi/replicas/quiescence.hpp"
 #include "server/multi/replicas/rebuilder.hpp"
+#include "server/multi/replicas/release_watch.hpp"
 #include "server/multi/space/disk_replicas.hpp"
 #include "server/multi/space/space_reclaimer.hpp"
 #include "server/ports/recipe_view.hpp"
@@ -33,6 +35,7 @@ struct AppliedSplit {
   Origin child;
   Birth birth;
   Result<InitialState> state;  // or the machine's refusal
+  bool is_proven = true;       // the parent's state
 };
 
 // The replicas that run on one executor, with their sleep and their leaderships. Lives on that executor, and reaches
@@ -73,6 +76,7 @@ class GroupLoop final : private HostedGroup::Listener {
     TrimRounds& trim_rounds;
     RangeStore* ranges;  // null without HostOptions::ranges
     net::Worker::Kind worker_kind;
+    Acceptance acceptance;
   };
   // What the host sends to each loop once per heartbeat interval.
   struct Tick {
@@ -91,13 +95,15 @@ class GroupLoop final : private HostedGroup::Listener {
     bool is_busy = false;        // too busy or too full for more leaderships
     bool has_given_up = false;   // as in Rebuilder
     bool has_last_copy = false;  // likewise
+    ReleaseFindings release = {};
   };
 
   GroupLoop(const Common& common, Executor& executor, Bridge& bridge, std::uint64_t seed);
 
-  // Any thread may call `shared` and `leads`.
+  // Any thread may call `shared`, `leads` and `closing`.
   [[nodiscard]] const HostedGroup::Shared& shared() const { return shared_; }
   [[nodiscard]] std::size_t leads() const { return balancer_.leads(); }
+  [[nodiscard]] ClosingSnapshots& closing() { return closing_; }
 
   void add(std::shared_ptr<HostedGroup> group);
   // Must not be called from a callback of the replica that is removed. `is_moved`: the group lives on elsewhere.
@@ -118,7 +124,7 @@ class GroupLoop final : private HostedGroup::Listener {
   [[nodiscard]] LoopVersions& versions() { return versions_; }
   [[nodiscard]] Totals totals() const;
   [[nodiscard]] GroupRecipeMetrics recipes() const;
-  [[nodiscard]] Unfit unfit() const { return {rebuilder_.unfit(), peer_watch_.found()}; }
+  [[nodiscard]] Unfit unfit() const;
   // `stop` and `release` apply to every replica, with the rules of HostedGroup::stop and HostedGroup::retire.
   void stop();
   void release();
@@ -189,6 +195,8 @@ class GroupLoop final : private HostedGroup::Listener {
                        std::bind_front(&GroupLoop::ask_for_restart, this)};
   std::map<GroupId, std::shared_ptr<LeaderWork>> kept_work_;  // of the replicas that are being restarted
   PeerWatch peer_watch_{links_};
+  ReleaseWatch release_watch_{groups_, links_, options_.election_timeout};
+  ClosingSnapshots closing_{options_, groups_, shared_.executor};
   DiskReplicas disk_replicas_;
   RangeSplitter splitter_{shared_.executor, options_.election_timeout, std::bind_front(&GroupLoop::split_range, this),
                           std::bind_front(&GroupLoop::warn, this)};

@@ -164,6 +164,7 @@ void HostedGroup::start() {
 Result<void> HostedGroup::start_node() {
   KEEL_ASSIGN(auto own, make_machine_for(label_, false, shared_.options, shared_.ranges));
   machine_ = SplitMachine::make(std::move(own), shared_.options, id(), shared_.listener, shared_.executor, shared_.log);
+  records_results_ = machine_->records_results();
   const bool is_new = stores_->is_new;
   NodeOptions options = shared_.listener.node_options();
   options.raft.group = id();
@@ -197,6 +198,7 @@ Result<void> HostedGroup::start_node() {
   node_ = std::move(*node);
   raft_ = &node_->raft();
   shared_node_.emplace(*node_, shared_.turns, shared_.transport, budgeted);
+  SharedNode::advise_accepting_with(*node_, shared_.acceptance.next_number());
   budgeted.serve(*raft_);
   notice_history_.last = raft_->log().last().index;
   return {};
@@ -221,16 +223,25 @@ bool HostedGroup::is_worth_a_snapshot(const SnapshotSituation& now) {
   return std::exchange(saved_split_, machine_->split_at()) != machine_->split_at();
 }
 
+void HostedGroup::close_leader_work() {
+  std::unique_lock lock(mutex_);
+  const std::shared_ptr<LeaderWork> work = leader_work_;
+  lock.unlock();
+  if (work != nullptr) work->close();
+}
+
+void HostedGroup::begin_closing() {
+  calls_.close();
+  close_leader_work();
+}
+
 void HostedGroup::stop(Error why) {
   if (state_ == State::stopped) return;
   why_stopped_ = std::move(why);
   state_ = State::stopped;
   seems_to_lead_ = false;
   unpublish();
-  std::unique_lock lock(mutex_);
-  const std::shared_ptr<LeaderWork> work = leader_work_;
-  lock.unlock();
-  if (work != nullptr) work->close();
+  close_leader_work();
   calls_.stop();
   has_open_batch_ = shared_node_ && shared_node_->is_applying() && !shared_.listener.is_paused(id());
   was_hung_ = shared_node_ && shared_node_->machine_fault() == MachineFault::hung;
@@ -238,11 +249,24 @@ void HostedGroup::stop(Error why) {
   consumers_->stop();
 }
 
+bool HostedGroup::has_proven_majority() const {
+  const std::map<NodeId, Fitness> reports = node_->status().peer_fitness;
+  return raft_->cluster().is_quorum([&](NodeId id) {
+    return id == raft_->options().id || (reports.contains(id) && reports.at(id) > Fitness::loading);
+  });
+}
+
+// Replicas that are still comparing their states would refuse the split, so it waits for their reports.
 Result<void> HostedGroup::propose_split(const Origin& child) {
   if (!leads() || machine_->last_split() >= child.created || proposed_split_ == child.created) return {};
   const auto why = node_->status().not_ready;
   const bool is_full_range = why && why->code == ErrorCode::overloaded && is_range();  // its split needs no space
   if (why && !is_full_range) return std::unexpected(*why);
+  if (records_results_ && !has_proven_majority()) {
+    node_->wake();
+    node_->expire(Timer::heartbeat);
+    return {};
+  }
   const std::string entry = encode_record(child);
   if (auto no_space = is_range() ? shared_node_->check_space_for_split(bytes_in(entry)) : std::nullopt)
     return std::unexpected(std::move(*no_space));
@@ -327,7 +351,12 @@ void HostedGroup::expedite_first_election() {
 
 // A new group is left to record the level that it was founded with. The node refuses to raise the level until every
 // member has reported which formats it reads. The pause after each attempt lets such a group sleep.
+//
+// A child or an import begins at level 2, where no result is recorded. So it takes no command at that level, and does
+// not wait for a member that is down: the level of the hosts vouches for that one.
 void HostedGroup::raise_format(std::uint32_t level) {
+  if (records_results_ && level >= format_with_host_facts && label_.birth != Birth() && raft() != nullptr)
+    return shared_node()->require_format(level);
   if (committed_format_ >= level || !leads()) return;
   const Configurations& known = raft()->configurations();
   const std::uint32_t current = known.current()->format_level;

@@ -11,6 +11,7 @@
 #include "server/group/call_queue.hpp"
 #include "server/group/leader_work.hpp"
 #include "server/multi/links/commit_notices.hpp"
+#include "server/multi/replicas/acceptance.hpp"
 #include "server/multi/replicas/bridged_stores.hpp"
 #include "server/multi/replicas/retired_machines.hpp"
 #include "server/multi/replicas/split_machine.hpp"
@@ -60,6 +61,7 @@ class HostedGroup final : private Observer {
     const EventLog& log;
     TurnQueue& turns;
     RangeLane* ranges;  // null without HostOptions::ranges
+    Acceptance acceptance;
   };
 
   // Any thread may call the functions from here to `machine`.
@@ -97,6 +99,8 @@ class HostedGroup final : private Observer {
 
   // Only the first call counts.
   void start();
+  // Refuses further calls of this program, and ends the tasks of `while_leading`.
+  void begin_closing();
   // Answers all calls but a query that is running. May be called from any callback, because it destroys nothing.
   void stop(Error why);
   // Has the node and the machine destroyed. Call after `stop`, and not from a callback of this replica.
@@ -112,6 +116,10 @@ class HostedGroup final : private Observer {
   [[nodiscard]] const Raft* raft() const { return node() == nullptr || has_failed_ ? nullptr : raft_; }
   [[nodiscard]] bool leads() const { return raft() != nullptr && raft()->role() == RoleName::leader; }
   [[nodiscard]] std::optional<Error> problem() const;
+  // False until `start` has made the state machine.
+  [[nodiscard]] bool records_results() const { return records_results_; }
+  // Whether the replica runs, and its state is the one that callers were told of: see StateProof.
+  [[nodiscard]] bool is_proven() const { return raft() != nullptr && shared_node()->is_proven(); }
   // Whether the node has stopped because its peers contradict what it knows to be committed.
   [[nodiscard]] bool may_be_last_copy() const { return may_be_last_copy_; }
   // Whether a second machine for this group cannot get at the state of the first.
@@ -154,6 +162,8 @@ class HostedGroup final : private Observer {
   HostedGroup(const Shared& shared, Label label, std::shared_ptr<GroupStores> stores)
       : shared_(shared), label_(std::move(label)), stores_(std::move(stores)) {}
   void release();
+  void close_leader_work();
+  [[nodiscard]] bool has_proven_majority() const;
   [[nodiscard]] client::Service& service();
   Result<void> start_node();
   [[nodiscard]] bool is_worth_a_snapshot(const SnapshotSituation& now);
@@ -168,6 +178,7 @@ class HostedGroup final : private Observer {
   std::atomic<bool> seems_to_lead_ = false;
   std::atomic<bool> has_successor_ = false;
   bool has_failed_ = false;
+  bool records_results_ = false;
   bool may_be_last_copy_ = false;
   bool has_open_batch_ = false;  // set by `stop`
   bool was_hung_ = false;        // likewise

@@ -133,6 +133,7 @@ GroupLoop::Totals Loops::totals() const {
   GroupLoop::Totals all{.is_drained = true};
   for (const Lane& lane : lanes_) {
     all.awake += lane.totals.awake;
+    all.release.add(lane.totals.release);
     all.has_given_up = all.has_given_up || lane.totals.has_given_up;
     all.has_last_copy = all.has_last_copy || lane.totals.has_last_copy;
     all.is_busy = all.is_busy || lane.totals.is_busy || lane.open_ticks > 1 + (patience_ / 2);
@@ -179,6 +180,21 @@ std::vector<UnfitPeer> Loops::unfit_peers() const {
 
 std::size_t Loops::stalled() const {
   return static_cast<std::size_t>(std::ranges::count_if(lanes_, [this](const Lane& lane) { return is_stalled(lane); }));
+}
+
+bool Loops::save_for_closing(Instant deadline, const std::function<void()>& then) {
+  const auto open = std::make_shared<std::size_t>();
+  const auto saved = [open, then] {
+    if (--*open == 0) then();
+  };
+  for (Lane& lane : lanes_) {
+    if (!lane.loop.closing().is_needed() || is_stalled(lane)) continue;
+    ++*open;
+    tell(lane, [&lane, deadline, saved](GroupLoop& loop) {
+      loop.closing().begin(deadline, [&lane, saved] { lane.bridge.to_host.send(saved); });
+    });
+  }
+  return *open > 0;
 }
 
 void Loops::stop() {

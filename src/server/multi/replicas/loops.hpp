@@ -65,6 +65,9 @@ class Loops {
   [[nodiscard]] static Error stall_error();
   [[nodiscard]] static Error missing_error(GroupId group);
 
+  // Has the loops save their last snapshots, and runs `then` when all have. Returns false, and does neither, if there
+  // is nothing to wait for.
+  [[nodiscard]] bool save_for_closing(Instant deadline, const std::function<void()>& then);
   // `stop` and `release` follow the rules of HostedGroup::stop and HostedGroup::retire. `report` hears what
   // remains on all loops together, and last of all that nothing does.
   void stop();
@@ -76,7 +79,7 @@ class Loops {
         : bridge(host, own), loop(common, own, bridge, seed) {}
 
     Bridge bridge;
-    GroupLoop loop;  // apart from `shared` and `leads`, only for tasks on the bridge
+    GroupLoop loop;  // apart from what any thread may call, only for tasks on the bridge
     GroupLoop::Totals totals = {};
     GroupLoop::Unfit unfit = {};
     GroupRecipeMetrics recipes = {};

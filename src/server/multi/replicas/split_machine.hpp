@@ -66,6 +66,7 @@ class SplitMachine final : public ForwardingMachine {
   // The same machine, or null if it is of another kind.
   [[nodiscard]] RangeMachine* range() const { return range_; }
   [[nodiscard]] Flushable* flushable() const { return flushable_; }
+  [[nodiscard]] bool records_results() const { return facts_.records_results && facts_.is_in_memory; }
   // About how much of the log was applied since the last call.
   [[nodiscard]] std::uint64_t take_applied_bytes() { return std::exchange(applied_bytes_, 0); }
   // How many pieces were asked of the latest snapshot of a Flushable machine.
