@@ -85,6 +85,7 @@ Reply CounterMachine::execute(const Command& command) {
     if (write.kind != KeyWrite::Kind::count) value.bytes = write.kind == KeyWrite::Kind::store ? write.padding : 0;
   }
   Reply reply = get(write.key);
+  if (hooks_.records_results) command.record_result(reply);
   if (hooks_.executed) hooks_.executed(command.index, write, reply);
   return reply;
 }

@@ -49,6 +49,7 @@ class CounterMachine final : public SimpleMachine, public Splittable {
     bool is_broken = false;  // the machine can neither apply commands nor load a snapshot
     bool has_digest = false;
     std::function<Fate()> fate = {};
+    bool records_results = false;
   };
   explicit CounterMachine(Hooks hooks) : hooks_(std::move(hooks)) {}
 
@@ -57,6 +58,7 @@ class CounterMachine final : public SimpleMachine, public Splittable {
   [[nodiscard]] bool frees_space(ByteView command) const override { return KeyWrite::erases(command); }
   [[nodiscard]] std::optional<std::string> save() const override;
   [[nodiscard]] std::optional<StateDigest> quick_digest() const override;
+  [[nodiscard]] MachineTraits machine_traits() override { return {.records_results = hooks_.records_results}; }
   bool load(std::string_view state) override;
   Result<std::unique_ptr<SnapshotSource>> split(const GroupInfo& info) override;
 

@@ -94,6 +94,7 @@ std::unique_ptr<StateMachine> HostSite::make_machine(std::uint64_t id, Files& fi
   if (kind_of_key(group.data) == GroupKind::on_disk)
     return make_counters_on_disk(files[group.id], random_.fork(group.id), std::move(hooks));
   hooks.has_digest = is_threaded(group);
+  hooks.records_results = group.id % 3 != 0;
   if (is_threaded(group)) return make_threaded_counters(std::move(hooks), machine_thread(id));
   return std::make_unique<CounterMachine>(std::move(hooks));
 }
