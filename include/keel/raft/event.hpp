@@ -51,6 +51,7 @@ enum class TransferReason : std::uint8_t {
   priority,  // the target has a higher priority
   space,     // its host has no space for a snapshot that a peer needs
   refused,   // a member keeps refusing its connections
+  saving,    // it is about to save a snapshot, which blocks it for long
 };
 
 // How a leadership transfer ended.

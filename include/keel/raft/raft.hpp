@@ -152,6 +152,11 @@ class Raft {
   Result<LogPosition> record(const Records& records);
   // This node starts no campaign before `until`, unless it hears a leader or votes first.
   void delay_campaign(Instant until);
+  // Before `until`, silence makes no follower leave its leader, and no leader step down. Replaces the last such time.
+  // Leases and votes are not affected.
+  void excuse_silence(Instant until) { excused_until_ = until; }
+  // As `advance`, after a time in which the caller was blocked and could report no finished write.
+  void advance_after_pause(Instant now);
   // While this is set the node does not campaign, but votes as usual: it cannot read an entry that it would have to
   // replicate.
   void suspend_campaigns(bool suspended) { is_suspended_ = suspended; }
@@ -452,6 +457,7 @@ class Raft {
   Instant election_due_{};   // follower, candidate: when the next campaign starts
   Term behind_since_;        // the first term since the last leader in which a voter found this log too short; 0: none
   Instant delayed_until_{};  // see delay_campaign
+  Instant excused_until_{};  // see excuse_silence
   int hasty_campaigns_ = 0;  // still to come in `hasty_term_`, whose leader has stopped
   Term hasty_term_;
   // This node votes for nobody but `promised_to_` before this time.

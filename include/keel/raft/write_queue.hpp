@@ -43,6 +43,8 @@ class WriteQueue {
   [[nodiscard]] WriteId last_issued() const { return next_.previous(); }
   // Since when the log store works on its current write: it was issued then, or the one before it became durable.
   [[nodiscard]] std::optional<Instant> current_since() const;
+  // The time before `now` does not count for the current write.
+  void restart_clock(Instant now);
 
   bool operator==(const WriteQueue& other) const;
 

@@ -353,7 +353,7 @@ std::optional<Instant> Raft::quorum_deadline(const Leader& leader) const {
     const auto peer = std::ranges::find(leader.peers, id, &Progress::id);
     return peer == leader.peers.end() ? Instant() : peer->last_heard;
   });
-  return since + options_.election_timeout;
+  return std::max(since + options_.election_timeout, excused_until_);
 }
 
 bool Raft::lost_quorum(const Leader& leader, Instant at) const {

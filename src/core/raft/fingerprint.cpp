@@ -131,8 +131,8 @@ bool Raft::operator==(const Raft& other) const {
                     raft.election_due_, raft.promised_until_, raft.promised_to_, raft.stalled_, raft.read_context_,
                     raft.implausible_terms_, raft.behind_since_, raft.role_, raft.doubt_, raft.present_,
                     raft.waits_until_, raft.led_term_, raft.gave_way_until_, raft.write_time_, raft.fallback_,
-                    raft.promise_limit_, raft.is_suspended_, raft.delayed_until_, raft.hasty_campaigns_,
-                    raft.hasty_term_, raft.is_asleep_, raft.protected_, raft.priority_pause_);
+                    raft.promise_limit_, raft.is_suspended_, raft.delayed_until_, raft.excused_until_,
+                    raft.hasty_campaigns_, raft.hasty_term_, raft.is_asleep_, raft.protected_, raft.priority_pause_);
   };
   return options_.id == other.options_.id && options_.group == other.options_.group && state(*this) == state(other);
 }

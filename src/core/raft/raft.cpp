@@ -217,6 +217,8 @@ void Raft::advance(Instant now) {
   const auto due = next_deadline();
   if (!due || now_ < *due) return;
   has_input_ = true;
+  if (now_ < excused_until_ && now_ >= election_due_ && role() == RoleName::follower && leader() != nobody)
+    election_due_ = now_ + options_.heartbeat_interval + random_.below(options_.election_timeout);
   fall_back_if_due();
   check_disk_stall();
   if (auto* leader = std::get_if<Leader>(&role_)) {
@@ -228,6 +230,11 @@ void Raft::advance(Instant now) {
   } else if (now_ >= election_due_) {
     campaign(false);
   }
+}
+
+void Raft::advance_after_pause(Instant now) {
+  writes_.restart_clock(now);
+  advance(now);
 }
 
 void Raft::expire(Timer timer) {

@@ -11,6 +11,7 @@
 //   priority  Raft                                                the member with the highest priority
 //   space     Balancer                                            the host with the most free space
 //   refused   RefusedLeader                                       each voter in turn
+//   saving    SaveTurns, at most once for each slow save          the highest priority, then the latest save
 //
 // The successor is the preferred one of the peers that are eligible and fit enough. Among equals it has the longest
 // log. Learners and witnesses are never chosen. A transfer ends if the successor does not catch up within an election
@@ -49,8 +50,9 @@ constexpr auto rules = std::to_array<Rule>({
     /* priority */ {Fitness::fit, 10, 300, 30, "that node has a higher priority"},
     /* space    */ {Fitness::full, 300, 300, 0, "it has no space for a snapshot that a peer needs"},
     /* refused  */ {Fitness::full, 10, 600, 600, "a member keeps refusing it"},
+    /* saving   */ {Fitness::fit, 0.25, 600, 0, "saving a snapshot will block it"},
 });
-static_assert(rules.size() == std::to_underlying(TransferReason::refused) + 1);
+static_assert(rules.size() == std::to_underlying(TransferReason::saving) + 1);
 static_assert(std::ranges::is_sorted(rules, {}, &Rule::longest_pause), "the weaker of two reasons must give in");
 
 const Rule& rule_of(TransferReason reason) { return rules.at(std::to_underlying(reason)); }
@@ -108,6 +110,10 @@ Facts facts_of(const Raft& raft) {
           .heartbeat_interval = raft.options().heartbeat_interval};
 }
 
+bool keeps_up(const Progress& peer, const Facts& facts) {
+  return facts.now <= peer.last_heard + (facts.election_timeout / 2) && is_close(peer, facts);
+}
+
 // A leader that can serve first finishes its start, and any change of the members.
 bool may_begin(TransferReason reason, const Facts& facts, const TransferPause& pause) {
   if (facts.leader.transfer || facts.now < pause.until) return false;
@@ -118,10 +124,12 @@ bool may_begin(TransferReason reason, const Facts& facts, const TransferPause& p
 // An unfit leader takes the fittest peer, and only one that is fitter than itself. So the leadership stays where it is
 // if all disks are full or all state machines have failed.
 //
-// A peer that is not close costs a pause that callers notice. Balance alone is not worth that, and a drain takes such a
-// peer last.
+// A peer that is not close costs a pause that callers notice. Balance alone is not worth that, and a drain or a save
+// takes such a peer last.
 NodeId choose(TransferReason reason, const Facts& facts, const Preference& preference) {
   const bool is_unfit = reason == TransferReason::unfit;
+  const bool minds_lag =
+      reason == TransferReason::drain || reason == TransferReason::balance || reason == TransferReason::saving;
   const auto is_better = [&](NodeId one, NodeId other) {
     return preference.is_better && preference.is_better(one, other);
   };
@@ -133,9 +141,8 @@ NodeId choose(TransferReason reason, const Facts& facts, const Preference& prefe
     if (!fitness || *fitness < rule_of(reason).least || (is_unfit && *fitness <= facts.own)) continue;
     if (!is_eligible(peer, reason, facts) || (preference.accepts && !preference.accepts(peer.id))) continue;
     const std::tuple merit(is_unfit ? *fitness : Fitness::fit, peer.match, *fitness);
-    const bool is_slow = (reason == TransferReason::drain || reason == TransferReason::balance) &&
-                         !is_close(peer, facts) &&
-                         !(preference.is_worth_a_pause && preference.is_worth_a_pause(peer.id));
+    const bool is_slow =
+        minds_lag && !is_close(peer, facts) && !(preference.is_worth_a_pause && preference.is_worth_a_pause(peer.id));
     if (is_slow && reason == TransferReason::balance) continue;
     const auto is_preferred = [&] {
       return is_better(peer.id, best) || (!is_better(best, peer.id) && merit > best_merit);

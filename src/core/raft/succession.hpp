@@ -32,6 +32,8 @@ struct Preference {
   std::function<bool(NodeId)> is_worth_a_pause = {};  // see `choose`
 };
 
+// Whether the peer answers, and lags so little that callers would not notice if a commit needed it.
+[[nodiscard]] bool keeps_up(const Progress& peer, const Facts& facts);
 // Whether a transfer that nobody has asked for may begin. `pause` is this node's pause for the reason.
 [[nodiscard]] bool may_begin(TransferReason reason, const Facts& facts, const TransferPause& pause);
 // Returns `nobody` if no peer is good enough for the reason.

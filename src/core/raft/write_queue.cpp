@@ -84,7 +84,7 @@ Index WriteQueue::written(WriteId id, Instant now) {
     durable = issued_.front().last;
     issued_.pop_front();
   }
-  if (!issued_.empty()) issued_[0].since = std::max(issued_[0].since, now);
+  restart_clock(now);
   written_ = std::max(written_, id);
   for (std::size_t i = 0; i < issued_.size(); ++i) {
     if (issued_[i].rewritten_from) durable = std::min(durable, issued_[i].rewritten_from->previous());
@@ -96,6 +96,10 @@ Index WriteQueue::written(WriteId id, Instant now) {
 std::optional<Instant> WriteQueue::current_since() const {
   if (issued_.empty()) return std::nullopt;
   return issued_.front().since;
+}
+
+void WriteQueue::restart_clock(Instant now) {
+  if (!issued_.empty()) issued_[0].since = std::max(issued_[0].since, now);
 }
 
 bool WriteQueue::operator==(const WriteQueue& other) const {

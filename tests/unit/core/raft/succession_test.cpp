@@ -55,8 +55,8 @@ class SuccessionTest : public testing::Test {
 
   using enum TransferReason;
   const std::map<std::string, TransferReason> reasons = {
-      {"leaving", leaving}, {"asked", asked},       {"unfit", unfit},     {"drain", drain},
-      {"space", space},     {"priority", priority}, {"balance", balance}, {"refused", refused}};
+      {"leaving", leaving},   {"asked", asked},     {"unfit", unfit},     {"drain", drain},  {"space", space},
+      {"priority", priority}, {"balance", balance}, {"refused", refused}, {"saving", saving}};
   Leader leader;
   Cluster cluster;
   std::map<NodeId, Fitness> reports = {{NodeId(2), Fitness::fit}, {NodeId(3), Fitness::fit}};
@@ -105,6 +105,8 @@ TEST_F(SuccessionTest, FitnessFollowsTheTable) {
                                               {"unfit                  damaged|fit", "yes"},
                                               {"space|refused          broken|loading|awaited", "no"},
                                               {"space|refused          full|damaged|fit|none", "yes"},
+                                              {"saving                 broken|loading|full|damaged|awaited", "no"},
+                                              {"saving                 fit|none", "yes"},
                                               {"drain|priority|balance broken|loading|full|damaged|awaited", "no"},
                                               {"drain|priority|balance fit|none", "yes"}});
   const std::map<std::string, Fitness> levels = {{"broken", Fitness::broken},
