@@ -53,6 +53,9 @@ void Checker::exchange_reports() {
   }
   reports.publish(own_facts());
   if (const auto due = reports.next_deadline(); !due || node.now() < *due) return;
+  for (const NodeId id : raft.cluster().members()) {
+    if (turns.may_be_pausing(id)) reports.excuse(id);
+  }
   for (auto& [member, report] : reports.take_due(node.now(), raft.options().election_timeout / 2))
     messenger.send(member, report);
   for (const StatesDiffer& difference : results_.take_differences(checked_members())) {
@@ -127,12 +130,15 @@ bool Checker::needs_check() {
 // A machine without a digest is checked through a snapshot, and has only one snapshot at a time. Under load the node
 // may nearly always be saving one. Commands wait meanwhile, so the check waits for at most half an election timeout.
 bool Checker::waits_for_snapshot() {
-  if (!snapshot_set.is_saving() || digester.has_own_digest() || !has_level_two(raft)) return false;
+  if (waits_until_ && node.now() >= *waits_until_) return false;
+  const bool is_in_use = snapshot_set.is_saving() && !digester.has_own_digest() && has_level_two(raft);
+  const bool may_block = !digester.has_own_digest() || turns.is_slow(digester.cost().blocking);
+  if (!is_in_use && (!may_block || turns.may_pause())) return false;
   if (!waits_until_) {
     waits_until_ = node.now() + raft.options().election_timeout / 2;
     waits_after_ = applier.position();
   }
-  return node.now() < *waits_until_;
+  return true;
 }
 
 void Checker::resume_applying() {
@@ -140,10 +146,22 @@ void Checker::resume_applying() {
   if (waits_until_ && !waits_for_snapshot()) applier.data_arrived();
 }
 
+template <class Work>
+void Checker::pause_for(Work work) {
+  waits_until_.reset();
+  const Instant began = node.executor().now();
+  const bool had_snapshot = digester.holds_snapshot();
+  work();
+  turns.end_pause(began, !had_snapshot && digester.holds_snapshot());
+}
+
+void Checker::check_state(Index index, std::uint32_t format_level) {
+  pause_for([&] { begin_check(index, format_level); });
+}
+
 // Only the latest check is of interest. A check from before this start is repeated if the other members still have
 // their digests.
-void Checker::check_state(Index index, std::uint32_t format_level) {
-  waits_until_.reset();
+void Checker::begin_check(Index index, std::uint32_t format_level) {
   if (proof.take_check(index)) return;
   const Index newest = results_.newest();
   // The term is compared too, because a later leader may have replaced the end of the log since this node started.
@@ -155,8 +173,7 @@ void Checker::check_state(Index index, std::uint32_t format_level) {
 }
 
 void Checker::compare_state(Index index) {
-  waits_until_.reset();
-  proof.compare_at(index);
+  pause_for([&] { proof.compare_at(index); });
 }
 
 void Checker::digest_finished(const DigestAt& digest) {

@@ -17,6 +17,7 @@
 #include "node/identity/messenger.hpp"
 #include "node/identity/metadata_store.hpp"
 #include "node/releases/state_proof.hpp"
+#include "node/snapshots/save_turns.hpp"
 #include "node/state/completion_queue.hpp"
 #include "node/state/digester.hpp"
 #include "node/state/machine_reports.hpp"
@@ -116,6 +117,7 @@ struct CheckerNeeds {
   Applier& applier;
   const ProgressWatch& progress;
   StateProof& proof;
+  SaveTurns& turns;
   Raft& raft = node.raft();
   const NodeOptions& options = node.options();
 };
@@ -125,6 +127,9 @@ struct CheckerNeeds {
 //   leader    appends an entry of kind `check`, at an interval and when a member asks for one
 //   member    digests its state at that entry, beside normal work, and reports the digest to all others (MachineReports)
 //   member    judges for itself (CheckResults), and stops serving if a majority of the voters has another digest
+//
+// Members cannot take turns for a digest that blocks: each needs the state at the same entry, so none could apply later
+// commands before its own pause. They announce their pauses and take them together, which is the shortest.
 class Checker : private CheckerNeeds {
  public:
   explicit Checker(const CheckerNeeds& needs) : CheckerNeeds(needs) {}
@@ -144,8 +149,8 @@ class Checker : private CheckerNeeds {
   // The latest check for which no more digests are expected.
   [[nodiscard]] std::optional<StateCheck> latest() const { return results_.latest(checked_members()); }
 
-  // Whether the check entry that comes next must wait for a snapshot. Then `resume_applying` tells the applier when it
-  // may go on.
+  // Whether the check entry that comes next must wait for a snapshot, or for the announcement of the one that it takes
+  // itself. Then `resume_applying` tells the applier when it may go on.
   [[nodiscard]] bool waits_for_snapshot();
   void resume_applying();
   // The machine is idle, and has the state at this check entry.
@@ -159,6 +164,9 @@ class Checker : private CheckerNeeds {
  private:
   [[nodiscard]] CheckResults::Members checked_members() const;
   [[nodiscard]] Instant patience_ends_at() const;
+  template <class Work>
+  void pause_for(Work work);
+  void begin_check(Index index, std::uint32_t format_level);
   void exchange_reports();
   void note_own_verdict();
   [[nodiscard]] MachineFacts own_facts() const;

@@ -50,6 +50,7 @@ void Snapshotter::run() {
   answer_callers();
   if (!callers_.empty()) commit_applied();
   fail_stuck_calls();
+  if (callers_.empty() && due_after_ != snapshot_set.newest()) turns.withdraw();
   save_if_due();
 }
 
@@ -135,11 +136,24 @@ bool Snapshotter::needs_snapshot() {
   if (wanted_ > snapshot_set.newest() && applier.position() >= wanted_) return true;
   if (snapshot_set.stored().empty() && raft.log().base().index > Index()) return true;  // a peer may need one
   if (snapshot_set.is_unreadable(snapshot_set.newest())) return true;
+  if (due_after_ == snapshot_set.newest()) return true;
   // Without new entries the answer seldom changes, so a few looks per second are enough.
   if (raft.now() < rests_until()) return false;
   policy_asked_at_ = applier.position();
   ask_policy_again_ = raft.now() + raft.options().heartbeat_interval / 2;
-  return ask_policy();
+  if (!ask_policy()) return false;
+  due_after_ = snapshot_set.newest();
+  return true;
+}
+
+// The log grows while a save waits for its turn. It must neither fill up nor take the snapshot's space meanwhile.
+SaveCause Snapshotter::cause() const {
+  const LogStats stats = pruner.log_for_policy();
+  const std::uint64_t needed = std::max(stats.bytes / 4, stats.disk_limits ? 2 * turns.state_bytes() : 0);
+  const bool is_tight = room.wants_snapshot() || std::max(stats.left, stats.free_bytes) < needed;
+  if (is_tight || is_closing_ || wanted_ > snapshot_set.newest()) return SaveCause::urgent;
+  if (!callers_.empty()) return SaveCause::caller;
+  return due_after_ == snapshot_set.newest() ? SaveCause::policy : SaveCause::urgent;
 }
 
 bool Snapshotter::admit_for_peer() {
@@ -178,12 +192,17 @@ bool Snapshotter::would_be_due(std::uint64_t log_bytes) const {
 }
 
 void Snapshotter::save_snapshot() {
+  if (!turns.may_save(cause())) return;
+  turns.withdraw();
+  due_after_.reset();
+  const Instant began = node.executor().now();
   LogBase base = raft.base_at(applier.position());
   base.time = state.log_time();
   auto source = call_machine<std::unique_ptr<SnapshotSource>>([&] {
     machine.use_format_level(base.configuration->format_level);
     return machine.snapshot();
   });
+  turns.end_pause(began, source.has_value());
   if (!node.runs()) return;
   if (!source) {
     if (source.error().code == ErrorCode::unsupported) snapshot_set.set_unsupported();

@@ -7,6 +7,7 @@
 #include "node/identity/founding.hpp"
 #include "node/members/health.hpp"
 #include "node/snapshots/log_trimmer.hpp"
+#include "node/snapshots/save_turns.hpp"
 #include "node/snapshots/snapshot_pruner.hpp"
 #include "node/state/applier.hpp"
 #include "node/state/digester.hpp"
@@ -37,6 +38,7 @@ struct SnapshotterNeeds {
   const Founding& founding;
   const Health& health;
   LogTrimmer& trimmer;
+  SaveTurns& turns;
   Raft& raft = node.raft();
   const NodeOptions& options = node.options();
 };
@@ -64,6 +66,8 @@ class Snapshotter : private SnapshotterNeeds {
   // For Node::take_snapshot.
   void take(Completion<Index> done);
   void end_all(const Error& why);
+  // The node is about to close, so its saves wait for no turn.
+  void hurry() { is_closing_ = true; }
   // A peer needs a snapshot at this entry or later.
   void want(Index index) { wanted_ = index; }
   // A skipped command is dropped from the log as soon as possible: a member that got it before the decision to skip it
@@ -95,6 +99,7 @@ class Snapshotter : private SnapshotterNeeds {
   void warn_of_growth();
   void save_if_due();
   bool needs_snapshot();
+  [[nodiscard]] SaveCause cause() const;
   bool admit_for_peer();
   bool ask_policy();
   void save_snapshot();
@@ -117,7 +122,9 @@ class Snapshotter : private SnapshotterNeeds {
   Index policy_asked_at_;                // the applier's position when the policy was last asked
   Instant ask_policy_again_{};           // at the same position
   WallTime first_log_time_{};            // since the start; the age counts from here until there is a snapshot
+  std::optional<Index> due_after_;       // the policy has asked for a successor to this snapshot, which has not begun
   bool found_busy_ = false;
+  bool is_closing_ = false;
   Instant next_space_report_{};
   std::optional<std::uint64_t> warned_at_bytes_;
 };

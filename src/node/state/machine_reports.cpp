@@ -88,6 +88,11 @@ const MachineFacts* MachineReports::of(const Member& member) const {
   return is_current ? &found->second.facts : nullptr;
 }
 
+void MachineReports::excuse(NodeId member) {
+  const auto found = peers_.find(member);
+  if (found != peers_.end() && !is_silent(member)) found->second.repetitions = 0;
+}
+
 bool MachineReports::is_silent(NodeId member) const {
   const auto found = peers_.find(member);
   return found != peers_.end() && found->second.repetitions >= repetitions_until_silent;

@@ -38,6 +38,8 @@ class MachineReports {
   [[nodiscard]] const MachineFacts* of(const Member& member) const;
   // Whether the member has left several repetitions unanswered.
   [[nodiscard]] bool is_silent(NodeId member) const;
+  // The repetitions so far do not count, unless the member is silent already.
+  void excuse(NodeId member);
 
  private:
   struct Peer {
