@@ -149,8 +149,9 @@ struct Jobs {
   // snapshots/: saving, sending and receiving snapshots.
   SnapshotPruner pruner{{node, pilot.log, pilot.snapshots, applier, room, state, snapshot_set, space, restorer}};
   LogTrimmer trimmer{{node, metadata, applier, founding, state, holds, retention, snapshot_set, restorer}};
+  SaveTurns turns{{node, outbox, messenger, applier, state, snapshot_set, hand_over}};
   Snapshotter snapshotter{{node, pilot.log, pilot.machine, pilot.snapshots, applier, digester, room, state,
-                           snapshot_set, digests, repair, restorer, pruner, founding, health, trimmer}};
+                           snapshot_set, digests, repair, restorer, pruner, founding, health, trimmer, turns}};
   SnapshotSender sender{{node, pilot.snapshots, messenger, reports, snapshot_set, snapshotter, holds, trimmer}};
   LogRelief relief{{node, pilot.log, applier, state, snapshot_set, space, restorer, progress, submitter, snapshotter,
                     applied_reader}};
@@ -170,7 +171,7 @@ struct Jobs {
   // background/: checks and timers.
   Scrubber scrubber{{node, pilot.log, state, snapshot_set, repair, restorer}};
   Checker checker{{node, metadata, messenger, digester, reports, founding, state, snapshot_set, space, versions,
-                   digests, proposer, applier, progress, proof}};
+                   digests, proposer, applier, progress, proof, turns}};
   TimerTrigger timer_trigger{{node, timed, clock, applier, state, space, proposer, versions}};
 
   // io/: input and output.
@@ -181,7 +182,7 @@ struct Jobs {
                      clock_watch, submitter, reader, machine_feed}};
   Inbox inbox{{node,   clock,    catch_up,         founding,  identity,      space,        exchange,
                gate,   repair,   change_forwarder, hand_over, change_server, submitter,    forward_server,
-               sender, receiver, checker,          output,    results,       leader_choice}};
+               sender, receiver, checker,          output,    results, leader_choice, turns}};
 };
 
 }  // namespace keel

@@ -39,6 +39,11 @@ Duration SharedNode::closing_snapshot_time(Node& node, std::optional<Duration> w
 
 std::uint32_t SharedNode::starts_of(Node& node) { return node.impl_->jobs().metadata.notes().starts; }
 
+void SharedNode::take_closing_snapshot(Node& node, Completion<Index> done) {
+  node.impl_->jobs().snapshotter.hurry();
+  node.take_snapshot(std::move(done));
+}
+
 bool SharedNode::take_consumer_activity() { return impl_.jobs().applied_reader.take_activity(); }
 
 bool SharedNode::is_proven() const { return impl_.jobs().state.is_proven(); }

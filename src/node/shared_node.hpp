@@ -40,6 +40,8 @@ class SharedNode {
   [[nodiscard]] static Duration closing_snapshot_time(Node& node, std::optional<Duration> wanted);
   // How often the node has started in its directory, including this time.
   [[nodiscard]] static std::uint32_t starts_of(Node& node);
+  // As Node::take_snapshot, but waits for no other member's save.
+  static void take_closing_snapshot(Node& node, Completion<Index> done);
   // Whether a consumer waits for entries here, or has asked for some since the last call.
   [[nodiscard]] bool take_consumer_activity();
 

@@ -168,7 +168,7 @@ void GroupCore::save_last_snapshot(Task done) {
 // A leader that has found no successor may be the only node with its state, so it also saves the commands that were
 // still in flight.
 void GroupCore::save_while_closing(int snapshots_left) {
-  node_->take_snapshot([this, snapshots_left](const Result<Index>& saved) {
+  SharedNode::take_closing_snapshot(*node_, [this, snapshots_left](const Result<Index>& saved) {
     if (!saved_by_.is_set()) return;
     if (saved && snapshots_left > 1 && node_->raft().role() == RoleName::leader &&
         SharedNode::closing_snapshot_time(*node_, closing_snapshot_time_) > Duration())
