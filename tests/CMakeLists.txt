@@ -143,7 +143,7 @@ foreach(folder IN LISTS unit_folders)
   if(name STREQUAL "net")  # a folder of two libraries
     set(links keel_asio)
   endif()
-  if(name MATCHES "^(access|follow|history|shared|timers)$")  # whole replicas on simulated machines
+  if(name MATCHES "^(access|follow|history|saves|shared|timers)$")  # whole replicas on simulated machines
     set(links keel_sim)
   endif()
   if(name STREQUAL "access" AND keel_has_tls)  # makes the certificates of other authorities

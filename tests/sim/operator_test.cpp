@@ -136,6 +136,14 @@ TEST(Operator, AThreadedMachineGetsItsSnapshotsUnderLoadAndIsNoticedWhenItHangs)
   }
 }
 
+TEST(Operator, ALeaderWithoutAMachineThreadHandsOverBeforeASlowSave) {
+  Schedule schedule = with_steps(1, 3, {StepKind::hang_machine});
+  schedule.machine = {};
+  const RunReport report = run_schedule(schedule);
+  ASSERT_FALSE(report.failed) << report.text;
+  EXPECT_GT(report.counters.of("snapshots: hand-overs before a save"), 0u);
+}
+
 TEST(Operator, WithoutItsDatabaseARunUsesFilesAndSaysSo) {
   Schedule schedule = with_steps(1, 1, {});
   schedule.machine.store = StoreKind::rocksdb;

@@ -161,6 +161,37 @@ void expect_others_to_serve(Operator& admin, const Server& hung) {
   }
 }
 
+void save_everywhere(Operator& admin, Duration save_time) {
+  std::map<const Server*, Index> before;
+  for (Server* member : admin.members()) {
+    member->slow_down_saves(save_time);
+    before[member] = member->runs() ? member->node().status().raft.applied : Index();
+  }
+  admin.until("each member has saved a snapshot", [&] {
+    bool have_saved = true;
+    for (const Server* member : admin.members()) {
+      if (member->runs() && member->node().status().snapshot > before.at(member)) continue;
+      have_saved = false;
+      if (member->runs()) member->node().take_snapshot({});
+    }
+    return have_saved;
+  });
+}
+
+// A machine without a thread hangs its whole node. The first slow save is a surprise, and for the second the members
+// take turns. The last one shows them that saves are quick again.
+void block_in_saves(Operator& admin) {
+  admin.calm_down();
+  {
+    const Load load(admin.site(), admin.members(), 1);
+    const Duration timeout = admin.site().election_timeout();
+    const Duration slow = admin.random().between(timeout / 2, 2 * timeout);
+    for (const Duration time : {slow, slow, Duration()})
+      save_everywhere(admin, time);
+  }
+  admin.settle();
+}
+
 }  // namespace
 
 bool saturate(Operator& admin) {
@@ -187,8 +218,12 @@ bool saturate(Operator& admin) {
 bool hang_machine(Operator& admin) {
   Site& site = admin.site();
   const NodeOptions& limits = site.schedule().world.node;
-  if (site.recipe().make_users_machine || !site.recipe().has_thread() || limits.max_machine_stall == Duration())
-    return false;
+  if (site.recipe().make_users_machine) return false;
+  if (!site.recipe().has_thread()) {
+    block_in_saves(admin);
+    return true;
+  }
+  if (limits.max_machine_stall == Duration()) return false;
   admin.calm_down();
   Server& hung = leader_or_any_member(admin);
   {

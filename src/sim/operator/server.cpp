@@ -37,11 +37,13 @@ class TransparentMachine : public ForwardingMachine {
   [[nodiscard]] bool takes_timer_batches() const override { return inner().takes_timer_batches(); }
 };
 
-// The outermost machine. It tells the server what the inner one starts with, and which batch is outstanding.
+// The outermost machine. It tells the server what the inner one starts with, which batch is outstanding, and when it
+// saves.
 class ReportingMachine final : public TransparentMachine {
  public:
-  ReportingMachine(StateMachine& inner, UnansweredBatch* batch, std::function<void(Index)> starts_at)
-      : TransparentMachine(inner), batch_(batch), starts_at_(std::move(starts_at)) {}
+  ReportingMachine(StateMachine& inner, UnansweredBatch* batch, std::function<void(Index)> starts_at,
+                   std::function<void()> saves)
+      : TransparentMachine(inner), batch_(batch), starts_at_(std::move(starts_at)), saves_(std::move(saves)) {}
 
   Index applied() override {
     const Index index = inner().applied();
@@ -56,10 +58,15 @@ class ReportingMachine final : public TransparentMachine {
       done(std::move(replies));
     });
   }
+  Result<std::unique_ptr<SnapshotSource>> snapshot() override {
+    saves_();
+    return inner().snapshot();
+  }
 
  private:
   UnansweredBatch* batch_;  // null if the state ends with the process
   std::function<void(Index)> starts_at_;
+  std::function<void()> saves_;
 };
 
 }  // namespace
@@ -75,8 +82,10 @@ struct Server::Process {
         watched(std::make_unique<TransparentMachine>(stack.outermost()), std::move(watcher)),
         slow(watched, nullptr, server.parts_.environment.timeline, platform.executor().owner(),
              server.parts_.schedule.world.machine_latency, Random(server.computer_.random.next()), counts),
-        reporting(slow, recipe.is_durable() ? &server.unanswered_ : nullptr,
-                  [&server](Index index) { server.starts_at(index); }) {}
+        reporting(
+            slow, recipe.is_durable() ? &server.unanswered_ : nullptr,
+            [&server](Index index) { server.starts_at(index); },
+            [this, &server] { platform.block_for(server.save_time_); }) {}
   ~Process() {
     host.stop();
     session.reset();
@@ -318,6 +327,9 @@ void Server::on_event(const Event& event) {
   const auto* protocol = std::get_if<RaftEvent>(&event.what);
   if (const auto* role = std::get_if<RoleChanged>(protocol); role != nullptr && role->role == RoleName::leader)
     parts_.ledger.leads(name_, role->term);
+  if (const auto* transfer = std::get_if<TransferStarted>(protocol);
+      transfer != nullptr && transfer->reason == TransferReason::saving)
+    journal.count("snapshots: hand-overs before a save");
   if (const auto* stopped = std::get_if<NodeFailed>(&event.what)) process_->failure = stopped->error;
   if (std::holds_alternative<SnapshotRestored>(event.what)) journal.count("snapshots: restored");
   if (std::holds_alternative<PeerRefused>(event.what)) journal.count("event: PeerRefused");

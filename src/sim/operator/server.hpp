@@ -73,6 +73,8 @@ class Server final : private Observer {
   void hang_machine(bool on);
   // From now on each command takes this long on the thread that executes it.
   void slow_down_machine(Duration per_command) { command_time_ = per_command; }
+  // From now on each snapshot blocks the event loop for this long.
+  void slow_down_saves(Duration time) { save_time_ = time; }
   // From now on the node may report damaged snapshots.
   void expect_damage() { is_damaged_ = true; }
   void start_soon() { start_at_ = parts_.environment.timeline.now(); }
@@ -129,6 +131,7 @@ class Server final : private Observer {
   SimTime start_at_{};
   std::optional<Error> last_failure_;
   Duration command_time_{};
+  Duration save_time_{};
   bool lacks_sessions_ = false;
   bool is_damaged_ = false;
   bool is_on_ = false;

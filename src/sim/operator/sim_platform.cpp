@@ -48,6 +48,28 @@ SimPlatform::SimPlatform(Computer& computer)
       executor_(computer.environment.timeline, computer.clock, ++computer.environment.last_owner),
       network_(computer.environment.fabric, executor_, computer.host) {}
 
+void SimPlatform::block_for(Duration time) {
+  if (time == Duration()) return;
+  Timeline& timeline = computer_.environment.timeline;
+  if (block_ == TimerId()) {
+    rate_before_block_ = computer_.clock.rate();
+    executor_.pause();
+  }
+  computer_.clock.jump(time);
+  computer_.clock.set_rate(0);
+  blocked_until_ = std::max(blocked_until_, timeline.now()) + time;
+  timeline.cancel(block_);
+  block_ = timeline.post(0, blocked_until_, [this] { unblock(); });
+}
+
+void SimPlatform::unblock() {
+  if (block_ == TimerId()) return;
+  computer_.environment.timeline.cancel(std::exchange(block_, {}));
+  computer_.clock.set_rate(rate_before_block_);
+  executor_.resume();
+  executor_.clock_changed();
+}
+
 void SimPlatform::cut_power() {
   if (disk_ != nullptr) disk_->crash();
   computer_.boot = ++computer_.environment.boots;

@@ -77,13 +77,18 @@ struct Computer {
 class SimPlatform final : public Platform {
  public:
   explicit SimPlatform(Computer& computer);
-  ~SimPlatform() override { executor_.drop(); }
+  ~SimPlatform() override {
+    unblock();
+    executor_.drop();
+  }
   SimPlatform(const SimPlatform&) = delete;
   SimPlatform& operator=(const SimPlatform&) = delete;
 
   // After `open_directory`, call `cut_power` and `has_power` only while the returned Disk exists.
   void cut_power();
   [[nodiscard]] bool has_power() const { return disk_ == nullptr || disk_->alive(); }
+  // The running task takes this long: the clock shows the later time at once, and no other task runs before then.
+  void block_for(Duration time);
   // The results of `make_thread`, in their order. Use them only while their owners keep them.
   [[nodiscard]] const std::vector<SimThread*>& threads() const { return threads_; }
 
@@ -111,11 +116,16 @@ class SimPlatform final : public Platform {
   RunUntil runner() override;
 
  private:
+  void unblock();
+
   Computer& computer_;
   SimExecutor executor_;
   net::MemoryNetwork network_;
   SimDisk* disk_ = nullptr;
   std::vector<SimThread*> threads_;
+  TimerId block_;  // ends the block
+  SimTime blocked_until_{};
+  std::int64_t rate_before_block_ = 0;
 };
 
 // The time and the network of a simulated cluster. A derived class adds the computers and their processes.

@@ -1,0 +1,313 @@
+// Whole replicas and a client on virtual time, with a `save` that blocks the event loop.
+#include <algorithm>
+#include <chrono>
+#include <deque>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include <fmt/format.h>
+#include <gtest/gtest.h>
+
+#include "client/connector.hpp"
+#include "keel/port/simple_machine.hpp"
+#include "sim/operator/sim_server_core.hpp"
+
+namespace keel::test {
+namespace {
+
+using namespace std::chrono_literals;
+
+struct SaveLog {
+  Duration time = 2s;  // of each save
+  int count = 0;
+  bool is_due = false;  // the policy says so once
+};
+
+class SlowSaver final : public SimpleMachine {
+ public:
+  SlowSaver(sim::SimPlatform& platform, SaveLog& saves) : platform_(platform), saves_(saves) {}
+
+  Reply execute(const Command& command) override { return std::to_string(bytes_ += command.bytes.size()); }
+  [[nodiscard]] std::optional<std::string> save() const override {
+    ++saves_.count;
+    platform_.block_for(saves_.time);
+    return std::string(bytes_, 'x');
+  }
+  bool load(std::string_view state) override {
+    bytes_ = state.size();
+    return true;
+  }
+
+ private:
+  sim::SimPlatform& platform_;
+  SaveLog& saves_;
+  std::size_t bytes_ = 0;
+};
+
+class SlowSaves : public testing::Test, public sim::SimCluster, private Observer {
+ protected:
+  struct Process {
+    Process(sim::Computer& computer, SaveLog& saves) : platform(computer), machine(platform, saves) {}
+    sim::SimPlatform platform;
+    SlowSaver machine;
+    sim::SimServerCore host{platform};
+  };
+  struct Server {
+    sim::Computer computer;
+    ReplicaOptions options = {};
+    SaveLog saves = {};
+    std::unique_ptr<Process> process = {};
+
+    [[nodiscard]] Node& node() const { return process->host.group().node(); }
+  };
+  struct Seen {
+    int timeouts = 0;  // campaigns and resignations that no hand-over has caused
+    int hand_overs = 0;
+    Duration pause{};  // the longest that a command of the client has taken
+    std::string log = {};
+  };
+
+  SlowSaves() : SimCluster({.delay = 1ms}, 1min) {}
+
+  void found(std::uint64_t size = 3, std::uint16_t level = newest_format) {
+    client::Dispatcher::Options client{.servers = {}, .exactly_once = false, .seed = 1};
+    for (std::uint64_t id = 1; id <= size; ++id) {
+      const std::string host = fmt::format("10.0.0.{}", id);
+      Server& server = servers_.emplace_back(sim::Computer(environment_, host, sim::Random(id)));
+      server.options = {.cluster = "shop", .id = id, .members = {}, .directory = "data"};
+      for (std::uint64_t each = 1; each <= size; ++each)
+        server.options.members[each] = fmt::format("10.0.0.{}:7101", each);
+      server.options.clients = {.listen = host + ":7201", .token_file = "token"};
+      client.servers.push_back(host + ":7201");
+      server.options.observer = this;
+      server.options.closing_snapshot_time = 10s;
+      server.options.log = [this, id](const LogLine& line) {
+        seen_.log += fmt::format("{} ms, node {}: {}\n", timeline_.now().time_since_epoch() / 1ms, id, line.text);
+      };
+      server.options.tune = [&server, level](ReplicaSettings& settings) {
+        settings.log.segment_bytes = settings.log.first_segment_bytes = 64u << 10;
+        settings.node.founding_format = level;
+        settings.node.snapshot_policy = [&server](const auto&) { return std::exchange(server.saves.is_due, false); };
+      };
+      server.options.start = Start::new_cluster;
+      start(server);
+      server.options.start = Start::automatic;
+    }
+    client_ = std::make_unique<client::Connector>(
+        user_.network(), client, client::Hello{.cluster = "shop", .token = std::string(sim::simulated_token)});
+    settle();
+  }
+  static void start(Server& server) {
+    server.process.reset();
+    server.process = std::make_unique<Process>(server.computer, server.saves);
+    server.process->host.open(server.options, server.process->machine).value();
+  }
+  void settle() {
+    leader();
+    work_for(3s);
+    seen_ = {};
+  }
+  Server& leader() {
+    const auto leads = [](const Server& each) { return each.process && each.node().raft().status().ready; };
+    EXPECT_TRUE(run_until([&] { return std::ranges::any_of(servers_, leads); })) << seen_.log;
+    const auto first = std::ranges::find_if(servers_, leads);
+    return first == servers_.end() ? servers_.front() : *first;
+  }
+  Server& follower(std::size_t number = 0) { return servers_[(leader().options.id + number) % servers_.size()]; }
+
+  void command(std::size_t bytes = 1) {
+    const sim::SimTime began = timeline_.now();
+    const auto answer = await<client::Answer>([&](auto done) {
+      client_->call({.kind = client::RequestKind::command, .body = std::string(bytes, 'x')}, 20s, std::move(done));
+    });
+    seen_.pause = std::max(seen_.pause, answer ? timeline_.now() - began : Duration::max());
+  }
+  void work_for(Duration time) {
+    for (const sim::SimTime end = timeline_.now() + time; timeline_.now() < end; run_for(50ms))
+      command();
+  }
+  void grow() {
+    for (int piece = 0; piece < 9; ++piece)
+      command(512u << 10);
+  }
+  void set_save_time(Duration time) {
+    for (Server& server : servers_)
+      server.saves.time = time;
+  }
+  // The policy asks everywhere at once. Each member that runs must save exactly once within `time`.
+  void save_everywhere(Duration time) {
+    for (Server& server : servers_)
+      server.saves = {.time = server.saves.time, .is_due = true};
+    work_for(time);
+    for (const Server& server : servers_)
+      EXPECT_EQ(server.saves.count, server.process ? 1 : 0) << server.options.id << "\n" << seen_.log;
+  }
+  // Afterwards the members know that their saves are slow.
+  void found_and_save(std::uint64_t size = 3) {
+    found(size);
+    save_everywhere(3s);
+    settle();
+  }
+  void expect(int transfers, Duration longest_pause) {
+    const Seen seen = std::exchange(seen_, {});
+    EXPECT_TRUE(seen.timeouts == 0 && seen.hand_overs == transfers && seen.pause <= longest_pause)
+        << seen.timeouts << " timeouts, " << seen.hand_overs << " hand-overs, a pause of " << seen.pause / 1ms
+        << " ms\n"
+        << seen.log;
+  }
+  [[nodiscard]] int hand_overs() const { return seen_.hand_overs; }
+  std::deque<Server>& servers() { return servers_; }
+
+ private:
+  void on_event(const Event& event) override {
+    const auto* protocol = std::get_if<RaftEvent>(&event.what);
+    const auto* campaign = std::get_if<CampaignStarted>(protocol);
+    const auto* end = std::get_if<SteppedDown>(protocol);
+    if (campaign != nullptr && !campaign->for_transfer) ++seen_.timeouts;
+    if (end != nullptr && end->reason == StepDownReason::lost_quorum) ++seen_.timeouts;
+    if (std::get_if<StorageStalled>(protocol) != nullptr) ++seen_.timeouts;
+    if (std::get_if<TransferStarted>(protocol) != nullptr) ++seen_.hand_overs;
+  }
+
+  Seen seen_;
+  std::deque<Server> servers_;
+  sim::Computer users_computer_{environment_, "10.1.0.1", sim::Random(99)};
+  sim::SimPlatform user_{users_computer_};
+  std::unique_ptr<client::Connector> client_;
+};
+
+TEST_F(SlowSaves, ALargeStateIsSavedInTurnsFromTheFirstTimeAndAfterARestart) {
+  found();
+  grow();
+  save_everywhere(10s);
+  expect(1, 150ms);
+  for (Server& server : servers())
+    start(server);
+  settle();
+  save_everywhere(10s);
+  expect(1, 150ms);
+}
+
+TEST_F(SlowSaves, AQuickSaveOfALargeStateMovesNoLeader) {
+  found();
+  set_save_time(5ms);
+  grow();
+  save_everywhere(150ms);
+  save_everywhere(1ms);
+  expect(0, 50ms);
+}
+
+TEST_F(SlowSaves, FiveMembersNeedOneHandOverPerRound) {
+  found_and_save(5);
+  save_everywhere(20s);
+  expect(1, 150ms);
+}
+
+TEST_F(SlowSaves, ASaveThatIsSlowByCompleteSurpriseCausesNoElection) {
+  found();
+  set_save_time({});
+  save_everywhere(1s);
+  set_save_time(4500ms);  // longer than write_stall_timeout
+  leader().saves.is_due = true;
+  work_for(7s);
+  expect(0, 5s);
+}
+
+TEST_F(SlowSaves, ALeaderHandsOverForABackup) {
+  found_and_save();
+  bool is_saved = false;
+  leader().process->host.group().save_for_backup({}, [&](const auto& saved) { is_saved = saved.has_value(); });
+  work_for(4s);
+  EXPECT_TRUE(is_saved);
+  expect(1, 150ms);
+}
+
+TEST_F(SlowSaves, ACheckCausesOnePauseAndNoElection) {
+  found();
+  follower(0).saves.time = follower(1).saves.time = 3500ms;
+  bool is_equal = false;
+  leader().node().verify(20s, [&](const auto& check) { is_equal = check && check->outcome == CheckOutcome::equal; });
+  work_for(8s);
+  EXPECT_TRUE(is_equal);
+  expect(0, 4s);
+}
+
+TEST_F(SlowSaves, ABareMajoritySavesTogetherOrAloneWithoutAnElection) {
+  found_and_save();
+  follower(0).process.reset();
+  settle();
+  save_everywhere(4s);
+  expect(0, 2500ms);
+  follower(1).saves.is_due = true;
+  work_for(4s);
+  EXPECT_EQ(follower(1).saves.count, 2);
+  expect(0, 2500ms);
+}
+
+TEST_F(SlowSaves, AMemberThatDiesInItsTurnDelaysTheOthersOnlyForAWhile) {
+  found_and_save();
+  follower().saves.is_due = true;
+  work_for(500ms);
+  follower().process.reset();
+  save_everywhere(14s);
+  expect(0, 2500ms);
+}
+
+TEST_F(SlowSaves, ALeaderThatNeverReturnsFromItsSaveIsReplaced) {
+  found();
+  const Server& other = follower();
+  const Term term = other.node().raft().term();
+  leader().saves = {.time = 1h, .is_due = true};
+  EXPECT_TRUE(run_until([&] { return other.node().raft().term() > term; }, 7s));
+}
+
+TEST_F(SlowSaves, AFullDiskOverridesTheTurn) {
+  found_and_save();
+  grow();
+  follower(0).saves.time = 4s;
+  follower(0).saves.is_due = true;
+  work_for(300ms);
+  EXPECT_EQ(follower(0).saves.count, 2);
+  EXPECT_EQ(follower(1).saves.count, 1);
+  follower(1).computer.media.set_capacity(12u << 20);
+  command(128u << 10);  // the log looks at the disk when it needs a segment
+  follower(1).saves.is_due = true;
+  work_for(1500ms);
+  EXPECT_GE(follower(1).saves.count, 2);
+}
+
+TEST_F(SlowSaves, AClosingMemberWaitsForNoTurn) {
+  found_and_save();
+  follower(0).saves.is_due = true;
+  work_for(300ms);
+  Server& closing = follower(1);
+  closing.process->host.close([](const Result<void>&) {});
+  run_for(100ms);
+  EXPECT_EQ(closing.saves.count, 2);
+}
+
+TEST_F(SlowSaves, NobodyStarvesIfSavesAreAlwaysDue) {
+  found_and_save();
+  for (int step = 0; step < 60; ++step) {
+    for (Server& server : servers())
+      server.saves.is_due = true;
+    work_for(300ms);
+  }
+  for (const Server& server : servers())
+    EXPECT_GE(server.saves.count, 3);
+  EXPECT_LE(hand_overs(), 4);
+  expect(hand_overs(), 150ms);
+}
+
+TEST_F(SlowSaves, BelowFormatLevelFourMembersSaveTogether) {
+  found(3, 3);
+  for (int round = 0; round < 2; ++round) {
+    save_everywhere(4s);
+    expect(0, 2500ms);
+  }
+}
+
+}  // namespace
+}  // namespace keel::test
