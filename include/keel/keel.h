@@ -204,7 +204,7 @@ typedef struct keel_machine {
   // compared after all.
   int (*loose_digest)(void* user, uint64_t* hash, keel_buffer* reason);
   // 1: the replies are the same on all replicas, so Keel can stop a release that changes past ones: see
-  // docs/guide/upgrades.md. This does not cover a machine with `sqlite_file`.
+  // docs/guide/upgrades.md.
   int64_t records_results;
 
   // Only for a binding whose calls have the typed encoding of the Python package: see "Schemas" in
@@ -431,7 +431,7 @@ typedef struct keel_replica_options {
   uint64_t min_election_voters;
 
   // How long closing may wait for a last snapshot, from which the next release starts without executing old commands.
-  // KEEL_NONE: no snapshot. Default: 10 s for a machine with `records_results`, and otherwise none.
+  // KEEL_NONE: no snapshot. Default: 10 s for a machine in memory with `records_results`, and otherwise none.
   int64_t closing_snapshot_time_ms;
 } keel_replica_options;
 

@@ -48,6 +48,11 @@ bool SharedNode::take_consumer_activity() { return impl_.jobs().applied_reader.t
 
 bool SharedNode::is_proven() const { return impl_.jobs().state.is_proven(); }
 
+bool SharedNode::may_serve_release() const {
+  const MachineState& state = impl_.jobs().state;
+  return (state.is_proven() || state.holds_callers()) && !state.refuses_callers();
+}
+
 std::optional<Error> SharedNode::why_changed() const {
   const MachineState& state = impl_.jobs().state;
   return state.refuses_callers() ? std::optional(state.why_changed()) : std::nullopt;

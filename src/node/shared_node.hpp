@@ -47,6 +47,8 @@ class SharedNode {
 
   // As MachineState::is_proven.
   [[nodiscard]] bool is_proven() const;
+  // Also true while a node with a bug fix reloads its state.
+  [[nodiscard]] bool may_serve_release() const;
   // Empty unless this node waits for another state, because its release has changed the past.
   [[nodiscard]] std::optional<Error> why_changed() const;
   // As StateProof::advise_accepting_with, also for a node that shares nothing.

@@ -52,8 +52,8 @@ struct MachineTraits {
   // Likewise for flushes. A ThreadedMachine clears this, because `flush` would run beside its thread.
   Flushable* flushable = nullptr;
   // The machine calls Command::record_result, with the same bytes on all replicas. A release that changes a past result
-  // or state then serves nobody: see docs/guide/upgrades.md. This needs format level 4 and a state in memory that is
-  // not speculative, and does not cover the groups of a Host.
+  // or state then takes the leader's: see docs/guide/upgrades.md. This needs format level 4, and a state in memory that
+  // is not speculative. A database store has the same option in StoreVersions.
   bool records_results = false;
 };
 

@@ -44,7 +44,7 @@ bool ReleaseWatch::lacks_majority(const HostedGroup& group) const {
 void ReleaseWatch::tick(Instant now) {
   std::erase_if(unproven_, [this](GroupId id) {
     const HostedGroup* const group = find_in(groups_, id);
-    return group != nullptr && group->is_proven();
+    return group != nullptr && group->raft() != nullptr && group->shared_node()->may_serve_release();
   });
   findings_ = {};
   changed_.clear();
