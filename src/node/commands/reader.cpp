@@ -139,10 +139,9 @@ bool Reader::can_read() const {
   return state.is_proven() || (state.last_command() == Index() && raft.leader() == nobody);
 }
 
-// Without a leader nothing is confirmed, so only a node that is known to differ waits then.
 bool Reader::may_show_other_results() const {
   const Index shown = applier.is_applying() ? applier.applied().next() : applier.applied();
-  return !state.is_confirmed(shown) && (raft.leader() != nobody || state.has_other_release());
+  return !state.is_confirmed(shown);
 }
 
 // The call gets a batch of its own.
