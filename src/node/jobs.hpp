@@ -165,8 +165,8 @@ struct Jobs {
   StateProof proof{{node, messenger, applier, digester, catch_up, state, snapshot_set, digests, space, restorer,
                     hand_over, proposer, reload, snapshotter, timed.stack(), metadata, seniority}};
   LeaderChoice leader_choice{{node, applier, state, hand_over, seniority, reload, proof}};
-  ResultCheck results{
-      {node, timed, messenger, applier, state, snapshot_set, submitter, reader, seniority, proof, leader_choice}};
+  ResultCheck results{{node, timed, messenger, applier, state, snapshot_set, submitter, reader, seniority, proof,
+                       leader_choice, proposer}};
 
   // background/: checks and timers.
   Scrubber scrubber{{node, pilot.log, state, snapshot_set, repair, restorer}};
@@ -180,9 +180,9 @@ struct Jobs {
   RaftOutput output{{node,        pilot.log, outbox, metadata,    messenger, clock,      applier,          founding,
                      eligibility, gate,      repair, restorer,    health,    membership, change_forwarder, hand_over,
                      clock_watch, submitter, reader, machine_feed}};
-  Inbox inbox{{node,   clock,    catch_up,         founding,  identity,      space,        exchange,
-               gate,   repair,   change_forwarder, hand_over, change_server, submitter,    forward_server,
-               sender, receiver, checker,          output,    results, leader_choice, turns}};
+  Inbox inbox{{node,   clock,    catch_up,         founding,  identity,      space,         exchange,
+               gate,   repair,   change_forwarder, hand_over, change_server, submitter,     forward_server,
+               sender, receiver, checker,          output,    results,       leader_choice, turns}};
 };
 
 }  // namespace keel

@@ -1,5 +1,7 @@
 #include "node/shared_node.hpp"
 
+#include <algorithm>
+
 #include "node/impl.hpp"
 
 namespace keel {
@@ -51,6 +53,17 @@ bool SharedNode::is_proven() const { return impl_.jobs().state.is_proven(); }
 bool SharedNode::may_serve_release() const {
   const MachineState& state = impl_.jobs().state;
   return (state.is_proven() || state.holds_callers()) && !state.refuses_callers();
+}
+
+bool SharedNode::has_yielded_to_fix() const { return impl_.jobs().leader_choice.has_yielded_to_fix(); }
+
+bool SharedNode::has_failed_everywhere() const {
+  const auto has_stopped = [this](const Member& member) {
+    const MachineFacts* const facts = impl_.jobs().reports.of(member);
+    return facts == nullptr || !facts->is_applying;
+  };
+  return impl_.jobs().state.is_broken() &&
+         std::ranges::all_of(impl_.raft().configurations().current()->members, has_stopped);
 }
 
 std::optional<Error> SharedNode::why_changed() const {

@@ -49,6 +49,10 @@ class SharedNode {
   [[nodiscard]] bool is_proven() const;
   // Also true while a node with a bug fix reloads its state.
   [[nodiscard]] bool may_serve_release() const;
+  // Whether this node has handed over to a majority with another release.
+  [[nodiscard]] bool has_yielded_to_fix() const;
+  // Whether this node's state machine has failed, and no member reports one that works.
+  [[nodiscard]] bool has_failed_everywhere() const;
   // Empty unless this node waits for another state, because its release has changed the past.
   [[nodiscard]] std::optional<Error> why_changed() const;
   // As StateProof::advise_accepting_with, also for a node that shares nothing.

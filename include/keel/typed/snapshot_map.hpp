@@ -37,7 +37,7 @@ concept Transparent = requires { typename Less::is_transparent; };
 //
 // While a snapshot is written, an entry that it has not reached is encoded as soon as a command gets a non-const
 // reference to that entry. So the map must see each change:
-// - Change no entry through a pointer or reference that an earlier command has obtained. Keep its key or its iterator.
+// - Change no entry through a pointer, reference or iterator that an earlier command has obtained. Keep its key.
 // - Change no entry through a const map or a const_iterator, as a `mutable` member or a unique_ptr would allow.
 // - An entry's `serialize` must read only that entry. One that archives a shared_ptr does not compile.
 //

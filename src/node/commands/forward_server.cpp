@@ -17,9 +17,9 @@ void ForwardServer::handle_request(NodeId from, ForwardRequest request, const Ro
   }
   if (stack.needs_order && seen_.is_overtaken(from, request.tag))
     return append(from, request, fail(ErrorCode::wrong_term, "later commands have overtaken this one"), route);
-  if (!proposer.must_await_founding()) return take(from, std::move(request), route);
+  if (!proposer.holds_commands()) return take(from, std::move(request), route);
   const std::size_t bytes = request.command.size();
-  proposer.await_founding(bytes, [this, from, request = std::move(request)] {
+  proposer.hold(bytes, [this, from, request = std::move(request)] {
     if (node.runs()) take(from, request, nullptr);
   });
 }

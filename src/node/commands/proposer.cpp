@@ -60,21 +60,23 @@ bool Proposer::is_far_ahead_of_machine() {
          bytes - most_committed_bytes > raft.options().max_uncommitted_bytes;
 }
 
-bool Proposer::must_await_founding() const {
-  return raft.role() == RoleName::leader && is_being_founded() && founding_queue_.accepts();
+bool Proposer::holds_commands() const {
+  return raft.role() == RoleName::leader && (awaits_record_ || is_being_founded()) && held_.accepts();
 }
 
-void Proposer::await_founding(std::size_t bytes, Task resume) {
-  founding_queue_.add(node.now() + raft.options().election_timeout, bytes, std::move(resume));
+void Proposer::hold(std::size_t bytes, Task resume) {
+  held_.add(node.now() + raft.options().election_timeout, bytes, std::move(resume));
+  node.wake();
 }
 
-// Releases the commands that wait for the founding. If they have waited too long, `propose` refuses them.
+// If commands have waited too long for the founding, `propose` refuses them.
 void Proposer::run() {
-  if (founding_queue_.empty()) return;
-  if (raft.role() != RoleName::leader || !is_being_founded() || founding_queue_.is_late(node.now()))
-    founding_queue_.release();
+  if (held_.empty()) return;
+  if (raft.role() == RoleName::leader && (awaits_record_ || is_being_founded()) && !held_.is_late(node.now())) return;
+  awaits_record_ = false;
+  held_.release();
 }
 
-std::optional<Instant> Proposer::next_deadline() const { return founding_queue_.next_deadline(); }
+std::optional<Instant> Proposer::next_deadline() const { return held_.next_deadline(); }
 
 }  // namespace keel

@@ -49,8 +49,8 @@ class Backlog {
 };
 
 // Commands that reach the first leader of a cluster before it has recorded the format level and the machine version, a
-// few round trips after its election.
-class FoundingQueue {
+// few round trips after its election. Also a split that waits for a record of results, and the commands behind it.
+class HeldCommands {
  public:
   [[nodiscard]] bool empty() const { return waiting_.empty(); }
   [[nodiscard]] bool accepts() const { return !is_releasing_ && waiting_.size() < max_commands && bytes_ < max_bytes; }
@@ -104,14 +104,19 @@ class Proposer : private ProposerNeeds {
 
   [[nodiscard]] Result<LogPosition> propose(EntryKind kind, Payload payload, Envelope envelope,
                                             std::optional<Term> expected);
-  [[nodiscard]] bool must_await_founding() const;
+  // A child gets each replica's own state, so replicas must have compared all results before they apply a split. From
+  // this call until `results_recorded`, commands are held.
+  void prepare_split() { awaits_record_ = stack.records_results && raft.role() == RoleName::leader && held_.accepts(); }
+  [[nodiscard]] bool awaits_record() const { return awaits_record_; }
+  void results_recorded() { awaits_record_ = false; }
+  [[nodiscard]] bool holds_commands() const;
   // `resume` submits the command again.
-  void await_founding(std::size_t bytes, Task resume);
+  void hold(std::size_t bytes, Task resume);
   void run();
-  [[nodiscard]] bool is_steady() const { return founding_queue_.empty(); }
+  [[nodiscard]] bool is_steady() const { return held_.empty(); }
   [[nodiscard]] std::optional<Instant> next_deadline() const;
   // Submits all waiting commands again.
-  void release_all() { founding_queue_.release(); }
+  void release_all() { held_.release(); }
 
  private:
   [[nodiscard]] bool is_being_founded() const {
@@ -119,7 +124,8 @@ class Proposer : private ProposerNeeds {
   }
   [[nodiscard]] bool is_far_ahead_of_machine();
 
-  FoundingQueue founding_queue_;
+  HeldCommands held_;
+  bool awaits_record_ = false;
   Backlog backlog_;
 };
 

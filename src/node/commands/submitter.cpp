@@ -33,9 +33,10 @@ void Submitter::submit_own(ByteView bytes, SubmitOptions&& submitted, Completion
   if (!refused && submitted.deadline && *submitted.deadline <= node.now()) {
     refused = Error{ErrorCode::invalid, "the deadline had already expired; the command was not appended"};
   }
-  if (!refused && proposer.must_await_founding()) {
-    return proposer.await_founding(bytes.size(), [this, copy = Payload::copy_of(bytes),
-                                                  submitted = std::move(submitted), done = std::move(done)]() mutable {
+  if (!refused && submitted.kind == EntryKind::split) proposer.prepare_split();
+  if (!refused && proposer.holds_commands()) {
+    return proposer.hold(bytes.size(), [this, copy = Payload::copy_of(bytes), submitted = std::move(submitted),
+                                        done = std::move(done)]() mutable {
       submit_own(copy.bytes(), std::move(submitted), std::move(done));
     });
   }

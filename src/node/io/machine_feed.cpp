@@ -99,7 +99,9 @@ void MachineFeed::truncated(IndexRange range) {
 
 // A comparison begins a batch, like a regular check. Records of results do not, because a replay has very many.
 bool MachineFeed::is_ready(const Entry& entry) {
-  if (has_report(entry, ResultReport::Kind::comparison) && entry.index != applier.position().next()) return false;
+  const bool follows_record = entry.kind == EntryKind::split && machine.stack().records_results;
+  if ((follows_record || has_report(entry, ResultReport::Kind::comparison)) && entry.index != applier.position().next())
+    return false;
   if (entry.kind == EntryKind::check && needs_digest(entry) && checker.waits_for_snapshot()) return false;
   if (!versions.may_apply(entry)) return false;
   if (versions.skips(entry.index)) return true;

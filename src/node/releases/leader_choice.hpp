@@ -42,6 +42,7 @@ class LeaderChoice : private LeaderChoiceNeeds {
   // Returns whether this job keeps the leader's request to take over, and passes it to Raft later.
   [[nodiscard]] bool delays(const Message& message);
   void peer_runs_fix(NodeId peer);
+  [[nodiscard]] bool has_yielded_to_fix() const { return hand_overs_ > 0; }
   void peer_restarted(NodeId peer);
 
  private:

@@ -202,8 +202,11 @@ void ResultCheck::record_if_due() {
   due_.reset();
   const Index recorded = record_.term == raft.term() ? recorded_ : Index();
   const bool is_in_flight = record_.term == raft.term() && record_.index > raft.commit();
+  const bool is_awaited = proposer.awaits_record() && applier.position() == raft.log().last().index;
+  if (is_awaited) proposer.results_recorded();
   if (own_.size() == 0 || last_result_ <= recorded || is_in_flight || state.is_broken()) return;
-  if (node.now() >= next_record_ || std::min<std::size_t>(own_.size(), last_result_ - recorded) >= results_per_record) {
+  if (is_awaited || node.now() >= next_record_ ||
+      std::min<std::size_t>(own_.size(), last_result_ - recorded) >= results_per_record) {
     next_record_ = node.now() + (raft.options().heartbeat_interval / records_per_heartbeat);
     if (const ResultReport report = own_.report(raft.options().max_entry_bytes, recorded); proof.append(report)) {
       record_ = raft.log().last();

@@ -22,6 +22,7 @@ struct ResultCheckNeeds {
   Seniority& seniority;
   StateProof& proof;
   LeaderChoice& choice;
+  Proposer& proposer;
   const Raft& raft = node.raft();
 };
 

@@ -29,6 +29,7 @@ void ReleaseWatch::look(const HostedGroup& group) {
   if (!group.records_results()) return;
   has_seen_records_ = true;
   const bool has_changed = group.raft() != nullptr && group.shared_node()->why_changed();
+  has_yielded_ = has_yielded_ || (group.raft() != nullptr && group.shared_node()->has_yielded_to_fix());
   has_new_change_ = has_new_change_ || has_changed;
   if (has_past || has_changed) unproven_.insert(group.id());
 }
@@ -41,14 +42,17 @@ bool ReleaseWatch::lacks_majority(const HostedGroup& group) const {
 }
 
 // A replica that is being rebuilt is absent for a moment, and its doubt stays.
+// A group that has failed on all its hosts must not keep them all unready for good.
 void ReleaseWatch::tick(Instant now) {
-  std::erase_if(unproven_, [this](GroupId id) {
-    const HostedGroup* const group = find_in(groups_, id);
-    return group != nullptr && group->raft() != nullptr && group->shared_node()->may_serve_release();
-  });
-  findings_ = {};
-  changed_.clear();
   first_tick_ = std::min(first_tick_, now);
+  std::erase_if(unproven_, [&](GroupId id) {
+    const HostedGroup* const group = find_in(groups_, id);
+    if (group == nullptr || group->raft() == nullptr) return false;
+    const SharedNode& node = *group->shared_node();
+    return node.may_serve_release() || (now >= first_tick_ + trial_ && node.has_failed_everywhere());
+  });
+  findings_ = {.avoids_leading = has_yielded_};
+  changed_.clear();
   const bool knows_who_is_up = now >= first_tick_ + (2 * timeout_);
   bool has_doubt = !unstarted_.empty() && (has_seen_records_ || !has_seen_machine_);
   for (const GroupId id : unproven_) {
@@ -62,7 +66,7 @@ void ReleaseWatch::tick(Instant now) {
   if (std::exchange(has_new_change_, false)) avoids_leading_until_ = now + trial_;
   if (!unproven_.empty() || !unstarted_.empty() || now == first_tick_) trial_ends_ = now + trial_;
   findings_.is_in_doubt = has_doubt;
-  findings_.avoids_leading = (has_doubt && has_seen_records_) || now < avoids_leading_until_;
+  findings_.avoids_leading = has_yielded_ || (has_doubt && has_seen_records_) || now < avoids_leading_until_;
 }
 
 }  // namespace keel::multi

@@ -23,7 +23,7 @@ struct ReleaseFindings {
 // Each start of a host may bring a new release, which is on trial until the loop's replicas have raised no doubt for a
 // while. A replica raises doubt from the start of the host, and from each changed result, until its state is proven.
 //
-// After the trial, a changed result points to the release of the group's leader. It is reported, but the host stays
+// After the trial, a changed result points to the release of the group's leader. It is logged, but the host stays
 // ready: otherwise one bad host would take all the others out of service.
 class ReleaseWatch {
  public:
@@ -54,6 +54,7 @@ class ReleaseWatch {
   bool has_seen_machine_ = false;
   bool has_seen_records_ = false;
   bool has_new_change_ = false;
+  bool has_yielded_ = false;  // to a majority with another release; the balancer must not undo that
   Instant first_tick_ = Instant::max();
   Instant trial_ends_ = Instant::max();
   Instant avoids_leading_until_ = Instant::min();

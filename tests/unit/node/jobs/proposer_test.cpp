@@ -12,7 +12,7 @@ class ProposerTest : public JobTest {
     win_election();
   }
   void wait(std::size_t bytes = 1) {
-    proposer().await_founding(bytes, [this] { ++resumed; });
+    proposer().hold(bytes, [this] { ++resumed; });
   }
   std::size_t size_of(EntryKind kind, std::uint64_t session = 0) {
     EXPECT_TRUE(proposer().propose(kind, Payload::copy_of(Bytes(1)), {.session = session}, {}));
@@ -36,7 +36,7 @@ TEST_F(ProposerTest, CommandsDoNotWaitOnANodeThatDoesNotLead) {
   begin_founding();
   wait();
   follow(2, 4);
-  EXPECT_FALSE(proposer().must_await_founding());
+  EXPECT_FALSE(proposer().holds_commands());
   run(proposer());
   EXPECT_EQ(resumed, 1);
 }
@@ -44,7 +44,7 @@ TEST_F(ProposerTest, CommandsDoNotWaitOnANodeThatDoesNotLead) {
 TEST_F(ProposerTest, ACommandThatIsReleasedDoesNotWaitAgain) {
   begin_founding();
   bool must_wait = true;
-  proposer().await_founding(1, [&] { must_wait = proposer().must_await_founding(); });
+  proposer().hold(1, [&] { must_wait = proposer().holds_commands(); });
   proposer().release_all();
   EXPECT_FALSE(must_wait);
 }
@@ -52,12 +52,12 @@ TEST_F(ProposerTest, ACommandThatIsReleasedDoesNotWaitAgain) {
 TEST_F(ProposerTest, BoundedBytesAndCommandsWait) {
   begin_founding();
   wait(64u << 20);
-  EXPECT_FALSE(proposer().must_await_founding());
+  EXPECT_FALSE(proposer().holds_commands());
   proposer().release_all();
-  EXPECT_TRUE(proposer().must_await_founding());
+  EXPECT_TRUE(proposer().holds_commands());
   for (unsigned i = 0; i < 1u << 16; ++i)
     wait();
-  EXPECT_FALSE(proposer().must_await_founding());
+  EXPECT_FALSE(proposer().holds_commands());
 }
 
 TEST_F(ProposerTest, OnlyAnEntryThatOpensASessionGetsTheTerms) {

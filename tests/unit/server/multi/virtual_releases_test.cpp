@@ -231,6 +231,7 @@ TEST_P(GroupReleases, RebuildsWithAReleaseThatThrowsLoseNothing) {
   restart_all(Program::throwing);
   EXPECT_FALSE(gets_ready(1, 25s));
   EXPECT_THAT(log, HasSubstr("rebuilding this replica"));
+  EXPECT_TRUE(gets_ready(1, 60s));
   restart_all(Program::first);
   expect_everywhere(1, "~ a 1");
 }
@@ -284,6 +285,27 @@ TEST_P(GroupReleases, AChildRecordsItsFirstCommandAlthoughAHostIsDown) {
   restart(3, Program::doubling);
   run_for(3s);
   expect_everywhere(3, "~ x 3");
+}
+
+TEST_P(GroupReleases, ASplitUnderLoadFollowsTheRecordOfAllResults) {
+  begin(1);
+  const auto leader = replica(leader_of(1), 1);
+  const Index before = leader->raft()->log().last().index;
+  const auto made = std::make_shared<bool>(false);
+  on(1).split(GroupId(1), {2, "m"}, 30s, [made](const Result<void>& result) { *made = result.has_value(); });
+  std::map<Index, EntryKind> kinds;
+  for (int step = 0; step < 5000 && !*made; ++step) {
+    leader->node()->submit(std::as_bytes(std::span("a", 1)), {}, {});
+    const Log& entries = leader->raft()->log();
+    for (const Entry& entry :
+         entries.cached({std::max(before, entries.cache_first()), entries.last().index}, SIZE_MAX, SIZE_MAX))
+      kinds[entry.index] = entry.kind;
+    run_for(1ms);
+  }
+  ASSERT_TRUE(*made);
+  const auto entry = std::ranges::find_if(kinds, [](const auto& each) { return each.second == EntryKind::split; });
+  ASSERT_TRUE(entry != kinds.end());
+  EXPECT_EQ(kinds[entry->first.previous()], EntryKind::check);
 }
 
 TEST_P(GroupReleases, AReplicaThatHasNotComparedItsStateGivesNoneToAChild) { expect_split_refused(Program::first); }
