@@ -164,7 +164,7 @@ struct Jobs {
   StateReload reload{{node, applier, state, snapshot_set, restorer, submitter, reader, snapshotter}};
   StateProof proof{{node, messenger, applier, digester, catch_up, state, snapshot_set, digests, space, restorer,
                     hand_over, proposer, reload, snapshotter, timed.stack(), metadata, seniority}};
-  LeaderChoice leader_choice{{node, applier, state, hand_over, seniority, reload, proof}};
+  LeaderChoice leader_choice{{node, messenger, applier, state, hand_over, seniority, reload, proof}};
   ResultCheck results{{node, timed, messenger, applier, state, snapshot_set, submitter, reader, seniority, proof,
                        leader_choice, proposer}};
 

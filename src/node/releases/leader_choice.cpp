@@ -23,10 +23,20 @@ void LeaderChoice::run_between_batches() {
 
 void LeaderChoice::run() {
   if (request_) take_over_if_safe(Request(*request_));
-  if (!waits_until_ || must_wait(*waits_until_)) return;
+  if (!waits_until_ || must_wait(*waits_until_)) return warn_successor();
   waits_until_.reset();
   if (state.trust() == StateTrust::suspended) state.set_trust(StateTrust::proven);
   node.wake();
+}
+
+// The successor would otherwise wait for this leader's results and digest.
+void LeaderChoice::warn_successor() {
+  const auto* const leader = std::get_if<Leader>(&raft.role_state());
+  if (!proof.is_on() || leader == nullptr || !leader->transfer || (state.is_proven() && !state.is_broken())) return;
+  if (raft.configurations().current()->format_level < format_with_host_facts) return;
+  if (std::exchange(unvouched_, raft.log().last()) == raft.log().last()) return;
+  messenger.send(leader->transfer->target,
+                 message_of({.kind = ResultReport::Kind::vouches_for_nothing, .index = unvouched_.index}));
 }
 
 std::optional<Instant> LeaderChoice::next_deadline() const {
@@ -55,25 +65,30 @@ bool LeaderChoice::must_wait(Instant deadline) {
 bool LeaderChoice::delays(const Message& message) {
   const auto* const asked = std::get_if<TimeoutNow>(&message.body);
   if (asked == nullptr || !proof.is_on() || message.term != raft.term() || message.from != raft.leader()) return false;
-  const bool is_in_doubt = seniority.is_newer() || state.has_other_release() || state.holds_callers();
+  const bool is_in_doubt = !seniority.are_both_founders() || state.has_other_release() || state.holds_callers();
   if (!is_in_doubt || raft.configurations().current()->format_level < format_with_host_facts) {
     checked_term_ = raft.term().next();
     return false;
   }
   const Duration timeout = raft.options().election_timeout;
   if (!request_ || request_->term != message.term || request_->last != asked->last)
-    request_ = Request{message.from, message.term, asked->last, node.now() + (timeout / 2), node.now() + timeout};
+    request_ = Request{message.from,         message.term,      asked->last, node.now() + (timeout / 2),
+                       node.now() + timeout, applier.position()};
   return true;
 }
 
 // A node that cannot finish the comparison in time takes over as if it were elected. One that is known to differ does
-// not take over, because its state could not be replaced once the leader is gone.
+// not take over, because its state could not be replaced once the leader is gone. Nor does one whose machine is stuck.
 void LeaderChoice::take_over_if_safe(const Request& request) {
   if (request.term != raft.term() || node.now() >= request.expires) return request_.reset();
   if (state.trust() == StateTrust::changed) return reload.hurry();
-  const bool is_current = applier.position() >= request.last.index && state.is_confirmed(request.last.index);
-  const bool is_safe = is_current && proof.compare_for_take_over();
-  if (!is_safe && (node.now() < request.compares_until || (!is_current && state.has_other_release()))) return;
+  if (applier.is_applying() && applier.position() == request.applied) return;
+  const bool has_applied = applier.position() >= request.last.index;
+  const bool can_compare = unvouched_ != request.last;
+  const bool is_current = has_applied && (!can_compare || state.is_confirmed(request.last.index));
+  const bool is_safe = is_current && can_compare && proof.compare_for_take_over();
+  const bool is_done = is_safe || (is_current && !can_compare);
+  if (!is_done && (node.now() < request.compares_until || (!is_current && state.has_other_release()))) return;
   if (is_safe) checked_term_ = raft.term().next();
   request_.reset();
   raft.receive({.group = raft.options().group,

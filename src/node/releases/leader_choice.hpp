@@ -9,6 +9,7 @@ namespace keel {
 
 struct LeaderChoiceNeeds {
   Runtime& node;
+  Messenger& messenger;
   const Applier& applier;
   MachineState& state;
   HandOver& hand_over;
@@ -24,7 +25,7 @@ struct LeaderChoiceNeeds {
 //   how a node gets the lead   what comes first
 //   ------------------------   -----------------------------------------------------------------------------------------
 //   an election                It gives way to any voter that has agreed for longer, and serves nobody until it knows.
-//   a transfer                 The leader prefers such a voter. One that has started after the leader compares its state
+//   a transfer                 The leader prefers such a voter. If either has restarted, the successor compares its state
 //                              with the leader's, and loads that if they differ. No commands are appended meanwhile.
 //
 // Once a majority runs a bug fix, the leader begins such a transfer. Otherwise all would depend on the last node with the
@@ -41,6 +42,7 @@ class LeaderChoice : private LeaderChoiceNeeds {
 
   // Returns whether this job keeps the leader's request to take over, and passes it to Raft later.
   [[nodiscard]] bool delays(const Message& message);
+  void leader_vouches_for_nothing(Index last) { unvouched_ = {raft.term(), last}; }
   void peer_runs_fix(NodeId peer);
   [[nodiscard]] bool has_yielded_to_fix() const { return hand_overs_ > 0; }
   void peer_restarted(NodeId peer);
@@ -52,12 +54,15 @@ class LeaderChoice : private LeaderChoiceNeeds {
     LogPosition last;
     Instant compares_until;
     Instant expires;
+    Index applied;  // when the request arrived
   };
 
+  void warn_successor();
   void take_over_if_safe(const Request& request);
   [[nodiscard]] bool must_wait(Instant deadline);
 
   std::optional<Request> request_;
+  LogPosition unvouched_;               // the last transfer whose leader had nothing to compare with
   Term checked_term_;                   // this node's leadership in it needs no further check
   std::optional<Instant> waits_until_;  // for the voters' ages, after an election
   bool has_given_way_ = false;          // during that wait

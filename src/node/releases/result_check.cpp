@@ -114,6 +114,8 @@ bool ResultCheck::handle_part(NodeId from, const DataPart& part) {
     choice.peer_runs_fix(from);
   } else if (report->kind == age && is_on_) {
     seniority.peer_told(from, *report);
+  } else if (report->kind == vouches_for_nothing && from == raft.leader()) {
+    choice.leader_vouches_for_nothing(report->index);
   } else if (report->kind == ask_digest) {
     proof.successor_asks(from, report->index);
   } else if (report->kind == digest && from == raft.leader()) {

@@ -20,15 +20,16 @@ inline constexpr std::uint64_t result_report_tag = 0x31534552'4c45454bULL;  // "
 
 struct ResultReport {
   enum class Kind : std::uint8_t {
-    results = 1,      // entry or message: the leader's hashes up to `index`, apart from those of earlier entries
-    comparison,       // entry: each member digests its state here
-    digest,           // entry or message: the leader's digest for the comparison at `index`
-    ask_results,      // message to the leader
-    ask_comparison,   // message to the leader, for a comparison after `index`
-    records_nothing,  // message: the answer of a leader whose state machine records no results
-    runs_fix,         // message to the leader: the sender's results differ like those of a bug fix
-    age,              // message: the sender has agreed since `index`, and has started at `digest`
-    ask_digest,       // message to a leader that hands over at `index`
+    results = 1,          // entry or message: the leader's hashes up to `index`, apart from those of earlier entries
+    comparison,           // entry: each member digests its state here
+    digest,               // entry or message: the leader's digest for the comparison at `index`
+    ask_results,          // message to the leader
+    ask_comparison,       // message to the leader, for a comparison after `index`
+    records_nothing,      // message: the answer of a leader whose state machine records no results
+    runs_fix,             // message to the leader: the sender's results differ like those of a bug fix
+    age,                  // message: the sender has agreed since `index`, and has started at `digest`
+    ask_digest,           // message to a leader that hands over at `index`
+    vouches_for_nothing,  // message from such a leader whose own state is not proven
   };
   // The leader's reply to a command that the receiver has forwarded.
   struct Reply {

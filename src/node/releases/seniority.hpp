@@ -29,13 +29,17 @@ class Seniority : private SeniorityNeeds {
   void note_start(Index index) { started_at_ = started_at_.value_or(index); }
   void note_difference() {
     note_start(raft.commit());
-    differed_at_ = raft.commit();
+    differed_at_ = state.is_barred() ? never : std::max(differed_at_, raft.commit());
   }
   void tell_leader();
   void peer_told(NodeId peer, const ResultReport& age);
 
   [[nodiscard]] bool knows_start() const { return started_at_.has_value(); }
-  [[nodiscard]] Index agrees_since() const { return std::max(started_at_.value_or(never), differed_at_); }
+  [[nodiscard]] Index agrees_since() const {
+    return state.is_suspect() ? never : std::max(started_at_.value_or(never), differed_at_);
+  }
+  // Whether this node and its leader have both run since the cluster was founded.
+  [[nodiscard]] bool are_both_founders() const { return started_at_ == Index() && leaders_start_ == Index(); }
   // Whether this node has started after its leader. Until the leader has answered, the last one counts.
   [[nodiscard]] bool is_newer() const { return started_at_.value_or(never) > leaders_start_.value_or(Index()); }
   // Whether the leader was running before this node last stopped.

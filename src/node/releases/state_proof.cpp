@@ -230,7 +230,7 @@ void StateProof::conclude() {
   if (with == snapshot) {
     can_compare_ = !differs && !is_loose(own);
   } else if (with == transfer) {
-    if (is_known && own != theirs && yields) found_change("the state", own.index, true);
+    if (is_known && own != theirs) found_change("the state", own.index, true);
   } else if (differs && (with == leader ? can_compare_ && yields : own.index > options.accept_results_up_to)) {
     found_change("the state", own.index, verdict_.is_fix());
   } else if (with == leader && !is_known) {
@@ -248,7 +248,7 @@ void StateProof::result_differs(Index index, ReleaseVerdict::Difference differen
   follow_term();
   verdict_.differed(difference);
   if (difference == ReleaseVerdict::Difference::own_crash && seniority.is_newer()) state.set_barred(true);
-  found_change(state.is_barred() ? "a command crashes, so the result" : "the result", index, may_serve());
+  found_change("the result", index, may_serve());
   const bool is_of_this_leader = raft.leader() != nobody && raft.log().has({raft.term(), index});
   if (verdict_.is_fix() && raft.role() == RoleName::follower && is_of_this_leader)
     messenger.send(raft.leader(), message_of({.kind = ResultReport::Kind::runs_fix}));
@@ -294,13 +294,15 @@ void StateProof::conclude_transfer(const DigestAt& own) {
 
 void StateProof::found_change(std::string_view what, Index index, bool may_serve) {
   if (state.trust() == StateTrust::changed || !restorer.has_state()) return;
-  const Error why{
-      ErrorCode::failed,
-      fmt::format("this release changes the past: {} at entry {} differs from what callers were given. This "
-                  "node waits for the state of a member that has kept running. If there is none, start the "
-                  "earlier release, or accept the new results with KEEL_ACCEPT_RESULTS={} "
-                  "(docs/guide/upgrades.md)",
-                  what, index.value(), advised_number_.value_or(raft.log().last().index.value()))};
+  const std::string_view next =
+      state.is_barred()
+          ? "The command has crashed here, so restart this node with a release that works. If no member has the state"
+          : "This node waits for the state of a member that has kept running. If there is none";
+  const Error why{ErrorCode::failed,
+                  fmt::format("this release changes the past: {} at entry {} differs from what callers were given. {}, "
+                              "start the earlier release, or accept the new results with KEEL_ACCEPT_RESULTS={} "
+                              "(docs/guide/upgrades.md)",
+                              what, index.value(), next, advised_number_.value_or(raft.log().last().index.value()))};
   comparison_.reset();
   asked_after_.reset();
   seniority.note_difference();

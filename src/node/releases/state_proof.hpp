@@ -50,7 +50,7 @@ struct StateProofNeeds {
 // No majority decides here: replicas that have replayed the log must not outvote the one that gave the answers.
 //
 // A database replays nothing at its start, and may take hours to digest. So it starts proven, compares meanwhile, and
-// yields only to the digest of a leader that has kept running. It would keep a change through a restart, so the node
+// yields only to the digest of a leader that has kept running or hands over. It would keep a change through a restart, so the node
 // records that it distrusts the file.
 class StateProof : private StateProofNeeds {
  public:

@@ -229,6 +229,16 @@ TEST_F(UnnoticedChange, IsRepairedBeforeATransfer) {
   expect_everywhere("ab");
 }
 
+TEST_F(UnnoticedChange, IsRepairedBeforeATransferFromALeaderThatStartedLater) {
+  run(3, Release::first);
+  wait(5s);
+  lead(3);
+  ASSERT_EQ(order(3, "c"), "stored");
+  lead(2);
+  wait(2s);
+  expect_everywhere("abc");
+}
+
 TEST_F(UnnoticedChange, DoesNotSpreadFromTheWinnerOfAnElection) {
   network().isolate(NodeId(3));  // so that its log is too short to win
   ASSERT_EQ(order(1, "c"), "stored");
