@@ -249,8 +249,9 @@ void StateProof::result_differs(Index index, ReleaseVerdict::Difference differen
   verdict_.differed(difference);
   if (difference == ReleaseVerdict::Difference::own_crash && seniority.is_newer()) state.set_barred(true);
   found_change("the result", index, may_serve());
+  // To a leader with a bad release, the older one is the fix.
   const bool is_of_this_leader = raft.leader() != nobody && raft.log().has({raft.term(), index});
-  if (verdict_.is_fix() && raft.role() == RoleName::follower && is_of_this_leader)
+  if (may_serve() && !state.is_barred() && raft.role() == RoleName::follower && is_of_this_leader)
     messenger.send(raft.leader(), message_of({.kind = ResultReport::Kind::runs_fix}));
 }
 
