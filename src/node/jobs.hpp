@@ -160,7 +160,7 @@ struct Jobs {
                              relief}};
 
   // releases/: a new release of the user's program does not change the past.
-  Seniority seniority{{node, messenger, state, hand_over}};
+  Seniority seniority{{node, messenger, state, health, hand_over}};
   StateReload reload{{node, applier, state, snapshot_set, restorer, submitter, reader, snapshotter}};
   StateProof proof{{node, messenger, applier, digester, catch_up, state, snapshot_set, digests, space, restorer,
                     hand_over, proposer, reload, snapshotter, timed.stack(), metadata, seniority}};

@@ -46,6 +46,8 @@ Fitness Health::fitness() {
   const bool leads = raft.role() == RoleName::leader;
   if (progress.is_hung()) return leads ? Fitness::loading : Fitness::broken;
   if (!leads && progress.is_nearly_hung()) return Fitness::loading;
+  // A node that serves while it reloads counts towards the failures tolerated, or a rollout would wait for it forever.
+  if (state.holds_callers() && state.has_other_release()) return Fitness::damaged;
   if (!restorer.has_state() || !clock.known() ||
       applier.position() < std::min(node.last_index_at_start(), raft.commit()) || gate.lacks_data(applier.position()))
     return Fitness::loading;

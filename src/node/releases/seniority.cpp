@@ -7,8 +7,8 @@ void Seniority::tell_leader() {
   if (!started_at_ || raft.leader() == nobody) return;
   if (raft.role() == RoleName::leader) leaders_start_ = started_at_;
   if (raft.role() == RoleName::leader || raft.configurations().current()->format_level < format_with_host_facts) return;
-  const bool can_serve = state.is_proven() && !state.is_lost() && !state.is_broken() && !state.refuses_callers();
-  const Index since = can_serve ? agrees_since() : never;
+  // A node that is less than fit would hand the lead straight back.
+  const Index since = health.fitness() == Fitness::fit ? agrees_since() : never;
   if (told_in_ == raft.term() && told_ == since) return;
   told_in_ = raft.term();
   told_ = since;

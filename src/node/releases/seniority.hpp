@@ -12,6 +12,7 @@ struct SeniorityNeeds {
   Runtime& node;
   Messenger& messenger;
   MachineState& state;
+  Health& health;
   HandOver& hand_over;
   const Raft& raft = node.raft();
 };

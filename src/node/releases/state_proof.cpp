@@ -298,7 +298,8 @@ void StateProof::found_change(std::string_view what, Index index, bool may_serve
   const std::string_view next =
       state.is_barred()
           ? "The command has crashed here, so restart this node with a release that works. If no member has the state"
-          : "This node waits for the state of a member that has kept running. If there is none";
+          : "That is expected during a bug fix, and this node loads the state of a member that has kept running. If "
+            "there is none";
   const Error why{ErrorCode::failed,
                   fmt::format("this release changes the past: {} at entry {} differs from what callers were given. {}, "
                               "start the earlier release, or accept the new results with KEEL_ACCEPT_RESULTS={} "

@@ -41,7 +41,7 @@ struct RetentionNeeds {
 // All holds end under Pressure::high: when the log store is half full, or a host's disk is filling up. For a group in
 // memory, the host's pressure counts only once it is critical. The snapshot of a machine on disk yields only if the log
 // also exceeds `min_free_bytes` and twice the snapshot. With any other machine, the next snapshot cuts a caller's 30 s
-// to the 4 timeouts. NodeStatus::log_holder names the holder.
+// to the 4 timeouts. NodeStatus::log_holder names the holder. A stuck machine makes nothing recoverable: see LogRelief.
 //
 // The machine is a holder because a snapshot may end in entries that the machine does not see. The log must still
 // continue the machine's state then, or the next start would have to replace that. An older snapshot needs no pin,

@@ -4,12 +4,13 @@
 //   multi/both_logs.hpp    a host lacks one of its two logs
 //   plan_preparation       refuses nothing, but the work that it names can fail
 //   genesis.hpp            the options and the other members name no cluster to found or join
-//   data_directory.hpp     the directory is locked, or belongs to another node
+//   data_directory.hpp     the directory is locked, has another owner or format, or has no intact identity
 //   plan_opening           the directory does not fit its empty log
 //   store_record.hpp       the store from `make_log` belongs to another directory
 //   the stores             a file of the log or a snapshot belongs to another cluster or node
-//   node/start_plan.hpp    log, snapshots and state machine do not fit together
-//   genesis.hpp            the log's first members are not those of the options
+//   node/start_plan.hpp    log, snapshots and state machine do not fit together, the directory is outdated or damaged,
+//                          or the program's format, version or schema does not fit
+//   genesis.hpp            the log's first members or `min_election_voters` are not those of the options
 #pragma once
 
 #include <cstdint>

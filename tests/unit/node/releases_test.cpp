@@ -356,6 +356,7 @@ TEST_F(ReleasesUnderLoad, ANodeWithAFixStaysReadyAndServesTheLeadersResults) {
     ASSERT_LT(unanswered(), 50u) << look;
   }
   EXPECT_EQ(leader(), 1u);
+  EXPECT_EQ(status(1).redundancy.value_or(Redundancy()).failures_tolerated, 1u);
   EXPECT_LT(observer(3).count("SnapshotRestored"), 35u);
   EXPECT_LE(node(3).snapshots().size(), 4u);
   expect_one_past();

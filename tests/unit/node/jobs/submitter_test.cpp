@@ -61,7 +61,7 @@ TEST_F(SubmitterTest, OnlyACommandThatIsKnownToFollowASnapshotOutlivesIt) {
     jobs().submitter.handle_reply(raft().leader(), {}, reply);
   }
   submit();
-  jobs().submitter.log_replaced(Index(20), error_of(ErrorCode::leadership_lost));
+  jobs().submitter.state_replaced(Index(20), error_of(ErrorCode::leadership_lost), false);
   settle();
   EXPECT_EQ(caller.all.size(), 2u);
   EXPECT_EQ(jobs().submitter.waiting(), 1u);
