@@ -100,7 +100,7 @@ bool GroupRouter::must_make_room(const Route& route, const Error& why) const {
 void GroupRouter::start(Request request, Duration timeout, Completion<Answer> done) {
   const auto [found, is_new] = routes_.try_emplace(request.group, Route{ClientSession(exactly_once_)});
   Route& route = found->second;
-  if (is_new) route.server = static_cast<std::uint32_t>(random_.next());
+  if (is_new) route.turn = static_cast<std::uint32_t>(random_.next());
   ++route.calls;
   route.bytes += request.body.size();
   const Call& call = calls_.add(std::move(request), timeout, std::move(done), [this](std::uint64_t id) { expire(id); });
@@ -116,7 +116,7 @@ void GroupRouter::proceed(GroupId group) {
   for (auto next = route.waiting.begin(); next != route.waiting.end() && route.pause == TimerId();) {
     const std::uint64_t id = *next;
     Call& call = calls_.at(id);
-    const auto server = lines_.choose(route.leader, route.server);
+    const auto server = lines_.choose(route.leader, route.turn);
     if (!server && lines_.all_refuse()) return fail_waiting(route, lines_.trouble(), false);
     if (!server) {
       unconnected_.insert(group);
@@ -147,6 +147,7 @@ void GroupRouter::open_session(GroupId group) {
 void GroupRouter::send(Call& call, Route& route, std::size_t server) {
   route.waiting.erase(call.request.id);
   route.server = server;
+  if (lines_.host_at(server) != route.leader) route.turn = server;
   lines_.call(server, call.request, call.time_for_attempt(executor_.now()),
               [this, id = call.request.id, server](Result<Answer> answer) { answered(id, server, std::move(answer)); });
 }
@@ -173,11 +174,13 @@ void GroupRouter::answered(std::uint64_t id, std::size_t server, Result<Answer> 
   if (!route.waiting.empty()) pause(group, Duration());
 }
 
-// A host without the group names one that has it. After any other refusal the next server is asked.
+// A host without the group names one that has it. After any other refusal the next server in turn is asked.
+// Following a hint does not move the turn, or a hint at a host that cannot serve would hide all later servers.
 void GroupRouter::leave(Route& route, std::size_t server, const Error& why) {
   if (route.server != server || why.code == ErrorCode::overloaded) return;
   route.leader = why.code == ErrorCode::not_leader ? NodeId(why.leader) : nobody;
   ++route.server;
+  if (route.turn == server) ++route.turn;
 }
 
 void GroupRouter::try_again(Call& call, std::size_t server, Error why) {

@@ -29,6 +29,7 @@ class HostConnections {
   void call(std::size_t server, Request request, Duration timeout, Completion<Answer> done);
   void close();
 
+  [[nodiscard]] NodeId host_at(std::size_t server) const { return lines_[server].host; }
   // Why a server could not be reached, the last time that happened.
   [[nodiscard]] const Error& trouble() const { return trouble_; }
   // Whether every server has refused this client with a permanent error.
@@ -72,14 +73,15 @@ class GroupRouter {
   struct Route {
     ClientSession session;
     NodeId leader = nobody;  // the group's leader, or a host that was said to have the group
-    std::size_t server = 0;  // the first server to try if `leader` does not answer
+    std::size_t server = 0;  // the server that was asked last, until it refuses
     std::size_t calls = 0;
     std::size_t bytes = 0;                 // total size of the pending commands and queries
     std::set<std::uint64_t> waiting = {};  // ids of the calls that are to be sent
     int failures = 0;                      // since the last success
     std::optional<Error> last_failure = {};
     Instant failed_at = {};
-    TimerId pause = {};  // nothing is sent while this timer is set
+    TimerId pause = {};    // nothing is sent while this timer is set
+    std::size_t turn = 0;  // the first server to try if `leader` is unknown or does not answer
   };
 
   [[nodiscard]] bool may_use_reserve(const Request& request) const;

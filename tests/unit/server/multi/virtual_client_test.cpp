@@ -100,6 +100,20 @@ TEST_P(GroupClients, GetANamedErrorAtOnceAndAGroupWithoutQuorumDelaysNoOther) {
   EXPECT_EQ(reply.error().code, ErrorCode::no_leader);
 }
 
+TEST_P(GroupClients, GetPastAHostThatNamesOneWhichCannotServe) {
+  found(5);
+  ASSERT_TRUE(create({1, {1, 3, 4}}));
+  for (const std::uint64_t few : {1, 2}) {  // so that host 2 always names host 1, which has no majority
+    for (const std::uint64_t many : {3, 4, 5}) {
+      set_cut(few, many, true);
+      set_cut(many, few, true);
+    }
+  }
+  run_for(10s);
+  for (int count = 1; count <= 8; ++count)  // each client begins at a random host
+    ASSERT_EQ(add(add_client(false), 1, "a"), std::to_string(count));
+}
+
 TEST_P(GroupClients, ThatNoHostAcceptsAreToldSo) {
   found(3);
   ASSERT_TRUE(create({1, {1, 2, 3}}));
