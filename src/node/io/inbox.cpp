@@ -51,7 +51,9 @@ void Inbox::receive_checked(PeerMessage&& message, ReplyPath&& path) {
   const auto* introduction = std::get_if<Introduction>(&message.body);
   const bool asks = introduction != nullptr && introduction->wants_answer;
   if (asks) leader_choice.peer_restarted(from);
-  if (raft.is_asleep() && asks && (raft.role() == RoleName::leader || from == raft.leader())) {
+  // No heartbeat would go to a removed node, and one that cannot learn of its removal may ask forever.
+  if (raft.is_asleep() && asks &&
+      (raft.role() == RoleName::leader ? raft.cluster().is_member(from) : from == raft.leader())) {
     node.feed([this] {
       raft.wake();
       raft.expire(Timer::heartbeat);
