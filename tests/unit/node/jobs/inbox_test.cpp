@@ -73,6 +73,17 @@ TEST_F(InboxTest, AnIntroductionThatAsksForNothingCausesNoTurn) {
   EXPECT_FALSE(node->take_wake());
 }
 
+TEST_F(InboxTest, OnlyTheIntroductionOfAMemberWakesALeader) {
+  lead();
+  raft().sleep();
+  ASSERT_TRUE(raft().is_asleep());
+  receive(from(9, Introduction{.wants_answer = true}));
+  EXPECT_TRUE(raft().is_asleep());
+  EXPECT_EQ(receivers_of<Introduction>(), Numbers{9});
+  receive(from(3, Introduction{.wants_answer = true}));
+  EXPECT_FALSE(raft().is_asleep());
+}
+
 TEST_F(InboxTest, WithoutLeasesRaftsTimeStandsStillWithinATurn) {
   const Instant before = now();
   executor.advance(10ms);
