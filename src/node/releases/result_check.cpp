@@ -9,7 +9,7 @@ namespace {
 // A result is recorded at once, unless the last record is very recent. These two bound what a dying leader leaves
 // unrecorded, beside the entries in flight.
 constexpr int records_per_heartbeat = 4;
-constexpr std::size_t results_per_record = 256;
+constexpr std::size_t results_per_record = 512;
 constexpr std::size_t max_early_reports = 16;
 constexpr std::size_t max_held_replies = 1u << 16;
 // A follower needs the leader's replies only if its own turn out to differ, so large ones are not worth sending.

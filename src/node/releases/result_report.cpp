@@ -32,8 +32,9 @@ Payload encode(const ResultReport& report) {
     out.put(static_cast<std::uint32_t>(reply.bytes.size()));
     out.bytes(as_bytes(reply.bytes));
   }
-  for (const std::uint32_t hash : report.hashes)
-    out.put(hash);
+  std::vector<std::uint32_t> hashes(report.hashes.size());
+  std::ranges::transform(report.hashes, hashes.begin(), [](std::uint32_t hash) { return little(hash); });
+  out.bytes(std::as_bytes(std::span(hashes)));
   return wire::copy_command(bytes);
 }
 
@@ -53,8 +54,9 @@ std::optional<ResultReport> decode_result_report(ByteView bytes) {
   if (in.left() % result_hash_bytes != 0 || count > OwnResults::max_hashes || count > report.index.value())
     return std::nullopt;
   report.hashes.resize(count);
+  std::ranges::copy(in.bytes(in.left()), std::as_writable_bytes(std::span(report.hashes)).begin());
   for (std::uint32_t& hash : report.hashes)
-    hash = in.take<std::uint32_t>();
+    hash = little(hash);
   return report;
 }
 
