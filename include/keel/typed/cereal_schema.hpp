@@ -59,6 +59,7 @@ const char* function_name_with() {
 
 // How far a description has come.
 struct SchemaWalk {
+  // A value whose members are being visited.
   struct Open {
     const void* type;
     std::uintptr_t address;
@@ -73,6 +74,7 @@ struct SchemaWalk {
   std::size_t values = 0;
 };
 
+// What cereal wants an archive of that direction to derive from.
 template <class Archive, bool Loads>
 using ArchiveBase = std::conditional_t<Loads, cereal::InputArchive<Archive, cereal::AllowEmptyClassElision>,
                                        cereal::OutputArchive<Archive, cereal::AllowEmptyClassElision>>;
@@ -82,7 +84,9 @@ using ArchiveBase = std::conditional_t<Loads, cereal::InputArchive<Archive, cere
 // results, and one element for each container.
 template <bool Loads>
 class ArchiveDescriber;
+// Describes the first state.
 using SavingDescriber = ArchiveDescriber<false>;
+// Describes the values that Keel makes up.
 using LoadingDescriber = ArchiveDescriber<true>;
 
 template <bool Loads>
