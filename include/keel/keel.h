@@ -433,6 +433,8 @@ typedef struct keel_replica_options {
   // How long closing may wait for a last snapshot, from which the next release starts without executing old commands.
   // KEEL_NONE: no snapshot. Default: 10 s for a machine in memory with `records_results`, and otherwise none.
   int64_t closing_snapshot_time_ms;
+  // With `records_results`: any text that changes whenever the machine's code does. Default: the program's build id.
+  const char* release;
 } keel_replica_options;
 
 // Starts a replica. The machine's functions may be called before this returns. Blocks, for a few seconds at most

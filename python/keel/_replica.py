@@ -15,6 +15,7 @@ from ._leading import Leadership, LeaderTask
 from ._machine import Machine
 from ._metrics import Metrics
 from ._owner import Owner
+from ._release import release_of
 from ._sqlite import SqliteStore
 from ._status import MemberChange, StateCheck, Status, UserRole, change_of, check_at, status_of
 from ._submitter import Submitter
@@ -127,7 +128,8 @@ class Replica(Owner):
                  tls_mode: TlsMode | None = None, log_levels: str | None = None,
                  max_machine_stall: float | None = None, tuning: Mapping[str, Setting] | None = None,
                  metrics: Callable[[Metrics], object] | None = None, recipes: bool | None = None,
-                 min_election_voters: int | None = None, closing_snapshot_time: float | None = None) -> None:
+                 min_election_voters: int | None = None, closing_snapshot_time: float | None = None,
+                 release: str | None = None) -> None:
         """Blocks, for a few seconds at most besides reading the log. Times are in seconds; None selects the default.
 
         machine: a new object, because it gets the log from the last snapshot on.
@@ -145,6 +147,7 @@ class Replica(Owner):
         check_interval (5 min): between comparisons of the members' states; 0: only `verify` compares them.
         max_machine_stall (10 s): a machine that finishes nothing for this long counts as hung; 0: no limit.
         closing_snapshot_time (10 s with `records_results`, else 0): how long `close` waits for a last snapshot.
+        release (a hash of the machine's module): any text that changes whenever the code of the commands does.
         snapshot_log_bytes (64 MiB): of commands between two snapshots.
         max_held_log_bytes (1 GiB): that named consumers keep from compaction.
         admin_listen, client_listen: "host:port" for keelctl and metrics, and for a keel.Client. Each needs its
@@ -175,6 +178,7 @@ class Replica(Owner):
             check_interval_ms=as_milliseconds(check_interval, "check_interval", _abi.NONE),
             max_machine_stall_ms=as_milliseconds(max_machine_stall, "max_machine_stall", _abi.NONE),
             closing_snapshot_time_ms=as_milliseconds(closing_snapshot_time, "closing_snapshot_time", _abi.NONE),
+            release=as_text(release_of(machine) if release is None else release, "release"),
             snapshot_log_bytes=as_number(snapshot_log_bytes, "snapshot_log_bytes"),
             max_held_log_bytes=as_number(max_held_log_bytes, "max_held_log_bytes"),
             admin_listen=as_text(admin_listen, "admin_listen"),

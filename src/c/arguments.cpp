@@ -111,6 +111,7 @@ ReplicaOptions options_of(const keel_replica_options& given) {
                          .directory = text_or_empty(given.directory)};
   options.first_members = members_of(given.first_members, given.first_member_count, "first_members");
   options.join_through = texts_of(given.join_through, given.join_through_count, "join_through");
+  options.release = text_or_empty(given.release);
   options.listen = text_or_empty(given.listen);
   options.start = enum_of(given.start, Start::existing, "start");
   options.election_timeout = duration_of(given.election_timeout_ms, options.election_timeout, "election_timeout_ms");

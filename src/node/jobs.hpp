@@ -163,7 +163,7 @@ struct Jobs {
   Seniority seniority{{node, messenger, state, health, hand_over}};
   StateReload reload{{node, applier, state, snapshot_set, restorer, submitter, reader, snapshotter}};
   StateProof proof{{node, messenger, applier, digester, catch_up, state, snapshot_set, digests, space, restorer,
-                    hand_over, proposer, reload, snapshotter, timed.stack(), metadata, seniority}};
+                    hand_over, proposer, reload, snapshotter, timed.stack(), metadata, seniority, turns}};
   LeaderChoice leader_choice{{node, messenger, applier, state, hand_over, seniority, reload, proof}};
   ResultCheck results{{node, timed, messenger, applier, state, snapshot_set, submitter, reader, seniority, proof,
                        leader_choice, proposer}};

@@ -2,6 +2,7 @@
 import json
 import os
 import subprocess
+import sys
 from pathlib import Path
 from unittest import mock
 
@@ -33,6 +34,12 @@ class Fixed(First):
 
 class Reworded(First):
     REFUSAL = "that seat is taken"
+
+
+class Forgetful(First):
+    @keel.command(raises=ValueError)
+    def book(self, seat: int, name: str) -> None:
+        pass
 
 
 class Orders(keel.TypedMachine, keel.SqliteStore):
@@ -72,6 +79,19 @@ class Releases(Sole):
 
     def assert_seat_of(self, name, replica):
         self.assertEqual(First.on(replica, timeout=LONG).all(), {7: name, 8: "Dean"})
+
+    def test_a_release_is_named_after_its_code_alone(self):
+        def name(step="1", helper="x", node="1"):
+            source = (f"import keel; from keel._release import release_of; NODE = {node}\n"
+                      f"def helper(x): return {helper}\n"
+                      "class App(keel.TypedMachine):\n"
+                      "    @keel.command\n"
+                      f"    def add(self, x: str = 'a'): self.n = helper({step}) + (x in {{'a', 'b', 'c'}})\n"
+                      "print(release_of(App()))")
+            return subprocess.check_output([sys.executable, "-c", source], env={**os.environ, "PYTHONHASHSEED": node})
+        first = name()
+        self.assertEqual(name(node="2"), first)
+        self.assertNotIn(first, (name(step="2"), name(helper="-x")))
 
     def test_a_fix_needs_nothing_after_a_clean_close(self):
         self.run_first_release()
@@ -123,6 +143,19 @@ class Releases(Sole):
             for seat in range(3):
                 self.assertRaises(keel.UnhandledError, First.on(fixed, timeout=LONG).book, seat, "Ann")
                 self.assert_seat_of("Baker", fixed)
+
+    def test_a_change_that_no_result_shows_is_found_without_a_restart(self):
+        replicas = self.open_three(First, **KEEPS_ITS_LEADER)
+        seats = First.on(replicas[0], timeout=LONG)
+        seats.book(7, "Bob Baker")
+        replicas[2].close()
+        until(lambda: replicas[0].status().leader in (1, 2))
+        with self.assertLogs("keel") as logs:
+            forgetful = self.open_member(3, Forgetful(), **KEEPS_ITS_LEADER)
+            until(lambda: forgetful.status().not_ready is None)
+            logs.output.clear()
+            seats.book(8, "Di Dean")
+            until(lambda: any("changes the past" in line for line in logs.output))
 
     def test_a_database_that_a_typo_has_changed_is_replaced(self):
         replicas = self.open_three(Orders, **KEEPS_ITS_LEADER)

@@ -213,6 +213,8 @@ struct NodeOptions {
   // Lets this release change the results of stored entries up to this one (MachineTraits::records_results). For a
   // Replica, the environment variable KEEL_ACCEPT_RESULTS sets it.
   Index accept_results_up_to = {};
+  // A hash of what ReplicaOptions::release describes. 0: unknown, so only the order of their starts ranks the members.
+  std::uint64_t release = 0;
 };
 
 // A part of the log, for a consumer that follows it.

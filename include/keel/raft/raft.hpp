@@ -135,6 +135,8 @@ class Raft {
   Result<void> transfer_leadership(NodeId target) { return transfer_with_reason(target, TransferReason::asked); }
   // The same, with the reason that appears in TransferStarted.
   Result<void> transfer_with_reason(NodeId target, TransferReason reason);
+  // The current transfer, if there is one, is not given up before `until`.
+  void prolong_transfer(Instant until);
   // Changes the members; leader only. All changes take effect together (thesis 4.3), and the leader of the moment
   // completes them: they are done when a configuration after the returned position, and not joint, is committed. A new
   // voter must be a learner that has caught up. `expected` is Configurations::changed_at as the caller has seen it

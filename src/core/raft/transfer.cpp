@@ -41,6 +41,11 @@ void Raft::continue_transfer(Leader& leader) {
   send_now(target->id, TimeoutNow{log_.last()});
 }
 
+void Raft::prolong_transfer(Instant until) {
+  auto* const leader = std::get_if<Leader>(&role_);
+  if (leader != nullptr && leader->transfer) leader->transfer->deadline = std::max(leader->transfer->deadline, until);
+}
+
 void Raft::end_transfer(Leader& leader, TransferEnd end) {
   const NodeId target = leader.transfer->target;
   leader.transfer.reset();

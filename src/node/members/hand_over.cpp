@@ -4,6 +4,7 @@
 #include "node/members/hand_over.hpp"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include <fmt/format.h>
@@ -111,10 +112,18 @@ std::optional<Index> HandOver::agrees_since(NodeId peer) const {
   return found == agrees_since_.end() ? std::nullopt : std::optional(found->second);
 }
 
+bool HandOver::runs_other_release(NodeId peer) const {
+  const Index since = agrees_since(peer).value_or(Index());
+  return since >= rank_of_other_release && since < unknown_end.index;
+}
+
 succession::Preference HandOver::by_seniority(std::function<bool(NodeId)> accepts) const {
-  return {.accepts = std::move(accepts), .is_better = [this](NodeId one, NodeId other) {
-            return agrees_since(one).value_or(unknown_end.index) < agrees_since(other).value_or(unknown_end.index);
-          }};
+  const auto rank = [this](NodeId id) {
+    const Index since = agrees_since(id).value_or(unknown_end.index);
+    return std::tuple(since >= rank_of_other_release, id == pausing_peer_, since);
+  };
+  return {.accepts = std::move(accepts),
+          .is_better = [rank](NodeId one, NodeId other) { return rank(one) < rank(other); }};
 }
 
 void HandOver::run() {
@@ -132,6 +141,7 @@ std::optional<Instant> HandOver::next_deadline() const {
 void HandOver::became_leader() {
   peer_fitness_.clear();  // reported to an earlier leadership
   agrees_since_.clear();
+  pausing_peer_ = nobody;
   asked_for_fitness_ = false;
   leading_since_ = raft.now();
   loading_since_.reset();

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstdint>
 #include <functional>
 #include <map>
 #include <optional>
@@ -63,6 +64,9 @@ struct HandOverNeeds {
 // keeps what those rules need: the pauses, and the Fitness that each peer reports with its heartbeat replies.
 class HandOver : private HandOverNeeds {
  public:
+  // A member adds this to `agrees_since` while it runs another release than the one that gave the last results.
+  static constexpr Index rank_of_other_release{std::uint64_t{1} << 62};
+
   explicit HandOver(const HandOverNeeds& needs) : HandOverNeeds(needs) {}
 
   // For Node::transfer_leadership.
@@ -90,6 +94,11 @@ class HandOver : private HandOverNeeds {
   // See Seniority. Only members whose state machines record their results report this.
   void peer_agrees_since(NodeId peer, Index index) { agrees_since_[peer] = index; }
   [[nodiscard]] std::optional<Index> agrees_since(NodeId peer) const;
+  [[nodiscard]] bool runs_other_release(NodeId peer) const;
+  // See SaveTurns.
+  void peer_pauses(NodeId peer, bool pauses) {
+    if (pauses || pausing_peer_ == peer) pausing_peer_ = pauses ? peer : nobody;
+  }
   [[nodiscard]] succession::Preference by_seniority(std::function<bool(NodeId)> accepts = {}) const;
   // What the current members have reported since this node became leader.
   [[nodiscard]] const std::map<NodeId, Fitness>& peer_fitness() const { return peer_fitness_; }
@@ -107,6 +116,7 @@ class HandOver : private HandOverNeeds {
   Transfers transfers_{2 * options.raft.election_timeout};
   std::map<NodeId, Fitness> peer_fitness_;
   std::map<NodeId, Index> agrees_since_;
+  NodeId pausing_peer_ = nobody;
   Fitness own_fitness_ = Fitness::loading;  // when this node last looked as the leader
   bool asked_for_fitness_ = false;          // whether a heartbeat was sent early to get these reports
   std::optional<Instant> loading_since_;    // set while it leads but still applies the entries from before its start

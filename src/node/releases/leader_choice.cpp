@@ -40,7 +40,7 @@ void LeaderChoice::warn_successor() {
 }
 
 std::optional<Instant> LeaderChoice::next_deadline() const {
-  if (request_) return node.if_ahead(request_->compares_until).value_or(request_->expires);
+  if (request_) return node.if_ahead(comparing_ends(*request_)).value_or(expiry_of(*request_));
   return waits_until_ ? node.if_ahead(*waits_until_) : std::nullopt;
 }
 
@@ -65,22 +65,22 @@ bool LeaderChoice::must_wait(Instant deadline) {
 bool LeaderChoice::delays(const Message& message) {
   const auto* const asked = std::get_if<TimeoutNow>(&message.body);
   if (asked == nullptr || !proof.is_on() || message.term != raft.term() || message.from != raft.leader()) return false;
-  const bool is_in_doubt = !seniority.are_both_founders() || state.has_other_release() || state.holds_callers();
+  const bool is_in_doubt = !seniority.are_both_founders() || seniority.runs_other_release() ||
+                           state.has_other_release() || state.holds_callers();
   if (!is_in_doubt || raft.configurations().current()->format_level < format_with_host_facts) {
     checked_term_ = raft.term().next();
     return false;
   }
   const Duration timeout = raft.options().election_timeout;
   if (!request_ || request_->term != message.term || request_->last != asked->last)
-    request_ = Request{message.from,         message.term,      asked->last, node.now() + (timeout / 2),
-                       node.now() + timeout, applier.position()};
+    request_ = Request{message.from, message.term, asked->last, node.now() + (timeout / 2), applier.position()};
   return true;
 }
 
 // A node that cannot finish the comparison in time takes over as if it were elected. One that is known to differ does
 // not take over, because its state could not be replaced once the leader is gone. Nor does one whose machine is stuck.
 void LeaderChoice::take_over_if_safe(const Request& request) {
-  if (request.term != raft.term() || node.now() >= request.expires) return request_.reset();
+  if (request.term != raft.term() || node.now() >= expiry_of(request)) return request_.reset();
   if (state.trust() == StateTrust::changed) return reload.hurry();
   if (applier.is_applying() && applier.position() == request.applied) return;
   const bool has_applied = applier.position() >= request.last.index;
@@ -88,7 +88,7 @@ void LeaderChoice::take_over_if_safe(const Request& request) {
   const bool is_current = has_applied && (!can_compare || state.is_confirmed(request.last.index));
   const bool is_safe = is_current && can_compare && proof.compare_for_take_over();
   const bool is_done = is_safe || (is_current && !can_compare);
-  if (!is_done && (node.now() < request.compares_until || (!is_current && state.has_other_release()))) return;
+  if (!is_done && (node.now() < comparing_ends(request) || (!is_current && state.has_other_release()))) return;
   if (is_safe) checked_term_ = raft.term().next();
   request_.reset();
   raft.receive({.group = raft.options().group,

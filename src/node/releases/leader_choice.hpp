@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <optional>
 #include <set>
 
@@ -24,7 +25,7 @@ struct LeaderChoiceNeeds {
 //
 //   how a node gets the lead   what comes first
 //   ------------------------   -----------------------------------------------------------------------------------------
-//   an election                It gives way to any voter that has agreed for longer, and serves nobody until it knows.
+//   an election                It gives way to any voter with more Seniority, and serves nobody until it knows.
 //   a transfer                 The leader prefers such a voter. If either has restarted, the successor compares its state
 //                              with the leader's, and loads that if they differ. No commands are appended meanwhile.
 //
@@ -53,10 +54,15 @@ class LeaderChoice : private LeaderChoiceNeeds {
     Term term;
     LogPosition last;
     Instant compares_until;
-    Instant expires;
     Index applied;  // when the request arrived
   };
 
+  [[nodiscard]] Instant comparing_ends(const Request& request) const {
+    return std::max(request.compares_until, proof.leader_waits_until());
+  }
+  [[nodiscard]] Instant expiry_of(const Request& request) const {
+    return comparing_ends(request) + (raft.options().election_timeout / 2);
+  }
   void warn_successor();
   void take_over_if_safe(const Request& request);
   [[nodiscard]] bool must_wait(Instant deadline);

@@ -69,7 +69,8 @@ void ResultCheck::note_result(const Entry& entry, const Envelope* envelope, Repl
   if (entry.kind != EntryKind::check) return;
   const auto report = decode_result_report(entry.payload.bytes());
   if (!report || report->index >= entry.index) return;
-  if (report->kind == ResultReport::Kind::digest) proof.leader_reported(*report);
+  if (report->kind == ResultReport::Kind::digest) return proof.leader_reported(*report);
+  seniority.note_release(entry.index, report->digest);
   if (report->kind != ResultReport::Kind::results) return;
   compare(*report, {});  // the log counts, even if an earlier leader's message has confirmed these results
   own_.forget_up_to(report->index);
@@ -117,7 +118,7 @@ bool ResultCheck::handle_part(NodeId from, const DataPart& part) {
   } else if (report->kind == vouches_for_nothing && from == raft.leader()) {
     choice.leader_vouches_for_nothing(report->index);
   } else if (report->kind == ask_digest) {
-    proof.successor_asks(from, report->index);
+    proof.successor_asks(from, *report);
   } else if (report->kind == digest && from == raft.leader()) {
     proof.leader_reported(*report);
   }
@@ -210,7 +211,9 @@ void ResultCheck::record_if_due() {
   if (is_awaited || node.now() >= next_record_ ||
       std::min<std::size_t>(own_.size(), last_result_ - recorded) >= results_per_record) {
     next_record_ = node.now() + (raft.options().heartbeat_interval / records_per_heartbeat);
-    if (const ResultReport report = own_.report(raft.options().max_entry_bytes, recorded); proof.append(report)) {
+    ResultReport report = own_.report(raft.options().max_entry_bytes, recorded);
+    report.digest = node.options().release;
+    if (proof.append(report)) {
       record_ = raft.log().last();
       recorded_ = report.index;
       return;

@@ -4,6 +4,7 @@
 //
 //   kind (1 byte), index (8), the digest's method (4) and value (8), and a hash (4) for each entry up to the index
 //
+// In the entries `results` and `comparison`, the digest's value is the leader's NodeOptions::release.
 // If the kind has the bit 0x80, the hashes follow a count (4) of replies, each as tag (8), position (16), size (4), bytes.
 #pragma once
 
@@ -27,8 +28,8 @@ struct ResultReport {
     ask_comparison,       // message to the leader, for a comparison after `index`
     records_nothing,      // message: the answer of a leader whose state machine records no results
     runs_fix,             // message to the leader: the sender's results differ like those of a bug fix
-    age,                  // message: the sender has agreed since `index`, and has started at `digest`
-    ask_digest,           // message to a leader that hands over at `index`
+    age,                  // message: the follower has agreed since `index`, and the sender has started at `digest`
+    ask_digest,           // message to a leader that hands over at `index`, and is to wait for `digest` microseconds
     vouches_for_nothing,  // message from such a leader whose own state is not proven
   };
   // The leader's reply to a command that the receiver has forwarded.

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <algorithm>
+#include <cstdint>
 #include <optional>
 
 #include "node/members/hand_over.hpp"
@@ -17,9 +18,10 @@ struct SeniorityNeeds {
   const Raft& raft = node.raft();
 };
 
-// Keel cannot see which release a member runs. But a release changes only at a start, so the member that has run and
-// agreed for longest is the likeliest to have what callers were told. Each follower exchanges these ages with its leader,
-// as indexes of the log.
+// Ranks the members by how likely they are to have what callers were told. Those that run the release which gave the last
+// results come first. But equal names of releases prove nothing, because a library or a setting may differ. Those change
+// only at a start, so the member that has run and agreed for longest comes next. Each follower exchanges this rank with
+// its leader, as an index of the log.
 class Seniority : private SeniorityNeeds {
  public:
   static constexpr Index never = unknown_end.index;
@@ -32,13 +34,17 @@ class Seniority : private SeniorityNeeds {
     note_start(raft.commit());
     differed_at_ = state.is_barred() ? never : std::max(differed_at_, raft.commit());
   }
+  // The entry at `index` names the release of the leader that has appended it.
+  void note_release(Index index, std::uint64_t release);
   void tell_leader();
+  [[nodiscard]] std::optional<Instant> next_deadline() const {
+    return repeats_left_ > 0 ? node.if_ahead(repeats_at_) : std::nullopt;
+  }
   void peer_told(NodeId peer, const ResultReport& age);
 
   [[nodiscard]] bool knows_start() const { return started_at_.has_value(); }
-  [[nodiscard]] Index agrees_since() const {
-    return state.is_suspect() ? never : std::max(started_at_.value_or(never), differed_at_);
-  }
+  [[nodiscard]] bool runs_other_release() const { return runs_other_release_; }
+  [[nodiscard]] Index agrees_since() const;
   // Whether this node and its leader have both run since the cluster was founded.
   [[nodiscard]] bool are_both_founders() const { return started_at_ == Index() && leaders_start_ == Index(); }
   // Whether this node has started after its leader. Until the leader has answered, the last one counts.
@@ -56,6 +62,9 @@ class Seniority : private SeniorityNeeds {
   std::optional<Index> leaders_start_;
   Term told_in_;
   Index told_;
+  Instant repeats_at_{};
+  int repeats_left_ = 0;
+  bool runs_other_release_ = false;
 };
 
 }  // namespace keel

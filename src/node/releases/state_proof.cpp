@@ -1,6 +1,7 @@
 #include "node/releases/state_proof.hpp"
 
 #include <algorithm>
+#include <chrono>
 #include <utility>
 
 #include <fmt/format.h>
@@ -10,6 +11,9 @@ namespace {
 
 // In election timeouts.
 constexpr int patience_with_comparisons = 10;
+constexpr int slowest_digest_in_transfer = 3;
+// A transfer may need a digest, and then a save, a copy and a load.
+constexpr int digests_per_transfer = 4;
 // A digest that blocks the loop may cost the leader its lead, and so may each further one.
 constexpr int attempts_at_comparing = 3;
 // After a reload, the node first applies the commands of this many heartbeats. A release that gets most commands wrong
@@ -59,18 +63,35 @@ void StateProof::run() {
     if (!reload.ask_for_snapshot()) ask_for_comparison();
     return;
   }
+  if (node.now() >= next_comparison().value_or(Instant::max())) {
+    agreed_at_ = node.now();
+    asked_after_.reset();
+    attempts_left_ = 1;
+  }
   if (state.trust() == StateTrust::unproven || attempts_left_ > 0)
     raft.role() == RoleName::leader ? prove_as_leader() : prove_as_follower();
   const bool can_digest = !comparison_ && !digester.is_busy() && !snapshot_set.is_saving();
-  if (is_asked_ && decides() && can_digest && append({.kind = ResultReport::Kind::comparison})) {
+  if (is_asked_ && decides() && can_digest &&
+      append({.kind = ResultReport::Kind::comparison, .digest = options.release})) {
     is_asked_ = false;
     appended_ = raft.log().last().index;
   }
 }
 
 std::optional<Instant> StateProof::next_deadline() const {
-  if (is_steady() || state.is_broken() || raft.is_asleep()) return std::nullopt;
+  if (state.is_broken() || raft.is_asleep()) return std::nullopt;
+  if (is_steady()) return earliest(next_comparison(), seniority.next_deadline());
   return earliest(node.now() + raft.options().heartbeat_interval, node.if_ahead(reload.due_at()));
+}
+
+// A release on trial keeps comparing, so that a change which no result shows is found while the old release still runs.
+// That takes at most a hundredth of the time. A host has too many groups for it.
+std::optional<Instant> StateProof::next_comparison() const {
+  if (!seniority.runs_other_release() || !seniority.is_newer() || raft.role() != RoleName::follower)
+    return std::nullopt;
+  if (!agreed_at_ || !can_compare_ || !is_steady() || !has_uncompared_commands()) return std::nullopt;
+  if (options.shares_space || turns.is_slow(digest_cost().blocking)) return std::nullopt;
+  return *agreed_at_ + std::max(raft.options().election_timeout / 2, 100 * digest_cost().total);
 }
 
 // A new leader finishes no comparison of the last one, and may run another release.
@@ -204,6 +225,8 @@ bool StateProof::take_digest(const DigestAt& digest) {
 void StateProof::leader_reported(const ResultReport& digest) {
   if (comparison_ && comparison_->index == digest.index) {
     comparison_->theirs = DigestAt{digest.index, digest.method, digest.digest};
+  } else if (digest.index == asked_at_) {
+    early_answer_ = {digest.index, digest.method, digest.digest};
   } else if (asked_after_ && digest.index > *asked_after_) {
     end_attempt();  // this node has missed that comparison
   }
@@ -222,11 +245,15 @@ void StateProof::conclude() {
   }
   const DigestAt theirs = *comparison_->theirs;
   const Comparison::With with = comparison_->with;
+  // A result that differs says more about this release than the state does, so the results come first.
+  const bool follows = state.is_proven() && raft.role() == RoleName::follower;
+  if (with == leader && follows && own != theirs && !state.is_confirmed(own.index)) return;
   comparison_.reset();
   const bool is_known = own.method != MachineReport::no_digest && theirs.method != MachineReport::no_digest;
   const bool differs = is_known && own.method == theirs.method && own.value != theirs.value;
   const bool yields = stack.is_in_memory || seniority.leader_kept_running();
   if (is_known && own == theirs) compared_at_ = own.index;
+  if (with == leader && is_known) agreed_at_ = own == theirs ? std::optional(node.now()) : std::nullopt;
   if (with == snapshot) {
     can_compare_ = !differs && !is_loose(own);
   } else if (with == transfer) {
@@ -255,36 +282,68 @@ void StateProof::result_differs(Index index, ReleaseVerdict::Difference differen
     messenger.send(raft.leader(), message_of({.kind = ResultReport::Kind::runs_fix}));
 }
 
-// All callers wait during a transfer, so a state that takes long to digest is left to the regular checks.
+// All callers wait during a transfer, so a state that takes long to digest is left to the regular checks. The transfer to
+// another release happens once in a rollout, and is worth a longer wait.
 bool StateProof::compare_for_take_over() {
   if (comparison_ && (comparison_->with == Comparison::With::transfer || comparison_->theirs)) return false;
-  const bool is_slow = digester.cost().total > raft.options().election_timeout / 4;
-  if (!has_uncompared_commands() || is_slow || tried_at_ == applier.position()) return true;
-  if (digester.is_busy() || snapshot_set.is_saving() || applier.is_applying() || !restorer.has_state()) return false;
+  const Duration timeout = raft.options().election_timeout;
+  const Duration cost = digest_cost().total;
+  const bool is_slow = cost > (seniority.runs_other_release() ? slowest_digest_in_transfer * timeout : timeout / 4);
+  if (!has_uncompared_commands() || is_slow || tried_at_ == applier.position() || raft.leader() == nobody) return true;
+  if (!can_digest_now()) return false;
+  if (std::exchange(asked_at_, applier.position()) != applier.position()) {
+    const Duration time = (timeout / 2) + (digests_per_transfer * cost);
+    leader_waits_until_ = node.now() + time;
+    const auto microseconds = static_cast<std::uint64_t>(time / std::chrono::microseconds(1));
+    messenger.send(raft.leader(),
+                   message_of({.kind = ResultReport::Kind::ask_digest, .index = asked_at_, .digest = microseconds}));
+  }
+  if (!turns.may_pause()) return false;  // the request leaves meanwhile, so both digest at the same time
   tried_at_ = applier.position();
-  if (raft.leader() == nobody) return true;
-  messenger.send(raft.leader(), message_of({.kind = ResultReport::Kind::ask_digest, .index = tried_at_}));
-  begin({Comparison::With::transfer, tried_at_});
+  begin_for_transfer();
   return false;
 }
 
-void StateProof::successor_asks(NodeId peer, Index index) {
+// The state may have grown since the last digest, which a later save shows.
+MachineDigester::Cost StateProof::digest_cost() const {
+  const Duration save = digester.has_own_digest() ? Duration() : turns.last_save();
+  return {.total = std::max(digester.cost().total, save), .blocking = std::max(digester.cost().blocking, save)};
+}
+
+bool StateProof::can_digest_now() const {
+  return restorer.has_state() && !applier.is_applying() && !digester.is_busy() && !snapshot_set.is_saving();
+}
+
+void StateProof::begin_for_transfer() {
+  const Instant began = node.executor().now();
+  const Index index = applier.position();
+  begin(
+      {Comparison::With::transfer, index, early_answer_.index == index ? std::optional(early_answer_) : std::nullopt});
+  turns.end_pause(began, false);
+}
+
+void StateProof::successor_asks(NodeId peer, const ResultReport& request) {
   node.steady().end();
   const auto* const leader = std::get_if<Leader>(&raft.role_state());
   if (is_on_ && leader != nullptr && leader->transfer && state.is_proven() && !state.is_broken()) {
-    successor_waits_at_ = index;
-  } else {
-    messenger.send(peer, message_of({.kind = ResultReport::Kind::digest, .index = index}));
+    const Duration timeout = raft.options().election_timeout;
+    const auto longest = static_cast<std::uint64_t>(((digests_per_transfer * slowest_digest_in_transfer) + 1) *
+                                                    timeout / std::chrono::microseconds(1));
+    raft.prolong_transfer(node.now() + (timeout / 2) + std::chrono::microseconds(std::min(request.digest, longest)));
+    successor_waits_at_ = request.index;
+    return;
   }
+  if (is_on_)
+    messenger.send(peer, message_of({.kind = ResultReport::Kind::vouches_for_nothing, .index = request.index}));
+  messenger.send(peer, message_of({.kind = ResultReport::Kind::digest, .index = request.index}));
 }
 
 void StateProof::answer_successor() {
   if (raft.role() != RoleName::leader || applier.position() > successor_waits_at_) successor_waits_at_.reset();
-  if (applier.position() != successor_waits_at_ || !decides() || !restorer.has_state()) return;
-  if (applier.is_applying() || digester.is_busy() || snapshot_set.is_saving()) return;
+  if (applier.position() != successor_waits_at_ || !decides() || !can_digest_now() || !turns.may_pause()) return;
   successor_waits_at_.reset();
   appended_ = {};  // an open comparison is given up, so whoever has asked for it must get another
-  begin({Comparison::With::transfer, applier.position()});
+  begin_for_transfer();
 }
 
 void StateProof::conclude_transfer(const DigestAt& own) {

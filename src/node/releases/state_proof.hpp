@@ -9,6 +9,7 @@
 #include "node/releases/result_report.hpp"
 #include "node/releases/seniority.hpp"
 #include "node/releases/state_reload.hpp"
+#include "node/snapshots/save_turns.hpp"
 
 namespace keel {
 
@@ -30,7 +31,8 @@ struct StateProofNeeds {
   const MachineStack& stack;
   MetadataStore& metadata;
   Seniority& seniority;
-  const Raft& raft = node.raft();
+  SaveTurns& turns;
+  Raft& raft = node.raft();
   const NodeOptions& options = node.options();
 };
 
@@ -97,7 +99,8 @@ class StateProof : private StateProofNeeds {
   [[nodiscard]] bool has_uncompared_commands() const { return state.last_command() > compared_at_; }
   // Compares the present state with that of a leader that hands over. Returns whether nothing is left to do.
   [[nodiscard]] bool compare_for_take_over();
-  void successor_asks(NodeId peer, Index index);
+  [[nodiscard]] Instant leader_waits_until() const { return leader_waits_until_; }
+  void successor_asks(NodeId peer, const ResultReport& request);
   // Appends a report, also from the log's reserve. False if that is not possible now.
   [[nodiscard]] bool append(const ResultReport& report);
 
@@ -111,6 +114,10 @@ class StateProof : private StateProofNeeds {
   };
 
   [[nodiscard]] bool may_serve() const { return verdict_.is_fix() || !seniority.is_newer(); }
+  [[nodiscard]] std::optional<Instant> next_comparison() const;
+  [[nodiscard]] MachineDigester::Cost digest_cost() const;
+  [[nodiscard]] bool can_digest_now() const;
+  void begin_for_transfer();
   void answer_successor();
   void conclude_transfer(const DigestAt& own);
   void doubt();
@@ -145,6 +152,10 @@ class StateProof : private StateProofNeeds {
   bool may_serve_ = false;  // after the current reload
   Index compared_at_;       // the state was the leader's here
   Index tried_at_;          // the last comparison for a take-over
+  Index asked_at_;          // the last request for one
+  DigestAt early_answer_;   // to that request, if it came before this node began
+  Instant leader_waits_until_{};
+  std::optional<Instant> agreed_at_ = node.now();  // empty if the last comparison with a leader found other digests
   std::optional<Index> successor_waits_at_;
 };
 

@@ -127,13 +127,15 @@ NodeId SaveTurns::next_in_turn() const {
   return whose_turn(voters(), raft.cluster(), is_known ? patience() / 2 : Duration());
 }
 
-// Whether waiting may bring a successor. A peer that is busy reports its fitness again afterwards.
+// Whether waiting may bring a successor. A peer that is busy reports its fitness again afterwards. A release that is
+// on trial does not get the lead merely for a save.
 bool SaveTurns::has_successor() const {
   const std::vector<TurnTaker> all = voters();
   const auto may_lead = [this](const TurnTaker& voter) {
     const auto report = hand_over.peer_fitness().find(voter.id);
     const bool is_fit = report == hand_over.peer_fitness().end() || report->second == Fitness::fit;
     return voter.id != raft.options().id && raft.cluster().can_still_lead(voter.id) &&
+           !hand_over.runs_other_release(voter.id) &&
            (voter.state == TurnTaker::State::busy || (is_fit && voter.state != TurnTaker::State::down));
   };
   return can_spare(raft.options().id, all, raft.cluster()) && std::ranges::any_of(all, may_lead);
@@ -144,7 +146,8 @@ bool SaveTurns::begin_hand_over() {
     return std::pair(raft.configurations().current()->find(id)->priority, peer(id).saved_at);
   };
   const auto is_better = [&](NodeId one, NodeId other) { return merit(one) > merit(other); };
-  return hand_over.request(TransferReason::saving, {.is_better = is_better}) != nobody;
+  const auto accepts = [this](NodeId id) { return !hand_over.runs_other_release(id); };
+  return hand_over.request(TransferReason::saving, {.accepts = accepts, .is_better = is_better}) != nobody;
 }
 
 void SaveTurns::grant(NodeId id) {
@@ -252,6 +255,7 @@ SaveTurns::Peer& SaveTurns::note(NodeId id, SaveNotice notice) {
   Peer& known = found == peers_.end() ? peers_.emplace_back(id) : *found;
   known.notice = notice;
   known.noticed_at = node.now();
+  hand_over.peer_pauses(id, notice == SaveNotice::granted || notice == SaveNotice::pausing);
   return known;
 }
 

@@ -70,6 +70,7 @@ class SaveTurns : private SaveTurnsNeeds {
   void end_pause(Instant began, bool has_saved);
 
   [[nodiscard]] bool is_slow(Duration pause) const { return pause >= limit(); }
+  [[nodiscard]] Duration last_save() const { return cost_.last(); }
   [[nodiscard]] bool may_be_pausing(NodeId id) const { return excuses_.covers(id); }
   // An upper estimate of the bytes in the next snapshot.
   [[nodiscard]] std::uint64_t state_bytes() const;

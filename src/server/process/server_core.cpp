@@ -6,6 +6,7 @@
 #include "runtime/machine/stack.hpp"
 #include "server/access/guard.hpp"
 #include "server/group/first_start.hpp"
+#include "server/group/release_hash.hpp"
 #include "server/group/replay.hpp"
 #include "server/process/correction.hpp"
 #include "stores/storage/wal/wal_recovery.hpp"
@@ -71,6 +72,7 @@ ReplicaSettings ServerCore::settings_for(const ReplicaOptions& options) {
   node.raft.election_timeout = options.election_timeout;
   node.raft.heartbeat_interval = options.heartbeat_interval;
   node.check_interval = options.check_interval;
+  node.release = hash_of_release(options.release);
   node.max_machine_stall = options.max_machine_stall;
   node.skip_entry = options.skip_entry;
   node.why_unreachable = [this] { return peers_.hub == nullptr ? std::string() : peers_.hub->why_unreachable(); };

@@ -5,6 +5,7 @@
 #include "keel/port/future.hpp"
 #include "server/multi/multi_host.hpp"
 #include "server/threads/accept_variable.hpp"
+#include "server/threads/build_id.hpp"
 #include "server/threads/default_log.hpp"
 #include "server/threads/server_threads.hpp"
 
@@ -245,6 +246,7 @@ Result<Host> Host::open(HostOptions options) {
   KEEL_TRY(multi::MultiHost::check(options));
   KEEL_ASSIGN(const auto accepted, accept_variable());
   if (accepted != 0) options.accept_results = accepted;
+  if (options.release.empty()) options.release = build_id();
   try {
     auto thread = std::make_shared<HostThread>(std::move(options));
     KEEL_TRY(thread->open());

@@ -16,6 +16,7 @@
 #include "keel/base/assert.hpp"
 #include "server/process/server_core.hpp"
 #include "server/threads/accept_variable.hpp"
+#include "server/threads/build_id.hpp"
 #include "server/threads/default_log.hpp"
 #include "server/threads/server_threads.hpp"
 
@@ -137,6 +138,7 @@ struct Replica::OpenSession {
 Result<void> Replica::Core::open(ReplicaOptions options, StateMachine& machine) {
   KEEL_TRY(read_skip_variable(options));
   KEEL_TRY(read_accept_variable(options));
+  if (options.release.empty()) options.release = build_id();
   if (!options.log)
     options.log =
         default_log("keel: node " + std::to_string(options.id) + ": ", options.log_levels, platform().executor());

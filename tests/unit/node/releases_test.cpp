@@ -61,11 +61,16 @@ class Releases : private OrderBooks, public Programs {
     ASSERT_EQ(order(1, "a"), "stored");
     ASSERT_EQ(order(1, "x"), "refused");
   }
+  void name_releases(bool names) { names_releases_ = names; }
   // Kills the node, and starts it with this release.
   void run(std::uint64_t id, Release release, Index accepted = {}) {
     auto book = std::make_unique<OrderBook>(release);
-    start(id,
-          {.adjust = [=](NodeOptions& options) { options.accept_results_up_to = accepted; }, .instead = book.get()});
+    const auto adjust = [accepted,
+                         name = names_releases_ ? 1u + std::to_underlying(release) : 0u](NodeOptions& options) {
+      options.accept_results_up_to = accepted;
+      options.release = name;
+    };
+    start(id, {.adjust = adjust, .instead = book.get()});
     books[id] = std::move(book);
   }
   void run_everywhere(Release release) {
@@ -94,6 +99,9 @@ class Releases : private OrderBooks, public Programs {
       EXPECT_EQ(read(id), orders) << id;
     }
   }
+
+ private:
+  bool names_releases_ = true;
 };
 
 TEST_F(Releases, TheSameReleaseRestartsWithoutASnapshot) {
@@ -203,9 +211,39 @@ TEST_F(Releases, AReleaseThatHasCrashedStaysUnreadyUntilANewerNodeLeads) {
   expect_everywhere("a");
 }
 
-// Node 2 has become ready, and has then forgotten an order without any result showing it.
+TEST_F(Releases, AReleaseOnTrialKeepsComparingWhileThereAreCommands) {
+  run(2, Release::forgetful);
+  wait(5s);
+  ASSERT_EQ(order(1, "b"), "stored");
+  wait(5s);
+  expect_everywhere("ab");
+  const Index last = status(1).raft.last;
+  wait(20s);
+  EXPECT_EQ(status(1).raft.last, last);
+}
+
+TEST_F(Releases, TheDeadLeadersReleaseOutranksANodeThatHasRunLonger) {
+  run(2, Release::forgetful);
+  wait(5s);
+  run(3, Release::first);
+  for (int look = 0; look < 500 && !is_ready(3); ++look)
+    wait(10ms);
+  const auto ended = std::make_shared<Ended<Applied>>();
+  node(1).submit(bytes_of("b"), {}, record(ended));
+  wait(50ms);
+  ASSERT_TRUE(ended->ok());
+  ASSERT_EQ(read(2), "a");
+  crash(1);
+  wait(5s);
+  run(1, Release::first);
+  wait(5s);
+  expect_everywhere("ab");
+}
+
+// Node 2 has become ready, and has then forgotten an order without any result or the release's name showing it.
 class UnnoticedChange : public Releases {
  protected:
+  UnnoticedChange() { name_releases(false); }
   void SetUp() override {
     Releases::SetUp();
     run(2, Release::forgetful);
@@ -397,7 +435,10 @@ TEST_F(ReleasesUnderLoad, FollowersWithTheSameReleaseReadWithoutWaitingForARecor
   }
 }
 
-class RandomRollouts : public ReleasesUnderLoad, public testing::WithParamInterface<std::uint64_t> {};
+class RandomRollouts : public ReleasesUnderLoad, public testing::WithParamInterface<std::uint64_t> {
+ protected:
+  RandomRollouts() { name_releases(GetParam() % 2 == 0); }
+};
 INSTANTIATE_TEST_SUITE_P(Seeds, RandomRollouts,
                          testing::Range<std::uint64_t>(0, number_in_environment("KEEL_RELEASE_SEEDS", 2)));
 
@@ -421,7 +462,10 @@ TEST_P(RandomRollouts, RepliesAndReadsShowOnePast) {
   expect_one_past();
 }
 
-class RandomReleases : public Releases, public testing::WithParamInterface<std::uint64_t> {};
+class RandomReleases : public Releases, public testing::WithParamInterface<std::uint64_t> {
+ protected:
+  RandomReleases() { name_releases(GetParam() % 2 == 0); }
+};
 INSTANTIATE_TEST_SUITE_P(Seeds, RandomReleases,
                          testing::Range<std::uint64_t>(0, number_in_environment("KEEL_RELEASE_SEEDS", 3)));
 

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "runtime/events/event_text.hpp"
+#include "server/group/release_hash.hpp"
 #include "server/multi/space/memory_budget.hpp"
 
 namespace keel::multi {
@@ -416,6 +417,7 @@ NodeOptions GroupLoop::node_options() {
   node.min_free_bytes = ledger_.mark_of(SpaceUse::command);
   node.founding_format = format_.level();
   node.shares_space = true;
+  node.release = hash_of_release(options_.release);
   if (shared_.acceptance.is_given()) node.accept_results_up_to = Index(std::numeric_limits<std::uint64_t>::max());
   return node;
 }

@@ -5,6 +5,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 
 #include <fmt/format.h>
@@ -25,11 +26,21 @@ struct SaveLog {
   bool is_due = false;  // the policy says so once
 };
 
+// A machine with a release records its results.
+constexpr std::string_view forgetful_release = "answers as usual, and stores nothing";
+
 class SlowSaver final : public SimpleMachine {
  public:
-  SlowSaver(sim::SimPlatform& platform, SaveLog& saves) : platform_(platform), saves_(saves) {}
+  SlowSaver(sim::SimPlatform& platform, SaveLog& saves, std::string release)
+      : platform_(platform), saves_(saves), release_(std::move(release)) {}
 
-  Reply execute(const Command& command) override { return std::to_string(bytes_ += command.bytes.size()); }
+  Reply execute(const Command& command) override {
+    if (release_ != forgetful_release) bytes_ += command.bytes.size();
+    if (!release_.empty()) command.record_result("stored");
+    return "stored";
+  }
+  [[nodiscard]] MachineTraits machine_traits() override { return {.records_results = !release_.empty()}; }
+  [[nodiscard]] std::size_t bytes() const { return bytes_; }
   [[nodiscard]] std::optional<std::string> save() const override {
     ++saves_.count;
     platform_.block_for(saves_.time);
@@ -43,13 +54,15 @@ class SlowSaver final : public SimpleMachine {
  private:
   sim::SimPlatform& platform_;
   SaveLog& saves_;
+  std::string release_;
   std::size_t bytes_ = 0;
 };
 
 class SlowSaves : public testing::Test, public sim::SimCluster, private Observer {
  protected:
   struct Process {
-    Process(sim::Computer& computer, SaveLog& saves) : platform(computer), machine(platform, saves) {}
+    Process(sim::Computer& computer, SaveLog& saves, const std::string& release)
+        : platform(computer), machine(platform, saves, release) {}
     sim::SimPlatform platform;
     SlowSaver machine;
     sim::SimServerCore host{platform};
@@ -71,7 +84,7 @@ class SlowSaves : public testing::Test, public sim::SimCluster, private Observer
 
   SlowSaves() : SimCluster({.delay = 1ms}, 1min) {}
 
-  void found(std::uint64_t size = 3, std::uint16_t level = newest_format) {
+  void found(std::uint64_t size = 3, std::uint16_t level = newest_format, std::string_view release = {}) {
     client::Dispatcher::Options client{.servers = {}, .exactly_once = false, .seed = 1};
     for (std::uint64_t id = 1; id <= size; ++id) {
       const std::string host = fmt::format("10.0.0.{}", id);
@@ -82,6 +95,7 @@ class SlowSaves : public testing::Test, public sim::SimCluster, private Observer
       server.options.clients = {.listen = host + ":7201", .token_file = "token"};
       client.servers.push_back(host + ":7201");
       server.options.observer = this;
+      server.options.release = release;
       server.options.closing_snapshot_time = 10s;
       server.options.log = [this, id](const LogLine& line) {
         seen_.log += fmt::format("{} ms, node {}: {}\n", timeline_.now().time_since_epoch() / 1ms, id, line.text);
@@ -101,7 +115,7 @@ class SlowSaves : public testing::Test, public sim::SimCluster, private Observer
   }
   static void start(Server& server) {
     server.process.reset();
-    server.process = std::make_unique<Process>(server.computer, server.saves);
+    server.process = std::make_unique<Process>(server.computer, server.saves, server.options.release);
     server.process->host.open(server.options, server.process->machine).value();
   }
   void settle() {
@@ -148,6 +162,14 @@ class SlowSaves : public testing::Test, public sim::SimCluster, private Observer
   void found_and_save(std::uint64_t size = 3) {
     found(size);
     save_everywhere(3s);
+    settle();
+  }
+  void start_followers_with(std::string_view release) {
+    for (Server* const server : {&follower(0), &follower(1)}) {
+      server->options.release = release;
+      start(*server);
+      run_for(30s);
+    }
     settle();
   }
   void expect(int transfers, Duration longest_pause) {
@@ -276,6 +298,50 @@ TEST_F(SlowSaves, AFullDiskOverridesTheTurn) {
   follower(1).saves.is_due = true;
   work_for(1500ms);
   EXPECT_GE(follower(1).saves.count, 2);
+}
+
+TEST_F(SlowSaves, AnotherReleaseComparesASlowStateBeforeItTakesOver) {
+  found(3, newest_format, "first");
+  start_followers_with(forgetful_release);
+  Server& old = leader();
+  const std::size_t stored = old.process->machine.bytes();
+  ASSERT_LT(follower().process->machine.bytes(), stored);
+  ASSERT_TRUE(await<void>([&](auto done) { old.process->host.close(std::move(done)); }));
+  old.process.reset();
+  run_for(10s);
+  EXPECT_EQ(leader().process->machine.bytes(), stored);
+  expect(1, {});
+}
+
+TEST_F(SlowSaves, AnotherReleaseDoesNotGetTheLeadForASave) {
+  found(3, newest_format, "first");
+  start_followers_with("second");
+  save_everywhere(15s);
+  expect(0, 2500ms);
+}
+
+TEST_F(SlowSaves, AHandOverWithinOneReleaseDoesNotCompareAStateThatHasGrown) {
+  found(3, newest_format, "first");
+  set_save_time(1ms);
+  start_followers_with("first");
+  set_save_time(2s);
+  grow();
+  save_everywhere(10s);
+  expect(1, 150ms);
+}
+
+TEST_F(SlowSaves, AMemberThatIsSavingIsTheLastChoiceAsSuccessor) {
+  found_and_save();
+  for (const std::size_t number : {0u, 1u}) {
+    Server& saving = follower(number);
+    const int saves = saving.saves.count;
+    saving.node().take_snapshot({});
+    ASSERT_TRUE(run_until([&] { return saving.saves.count > saves; }));
+    run_for(10ms);
+    leader().node().transfer_leadership(nobody, {});
+    work_for(5s);
+    expect(1, 150ms);
+  }
 }
 
 TEST_F(SlowSaves, AClosingMemberWaitsForNoTurn) {
