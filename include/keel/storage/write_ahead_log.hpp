@@ -24,9 +24,13 @@ struct WriteAheadLogOptions {
   // At this size `stats().free_bytes` is 0. The log still accepts writes, so that a vote never fails for lack of a few
   // hundred bytes.
   std::uint64_t max_log_bytes = ~std::uint64_t{0};
-  // How many of the files freed by compaction are kept for reuse. A reused file need not be filled with zeros first, so
-  // more of them make a busy log faster. But in such a file, damage to the last record before a crash looks like a torn
-  // write (docs/reference/guarantees.md). None is kept while the disk has room for fewer than four segments.
+  // How many of the files freed by compaction are kept for reuse as they are, which costs neither zeros nor reads. But
+  // in such a file, damage to the last record before a crash looks like a torn write (docs/reference/guarantees.md).
+  // None is kept while the disk has room for fewer than four segments.
+  //
+  // Unless this is 0, a log at format level 4 keeps further files, up to its own size. It reads them before reuse, and
+  // so detects damage as in new files. They are removed after a minute without a new segment, and when the disk has
+  // less free space than eight segments or twice the log's files.
   std::uint32_t spare_segments = 1;
   // Source of the salts that mark the records of a segment. It must be secret, or a client could write a payload that
   // looks like a record.
@@ -46,7 +50,8 @@ struct WriteAheadLogOptions {
 // Segments. They start small. The next segment is prepared ahead of time, if possible by recycling one that compaction
 // freed. The old records in a recycled file still have valid checksums. A random salt in the header and in each record,
 // and a checksum chained from record to record, distinguish new records from old ones. A full segment ends in a footer
-// with everything that `open` needs, so only the last segment is read completely.
+// with everything that `open` needs, so only the last segment is read completely. A file that was read before its reuse
+// has a hash of each old sector, and counts as created from zeros below.
 //
 // Votes. A batch that changes the hard state is done when two files have it: first the log, then one of the two slots
 // of the file `vote`, which alternate. `open` takes the newer copy: the higher term, and within a term the one with a

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "keel/port/disk.hpp"
+#include "stores/storage/wal/sector_prints.hpp"
 #include "stores/storage/wal/wal_format.hpp"
 
 namespace keel {
@@ -14,6 +15,7 @@ namespace keel {
 struct Segment {
   SegmentHeader header;
   std::shared_ptr<File> file;
+  std::shared_ptr<const SectorPrints> prints;  // if the file has them, and can still get records
   std::uint64_t records_end = segment_prefix;
   std::uint64_t chain_before = 0;
   std::uint64_t chain_after = 0;
@@ -31,6 +33,8 @@ struct Segment {
   std::size_t points = 0;
 
   [[nodiscard]] std::uint64_t sequence() const { return header.sequence; }
+  // Only a first record may end after this offset.
+  [[nodiscard]] std::uint64_t capacity() const { return prints == nullptr ? header.size : prints->end(); }
   // Upper bound of the footer's size now, and after a record with this head.
   [[nodiscard]] std::size_t footer_bytes() const;
   [[nodiscard]] std::size_t footer_bytes_with(const RecordHead& head) const;

@@ -7,6 +7,7 @@
 #include <array>
 #include <bit>
 #include <limits>
+#include <utility>
 
 #include "keel/base/assert.hpp"
 #include "stores/storage/fields.hpp"
@@ -24,6 +25,9 @@ constexpr std::uint64_t free_space_per_segment = 8;
 // A write into reserved space also commits the file system's journal. From this size on, that costs less than writing
 // zeros first.
 constexpr std::uint64_t large_record = 256u << 10;
+// Zeros cost little in a log that takes longer than this to fill a segment.
+constexpr Duration busy_time = std::chrono::minutes(1);
+constexpr std::uint64_t bytes_per_read = 256u << 10;  // the executor hashes them in one turn
 
 std::uint64_t salt_of(std::uint64_t seed, const LogIdentity& identity, std::uint64_t sequence) {
   std::vector<std::byte> bytes;
@@ -83,6 +87,7 @@ Segment SegmentPool::take() {
   Segment taken = std::move(*ready_);
   ready_.reset();
   last_size_ = taken.header.size;
+  busy_until_ = executor_.now() + busy_time;
   return taken;
 }
 
@@ -119,6 +124,19 @@ void SegmentPool::work() {
 
 bool SegmentPool::keeps_spares() const { return free_ / spare_needs_free >= options_.segment_bytes; }
 
+// After a compaction the log has about the entries between two snapshots, and it needs as many files again until the
+// next one. The stock goes long before a snapshot or another program could miss its space.
+bool SegmentPool::may_stock(std::size_t files) const {
+  const std::uint64_t size = options_.segment_bytes;
+  if (!allows_prints_ || options_.spare_segments == 0 || size < SectorPrints::min_segment_bytes) return false;
+  const bool is_needed = (files + stock_.size() + spares_.size()) * size <= allocated_;
+  const bool has_space = free_ >= std::max(2 * allocated_, free_space_per_segment * size);
+  return is_needed && has_space && allocated_ <= options_.max_log_bytes && usual_record_ < large_record &&
+         executor_.now() < busy_until_;
+}
+
+bool SegmentPool::takes_from_stock() const { return !stock_.empty() && wanted_->size == options_.segment_bytes; }
+
 // Starts removing a file that is no longer needed. False if there is none.
 bool SegmentPool::clean_up() {
   if (!orphan_files_.empty()) {
@@ -128,10 +146,16 @@ bool SegmentPool::clean_up() {
     return true;
   }
   const bool wanted = wanted_ && !ready_ && wanted_->size == options_.segment_bytes;
-  const auto useless = std::ranges::find_if(
-      spares_, [this](const Segment& spare) { return spare.header.size != options_.segment_bytes; });
+  const auto is_useless = [this](const Segment& spare) { return spare.header.size != options_.segment_bytes; };
   const std::size_t kept = keeps_spares() ? options_.spare_segments : 0;
-  if (useless == spares_.end() && spares_.size() <= kept + (wanted ? 1u : 0u)) return false;
+  const auto has_surplus = [&] { return spares_.size() > kept + (wanted ? 1u : 0u); };
+  while (has_surplus() && std::ranges::none_of(spares_, is_useless) && may_stock(stock_.size() + 1)) {
+    stock_.push_back(std::move(spares_.front().file));
+    spares_.erase(spares_.begin());
+    schedule_space_check();
+  }
+  const auto useless = std::ranges::find_if(spares_, is_useless);
+  if (useless == spares_.end() && !has_surplus()) return reduce_stock();
   const auto victim = useless == spares_.end() ? spares_.begin() : useless;
   const Segment gone = std::move(*victim);
   spares_.erase(victim);
@@ -139,7 +163,17 @@ bool SegmentPool::clean_up() {
   return true;
 }
 
+// The next segment comes first, because `free_bytes` has promised the stock's space.
+bool SegmentPool::reduce_stock() {
+  if (stock_.empty() || may_stock(stock_.size()) || (wanted_ && !ready_ && takes_from_stock())) return false;
+  const std::string name = stock_.front()->name();
+  stock_.erase(stock_.begin());
+  remove(name, options_.segment_bytes);
+  return true;
+}
+
 bool SegmentPool::may_make() {
+  if (takes_from_stock()) return true;
   if (wanted_->needed || (!spares_.empty() && wanted_->size == options_.segment_bytes)) return true;
   const bool bounded = wanted_->size > options_.max_log_bytes || allocated_ > options_.max_log_bytes - wanted_->size;
   starved_ = bounded || wanted_->size > free_;
@@ -155,12 +189,14 @@ void SegmentPool::make() {
     const std::uint64_t size = spares_.back().header.size;
     spares_.pop_back();
     preparing_ = size;
-    return disk_.rename(*file, std::move(name), guarded([file, size](SegmentPool& pool, Result<void> renamed) {
-      if (renamed) return pool.write_header(file, size, true);
-      pool.orphan_files_.push_back(file->name());
-      pool.allocated_ -= size;
-      pool.handle_create_error(renamed.error());
-    }));
+    return reuse(file, size);
+  }
+  if (takes_from_stock()) {
+    const std::shared_ptr<File> file = std::move(stock_.back());
+    stock_.pop_back();
+    preparing_ = options_.segment_bytes;
+    prints_ = std::make_shared<SectorPrints>(salt_of(options_.salt_seed.drawn, identity_, wanted_->sequence));
+    return take_prints(file);
   }
   auto done = guarded([size = wanted_->size](SegmentPool& pool, Result<std::unique_ptr<File>> made) {
     if (!made) return pool.handle_create_error(made.error());
@@ -173,6 +209,43 @@ void SegmentPool::make() {
   disk_.create(std::move(name), wanted_->size, std::move(done));
 }
 
+// Reads the file piece by piece. A file that cannot be read is replaced by a new one.
+void SegmentPool::take_prints(const std::shared_ptr<File>& file) {
+  working_ = true;
+  const std::uint64_t left = SectorPrints::offset_in(preparing_) - prints_->end();
+  if (left == 0) return reuse(file, preparing_);
+  const auto size = static_cast<std::size_t>(std::min(left, bytes_per_read));
+  disk_.read(*file, prints_->end(), size, guarded([file, size](SegmentPool& pool, Result<BlockPtr> bytes) {
+    if (!bytes || (*bytes)->size() != size) {
+      pool.prints_.reset();
+      return pool.remove(file->name(), std::exchange(pool.preparing_, 0));
+    }
+    pool.prints_->add({(*bytes)->data(), size});
+    pool.take_prints(file);
+  }));
+}
+
+void SegmentPool::reuse(const std::shared_ptr<File>& file, std::uint64_t size) {
+  working_ = true;
+  disk_.rename(*file, segment_name(wanted_->sequence), guarded([file, size](SegmentPool& pool, Result<void> renamed) {
+    if (renamed) return pool.prints_ != nullptr ? pool.write_prints(file) : pool.write_header(file, size, true);
+    pool.orphan_files_.push_back(file->name());
+    pool.allocated_ -= size;
+    pool.handle_create_error(renamed.error());
+  }));
+}
+
+// This comes between the new name and the header. After a crash, the file is either removed or known to have prints.
+void SegmentPool::write_prints(const std::shared_ptr<File>& file) {
+  working_ = true;
+  const Payload bytes = Payload::copy_of(prints_->encoded());
+  auto done = guarded([file](SegmentPool& pool, Result<void> written) {
+    if (!written) return pool.handle_create_error(written.error());
+    pool.write_header(file, pool.preparing_, true);
+  });
+  disk_.write_sync(*file, prints_->end(), {{bytes.bytes(), bytes}}, std::move(done));
+}
+
 void SegmentPool::write_header(const std::shared_ptr<File>& file, std::uint64_t size, bool recycled) {
   Segment segment;
   segment.header.identity = identity_;
@@ -181,13 +254,17 @@ void SegmentPool::write_header(const std::shared_ptr<File>& file, std::uint64_t 
   segment.header.size = size;
   segment.header.recycled = recycled;
   segment.file = file;
-  const Payload header = Payload::copy_of(encode(segment.header));
+  segment.prints = prints_;
+  std::vector<std::byte> bytes = encode(segment.header);
+  if (prints_ != nullptr) bytes.resize(SectorPrints::block);
+  const Payload header = Payload::copy_of(bytes);
   working_ = true;
   disk_.write_sync(*file, 0, {{header.bytes(), header}},
                    guarded([segment = std::move(segment)](SegmentPool& pool, Result<void> written) mutable {
                      if (!written) return pool.handle_create_error(written.error());
                      pool.starved_ = false;
                      pool.preparing_ = 0;
+                     pool.prints_.reset();
                      pool.ready_ = std::move(segment);
                      const bool enough = pool.wanted_ && pool.ready_->header.size >= pool.wanted_->size;
                      const bool waited_for = enough && pool.wanted_->needed;
@@ -212,6 +289,7 @@ void SegmentPool::remove(const std::string& name, std::uint64_t size) {
 
 void SegmentPool::handle_create_error(const Error& error) {
   preparing_ = 0;
+  prints_.reset();
   if (error.code == ErrorCode::exists) {  // created by an earlier log on this disk that has been closed since
     orphan_files_.push_back(segment_name(wanted_->sequence));
     return work();
@@ -238,10 +316,10 @@ void SegmentPool::look_again() {
 }
 
 // Checks again later when space is low: a node that sees too little room stops writing, so no write would trigger a
-// check.
+// check. The stock is checked as often.
 void SegmentPool::see(std::uint64_t free) {
   free_ = free;
-  if (free_ < low_space + options_.segment_bytes) schedule_space_check();
+  if (free_ < low_space + options_.segment_bytes || !stock_.empty()) schedule_space_check();
 }
 
 void SegmentPool::schedule_space_check() {
@@ -273,6 +351,7 @@ std::uint64_t SegmentPool::next_size() const {
   if (const std::uint64_t prepared = prepared_bytes(); prepared != 0) return std::min(usual, prepared);
   const bool has_spare = !spares_.empty() && spares_.back().header.size == options_.segment_bytes;
   if (has_spare && (keeps_spares() || free_ < size_after(0))) return options_.segment_bytes;
+  if (!stock_.empty()) return options_.segment_bytes;
   return std::min(usual, std::max(std::bit_floor(free_ / free_space_per_segment), size_after(0)));
 }
 
@@ -291,7 +370,9 @@ std::uint64_t SegmentPool::usable_in_new_segments() const {
 }
 
 std::uint64_t SegmentPool::free_bytes() const {
-  std::uint64_t sum = usable(prepared_bytes());
+  const std::uint64_t with_prints = usable(SectorPrints::offset_in(options_.segment_bytes));
+  std::uint64_t sum = prints_ != nullptr ? with_prints : usable(ready_ ? ready_->capacity() : preparing_);
+  sum += stock_.size() * with_prints;
   for (const Segment& spare : spares_) {
     if (spare.header.size >= options_.segment_bytes) sum += usable(options_.segment_bytes);
   }

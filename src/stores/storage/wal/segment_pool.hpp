@@ -13,6 +13,9 @@ namespace keel {
 
 // Prepares the next segment while the log fills the current one, by recycling a file that compaction freed if there is
 // one, and keeps track of disk space.
+//
+// Up to `spare_segments` freed files are spares, which are reused as they are. Further ones are the stock, which is
+// kept only for a busy log on a roomy disk. A file from the stock is read first, and gets SectorPrints.
 class SegmentPool : public std::enable_shared_from_this<SegmentPool> {
  public:
   // `told` runs on the executor when a needed segment is ready or cannot be created, and when the disk fails. Lack of
@@ -37,6 +40,8 @@ class SegmentPool : public std::enable_shared_from_this<SegmentPool> {
   void count_record(std::uint64_t bytes) { usual_record_ = (15 * usual_record_ + bytes) / 16; }
   // Takes back a segment that the log no longer needs.
   void recycle(Segment segment);
+  // Without prints, the pool keeps no stock.
+  void allow_prints(bool is_allowed) { allows_prints_ = is_allowed; }
   // Removes these files.
   void discard(std::vector<std::string> names);
 
@@ -54,6 +59,8 @@ class SegmentPool : public std::enable_shared_from_this<SegmentPool> {
   [[nodiscard]] std::uint64_t usable_in_new_segments() const;
   [[nodiscard]] std::uint64_t prepared_bytes() const { return ready_ ? ready_->header.size : preparing_; }
   [[nodiscard]] bool keeps_spares() const;
+  [[nodiscard]] bool may_stock(std::size_t files) const;
+  [[nodiscard]] bool takes_from_stock() const;
   struct Wanted {
     std::uint64_t sequence;
     std::uint64_t size;
@@ -62,8 +69,12 @@ class SegmentPool : public std::enable_shared_from_this<SegmentPool> {
 
   void work();
   bool clean_up();
+  bool reduce_stock();
   bool may_make();
   void make();
+  void take_prints(const std::shared_ptr<File>& file);
+  void reuse(const std::shared_ptr<File>& file, std::uint64_t size);
+  void write_prints(const std::shared_ptr<File>& file);
   void write_header(const std::shared_ptr<File>& file, std::uint64_t size, bool recycled);
   void remove(const std::string& name, std::uint64_t size);
   void handle_create_error(const Error& error);
@@ -81,6 +92,10 @@ class SegmentPool : public std::enable_shared_from_this<SegmentPool> {
   std::optional<Wanted> wanted_;
   std::optional<Segment> ready_;
   std::vector<Segment> spares_;
+  std::vector<std::shared_ptr<File>> stock_;  // each has `segment_bytes`
+  std::shared_ptr<SectorPrints> prints_;      // of the file that is being prepared, if it is from the stock
+  Instant busy_until_ = Instant::min();       // the log counts as busy for a while after it has taken a segment
+  bool allows_prints_ = false;
   std::vector<std::string> orphan_files_;
   bool working_ = false;
   bool starved_ = false;  // the last attempt failed, for lack of space or another reason

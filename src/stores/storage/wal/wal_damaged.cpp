@@ -112,12 +112,14 @@ class Survey {
 Result<LogEnd> judge_open_segment(Disk& disk, const Surveyed& tail, std::uint64_t confirmed) {
   const std::uint64_t end = std::max(tail.records_end, confirmed);
   FileReader reader(disk, *tail.file, tail.size);
+  KEEL_TRY(reader.hide_old_bytes(*tail.header));
   KEEL_ASSIGN(const auto after, reader.at(end, record_fixed));
-  return judge_log_end(reader, *tail.header,
-                       {.offset = end,
-                        .is_confirmed = confirmed == end,
-                        .is_damaged = confirmed > tail.records_end,
-                        .has_more = tail.last_salt >= end || (!tail.header->recycled && !is_zero(after))});
+  return judge_log_end(
+      reader, *tail.header,
+      {.offset = end,
+       .is_confirmed = confirmed == end,
+       .is_damaged = confirmed > tail.records_end,
+       .has_more = tail.last_salt >= end || (!reader.shows_old_bytes(*tail.header) && !is_zero(after))});
 }
 
 // The surveys show how far the log reached only if its newest records are among them. At most one segment follows the

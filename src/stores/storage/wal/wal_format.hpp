@@ -64,7 +64,7 @@ struct RecordHead {
   Index first;  // of the entries; if there are none, the index the next one would get
   std::vector<TermRun> terms;
   std::vector<Frame> frames;
-  std::uint32_t zero_sectors = 0;  // sectors that the frames fill with zeros only, so they look as if never written
+  std::uint32_t zero_sectors = 0;  // sectors that look as if never written: they stay zeros, or keep their prints
 
   // Set by `measure` and `encode`, and by decoding.
   std::uint32_t head_size = 0;

@@ -70,7 +70,9 @@ class WriteAheadLog::Log : public std::enable_shared_from_this<Log> {
   void seal();
   void take_next();
   void write_record();
-  [[nodiscard]] std::vector<DiskBuffer> buffers_of(const std::vector<Entry>& entries);
+  void encode_head(const Segment& segment);
+  [[nodiscard]] bool may_use_prints() const;
+  [[nodiscard]] std::vector<DiskBuffer> buffers_of(const std::vector<Entry>& entries, const Segment& segment);
   void on_written(Result<void> result);
   void resume();
   using Step = void (Log::*)();

@@ -182,6 +182,8 @@ class Recovery {
       Found& next = behind->second;
       if (next.header) {
         log_.next = segment_of(next);
+        KEEL_ASSIGN(auto prints, SectorPrints::load(disk_, *next.file, *next.header));
+        log_.next->prints = std::move(prints);
       } else if (auto blank = is_blank(next); !blank) {
         return std::unexpected(std::move(blank.error()));
       } else if (!*blank && tail_ == 0) {
@@ -416,6 +418,7 @@ class Recovery {
         .is_damaged = last != nullptr && !last->damaged.empty() && last->damaged.back() + 1 == last->head.frames.size(),
         .has_more = log_.report.torn_tail.has_value()};
     FileReader reader(disk_, *tail.file, tail.file_size);
+    KEEL_TRY(reader.hide_old_bytes(*tail.header));
     KEEL_ASSIGN(const auto judged, judge_log_end(reader, *tail.header, seen));
     log_.report.doubt.end = judged;
     return {};

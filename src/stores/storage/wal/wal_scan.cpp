@@ -15,7 +15,7 @@ namespace {
 class Scanner {
  public:
   Scanner(Disk& disk, File& file, const SegmentHeader& header)
-      : reader_(disk, file, header.size), name_(file.name()), header_(header) {}
+      : reader_(disk, file, header.size), new_bytes_(disk, file, header.size), name_(file.name()), header_(header) {}
 
   Result<Scan> run(std::optional<std::uint64_t> chain) {
     Scan scan;
@@ -29,6 +29,7 @@ class Scanner {
       scan.end += record.head.size();
       scan.records.push_back(std::move(record));
     }
+    KEEL_TRY(new_bytes_.hide_old_bytes(header_));
     KEEL_TRY(find_torn_tail(scan));
     KEEL_TRY(judge_end(scan));
     return scan;
@@ -76,8 +77,11 @@ class Scanner {
     constexpr std::uint64_t block = 4096;  // no disk has larger sectors
     KEEL_ASSIGN(const auto near, reader_.at(scan.end, static_cast<std::size_t>(2 * block - scan.end % block)));
     scan.torn_tail = !is_zero(near);
+    const bool has_prints = new_bytes_.prints() != nullptr;
+    if (has_prints) scan.torn_tail = true;  // a torn write may have left padding, where the next one expects prints
+    FileReader& rest = has_prints ? new_bytes_ : reader_;
     for (std::uint64_t at = scan.end; at < reader_.size(); at += step) {
-      KEEL_ASSIGN(auto bytes, reader_.at(at, step));
+      KEEL_ASSIGN(auto bytes, rest.at(at, step));
       const std::vector<std::uint64_t> found = find_salts(bytes, at, scan);
       for (const std::uint64_t place : found) {
         KEEL_ASSIGN(auto&& head, head_at(place));
@@ -88,7 +92,7 @@ class Scanner {
   }
 
   // Returns the offsets of all salts. In a file created from zeros, any other non-zero word belongs to this segment,
-  // too. In a recycled file only a salt proves that.
+  // too. Among old bytes only a salt proves that.
   [[nodiscard]] std::vector<std::uint64_t> find_salts(ByteView bytes, std::uint64_t offset, Scan& scan) const {
     std::vector<std::uint64_t> salts;
     for (std::size_t i = 0; i + 8 <= bytes.size(); i += 8) {
@@ -99,7 +103,7 @@ class Scanner {
       const bool is_salt = word == header_.salt && place + footer_trailer != reader_.size();
       scan.torn_tail = scan.torn_tail || word == ~header_.salt;  // a trailer that fits no records: see ParityDisk
       if (is_salt) salts.push_back(place);
-      if (!is_salt && header_.recycled) continue;
+      if (!is_salt && new_bytes_.shows_old_bytes(header_)) continue;
       scan.torn_tail = true;
       if (scan.torn_end == 0) scan.torn_begin = place;
       scan.torn_end = place + 8;
@@ -114,8 +118,10 @@ class Scanner {
   //   created from zeros  one is zeros that should not be  torn: may be cut
   //   created from zeros  all written                      damaged: counts as synced
   //   recycled            cannot be seen                   torn: may be cut, unless known to have been synced
+  //
+  // A recycled file with SectorPrints counts as created from zeros.
   Result<void> judge_end(Scan& scan) {
-    if (header_.recycled) return note_torn_record(scan);
+    if (new_bytes_.shows_old_bytes(header_)) return note_torn_record(scan);
     if (!scan.records.empty() && !scan.records.back().damaged.empty()) {
       KEEL_ASSIGN(const auto full, has_all_sectors(scan.records.back().offset));
       if (full) scan.synced = std::max(scan.synced, scan.end);
@@ -142,18 +148,22 @@ class Scanner {
     const bool has_salt = bytes->size() >= 8 && wire::load<std::uint64_t>(bytes->data()) == header_.salt;
     if (!extent && !has_salt) return false;  // nothing, or parts of a footer
     const std::uint64_t end = std::min(offset + (extent ? extent->size() : record_fixed), reader_.size());
+    const SectorPrints* const prints = new_bytes_.prints();
+    if (prints != nullptr && end > prints->end()) return false;  // the whole record would have replaced the prints
     std::uint64_t zeros = 0;
     for (std::uint64_t at = offset; at < end;) {
       const std::uint64_t next = std::min((at / sector_bytes + 1) * sector_bytes, end);
-      bytes = reader_.at(at, static_cast<std::size_t>(next - at));
+      const bool was_zeros = prints == nullptr || at < SectorPrints::end_of_block(offset);
+      bytes = reader_.at(at, was_zeros ? static_cast<std::size_t>(next - at) : sector_bytes);
       if (!bytes) return std::unexpected(std::move(bytes.error()));
-      if (is_zero(*bytes)) ++zeros;
+      if (was_zeros ? is_zero(*bytes) : prints->had(at, *bytes)) ++zeros;
       at = next;
     }
     return zeros <= (extent ? extent->zero_sectors : 0);
   }
 
   FileReader reader_;
+  FileReader new_bytes_;  // not for records, because a sector of one may equal the old one
   const std::string name_;
   const SegmentHeader& header_;
 };
@@ -164,15 +174,32 @@ Result<ByteView> FileReader::at(std::uint64_t offset, std::size_t size) {
   if (offset >= size_) return ByteView{};
   size = static_cast<std::size_t>(std::min<std::uint64_t>(size, size_ - offset));
   if (offset < begin_ || offset + size > begin_ + held_.size()) {
-    const std::uint64_t wanted = std::max<std::uint64_t>(size, window);
-    KEEL_ASSIGN(auto bytes, disk_.read_now(file_, offset, static_cast<std::size_t>(std::min(wanted, size_ - offset))));
+    const std::uint64_t from = offset / sector_bytes * sector_bytes;
+    const std::uint64_t to = SectorPrints::end_of_block(offset + std::max<std::uint64_t>(size, window));
+    KEEL_ASSIGN(auto bytes, disk_.read_now(file_, from, static_cast<std::size_t>(std::min(to, size_) - from)));
     held_ = std::move(bytes);
-    begin_ = offset;
-    if (held_.size() < size) {
+    begin_ = from;
+    clear_old_sectors();
+    if (begin_ + held_.size() < offset + size) {
       return fail(ErrorCode::corrupt, file_.name() + " is shorter than the size in its header");
     }
   }
   return ByteView(held_).subspan(static_cast<std::size_t>(offset - begin_), size);
+}
+
+Result<void> FileReader::hide_old_bytes(const SegmentHeader& header) {
+  KEEL_ASSIGN(auto prints, SectorPrints::load(disk_, file_, header));
+  prints_ = std::move(prints);
+  clear_old_sectors();
+  return {};
+}
+
+void FileReader::clear_old_sectors() {
+  if (prints_ == nullptr) return;
+  for (std::size_t at = 0; at + sector_bytes <= held_.size(); at += sector_bytes) {
+    const auto sector = std::span(held_).subspan(at, sector_bytes);
+    if (begin_ + at >= prints_->end() || prints_->had(begin_ + at, sector)) std::ranges::fill(sector, std::byte{});
+  }
 }
 
 Result<Scan> scan_segment(Disk& disk, File& file, const SegmentHeader& header, std::optional<std::uint64_t> chain) {
@@ -195,7 +222,7 @@ Result<LogEnd> judge_log_end(FileReader& reader, const SegmentHeader& header, co
     return seen.is_damaged || (ends_in_zeros && seen.is_confirmed) ? LogEnd::lost : LogEnd::torn;
   }
   const bool may_be_wiped = !seen.is_confirmed && last_sector_is_blank;
-  return may_be_wiped || (seen.is_damaged && header.recycled) ? LogEnd::torn : LogEnd::certain;
+  return may_be_wiped || (seen.is_damaged && reader.shows_old_bytes(header)) ? LogEnd::torn : LogEnd::certain;
 }
 
 }  // namespace keel

@@ -1,9 +1,11 @@
 #pragma once
 
+#include <memory>
 #include <optional>
 #include <vector>
 
 #include "keel/port/disk.hpp"
+#include "stores/storage/wal/sector_prints.hpp"
 #include "stores/storage/wal/wal_format.hpp"
 
 namespace keel {
@@ -15,14 +17,21 @@ class FileReader {
   [[nodiscard]] std::uint64_t size() const { return size_; }
   // Returns `size` bytes at `offset`, or fewer at the end of the file; valid until the next call.
   Result<ByteView> at(std::uint64_t offset, std::size_t size);
+  // If the segment has prints, all that is left of the file's earlier use reads as zeros from now on. Errors: `io`.
+  Result<void> hide_old_bytes(const SegmentHeader& header);
+  [[nodiscard]] const SectorPrints* prints() const { return prints_.get(); }
+  [[nodiscard]] bool shows_old_bytes(const SegmentHeader& header) const { return header.recycled && !prints_; }
 
  private:
+  void clear_old_sectors();
+
   static constexpr std::size_t window = 1u << 20;
   Disk& disk_;
   File& file_;
   std::uint64_t size_;
   std::uint64_t begin_ = 0;
   std::vector<std::byte> held_;
+  std::shared_ptr<const SectorPrints> prints_;
 };
 
 struct ScannedRecord {
@@ -63,7 +72,7 @@ struct SeenEnd {
 //   -------------------------------------------------------------------------  --------
 //   the file is cut off here                                                   lost
 //   synced bytes are damaged, and zeros or rubbish go on beyond them           lost
-//   synced bytes are damaged in a recycled file, where rubbish cannot be seen  torn
+//   synced bytes are damaged, and old bytes without prints could hide rubbish  torn
 //   parts of a record follow, or the last one ends in zeros                    torn
 //   an unconfirmed end with only zeros in its sector, which may be wiped       torn
 //   anything else                                                              certain

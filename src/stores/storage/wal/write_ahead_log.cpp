@@ -29,8 +29,8 @@ constexpr std::size_t gathered_from = 4096;
 
 std::uint64_t rounded_up(std::uint64_t size) { return (size + page - 1) / page * page; }
 
-// Counts the sectors that the frames, written from `at` on, fill with zeros only.
-std::uint32_t count_zero_sectors(const std::vector<Entry>& entries, std::uint64_t at) {
+// Counts the sectors that the frames, written from `at` on, fill with zeros only, up to the offset `end`.
+std::uint32_t count_zero_sectors(const std::vector<Entry>& entries, std::uint64_t at, std::uint64_t end) {
   std::uint32_t count = 0;
   bool only_zeros = at % sector_bytes == 0;  // for the current sector; a record's head never ends in a sector of zeros
   for (const Entry& entry : entries) {
@@ -39,10 +39,10 @@ std::uint32_t count_zero_sectors(const std::vector<Entry>& entries, std::uint64_
       only_zeros = only_zeros && is_zero(rest.first(step));
       rest = rest.subspan(step);
       at += step;
-      if (at % sector_bytes == 0 && std::exchange(only_zeros, true)) ++count;
+      if (at % sector_bytes == 0 && std::exchange(only_zeros, true) && at <= end) ++count;
     }
   }
-  return at % sector_bytes != 0 && only_zeros ? count + 1 : count;
+  return at % sector_bytes != 0 && only_zeros && at <= end ? count + 1 : count;
 }
 
 Result<void> protect_segments(ParityDisk& disk, const RecoveredLog& log) {
@@ -131,6 +131,7 @@ Result<Recovered> WriteAheadLog::Log::start_with(Result<RecoveredLog> found) {
                                           if (!made) return log.fail_log(made.error());
                                           log.pump();
                                         }));
+  pool_->allow_prints(may_use_prints());
   pool_->adopt(std::move(found->next), std::move(found->spares), std::move(found->orphan_files), live,
                segments_.empty() ? 0 : segments_.back().header.size);
   set_aside(found->replaced);
@@ -225,6 +226,8 @@ void WriteAheadLog::Log::pump() {
   // A segment that was enlarged for one record takes no other in its last page, which would keep it from being dropped.
   const bool is_enlarged = segment->header.size > options_.segment_bytes && segment->records_end != segment_prefix;
   if (needed + (is_enlarged ? page : 0) > segment->header.size) return rotate(group);
+  if (segment->records_end != segment_prefix && segment->records_end + head_.size() > segment->capacity())
+    return rotate(group);
   write_record();
 }
 
@@ -294,6 +297,7 @@ void WriteAheadLog::Log::seal() {
     if (!written) return log.fail_log(written.error());
     ++log.syncs_;
     log.active()->sealed = true;
+    log.active()->prints.reset();
     log.sealed_bytes_ += log.active()->header.size;
     log.pump();
   }));
@@ -313,10 +317,8 @@ void WriteAheadLog::Log::write_record() {
   head_.salt = segment.header.salt;
   head_.chain = segment.chain_after;
   head_.synced = static_cast<std::uint32_t>(offset);
-  head_.zero_sectors = count_zero_sectors(in_flight_->batch.entries, offset + head_.head_size);
-  head_bytes_.clear();
-  encode(head_, head_bytes_);
-  std::vector<DiskBuffer> buffers = buffers_of(in_flight_->batch.entries);
+  encode_head(segment);
+  std::vector<DiskBuffer> buffers = buffers_of(in_flight_->batch.entries, segment);
 
   KEEL_ASSERT(state_.apply(head_, segment, offset), "a new record continues the log");
   for (const Entry& entry : in_flight_->batch.entries) {
@@ -333,10 +335,33 @@ void WriteAheadLog::Log::write_record() {
                    guarded([](Log& log, Result<void> written) { log.on_written(std::move(written)); }));
 }
 
-// The head, the frames, and padding to a multiple of 8. Small frames are copied into one block with the head.
-std::vector<DiskBuffer> WriteAheadLog::Log::buffers_of(const std::vector<Entry>& entries) {
+// Counts the sectors that will look as if never written, and sets head_bytes_. A sector on the border of two frames has
+// a new checksum in it, so it cannot keep its print.
+void WriteAheadLog::Log::encode_head(const Segment& segment) {
+  const std::vector<Entry>& entries = in_flight_->batch.entries;
+  const SectorPrints* const prints = segment.prints.get();
+  const std::uint64_t zeros_end = prints == nullptr ? segment.header.size : rounded_up(segment.records_end);
+  std::uint64_t at = segment.records_end + head_.head_size;
+  head_.zero_sectors = count_zero_sectors(entries, at, zeros_end);
+  head_bytes_.clear();
+  encode(head_, head_bytes_);
+  if (prints == nullptr) return;
+  std::uint32_t unchanged = prints->count_unchanged(head_bytes_, segment.records_end, zeros_end);
+  for (const Entry& entry : entries) {
+    unchanged += prints->count_unchanged(entry.payload.frame(), at, zeros_end);
+    at += entry.payload.frame().size();
+  }
+  if (unchanged == 0) return;
+  head_.zero_sectors += unchanged;
+  head_bytes_.clear();
+  encode(head_, head_bytes_);
+}
+
+// The head, the frames, and padding. Small frames are copied into one block with the head.
+std::vector<DiskBuffer> WriteAheadLog::Log::buffers_of(const std::vector<Entry>& entries, const Segment& segment) {
   const auto is_small = [](const Entry& entry) { return entry.payload.frame().size() < gathered_from; };
-  const std::size_t padding = head_.size() - head_.head_size - head_.frames_size;
+  const std::uint64_t end = segment.records_end + head_.head_size + head_.frames_size;
+  const std::size_t padding = (segment.prints == nullptr ? aligned(end) : rounded_up(end)) - end;
   std::size_t size = head_bytes_.size() + padding;
   for (const Entry& entry : entries) {
     if (is_small(entry)) size += entry.payload.frame().size();
@@ -464,11 +489,18 @@ void WriteAheadLog::Log::record_end() {
   write_vote(vote_.hard_state, &Log::write_next);
 }
 
+// The base's format level is committed. A ParityDisk writes bytes of its own after the records.
+bool WriteAheadLog::Log::may_use_prints() const {
+  const auto& configuration = state_.base().configuration;
+  return parity_ == nullptr && configuration != nullptr && configuration->format_level >= format_with_sector_prints;
+}
+
 void WriteAheadLog::Log::drop_segments() {
   while (segments_.size() > 1 && segments_.front().sequence() < first_needed_) {
     Segment gone = std::move(segments_.front());
     sealed_bytes_ -= gone.header.size;
     segments_.pop_front();
+    pool_->allow_prints(may_use_prints());
     pool_->recycle(std::move(gone));
   }
 }
@@ -526,7 +558,7 @@ LogStats WriteAheadLog::Log::stats() const {
   if (!segments_.empty() && !segments_.back().sealed && !segments_.back().torn_tail) {
     const Segment& active = segments_.back();
     const std::uint64_t taken = active.records_end + active.footer_bytes();
-    free_bytes += active.header.size > taken ? active.header.size - taken : 0;
+    free_bytes += active.capacity() > taken ? active.capacity() - taken : 0;
   }
   stats.left = free_bytes;
   stats.disk_limits = pool_->disk_limits();
