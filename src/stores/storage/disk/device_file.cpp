@@ -8,6 +8,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <chrono>
 #include <functional>
 #include <utility>
 
@@ -23,8 +24,19 @@ int read_blocks(const DeviceFile& file, std::span<std::byte> into, std::uint64_t
   return read_all(into, offset, got, block_bytes, std::bind_front(&DeviceFile::read, &file));
 }
 
-int write_blocks(const DeviceFile& file, const Staging& from, std::size_t size, std::uint64_t at) {
-  return write_all({from.data(), size}, at, std::bind_front(&DeviceFile::write, &file));
+int write_blocks(const DeviceFile& file, const Staging& from, std::size_t size, std::uint64_t at, BulkPace& pace) {
+  if (at == 0) pace.begin_file();
+  ByteView rest(from.data(), size);
+  while (rest.size() >= BulkPace::piece_bytes && pace.yields_to_log()) {
+    const auto began = std::chrono::steady_clock::now();
+    const ByteView piece = rest.first(BulkPace::piece_bytes);
+    if (const int reason = write_all(piece, at, std::bind_front(&DeviceFile::write_durably, &file)); reason != 0)
+      return reason;
+    pace.piece_took(std::chrono::steady_clock::now() - began);
+    rest = rest.subspan(piece.size());
+    at += piece.size();
+  }
+  return write_all(rest, at, std::bind_front(&DeviceFile::write, &file));
 }
 
 std::size_t size_of(std::span<const DiskBuffer> buffers) {
@@ -131,7 +143,7 @@ int read_bytes(const DeviceFile& file, Staging& staging, std::span<std::byte> in
   return 0;
 }
 
-int write_zeros(const DeviceFile& file, std::uint64_t size, const std::atomic<bool>& stopping) {
+int write_zeros(const DeviceFile& file, std::uint64_t size, BulkPace& pace, const std::atomic<bool>& stopping) {
   KEEL_ASSERT(size % block_bytes == 0, "a file's size is a multiple of the block size");
   const auto reserve = [&] { return ::fallocate(file.number(), 0, 0, static_cast<off_t>(size)); };
   if (const int reason = retry_on_eintr(reserve); reason != 0 && reason != EOPNOTSUPP) return reason;
@@ -140,25 +152,25 @@ int write_zeros(const DeviceFile& file, std::uint64_t size, const std::atomic<bo
   for (std::uint64_t at = 0; at < size; at += Staging::size) {
     if (stopping.load(std::memory_order_relaxed)) return ECANCELED;
     const auto step = static_cast<std::size_t>(std::min<std::uint64_t>(size - at, Staging::size));
-    if (const int reason = write_blocks(file, zeros, step, at); reason != 0) return reason;
+    if (const int reason = write_blocks(file, zeros, step, at, pace); reason != 0) return reason;
     if (const int reason = retry_on_eintr([&] { return ::fdatasync(file.number()); }); reason != 0) return reason;
   }
   return sync_file(file.number());
 }
 
-int reserve_zeros(const DeviceFile& file, std::uint64_t size, const std::atomic<bool>& stopping) {
+int reserve_zeros(const DeviceFile& file, std::uint64_t size, BulkPace& pace, const std::atomic<bool>& stopping) {
   const int reason = retry_on_eintr([&] { return ::fallocate(file.number(), 0, 0, static_cast<off_t>(size)); });
-  if (reason == EOPNOTSUPP) return write_zeros(file, size, stopping);
+  if (reason == EOPNOTSUPP) return write_zeros(file, size, pace, stopping);
   return reason != 0 ? reason : sync_file(file.number());
 }
 
-int write_contents(const DeviceFile& file, std::span<const DiskBuffer> contents, Staging& staging,
+int write_contents(const DeviceFile& file, std::span<const DiskBuffer> contents, Staging& staging, BulkPace& pace,
                    const std::atomic<bool>& stopping) {
   staging.hold(size_of(contents));
   std::uint64_t at = 0;
   const auto put = [&](std::size_t size) {
     if (stopping.load(std::memory_order_relaxed)) return ECANCELED;
-    return write_blocks(file, staging, size, std::exchange(at, at + size));
+    return write_blocks(file, staging, size, std::exchange(at, at + size), pace);
   };
   std::size_t filled = 0;
   if (const int reason = gather(contents, staging, filled, put); reason != 0) return reason;

@@ -13,6 +13,7 @@
 #include "core/wire/huge_page.hpp"
 #include "keel/port/disk.hpp"
 #include "runtime/port/fork.hpp"
+#include "stores/storage/disk/bulk_pace.hpp"
 #include "stores/storage/disk/posix_io.hpp"
 
 // File access that bypasses the page cache (O_DIRECT): a log is written once and seldom read, so a cached copy is
@@ -79,11 +80,11 @@ int read_bytes(const DeviceFile& file, Staging& staging, std::span<std::byte> in
 // Creates the file's contents: `size` zero bytes, whole blocks. They are really written, because the first write to a
 // block that is only reserved costs a journal commit. They are synced piece by piece, so that a large file does not
 // delay small writes in the device's queue, and so that `stopping` takes effect soon: the result is then ECANCELED.
-int write_zeros(const DeviceFile& file, std::uint64_t size, const std::atomic<bool>& stopping);
+int write_zeros(const DeviceFile& file, std::uint64_t size, BulkPace& pace, const std::atomic<bool>& stopping);
 // Like write_zeros, but only allocates the blocks if the file system supports that.
-int reserve_zeros(const DeviceFile& file, std::uint64_t size, const std::atomic<bool>& stopping);
-// Writes and syncs the whole contents of a new file. One sync at the end: callers create large data as several files.
-int write_contents(const DeviceFile& file, std::span<const DiskBuffer> contents, Staging& staging,
+int reserve_zeros(const DeviceFile& file, std::uint64_t size, BulkPace& pace, const std::atomic<bool>& stopping);
+// Writes and syncs the whole contents of a new file. Callers create large data as several files.
+int write_contents(const DeviceFile& file, std::span<const DiskBuffer> contents, Staging& staging, BulkPace& pace,
                    const std::atomic<bool>& stopping);
 
 // Writes buffers of any size at any offset. Keeps the bytes before them in their first block and fills the rest of the

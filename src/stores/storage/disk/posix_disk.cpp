@@ -122,8 +122,9 @@ struct PosixDisk::Directory {
   std::string path;
   const bool read_only;
   std::unique_ptr<PrivateDescriptor> lock;
-  Staging staging;                    // of the read lane
-  Staging contents;                   // of the lane that creates files
+  Staging staging;   // of the read lane
+  Staging contents;  // of the lane that creates files
+  BulkPace pace;
   bool stopped = false;               // used on the executor only: completions that are still posted do nothing
   std::atomic<bool> stopping{false};  // read by the lanes
 };
@@ -384,28 +385,28 @@ Result<void> PosixDisk::replace_now(std::string_view name, ByteView contents) {
 
 void PosixDisk::create(std::string name, std::uint64_t size, Completion<std::unique_ptr<File>> done) {
   files_->submit(std::move(done), [directory = directory_, name = std::move(name), size]() {
-    return directory->create(name,
-                             [&](const DeviceFile& file) { return write_zeros(file, size, directory->stopping); });
+    return directory->create(
+        name, [&](const DeviceFile& file) { return write_zeros(file, size, directory->pace, directory->stopping); });
   });
 }
 
 void PosixDisk::reserve(std::string name, std::uint64_t size, Completion<std::unique_ptr<File>> done) {
   files_->submit(std::move(done), [directory = directory_, name = std::move(name), size]() {
-    return directory->create(name,
-                             [&](const DeviceFile& file) { return reserve_zeros(file, size, directory->stopping); });
+    return directory->create(
+        name, [&](const DeviceFile& file) { return reserve_zeros(file, size, directory->pace, directory->stopping); });
   });
 }
 
 void PosixDisk::create_with(std::string name, std::vector<DiskBuffer> contents,
                             Completion<std::unique_ptr<File>> done) {
-  files_->submit(std::move(done),
-                 [directory = directory_, name = std::move(name), contents = std::move(contents)]() mutable {
-                   return directory->create(name, [&](const DeviceFile& file) {
-                     const int reason = write_contents(file, contents, directory->contents, directory->stopping);
-                     contents.clear();  // now: the completion may run before this function object is destroyed
-                     return reason;
-                   });
-                 });
+  files_->submit(
+      std::move(done), [directory = directory_, name = std::move(name), contents = std::move(contents)]() mutable {
+        return directory->create(name, [&](const DeviceFile& file) {
+          const int reason = write_contents(file, contents, directory->contents, directory->pace, directory->stopping);
+          contents.clear();  // now: the completion may run before this function object is destroyed
+          return reason;
+        });
+      });
 }
 
 void PosixDisk::rename(File& file, std::string to, Completion<void> done) {
@@ -429,6 +430,8 @@ void PosixDisk::remove(std::string name, Completion<void> done) {
 }
 
 void PosixDisk::write_sync(File& file, std::uint64_t offset, std::vector<DiskBuffer> buffers, Completion<void> done) {
+  for (const DiskBuffer& buffer : buffers)
+    directory_->pace.count_log_write(buffer.bytes.size());
   writes_->submit({mine(file).device(), file.name(), offset, std::move(buffers), std::move(done)});
 }
 
