@@ -29,6 +29,7 @@ std::vector<Knob> knobs_of(ReplicaSettings& settings, SessionLimits& sessions, D
   NodeOptions& node = settings.node;
   RaftOptions& raft = node.raft;
   return {{"snapshot_interval", &node.snapshot_interval},
+          {"snapshot_log_ratio", &node.snapshot_log_ratio},
           {"snapshot_bytes_per_second", &node.snapshot_bytes_per_second},
           {"scrub_interval", &node.scrub_interval},
           {"min_free_bytes", &node.min_free_bytes},

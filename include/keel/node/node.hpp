@@ -144,7 +144,8 @@ struct NodeOptions {
   std::size_t max_apply_entries = 4096;
   // A snapshot is taken when this many bytes of entries were applied since the last one, or as many as its state has if
   // that is more; earlier if the log store is half full, whether its own limit or the disk's free space is the reason;
-  // and if commands were applied after the last one, when `snapshot_interval` has passed (0: never).
+  // and if commands were applied after the last one, when `snapshot_interval` has passed (0: never). See also
+  // `snapshot_log_ratio`.
   std::uint64_t snapshot_log_bytes = 64u << 20;
   Duration snapshot_interval = std::chrono::hours(24);
   // Replaces these three rules: true if a snapshot is worth taking. The node still takes one if a peer may need it or
@@ -215,6 +216,11 @@ struct NodeOptions {
   Index accept_results_up_to = {};
   // A hash of what ReplicaOptions::release describes. 0: unknown, so only the order of their starts ranks the members.
   std::uint64_t release = 0;
+  // A snapshot that is due by the log's size waits until the entries since the last one are this many times the state.
+  // It waits only while the log takes at most a fifth of its space, and while the further entries would add less than
+  // ten seconds to a replay. It never waits with a `snapshot_policy`, in the groups of a Host, or if LogStats::left is
+  // unlimited, as for a log in memory. 0: 4, or 1 if `snapshot_log_bytes` is changed.
+  std::uint32_t snapshot_log_ratio = 0;
 };
 
 // A part of the log, for a consumer that follows it.

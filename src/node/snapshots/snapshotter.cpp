@@ -1,6 +1,7 @@
 #include "node/snapshots/snapshotter.hpp"
 
 #include <algorithm>
+#include <chrono>
 #include <string>
 #include <utility>
 
@@ -15,13 +16,28 @@ namespace {
 
 constexpr int more_stalls_for_a_save = 5;
 constexpr int timeouts_for_a_leader = 4;
+constexpr std::uint32_t usual_log_ratio = 4;
+constexpr Duration max_further_replay = std::chrono::seconds(10);
+constexpr Duration time_to_read_a_byte = std::chrono::nanoseconds(5);  // 200 MB per second
+constexpr std::uint64_t larger_than_any_disk = std::uint64_t{1} << 60;
+
+// Whoever has set `snapshot_log_bytes` has chosen how long the log gets.
+std::uint32_t log_ratio_of(const NodeOptions& options) {
+  static const std::uint64_t default_bytes = NodeOptions{.raft = {.seed = 0}}.snapshot_log_bytes;
+  if (options.snapshot_log_ratio != 0) return options.snapshot_log_ratio;
+  return options.snapshot_log_bytes == default_bytes ? usual_log_ratio : 1;
+}
+
+bool is_too_old(const SnapshotSituation& now, const NodeOptions& options) {
+  return options.snapshot_interval > Duration() && now.age >= options.snapshot_interval;
+}
 
 // A snapshot is worth its cost when the log has grown by the size of the state: then snapshots at most double what is
 // written. Long before the log is full, a snapshot is taken in any case. A second snapshot is taken before the log can
 // use up the space for it: from then on, the older one holds the place of the next.
 bool is_worth_a_snapshot(const SnapshotSituation& now, std::size_t stored, const NodeOptions& options) {
   if (now.log_bytes >= std::max(options.snapshot_log_bytes, now.snapshot_bytes)) return true;
-  if (options.snapshot_interval > Duration() && now.age >= options.snapshot_interval) return true;
+  if (is_too_old(now, options)) return true;
   if (now.log_bytes < options.snapshot_log_bytes / 64) return false;
   if (stored == 1 && std::max(now.log.left, now.log.free_bytes) / 2 < now.snapshot_bytes) return true;
   return pressure_on(now.log) >= Pressure::high && now.log_bytes >= now.log.bytes / 8;
@@ -169,7 +185,8 @@ bool Snapshotter::ask_policy() {
                               .snapshot_bytes = is_first ? 0 : snapshot_set.stored().back().bytes,
                               .age = std::max<Duration>(state.log_time() - last_taken, Duration()),
                               .log = pruner.log_for_policy()};
-  if (!options.snapshot_policy) return is_worth_a_snapshot(now, snapshot_set.stored().size(), options);
+  if (!options.snapshot_policy)
+    return is_worth_a_snapshot(now, snapshot_set.stored().size(), options) && !lets_log_grow(now);
   try {
     return options.snapshot_policy(now);
   } catch (const std::exception& e) {
@@ -178,6 +195,17 @@ bool Snapshotter::ask_policy() {
     snapshot_failed({ErrorCode::failed, "snapshot_policy threw an unknown exception"});
   }
   return false;
+}
+
+// Whether a snapshot that is worth its cost can still wait, so that fewer are written. A store that names no end of its
+// space may be in memory. The bound on the replay also bounds the further entries, to 2 GB.
+bool Snapshotter::lets_log_grow(const SnapshotSituation& now) {
+  if (now.log_bytes / log_ratio_of(options) >= now.snapshot_bytes || is_too_old(now, options)) return false;
+  const std::uint64_t next_snapshot = now.snapshot_bytes + now.log_bytes;  // at most
+  if (now.log.left >= larger_than_any_disk || now.log.left / 4 < std::max(now.log.bytes, next_snapshot)) return false;
+  const std::uint64_t further = above(now.log_bytes, std::max(options.snapshot_log_bytes, now.snapshot_bytes));
+  const Duration reading = static_cast<Duration::rep>(further) * time_to_read_a_byte;
+  return reading + applier.time_batches(node.executor()) < max_further_replay;
 }
 
 // A user's policy may go by the age of the state, so only a host's is asked. That of a host does not know the size of a
@@ -265,6 +293,7 @@ void Snapshotter::abandon_save() {
 
 void Snapshotter::snapshot_saved(const SnapshotInfo& saved) {
   snapshot_set.add(saved);
+  applier.stop_timing();
   pruner.saved();
   node.record(SnapshotSaved{saved.base.position.index, saved.bytes});
   snapshot_set.drop_old();

@@ -26,7 +26,7 @@ struct SnapshotterNeeds {
   const LogStore& log;
   StateMachine& machine;
   SnapshotStore* store;
-  const Applier& applier;
+  Applier& applier;
   const MachineDigester& digester;
   SnapshotSpace& room;
   MachineState& state;
@@ -102,6 +102,7 @@ class Snapshotter : private SnapshotterNeeds {
   [[nodiscard]] SaveCause cause() const;
   bool admit_for_peer();
   bool ask_policy();
+  bool lets_log_grow(const SnapshotSituation& now);
   void save_snapshot();
   void read_if_confirmed();
   static Completion<Bytes> take_waiting(const std::weak_ptr<Reading>& weak);

@@ -74,6 +74,7 @@ void Applier::restored(const LogBase& base) {
   follow(*base.configuration);
   KEEL_ASSERT(held_ && !applying_, "a state machine is restored between two batches");
   held_ = false;
+  stop_timing();
   lacks_data_ = false;
   machine_start_ = node_start_ = machine_index_ = index;
   position_ = std::min(target_, index);
@@ -185,6 +186,7 @@ void Applier::apply_batch(std::vector<Entry> entries, const std::weak_ptr<const 
   const std::uint64_t call = ++last_call_;
   if (commands_.empty() && !passes_empty_batches_) return finish_batch(Replies{});
   applying_ = true;
+  if (clock_ != nullptr) batch_began_ = clock_->now();
   try {
     machine_.apply(commands_, batch_end(),
                    [weak = self_.of(*this, [&] { return alive; }), call](Result<Replies>&& replies) {
@@ -199,6 +201,7 @@ void Applier::apply_batch(std::vector<Entry> entries, const std::weak_ptr<const 
 }
 
 void Applier::finish_batch(Result<Replies>&& replies) {
+  if (clock_ != nullptr && applying_) batch_time_ += clock_->now() - batch_began_;
   applying_ = false;
   if (!replies) return fail_machine(std::move(replies).error());
   if (replies->size() != commands_.size()) {

@@ -4,6 +4,7 @@
 #include <memory>
 #include <vector>
 
+#include "keel/port/executor.hpp"
 #include "keel/port/log_store.hpp"
 #include "keel/port/state_machine.hpp"
 #include "keel/raft/raft.hpp"
@@ -112,6 +113,17 @@ class Applier {
   // Whether the machine is working on a batch.
   [[nodiscard]] bool is_applying() const { return applying_; }
 
+  // The time that the state machine has spent on batches since the first call, or the first after `stop_timing`. Call
+  // this between batches.
+  Duration time_batches(const Executor& clock) {
+    clock_ = &clock;
+    return batch_time_;
+  }
+  void stop_timing() {
+    clock_ = nullptr;
+    batch_time_ = {};
+  }
+
  private:
   void skip_applied();
   void forget_read();
@@ -151,6 +163,9 @@ class Applier {
   std::vector<Entry> entries_read_;  // read from the store, to be applied next
   std::vector<Entry> batch_;         // being applied; keeps the entries' bytes alive
   std::vector<Command> commands_;    // the entries of `batch_` that the machine sees
+  const Executor* clock_ = nullptr;  // null while batches are not timed
+  Instant batch_began_{};
+  Duration batch_time_{};
 };
 
 }  // namespace keel

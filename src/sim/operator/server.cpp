@@ -254,6 +254,7 @@ ReplicaOptions Server::all_options() {
   options.log = [this](const LogLine& line) { parts_.journal.note(TraceKind::life, id(), "log", line.text); };
   options.tune = [&drawn](ReplicaSettings& settings) {
     settings.node.snapshot_log_bytes = drawn.node.snapshot_log_bytes;
+    settings.node.snapshot_log_ratio = drawn.node.snapshot_log_ratio;
     settings.node.scrub_interval = drawn.node.scrub_interval;
     settings.node.max_apply_entries = drawn.node.max_apply_entries;
     settings.node.max_held_log_bytes = drawn.node.max_held_log_bytes;

@@ -91,6 +91,7 @@ WorldOptions draw_world(const Profile& profile, Random random) {
   if (has(profile.faults, Fault::leases)) options.lease = lease;
   if (random.chance(0.4)) raft.max_append_delay = micros(random, 100us, 10ms);
   if (random.chance(0.3)) options.first_segment_bytes = 4096;
+  if (random.chance(0.3)) options.node.snapshot_log_ratio = 4;
   return options;
 }
 

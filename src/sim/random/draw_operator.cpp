@@ -29,6 +29,7 @@ WorldOptions draw_site(Random random) {
   world.node.max_apply_entries = random.pick(std::array<std::size_t, 3>{4, 4096, 4096});
   world.node.max_held_log_bytes = random.pick(std::array<std::uint64_t, 2>{16u << 10, 1u << 30});
   world.node.max_machine_stall = 2s;
+  if (random.chance(0.3)) world.node.snapshot_log_ratio = 4;
   return world;
 }
 
@@ -49,6 +50,7 @@ PlannedMachine draw_machine(Random random) {
 void make_saturation_cheap(NodeOptions& node) {
   node.max_apply_entries = 4;
   node.snapshot_log_bytes = std::min<std::uint64_t>(node.snapshot_log_bytes, 8u << 10);
+  node.snapshot_log_ratio = 1;
   node.max_held_log_bytes = 16u << 10;
 }
 

@@ -87,6 +87,7 @@ void each_setting(S& schedule, F f) {
   f("machine_latency", world.machine_latency);
   f("durable_machine", world.durable_machine);
   f("snapshot_log_bytes", world.node.snapshot_log_bytes);
+  f("snapshot_log_ratio", world.node.snapshot_log_ratio);
   f("scrub_interval", world.node.scrub_interval);
   f("check_interval", world.node.check_interval);
   f("snapshot_part_bytes", world.snapshot_part_bytes);

@@ -364,6 +364,58 @@ TEST_F(SnapshotterTest, TheLogMustOutgrowBothTheThresholdAndTheState) {
   EXPECT_TRUE(saves());
 }
 
+// The state has 100 bytes, so a snapshot is worth its cost from entry 8 on.
+class GrowingLogTest : public SnapshotterTest {
+ protected:
+  GrowingLogTest() {
+    options.snapshot_log_bytes = 1;
+    options.snapshot_log_ratio = 4;
+    options.min_free_bytes = 0;
+  }
+  bool saves_when_worth_it(std::uint64_t left = 1u << 30) {
+    start({.last = 20, .applied = 6, .snapshots = {3, 4}});
+    log.space = {.first = {}, .last = {}, .bytes = 1000, .free_bytes = left / 2, .left = left};
+    apply(8);
+    return saves();
+  }
+};
+
+TEST_F(GrowingLogTest, WaitsForSeveralTimesTheState) {
+  EXPECT_FALSE(saves_when_worth_it());
+  for (std::uint64_t index = 9; jobs().state.log_bytes() < 4 * snapshot_bytes; ++index) {
+    ASSERT_FALSE(saves());
+    apply(index);
+  }
+  EXPECT_TRUE(saves());
+}
+
+TEST_F(GrowingLogTest, KeepsToAThresholdThatTheUserHasSet) {
+  options.snapshot_log_ratio = 0;
+  EXPECT_TRUE(saves_when_worth_it());
+}
+
+TEST_F(GrowingLogTest, ALogInMemoryDoesNotGrow) { EXPECT_TRUE(saves_when_worth_it(~std::uint64_t{0})); }
+
+TEST_F(GrowingLogTest, StopsAtAFifthOfTheSpace) {
+  EXPECT_FALSE(saves_when_worth_it(4000));
+  --log.space.left;
+  pass(options.raft.heartbeat_interval);
+  EXPECT_TRUE(saves());
+}
+
+TEST_F(GrowingLogTest, StopsWhenTheReplayWouldTakeTenSecondsMore) {
+  EXPECT_FALSE(saves_when_worth_it());
+  machine.is_slow = true;
+  for (const std::uint64_t index : {9u, 10u}) {
+    pass(1min);
+    EXPECT_FALSE(saves());
+    apply(index);
+    pass(5s);
+    machine.batches.back()(Replies(1));
+  }
+  EXPECT_TRUE(saves());
+}
+
 TEST_F(SnapshotterTest, AnIntervalOfZeroNeverRunsOut) {
   options.snapshot_interval = {};
   begin();
