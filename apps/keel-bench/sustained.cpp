@@ -35,6 +35,7 @@ struct SustainedOptions {
   double megabytes = 100;
   double rate = 0;
   int runs = 3;
+  std::uint32_t fills = 1;
   std::string folder;
   std::string out;
   bool json = false;
@@ -148,8 +149,8 @@ class SustainedRounds {
     plan.keys = variant.is_large ? large_keys : tiny_keys;
     // A tiny state gets as many commands, which warm it up.
     cluster.run({.in_flight = 256,
-                 .seconds = 60 + options_.megabytes,
-                 .commands = large_keys,
+                 .seconds = 60 + (options_.fills * options_.megabytes),
+                 .commands = options_.fills * large_keys,
                  .keys = plan.keys,
                  .command_bytes = plan.command_bytes},
                 Caller::leader);
@@ -296,6 +297,8 @@ void add_sustained_bench(CLI::App& app) {
   option("--seconds", options->plan.seconds, "Seconds per load")->check(CLI::Range(0.1, 86'400.0));
   option("--mb", options->megabytes, "Megabytes of keys and values in the large states")
       ->check(CLI::Range(0.001, 10'000.0));
+  option("--fills", options->fills, "Writes of each key before the loads; after 10, the log needs no new files")
+      ->check(CLI::Range(1, 100));
   option("--payload", options->plan.command_bytes, "Bytes per command")->check(CLI::Range(32, 4096));
   option("--in-flight", options->plan.in_flight, "Commands in flight")
       ->check(CLI::Range(std::size_t{1}, bench::sustained::most_in_flight));
