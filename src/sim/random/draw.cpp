@@ -6,6 +6,7 @@
 #include "keel/sim/random_run.hpp"
 #include "keel/sim/schedule.hpp"
 #include "sim/runs.hpp"
+#include "stores/storage/wal/sector_prints.hpp"
 
 namespace keel::sim {
 namespace {
@@ -92,6 +93,10 @@ WorldOptions draw_world(const Profile& profile, Random random) {
   if (random.chance(0.4)) raft.max_append_delay = micros(random, 100us, 10ms);
   if (random.chance(0.3)) options.first_segment_bytes = 4096;
   if (random.chance(0.3)) options.node.snapshot_log_ratio = 4;
+  if (random.chance(0.15)) {  // each snapshot frees several files, which are large enough to be reused with prints
+    options.segment_bytes = SectorPrints::min_segment_bytes;
+    options.node.snapshot_log_bytes = random.between(15'000, 30'000);
+  }
   return options;
 }
 
