@@ -8,6 +8,7 @@
 #include <iterator>
 #include <mutex>
 #include <thread>
+#include <utility>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -28,6 +29,18 @@ std::map<std::uint64_t, std::string> addresses_at(const std::vector<int>& ports)
 }
 
 keel::AdminOptions admin_at(int port) { return {.listen = port == 0 ? "" : fmt::format("127.0.0.1:{}", port)}; }
+
+std::string main_loop_file(const std::string& folder, std::uint64_t id) {
+  return fmt::format("{}/{}.thread", folder, id);
+}
+
+// An open host logs only on its main loop, so this sink can record which thread that is.
+keel::LogSink log_of_host(const std::string& folder, std::uint64_t id) {
+  return [id, file = main_loop_file(folder, id), known = pid_t{}](const keel::LogLine& line) mutable {
+    if (std::exchange(known, gettid()) != gettid()) std::ofstream(file) << known;
+    if (line.level >= keel::LogLevel::warn) fmt::print(stderr, "host {}: {}\n", id, line.text);
+  };
+}
 
 void wait_until_healthy(const keel::Host& host) {
   for (;; std::this_thread::sleep_for(std::chrono::milliseconds(100))) {
@@ -128,6 +141,7 @@ keel::Host Seat::open_host() const {
                             .start = keel::Start::new_cluster,
                             .threads = threads};
   options.admin = admin_at(admin_port);
+  options.log = log_of_host(folder, id);
   if (kind == ServerKind::range_host) {
     options.make_machine = [](const keel::GroupInfo&) { return std::make_unique<KeysInMemory>(); };
     options.ranges = range_options();
@@ -167,12 +181,15 @@ void OtherServers::start(std::uint64_t id) {
 std::string OtherServers::client_address() const { return fmt::format("127.0.0.1:{}", client_port_); }
 
 Usage OtherServers::usage_of(std::uint64_t id) const {
-  const std::filesystem::path process = fmt::format("/proc/{}", children_.at(id - 2).pid());
+  const std::filesystem::path process = fmt::format("/proc/{}", id == 1 ? getpid() : children_.at(id - 2).pid());
   Usage usage{.threads = entries_in(process / "task"), .descriptors = entries_in(process / "fd")};
+  std::string main_loop;
+  std::ifstream(main_loop_file(seat_.folder, id)) >> main_loop;
   for (const auto& thread : std::filesystem::directory_iterator(process / "task")) {
     double nanoseconds = 0;
     std::ifstream(thread.path() / "schedstat") >> nanoseconds;
     usage.cpu_seconds += nanoseconds / 1e9;
+    if (thread.path().filename() == main_loop) usage.main_loop_seconds = nanoseconds / 1e9;
   }
   double pages = 0;
   std::ifstream(process / "statm") >> pages >> pages;

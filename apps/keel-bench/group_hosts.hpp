@@ -72,6 +72,7 @@ struct Seat {
 // What a process uses.
 struct Usage {
   double cpu_seconds = 0;
+  double main_loop_seconds = 0;  // the part of the thread that has the log and the connections
   double resident_bytes = 0;
   double peak_bytes = 0;  // the most that was resident
   long threads = 0;
@@ -90,6 +91,7 @@ class OtherServers {
   void kill(std::uint64_t id) { children_.at(id - 2).kill(); }
   // Where host 3 serves clients, if it is a `range_host`.
   [[nodiscard]] std::string client_address() const;
+  // Server 1 stands for this whole process.
   [[nodiscard]] Usage usage_of(std::uint64_t id) const;
 
  private:

@@ -1,5 +1,6 @@
 // Measures three hosts with many groups against their aims. This process is host 1, and makes all calls.
 #include <algorithm>
+#include <array>
 #include <atomic>
 #include <functional>
 #include <thread>
@@ -65,6 +66,25 @@ class GroupBench {
                commands, all_.size(), seconds, restarted_.cpu_seconds);
     fmt::print("bytes that this restart reads / its log: {:.1f} ({:.0f} MB of log); aim: at most 3\n",
                others_.usage_of(3).read_bytes / log_bytes, log_bytes / 1e6);
+  }
+
+  // The microseconds of processor time that a command takes on the main loops of its leader and of a follower.
+  std::array<double, 2> time_main_loops() {
+    if (all_.empty()) create_up_to(3 * (options_.groups / 10));
+    const Groups many = led_here(options_.groups / 10);
+    const auto load = [&] {
+      const auto end = std::chrono::steady_clock::now() + std::chrono::duration<double>(options_.seconds);
+      return keep_in_flight(to_each_of(many), 256, [&](std::size_t sent) {
+        return sent < many.size() || std::chrono::steady_clock::now() < end;
+      });
+    };
+    const auto used = [&](std::uint64_t id) { return 1e6 * others_.usage_of(id).main_loop_seconds; };
+    load();  // wakes the groups
+    const std::array before{used(1), used(2)};
+    const auto commands = static_cast<double>(load());
+    const std::array times{(used(1) - before[0]) / commands, (used(2) - before[1]) / commands};
+    settle(host_);
+    return times;
   }
 
  private:
@@ -201,12 +221,38 @@ class GroupBench {
   Usage restarted_;  // of host 3, when its last restart had ended
 };
 
+// However many cores a host has, it is no faster than the thread that its loops share.
+void measure_shared_thread(GroupOptions options) {
+  options.threads = std::max<std::size_t>(options.threads, 2);
+  GroupBench several(options);
+  options.threads = 1;
+  GroupBench single(options);
+  std::array<std::vector<double>, 2> ratios;
+  std::array<std::vector<double>, 2> times;
+  for (int round = 0; round < options.rounds; ++round) {
+    const auto whole = single.time_main_loops();
+    const auto shared = several.time_main_loops();
+    for (std::size_t host = 0; host < 2; ++host) {
+      ratios.at(host).push_back(shared.at(host) / whole.at(host));
+      times.at(host).push_back(shared.at(host));
+    }
+  }
+  for (std::size_t host = 0; host < 2; ++host) {
+    fmt::print(
+        "time per command on the shared thread / a single thread, {} {} groups: {:.2f} (min {:.2f}, max {:.2f}; "
+        "{:.1f} µs); aim: at most 0.2\n",
+        host == 0 ? "leading" : "following", options.groups / 10, median(ratios.at(host)).value_or(0),
+        std::ranges::min(ratios.at(host)), std::ranges::max(ratios.at(host)), median(times.at(host)).value_or(0));
+  }
+}
+
 void measure_groups(const GroupOptions& options) {
   const auto wants = [&](std::string_view part) {
     return options.only.empty() || std::ranges::find(options.only, part) != options.only.end();
   };
   if (wants("in-memory") && options.commands > 0) GroupBench(options).measure_used_restart();
   if (wants("in-memory")) GroupBench(options).run();
+  if (wants("threads")) measure_shared_thread(options);
   if (wants("writes")) measure_range_writes(options, options.sizes);
   if (wants("split")) measure_range_split(options, options.sizes);
   if (wants("move")) measure_range_move(options, options.sizes);
@@ -221,10 +267,11 @@ void add_groups_bench(CLI::App& app) {
   CLI::App* groups = app.add_subcommand(
       "groups", "Three hosts with many groups: idle cost, throughput, failover, fairness, and ranges on disk");
   groups
-      ->add_option("--only", options->only,
-                   "Run only these parts: groups in memory, or the writes, split, move or size of ranges")
+      ->add_option(
+          "--only", options->only,
+          "Run only these parts: groups in memory, their threads, or the writes, split, move or size of ranges")
       ->delimiter(',')
-      ->check(CLI::IsMember({"in-memory", "writes", "split", "move", "size"}));
+      ->check(CLI::IsMember({"in-memory", "threads", "writes", "split", "move", "size"}));
   groups->add_option("--ranges", options->sizes.ranges, "Number of ranges")
       ->check(CLI::Range(1, 10'000))
       ->capture_default_str();
