@@ -12,6 +12,7 @@
 // of the input selects how the rest is used:
 //   bit 0   checksums are corrected first
 //   bit 1   it arrives byte by byte; otherwise in pieces as large as the available space
+//   bit 2   heads are decoded first, as on a host with several threads
 namespace keel::fuzz {
 
 inline constexpr ClusterId stream_cluster{0xc0f0};
@@ -59,7 +60,7 @@ inline Stream take_stream(wire::fuzz::Input input) {
   found.greeted = true;
 
   if (fix_checksums) fix_messages(rest);
-  MessageReader reader(stream_cluster);
+  MessageReader reader(stream_cluster, (input[0] & 4) != 0);
   while (!rest.empty()) {
     const auto space = reader.writable();
     KEEL_ASSERT(!space.empty(), "writable() must never be empty");
@@ -69,7 +70,7 @@ inline Stream take_stream(wire::fuzz::Input input) {
     reader.commit(size);
     while (true) {
       const auto message = reader.next();
-      found.refused = !message;
+      found.refused = !message || (*message != nullptr && reader.decodes_only_heads() && !reader.complete());
       if (found.refused) return found;
       if (!*message) break;
       ++found.messages;

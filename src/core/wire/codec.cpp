@@ -1,5 +1,7 @@
 #include "keel/wire/codec.hpp"
 
+#include <algorithm>
+
 #include <fmt/format.h>
 
 #include "core/base/try.hpp"
@@ -190,6 +192,15 @@ class Encoder {
     return {};
   }
 
+  void copy(ByteView all) {
+    constexpr std::size_t step = 4u << 10;  // leaves little of a slab unused
+    for (std::size_t at = 0; at < all.size(); at += step) {
+      const ByteView part = all.subspan(at, std::min(step, all.size() - at));
+      copy_bytes(out_.reserve(part.size()), part);
+      out_.commit(part.size());
+    }
+  }
+
  private:
   void tail(const AppendRequest& body, std::uint64_t) {
     for (const Entry& entry : body.entries) {
@@ -211,6 +222,8 @@ class Encoder {
 
   Encoded& out_;
 };
+
+void append_encoded(ByteView messages, Encoded& out) { Encoder(out).copy(messages); }
 
 Result<void> encode(const Message& message, const Sender& sender, Encoded& out) {
   const Head head{.group = message.group, .from = message.from, .to = message.to, .term = message.term};
@@ -241,6 +254,10 @@ class Decoder {
       : block_(block), offset_(offset), bytes_(block.data() + offset, size), cluster_(cluster), reader_(bytes_) {}
 
   Result<void> message(PeerMessage& out);
+  Result<void> head(PeerMessage& out) {
+    skips_tail_ = true;
+    return message(out);
+  }
 
  private:
   template <class Body>
@@ -285,6 +302,7 @@ class Decoder {
   Reader reader_;
   Head head_;
   std::uint32_t tail_count_ = 0;
+  bool skips_tail_ = false;
   std::uint64_t checksum_ = 0;
 };
 
@@ -339,6 +357,7 @@ Result<void> Decoder::with(PeerMessage& out) {
     if (static_cast<Type>(head_.type) != type_of(body)) return corrupt("the hash of its schema is 0");
   }
   if constexpr (has_tail<Body>) {
+    if (skips_tail_) return {};
     KEEL_TRY(tail(body));
   }
   if (reader_.left() != 0) return corrupt("unexpected bytes after its end");
@@ -408,6 +427,11 @@ Result<PeerMessage> decode(Block& block, std::size_t offset, std::size_t size, C
 Result<void> decode_into(PeerMessage& out, Block& block, std::size_t offset, std::size_t size, ClusterId cluster) {
   KEEL_ASSERT(offset <= block.size() && size <= block.size() - offset, "the bytes to decode lie inside the block");
   return Decoder(block, offset, size, cluster).message(out);
+}
+
+Result<void> decode_head_into(PeerMessage& out, Block& block, std::size_t offset, std::size_t size) {
+  KEEL_ASSERT(offset <= block.size() && size <= block.size() - offset, "the bytes to decode lie inside the block");
+  return Decoder(block, offset, size, cluster_of_sender).head(out);
 }
 
 }  // namespace keel::wire

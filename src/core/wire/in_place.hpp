@@ -12,4 +12,11 @@ namespace keel::wire {
 [[nodiscard]] Result<void> decode_into(PeerMessage& out, Block& block, std::size_t offset, std::size_t size,
                                        ClusterId cluster);
 
+// As `decode_into`, but neither decodes nor checks the entries or bytes after the head. The head's checksum covers the
+// size, so success also shows where the next message begins.
+[[nodiscard]] Result<void> decode_head_into(PeerMessage& out, Block& block, std::size_t offset, std::size_t size);
+
+// Appends a copy of messages that `encode` has made.
+void append_encoded(ByteView messages, Encoded& out);
+
 }  // namespace keel::wire

@@ -65,7 +65,7 @@ MultiHost::MultiHost(Platform& platform, HostOptions options, std::vector<Execut
              .open_peers =
                  [this](TcpOptions tcp) {
                    const auto hub = std::make_shared<TcpHub>(platform_.network(), std::move(tcp));
-                   hub->attach_others(links_);
+                   hub->attach_others(links_, executors_.front() != &executor_);
                    hub_ = hub.get();
                    return ServerCore::Peers{hub, hub_};
                  },
@@ -298,15 +298,24 @@ void MultiHost::stop_if_catalogue_differs() {
   stop();
 }
 
+void MultiHost::watch_last_space() {
+  watch_space();
+  if (capacity() > reported_capacity_) beat();
+}
+
 // Large appends are dropped while too much waits for the disk. The leader treats them as lost in the network.
+bool MultiHost::drops_if_large(const PeerMessage& message) const {
+  return log_->waiting_bytes() > budget_.incoming && std::holds_alternative<Message>(message.body);
+}
+
 void MultiHost::on_group_message(PeerMessage&& message) {
-  if (is_nearly_full_) {
-    watch_space();
-    if (capacity() > reported_capacity_) beat();
-  }
-  const bool must_wait = log_->waiting_bytes() > budget_.incoming && std::holds_alternative<Message>(message.body) &&
-                         weight_of(message) > least_append_bytes;
-  if (!must_wait) parts_->loops.deliver(std::move(message));
+  if (is_nearly_full_) watch_last_space();
+  if (!drops_if_large(message) || weight_of(message) <= least_append_bytes) parts_->loops.deliver(std::move(message));
+}
+
+void MultiHost::on_undecoded_message(const UndecodedMessage& message) {
+  if (is_nearly_full_) watch_last_space();
+  if (!drops_if_large(message.head) || message.bytes.size <= least_append_bytes) parts_->loops.deliver(message);
 }
 
 void MultiHost::on_notes(NodeId host, const Beat& beat) {

@@ -60,6 +60,8 @@ class MultiHost final : private HostLinks::Listener, private GroupLoop::Owner, p
   void on_core_stopped();
   void tick();
   void watch_space();
+  void watch_last_space();
+  [[nodiscard]] bool drops_if_large(const PeerMessage& message) const;
   void report_damage();
   [[nodiscard]] Capacity capacity() const;
   void hand_over_catalogue();
@@ -73,6 +75,7 @@ class MultiHost final : private HostLinks::Listener, private GroupLoop::Owner, p
   void watch_catalogue();
 
   void on_group_message(PeerMessage&& message) override;
+  void on_undecoded_message(const UndecodedMessage& message) override;
   void on_notes(NodeId host, const Beat& beat) override;
   void on_lost_messages(NodeId host) override { tell_loops(&GroupLoop::on_lost_messages, host); }
   void on_dropped_queue(NodeId host, GroupId group) override;

@@ -17,8 +17,9 @@ constexpr std::size_t greatest_block = 256u << 10;  // except for larger message
 
 }  // namespace
 
-MessageReader::MessageReader(ClusterId cluster)
+MessageReader::MessageReader(ClusterId cluster, bool only_heads)
     : cluster_(cluster),
+      only_heads_(only_heads),
       block_(Block::make(least_block)),
       usual_size_(least_block),
       wanted_(wire::length_prefix_bytes) {}
@@ -45,8 +46,17 @@ Result<PeerMessage*> MessageReader::next() {
 
   const std::size_t at = taken_ + wire::length_prefix_bytes;
   taken_ += std::exchange(wanted_, wire::length_prefix_bytes);
-  KEEL_TRY(wire::decode_into(message_, *block_, at, taken_ - at, cluster_));
+  if (only_heads_) {
+    bytes_ = {block_.get(), at, taken_ - at};
+    KEEL_TRY(wire::decode_head_into(message_, *block_, at, taken_ - at));
+  } else {
+    KEEL_TRY(wire::decode_into(message_, *block_, at, taken_ - at, cluster_));
+  }
   return &message_;
+}
+
+Result<void> MessageReader::complete() {
+  return wire::decode_into(message_, *block_, bytes_.offset, bytes_.size, cluster_);
 }
 
 // The last message must not keep its entries, which may share the block.

@@ -139,17 +139,25 @@ void TcpHub::enqueue(const Message& message, const Sender& sender) {
   if (TcpPeer* const peer = peer_for(message.group, message.to, sender)) peer->send(message, sender);
 }
 
-// Null if the message must be dropped.
+void TcpHub::enqueue_encoded(NodeId to, bool bulk, ByteView messages, std::size_t count) {
+  if (TcpPeer* const peer = peer_for(to, count)) peer->send_encoded(bulk, messages, count);
+}
+
 TcpPeer* TcpHub::peer_for(GroupId group, NodeId to, const Sender& sender) {
-  if (stopped_) return nullptr;
   if (own_directory_ != sender.incarnation && identifies(group, sender)) own_directory_ = sender.incarnation;
+  return peer_for(to, 1);
+}
+
+// Null if the messages must be dropped.
+TcpPeer* TcpHub::peer_for(NodeId to, std::size_t messages) {
+  if (stopped_) return nullptr;
   auto peer = peers_.find(to);
   if (peer == peers_.end()) {
     add_guest(to);
     peer = peers_.find(to);
   }
   if (peer != peers_.end()) return peer->second.get();
-  ++others_.dropped_messages;
+  others_.dropped_messages += messages;
   report_unreachable(to);
   return nullptr;
 }
@@ -199,6 +207,14 @@ void TcpHub::deliver(PeerMessage&& message) {
     return;
   }
   receiver->second->on_message(std::move(message));
+}
+
+void TcpHub::report_malformed(InboundId connection, const Error& error) {
+  const auto open = std::ranges::find(inbound_, connection.number, &TcpInbound::number);
+  if (open != inbound_.end()) return (*open)->malformed(error);
+  log(LogLevel::warn, fmt::format("malformed {}", connection.peer.value()),
+      fmt::format("malformed message from node {}: {}", connection.peer.value(), error.message));
+  ++counters(connection.peer).undecodable;
 }
 
 void TcpHub::log(LogLevel level, const std::string& key, std::string line) {
@@ -282,7 +298,7 @@ void TcpHub::accepted(std::unique_ptr<net::Stream> stream) {
                fmt::format("refused a connection: the limit of {} connections is reached (max_connections)",
                            options_.max_connections));
   }
-  inbound_.push_back(std::make_shared<TcpInbound>(*this, std::move(stream)));
+  inbound_.push_back(std::make_shared<TcpInbound>(*this, std::move(stream), ++last_inbound_));
   inbound_.back()->start();
 }
 

@@ -13,6 +13,7 @@
 #include "keel/transport/tcp_options.hpp"
 #include "runtime/net/network.hpp"
 #include "runtime/transport/tcp/limited_log.hpp"
+#include "runtime/transport/tcp/message_reader.hpp"
 #include "runtime/transport/tcp/peer_guard.hpp"
 
 namespace keel {
@@ -20,10 +21,25 @@ namespace keel {
 class TcpInbound;
 class TcpPeer;
 
+// Names an accepted connection, also after it has ended.
+struct InboundId {
+  NodeId peer;
+  std::uint64_t number = 0;
+};
+
+// A message of which only the head is decoded and checked.
+struct UndecodedMessage {
+  const PeerMessage& head;
+  MessageBytes bytes;
+  InboundId connection;
+};
+
 // Receives the messages of many groups, which are not moved on their way: see TcpHub::attach_others.
 class GroupsReceiver : public TransportReceiver {
  public:
   virtual void receive(PeerMessage&& message) = 0;
+  // Returns false to get the message through `receive`. Whoever fails to decode it calls TcpHub::report_malformed.
+  [[nodiscard]] virtual bool take_undecoded(const UndecodedMessage& message) = 0;
   void on_message(PeerMessage message) final { receive(std::move(message)); }
 };
 
@@ -54,7 +70,13 @@ class TcpHub final : public Transport, public std::enable_shared_from_this<TcpHu
   // Gives `receiver` all hints, and the messages of the groups that are not attached. Each of those has its own genesis
   // and directories, so only messages of the transport's own cluster identify a peer, and `receiver` gets none from a
   // machine that is known not to be the member. Call it before `listen`.
-  void attach_others(GroupsReceiver& receiver) { other_groups_ = &receiver; }
+  void attach_others(GroupsReceiver& receiver, bool offers_undecoded) {
+    other_groups_ = &receiver;
+    offers_undecoded_ = offers_undecoded;
+  }
+  [[nodiscard]] bool offers_undecoded() const { return offers_undecoded_; }
+  // Logs and counts the error, and closes the connection if it is still open.
+  void report_malformed(InboundId connection, const Error& error);
   [[nodiscard]] bool has_other_groups() const { return other_groups_ != nullptr; }
   [[nodiscard]] bool identifies(GroupId group, const Sender& sender) const {
     return is_attached(group) || sender.cluster == options_.self.cluster;
@@ -68,6 +90,8 @@ class TcpHub final : public Transport, public std::enable_shared_from_this<TcpHu
   void send(PeerMessage message) override { enqueue(message); }
   void enqueue(const PeerMessage& message);
   void enqueue(const Message& message, const Sender& sender);
+  // For `count` messages of groups that are not attached, for all of which `is_bulk` gives `bulk`.
+  void enqueue_encoded(NodeId to, bool bulk, ByteView messages, std::size_t count);
   void flush() override;
   void members(GroupId group, std::span<const Member> members) override;
   void set_addresses(std::map<NodeId, std::string> addresses);
@@ -128,6 +152,10 @@ class TcpHub final : public Transport, public std::enable_shared_from_this<TcpHu
   [[nodiscard]] bool is_from_own_leader(const PeerMessage& message) const;
   // The receiver may stop the transport: check `is_closed` before going on.
   void deliver(PeerMessage&& message);
+  // Likewise. Returns false if the message must be decoded and delivered.
+  [[nodiscard]] bool offer(const UndecodedMessage& message) {
+    return !is_attached(message.head.group) && other_groups_->take_undecoded(message);
+  }
 
  private:
   void accepted(std::unique_ptr<net::Stream> stream);
@@ -142,6 +170,7 @@ class TcpHub final : public Transport, public std::enable_shared_from_this<TcpHu
   void mark_strays(const TcpPeer& peer);
   void set_own_address(const std::string& address);
   [[nodiscard]] TcpPeer* peer_for(GroupId group, NodeId to, const Sender& sender);
+  [[nodiscard]] TcpPeer* peer_for(NodeId to, std::size_t messages);
   void add_guest(NodeId node);
   void update_peers();
   void tell_receivers(void (TransportReceiver::*hint)(NodeId), NodeId peer);
@@ -156,6 +185,7 @@ class TcpHub final : public Transport, public std::enable_shared_from_this<TcpHu
   PeerGuard* guard_ = nullptr;
   std::map<GroupId, TransportReceiver*> receivers_;
   GroupsReceiver* other_groups_ = nullptr;
+  bool offers_undecoded_ = false;
   std::function<void()> bulk_written_;
   std::map<GroupId, std::map<NodeId, Member>> members_;  // without this node
   std::map<NodeId, std::string> guests_;                 // connected nodes that no group names, but that are answered
@@ -165,6 +195,7 @@ class TcpHub final : public Transport, public std::enable_shared_from_this<TcpHu
   std::set<NodeId> unreachable_;  // to be reported; if not empty, a task for that is queued
   std::unique_ptr<net::Listener> listener_;
   std::vector<std::shared_ptr<TcpInbound>> inbound_;  // oldest first
+  std::uint64_t last_inbound_ = 0;                    // see InboundId
   TcpPeerStats others_;
   TcpStats totals_;
   bool stopped_ = false;

@@ -8,12 +8,13 @@
 
 namespace keel {
 
-TcpInbound::TcpInbound(TcpHub& hub, std::unique_ptr<net::Stream> accepted)
+TcpInbound::TcpInbound(TcpHub& hub, std::unique_ptr<net::Stream> accepted, std::uint64_t number)
     : TcpConnection(hub, std::move(accepted)),
+      number_(number),
       from_(stream().remote()),
       address_(from_.text()),
       host_(from_.host),
-      reader_(hub.has_other_groups() ? wire::cluster_of_sender : hub.options().self.cluster) {}
+      reader_(hub.has_other_groups() ? wire::cluster_of_sender : hub.options().self.cluster, hub.offers_undecoded()) {}
 
 void TcpInbound::start() {
   set_deadline();
@@ -114,10 +115,17 @@ void TcpInbound::on_bytes(std::size_t count) {
     }
     ++hub_.counters(peer_).received_messages;
     identify(message);
-    if (!is_stray_ || hub_.is_attached(message.group)) hub_.deliver(std::move(message));
+    if (!is_stray_ || hub_.is_attached(message.group))
+      reader_.decodes_only_heads() ? offer(message) : hub_.deliver(std::move(message));
     if (is_closed()) return;
   }
   receive();
+}
+
+void TcpInbound::offer(PeerMessage& head) {
+  if (hub_.offer({head, reader_.bytes(), {peer_, number_}})) return;
+  const auto completed = reader_.complete();
+  completed ? hub_.deliver(std::move(head)) : malformed(completed.error());
 }
 
 void TcpInbound::identify(const PeerMessage& message) {

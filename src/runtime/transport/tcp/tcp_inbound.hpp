@@ -10,9 +10,12 @@ namespace keel {
 // An accepted connection, on which this node receives.
 class TcpInbound final : public TcpConnection {
  public:
-  TcpInbound(TcpHub& hub, std::unique_ptr<net::Stream> accepted);
+  TcpInbound(TcpHub& hub, std::unique_ptr<net::Stream> accepted, std::uint64_t number);
 
   void start();
+  [[nodiscard]] std::uint64_t number() const { return number_; }
+  // Logs and counts the error, and closes the connection.
+  void malformed(const Error& error);
   // Closes the connection if PeerGuard::keep refuses it.
   void recheck();
   // The peer's id; `nobody` until the handshake is done.
@@ -47,9 +50,10 @@ class TcpInbound final : public TcpConnection {
   void receive();
   void on_bytes(std::size_t count);
   void identify(const PeerMessage& message);
-  void malformed(const Error& error);
+  void offer(PeerMessage& head);
   [[nodiscard]] std::string who() const;
 
+  const std::uint64_t number_;
   net::Address from_;    // numeric address of the peer
   std::string address_;  // `from_` as text
   std::string host_;     // without the port, which changes; identifies unknown peers

@@ -182,11 +182,15 @@ void TcpLink::renew() {
   dial();
 }
 
+bool TcpLink::has_room() const {
+  const auto& options = hub_.options();
+  return connection_ != nullptr && queued_messages_ < options.max_queued_messages &&
+         queue_.size() < options.max_queued_bytes;
+}
+
 template <class... Parts>
 void TcpLink::enqueue(const Parts&... message) {
-  const auto& options = hub_.options();
-  if (connection_ == nullptr || queued_messages_ >= options.max_queued_messages ||
-      queue_.size() >= options.max_queued_bytes) {
+  if (!has_room()) {
     ++peer_.counters().dropped_messages;
     return drop_queue();
   }
@@ -202,6 +206,15 @@ void TcpLink::enqueue(const Parts&... message) {
 void TcpLink::send(const PeerMessage& message) { enqueue(message); }
 
 void TcpLink::send(const Message& message, const Sender& sender) { enqueue(message, sender); }
+
+void TcpLink::send_encoded(ByteView messages, std::size_t count) {
+  if (!has_room()) {
+    peer_.counters().dropped_messages += count;
+    return drop_queue();
+  }
+  wire::append_encoded(messages, queue_);
+  queued_messages_ += count;
+}
 
 void TcpLink::flush() {
   if (!up_ || writing_ || queue_.empty()) return;

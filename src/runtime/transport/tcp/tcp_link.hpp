@@ -41,6 +41,7 @@ class TcpLink {
   [[nodiscard]] bool is_encrypted() const { return up_ && uses_tls_; }
   void send(const PeerMessage& message);
   void send(const Message& message, const Sender& sender);
+  void send_encoded(ByteView messages, std::size_t count);
   void flush();
   [[nodiscard]] bool is_up() const { return up_; }
   // The bytes that wait for the next write.
@@ -66,6 +67,7 @@ class TcpLink {
   void trial_failed(RefusedCertificate which, const std::string& why);
 
  private:
+  [[nodiscard]] bool has_room() const;
   template <class... Parts>
   void enqueue(const Parts&... message);
   [[nodiscard]] bool is_outdated() const;

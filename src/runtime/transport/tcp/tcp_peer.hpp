@@ -48,6 +48,9 @@ class TcpPeer {
   // Queues the message, or drops it and reports the peer as unreachable.
   void send(const PeerMessage& message);
   void send(const Message& message, const Sender& sender);
+  void send_encoded(bool bulk, ByteView messages, std::size_t count) {
+    (bulk ? bulk_ : urgent_).send_encoded(messages, count);
+  }
   void flush();
   void redial();
   [[nodiscard]] std::size_t bulk_backlog() const { return bulk_.backlog(); }

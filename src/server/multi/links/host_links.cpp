@@ -11,14 +11,19 @@
 
 namespace keel::multi {
 
-std::size_t weight_of(const PeerMessage& message) {
+std::size_t weight_of(const Message& message) {
   std::size_t bytes = sizeof(PeerMessage);
-  if (const auto* raft = std::get_if<Message>(&message.body)) {
-    if (const auto* append = std::get_if<AppendRequest>(&raft->body)) {
-      for (const Entry& entry : append->entries)
-        bytes += Log::cost(entry);
-    }
-  } else if (const auto* forward = std::get_if<ForwardRequest>(&message.body)) {
+  if (const auto* append = std::get_if<AppendRequest>(&message.body)) {
+    for (const Entry& entry : append->entries)
+      bytes += Log::cost(entry);
+  }
+  return bytes;
+}
+
+std::size_t weight_of(const PeerMessage& message) {
+  if (const auto* raft = std::get_if<Message>(&message.body)) return weight_of(*raft);
+  std::size_t bytes = sizeof(PeerMessage);
+  if (const auto* forward = std::get_if<ForwardRequest>(&message.body)) {
     bytes += forward->command.size();
   } else if (const auto* snapshot = std::get_if<SnapshotPart>(&message.body)) {
     bytes += snapshot->bytes.size();
@@ -28,20 +33,29 @@ std::size_t weight_of(const PeerMessage& message) {
   return bytes;
 }
 
-void FairQueue::push(PeerMessage message) {
-  const auto [queue, is_new] = queues_.try_emplace(message.group);
-  if (is_new) turns_.push_back(message.group);
-  const std::size_t weight = weight_of(message);
+namespace {
+
+std::size_t weight_in_queue(const FairQueue::Item& item) {
+  const auto* message = std::get_if<PeerMessage>(&item);
+  return message != nullptr ? weight_of(*message) : sizeof(item) + std::get<std::vector<std::byte>>(item).size();
+}
+
+}  // namespace
+
+void FairQueue::push(GroupId group, Item message) {
+  const auto [queue, is_new] = queues_.try_emplace(group);
+  if (is_new) turns_.push_back(group);
+  const std::size_t weight = weight_in_queue(message);
   queue->second.bytes += weight;
   bytes_ += weight;
   queue->second.messages.push_back(std::move(message));
 }
 
-PeerMessage FairQueue::pop() {
+FairQueue::Item FairQueue::pop() {
   for (;; turns_.pop_front()) {
     const GroupId group = turns_.front();
     Queue& queue = queues_.at(group);
-    const std::size_t weight = weight_of(queue.messages.front());
+    const std::size_t weight = weight_in_queue(queue.messages.front());
     if (weight > queue.credit && turns_.size() > 1) {
       queue.credit += bytes_per_turn;
       turns_.push_back(group);
@@ -50,7 +64,7 @@ PeerMessage FairQueue::pop() {
     queue.credit -= std::min(queue.credit, weight);
     queue.bytes -= weight;
     bytes_ -= weight;
-    PeerMessage next = std::move(queue.messages.front());
+    Item next = std::move(queue.messages.front());
     queue.messages.pop_front();
     if (queue.messages.empty()) {
       queues_.erase(group);
@@ -168,14 +182,38 @@ void HostLinks::send(Message&& message, const Sender& sender) {
   waits ? enqueue(with_sender(std::move(message), sender)) : connections_->enqueue(message, sender);
 }
 
+// The messages that fit into the window stay together, and the others wait in the queues of their groups.
+void HostLinks::send(const EncodedMessages& messages) {
+  if (connections_ == nullptr || is_cut_off_) return;
+  const auto& [to, bulk, bytes, parts] = messages;
+  sent_messages_ += parts.size();
+  std::size_t room = bytes.size();
+  if (bulk) room = is_window_full(to) ? 0 : window_bytes - connections_->bulk_backlog(to);
+  std::size_t count = 0;
+  std::size_t size = 0;
+  while (count < parts.size() && size < room)
+    size += parts[count++].size;
+  if (count > 0) connections_->enqueue_encoded(to, bulk, ByteView(bytes).first(size), count);
+  for (const EncodedMessages::Part& part : std::span(parts).subspan(count)) {
+    const ByteView message = ByteView(bytes).subspan(size, part.size);
+    enqueue(to, part.group, std::vector(message.begin(), message.end()));
+    size += part.size;
+  }
+}
+
 bool HostLinks::is_window_full(NodeId host) const {
   return queues_.contains(host) || connections_->bulk_backlog(host) >= window_bytes;
 }
 
-// The group that loses its messages may be the sender, which is in the middle of its turn. So it is told later.
 void HostLinks::enqueue(PeerMessage message) {
-  FairQueue& queue = queues_[message.to];
-  queue.push(std::move(message));
+  const NodeId to = message.to;
+  const GroupId from = message.group;
+  enqueue(to, from, std::move(message));
+}
+
+// The group that loses its messages may be the sender, which is in the middle of its turn. So it is told later.
+void HostLinks::enqueue(NodeId to, GroupId from, FairQueue::Item message) {
+  queues_[to].push(from, std::move(message));
   std::size_t bytes = 0;
   for (const auto& [host, each] : queues_)
     bytes += each.bytes();
@@ -191,8 +229,12 @@ void HostLinks::enqueue(PeerMessage message) {
 void HostLinks::fill_windows() {
   for (auto each = queues_.begin(); each != queues_.end();) {
     auto& [host, queue] = *each;
-    while (!queue.empty() && connections_->bulk_backlog(host) < window_bytes)
-      connections_->enqueue(queue.pop());
+    while (!queue.empty() && connections_->bulk_backlog(host) < window_bytes) {
+      const FairQueue::Item next = queue.pop();
+      const auto* encoded = std::get_if<std::vector<std::byte>>(&next);
+      encoded != nullptr ? connections_->enqueue_encoded(host, true, *encoded, 1)
+                         : connections_->enqueue(std::get<PeerMessage>(next));
+    }
     each = queue.empty() ? queues_.erase(each) : std::next(each);
   }
 }
@@ -214,6 +256,16 @@ void HostLinks::receive(PeerMessage&& message) {
   if (carrier == nullptr) return;
   peers_[message.from].free_bytes = ~carrier->offset;
   if (auto beat = decode_record<Beat>(carrier->name.bytes())) take_beat(message.from, std::move(*beat));
+}
+
+bool HostLinks::take_undecoded(const UndecodedMessage& message) {
+  if (connections_ == nullptr || is_cut_off_ || message.head.group == group_of_beats) return false;
+  listener_.on_undecoded_message(message);
+  return true;
+}
+
+void HostLinks::report_malformed(InboundId connection, const Error& error) {
+  if (connections_ != nullptr) connections_->report_malformed(connection, error);
 }
 
 void HostLinks::take_beat(NodeId host, Beat beat) {

@@ -4,6 +4,8 @@
 #include <cstddef>
 #include <deque>
 #include <map>
+#include <variant>
+#include <vector>
 
 #include "keel/base/time.hpp"
 #include "keel/wire/peer_message.hpp"
@@ -15,6 +17,20 @@ namespace keel::multi {
 
 // The approximate size of a message in bytes, on the wire and in memory.
 [[nodiscard]] std::size_t weight_of(const PeerMessage& message);
+[[nodiscard]] std::size_t weight_of(const Message& message);
+
+// The messages that a loop has encoded for one connection.
+struct EncodedMessages {
+  struct Part {
+    GroupId group;
+    std::size_t size = 0;
+  };
+
+  NodeId to;
+  bool is_bulk = false;
+  std::vector<std::byte> bytes = {};
+  std::vector<Part> parts = {};  // one for each message
+};
 
 // The messages that wait for one connection, in a queue for each group. The groups take turns by bytes (deficit round
 // robin), so a message waits for one turn of each other group, however much those have to send.
@@ -22,9 +38,12 @@ class FairQueue {
  public:
   static constexpr std::size_t bytes_per_turn = 16u << 10;
 
-  void push(PeerMessage message);
+  // A message, or its encoding.
+  using Item = std::variant<PeerMessage, std::vector<std::byte>>;
+
+  void push(GroupId group, Item message);
   // `pop` and `drop_largest` require that the queue is not empty.
-  [[nodiscard]] PeerMessage pop();
+  [[nodiscard]] Item pop();
   // Drops the messages of the group that has the most bytes, and returns that group.
   GroupId drop_largest();
 
@@ -33,7 +52,7 @@ class FairQueue {
 
  private:
   struct Queue {
-    std::deque<PeerMessage> messages;
+    std::deque<Item> messages;
     std::size_t bytes = 0;
     std::size_t credit = bytes_per_turn;
   };
@@ -112,6 +131,7 @@ class HostLinks final : public GroupsReceiver {
    public:
     virtual ~Listener() = default;
     virtual void on_group_message(PeerMessage&& message) = 0;
+    virtual void on_undecoded_message(const UndecodedMessage& message) = 0;
     virtual void on_notes(NodeId host, const Beat& beat) = 0;
     virtual void on_lost_messages(NodeId host) = 0;
     virtual void on_dropped_queue(NodeId host, GroupId group) = 0;
@@ -161,6 +181,7 @@ class HostLinks final : public GroupsReceiver {
 
   void send(PeerMessage&& message);
   void send(Message&& message, const Sender& sender);
+  void send(const EncodedMessages& messages);
   // Sends the queued messages, after the turns of all groups that are ready now.
   void flush();
   // The number of messages sent to other hosts since the start, including beats.
@@ -168,6 +189,8 @@ class HostLinks final : public GroupsReceiver {
   [[nodiscard]] std::uint64_t dropped_queues() const { return dropped_queues_; }
 
   void receive(PeerMessage&& message) override;
+  [[nodiscard]] bool take_undecoded(const UndecodedMessage& message) override;
+  void report_malformed(InboundId connection, const Error& error);
   void on_unreachable(NodeId peer) override;
   void on_stopped(NodeId peer) override;
 
@@ -175,6 +198,7 @@ class HostLinks final : public GroupsReceiver {
   void take_beat(NodeId host, Beat beat);
   [[nodiscard]] bool is_window_full(NodeId host) const;
   void enqueue(PeerMessage message);
+  void enqueue(NodeId to, GroupId from, FairQueue::Item message);
   void fill_windows();
 
   Executor& executor_;

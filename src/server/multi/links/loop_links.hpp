@@ -3,6 +3,7 @@
 #include <map>
 
 #include "keel/port/transport.hpp"
+#include "keel/wire/codec.hpp"
 #include "node/state/shared_parts.hpp"
 #include "server/multi/links/host_links.hpp"
 #include "server/multi/replicas/channel.hpp"
@@ -55,12 +56,17 @@ class LoopLinks final : public Transport, public SharedTransport {
   void flush() override;
 
  private:
+  template <class AnyMessage, class... Rest>
+  [[nodiscard, gnu::noinline]] bool send_encoded(const AnyMessage& message, const Rest&... rest);
+  void send_as_task(PeerMessage message);
+
   const NodeId self_;
   Channel& to_host_;
   HostLinks& links_;  // only for tasks in the channel, and for `clock`
   PeerStates peers_;
   bool has_full_peer_ = false;
   std::map<GroupId, TransportReceiver*> receivers_;
+  wire::Encoded scratch_;  // empty between calls
 };
 
 }  // namespace keel::multi

@@ -2,13 +2,15 @@
 
 #include <algorithm>
 
+#include "core/raft/only_entries.hpp"
 #include "runtime/port/function_source.hpp"
 
 namespace keel::multi {
 
 GroupStores::GroupStores(shared::SharedLog& shared, GroupId group, bool is_bridged)
-    : log(shared, group), snapshots(shared, group), is_new(log.stats().last == Index()) {
-  if (is_bridged) contents = std::make_unique<Contents>(Contents{log.open(), snapshots.open(), log.stats()});
+    : whole_log(shared), log(shared, group), snapshots(shared, group), is_new(log.stats().last == Index()) {
+  if (is_bridged)
+    contents = std::make_unique<Contents>(Contents{log.open(), snapshots.open(), log.stats(), shared.carrier_bytes()});
 }
 
 void GroupStores::close() {
@@ -40,23 +42,101 @@ std::unique_ptr<SnapshotSource> make_bridged_source(Bridge& bridge, std::weak_pt
   });
 }
 
+// The parcel with the appends of a loop's groups. It returns to the loop when all of them are durable.
+class BridgedLog::Appends {
+ public:
+  Appends(Bridge& bridge, SpaceLedger& ledger) : bridge_(bridge), reserved_(ledger.reserve_entries()) {}
+
+  void add(const std::shared_ptr<GroupStores>& stores, shared::PackedRun&& run, Completion<void>&& done) {
+    // The first append waits for the last, and the space of all counts twice during `unpack`.
+    constexpr std::size_t enough_bytes = 128u << 10;
+    reserved_.set(reserved_.bytes() + run.frames.size());
+    items_.push_back({stores, std::move(run), std::move(done)});
+    if (reserved_.bytes() >= enough_bytes) bridge_.to_host.close_parcels();
+  }
+
+  void unpack() {
+    for (const Item& item : items_)
+      item.stores->log.prefetch();
+    shared::SharedLog* log = nullptr;
+    for (Item& item : items_) {
+      if (!item.stores->log.is_open()) continue;
+      item.log_bytes = item.stores->log.append_packed(std::move(item.run));
+      log = &item.stores->whole_log;
+    }
+    if (log == nullptr) return;
+    log->end_appends([log, &to_loop = bridge_.to_loop, items = std::move(items_)](const Result<void>& result) mutable {
+      to_loop.send(
+          [items = std::move(items), result, stats = log->stats()]() mutable { complete(items, result, stats); });
+    });
+  }
+
+ private:
+  struct Item {
+    std::shared_ptr<GroupStores> stores;
+    shared::PackedRun run;
+    Completion<void> done;
+    std::optional<std::uint64_t> log_bytes = {};  // of the group, after this append; empty if it was not written
+  };
+
+  static void complete(std::vector<Item>& items, const Result<void>& result, const LogStats& stats) {
+    const auto common = std::make_shared<const LogStats>(stats);
+    run_for_each(items, [&](Item& item) {
+      BridgedLog* const log = item.stores->bridged;
+      if (log == nullptr || !item.log_bytes) return;
+      log->bytes_ = *item.log_bytes;
+      log->common_ = common;
+      item.done(result);
+    });
+  }
+
+  Bridge& bridge_;
+  SpaceLedger::Reservation reserved_;
+  std::vector<Item> items_;
+};
+
 BridgedLog::BridgedLog(Bridge& bridge, SpaceLedger& ledger, std::shared_ptr<GroupStores> stores)
-    : bridge_(bridge), ledger_(ledger), stores_(std::move(stores)), stats_(stores_->contents->stats) {}
+    : bridge_(bridge),
+      ledger_(ledger),
+      stores_(std::move(stores)),
+      carrier_bytes_(stores_->contents->carrier_bytes),
+      first_(stores_->contents->stats.first),
+      last_(stores_->contents->stats.last),
+      bytes_(stores_->contents->stats.bytes),
+      common_(std::make_shared<const LogStats>(stores_->contents->stats)) {
+  stores_->bridged = this;
+}
+
+void BridgedLog::write(WriteBatch batch, Completion<void> done) {
+  if (has_only_entries(batch)) return append(batch.entries, held_.hold(std::move(done)));
+  write_as_task(std::move(batch), std::move(done));
+}
+
+void BridgedLog::append(std::span<const Entry> entries, Completion<void>&& done) {
+  if (auto run = shared::pack_run(entries, last_, carrier_bytes_)) {
+    last_ = run->entries.last;
+    return bridge_.to_host.parcel<Appends>(bridge_, ledger_).add(stores_, std::move(*run), std::move(done));
+  }
+  WriteBatch batch;
+  batch.entries.assign(entries.begin(), entries.end());
+  write_as_task(std::move(batch), std::move(done));
+}
 
 // The host closes the stores of a replica that it removes. A write that was on its way must not follow the removal.
-void BridgedLog::write(WriteBatch batch, Completion<void> done) {
+void BridgedLog::write_as_task(WriteBatch batch, Completion<void> done) {
   std::uint64_t bytes = 0;
   for (const Entry& entry : batch.entries)
     bytes += entry.payload.frame().size();
   SpaceLedger::Reservation reserved = ledger_.reserve_entries();
   reserved.set(bytes);
-  if (batch.reset_to) stats_.last = batch.reset_to->position.index;
-  if (batch.truncate_from) stats_.last = std::min(stats_.last, batch.truncate_from->previous());
-  stats_.last += batch.entries.size();
+  if (batch.reset_to) last_ = batch.reset_to->position.index;
+  if (batch.truncate_from) last_ = std::min(last_, batch.truncate_from->previous());
+  last_ += batch.entries.size();
   auto written = held_.hold<LogStats>(bridge_.to_loop, [this, done = std::move(done)](Result<LogStats> after) mutable {
     if (after) {
-      after->last = stats_.last;
-      stats_ = *after;
+      first_ = after->first;
+      bytes_ = after->bytes;
+      common_ = std::make_shared<const LogStats>(*after);
     }
     done(after ? Result<void>() : std::unexpected(std::move(after).error()));
   });
@@ -86,12 +166,16 @@ void BridgedLog::replace(Entry entry, Completion<void> done) {
 }
 
 LogStats BridgedLog::stats() const {
-  LogStats stats = stats_;
+  LogStats stats = *common_;
+  stats.first = first_;
+  stats.last = last_;
+  stats.bytes = bytes_;
   stats.room = stats.room_from_keel = stats.left = stats.free_bytes = ledger_.reported_bytes();
   return stats;
 }
 
 void BridgedLog::close() {
+  stores_->bridged = nullptr;
   held_.clear();
   bridge_.to_host.send([stores = stores_] { stores->log.close(); });
 }

@@ -1,7 +1,5 @@
 #include "server/multi/replicas/channel.hpp"
 
-#include <exception>
-
 namespace keel::multi {
 
 void Channel::add(Task task) {
@@ -10,20 +8,13 @@ void Channel::add(Task task) {
 }
 
 void Channel::flush() {
+  close_parcels();
   if (!batch_.empty()) post_batch(to_, std::exchange(batch_, {}));
 }
 
 void post_batch(Executor& to, std::vector<Task> batch) {
   to.post([tasks = std::move(batch)]() mutable {
-    std::exception_ptr thrown;
-    for (Task& task : tasks) {
-      try {
-        std::exchange(task, nullptr)();
-      } catch (...) {
-        thrown = std::current_exception();
-      }
-    }
-    if (thrown) std::rethrow_exception(thrown);
+    run_for_each(tasks, [](Task& task) { std::exchange(task, nullptr)(); });
   });
 }
 

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <exception>
 #include <list>
 #include <memory>
 #include <utility>
@@ -8,6 +9,20 @@
 #include "keel/port/executor.hpp"
 
 namespace keel::multi {
+
+// Calls `call` for each item, even if a user's callback throws. The last exception is thrown again at the end.
+template <class Items, class Call>
+void run_for_each(Items& items, Call call) {
+  std::exception_ptr thrown;
+  for (auto& item : items) {
+    try {
+      call(item);
+    } catch (...) {
+      thrown = std::current_exception();
+    }
+  }
+  if (thrown) std::rethrow_exception(thrown);
+}
 
 // Posts the tasks as one. If a user's callback throws, the remaining tasks still run.
 void post_batch(Executor& to, std::vector<Task> batch);
@@ -24,17 +39,40 @@ class Channel {
   template <class Call>
   void send(Call&& task) {
     if (is_direct()) return task();
+    close_parcels();
     add(std::forward<Call>(task));
   }
+  // A parcel is one task for many items, such as messages. This returns the open parcel of its type, or sends a new one
+  // that is made from `arguments`. The other executor calls its `unpack`. Add to it at once: `send` and `flush` close
+  // all parcels, so that no item overtakes a task. Items of different types are not ordered. Not for a direct channel.
+  template <class Parcel, class... Arguments>
+  [[nodiscard]] Parcel& parcel(Arguments&... arguments) {
+    static char type = 0;  // only its address counts
+    for (const OpenParcel& each : open_) {
+      if (each.type == &type) return *static_cast<Parcel*>(each.parcel);
+    }
+    auto made = std::make_unique<Parcel>(arguments...);
+    Parcel& opened = *made;
+    add([made = std::move(made)] { made->unpack(); });
+    open_.push_back({&type, &opened});
+    return opened;
+  }
+  void close_parcels() { open_.clear(); }
   // Sends the batched tasks now, without waiting for the end of the round.
   void flush();
 
  private:
+  struct OpenParcel {
+    const void* type;
+    void* parcel;
+  };
+
   void add(Task task);
 
   Executor& from_;
   Executor& to_;
   std::vector<Task> batch_;
+  std::vector<OpenParcel> open_;  // owned by tasks in `batch_`
 };
 
 // The two channels between a host's own executor and the executor of one loop of groups.
@@ -48,18 +86,22 @@ struct Bridge {
 // Keeps completions on their loop while another thread works. They hold objects that no other thread may destroy.
 class HeldCompletions {
  public:
-  // A function for the other thread, which runs `done` on the loop unless this object was cleared or destroyed.
+  // A function for the loop, which runs `done` unless this object was cleared or destroyed. Any thread may destroy it.
+  template <class T>
+  [[nodiscard]] auto hold(Completion<T> done) {
+    const auto kept = std::make_shared<Completion<T>>(std::move(done));
+    return [this, weak = std::weak_ptr(kept), place = held_.insert(held_.end(), kept)](Result<T> result) {
+      const auto waiting = weak.lock();
+      if (waiting == nullptr) return;
+      held_.erase(place);
+      if (*waiting) (*waiting)(std::move(result));
+    };
+  }
+  // The same for the other thread to call.
   template <class T, class Sender>
   [[nodiscard]] auto hold(Sender& to_loop, Completion<T> done) {
-    const auto kept = std::make_shared<Completion<T>>(std::move(done));
-    const auto place = held_.insert(held_.end(), kept);
-    return [this, &to_loop, weak = std::weak_ptr(kept), place](Result<T> result) {
-      to_loop.send([this, weak, place, result = std::move(result)]() mutable {
-        const auto waiting = weak.lock();
-        if (waiting == nullptr) return;
-        held_.erase(place);
-        if (*waiting) (*waiting)(std::move(result));
-      });
+    return [&to_loop, held = hold<T>(std::move(done))](Result<T> result) {
+      to_loop.send([held, result = std::move(result)]() mutable { held(std::move(result)); });
     };
   }
   // A completion's destructor may call this object.

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "keel/base/assert.hpp"
 #include "server/multi/space/memory_budget.hpp"
 
 namespace keel::multi {
@@ -41,14 +42,17 @@ std::shared_ptr<HostedGroup> Loops::add(Label label, std::shared_ptr<GroupStores
 }
 
 void Loops::deliver(PeerMessage&& message) {
-  Lane& lane = lane_of(message.group);
-  if (lane.bridge.to_loop.is_direct()) return lane.loop.on_group_message(std::move(message));
-  if (lane.waiting_bytes <= max_waiting_bytes_) deliver_across(lane, std::move(message));
+  KEEL_ASSERT(!are_bridged(), "a loop on another thread decodes its own messages");
+  lanes_.front().loop.on_group_message(std::move(message));
 }
 
-void Loops::deliver_across(Lane& lane, PeerMessage&& message) {
-  if (lane.open_ticks > 0) lane.waiting_bytes += weight_of(message);
-  tell(lane, [message = std::move(message)](GroupLoop& loop) mutable { loop.on_group_message(std::move(message)); });
+void Loops::deliver(const UndecodedMessage& message) {
+  Lane& lane = lane_of(message.head.group);
+  if (lane.waiting_bytes > max_waiting_bytes_) return;
+  // A message may have a parcel to itself.
+  if (lane.open_ticks > 0) lane.waiting_bytes += message.bytes.size + sizeof(IncomingMessages) + sizeof(message);
+  lane.bridge.to_loop.parcel<IncomingMessages>(lane.loop, lane.bridge.to_host, links_)
+      .add(lane.copier.keep(message.bytes), message.connection);
 }
 
 void Loops::deliver_notes(NodeId host, const Beat& beat) {

@@ -4,6 +4,7 @@
 #include <span>
 
 #include "server/multi/replicas/group_loop.hpp"
+#include "server/multi/replicas/incoming_messages.hpp"
 
 namespace keel::multi {
 
@@ -43,7 +44,9 @@ class Loops {
   template <class T, class Call>
   void ask(GroupId group, Call call, Completion<T> done);
 
+  // Bridged loops take only undecoded messages, and the host's own executor only decoded ones.
   void deliver(PeerMessage&& message);
+  void deliver(const UndecodedMessage& message);
   void deliver_notes(NodeId host, const Beat& beat);
   // Call once per heartbeat interval.
   void tick(bool is_draining);
@@ -80,6 +83,7 @@ class Loops {
 
     Bridge bridge;
     GroupLoop loop;  // apart from what any thread may call, only for tasks on the bridge
+    MessageCopier copier = {};
     GroupLoop::Totals totals = {};
     GroupLoop::Unfit unfit = {};
     GroupRecipeMetrics recipes = {};
@@ -95,7 +99,6 @@ class Loops {
   [[nodiscard]] std::size_t place_of(GroupId group) const;
   [[nodiscard]] Lane& lane_of(GroupId group) { return lanes_[place_of(group)]; }
   [[nodiscard]] bool is_stalled(const Lane& lane) const { return lane.open_ticks > patience_; }
-  [[gnu::noinline]] void deliver_across(Lane& lane, PeerMessage&& message);
   void end_surveys();
 
   HostLinks& links_;

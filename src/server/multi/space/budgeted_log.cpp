@@ -117,13 +117,8 @@ void BudgetedLog::write(WriteBatch batch, Completion<void> done) {
 }
 
 void BudgetedLog::append(std::span<const Entry> entries, Completion<void>&& done) {
-  if (direct_ == nullptr) {
-    WriteBatch batch;
-    batch.entries.assign(entries.begin(), entries.end());
-    return write(std::move(batch), std::move(done));
-  }
   written_until_ += entries.size();
-  direct_->append(entries, std::move(done));
+  direct_ != nullptr ? direct_->append(entries, std::move(done)) : bridged_->append(entries, std::move(done));
   reserved_.release(size_of_frames(entries));
   end_turn();
 }

@@ -111,6 +111,7 @@ class BudgetedLog final : public LogStore, public SharedLogStore, public SharedS
 
   LogStore& log_;
   shared::GroupLog* const direct_ = dynamic_cast<shared::GroupLog*>(&log_);  // null if the log is on another thread
+  BridgedLog* const bridged_ = dynamic_cast<BridgedLog*>(&log_);             // null otherwise
   SpaceLedger& ledger_;
   PeerSpace& peers_;
   const bool has_state_on_disk_;

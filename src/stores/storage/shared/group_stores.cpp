@@ -30,18 +30,19 @@ void GroupLog::write(WriteBatch batch, Completion<void> done) {
 }
 
 void GroupLog::append(std::span<const Entry> entries, Completion<void>&& done) {
-  std::size_t bytes = 0;
-  bool is_usual = true;
-  Index last = group_.last();
-  for (const Entry& entry : entries) {
-    bytes += entry.payload.frame().size();
-    is_usual = is_usual && entry.index == ++last && entry.term == entries.front().term && !is_configuration(entry.kind);
+  if (auto run = pack_run(entries, group_.last(), log_.carrier_bytes())) {
+    log_.append(id_, group_, std::move(*run));
+    return log_.end_appends(std::move(done), is_open_);
   }
-  if (is_usual && bytes <= log_.carrier_bytes())
-    return log_.append(id_, group_, entries, bytes, std::move(done), is_open_);
   WriteBatch batch;
   batch.entries.assign(entries.begin(), entries.end());
   write_change(std::move(batch), std::move(done));
+}
+
+std::uint64_t GroupLog::append_packed(PackedRun&& run) {
+  KEEL_ASSERT(run.entries.first == group_.last().next(), "appended entries directly follow the last one");
+  log_.append(id_, group_, std::move(run));
+  return group_.log_bytes();
 }
 
 void GroupLog::write_change(WriteBatch batch, Completion<void> done) {

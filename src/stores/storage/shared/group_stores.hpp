@@ -22,6 +22,12 @@ class GroupLog final : public LogStore {
   void write(WriteBatch batch, Completion<void> done) override;
   // As `write` of a batch that has only these entries, of which there must be at least one.
   void append(std::span<const Entry> entries, Completion<void>&& done);
+  // As SharedLog::append. Returns the new LogStats::bytes.
+  [[nodiscard]] std::uint64_t append_packed(PackedRun&& run);
+  // Asks the processor for the memory that an append will touch.
+  void prefetch() const {
+    if (is_open()) group_.prefetch();
+  }
   void read(IndexRange range, std::size_t max_bytes, Completion<std::vector<Entry>> done) override;
   [[nodiscard]] bool can_replace() const override { return true; }
   void replace(Entry entry, Completion<void> done) override;

@@ -19,6 +19,9 @@ class RunIndex {
     if (chunks_.empty() || chunks_.back().size() >= usual_chunk) add_chunk();
     chunks_.back().push_back(run);
   }
+  void prefetch_end() const {
+    if (!chunks_.empty()) __builtin_prefetch(&chunks_.back().back() + 1, 1);
+  }
   // The run must overlap no other.
   void insert(const PlacedRun& run);
   // Removes the runs that overlap `range`, and returns them.

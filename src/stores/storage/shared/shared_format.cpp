@@ -8,10 +8,12 @@
 
 #include "core/base/try.hpp"
 #include "core/raft/bytes.hpp"
+#include "core/wire/arena.hpp"
 #include "core/wire/fields.hpp"
 #include "keel/port/disk.hpp"
 #include "keel/wire/frame.hpp"
 #include "stores/storage/fields.hpp"
+#include "stores/storage/log_base.hpp"
 #include "stores/storage/wal/wal_correct.hpp"
 
 namespace keel::shared {
@@ -96,6 +98,25 @@ Change take_change(ChangeReader& in) {
 }
 
 }  // namespace
+
+Payload join_frames(std::span<const Entry> entries, std::size_t bytes) {
+  Payload frames = wire::make_short_lived(bytes);
+  std::byte* end = frames.mutable_bytes().data();
+  for (const Entry& entry : entries)
+    end = std::copy_n(entry.payload.frame().data(), entry.payload.frame().size(), end);
+  return frames;
+}
+
+std::optional<PackedRun> pack_run(std::span<const Entry> entries, Index last, std::size_t max_bytes) {
+  const Entry& first = entries.front();
+  std::size_t bytes = 0;
+  for (const Entry& entry : entries) {
+    if (entry.index != ++last || entry.term != first.term || is_configuration(entry.kind)) return std::nullopt;
+    bytes += entry.payload.frame().size();
+  }
+  if (bytes > max_bytes) return std::nullopt;
+  return PackedRun{first.term, {first.index, last}, join_frames(entries, bytes)};
+}
 
 void encode(const Change& change, std::vector<std::byte>& out) {
   const std::size_t mask_at = out.size() + sizeof(std::uint64_t);

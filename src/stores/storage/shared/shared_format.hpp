@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <span>
 #include <vector>
 
 #include "keel/port/snapshot_store.hpp"
@@ -70,6 +71,19 @@ struct Append {
   Term term;
   PlacedRun run;
 };
+
+// The entries of an Append, as the payload of their carrier.
+struct PackedRun {
+  Term term;
+  IndexRange entries;
+  Payload frames;
+};
+
+// Copies the entries' frames, which have `bytes` together, into the payload of a carrier.
+[[nodiscard]] Payload join_frames(std::span<const Entry> entries, std::size_t bytes);
+// Empty unless the entries follow `last`, have one term and no configuration, and fit into `max_bytes`. There must be
+// at least one.
+[[nodiscard]] std::optional<PackedRun> pack_run(std::span<const Entry> entries, Index last, std::size_t max_bytes);
 
 struct Head {
   Index first;  // the first entry of the batch

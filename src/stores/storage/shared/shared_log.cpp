@@ -4,7 +4,6 @@
 
 #include <fmt/format.h>
 
-#include "core/wire/arena.hpp"
 #include "keel/base/assert.hpp"
 #include "keel/raft/options.hpp"
 #include "keel/wire/frame.hpp"
@@ -137,7 +136,7 @@ void SharedLog::relabel(GroupId group, std::vector<std::byte> label, Completion<
 SharedLog::Batch& SharedLog::open_batch() {
   if (!waiting_.empty() && waiting_.back().head.at == Index()) return waiting_.back();
   Batch& batch = waiting_.emplace_back(Batch{.head = {.first = next_, .at = {}}});
-  batch.carriers.reserve(last_waiters_ + 2);
+  batch.carriers.reserve(last_carriers_ + 2);
   batch.waiters.reserve(last_waiters_);
   batch.changes.reserve(last_changes_);
   return batch;
@@ -160,14 +159,6 @@ Place SharedLog::carry(Payload bytes) {
   return place;
 }
 
-PlacedRun SharedLog::carry_run(std::span<const Entry> entries, std::size_t bytes) {
-  Payload frames = wire::make_short_lived(bytes);
-  std::byte* end = frames.mutable_bytes().data();
-  for (const Entry& entry : entries)
-    end = std::copy_n(entry.payload.frame().data(), entry.payload.frame().size(), end);
-  return {{entries.front().index, entries.back().index}, carry(std::move(frames))};
-}
-
 void SharedLog::carry(std::span<const Entry> entries, Change& change) {
   while (!entries.empty()) {
     std::size_t count = 0;
@@ -175,7 +166,8 @@ void SharedLog::carry(std::span<const Entry> entries, Change& change) {
     for (; count < entries.size() && (count == 0 || size + entries[count].payload.frame().size() <= carrier_bytes());
          ++count)
       size += entries[count].payload.frame().size();
-    change.runs.push_back(carry_run(entries.first(count), size));
+    change.runs.push_back(
+        {{entries.front().index, entries[count - 1].index}, carry(join_frames(entries.first(count), size))});
     entries = entries.subspan(count);
   }
 }
@@ -212,27 +204,34 @@ void SharedLog::change(const Change& change, Completion<void> done, std::shared_
   cleaning_.follow_large_carriers(change, group);
   if (!change.runs.empty() || !change.pieces.empty()) update_ledger();
   batch.has_promise = batch.has_promise || change.hard_state || change.notes || change.label;
-  end_change(batch, std::move(done), std::move(is_wanted));
+  seal_if_full(batch);
+  end_change(std::move(done), std::move(is_wanted));
 }
 
-void SharedLog::append(GroupId id, StoredGroup& group, std::span<const Entry> entries, std::size_t bytes,
-                       Completion<void>&& done, std::shared_ptr<const bool> is_wanted) {
-  const Append append{id, entries.front().term, carry_run(entries, bytes)};
+void SharedLog::append(GroupId id, StoredGroup& group, PackedRun&& run) {
+  const Append append{id, run.term, {run.entries, carry(std::move(run.frames))}};
   Batch& batch = waiting_.back();
   encode(append, batch.changes);
   const std::uint64_t before = group.log_bytes();
   group.apply(append);
   live_bytes_ += group.log_bytes() - before;
-  if (is_large_carrier(bytes, segment_bytes_)) cleaning_.find_large_carriers(id, group);
-  update_ledger();
-  end_change(batch, std::move(done), std::move(is_wanted));
+  if (is_large_carrier(append.run.place.bytes, segment_bytes_)) cleaning_.find_large_carriers(id, group);
+  seal_if_full(batch);
 }
 
-void SharedLog::end_change(Batch& batch, Completion<void>&& done, std::shared_ptr<const bool> is_wanted) {
-  if (done) batch.waiters.emplace_back(std::move(done), std::move(is_wanted));
+void SharedLog::end_appends(Completion<void>&& done, std::shared_ptr<const bool> is_wanted) {
+  update_ledger();
+  end_change(std::move(done), std::move(is_wanted));
+}
+
+void SharedLog::seal_if_full(const Batch& batch) {
   // Small batches of the cleaner leave less of each segment empty.
   const std::uint64_t enough = std::min(largest_batch, segment_bytes_ / (cleaner_ == nullptr ? 8 : 32));
   if (batch.bytes + 2 * batch.changes.size() >= enough) seal();
+}
+
+void SharedLog::end_change(Completion<void>&& done, std::shared_ptr<const bool>&& is_wanted) {
+  if (done) waiting_.back().waiters.emplace_back(std::move(done), std::move(is_wanted));
   write_soon();
 }
 
@@ -258,6 +257,7 @@ void SharedLog::write_next() {
   is_writing_ = true;
   writing_ = std::move(batch.waiters);
   last_waiters_ = writing_.size();
+  last_carriers_ = batch.carriers.size();
   last_changes_ = batch.changes.size();
 
   const Index at = batch.head.at;

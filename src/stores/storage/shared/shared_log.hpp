@@ -80,10 +80,10 @@ class SharedLog : public std::enable_shared_from_this<SharedLog> {
   void rewrite_run(GroupId group, Index first, Index carrier, ByteView bytes);
   // `done` runs when the change is durable, unless `is_wanted` is false by then. Both may be empty. An error is final.
   void change(const Change& change, Completion<void> done, std::shared_ptr<const bool> is_wanted = {});
-  // A faster `carry` and `change` for entries of one term that follow the last entry of `group`, which is `stored(id)`.
-  // None may be a configuration. `bytes` is the size of their frames, and at most `carrier_bytes`.
-  void append(GroupId id, StoredGroup& group, std::span<const Entry> entries, std::size_t bytes,
-              Completion<void>&& done, std::shared_ptr<const bool> is_wanted);
+  // A faster `carry` and `change` for a run that follows the last entry of `group`, which is `stored(id)`. After one or
+  // more of these, call `end_appends` in the same task. Its arguments are those of `change`, and serve all the runs.
+  void append(GroupId id, StoredGroup& group, PackedRun&& run);
+  void end_appends(Completion<void>&& done, std::shared_ptr<const bool> is_wanted = {});
   [[nodiscard]] StoredGroup& stored(GroupId group) { return groups_.at(group); }
   // `done` runs when all changes so far are durable.
   void when_durable(Completion<void> done);
@@ -140,8 +140,8 @@ class SharedLog : public std::enable_shared_from_this<SharedLog> {
   void restore_if_damaged(Index carrier, Result<std::vector<Entry>> found, Completion<std::vector<Entry>> done);
   Batch& open_batch();
   void seal();
-  [[nodiscard]] PlacedRun carry_run(std::span<const Entry> entries, std::size_t bytes);
-  void end_change(Batch& batch, Completion<void>&& done, std::shared_ptr<const bool> is_wanted);
+  void seal_if_full(const Batch& batch);
+  void end_change(Completion<void>&& done, std::shared_ptr<const bool>&& is_wanted);
   void complete(std::vector<Waiter> waiters, const Result<void>& result) const;
   [[nodiscard]] Entry framed(Index index, EntryKind kind, Payload bytes) const;
   void write_soon();
@@ -176,8 +176,9 @@ class SharedLog : public std::enable_shared_from_this<SharedLog> {
   std::deque<Batch> waiting_;  // only the last batch may be open, which means that its head has no index yet
   std::uint64_t waiting_bytes_ = 0;
   std::vector<Waiter> writing_;
-  std::size_t last_waiters_ = 0;  // the size of the last batch that was written; the next one will be similar
-  std::size_t last_changes_ = 0;  // likewise, in bytes
+  std::size_t last_waiters_ = 0;   // the size of the last batch that was written; the next one will be similar
+  std::size_t last_carriers_ = 0;  // likewise
+  std::size_t last_changes_ = 0;   // likewise, in bytes
   SmallCarrierCache small_{log_, executor_};
   std::shared_ptr<LogCleaner> cleaner_;
   std::vector<Loss> losses_;

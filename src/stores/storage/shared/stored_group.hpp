@@ -20,6 +20,10 @@ class StoredGroup {
   void apply(const Change& change, Index batch, std::size_t size);
   // The same as `apply` of the Change that `append` stands for, in a group that has been replayed to its end.
   void apply(const Append& append);
+  void prefetch() const {
+    __builtin_prefetch(terms_.data());
+    runs_.prefetch_end();
+  }
   void cast_doubt() { has_doubt_ = true; }
   // Forgets the pieces of snapshots that were never completed.
   void drop_unfinished();

@@ -1,7 +1,12 @@
 // The stores of a group that runs on another thread than the shared log.
+#include <deque>
+#include <stdexcept>
+#include <string>
+
 #include "../../stores/shared/shared_disk.hpp"
 #include "keel/conformance/log_store.hpp"
 #include "keel/conformance/snapshot_store.hpp"
+#include "keel/wire/frame.hpp"
 #include "server/multi/replicas/bridged_stores.hpp"
 
 namespace keel::conformance {
@@ -59,6 +64,52 @@ struct AcrossBridge {
   multi::SpaceLedger ledger{1u << 20};
   std::shared_ptr<multi::GroupStores> stores;
 };
+
+// Three groups have each appended an entry in the same round of their loop.
+class BridgedAppends : public testing::Test, protected AcrossBridge<LogStore> {
+ protected:
+  void SetUp() override {
+    ASSERT_TRUE(shared.open());
+    for (std::uint64_t id = 1; id <= 3; ++id) {
+      shared.log->begin_group(GroupId(id), {});
+      parts.push_back(std::make_shared<multi::GroupStores>(*shared.log, GroupId(id), true));
+      Entry entry{Index(1), Term(1), EntryKind::command, {}};
+      wire::frame(entry, ClusterId(1), GroupId(id));
+      logs.emplace_back(bridge, ledger, parts.back()).append({&entry, 1}, [this, id](const Result<void>& result) {
+        if (result) acknowledged += std::to_string(id);
+        if (id == throwing) throw std::runtime_error("planned by the test");
+      });
+    }
+  }
+  void run_to_first_answer() {
+    EXPECT_TRUE(run_until([this] { return !acknowledged.empty(); }));
+  }
+
+  std::deque<std::shared_ptr<multi::GroupStores>> parts;
+  std::deque<multi::BridgedLog> logs;
+  std::string acknowledged;
+  std::uint64_t throwing = 0;
+};
+
+TEST_F(BridgedAppends, LeaveOutAGroupThatTheHostHasClosed) {
+  parts[2]->close();
+  run_to_first_answer();
+  EXPECT_EQ(acknowledged, "12");
+  EXPECT_EQ(shared.log->stored(GroupId(3)).last(), Index());
+  EXPECT_EQ(logs[0].stats().bytes, parts[0]->log.stats().bytes);
+}
+
+TEST_F(BridgedAppends, DoNotAnswerAGroupThatItsLoopHasClosed) {
+  logs[0].close();
+  run_to_first_answer();
+  EXPECT_EQ(acknowledged, "23");
+}
+
+TEST_F(BridgedAppends, AreAllAnsweredThoughACallbackThrows) {
+  throwing = 1;
+  EXPECT_THROW(run_to_first_answer(), std::runtime_error);
+  EXPECT_EQ(acknowledged, "123");
+}
 
 }  // namespace
 

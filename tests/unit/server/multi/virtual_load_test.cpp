@@ -1,4 +1,5 @@
 // What busy groups leave for the others, and what more hosts cost.
+#include "keel/wire/frame.hpp"
 #include "seeds.hpp"
 #include "server/multi/links/host_links.hpp"
 #include "virtual_hosts.hpp"
@@ -14,13 +15,13 @@ PeerMessage bytes_of_group(std::uint64_t group, std::size_t size, std::uint64_t 
 TEST(FairQueue, GivesGroupsEqualBytesAndKeepsTheOrderOfEach) {
   multi::FairQueue queue;
   for (std::uint64_t tag = 0; tag < 20; ++tag)
-    queue.push(bytes_of_group(1, 100'000, tag));
+    queue.push(GroupId(1), bytes_of_group(1, 100'000, tag));
   for (std::uint64_t tag = 0; tag < 2000; ++tag)
-    queue.push(bytes_of_group(2, 1000, tag));
+    queue.push(GroupId(2), bytes_of_group(2, 1000, tag));
   std::array<std::uint64_t, 2> tags{};
   std::array<double, 2> bytes{};
   while (tags[0] < 20) {
-    const PeerMessage next = queue.pop();
+    const PeerMessage next = std::get<PeerMessage>(queue.pop());
     const std::size_t place = next.group.value() - 1;
     ASSERT_EQ(std::get<ForwardRequest>(next.body).tag, tags.at(place)++);
     bytes.at(place) += static_cast<double>(multi::weight_of(next));
@@ -30,12 +31,12 @@ TEST(FairQueue, GivesGroupsEqualBytesAndKeepsTheOrderOfEach) {
 
 TEST(FairQueue, DropsOnlyTheLargestQueue) {
   multi::FairQueue queue;
-  queue.push(bytes_of_group(1, 10));
-  queue.push(bytes_of_group(2, 5000));
-  queue.push(bytes_of_group(1, 10));
+  queue.push(GroupId(1), bytes_of_group(1, 10));
+  queue.push(GroupId(2), bytes_of_group(2, 5000));
+  queue.push(GroupId(1), bytes_of_group(1, 10));
   EXPECT_EQ(queue.drop_largest(), GroupId(2));
-  EXPECT_EQ(queue.pop().group, GroupId(1));
-  EXPECT_EQ(queue.pop().group, GroupId(1));
+  EXPECT_EQ(std::get<PeerMessage>(queue.pop()).group, GroupId(1));
+  EXPECT_EQ(std::get<PeerMessage>(queue.pop()).group, GroupId(1));
   EXPECT_TRUE(queue.empty());
   EXPECT_EQ(queue.bytes(), 0u);
 }
@@ -93,6 +94,34 @@ TEST_P(GroupLoad, TooManyWaitingMessagesCostOnlyTheLargestQueuesAndNoCommand) {
   EXPECT_GT(host(1).parts().links.dropped_queues(), 0u);
   EXPECT_LT(latency(), 8 * alone);
   EXPECT_TRUE(run_until([&] { return open_ == 0; }));
+}
+
+// Loops encode the small commands, and hand over the large ones as they are.
+TEST_P(GroupLoad, ForwardedCommandsOfAllSizesKeepTheirOrderBeyondAFullWindow) {
+  begin(1);
+  (void)latency();
+  int answered = 0;
+  for (int count = 1; count <= 80; ++count) {
+    const std::string command = "b" + std::string(count % 40 == 4 ? 20'000 : 10'000, ' ');
+    begin_add(2, 1, command, 500ms, [&, count](const Result<std::string>& reply) {
+      EXPECT_EQ(reply.value_or("none"), std::to_string(count));
+      ++answered;
+    });
+  }
+  EXPECT_TRUE(run_until([&] { return answered == 80; }));
+}
+
+TEST_P(GroupLoad, AnEntryThatIsDamagedOnItsWayClosesTheConnection) {
+  begin(1);
+  Entry entry{Index(1), Term(1), EntryKind::command, Payload::copy_of(multi::bytes_in("command"))};
+  wire::frame(entry, ClusterId(), GroupId(1));
+  entry.payload.mutable_bytes().front() ^= std::byte{1};
+  AppendRequest append;
+  append.entries.push_back(entry);
+  host(1).parts().links.send(Message{GroupId(1), NodeId(1), NodeId(2), Term(1), append}, Sender());
+  run_for(200ms);
+  EXPECT_THAT(log, testing::ContainsRegex("closed the connection from node 1 .*payload checksum mismatch"));
+  EXPECT_EQ(add(1, 1, "a"), "1");
 }
 
 INSTANTIATE_TEST_SUITE_P(Threads, GroupLoad, one_thread_and_three);
