@@ -171,7 +171,7 @@ struct Jobs {
   // background/: checks and timers.
   Scrubber scrubber{{node, pilot.log, state, snapshot_set, repair, restorer}};
   Checker checker{{node, metadata, messenger, digester, reports, founding, state, snapshot_set, space, versions,
-                   digests, proposer, applier, progress, proof, turns}};
+                   digests, proposer, applier, progress, proof, turns, snapshotter}};
   TimerTrigger timer_trigger{{node, timed, clock, applier, state, space, proposer, versions}};
 
   // io/: input and output.

@@ -123,6 +123,7 @@ bool Checker::needs_check() {
   if (node.now() < schedule_.retry_at() || !is_check_wanted(raft.log().last().index)) return false;
   const Index last = last_check();
   if (digester.is_busy() || !proof.is_steady() || !space.fits(SpaceUse::command)) return false;
+  if (!digester.has_own_digest() && snapshotter.end_rests()) return false;
   return last != schedule_.appended_in(raft.term()) || last == Index() ||
          results_.is_settled(last, checked_members()) || node.now() >= patience_ends_at();
 }
@@ -134,6 +135,7 @@ bool Checker::waits_for_snapshot() {
   const bool is_in_use = snapshot_set.is_saving() && !digester.has_own_digest() && has_level_two(raft);
   const bool may_block = !digester.has_own_digest() || turns.is_slow(digester.cost().blocking);
   if (!is_in_use && (!may_block || turns.may_pause())) return false;
+  if (is_in_use) snapshotter.end_rests();
   if (!waits_until_) {
     waits_until_ = node.now() + raft.options().election_timeout / 2;
     waits_after_ = applier.position();

@@ -118,6 +118,7 @@ struct CheckerNeeds {
   const ProgressWatch& progress;
   StateProof& proof;
   SaveTurns& turns;
+  Snapshotter& snapshotter;
   Raft& raft = node.raft();
   const NodeOptions& options = node.options();
 };

@@ -55,6 +55,7 @@ void StateProof::run() {
   if (!is_on_ || state.is_broken()) return;
   follow_term();
   run_between_batches();
+  if (is_asked_ || successor_waits_at_ || attempts_left_ > 0) snapshotter.end_rests();
   answer_successor();
   conclude();
   seniority.tell_leader();
@@ -290,6 +291,7 @@ bool StateProof::compare_for_take_over() {
   const Duration cost = digest_cost().total;
   const bool is_slow = cost > (seniority.runs_other_release() ? slowest_digest_in_transfer * timeout : timeout / 4);
   if (!has_uncompared_commands() || is_slow || tried_at_ == applier.position() || raft.leader() == nobody) return true;
+  snapshotter.end_rests();
   if (!can_digest_now()) return false;
   if (std::exchange(asked_at_, applier.position()) != applier.position()) {
     const Duration time = (timeout / 2) + (digests_per_transfer * cost);

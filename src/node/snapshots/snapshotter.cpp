@@ -52,7 +52,7 @@ std::unexpected<Error> abandoned_for_leader() {
 void Snapshotter::run() {
   if (store == nullptr) return;
   found_busy_ = applier.is_applying();
-  if (const auto read = catching([this] { read_if_confirmed(); }); !read) {
+  if (const auto read = catching([this] { read_when_due(); }); !read) {
     if (auto waiting = take_waiting(reading_)) waiting(std::unexpected(read.error()));
   }
   snapshot_set.retry_removal();
@@ -97,7 +97,8 @@ void Snapshotter::save_if_due() {
 }
 
 std::optional<Instant> Snapshotter::next_deadline() const {
-  const auto own = earliest(earliest(node.if_ahead(next_try_), node.if_ahead(leader_first_until_)), patience_ends_);
+  auto own = earliest(earliest(node.if_ahead(next_try_), node.if_ahead(leader_first_until_)), patience_ends_);
+  if (const auto reading = reading_.lock()) own = earliest(own, node.if_ahead(reading->rests_until));
   return earliest(earliest(pruner.next_deadline(), snapshot_set.next_removal()), own);
 }
 
@@ -163,11 +164,15 @@ bool Snapshotter::needs_snapshot() {
 }
 
 // The log grows while a save waits for its turn. It must neither fill up nor take the snapshot's space meanwhile.
-SaveCause Snapshotter::cause() const {
+bool Snapshotter::is_urgent() const {
   const LogStats stats = pruner.log_for_policy();
   const std::uint64_t needed = std::max(stats.bytes / 4, stats.disk_limits ? 2 * turns.state_bytes() : 0);
   const bool is_tight = room.wants_snapshot() || std::max(stats.left, stats.free_bytes) < needed;
-  if (is_tight || is_closing_ || wanted_ > snapshot_set.newest()) return SaveCause::urgent;
+  return is_tight || is_closing_ || wanted_ > snapshot_set.newest();
+}
+
+SaveCause Snapshotter::cause() const {
+  if (is_urgent()) return SaveCause::urgent;
   if (!callers_.empty()) return SaveCause::caller;
   return due_after_ == snapshot_set.newest() ? SaveCause::policy : SaveCause::urgent;
 }
@@ -220,7 +225,8 @@ bool Snapshotter::would_be_due(std::uint64_t log_bytes) const {
 }
 
 void Snapshotter::save_snapshot() {
-  if (!turns.may_save(cause())) return;
+  const SaveCause why = cause();
+  if (!turns.may_save(why)) return;
   turns.withdraw();
   due_after_.reset();
   const Instant began = node.executor().now();
@@ -239,12 +245,13 @@ void Snapshotter::save_snapshot() {
   const auto abandoned = std::make_shared<bool>(false);
   auto reading = std::make_shared<Reading>(std::move(*source), base.position.index,
                                            node.now() + (timeouts_for_a_leader * raft.options().election_timeout));
+  if (why == SaveCause::policy && !options.shares_space) reading->pace.emplace(state.log_bytes());
   reading_ = reading;
   auto read = [this, reading = std::move(reading), abandoned](std::size_t max_bytes, Completion<Bytes> done) {
     if (*abandoned) return done(abandoned_for_leader());
     reading->waiting = std::move(done);
     reading->wanted_bytes = max_bytes;
-    read_if_confirmed();
+    read_when_due();
   };
   abandoned_ = abandoned;
   digests.note_own(base.position.index);
@@ -267,13 +274,36 @@ void Snapshotter::save_snapshot() {
 
 // A follower's last results may still turn out to differ from the leader's. Its save then ends before the first byte.
 // The wait is bounded, because a full disk takes no record of results until a snapshot has made room.
-void Snapshotter::read_if_confirmed() {
+void Snapshotter::read_when_due() {
   Reading* const reading = reading_.lock().get();  // the store owns it, and may destroy it inside the read
   if (reading == nullptr || !reading->waiting || reading->wanted_bytes == 0) return;
   if (!state.is_confirmed(reading->index) && raft.leader() != nobody && node.now() < reading->patience_ends) return;
-  reading->source->read(std::exchange(reading->wanted_bytes, 0), once([weak = reading_](Result<Bytes> piece) {
+  const Instant now = node.executor().now();
+  if (now < reading->rests_until) return;
+  reading->blocks_since = now;
+  const std::weak_ptr<Reading> weak = reading_;
+  reading->source->read(std::exchange(reading->wanted_bytes, 0), once([this, weak](Result<Bytes> piece) {
+                          if (const auto own = weak.lock(); own && own->blocks_since && piece)
+                            plan_rest(*own, piece->size());
                           if (auto waiting = take_waiting(weak)) waiting(std::move(piece));
                         }));
+  if (const auto own = weak.lock()) own->blocks_since.reset();
+}
+
+void Snapshotter::plan_rest(Reading& reading, std::size_t piece_bytes) {
+  if (!reading.pace || !node.runs()) return;
+  const Instant now = node.executor().now();
+  const Duration rest =
+      reading.pace->rest_after(piece_bytes, now - reading.blocks_since.value_or(now), state.log_bytes());
+  if (rest == Duration() || !callers_.empty() || is_urgent()) return;
+  reading.rests_until = now + rest;
+  node.wake();
+}
+
+bool Snapshotter::end_rests() {
+  const auto reading = reading_.lock();
+  if (reading != nullptr) reading->pace.reset();
+  return reading != nullptr && reading->rests_until != Instant();
 }
 
 // Takes the store's pending read; empty if no read is pending.

@@ -7,6 +7,7 @@
 #include "node/identity/founding.hpp"
 #include "node/members/health.hpp"
 #include "node/snapshots/log_trimmer.hpp"
+#include "node/snapshots/save_pace.hpp"
 #include "node/snapshots/save_turns.hpp"
 #include "node/snapshots/snapshot_pruner.hpp"
 #include "node/state/applier.hpp"
@@ -68,6 +69,8 @@ class Snapshotter : private SnapshotterNeeds {
   void end_all(const Error& why);
   // The node is about to close, so its saves wait for no turn.
   void hurry() { is_closing_ = true; }
+  // A digest waits for the current save, which therefore rests no more. Returns whether that save has rested.
+  bool end_rests();
   // A peer needs a snapshot at this entry or later.
   void want(Index index) { wanted_ = index; }
   // A skipped command is dropped from the log as soon as possible: a member that got it before the decision to skip it
@@ -89,7 +92,10 @@ class Snapshotter : private SnapshotterNeeds {
   struct Reading {
     std::unique_ptr<SnapshotSource> source;
     Index index;
-    Instant patience_ends;  // with results that the leader has not confirmed
+    Instant patience_ends;              // with results that the leader has not confirmed
+    std::optional<SavePace> pace = {};  // only for a save that the policy has asked for
+    Instant rests_until{};
+    std::optional<Instant> blocks_since = {};  // set inside the source's `read`
     Completion<Bytes> waiting = nullptr;
     std::size_t wanted_bytes = 0;  // by `waiting`, until the source is asked
   };
@@ -104,7 +110,9 @@ class Snapshotter : private SnapshotterNeeds {
   bool ask_policy();
   bool lets_log_grow(const SnapshotSituation& now);
   void save_snapshot();
-  void read_if_confirmed();
+  [[nodiscard]] bool is_urgent() const;
+  void read_when_due();
+  void plan_rest(Reading& reading, std::size_t piece_bytes);
   static Completion<Bytes> take_waiting(const std::weak_ptr<Reading>& weak);
   void snapshot_saved(const SnapshotInfo& saved);
   void snapshot_failed(const Error& why);

@@ -7,6 +7,7 @@
 #include <gtest/gtest.h>
 
 #include "decision_table.hpp"
+#include "node/snapshots/save_pace.hpp"
 #include "node/snapshots/turn_rules.hpp"
 
 namespace keel::test {
@@ -80,6 +81,15 @@ TEST(TurnRules, OnlyAMeasurementMakesASaveSlow) {
   EXPECT_EQ(cost.length(2 * large, 100ms), SaveLength::unknown);
   cost.peer_measured(2s, 2 * large, 100ms);
   EXPECT_EQ(cost.length(1000, 100ms), SaveLength::slow);
+}
+
+TEST(SavePace, RestsOnlyBesideCommandsAndWhileItIsAheadOfTheLog) {
+  SavePace pace(1000);
+  EXPECT_EQ(pace.rest_after(100, 200us, 1000), 0us);
+  EXPECT_EQ(pace.rest_after(100, 300us, 1010), 4500us);
+  EXPECT_EQ(pace.rest_after(100, 1s, 1020), 10ms);
+  EXPECT_EQ(pace.rest_after(100, 100us, 1450), 0us);
+  EXPECT_EQ(pace.rest_after(100, 100us, 1460), 1800us);
 }
 
 }  // namespace

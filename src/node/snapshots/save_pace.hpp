@@ -1,0 +1,39 @@
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+#include <utility>
+
+#include "keel/base/time.hpp"
+
+namespace keel {
+
+// Spreads the pieces of one snapshot over time, so that they take about a tenth of a busy event loop. Otherwise commands
+// queue up until the save ends. A save never rests while the log grows faster than the snapshot does.
+//
+// `log_bytes` is any count of the bytes in applied entries.
+class SavePace {
+ public:
+  explicit SavePace(std::uint64_t log_bytes) : log_at_start_(log_bytes), log_at_last_piece_(log_bytes) {}
+
+  // Returns for how long to rest after a piece that has blocked the loop for `time`.
+  [[nodiscard]] Duration rest_after(std::uint64_t piece_bytes, Duration time, std::uint64_t log_bytes) {
+    saved_bytes_ += piece_bytes;
+    worked_ += time;
+    const bool is_idle = std::exchange(log_at_last_piece_, log_bytes) == log_bytes;
+    if (is_idle || log_bytes > log_at_start_ + saved_bytes_) return {};
+    return std::min(rest_per_work * std::exchange(worked_, {}), longest_rest);
+  }
+
+ private:
+  static constexpr int rest_per_work = 9;
+  static constexpr Duration longest_rest = std::chrono::milliseconds(10);
+
+  std::uint64_t log_at_start_;
+  std::uint64_t log_at_last_piece_;
+  std::uint64_t saved_bytes_ = 0;
+  Duration worked_{};  // since the last rest
+};
+
+}  // namespace keel
