@@ -31,12 +31,17 @@ class CallBatcher::Visit {
 void CallBatcher::add(Task task, std::size_t commands) {
   std::unique_lock lock(mutex_);
   queued_.push_back(std::move(task));
+  run_ = 0;
+  note_arrival(commands, lock);
+}
+
+void CallBatcher::note_arrival(std::size_t commands, std::unique_lock<std::mutex>& lock) {
   has_newcomer_ = has_newcomer_ || (was_complete_ && commands > away_);
   away_ -= std::min(away_, commands);
   queued_commands_ += commands;
   has_moved_ = true;
   is_urgent_ = is_urgent_ || commands == 0;
-  if (is_urgent_ || !is_waiting_ || are_all_here()) post_visit(std::move(lock));
+  if (is_urgent_ || !is_waiting_ || is_complete()) post_visit(std::move(lock));
 }
 
 void CallBatcher::answered() {
@@ -64,12 +69,12 @@ void CallBatcher::visit() {
     const std::scoped_lock lock(mutex_);
     is_posted_ = false;
     if (keeps_waiting()) return;
-    was_complete_ = is_waiting_ && are_all_here();
+    was_complete_ = is_waiting_ && is_complete();
     for (Task& task : queued_)
       due_.push_back(std::move(task));
     queued_.clear();
     in_flight_ += std::exchange(queued_commands_, 0);
-    away_ = 0;
+    if (!was_complete_) away_ = 0;  // those that a full batch leaves behind are no newcomers
     is_waiting_ = is_urgent_ = has_newcomer_ = false;
   }
   if (timer_ != TimerId()) executor_.cancel(std::exchange(timer_, TimerId()));
@@ -82,16 +87,16 @@ bool CallBatcher::keeps_waiting() {
     distrust(executor_.now());
     return false;
   }
-  if (are_all_here()) {
+  if (is_complete()) {
     if (was_complete_) distrust_ /= 2;
     return false;
   }
-  if (in_flight_ + away_ + queued_commands_ > largest_group) return false;
   const Instant now = executor_.now();
   if (is_urgent_ || now < distrust_ends_) return false;
   if (timer_ != TimerId()) return true;
   if (!std::exchange(is_waiting_, true)) {
-    wait_ends_ = now + longest_wait;
+    const std::size_t batch = std::clamp(in_flight_ + away_ + queued_commands_, commands_per_wait, full_batch);
+    wait_ends_ = now + longest_wait * static_cast<int>(batch / commands_per_wait);
   } else if ((!has_moved_ && in_flight_ == 0) || now >= wait_ends_) {
     distrust(now);
     return false;

@@ -112,10 +112,57 @@ TEST_F(CallBatcherTest, ACommandFromAnotherCallerEndsNoGroup) {
   EXPECT_EQ(started(CallBatcher::longest_gap), "");
 }
 
-TEST_F(CallBatcherTest, ALargeGroupIsNotAwaited) {
-  start_and_answer(std::string(CallBatcher::largest_group + 1, 'a'));
+TEST_F(CallBatcherTest, ALargeGroupStartsInFullBatches) {
+  const std::string batch(CallBatcher::full_batch, 'a');
+  start_and_answer(batch + batch);
+  for (int round = 0; round < 10; ++round) {
+    arrive(batch.substr(1));
+    ASSERT_EQ(started(), "");
+    arrive("a");
+    ASSERT_EQ(started(), batch);
+    if (round > 0) answer(static_cast<int>(batch.size()));
+  }
+}
+
+TEST_F(CallBatcherTest, ALargeGroupWaitsLongerButNotForever) {
+  arrive(std::string(10 * CallBatcher::full_batch, 'a'));
+  ASSERT_NE(started(), "");
+  arrive("b");
+  EXPECT_EQ(started(3 * CallBatcher::longest_wait), "");
+  EXPECT_EQ(started(CallBatcher::longest_wait), "b");
+}
+
+TEST_F(CallBatcherTest, ManyCallersThatDoNotWaitForAnswersAreSeldomDelayed) {
+  constexpr Duration between = std::chrono::microseconds(10);
+  constexpr int commands = 100'000;
+  int in_flight = 0;
+  int delayed = 0;
+  for (int i = 1; i <= commands; ++i) {
+    arrive("a");
+    const std::size_t at_once = started().size();
+    delayed += at_once == 0 ? 1 : 0;
+    in_flight += static_cast<int>(at_once + started(between).size());
+    if (i % 150 == 0) answer(std::exchange(in_flight, 0));
+  }
+  EXPECT_LT(delayed, commands / 20);
+}
+
+TEST_F(CallBatcherTest, ACommandJoinsOnlyTheLastTaskThatStillWaits) {
+  std::string runs;
+  const auto gather = [&] {
+    batcher_->gather_command([&](std::size_t run) {
+      runs += std::to_string(run);
+      return run == 0 ? Task([this] { started_ += 'g'; }) : Task();
+    });
+  };
+  gather();
+  gather();
   arrive("a");
-  EXPECT_EQ(started(), "a");
+  gather();
+  gather();
+  EXPECT_EQ(started(), "gag");
+  gather();
+  EXPECT_EQ(runs, "01010");
 }
 
 TEST_F(CallBatcherTest, AnUrgentTaskTakesThoseBeforeItAlong) {
