@@ -11,9 +11,15 @@
 #include "keel/port/call_options.hpp"
 #include "keel/port/session_machine.hpp"
 #include "runtime/machine/session_numbers.hpp"
+#include "server/group/command_batch.hpp"
 
 namespace keel {
 namespace {
+
+// So many commands in a row get a record each, because a batch costs three allocations. Each batch then has room for
+// `batch_growth` times the commands before it, which bounds the room that is never used.
+constexpr std::size_t lone_commands = 2;
+constexpr std::size_t batch_growth = 5;
 
 bool is_retryable(ErrorCode code) {
   return code == ErrorCode::no_leader || code == ErrorCode::not_leader || code == ErrorCode::overloaded ||
@@ -85,9 +91,9 @@ class CallQueue::Call : public Retry {
 // is the most expensive part of a call.
 class CallQueue::CommandCall final : public Call {
  public:
-  static std::unique_ptr<Retry> make(CallQueue& queue, std::string_view command, Instant deadline,
-                                     Completion<Applied>&& done, Answers* answers = nullptr, Context&& context = {}) {
-    return std::unique_ptr<Retry>(
+  static std::unique_ptr<CommandCall> make(CallQueue& queue, std::string_view command, Instant deadline,
+                                           Completion<Applied>&& done, Answers* answers, Context&& context) {
+    return std::unique_ptr<CommandCall>(
         new (command) CommandCall(queue, command, deadline, std::move(done), answers, std::move(context)));
   }
   ~CommandCall() override {
@@ -98,12 +104,14 @@ class CallQueue::CommandCall final : public Call {
   void again(std::unique_ptr<Retry> self) override {
     node().submit(command_, {.context = context_, .deadline = deadline()},
                   [this, self = std::move(self)](Result<Applied>&& result) mutable {
-                    if (!result && (is_retryable(result.error().code) || has_expired(result.error().code))) {
-                      return refused(std::move(self), result.error());
-                    }
-                    count_answer();
-                    finish(std::move(result));
+                    end_attempt(std::move(self), std::move(result));
                   });
+  }
+  void end_attempt(std::unique_ptr<Retry>&& self, Result<Applied>&& result) {
+    if (!result && has_expired(result.error().code)) return give_up(std::move(self));
+    if (!result && is_retryable(result.error().code)) return refused(std::move(self), result.error());
+    count_answer();
+    finish(std::move(result));
   }
   void give_up(std::unique_ptr<Retry>) override {
     count_answer();
@@ -125,10 +133,7 @@ class CallQueue::CommandCall final : public Call {
     std::copy_n(as_bytes(command).data(), command.size(), command_.data());
   }
 
-  void finish(Result<Applied>&& result) {
-    if (answers_ == nullptr) return answer(done_, std::move(result));
-    if (done_) answers_->add(std::exchange(done_, nullptr), std::move(result));
-  }
+  void finish(Result<Applied>&& result) { deliver(done_, answers_, std::move(result)); }
 
   const std::span<std::byte> command_;
   Completion<Applied> done_;
@@ -388,35 +393,49 @@ void CallQueue::submit(std::string_view command, Duration timeout, Completion<Ap
   } else if (Result<void> admitted = enter(command.size()); !admitted) {
     return answers->add(std::move(done), std::unexpected(std::move(admitted).error()));
   }
-  batcher_->add_commands(starter(
-      CommandCall::make(*this, command, deadline_after(timeout), std::move(done), answers, std::move(context))));
+  const Instant deadline = deadline_after(timeout);
+  const auto alone = [&] {
+    return starter(CommandCall::make(*this, command, deadline, std::move(done), answers, std::move(context)));
+  };
+  if (command.size() > CommandBatch::largest_command) return batcher_->add_commands(alone());
+  batcher_->gather_command([&](std::size_t& run) {
+    if (run > lone_commands && !open_batch_->suits(deadline)) run = 0;
+    if (run < lone_commands) return alone();
+    Task task;
+    if (run == lone_commands || open_batch_->is_full()) {
+      const std::size_t room = std::min(batch_growth * run, CommandBatch::most_gathered);
+      auto batch = std::make_shared<CommandBatch>(*this, room, command.size());
+      open_batch_ = batch.get();
+      task = CommandBatch::starter(std::move(batch));
+    }
+    open_batch_->add(command, deadline, std::move(done), answers, std::move(context));
+    return task;
+  });
+}
+
+void CallQueue::continue_alone(std::string_view command, Instant deadline, Completion<Applied>&& done, Answers* answers,
+                               Context&& context, Error* failure) {
+  auto call = CommandCall::make(*this, command, deadline, std::move(done), answers, std::move(context));
+  if (failure == nullptr) return start(std::move(call));
+  CommandCall& failed = *call;
+  failed.end_attempt(std::move(call), std::unexpected(std::move(*failure)));
+}
+
+void CallQueue::deliver(Completion<Applied>& done, Answers* answers, Result<Applied>&& result) {
+  if (!done) return;
+  if (answers == nullptr) return std::exchange(done, nullptr)(std::move(result));
+  answers->add(std::move(done), std::move(result));
+  done = nullptr;
 }
 
 void CallQueue::submit_all(std::vector<std::string> commands, Duration timeout, Completion<Results> done) {
-  // Collects the results, and completes `done` when the last call releases this object.
-  struct All {
-    Results results;
-    Completion<Results> done;
-    ~All() { done(std::move(results)); }
-  };
   std::size_t bytes = 0;
   for (const std::string& command : commands)
     bytes += command.size();
   const std::size_t count = commands.size();
   if (!admit(bytes, done, count)) return;
-  auto all = std::make_shared<All>(Results(count), std::move(done));
-  const Instant deadline = deadline_after(timeout);
-  std::vector<std::unique_ptr<Retry>> calls(count);
-  for (std::size_t i = 0; i < count; ++i) {
-    calls[i] = CommandCall::make(*this, std::exchange(commands[i], {}), deadline,
-                                 [all, i](Result<Applied> result) { all->results[i] = std::move(result); });
-  }
-  batcher_->add_commands(
-      [this, all = std::move(all), calls = std::move(calls)]() mutable {
-        for (std::unique_ptr<Retry>& call : calls)
-          start(std::move(call));
-      },
-      count);
+  auto batch = std::make_shared<CommandBatch>(*this, std::move(commands), deadline_after(timeout), std::move(done));
+  batcher_->add_commands(CommandBatch::starter(std::move(batch)), count);
 }
 
 void CallQueue::submit(std::shared_ptr<Session> session, std::string command, Duration timeout,

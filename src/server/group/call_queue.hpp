@@ -73,6 +73,7 @@ class CallQueue {
 
  private:
   class Call;
+  class CommandBatch;
   class CommandCall;
   class SessionCall;
   class ReadCall;
@@ -88,6 +89,11 @@ class CallQueue {
   [[nodiscard]] ReadOptions with_deadline(ReadOptions options) const;
   [[nodiscard]] Task starter(std::unique_ptr<Retry> call);
   void start(std::unique_ptr<Retry> call);
+  // Takes over an admitted command from a batch. `failure` is what the node has answered; null if it was not asked.
+  void continue_alone(std::string_view command, Instant deadline, Completion<Applied>&& done, Answers* answers,
+                      Context&& context, Error* failure);
+  // Leaves `done` empty.
+  static void deliver(Completion<Applied>& done, Answers* answers, Result<Applied>&& result);
 
   Executor& executor_;
   Node* node_ = nullptr;
@@ -95,6 +101,7 @@ class CallQueue {
   bool has_sessions_ = false;
   std::atomic<bool> closed_ = false;
   bool is_stopped_ = false;
+  CommandBatch* open_batch_ = nullptr;  // that of the last gathered command; guarded by the batcher's lock
   Admission admission_;
   Retries retries_{executor_};
   const std::shared_ptr<CallBatcher> batcher_ = std::make_shared<CallBatcher>(executor_);

@@ -18,6 +18,7 @@
 #include "server/threads/accept_variable.hpp"
 #include "server/threads/build_id.hpp"
 #include "server/threads/default_log.hpp"
+#include "server/threads/posted_answers.hpp"
 #include "server/threads/server_threads.hpp"
 
 namespace keel {
@@ -64,21 +65,6 @@ Result<void> read_accept_variable(ReplicaOptions& options) {
   };
   return {};
 }
-
-// Each callback gets a handler of its own. One handler for a batch would be cheaper, but would let them overtake the
-// callbacks of other calls, and run after the loop was stopped.
-class PostedAnswers final : public CallQueue::Answers {
- public:
-  explicit PostedAnswers(boost::asio::io_context& loop) : loop_(loop) {}
-
-  void add(Completion<Applied>&& done, Result<Applied>&& result) override {
-    boost::asio::post(loop_,
-                      [done = std::move(done), result = std::move(result)]() mutable { done(std::move(result)); });
-  }
-
- private:
-  boost::asio::io_context& loop_;
-};
 
 }  // namespace
 

@@ -1,4 +1,5 @@
 // The callbacks of a Replica's commands. Plain ones take a shorter way than Asio's other tokens, and must behave alike.
+#include <memory>
 #include <optional>
 #include <stdexcept>
 #include <string>
@@ -103,6 +104,18 @@ TEST_F(CommandCallbacks, GoOnAfterOneHasDestroyedTheReplica) {
   submit("b");
   run_until(2);
   EXPECT_THAT(answers, ElementsAre("a", "b"));
+}
+
+TEST_F(CommandCallbacks, GetTheirOwnRepliesInLargeBatchesAndAreThenDestroyed) {
+  const auto held = std::make_shared<int>();
+  std::vector<std::string> commands;
+  for (int round = 0; round < 2; ++round) {
+    for (int i = 0; i < 600; ++i)
+      submit(commands.emplace_back(std::to_string(commands.size())), [held] {});
+    run_until(commands.size());
+    EXPECT_EQ(held.use_count(), 1);
+  }
+  EXPECT_EQ(answers, commands);
 }
 
 TEST_F(CommandCallbacks, GoOnWhileOneRunsTheLoop) {
