@@ -1,7 +1,9 @@
 #include "keel/client.hpp"
 
+#include <algorithm>
 #include <random>
 #include <thread>
+#include <vector>
 
 #include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/post.hpp>
@@ -69,18 +71,13 @@ class Client::Core final : public std::enable_shared_from_this<Core> {
       run_callbacks(self->loop_, [&](std::string_view line) { self->log(line); });
     });
   }
-  void call(Address to, client::Request request, Duration timeout, Completion<client::Answer> done) {
-    const bool is_command = request.kind == client::RequestKind::command;
-    request.group = to.group;
-    Task task = [this, key = std::move(to.key), request = std::move(request), timeout,
-                 done = std::move(done)]() mutable {
-      if (key) return keys().call(std::move(*key), std::move(request), timeout, std::move(done));
-      request.group == GroupId() ? connector_.call(std::move(request), timeout, std::move(done))
-                                 : groups().call(std::move(request), timeout, std::move(done));
-    };
-    is_command ? batcher_->add_commands(std::move(task)) : batcher_->add_urgent(std::move(task));
+  void read(Address to, client::Request request, Duration timeout, Completion<client::Answer> done) {
+    batcher_->add_urgent(
+        [this, to = std::move(to), request = std::move(request), timeout, done = std::move(done)]() mutable {
+          route(std::move(to), std::move(request), timeout, std::move(done));
+        });
   }
-  void answered() { batcher_->answered(); }
+  void submit(Address&& to, std::string&& command, Duration timeout, Completion<Applied>&& done);
   [[nodiscard]] Consumer follow(GroupId group, Index from, FollowOptions options) {
     return consumers_->follow(from, std::move(options),
                               [this, group] { return std::make_unique<client::RemoteSource>(connector_, group); });
@@ -92,6 +89,16 @@ class Client::Core final : public std::enable_shared_from_this<Core> {
   [[nodiscard]] Instant now() const { return executor_.now(); }
 
  private:
+  struct Submission {
+    Address to;
+    std::string command;
+    Duration timeout;
+    Completion<Applied> done;
+  };
+  using Batch = std::vector<Submission>;
+
+  void start(Submission& submission);
+  void route(Address&& to, client::Request&& request, Duration timeout, Completion<client::Answer>&& done);
   void close();
   client::GroupRouter& groups() {
     if (!groups_) groups_.emplace(connector_, executor_, options_.exactly_once, std::random_device()());
@@ -122,9 +129,44 @@ class Client::Core final : public std::enable_shared_from_this<Core> {
   client::Connector connector_;
   std::optional<client::GroupRouter> groups_;  // created by the first call that names a group
   std::optional<client::KeyRouter> keys_;      // likewise for a key
+  Batch* open_batch_ = nullptr;                // that of the last command; guarded by the batcher's lock
   const std::shared_ptr<CallBatcher> batcher_ = std::make_shared<CallBatcher>(executor_);
   const std::shared_ptr<client::ConsumerHub> consumers_ = std::make_shared<client::ConsumerHub>(executor_);
 };
+
+// Consecutive commands share a task. A batch has room for three times the commands before it, and never grows.
+void Client::Core::submit(Address&& to, std::string&& command, Duration timeout, Completion<Applied>&& done) {
+  batcher_->gather_command([&](std::size_t run) {
+    Task task;
+    if (run == 0 || open_batch_->size() == open_batch_->capacity()) {
+      auto batch = std::make_unique<Batch>();
+      batch->reserve(std::clamp<std::size_t>(3 * run, 1, CallBatcher::full_batch));
+      open_batch_ = batch.get();
+      task = [this, batch = std::move(batch)] {
+        for (Submission& submission : *batch)
+          start(submission);
+      };
+    }
+    open_batch_->emplace_back(std::move(to), std::move(command), timeout, std::move(done));
+    return task;
+  });
+}
+
+void Client::Core::start(Submission& submission) {
+  route(std::move(submission.to), {.kind = client::RequestKind::command, .body = std::move(submission.command)},
+        submission.timeout, [this, done = std::move(submission.done)](Result<client::Answer>&& answer) mutable {
+          batcher_->answered();
+          done(answer ? Result<Applied>(Applied{std::move(answer->body), answer->position})
+                      : std::unexpected(std::move(answer).error()));
+        });
+}
+
+void Client::Core::route(Address&& to, client::Request&& request, Duration timeout, Completion<client::Answer>&& done) {
+  request.group = to.group;
+  if (to.key) return keys().call(std::move(*to.key), std::move(request), timeout, std::move(done));
+  to.group == GroupId() ? connector_.call(std::move(request), timeout, std::move(done))
+                        : groups().call(std::move(request), timeout, std::move(done));
+}
 
 void Client::Core::close() {
   batcher_->close();
@@ -181,19 +223,14 @@ void Client::close() {
 }
 
 void Client::begin_submit(Core& core, Address to, std::string command, CallOptions options, Completion<Applied> done) {
-  core.call(std::move(to), {.kind = client::RequestKind::command, .body = std::move(command)}, options.timeout,
-            [&core, done = std::move(done)](Result<client::Answer> answer) mutable {
-              core.answered();
-              done(answer ? Result<Applied>(Applied{std::move(answer->body), answer->position})
-                          : std::unexpected(std::move(answer).error()));
-            });
+  core.submit(std::move(to), std::move(command), options.timeout, std::move(done));
 }
 
 void Client::begin_read(Core& core, Address to, std::string query, const ReadOptions& options,
                         Completion<std::string> done) {
   Duration timeout = options.timeout.value_or(CallOptions().timeout);
   if (options.deadline) timeout = std::min(timeout, *options.deadline - core.now());
-  core.call(std::move(to),
+  core.read(std::move(to),
             {.kind = client::RequestKind::read,
              .level = options.level,
              .max_age = std::max(options.max_age, Duration()),

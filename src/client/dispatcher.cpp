@@ -37,7 +37,7 @@ void Dispatcher::call(Request request, Duration timeout, Completion<Answer> done
 }
 
 void Dispatcher::start(Request request, Duration timeout, Completion<Answer> done) {
-  wait(calls_.add(std::move(request), timeout, std::move(done), [this](std::uint64_t id) { expire(id); }));
+  wait(calls_.add(std::move(request), timeout, std::move(done)));
   proceed();
 }
 

@@ -87,7 +87,7 @@ class Dispatcher : private Router::Owner {
   Router router_;
 
   ClientSession session_;
-  Calls calls_{executor_};
+  Calls calls_{executor_, [this](std::uint64_t id) { expire(id); }};
   std::set<std::uint64_t> waiting_;     // ids of the calls that are to be sent
   std::set<std::uint64_t> numberless_;  // ids of the commands that first need a number in an open session
   bool is_closed_ = false;

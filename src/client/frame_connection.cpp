@@ -32,9 +32,7 @@ void FrameConnection::read_more() {
   });
 }
 
-void FrameConnection::send_bytes(std::vector<std::byte> bytes) {
-  if (is_closed()) return;
-  next_.insert(next_.end(), bytes.begin(), bytes.end());
+void FrameConnection::flush_later() {
   if (!writing_.empty() || std::exchange(is_flush_posted_, true)) return;
   executor().post([weak = weak_from_this()] {
     if (const auto self = weak.lock()) static_cast<FrameConnection&>(*self).flush();

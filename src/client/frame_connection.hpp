@@ -13,7 +13,9 @@ class FrameConnection : public net::Connection {
   // All that is sent in one turn of the loop leaves in one write.
   template <class Message>
   void send(const Message& message) {
-    send_bytes(encode(message));
+    if (is_closed()) return;
+    append_frame(message, next_);
+    flush_later();
   }
   // Starts writing the queued messages now, for a caller that is about to close.
   void flush();
@@ -45,7 +47,7 @@ class FrameConnection : public net::Connection {
   }
   void on_partly_written(std::size_t bytes) override;
   void read_more();
-  void send_bytes(std::vector<std::byte> bytes);
+  void flush_later();
   void write_next();
 
   std::vector<std::byte> writing_;

@@ -103,7 +103,7 @@ void GroupRouter::start(Request request, Duration timeout, Completion<Answer> do
   if (is_new) route.turn = static_cast<std::uint32_t>(random_.next());
   ++route.calls;
   route.bytes += request.body.size();
-  const Call& call = calls_.add(std::move(request), timeout, std::move(done), [this](std::uint64_t id) { expire(id); });
+  const Call& call = calls_.add(std::move(request), timeout, std::move(done));
   route.waiting.insert(call.request.id);
 }
 

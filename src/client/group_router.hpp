@@ -106,7 +106,7 @@ class GroupRouter {
   std::map<GroupId, Route> routes_;
   std::set<GroupId> unconnected_;  // groups that wait for any server
   ScopedTimer resume_{executor_};
-  PendingCalls<Call> calls_{executor_};
+  PendingCalls<Call> calls_{executor_, [this](std::uint64_t id) { expire(id); }};
   bool is_closed_ = false;
 };
 

@@ -30,10 +30,7 @@ void KeyRouter::call(std::string key, Request request, Duration timeout, Complet
   const std::size_t waiting_bytes = calls_.bytes() - std::min(calls_.bytes(), groups_.pending_bytes());
   if (auto room = check_room_for_call(waiting_.size(), waiting_bytes, request.body.size()); !room && group == GroupId())
     return done(std::unexpected(std::move(room).error()));
-  Call& call = calls_.add(std::move(request), timeout, std::move(done), [this](std::uint64_t id) {
-    if (waiting_.contains(id))
-      finish(id, fail(ErrorCode::no_leader, "the range of the key was not found in time: " + trouble_));
-  });
+  Call& call = calls_.add(std::move(request), timeout, std::move(done));
   call.key = key;  // a copy, without the capacity of a long key
   if (group != GroupId()) return send(call, group);
   waiting_.insert(call.request.id);
@@ -177,6 +174,11 @@ void KeyRouter::resume(Call& call, const RangeQuestion& question, const Result<F
                             std::ranges::count(*found, call.refused_by, &FoundRange::group) != 0;
   call.needs_fresh = group != GroupId();
   if (group != GroupId() && is_confirmed) finish(id, std::unexpected(*call.refusal));
+}
+
+void KeyRouter::expire(std::uint64_t id) {
+  if (waiting_.contains(id))
+    finish(id, fail(ErrorCode::no_leader, "the range of the key was not found in time: " + trouble_));
 }
 
 void KeyRouter::finish(std::uint64_t id, Result<Answer> result) {

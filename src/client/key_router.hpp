@@ -50,12 +50,13 @@ class KeyRouter {
   void look_up();
   void looked_up(const RangeQuestion& question, const Result<Answer>& answer);
   void resume(Call& call, const RangeQuestion& question, const Result<FoundRanges>& found);
+  void expire(std::uint64_t id);
   void finish(std::uint64_t id, Result<Answer> result);
 
   GroupRouter& groups_;
   Executor& executor_;
   std::map<std::string, FoundRange, std::less<>> ranges_;  // by their first key; no two overlap
-  PendingCalls<Call> calls_{executor_};
+  PendingCalls<Call> calls_{executor_, [this](std::uint64_t id) { expire(id); }};
   std::set<std::uint64_t> waiting_;         // the calls that wait for a lookup
   std::map<GroupId, std::string> doubted_;  // the groups that have failed a call, each with its key
   GroupId last_verified_;

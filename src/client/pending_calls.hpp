@@ -2,6 +2,7 @@
 #pragma once
 
 #include <algorithm>
+#include <functional>
 #include <map>
 #include <utility>
 
@@ -10,6 +11,7 @@
 #include "keel/port/executor.hpp"
 #include "keel/raft/random.hpp"
 #include "runtime/machine/session_numbers.hpp"
+#include "runtime/port/scoped_timer.hpp"
 
 namespace keel::client {
 
@@ -57,7 +59,7 @@ inline constexpr std::size_t max_pending_bytes = 64u << 20;  // total size of th
 struct PendingCall {
   Request request;
   Instant deadline;
-  TimerId timer;
+  TimerId timer;  // none if the call shares one
   Completion<Answer> done;
   std::uint64_t number = 0;   // within its session; 0: none yet
   bool is_uncertain = false;  // an earlier attempt may have been applied
@@ -107,28 +109,43 @@ class ClientSession {
 [[nodiscard]] Result<void> check_room_for_call(std::size_t calls, std::size_t bytes, std::size_t more_bytes);
 
 // Calls by id, which is the order in which they were made. `Call` is a PendingCall, or derived from that.
+//
+// Calls with the same timeout expire in that order too, so those with the usual timeout share one timer.
 template <class Call>
 class PendingCalls {
  public:
   using Iterator = std::map<std::uint64_t, Call>::iterator;
 
-  explicit PendingCalls(Executor& executor) : executor_(executor) {}
+  // `expire(id)` is called at a call's deadline, unless the call was finished before.
+  PendingCalls(Executor& executor, std::function<void(std::uint64_t)> expire)
+      : executor_(executor), expire_(std::move(expire)) {}
 
   [[nodiscard]] Result<void> check_room(const Request& request) const {
     return check_room_for_call(calls_.size(), bytes_, request.body.size());
   }
-  // Calls `expire(id)` at the deadline, unless the call was finished before.
-  template <class Expire>
-  Call& add(Request request, Duration timeout, Completion<Answer> done, Expire expire) {
+  Call& add(Request request, Duration timeout, Completion<Answer> done) {
     const std::uint64_t id = request.id = ++last_id_;
     bytes_ += request.body.size();
     const Instant deadline = executor_.now() + bounded_timeout(timeout);
-    const TimerId timer = executor_.at(deadline, [id, expire] { expire(id); });
-    return calls_.emplace(id, Call{PendingCall{std::move(request), deadline, timer, std::move(done)}}).first->second;
+    TimerId timer;
+    if (sharing_ > 0 && timeout != usual_timeout_) {
+      timer = executor_.at(deadline, [this, id] { expire_(id); });
+    } else {
+      usual_timeout_ = timeout;
+      ++sharing_;
+      if (!shared_timer_.is_set()) shared_timer_.at(deadline, [this] { expire_shared(); });
+    }
+    return calls_
+        .emplace_hint(calls_.end(), id, Call{PendingCall{std::move(request), deadline, timer, std::move(done)}})
+        ->second;
   }
   void finish(Iterator found, ClientSession& session, Result<Answer> result) {
     auto call = calls_.extract(found);
-    executor_.cancel(call.mapped().timer);
+    if (call.mapped().timer != TimerId()) {
+      executor_.cancel(call.mapped().timer);
+    } else if (--sharing_ == 0) {
+      shared_timer_.cancel();
+    }
     bytes_ -= call.mapped().request.body.size();
     session.finish(call.mapped(), std::move(result));
   }
@@ -142,7 +159,24 @@ class PendingCalls {
   [[nodiscard]] std::size_t bytes() const { return bytes_; }
 
  private:
+  // `expire_` may add and finish any calls, or throw.
+  void expire_shared() {
+    const Instant now = executor_.now();
+    for (auto next = calls_.upper_bound(passed_); next != calls_.end(); next = calls_.upper_bound(passed_)) {
+      const bool shares = next->second.timer == TimerId();
+      if (shares) shared_timer_.at(next->second.deadline, [this] { expire_shared(); });
+      if (shares && next->second.deadline > now) return;
+      passed_ = next->first;
+      if (shares) expire_(passed_);
+    }
+  }
+
   Executor& executor_;
+  const std::function<void(std::uint64_t)> expire_;
+  ScopedTimer shared_timer_{executor_};
+  Duration usual_timeout_{};
+  std::size_t sharing_ = 0;   // calls without a timer of their own
+  std::uint64_t passed_ = 0;  // the shared timer has dealt with the calls up to this id
   std::map<std::uint64_t, Call> calls_;
   std::uint64_t last_id_ = 0;
   std::size_t bytes_ = 0;

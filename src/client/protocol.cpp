@@ -72,20 +72,21 @@ Result<void> check_version(ByteView fields) {
 }  // namespace
 
 template <class Message>
-std::vector<std::byte> encode(const Message& message) {
+void append_frame(const Message& message, std::vector<std::byte>& bytes) {
   KEEL_ASSERT(is_valid(message), "the caller keeps texts short");
   std::size_t room = max_overhead_bytes + max_text_bytes;
   if constexpr (requires { message.body; }) room = max_overhead_bytes + message.body.size();
-  std::vector<std::byte> bytes(room);
-  wire::Writer writer(bytes.data());
+  const std::size_t before = bytes.size();
+  bytes.resize(before + room);
+  std::byte* const frame = bytes.data() + before;
+  wire::Writer writer(frame);
   writer(Size{}, static_cast<std::uint8_t>(type_of(message)));
   fields(writer, message);
   if constexpr (requires { message.body; }) writer.bytes(as_bytes(message.body));
-  const auto size = static_cast<std::size_t>(writer.at() - bytes.data());
-  wire::store(bytes.data(), static_cast<Size>(size + checksum_size - sizeof(Size)));
-  wire::store(bytes.data() + size, wire::checksum_of(ByteView(bytes).first(size).subspan(sizeof(Size))));
-  bytes.resize(size + checksum_size);
-  return bytes;
+  const auto size = static_cast<std::size_t>(writer.at() - frame);
+  wire::store(frame, static_cast<Size>(size + checksum_size - sizeof(Size)));
+  wire::store(frame + size, wire::checksum_of(ByteView(frame, size).subspan(sizeof(Size))));
+  bytes.resize(before + size + checksum_size);
 }
 
 template <class Message>
@@ -113,10 +114,10 @@ Result<Message> decode(ByteView frame) {
   return message;
 }
 
-template std::vector<std::byte> encode(const Hello&);
-template std::vector<std::byte> encode(const Welcome&);
-template std::vector<std::byte> encode(const Request&);
-template std::vector<std::byte> encode(const Answer&);
+template void append_frame(const Hello&, std::vector<std::byte>&);
+template void append_frame(const Welcome&, std::vector<std::byte>&);
+template void append_frame(const Request&, std::vector<std::byte>&);
+template void append_frame(const Answer&, std::vector<std::byte>&);
 template Result<Hello> decode(ByteView);
 template Result<Welcome> decode(ByteView);
 template Result<Request> decode(ByteView);

@@ -78,7 +78,13 @@ inline constexpr std::string_view expelled_text = "this client is not allowed an
 
 // Every message is a frame: its size, what it is, its fields and a checksum.
 template <class Message>
-[[nodiscard]] std::vector<std::byte> encode(const Message& message);
+void append_frame(const Message& message, std::vector<std::byte>& bytes);
+template <class Message>
+[[nodiscard]] std::vector<std::byte> encode(const Message& message) {
+  std::vector<std::byte> bytes;
+  append_frame(message, bytes);
+  return bytes;
+}
 // `frame` is what FrameReader returns. Errors: `corrupt`; for a Hello also
 // `wrong_version`.
 template <class Message>

@@ -104,6 +104,26 @@ TEST_F(DispatcherTest, KeepsOneConnectionForManyCalls) {
   EXPECT_EQ(connects_, 1);
 }
 
+TEST_F(DispatcherTest, EachCallExpiresAtItsOwnDeadline) {
+  start();
+  submit("answered", 100ms);
+  const Sent first = take();
+  executor_.advance(10ms);
+  const auto usual = submit("usual", 100ms);
+  const auto longer = submit("longer", 120ms);
+  const auto shorter = submit("shorter", 90ms);
+  executor_.advance(10ms);
+  const auto later = submit("later", 100ms);
+  answer(first);
+  executor_.advance(70ms);
+  for (const auto& next : {shorter, usual, later, longer}) {
+    executor_.advance(9ms);
+    EXPECT_FALSE(*next);
+    executor_.advance(1ms);
+    EXPECT_TRUE(*next);
+  }
+}
+
 TEST_F(DispatcherTest, FindsTheLeaderWhileItGoesOn) {
   start();
   const auto first = submit("1");
