@@ -16,9 +16,9 @@ using AppendedCallback = std::move_only_function<void(LogPosition)>;
 // completion never runs inside the caller's own call, nor in the middle of the node's work.
 class CompletionQueue {
  public:
-  template <class T>
-  void add(Completion<T> done, Result<T> result) {
-    queued_.emplace_back(std::in_place_type<Answer<T>>, std::move(done), std::move(result));
+  template <class T, class Value = Result<T>>
+  void add(Completion<T>&& done, Value&& result) {
+    queued_.emplace_back(std::in_place_type<Answer<T>>, std::move(done), std::forward<Value>(result));
   }
   void add(AppendedCallback appended, LogPosition position) {
     queued_.emplace_back(Notice{std::move(appended), position});

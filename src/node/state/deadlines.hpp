@@ -23,8 +23,8 @@ class Deadlines {
   // One key has ended before its deadline. `alive(key)` returns whether a key is still in use.
   template <class Alive>
   void removed(Alive alive) {
-    --live_;
-    if (live_ > 0 && heap_.size() < 2 * live_ + slack) return;
+    if (--live_ == 0) return heap_.clear();
+    if (heap_.size() < 2 * live_ + slack) return;
     std::erase_if(heap_, [&](const Item& item) { return !alive(item.key); });
     std::ranges::make_heap(heap_, later);
   }

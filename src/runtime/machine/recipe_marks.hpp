@@ -16,7 +16,10 @@ namespace keel {
 // first byte. The timer exists from the first command on, so a snapshot's timers show whether it has recipes.
 inline constexpr std::string_view recipe_mark = "\xffKEELRC1";
 
-[[nodiscard]] inline bool has_recipe_mark(std::string_view bytes) { return bytes.starts_with(recipe_mark); }
+// The first byte decides for nearly all other commands, without a call of memcmp.
+[[nodiscard]] inline bool has_recipe_mark(std::string_view bytes) {
+  return bytes.starts_with(recipe_mark.front()) && bytes.starts_with(recipe_mark);
+}
 
 // Earlier releases pass a command with the mark to the program's machine, so below this level every release does.
 inline constexpr std::uint32_t format_with_recipes = format_with_histories;
