@@ -29,6 +29,8 @@ class SharedNode {
   void defer_commit_notices(bool defers) { defer_commit_notices(impl_, defers); }
   // The same for a node that shares nothing.
   static void defer_commit_notices(Node& node, bool defers) { defer_commit_notices(*node.impl_, defers); }
+  // As RaftOutput::hold_notices, for a node that shares nothing.
+  static void hold_notices(Node& node, bool holds);
   // As HandOver::request, also for a node that shares nothing.
   static NodeId hand_over(Node& node, TransferReason reason, const succession::Preference& preference);
   // As SnapshotSet::keep_for_reader, also for a node that shares nothing.

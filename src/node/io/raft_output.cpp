@@ -47,6 +47,7 @@ void RaftOutput::handle(Output& out, const Route* route) {
   if (out.write) machine_feed.announce(out.write->batch.entries);
   for (Message& message : out.send) {
     if (has_uncommitted_join(message.to)) continue;
+    if (notices_ != nullptr && route == nullptr && is_held(message)) continue;
     add_own_report(message);
     messenger.send(std::move(message), route);
   }
@@ -73,6 +74,19 @@ void RaftOutput::handle(Output& out, const Route* route) {
     reader.handle_ready(ready);
   if (!node.steady().holds()) founding.confirm();
   if (!out.apply.empty()) applier.extend(out.apply);
+}
+
+void RaftOutput::hold_notices(bool holds) {
+  if (const auto before = std::move(notices_)) before->release();
+  if (!holds) return;
+  notices_ = std::make_unique<HeldNotices>(node.executor(), node.routine_while_running([this](Message&& notice) {
+    node.feed_routine([&] { messenger.send(std::move(notice), nullptr); });
+  }));
+}
+
+bool RaftOutput::is_held(const Message& message) {
+  const auto* leader = std::get_if<Leader>(&raft.role_state());
+  return leader != nullptr && notices_->holds(message, leader->prompt_until, raft.now());
 }
 
 // A joiner that has heard from a leader stops asking to join, so that a restart cannot undo a cancelled join. So it

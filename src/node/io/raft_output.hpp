@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstddef>
+#include <memory>
 #include <vector>
 
 #include "keel/base/ids.hpp"
@@ -12,6 +13,7 @@
 #include "node/identity/founding.hpp"
 #include "node/identity/messenger.hpp"
 #include "node/identity/metadata_store.hpp"
+#include "node/io/held_notices.hpp"
 #include "node/io/machine_feed.hpp"
 #include "node/members/change_forwarder.hpp"
 #include "node/members/clock_watch.hpp"
@@ -106,6 +108,8 @@ class RaftOutput : private RaftOutputNeeds {
 
   // `shared` is the same object as the log store.
   void use(SharedLogStore& shared) { shared_log_ = &shared; }
+  // While this is set, commit notices may wait for the next append.
+  void hold_notices(bool holds);
   // Takes the output that Raft has, if any.
   void carry_out();
   // Gives Raft a message whose replies go through this route, and carries out the output at once.
@@ -120,6 +124,7 @@ class RaftOutput : private RaftOutputNeeds {
  private:
   void handle(Output& out, const Route* route);
   [[nodiscard]] bool has_uncommitted_join(NodeId peer) const;
+  [[nodiscard]] bool is_held(const Message& message);
   void handle_event(const RaftEvent& event);
   void add_own_report(Message& message);
   void prepare_entries(std::vector<Entry>& entries);
@@ -129,6 +134,7 @@ class RaftOutput : private RaftOutputNeeds {
   void start_fetch(const Fetch& wanted);
 
   SharedLogStore* shared_log_ = nullptr;
+  std::unique_ptr<HeldNotices> notices_;  // null unless `hold_notices` is set
   WeakSelf<RaftOutput> self_;
   Output output_;  // reused
   CommitTimes commit_times_;

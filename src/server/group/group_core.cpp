@@ -36,6 +36,7 @@ Result<void> GroupCore::start(const ReplicaOptions& options, const ReplicaSettin
   if (started && options.join_through.empty()) started = check_members(node_->raft(), options);
   if (started) started = check_same_floor(*node_->raft().genesis(), options);
   if (!started) return in_directory(options, std::move(started).error());
+  SharedNode::hold_notices(*node_, true);
   calls_.serve(*node_, has_sessions(machine));
   mark_ = std::make_unique<SoleVoterMark>(platform_, disk, options.directory, *node_);
   return {};
@@ -181,6 +182,7 @@ void GroupCore::stop() {
   saved_by_.cancel();
   look_again_.cancel();
   calls_.stop();
+  if (node_) SharedNode::hold_notices(*node_, false);
   if (node_) node_->stop();
   if (joiner_) joiner_->stop();
 }
