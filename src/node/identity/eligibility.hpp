@@ -1,12 +1,12 @@
 #pragma once
 
 #include <optional>
-#include <set>
 
 #include "node/identity/metadata_store.hpp"
 #include "node/state/applier.hpp"
 #include "node/state/outbox.hpp"
 #include "node/state/runtime.hpp"
+#include "node/state/small_map.hpp"
 
 namespace keel {
 
@@ -48,7 +48,7 @@ class Eligibility : private EligibilityNeeds {
   void wait_to_be_added();
   void fail_after_writing_notes(const Error& why);
 
-  std::set<NodeId> refusing_;   // peers that refuse this node
+  SmallSet<NodeId> refusing_;   // peers that refuse this node
   bool began_joining_ = false;  // this start has found the node waiting to be added
   bool is_failing_ = false;
 };

@@ -28,7 +28,7 @@ void Identity::introduce() {
 void Identity::begin_introductions() {
   if (outbox.is_paused()) return;
   // A peer that is missing from the notes was replaced.
-  std::erase_if(knows_us_, [this](NodeId peer) { return !metadata.notes().peers.contains(peer); });
+  knows_us_.erase_if([this](NodeId peer) { return !metadata.notes().peers.contains(peer); });
   introduction_due_ = node.now();
   introduction_pause_ = raft.options().heartbeat_interval;
 }

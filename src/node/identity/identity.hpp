@@ -1,9 +1,7 @@
 #pragma once
 
 #include <cstddef>
-#include <map>
 #include <optional>
-#include <set>
 
 #include "node/identity/eligibility.hpp"
 #include "node/identity/messenger.hpp"
@@ -11,6 +9,7 @@
 #include "node/identity/peer_formats.hpp"
 #include "node/state/outbox.hpp"
 #include "node/state/runtime.hpp"
+#include "node/state/small_map.hpp"
 
 namespace keel {
 
@@ -65,11 +64,11 @@ class Identity : private IdentityNeeds {
   const Instant started_at_ = node.now();
   std::optional<Instant> introduction_due_;  // when to introduce this start again; unset once all members know it
   Duration introduction_pause_{};            // the wait before the next introduction
-  std::set<NodeId> knows_us_;                // members that know this start
-  std::map<NodeId, Instant> met_;            // when each peer's current run was first seen, since this start
-  std::set<NodeId> meeting_;                 // peers whose current run is not recorded on disk yet
-  std::map<NodeId, Question> asked_;         // the last question to a peer with an unknown run, to limit their rate
-  std::map<NodeId, Instant> refused_;        // peers that this node refuses, and when an event last reported it
+  SmallSet<NodeId> knows_us_;                // members that know this start
+  SmallMap<NodeId, Instant> met_;            // when each peer's current run was first seen, since this start
+  SmallSet<NodeId> meeting_;                 // peers whose current run is not recorded on disk yet
+  SmallMap<NodeId, Question> asked_;         // the last question to a peer with an unknown run, to limit their rate
+  SmallMap<NodeId, Instant> refused_;        // peers that this node refuses, and when an event last reported it
 };
 
 }  // namespace keel

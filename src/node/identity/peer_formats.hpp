@@ -1,9 +1,9 @@
 #pragma once
 
 #include <cstdint>
-#include <map>
 
 #include "node/state/runtime.hpp"
+#include "node/state/small_map.hpp"
 
 namespace keel {
 
@@ -26,7 +26,7 @@ class PeerFormats : private PeerFormatsNeeds {
   explicit PeerFormats(const PeerFormatsNeeds& needs) : PeerFormatsNeeds(needs) {}
 
   void heard(NodeId member, std::uint16_t newest);
-  [[nodiscard]] const std::map<NodeId, Report>& by_member() const { return formats_; }
+  [[nodiscard]] const SmallMap<NodeId, Report>& by_member() const { return formats_; }
   // False if the member has not been heard yet.
   [[nodiscard]] bool reads(NodeId member, std::uint32_t level) const {
     const auto heard = formats_.find(member);
@@ -38,7 +38,7 @@ class PeerFormats : private PeerFormatsNeeds {
   [[nodiscard]] Result<void> check(std::uint32_t level) const;
 
  private:
-  std::map<NodeId, Report> formats_;
+  SmallMap<NodeId, Report> formats_;
 };
 
 }  // namespace keel

@@ -132,7 +132,7 @@ void Peers::follow(const std::shared_ptr<const Configuration>& configuration, No
   const bool has_no_notes = notes_.incarnation == directory_without_notes;
   is_recorded_ = member != nullptr && (member->directory == notes_.incarnation || has_no_notes);
   added_ = is_recorded_ || (member != nullptr && member->directory == Incarnation()) ? member->added : Index();
-  std::erase_if(successors_, [this](const auto& successor) {
+  successors_.erase_if([this](const auto& successor) {
     const Incarnation directory = named(successor.first);
     return directory == Incarnation() || directory == successor.second;
   });

@@ -12,6 +12,7 @@
 #include "keel/wire/peer_message.hpp"
 #include "node/identity/recovery_state.hpp"
 #include "node/state/hold_table.hpp"
+#include "node/state/small_map.hpp"
 
 namespace keel {
 
@@ -160,7 +161,7 @@ class Peers {
   ClusterId cluster_;
   std::vector<NodeId> forgotten_;
   std::shared_ptr<const Configuration> configuration_;  // null until `follow`
-  std::map<NodeId, Incarnation> successors_;            // only of members
+  SmallMap<NodeId, Incarnation> successors_;            // only of members
   Index added_;
   bool is_recorded_ = false;
   Notes notes_;

@@ -17,7 +17,7 @@ void SnapshotRequests::add(NodeId peer, const SnapshotRequest& request) {
 std::optional<SnapshotRequests::Due> SnapshotRequests::take(Instant now, std::uint64_t bytes_per_second) {
   const std::optional<NodeId> peer = now >= next_answer_ ? next_peer() : std::nullopt;
   if (!peer) return std::nullopt;
-  std::deque<SnapshotRequest>& queue = waiting_.at(*peer);
+  std::deque<SnapshotRequest>& queue = waiting_[*peer];
   Due due{*peer, queue.front()};
   queue.pop_front();
   if (queue.empty()) waiting_.erase(*peer);

@@ -3,9 +3,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
-#include <map>
 #include <optional>
-#include <set>
 
 #include "keel/base/time.hpp"
 #include "keel/wire/peer_message.hpp"
@@ -14,6 +12,7 @@
 #include "node/snapshots/snapshotter.hpp"
 #include "node/state/machine_reports.hpp"
 #include "node/state/runtime.hpp"
+#include "node/state/small_map.hpp"
 #include "node/storage/holds.hpp"
 #include "node/storage/snapshot_set.hpp"
 
@@ -42,8 +41,8 @@ class SnapshotRequests {
  private:
   [[nodiscard]] std::optional<NodeId> next_peer() const;
 
-  std::map<NodeId, std::deque<SnapshotRequest>> waiting_;  // no queue is empty
-  std::set<NodeId> reading_;
+  SmallMap<NodeId, std::deque<SnapshotRequest>> waiting_;  // no queue is empty
+  SmallSet<NodeId> reading_;
   NodeId last_served_{};
   Instant next_answer_{};
 };

@@ -2,11 +2,11 @@
 
 #include <algorithm>
 #include <cstdint>
-#include <map>
 #include <optional>
 
 #include "keel/base/time.hpp"
 #include "keel/raft/cluster.hpp"
+#include "node/state/small_map.hpp"
 
 namespace keel {
 
@@ -59,7 +59,7 @@ class ClockPoll {
   [[nodiscard]] bool was_own_far_ahead() const { return own_ > agreed() + tolerance; }
   // Whether a majority has ever been near the agreed time. Otherwise that time may be far behind.
   [[nodiscard]] bool is_settled() const { return is_settled_; }
-  [[nodiscard]] const std::map<NodeId, Answer>& answers() const { return answers_; }
+  [[nodiscard]] const SmallMap<NodeId, Answer>& answers() const { return answers_; }
 
  private:
   struct Bounds {
@@ -81,7 +81,7 @@ class ClockPoll {
   int patience_;
   int far_counts_ = 0;
   bool is_settled_ = false;
-  std::map<NodeId, Answer> answers_;
+  SmallMap<NodeId, Answer> answers_;
 };
 
 }  // namespace keel

@@ -116,7 +116,7 @@ std::vector<ClockDiffers> LogClock::take_changes(const Cluster& cluster) {
       if (now <= answer.received + tolerance) check(member, answer.offset - offset_of(agreed, now));
     }
   }
-  for (const NodeId whose : std::set(differing_)) {
+  for (const NodeId whose : SmallSet<NodeId>(differing_)) {
     const bool has_left = whose != self_ && whose != nobody && (!poll_ || !poll_->answers().contains(whose));
     if (has_left) check(whose, {});
   }

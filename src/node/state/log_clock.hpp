@@ -4,7 +4,6 @@
 #include <atomic>
 #include <memory>
 #include <optional>
-#include <set>
 #include <vector>
 
 #include "keel/port/executor.hpp"
@@ -12,6 +11,7 @@
 #include "keel/port/observer.hpp"
 #include "keel/raft/raft.hpp"
 #include "node/state/clock_poll.hpp"
+#include "node/state/small_map.hpp"
 
 namespace keel {
 
@@ -81,7 +81,7 @@ class LogClock {
   const SharedClock* hosts_ = nullptr;
   Term polled_term_;  // the last term in which this node has campaigned or led
   std::optional<ClockPoll> poll_;
-  std::set<NodeId> differing_;  // as last reported by `take_changes`; `nobody` stands for the log's time
+  SmallSet<NodeId> differing_;  // as last reported by `take_changes`; `nobody` stands for the log's time
 };
 
 }  // namespace keel

@@ -32,7 +32,7 @@ void MachineReports::set_members(const Configuration& configuration, NodeId self
     peer.added = member.added;
     peer.is_member = true;
   }
-  if (!keep_others) std::erase_if(peers_, [](const auto& each) { return !each.second.is_member; });
+  if (!keep_others) peers_.erase_if([](const auto& each) { return !each.second.is_member; });
   next_ = Instant();
 }
 

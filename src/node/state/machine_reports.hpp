@@ -1,12 +1,12 @@
 #pragma once
 
-#include <map>
 #include <optional>
 #include <utility>
 #include <vector>
 
 #include "keel/raft/configuration.hpp"
 #include "keel/wire/peer_message.hpp"
+#include "node/state/small_map.hpp"
 
 namespace keel {
 
@@ -58,7 +58,7 @@ class MachineReports {
   NodeId self_;
   MachineFacts own_;
   std::uint64_t number_;
-  std::map<NodeId, Peer> peers_;
+  SmallMap<NodeId, Peer> peers_;
   std::optional<Instant> next_;
 };
 

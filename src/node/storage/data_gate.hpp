@@ -15,6 +15,7 @@
 #include "node/identity/messenger.hpp"
 #include "node/state/applier.hpp"
 #include "node/state/runtime.hpp"
+#include "node/state/small_map.hpp"
 
 namespace keel {
 
@@ -32,7 +33,7 @@ class GatedPeers {
     if (part != nullptr && *part == announcement()) {
       gated_[message.from] = message.sender.run;
     } else if (const auto known = gated_.find(message.from); known != gated_.end()) {
-      if (known->second != message.sender.run) gated_.erase(known);
+      if (known->second != message.sender.run) gated_.erase(message.from);
     }
   }
   // A voter with a gate that can lead, or `nobody`.
@@ -53,7 +54,7 @@ class GatedPeers {
   void announce_soon() { next_announcement_ = {}; }
 
  private:
-  std::map<NodeId, Run> gated_;  // the start in which each peer has announced its gate
+  SmallMap<NodeId, Run> gated_;  // the start in which each peer has announced its gate
   Instant next_announcement_{};
 };
 

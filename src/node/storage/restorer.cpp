@@ -1,5 +1,6 @@
 #include "node/storage/restorer.hpp"
 
+#include <algorithm>
 #include <string>
 #include <utility>
 
@@ -120,7 +121,7 @@ void Restorer::restore_failed(const Attempt& attempt, const Error& why) {
                                  : fmt::format(
                                        "; the snapshot at entry {} is not known to be damaged, and was kept: start a "
                                        "release that can load it, or check the disk",
-                                       snapshot_set.unloadable().rbegin()->value());
+                                       std::ranges::max(snapshot_set.unloadable()).value());
   state.stop_as_failed(index,
                        {why.code, "cannot restore the state machine from its snapshot: " + why.message + advice});
 }

@@ -221,8 +221,11 @@ bool SnapshotSet::compact_past(Index entry) {
 // Even a snapshot that is damaged or does not fit the log may be the last copy of its state. So it is removed only when
 // the state up to `up_to` is known to exist elsewhere: in the state machine, or on a leader that offers it.
 void SnapshotSet::remove_obsolete(Index up_to) {
-  while (!obsolete_.empty() && *obsolete_.begin() <= up_to)
-    remove_from_store(obsolete_.extract(obsolete_.begin()).value());
+  while (!obsolete_.empty() && *obsolete_.begin() <= up_to) {
+    const Index oldest = *obsolete_.begin();
+    obsolete_.erase(oldest);
+    remove_from_store(oldest);
+  }
 }
 
 void SnapshotSet::make_way_for(Index index) {

@@ -5,12 +5,12 @@
 #include <functional>
 #include <map>
 #include <optional>
-#include <set>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "node/state/runtime.hpp"
+#include "node/state/small_map.hpp"
 #include "node/storage/machine_state.hpp"
 #include "node/storage/retention.hpp"
 #include "runtime/port/function_source.hpp"
@@ -57,7 +57,7 @@ class SnapshotSet : private SnapshotSetNeeds {
   // A snapshot is unreadable after a read or a restore has failed, and unloadable after a restore has.
   [[nodiscard]] bool has_readable() const { return stored_.size() > unreadable_.size(); }
   [[nodiscard]] bool is_unreadable(Index index) const { return unreadable_.contains(index); }
-  [[nodiscard]] const std::set<Index>& unloadable() const { return unloadable_; }
+  [[nodiscard]] const SmallSet<Index>& unloadable() const { return unloadable_; }
   void mark_unloadable(Index index);
   void mark_readable(Index index) { unreadable_.erase(index); }
 
@@ -123,15 +123,15 @@ class SnapshotSet : private SnapshotSetNeeds {
 
   RemovalFailed removal_failed_;
   std::vector<SnapshotInfo> stored_;
-  std::map<Index, Instant> served_;  // when each snapshot was last read, by a peer or a caller
-  std::map<Index, Awaited> awaited_;
+  SmallMap<Index, Instant> served_;  // when each snapshot was last read, by a peer or a caller
+  SmallMap<Index, Awaited> awaited_;
   Index newest_sent_;
   Index received_;                                     // the last snapshot that has come from a leader since the start
   bool has_held_entries_ = retention.has_ever_held();  // the log may begin before the oldest snapshot
-  std::set<Index> unreadable_;
-  std::set<Index> unloadable_;
-  std::set<Index> obsolete_;           // given up, and kept in the store until the state machine has their state
-  std::map<Index, Instant> dropping_;  // being removed from the store: when to try again; max() during a try
+  SmallSet<Index> unreadable_;
+  SmallSet<Index> unloadable_;
+  SmallSet<Index> obsolete_;           // given up, and kept in the store until the state machine has their state
+  SmallMap<Index, Instant> dropping_;  // being removed from the store: when to try again; max() during a try
   std::optional<Origin> saving_;
   std::map<std::uint64_t, Completion<Bytes>> readers_;  // the pending calls of `read_for_caller`, by number
   std::uint64_t last_reader_ = 0;
