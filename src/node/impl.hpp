@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <utility>
 
 #include "node/jobs.hpp"
@@ -57,7 +58,7 @@ struct Node::Impl final : Runtime, private TurnQueue::Member {
   Instant timer_at_{};
   Task woken_;  // set while the node sleeps
   Jobs jobs_;
-  LogStats stats_at_stop_;
+  std::unique_ptr<LogStats> stats_at_stop_;
   std::uint64_t caught_at_stop_ = 0;  // exceptions that the pilot's parts threw during `stop`
 };
 

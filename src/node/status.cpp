@@ -47,7 +47,8 @@ NodeStatus Node::Impl::status() {
   status.raft = raft().status();
   add_members(status, raft());
   add_snapshots(status, jobs_);
-  status.log = runs() || state() == NodeState::failed ? stats_of(jobs_.pilot.log) : stats_at_stop_;
+  if (runs() || state() == NodeState::failed) status.log = stats_of(jobs_.pilot.log);
+  if (stats_at_stop_ != nullptr) status.log = *stats_at_stop_;
   status.peers_met = jobs_.identity.peers_met();
   if (raft().role() == RoleName::leader) status.peer_fitness = jobs_.hand_over.peer_fitness();
   status.commit_times = jobs_.output.commit_times();

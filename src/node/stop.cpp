@@ -33,7 +33,7 @@ void Node::Impl::stop() {
   cancel_timer();
   attempt([&] { pilot.machine.use_node_executor(nullptr); });
   attempt([&] { pilot.transport.detach(options().raft.group); });
-  attempt([&] { stats_at_stop_ = stats_of(pilot.log); });
+  attempt([&] { stats_at_stop_ = std::make_unique<LogStats>(stats_of(pilot.log)); });
   attempt([&] { pilot.log.close(); });
   if (pilot.snapshots != nullptr) attempt([&] { pilot.snapshots->close(); });
 

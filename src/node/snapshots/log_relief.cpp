@@ -19,7 +19,7 @@ void LogRelief::run() {
     if (applier.position() >= raft.commit()) doublings_ = 0;
     return stuck_.reset();
   }
-  if (!stuck_) stuck_ = Stuck{std::max(raft.commit(), applier.applied())};
+  if (!stuck_) stuck_ = std::make_unique<Stuck>(std::max(raft.commit(), applier.applied()));
   if (stuck_->arrived) return finish(*stuck_->arrived);
   const Index next = std::max(stuck_->commit, snapshot_set.newest().next());
   if (!stuck_->wanted && next <= raft.commit() && is_due()) stuck_->wanted = next;

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 
 #include "node/commands/submitter.hpp"
@@ -67,7 +68,7 @@ class LogRelief : private LogReliefNeeds {
   void finish(LogPosition snapshot);
   void replace_log(const SnapshotInfo& info);
 
-  std::optional<Stuck> stuck_;
+  std::unique_ptr<Stuck> stuck_;
   // A machine that is only slow to load must get the time to catch up. So the log may grow twice as long whenever the
   // machine has begun on one snapshot, and is given the next.
   int doublings_ = 0;

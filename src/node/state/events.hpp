@@ -27,7 +27,9 @@ class Events {
   void deliver_all();
   void release_memory() {
     pending_.shrink_to_fit();
-    if (depth_ == 0) delivering_.shrink_to_fit();
+    if (depth_ > 0 || next_ < delivering_.size()) return;
+    delivering_ = std::vector<Event>();
+    next_ = 0;
   }
   [[nodiscard]] bool empty() const { return pending_.empty(); }
 

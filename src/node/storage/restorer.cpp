@@ -14,7 +14,7 @@ namespace keel {
 // The log of this node is about to be replaced, or it has just started. Nothing is applied until the state machine has
 // been restored.
 void Restorer::install(const SnapshotInfo& info) {
-  installing_ = info;
+  installing_ = std::make_unique<SnapshotInfo>(info);
   reserve_ = {};
   applier.hold();
 }

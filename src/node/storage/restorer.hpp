@@ -44,7 +44,7 @@ class Restorer : private RestorerNeeds {
   void lose_state(const Error& why);
   // Whether the state machine has a state that commands can be applied to.
   [[nodiscard]] bool has_state() const { return !installing_ && !state.is_lost(); }
-  [[nodiscard]] bool is_installing() const { return installing_.has_value(); }
+  [[nodiscard]] bool is_installing() const { return installing_ != nullptr; }
   // The number of pieces that the state machine has read, over all restores.
   [[nodiscard]] std::uint64_t pieces_read() const { return pieces_read_; }
 
@@ -66,9 +66,9 @@ class Restorer : private RestorerNeeds {
   void succeeded(const SnapshotInfo& info);
   void restore_failed(const Attempt& attempt, const Error& why);
 
-  std::optional<SnapshotInfo> installing_;  // the snapshot that the state machine will be restored from
-  std::optional<WriteId> reset_;            // the write that replaces the log; the restore waits for it
-  std::shared_ptr<Attempt> restoring_;      // the restore that the state machine is working on
+  std::unique_ptr<SnapshotInfo> installing_;  // the snapshot that the state machine will be restored from
+  std::optional<WriteId> reset_;              // the write that replaces the log; the restore waits for it
+  std::shared_ptr<Attempt> restoring_;        // the restore that the state machine is working on
   std::uint64_t pieces_read_ = 0;
   Index reserve_;
   bool is_recording_ = false;  // the notes are being written; the restore waits for them

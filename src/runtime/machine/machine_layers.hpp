@@ -1,6 +1,7 @@
 #pragma once
 
 #include <functional>
+#include <memory>
 #include <optional>
 
 #include "keel/port/session_machine.hpp"
@@ -27,10 +28,9 @@ class MachineLayers {
       outermost_ = &threaded_.emplace(own);
     }
     // A DurableMachine stores the table of sessions, which only a ThreadedMachine passes on.
-    if (wanted.sessions && own.durable_part() != nullptr)
-      outermost_ = &sessions_.emplace(*outermost_, *wanted.sessions);
+    if (wanted.sessions && own.durable_part() != nullptr) add_sessions(*wanted.sessions);
     if (wanted.for_splits) outermost_ = &wanted.for_splits(*outermost_);
-    if (wanted.sessions && !sessions_) outermost_ = &sessions_.emplace(*outermost_, *wanted.sessions);
+    if (wanted.sessions && !sessions_) add_sessions(*wanted.sessions);
   }
 
   [[nodiscard]] StateMachine& outermost() const { return *outermost_; }
@@ -46,8 +46,13 @@ class MachineLayers {
   }
 
  private:
+  void add_sessions(const SessionLimits& limits) {
+    sessions_ = std::make_unique<SessionMachine>(*outermost_, limits);
+    outermost_ = sessions_.get();
+  }
+
   std::optional<ThreadedMachine> threaded_;
-  std::optional<SessionMachine> sessions_;
+  std::unique_ptr<SessionMachine> sessions_;
   StateMachine* outermost_;
 };
 

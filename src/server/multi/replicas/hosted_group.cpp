@@ -37,10 +37,13 @@ std::shared_ptr<HostedGroup> HostedGroup::make(const Shared& shared, Label label
           }};
 }
 
-std::shared_ptr<client::ConsumerHub> HostedGroup::make_consumers() {
-  return std::make_shared<client::ConsumerHub>(shared_.executor, [this] {
+client::ConsumerHub& HostedGroup::consumers() {
+  const std::scoped_lock lock(mutex_);
+  if (consumers_ != nullptr) return *consumers_;
+  consumers_ = std::make_shared<client::ConsumerHub>(shared_.executor, [this] {
     return std::make_unique<client::NodeSource>(*node_, calls_.has_sessions(), SplitMachine::head_bytes);
   });
+  return *consumers_;
 }
 
 Result<CallQueue*> HostedGroup::calls() {
@@ -52,7 +55,7 @@ Result<CallQueue*> HostedGroup::calls() {
 
 Consumer HostedGroup::follow(Index from, FollowOptions options) {
   if (is_waiting()) shared_.executor.post([this] { start(); });
-  return consumers_->follow(from, std::move(options));
+  return consumers().follow(from, std::move(options));
 }
 
 std::shared_ptr<LeaderWork> HostedGroup::leader_work() {
@@ -246,7 +249,7 @@ void HostedGroup::stop(Error why) {
   has_open_batch_ = shared_node_ && shared_node_->is_applying() && !shared_.listener.is_paused(id());
   was_hung_ = shared_node_ && shared_node_->machine_fault() == MachineFault::hung;
   if (node_ != nullptr) node_->stop();
-  consumers_->stop();
+  consumers().stop();
 }
 
 bool HostedGroup::has_proven_majority() const {

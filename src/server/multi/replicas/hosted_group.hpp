@@ -167,7 +167,7 @@ class HostedGroup final : private Observer {
   [[nodiscard]] client::Service& service();
   Result<void> start_node();
   [[nodiscard]] bool is_worth_a_snapshot(const SnapshotSituation& now);
-  [[nodiscard]] std::shared_ptr<client::ConsumerHub> make_consumers();
+  [[nodiscard]] client::ConsumerHub& consumers();
   [[nodiscard]] EventMask wants() const override { return bit_of<RoleChanged>() | bit_of<ProtocolViolation>(); }
   void on_event(const Event& event) override;
 
@@ -194,12 +194,12 @@ class HostedGroup final : private Observer {
 
   std::shared_ptr<HostedGroup> successor_;  // set before `has_successor_`
 
-  mutable std::mutex mutex_;  // guards `published_` and `leader_work_`
+  mutable std::mutex mutex_;  // guards the next three members
   std::optional<ReplicaState> published_;
-  std::shared_ptr<LeaderWork> leader_work_;  // null until it is needed
+  std::shared_ptr<LeaderWork> leader_work_;         // null until it is needed
+  std::shared_ptr<client::ConsumerHub> consumers_;  // likewise
 
   CallQueue calls_{shared_.executor, &shared_.admission};  // declared before the node, which holds calls
-  const std::shared_ptr<client::ConsumerHub> consumers_ = make_consumers();
   std::unique_ptr<SplitMachine> machine_;
   std::shared_ptr<GroupStores> stores_;
   std::unique_ptr<BridgedLog> bridged_log_;  // both bridged stores are null if `stores_` is on this executor
