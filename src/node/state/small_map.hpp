@@ -1,8 +1,8 @@
 // Ordered containers for a few elements, such as one for each peer or snapshot. A node has dozens of them, most of them
 // empty, and a host has thousands of nodes. An empty std::map takes 48 bytes, and these take 8.
 //
-// They are sorted lists, so each operation takes linear time, `size` too. Otherwise their functions are those of std::map
-// and std::set: only erasing an element invalidates iterators and references to it.
+// They are sorted lists, so each operation takes linear time, `size` too. Otherwise their functions are those of
+// std::map and std::set: only erasing an element invalidates iterators and references to it.
 #pragma once
 
 #include <algorithm>
