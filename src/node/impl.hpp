@@ -14,15 +14,17 @@ namespace keel {
 // out once, each job runs, and callers and observers get their results.
 struct Node::Impl final : Runtime, private TurnQueue::Member {
  public:
+  enum class Input : std::uint8_t { message, finished_write };
+
   Impl(NodeOptions options, Pilot pilot, Executor& executor, Raft raft, FoundAtStart found);
 
   [[nodiscard]] Jobs& jobs() { return jobs_; }
   void request_turn() override;
   void before_input() override {
-    if (turns() != nullptr) before_input_among(*turns());
+    if (turns() != nullptr) before_input_among(*turns(), Input::finished_write);
   }
   // `turns` must be this node's. A caller who has it saves a wait for the node's memory.
-  void before_input_among(TurnQueue& turns);
+  void before_input_among(TurnQueue& turns, Input input = Input::message);
   void before_command();
   void begin();
   void stop();
@@ -35,6 +37,7 @@ struct Node::Impl final : Runtime, private TurnQueue::Member {
 
   void take_turn(bool follows_input) override;
   void request_short_turn() override;
+  void prefetch();
   void pump();
   Work run_turn();
   [[nodiscard]] TurnKind turn_kind();

@@ -12,6 +12,7 @@
 #include "node/consumers/applied_reader.hpp"
 #include "node/consumers/hold_requests.hpp"
 #include "node/io/inbox.hpp"
+#include "node/state/shared_parts.hpp"
 #include "node/storage/machine_history.hpp"
 
 namespace keel {
@@ -78,6 +79,7 @@ struct Jobs {
   const Pilot pilot;
   std::unique_ptr<FoundAtStart> found;  // null once the jobs have taken what they need
   const std::shared_ptr<TimerMachine> around_machine = found->timed;
+  HostMemory host_memory;
 
   // state/: parts that several jobs share.
   TimerMachine& timed = *around_machine;

@@ -1,16 +1,19 @@
 // Among a thousand busy nodes, each has left the processor's cache since its last turn, and waiting for one line after
 // the other takes longer than the turn's instructions. These functions ask at once for all that a step of a command
-// uses. They change nothing, and a part that they miss only costs time.
+// uses. They change nothing, and a part that they miss only costs time: about ten times as much as a part that they
+// fetch in vain.
 #pragma once
 
 #include "node/jobs.hpp"
 
 namespace keel {
 
-void prefetch_for_replication(const Runtime& node, const Jobs& jobs);
+// What every turn uses. The next three functions add to this one.
+void prefetch_for_replication(Runtime& node, const Jobs& jobs);
+void prefetch_for_appending(const Jobs& jobs);
 void prefetch_for_command(const Jobs& jobs);
 void prefetch_for_applying(const Jobs& jobs);
-// Raft's memory on the heap. This reads the Raft itself, so it follows `prefetch_for_replication`.
-void prefetch_lists(const Raft& raft);
+// What a host looks at in each tick.
+void prefetch_for_tick(Runtime& node, const Jobs& jobs);
 
 }  // namespace keel

@@ -5,20 +5,25 @@
 
 namespace keel {
 
-// The node is loaded into the processor's cache while the other node has its turn.
-void Node::Impl::before_input_among(TurnQueue& turns) {
-  if (!turns.would_run_newest(this)) return;
+inline void Node::Impl::prefetch() {
+  __builtin_prefetch(&pump_posted_);
+  __builtin_prefetch(&woken_);
+  __builtin_prefetch(&jobs_);
   prefetch_for_replication(*this, jobs_);
-  if (in_turn_) return;
-  turns.run_newest(this);
-  prefetch_lists(raft());
+}
+
+// The node is loaded into the processor's cache while the other node has its turn.
+void Node::Impl::before_input_among(TurnQueue& turns, Input input) {
+  if (!turns.would_run_newest(this)) return;
+  prefetch();
+  if (input == Input::message && raft().role() == RoleName::follower) prefetch_for_appending(jobs_);
+  if (!in_turn_) turns.run_newest(this);
 }
 
 void Node::Impl::before_command() {
   if (turns() == nullptr || is_turn_due()) return;
-  prefetch_for_replication(*this, jobs_);
+  prefetch();
   prefetch_for_command(jobs_);
-  prefetch_lists(raft());
 }
 
 void Node::Impl::request_turn() {
@@ -178,6 +183,7 @@ void Node::Impl::arm_timer(std::optional<Instant> of_jobs) {
   timer_at_ = *next;
   jobs_rest_until_ = std::min(jobs_rest_until_, *next);
   timer_ = executor().at(*next, routine_while_running([this] {
+    if (turns() != nullptr) prefetch();
     timer_ = TimerId();
     input_ = TurnInput::other;
     forget_time();

@@ -191,7 +191,7 @@ class Runtime : public std::enable_shared_from_this<Runtime> {
   virtual void end_work(const Error& why, ErrorCode waiting) = 0;
   virtual void hand_over_at_once() = 0;
 
-  // Every turn uses the first members, and few use the last one.
+  // Every turn uses the members up to `cluster_`, and prefetch.cpp relies on that order.
   NodeState state_ = NodeState::running;
   bool is_time_known_ = false;  // Raft has been given the time of this turn
   TurnQueue* turns_ = nullptr;

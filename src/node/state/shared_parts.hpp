@@ -3,6 +3,7 @@
 // cost more than Raft does.
 #pragma once
 
+#include <array>
 #include <map>
 #include <optional>
 #include <span>
@@ -48,6 +49,14 @@ class SharedSpace {
   // Keeps the space for entries that the node has accepted.
   virtual void reserve(std::uint64_t bytes) = 0;
   virtual void end_turn() = 0;
+};
+
+// Where a host keeps the objects that a node calls for each command. The node only prefetches from these addresses.
+struct HostMemory {
+  const void* log = nullptr;
+  const void* inner_log = nullptr;
+  std::array<const void*, 4> machines = {};  // the wrappers, and the user's own
+  std::array<const void*, 2> snapshot_policy = {};
 };
 
 // What the catalogue knows about the versions of a group's state machine on other hosts.

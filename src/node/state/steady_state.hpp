@@ -1,7 +1,9 @@
 #pragma once
 
 #include <algorithm>
+#include <cstddef>
 #include <optional>
+#include <span>
 #include <utility>
 #include <vector>
 
@@ -52,6 +54,7 @@ class SteadyState {
   }
   [[nodiscard]] std::optional<Instant> deadline() const { return deadline_; }
   void release_memory() { peers_ = std::vector<Peer>(); }
+  [[nodiscard]] std::span<const std::byte> memory() const { return std::as_bytes(std::span(peers_)); }
 
   // Whether a routine message with this identity was admitted during the present steady state.
   [[nodiscard]] bool has_admitted(NodeId from, const Sender& sender) const {

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "keel/port/executor.hpp"
+#include "node/state/output_buffer.hpp"
 
 namespace keel {
 
@@ -51,6 +52,9 @@ class TurnQueue {
   // Call this after work that may have taken long.
   void forget_time() { now_.reset(); }
 
+  // The members take Raft's output into this one object, which so stays in the processor's cache.
+  [[nodiscard]] OutputBuffer& output_buffer() { return output_buffer_; }
+
  private:
   void post();
   void run_all();
@@ -63,6 +67,7 @@ class TurnQueue {
   // The last of `due_`, unless that member has added itself for more work. It then waits for the others.
   Member* newest_ = nullptr;
   std::optional<Instant> now_;
+  OutputBuffer output_buffer_{OutputBuffer::Users::many};
   bool is_posted_ = false;
   bool is_in_turn_ = false;
   const std::shared_ptr<TurnQueue*> self_ = std::make_shared<TurnQueue*>(this);  // posted tasks may outlive the queue

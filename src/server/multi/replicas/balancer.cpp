@@ -93,7 +93,7 @@ void Balancer::tick(std::uint64_t on_other_loops, bool is_draining, Instant now)
 // If most of a group's hosts are full, then all its followers report that they are, whatever space they have.
 void Balancer::look_for_space(HostedGroup& group, std::uint64_t free_bytes) {
   const SharedNode& node = *group.shared_node();
-  if (!node.lacks_space_for_snapshot() || !node.owes_snapshot()) return;
+  if (!node.owes_snapshot() || !node.lacks_space_for_snapshot()) return;
   const PeerStates& hosts = links_.peers();
   const auto accepts = [&](NodeId id) {
     return hosts.contains(id) && !hosts.at(id).is_draining && hosts.at(id).free_bytes > free_bytes + (free_bytes / 8);

@@ -169,9 +169,11 @@ void GroupLoop::tick(Tick tick) {
   links_.set_peers(std::move(tick.peers));
   peer_space_.begin_tick();
   peer_watch_.begin_tick();
+  const Instant now = shared_.executor.now();
   std::size_t cache_bytes = 0;
   for (const GroupId id : quiescence_.awake()) {
     HostedGroup& group = *by_id_.at(id.value());
+    if (const SharedNode* const node = group.shared_node()) node->before_tick();
     group.raise_format(format_.level());
     if (const Raft* const raft = group.raft()) {
       notices_.look(*raft, *group.shared_node(), group.notice_history());
@@ -180,10 +182,10 @@ void GroupLoop::tick(Tick tick) {
     backlog_.look(group);
     rebuilder_.look(group);
     if (!group.leads()) continue;
-    if (options_.placement) peer_watch_.look(group, shared_.executor.now());
-    group.pace_learner();
+    if (options_.placement) peer_watch_.look(group, now);
+    group.pace_learner(now);
     peer_space_.count_backlog(*group.raft());
-    if (peer_space_.is_blocked(id, *group.raft(), shared_.executor.now())) group.node()->step_down();
+    if (peer_space_.is_blocked(id, *group.raft(), now)) group.node()->step_down();
     if (group.leads()) balancer_.look_for_space(group, ledger_.reported_bytes());
   }
   rebuilder_.tick([this](GroupId id) { return is_paused(id); });

@@ -113,7 +113,7 @@ class HostedGroup final : private Observer {
   [[nodiscard]] const SharedNode* shared_node() const { return state_ == State::running ? &*shared_node_ : nullptr; }
   [[nodiscard]] CommitNotices::History& notice_history() { return notice_history_; }
   // Null if the replica is not running, or its node has failed.
-  [[nodiscard]] const Raft* raft() const { return node() == nullptr || has_failed_ ? nullptr : raft_; }
+  [[nodiscard]] const Raft* raft() const { return state_ != State::running || has_failed_ ? nullptr : raft_; }
   [[nodiscard]] bool leads() const { return raft() != nullptr && raft()->role() == RoleName::leader; }
   [[nodiscard]] std::optional<Error> problem() const;
   // False until `start` has made the state machine.
@@ -133,8 +133,8 @@ class HostedGroup final : private Observer {
     if (log_) log_->set_machine_behind(is_behind);
   }
   // As BudgetedLog::pace_learner. Requires that this replica leads.
-  void pace_learner() {
-    if (log_) log_->pace_learner(executor().now());
+  void pace_learner(Instant now) {
+    if (log_) log_->pace_learner(now);
   }
   // Returns whether the state will stay as it is until the next Listener::on_state_changed.
   bool publish();
@@ -171,9 +171,8 @@ class HostedGroup final : private Observer {
   [[nodiscard]] EventMask wants() const override { return bit_of<RoleChanged>() | bit_of<ProtocolViolation>(); }
   void on_event(const Event& event) override;
 
+  // Each message and each tick reads this first block.
   const Shared& shared_;
-  const Label label_;
-  const GroupInfo info_ = label_.origin.info();
   std::atomic<State> state_ = State::waiting;
   std::atomic<bool> seems_to_lead_ = false;
   std::atomic<bool> has_successor_ = false;
@@ -187,9 +186,11 @@ class HostedGroup final : private Observer {
   CommitNotices::History notice_history_;
   std::uint32_t committed_format_ = 0;  // a level that the group is known to have reached
   bool is_published_ = true;            // what `publish` has returned, unless the state has changed since
+
+  const Label label_;
+  const GroupInfo info_ = label_.origin.info();
   Instant next_raise_{};
   Index proposed_split_;  // Origin::created of the split whose entry is submitted and not yet applied
-  Index saved_split_;     // the last split that has caused a snapshot
   Error why_stopped_{};   // set before `state_` becomes `stopped`
 
   std::shared_ptr<HostedGroup> successor_;  // set before `has_successor_`
@@ -201,6 +202,7 @@ class HostedGroup final : private Observer {
 
   CallQueue calls_{shared_.executor, &shared_.admission};  // declared before the node, which holds calls
   std::unique_ptr<SplitMachine> machine_;
+  Index saved_split_;  // the last split that has caused a snapshot
   std::shared_ptr<GroupStores> stores_;
   std::unique_ptr<BridgedLog> bridged_log_;  // both bridged stores are null if `stores_` is on this executor
   std::unique_ptr<BridgedSnapshots> bridged_snapshots_;

@@ -65,8 +65,9 @@ void Quiescence::tick(bool is_crowded) {
     alarms_.try_emplace(id, Alarm::check);
   load_ = 0;
   for (auto each = awake_.begin(); each != awake_.end();) {
-    HostedGroup& group = *groups_.at(each->first);
     Awake& seen = each->second;
+    if (seen.group == nullptr) seen.group = groups_.at(each->first).get();
+    HostedGroup& group = *seen.group;
     const Raft* const raft = group.raft();
     if (raft == nullptr) {
       ++each;

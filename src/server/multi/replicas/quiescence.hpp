@@ -115,12 +115,13 @@ class Quiescence {
   static constexpr std::size_t load_of_election = 4;  // relative to a replica that only catches up with its leader
 
   struct Awake {
-    Index last;               // the replica's last log index at the previous tick
-    NodeId leader;            // the leader that it knew then
-    int tied_ticks = 0;       // ticks since the group's election has ended without a winner
-    int tie_pause = 0;        // ticks to wait in addition: one for each tie since the last leader
-    int idle_ticks = 0;       // ticks since the log has last grown
-    int ticks_to_settle = 0;  // remaining ticks for which the group counts towards `max_settling`
+    HostedGroup* group = nullptr;  // set by the first tick, so that later ones need no search
+    Index last;                    // the replica's last log index at the previous tick
+    NodeId leader;                 // the leader that it knew then
+    int tied_ticks = 0;            // ticks since the group's election has ended without a winner
+    int tie_pause = 0;             // ticks to wait in addition: one for each tie since the last leader
+    int idle_ticks = 0;            // ticks since the log has last grown
+    int ticks_to_settle = 0;       // remaining ticks for which the group counts towards `max_settling`
     std::size_t load = load_of_election;
     std::optional<Instant> heard_before_waking = {};  // Follower::last_heard, until the tick after it woke by itself
   };

@@ -112,6 +112,10 @@ SplitMachine::~SplitMachine() = default;
 
 const StateMachine& SplitMachine::own() const { return *stack_->own; }
 
+std::array<const void*, 4> SplitMachine::addresses() const {
+  return {this, &stack_->checkpoints, &stack_->runner, stack_->own.get()};
+}
+
 bool SplitMachine::has_threads() const { return stack_->runner->has_threads(); }
 
 // A ThreadedMachine would ask on its thread, beside the split.

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <array>
 #include <memory>
 #include <utility>
 #include <variant>
@@ -62,6 +63,8 @@ class SplitMachine final : public ForwardingMachine {
   SplitMachine(const SplitMachine&) = delete;
   SplitMachine& operator=(const SplitMachine&) = delete;
 
+  // For HostMemory.
+  [[nodiscard]] std::array<const void*, 4> addresses() const;
   [[nodiscard]] const StateMachine& own() const;
   // The same machine, or null if it is of another kind.
   [[nodiscard]] RangeMachine* range() const { return range_; }
