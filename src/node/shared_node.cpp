@@ -3,17 +3,23 @@
 #include <algorithm>
 
 #include "node/impl.hpp"
+#include "node/prefetch.hpp"
 
 namespace keel {
 
-SharedNode::SharedNode(Node& node, TurnQueue& turns, SharedTransport& transport, SharedLogStore& log)
+SharedNode::SharedNode(Node& node, TurnQueue& turns, SharedTransport& transport, SharedLogStore& log,
+                       const HostMemory& memory)
     : impl_(*node.impl_), turns_(turns) {
   impl_.share_turns(turns);
   impl_.jobs().outbox.use(transport);
   impl_.jobs().output.use(log);
+  impl_.jobs().output.use(turns.output_buffer());
+  impl_.jobs().host_memory = memory;
 }
 
 void SharedNode::before_input() { impl_.before_input_among(turns_); }
+
+void SharedNode::before_tick() const { prefetch_for_tick(impl_, impl_.jobs()); }
 
 void SharedNode::receive(PeerMessage&& message) { impl_.jobs().inbox.receive(std::move(message), {}); }
 

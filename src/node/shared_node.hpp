@@ -19,10 +19,12 @@ class SharedNode {
   static constexpr Duration usual_closing_time = std::chrono::seconds(10);
 
   // From now on `turns` runs the node's turns. `transport` and `log` must be those of the node's Pilot.
-  SharedNode(Node& node, TurnQueue& turns, SharedTransport& transport, SharedLogStore& log);
+  SharedNode(Node& node, TurnQueue& turns, SharedTransport& transport, SharedLogStore& log, const HostMemory& memory);
 
   // Takes the turn of the node that has had the last input, unless it is this one: see TurnQueue::run_newest.
   void before_input();
+  // Loads what a host's tick reads of the node into the processor's cache.
+  void before_tick() const;
   // As Node::receive.
   void receive(PeerMessage&& message);
   // As Raft::defer_commit_notices.

@@ -10,11 +10,10 @@ namespace keel {
 
 void RaftOutput::carry_out() {
   if (!raft.has_output()) return;
-  raft.take_output(output_);
-  handle(output_, nullptr);
-  // The next turn may come when the messages have left the processor's cache.
-  output_.send.clear();
-  output_.send_after_write.clear();
+  auto out = buffer_->borrow();
+  raft.take_output(*out);
+  handle(*out, nullptr);
+  buffer_->give_back(std::move(out));
 }
 
 // The output that follows from this message must be kept apart from all other output.
@@ -180,8 +179,9 @@ void RaftOutput::frame_entries(std::vector<Entry>& entries) {
 
 void RaftOutput::start_write(Write& write) {
   if (shared_log_ != nullptr && node.steady().holds() && has_only_entries(write.batch)) {
-    shared_log_->append(write.batch.entries, [this, id = write.id](Result<void>&& result) {
-      if (node.runs()) write_finished(id, result);
+    shared_log_->append(write.batch.entries, [this, &runtime = node, id = write.id](Result<void>&& result) {
+      __builtin_prefetch(this);  // this object and the node have both left the processor's cache
+      if (runtime.runs()) write_finished(id, result);
     });
     return write.batch.entries.clear();
   }

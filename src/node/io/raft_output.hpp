@@ -23,6 +23,7 @@
 #include "node/state/applier.hpp"
 #include "node/state/log_clock.hpp"
 #include "node/state/outbox.hpp"
+#include "node/state/output_buffer.hpp"
 #include "node/state/runtime.hpp"
 #include "node/state/shared_parts.hpp"
 #include "node/state/weak_self.hpp"
@@ -110,14 +111,17 @@ class RaftOutput : private RaftOutputNeeds {
   void use(SharedLogStore& shared) { shared_log_ = &shared; }
   // While this is set, commit notices may wait for the next append.
   void hold_notices(bool holds);
+  void use(OutputBuffer& shared) {
+    release_memory();
+    buffer_ = &shared;
+  }
   // Takes the output that Raft has, if any.
   void carry_out();
   // Gives Raft a message whose replies go through this route, and carries out the output at once.
   void receive_through(const Route& route, Message message);
   // Passes the cluster's shared settings on, which replace this node's options.
   void follow_settings();
-  // Must not be called from inside `carry_out`.
-  void release_memory() { output_ = {}; }
+  void release_memory() { own_buffer_.release_memory(); }
   void run() { commit_times_.committed(raft.commit(), node.now()); }
   [[nodiscard]] const LatencyHistogram& commit_times() const { return commit_times_.times(); }
 
@@ -136,7 +140,8 @@ class RaftOutput : private RaftOutputNeeds {
   SharedLogStore* shared_log_ = nullptr;
   std::unique_ptr<HeldNotices> notices_;  // null unless `hold_notices` is set
   WeakSelf<RaftOutput> self_;
-  Output output_;  // reused
+  OutputBuffer own_buffer_{OutputBuffer::Users::one};
+  OutputBuffer* buffer_ = &own_buffer_;
   CommitTimes commit_times_;
 };
 
