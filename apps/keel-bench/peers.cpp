@@ -139,15 +139,18 @@ keel::Result<void> measure_tls(const fs::path& folder, const PeerOptions& option
 std::vector<Plan> plans_for(Which which, const PeerOptions& options, Report& report) {
   const bool compares = which == Which::all || which == Which::aims;
   std::vector<Plan> plans;
-  if (compares || which == Which::kv) {
-    const auto loads = resp_loads(options, which == Which::aims ? std::vector<std::size_t>{64} : options.clients);
+  const bool has_redis = compares || which == Which::redis;
+  const auto copies = redis_contender(RedisSync::on_three_copies);
+  if (compares || which == Which::kv || (has_redis && copies)) {
+    const bool varies_clients = which == Which::all || which == Which::kv;
+    const auto loads = resp_loads(options, varies_clients ? options.clients : std::vector<std::size_t>{64});
     plans.push_back({keelkv_contender("keelkv", built_program("keelkv")), loads});
     if (!options.against.empty())
       plans.push_back({keelkv_contender(of_other_build("keelkv"), options.against / "keelkv"), loads});
   }
   if (compares || which == Which::etcd) add_plan(plans, etcd_contender(), "etcd", etcd_loads(options), report);
-  if (compares || which == Which::redis)
-    add_plan(plans, redis_contender(RedisSync::always), "redis-server", resp_loads(options, {64}), report);
+  if (has_redis && copies) plans.push_back({*copies, resp_loads(options, {64})});
+  if (has_redis) add_plan(plans, redis_contender(RedisSync::always), "redis-server", resp_loads(options, {64}), report);
   if (which == Which::all || which == Which::redis)
     add_plan(plans, redis_contender(RedisSync::none), "redis-server", resp_loads(options, {64}), report);
   return plans;
@@ -237,7 +240,7 @@ void add(CLI::App& app, Which which, const char* name, const char* help) {
       ->type_name("DIR");
   option("--out", options->out, "Directory for bench.json and bench.svg")->type_name("DIR");
   command->add_flag("--json", options->json, "Print JSON instead of a table");
-  if (which == Which::kv || which == Which::aims || which == Which::all) {
+  if (which == Which::kv || which == Which::redis || which == Which::aims || which == Which::all) {
     command
         ->add_option("--against", options->against, "Directory with keelkv and keel-bench of a build to compare with")
         ->check(CLI::ExistingDirectory);
@@ -263,7 +266,8 @@ void add_peer_benches(CLI::App& app) {
   add(app, Which::etcd, "etcd", "Three etcd processes under the same load");
   add(app, Which::reads, "reads", "Reads at each level, of keelkv and etcd, from the leader");
   add(app, Which::locks, "locks", "Taking and releasing locks by script, in keelkv and in one redis-server that syncs");
-  add(app, Which::redis, "redis", "One redis-server under the same load, with and without an append-only file");
+  add(app, Which::redis, "redis",
+      "keelkv beside redis-server: three copies that sync, one that syncs, and one in memory");
   add(app, Which::failover, "failover",
       "Time without acknowledged writes after the leader is killed, for keelkv and etcd");
   add(app, Which::snapshot, "snapshot",

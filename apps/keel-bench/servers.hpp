@@ -80,7 +80,8 @@ struct Contender {
   std::function<std::unique_ptr<Servers>(const std::filesystem::path& folder, bool counted)> make;
 };
 
-enum class RedisSync { always, none };
+// With `on_three_copies`, a primary and two replicas all sync. The primary does not wait for the replicas.
+enum class RedisSync { always, on_three_copies, none };
 [[nodiscard]] Contender keelkv_contender(std::string name, std::string program);
 [[nodiscard]] Contender keelkv_with_leases();
 [[nodiscard]] Contender keelkv_with_tls();  // between the nodes, and for clients
