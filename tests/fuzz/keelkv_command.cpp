@@ -34,6 +34,12 @@ std::string encoded_again(const keelkv::DecodedEntry& entry) {
     case keelkv::DecodedEntry::Kind::transaction:
       keelkv::encode_transaction(entry.watched(), entry.size(), commands, bytes, entry.max_memory());
       break;
+    case keelkv::DecodedEntry::Kind::pipeline:
+      keelkv::encode_command(entry.command(0), bytes, entry.max_memory());
+      for (std::size_t i = 1; i < entry.size(); ++i)
+        keelkv::append_queued(entry.command(i), bytes);
+      keelkv::mark_as_pipeline(bytes);
+      break;
     case keelkv::DecodedEntry::Kind::time: keelkv::encode_time(bytes); break;
   }
   if (entry.script_terms()) keelkv::prepend_script_terms(*entry.script_terms(), bytes);
@@ -58,7 +64,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   const auto nothing = apply(alone, bytes, nullptr);
   if (replies.has_value() != nothing.has_value()) std::abort();
   if (replies && (!decoded || replies->size() != 1 || nothing->size() != 1 || !nothing->front().empty())) std::abort();
-  if (replies && !replies->front().empty() && replies->front().size() < 3) std::abort();
+  const std::size_t trailer = entry.kind() == keelkv::DecodedEntry::Kind::pipeline ? 1 : 0;
+  if (replies && replies->front().size() != trailer && replies->front().size() < 3 + trailer) std::abort();
   if (waited_for.store().hash() != alone.store().hash()) std::abort();
   if (waited_for.store().memory() != alone.store().memory()) std::abort();
   return 0;

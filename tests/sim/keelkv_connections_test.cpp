@@ -75,12 +75,44 @@ TEST_F(KeelkvConnections, TimeAscendsWithinAMillisecond) {
     EXPECT_THAT(late_(ask + ask), testing::MatchesRegex(".*[*]2 [0-9]+ [0-9]*0 .*[*]2 [0-9]+ [0-9]*1")) << ask;
 }
 
+TEST_F(KeelkvConnections, APipelineIsOneEntryThatWakesWaitersAndBreaksWatches) {
+  for (const std::size_t node : {leader_, follower_}) {
+    Client client = connect(node);
+    ASSERT_EQ(late_("DEL n\r\nWATCH n").substr(3), "+OK");
+    const Index before = last_index();
+    EXPECT_EQ(client("SET k v\r\nINCR n\r\nINCR n\r\nGET n"), "+OK :1 :2 2");
+    EXPECT_EQ(last_index(), before.next());
+    EXPECT_EQ(late_("MULTI\r\nEXEC\r\nBLPOP jobs 0"), "+OK *-1");
+    EXPECT_EQ(client("INCR n\r\nRPUSH jobs a\r\nINCR n"), ":3 :1 :4");
+    EXPECT_EQ(late_.take(), "*2 jobs a");
+  }
+}
+
+TEST_F(KeelkvConnections, AFullDiskTakesTheDeletionsOfAPipeline) {
+  late_("MSET a 1 b 1");
+  for (std::size_t node = 0; node < nodes; ++node)
+    disk(node).set_capacity(disk(node).used_bytes() + (5u << 20));  // a node keeps 4 MiB in reserve
+  for (const std::size_t size : {50'000, 1000, 10}) {
+    for (int i = 0; i < 100 && late_("APPEND k " + std::string(size, 'x')).starts_with(':');)
+      ++i;
+  }
+  EXPECT_THAT(connect(follower_)("SET c 1\r\nSET d 1\r\nDEL a\r\nDEL b\r\nSET e 1"),
+              testing::MatchesRegex("-BUSY .* -BUSY .* :1 :1 -BUSY .*"));
+}
+
 // Pushes ascending numbers without waiting for the replies, as a library with one shared connection does.
 class PipelinedWriter {
  public:
   PipelinedWriter(VirtualKeelkv::Client client, std::size_t key) : client_(std::move(client)), key_(key) {}
 
-  void write() { client_.send(fmt::format("RPUSH {} {}", key_, sent_++)); }
+  // Every fifth writer sends two at once, which share an entry.
+  [[nodiscard]] std::size_t at_once() const { return key_ % 5 == 0 ? 2 : 1; }
+  void write() {
+    std::string requests;
+    for (std::size_t i = 0; i < at_once(); ++i)
+      requests += fmt::format("{}RPUSH {} {}", i == 0 ? "" : "\r\n", key_, sent_++);
+    client_.send(requests);
+  }
   void read() {
     std::istringstream words(client_.take());
     for (std::string word; words >> word;) {
@@ -130,7 +162,7 @@ void run_pipelines_through_faults(std::uint64_t seed) {
   cluster.heal();
   cluster.run_for(15s);
   for (PipelinedWriter& writer : writers)
-    EXPECT_LT(writer.check(), 200u);
+    EXPECT_LT(writer.check(), 200 * writer.at_once());
 }
 
 class KeelkvPipelineRuns : public VirtualKeelkvTest {};

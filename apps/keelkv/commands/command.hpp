@@ -109,6 +109,7 @@ struct CommandSpec {
   [[nodiscard]] bool is_script() const { return std::holds_alternative<ScriptHandler>(handler); }
   [[nodiscard]] bool is_read() const { return std::holds_alternative<ReadHandler>(handler); }
   [[nodiscard]] bool is_plain() const { return std::holds_alternative<PlainHandler>(handler); }
+  [[nodiscard]] bool frees_space() const { return cost == Cost::frees || cost == Cost::searches_and_frees; }
   // UNWATCH has no effect in a transaction, because EXEC unwatches anyway.
   [[nodiscard]] bool is_unwatch() const { return handler == CommandHandler(TransactionStep::unwatch); }
   // In a transaction or script, TIME is answered from the log.

@@ -31,15 +31,14 @@ constexpr std::size_t kept_specs = 1u << 12;  // a larger buffer is freed when t
 
 // Null unless replicas may apply this command of the entry.
 const CommandSpec* applicable(const DecodedEntry& entry, std::size_t i) {
-  const auto resolved = CommandTable::get().resolve(entry.command(i));
-  const auto* const spec = std::get_if<const CommandSpec*>(&resolved);
-  const bool in_transaction = entry.kind() == DecodedEntry::Kind::transaction;
-  if (spec == nullptr && !in_transaction) {
-    const CommandSpec& announcement = announcement_command();
-    return entry.command(i)[0] == announcement.name && announcement.takes(entry.command(i).size()) ? &announcement
-                                                                                                   : nullptr;
-  }
-  return spec != nullptr && (in_transaction ? (*spec)->fits_transaction() : (*spec)->is_write()) ? *spec : nullptr;
+  using Kind = DecodedEntry::Kind;
+  const Args args = entry.command(i);
+  const CommandSpec* spec = CommandTable::get().find_in(args);
+  if (spec == nullptr && entry.kind() == Kind::command && args[0] == announcement_command().name)
+    spec = &announcement_command();
+  if (spec == nullptr || !spec->takes(args.size())) return nullptr;
+  if (entry.kind() == Kind::pipeline && spec->is_script()) return nullptr;
+  return (entry.kind() == Kind::transaction ? spec->fits_transaction() : spec->is_write()) ? spec : nullptr;
 }
 
 }  // namespace
@@ -50,24 +49,32 @@ void KvMachine::apply(std::span<Command> commands, Index up_to, Completion<Repli
 }
 
 void KvMachine::apply_batch() {
-  const Instant break_at = executor_ == nullptr ? Instant::max() : executor_->now() + longest_turn;
+  if (executor_ != nullptr) batch_.break_at = executor_->now() + longest_turn;
+  const bool resumes_entry = is_inside_entry();
   const auto commands = batch_.commands;
-  for (std::size_t& i = batch_.next; i < commands.size(); ++i) {
-    if (executor_ != nullptr && executor_->now() >= break_at) return executor_->post([this] { apply_batch(); });
+  for (std::size_t& i = batch_.next; i < commands.size();) {
+    if (executor_ != nullptr && executor_->now() >= batch_.break_at) return take_break();
     if (i % decoded_ahead == 0) decode(commands.subspan(i, std::min(decoded_ahead, commands.size() - i)));
     applied_ = std::max(applied_, commands[i].index.previous());
     if (auto applied = apply_one(commands[i], decoded_[i % decoded_ahead], batch_.replies[i]); !applied)
       return end_batch(std::move(applied));
-    applied_ = std::max(applied_, commands[i].index);
+    if (is_inside_entry()) return take_break();
+    applied_ = std::max(applied_, commands[i++].index);
     ++commands_applied_;
+    if (resumes_entry) return take_break();  // for the reads that have waited for the end of the entry
   }
   applied_ = std::max(applied_, batch_.up_to);
   end_batch({});
 }
 
+void KvMachine::take_break() {
+  executor_->post([this] { apply_batch(); });
+}
+
 // The completion may call `apply` with the next batch immediately.
 void KvMachine::end_batch(Result<void> result) {
   free_cleared_keys();
+  pipeline_ = {};
   Batch ended = std::exchange(batch_, {});
   if (!result) return ended.done(std::unexpected(std::move(result).error()));
   ended.done(std::move(ended.replies));
@@ -78,7 +85,7 @@ bool KvMachine::frees_space(ByteView command) const {
   if (!entry.decode(command) || entry.size() == 0) return false;
   for (std::size_t i = 0; i < entry.size(); ++i) {
     const CommandSpec* const spec = CommandTable::get().find_in(entry.command(i));
-    if (spec == nullptr || (spec->cost != Cost::frees && spec->cost != Cost::searches_and_frees)) return false;
+    if (spec == nullptr || !spec->frees_space()) return false;
   }
   return true;
 }
@@ -121,6 +128,30 @@ void KvMachine::decode(std::span<const Command> commands) {
   store_.prefetch(std::span(hashes).first(hashed));
 }
 
+// Runs one request, and appends its reply if a client waits for it and it fits.
+template <class Run>
+Result<void> KvMachine::run_for_client(const Command& command, Reply& reply, Run run_it) {
+  auto* const target = static_cast<ReplyTarget*>(command.context.get());
+  const std::size_t before = reply.size();
+  RespWriter writer(reply, target == nullptr ? RespVersion::resp3 : target->version(),
+                    target == nullptr ? 0 : before + target->free_bytes());
+  try {
+    run_it(writer);
+  } catch (const std::bad_alloc&) {
+    return out_of_memory(command.index, "no more can be allocated");
+  }
+  if (store_.memory() > available_memory_) {
+    return out_of_memory(command.index,
+                         fmt::format("this node stops at {}, before the kernel kills it", available_memory_));
+  }
+  if (target != nullptr) {
+    if (writer.overflowed()) writer.start_over();
+    target->made(reply.size() - before);
+  }
+  if (store_.outbox().is_used()) empty_outbox(target);
+  return {};
+}
+
 Result<void> KvMachine::apply_one(const Command& command, const Decoded& decoded, Reply& reply) {
   if (!decoded.result) {
     const Error& error = decoded.result.error();
@@ -129,24 +160,55 @@ Result<void> KvMachine::apply_one(const Command& command, const Decoded& decoded
   }
   const DecodedEntry& entry = decoded.entry;
   if (auto resolved = resolve(command.index, entry); !resolved) return resolved;
-  store_.begin(command.index, command.time().time_since_epoch().count());
   store_.use_rules_of_0_1(has_rules_of_0_1(command.envelope));
-  auto* const target = static_cast<ReplyTarget*>(command.context.get());
-  RespWriter writer(reply, target == nullptr ? RespVersion::resp3 : target->version(),
-                    target == nullptr ? 0 : target->free_bytes());
-  try {
-    run(command, entry, writer);
-  } catch (const std::bad_alloc&) {
-    return out_of_memory(command.index, "no more can be allocated");
+  if (entry.kind() == DecodedEntry::Kind::pipeline) return apply_pipeline(command, entry, reply);
+  store_.begin(command.index, command.time().time_since_epoch().count());
+  return run_for_client(command, reply, [&](RespWriter& writer) { run(command, entry, writer); });
+}
+
+// Returns early if the pipeline has taken a whole turn by itself, and continues at the next call. Its writes are cheap
+// unless they free large values, so the clock is seldom read otherwise.
+Result<void> KvMachine::apply_pipeline(const Command& command, const DecodedEntry& entry, Reply& reply) {
+  for (std::size_t& i = pipeline_.next;;) {
+    if (i % decoded_ahead == 0) prefetch_keys(entry, i);
+    const std::uint64_t memory_before = store_.memory();
+    if (i == 0) {
+      pipeline_.hash_before = store_.hash();
+      store_.begin(command.index, command.time().time_since_epoch().count());
+    } else {
+      store_.begin_next_write();
+      ++further_writes_;
+    }
+    const std::size_t before = reply.size();
+    const auto run_write = [&](RespWriter& writer) { write(*specs_[i], entry.command(i), entry.max_memory(), writer); };
+    if (auto ran = run_for_client(command, reply, run_write); !ran) return ran;
+    if (reply.size() == before) {
+      pipeline_.has_overflowed = true;
+    } else if (reply[before] == '-') {
+      ++pipeline_.errors;
+    }
+    if (++i == entry.size()) break;
+    const bool may_be_late = i % decoded_ahead == 0 || store_.memory() < memory_before;
+    if (may_be_late && executor_ != nullptr && executor_->now() >= batch_.break_at + longest_turn) return {};
   }
-  if (store_.memory() > available_memory_) {
-    return out_of_memory(command.index,
-                         fmt::format("this node stops at {}, before the kernel kills it", available_memory_));
-  }
-  if (writer.overflowed()) reply = Reply();
-  if (target != nullptr) target->made(reply.size());
-  if (store_.outbox().is_used()) empty_outbox(target);
+  end_pipeline(static_cast<ReplyTarget*>(command.context.get()), reply);
   return {};
+}
+
+void KvMachine::prefetch_keys(const DecodedEntry& pipeline, std::size_t first) const {
+  std::array<std::uint64_t, decoded_ahead> hashes;
+  std::size_t hashed = 0;
+  for (std::size_t i = first; i < std::min(pipeline.size(), first + decoded_ahead); ++i) {
+    if (const Args args = pipeline.command(i); args.size() > 1) hashes[hashed++] = table_hash(args[1]);
+  }
+  store_.prefetch(std::span(hashes).first(hashed));
+}
+
+void KvMachine::end_pipeline(ReplyTarget* target, Reply& reply) {
+  const Pipeline ended = std::exchange(pipeline_, {});
+  if (target == nullptr) return;
+  if (ended.has_overflowed) target->taken(std::exchange(reply, {}).size());
+  reply.push_back(static_cast<char>(ended.errors));
 }
 
 void KvMachine::empty_outbox(const void* context) {

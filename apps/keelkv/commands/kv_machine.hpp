@@ -21,6 +21,7 @@ namespace keelkv {
 
 // keelkv's replicated state: applies client commands from the log to a store in memory. A command's context is its
 // ReplyTarget. Without one the reply is empty; with one it is empty only if the reply did not fit the available space.
+// A pipeline's reply has those of its writes, or none if one did not fit, and then a byte that counts their errors.
 class KvMachine final : public StateMachine {
  public:
   KvMachine();
@@ -53,7 +54,7 @@ class KvMachine final : public StateMachine {
     return {.parts = {.version_rises_on_use = true}, .needs_order = true};
   }
   // A batch of slow scripts is not a machine that hangs.
-  [[nodiscard]] std::uint64_t steps_finished() const override { return commands_applied_; }
+  [[nodiscard]] std::uint64_t steps_finished() const override { return commands_applied_ + further_writes_; }
 
   // The format is described in data/snapshot_format.hpp. Equal states give equal bytes.
   Result<std::unique_ptr<SnapshotSource>> snapshot() override;
@@ -71,6 +72,12 @@ class KvMachine final : public StateMachine {
   [[nodiscard]] std::optional<StateDigest> quick_digest() const override { return StateDigest{.value = store_.hash()}; }
 
   [[nodiscard]] Index applied_index() const { return applied_; }
+  // True during a break in a slow pipeline. The store then shows more than `applied_index` says.
+  [[nodiscard]] bool is_inside_entry() const { return pipeline_.next > 0; }
+  // The store's hash at `applied_index`.
+  [[nodiscard]] std::uint64_t applied_hash() const { return is_inside_entry() ? pipeline_.hash_before : store_.hash(); }
+  // The average since the start, and at least 1. A transaction counts as one write.
+  [[nodiscard]] std::uint64_t writes_per_entry() const { return 1 + further_writes_ / (commands_applied_ + 1); }
   // False while a snapshot is restored, and after a failed restore: then the store contains only part of a state.
   [[nodiscard]] bool is_whole() const { return is_whole_; }
   [[nodiscard]] const KvStore& store() const { return store_; }
@@ -91,12 +98,26 @@ class KvMachine final : public StateMachine {
     Completion<Replies> done;
     Replies replies;
     std::size_t next = 0;
+    Instant break_at = {};
+  };
+  // The progress of the pipeline that is being applied.
+  struct Pipeline {
+    std::size_t next = 0;
+    std::uint64_t hash_before = 0;
+    std::uint8_t errors = 0;
+    bool has_overflowed = false;
   };
 
   void apply_batch();
+  void take_break();
   void end_batch(Result<void> result);
   void decode(std::span<const Command> commands);
   Result<void> apply_one(const Command& command, const Decoded& decoded, Reply& reply);
+  Result<void> apply_pipeline(const Command& command, const DecodedEntry& entry, Reply& reply);
+  void prefetch_keys(const DecodedEntry& pipeline, std::size_t first) const;
+  void end_pipeline(ReplyTarget* target, Reply& reply);
+  template <class Run>
+  Result<void> run_for_client(const Command& command, Reply& reply, Run run_it);
   [[nodiscard]] std::unexpected<Error> out_of_memory(Index index, std::string_view why) const;
   Result<void> resolve(Index index, const DecodedEntry& entry);
   void run(const Command& command, const DecodedEntry& entry, RespWriter& reply);
@@ -123,7 +144,9 @@ class KvMachine final : public StateMachine {
   KvStore store_;
   Index applied_;
   std::uint64_t commands_applied_ = 0;
-  Batch batch_;  // the batch being applied
+  std::uint64_t further_writes_ = 0;  // of pipelines, after the first of each
+  Batch batch_;                       // the batch being applied
+  Pipeline pipeline_;
   std::unique_ptr<Restore> restore_;
   bool is_whole_ = true;
   Executor* executor_ = nullptr;

@@ -56,8 +56,12 @@ void KvStore::begin(Index index, std::int64_t now) {
   if (times_.empty() || times_.back().first < now_) times_.emplace_back(now_, index_);
   if (times_.size() > times_kept) times_.pop_front();
   random_ = mix(index.value());
+  begin_next_write();
+}
+
+void KvStore::begin_next_write() {
   may_remove_ = max_expired_removed;
-  remove_expired_keys(expired_removed_at_once);
+  if (!expiries_.empty()) remove_expired_keys(expired_removed_at_once);
 }
 
 // Removes expired keys in the order of their expiry, so that every node removes the same keys.

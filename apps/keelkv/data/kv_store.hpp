@@ -58,6 +58,8 @@ class KvStore {
   // Call this before each entry is applied, with its index and the log's time. Removes a few expired keys, so that no
   // command is delayed for long; the others stay until later, but count as expired.
   void begin(Index index, std::int64_t now);
+  // Call this between two writes of a pipeline. Each removes as many expired keys as an entry of its own would.
+  void begin_next_write();
   // Selects the rules of version 0.1 for the entry being applied: see `has_rules_of_0_1`. The flag is not part of the
   // state.
   void use_rules_of_0_1(bool uses) { uses_rules_of_0_1_ = uses; }

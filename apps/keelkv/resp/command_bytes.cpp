@@ -1,6 +1,7 @@
 #include "keelkv/resp/command_bytes.hpp"
 
 #include <optional>
+#include <tuple>
 
 #include <fmt/format.h>
 
@@ -58,6 +59,15 @@ void append_queued(std::span<const std::string_view> args, std::string& commands
     out = put_text(out, arg);
 }
 
+void mark_as_pipeline(std::string& entry) {
+  std::string_view rest = entry;
+  if (rest.starts_with(static_cast<char>(bounded))) {
+    rest.remove_prefix(1);
+    std::ignore = take_number(rest);
+  }
+  entry[entry.size() - rest.size()] = static_cast<char>(LoggedKind::pipeline);
+}
+
 void prepend_script_terms(const ScriptTerms& terms, std::string& entry) {
   const std::size_t size = size_of_number(terms.max_steps) + size_of_number(terms.max_heap_bytes) +
                            size_of_text(terms.user) + size_of_text(terms.rules);
@@ -83,6 +93,7 @@ void prepend_script_terms(const ScriptTerms& terms, std::string& entry) {
     if (auto taken = take_script_terms(bytes); !taken) return taken;
   }
   if (auto taken = take_kind(bytes); !taken) return taken;
+  if (kind_ == Kind::pipeline) return take_pipeline(bytes);
   std::optional<std::size_t> count = kind_ == Kind::time ? 0 : 1;
   if (kind_ == Kind::transaction) {
     if (auto taken = take_watched(bytes); !taken) return taken;
@@ -120,14 +131,14 @@ Result<void> DecodedEntry::take_kind(std::string_view& bytes) {
   }
   if (bytes.empty()) return fail(ErrorCode::corrupt, "empty command");
   const auto kind = static_cast<unsigned char>(bytes.front());
-  if (max_memory_ > 0 && kind != static_cast<unsigned>(Kind::command) &&
-      kind != static_cast<unsigned>(Kind::transaction))
-    return fail(ErrorCode::corrupt, fmt::format("unexpected memory limit before a command of kind {}", kind));
-  if (kind < static_cast<unsigned>(Kind::command) || kind > static_cast<unsigned>(Kind::time)) {
-    return fail(ErrorCode::wrong_version,
-                fmt::format("unknown command kind {}; this version supports kinds 1 to 5", kind));
-  }
   kind_ = static_cast<Kind>(kind);
+  const bool has_commands = kind_ == Kind::command || kind_ == Kind::transaction || kind_ == Kind::pipeline;
+  if (max_memory_ > 0 && !has_commands)
+    return fail(ErrorCode::corrupt, fmt::format("unexpected memory limit before a command of kind {}", kind));
+  if (!has_commands && kind_ != Kind::time) {
+    return fail(ErrorCode::wrong_version,
+                fmt::format("unknown command kind {}; this version supports kinds 1 to 6", kind));
+  }
   bytes.remove_prefix(1);
   return {};
 }
@@ -141,6 +152,15 @@ Result<void> DecodedEntry::take_watched(std::string_view& bytes) {
     if (!index) return fail(ErrorCode::corrupt, fmt::format("invalid watched key {} in a transaction", i));
     watched_.push_back({*key, Index(*index)});
   }
+  return {};
+}
+
+Result<void> DecodedEntry::take_pipeline(std::string_view& bytes) {
+  if (script_terms_) return fail(ErrorCode::corrupt, "unexpected terms for scripts before a pipeline");
+  while (!bytes.empty() && size() < max_pipeline_writes) {
+    if (auto taken = take_command(bytes); !taken) return taken;
+  }
+  if (!bytes.empty() || size() < 2) return fail(ErrorCode::corrupt, "invalid number of writes in a pipeline");
   return {};
 }
 

@@ -23,12 +23,17 @@ namespace keelkv {
 //   2  a transaction: the number of watched keys, then each key's size and bytes and the index since which it must not
 //      have changed; the number of commands, then each as after a 1
 //   3  nothing: the entry only advances the log's time
-//   4  a memory limit in bytes, followed by a command or transaction that starts with its 1 or 2. It is the limit of
+//   4  a memory limit in bytes, followed by an entry that starts with its 1, 2 or 6. It is the limit of
 //      the node that submitted the entry, and all replicas use it when they apply the entry
 //   5  the terms for scripts, followed by a command or transaction that starts with its 4, 1 or 2: the limits for steps
 //      and for a script's memory, then the user's name and rules, each as its size and bytes
+//   6  a pipeline: 2 to 64 writes of one client, each as after a 1. They are applied like entries of their own that
+//      have the same index and time. None is a script. Written only from format level 4 on
 //
 // Numbers are LEB128 in the shortest form. Part of the disk format.
+
+inline constexpr std::uint32_t format_with_pipelines = 4;
+inline constexpr std::size_t max_pipeline_writes = 64;
 
 struct WatchedKey {
   std::string_view key;
@@ -53,13 +58,15 @@ void encode_transaction(std::span<const WatchedKey> watched, std::size_t count, 
                         std::string& out, std::uint64_t max_memory = 0);
 void encode_time(std::string& out);
 void append_queued(std::span<const std::string_view> args, std::string& commands);
+// Makes a pipeline of an encoded command to which `append_queued` has added further ones.
+void mark_as_pipeline(std::string& entry);
 // Puts the terms before an encoded command or transaction.
 void prepend_script_terms(const ScriptTerms& terms, std::string& entry);
 
 // A decoded entry. Reuse the object for the next entry to avoid allocations.
 class DecodedEntry {
  public:
-  enum class Kind : std::uint8_t { command = 1, transaction = 2, time = 3 };
+  enum class Kind : std::uint8_t { command = 1, transaction = 2, time = 3, pipeline = 6 };
 
   // Keeps views into `entry`, which may contain anything. Errors: `corrupt`, `wrong_version`.
   [[nodiscard]] Result<void> decode(ByteView entry);
@@ -68,7 +75,7 @@ class DecodedEntry {
   // The memory limit for the state in bytes; 0: none.
   [[nodiscard]] std::uint64_t max_memory() const { return max_memory_; }
   [[nodiscard]] const std::optional<ScriptTerms>& script_terms() const { return script_terms_; }
-  // The number of commands: 1 for a command, any for a transaction, 0 for a time entry. Each has at least one argument.
+  // The number of commands: 1 for a command, 0 for a time entry. Each has at least one argument.
   [[nodiscard]] std::size_t size() const { return ends_.size(); }
   [[nodiscard]] std::span<const std::string_view> command(std::size_t i) const {
     const std::size_t begin = i == 0 ? 0 : ends_[i - 1];
@@ -80,6 +87,7 @@ class DecodedEntry {
   Result<void> take_script_terms(std::string_view& bytes);
   Result<void> take_kind(std::string_view& bytes);
   Result<void> take_watched(std::string_view& bytes);
+  Result<void> take_pipeline(std::string_view& bytes);
   Result<void> take_command(std::string_view& bytes);
 
   Kind kind_ = Kind::time;

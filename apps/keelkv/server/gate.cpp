@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "keelkv/commands/command_table.hpp"
+#include "keelkv/resp/command_bytes.hpp"
 #include "keelkv/server/key_slot.hpp"
 #include "keelkv/server/kv_connection.hpp"
 #include "keelkv/server/kv_server.hpp"
@@ -11,7 +12,7 @@ namespace keelkv {
 
 namespace {
 
-constexpr std::uint64_t replayed_in_time = 1u << 16;  // entries; replaying them takes a fraction of a second
+constexpr std::uint64_t replayed_in_time = 1u << 16;  // writes; replaying them takes a fraction of a second
 
 }  // namespace
 
@@ -41,13 +42,15 @@ std::optional<std::string> KvGate::redirection(const CommandSpec& command, Args 
   return fmt::format("MOVED {} {}:{}", slot_of(keys.front()), address->host, address->port);
 }
 
-// How much there is to replay is known only once a leader has sent its commit index.
+// How much there is to replay is known only once a leader has sent its commit index. The entries that are left may
+// have more writes than those so far, so the answer is final only when few are left.
 bool KvGate::loading() const {
   if (loaded_) return false;
   const RaftStatus raft = server_.replica().status().raft;
   if (raft.leader == nobody || raft.commit == Index(0)) return false;
-  loaded_ = raft.commit <= raft.applied || raft.commit - raft.applied <= replayed_in_time;
-  return !loaded_;
+  const std::uint64_t left = raft.commit <= raft.applied ? 0 : raft.commit - raft.applied;
+  loaded_ = left <= replayed_in_time / max_pipeline_writes;
+  return left > replayed_in_time / server_.machine().writes_per_entry();
 }
 
 }  // namespace keelkv

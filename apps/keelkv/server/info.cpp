@@ -166,7 +166,7 @@ void raft_section(const KvServer& server, Text out) {
   }
   const KvMachine& machine = server.machine();
   fmt::format_to(out, "state_index:{}\r\nstate_hash:{}\r\n", server.applied().value(),
-                 hash_text(machine.store().hash()));
+                 hash_text(machine.applied_hash()));
   fmt::format_to(out, "state_version:{}\r\nstate_differs_at:{}\r\n", status.members->machine_version,
                  status.differs_at.value());
   if (!status.check) return;
@@ -229,7 +229,7 @@ std::string status_json(const KvServer& server) {
   all.add("ready", raft.ready).add("term", raft.term.value()).add("leader", raft.leader.value());
   all.add("leader_address", status.leader_address).add("commit", raft.commit.value());
   all.add("applied", server.applied().value()).add("last", raft.last.value()).add("peers_met", status.peers_met);
-  all.add("state_hash", hash_text(machine.store().hash())).add("keys", machine.store().keys().size());
+  all.add("state_hash", hash_text(machine.applied_hash())).add("keys", machine.store().keys().size());
   all.add("acknowledged", server.counters().acknowledged).add("not_appended", server.counters().not_appended);
   all.add("unknown", server.counters().unknown).add("clients", server.connections().size());
   all.add("log_bytes", status.log.bytes).add("peers", peers);

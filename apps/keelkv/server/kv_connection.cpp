@@ -104,7 +104,7 @@ bool KvConnection::has_begun_tls() const {
 void KvConnection::settle() {
   if (closed_) return;
   const bool can_go_on = (waiting_ == Waiting::for_writes && replies_.empty()) ||
-                         (waiting_ == Waiting::for_room && replies_.size() <= max_writes_in_flight / 2) ||
+                         (waiting_ == Waiting::for_room && replies_due() <= max_writes_in_flight / 2) ||
                          (waiting_ == Waiting::for_output && output_bytes() <= output_pause) ||
                          waiting_ == Waiting::for_window || waiting_ == Waiting::for_settle ||
                          (waiting_ == Waiting::no && expulsion_);

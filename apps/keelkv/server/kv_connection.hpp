@@ -166,10 +166,12 @@ class KvConnection final : public Subscriber,
   bool close_for_http();
   bool wait(Waiting what);
   bool wait_for_turn();
+  bool wait_for_end_of_entry();
   [[nodiscard]] bool must_wait_for_batch(const CommandSpec& command) const;
   bool wait_for_batch();
   [[nodiscard]] Task next_turn() const;
   void take_turn();
+  [[nodiscard]] std::size_t replies_due() const { return replies_.size() + writes_.joined(); }
   bool has_room_for_reply();
   bool answer(std::string_view reply);
   [[nodiscard]] std::size_t output_limit() const;

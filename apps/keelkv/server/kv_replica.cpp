@@ -113,6 +113,11 @@ void NodeReplica::confirm_list(Instant deadline, Completion<Index> done) {
 
 void NodeReplica::defer_commit_notices(bool defers) { SharedNode::defer_commit_notices(node_, defers); }
 
+std::uint32_t NodeReplica::format_level() const {
+  const Configurations& known = node_.raft().configurations();
+  return known.current_index() <= node_.raft().commit() ? known.current()->format_level : 1;
+}
+
 ListState NodeReplica::list_state() const {
   if (has_incomplete_list(node_)) return ListState::incomplete;
   if (must_wait()) return ListState::leaderless;

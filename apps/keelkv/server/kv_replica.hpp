@@ -85,6 +85,8 @@ class KvReplica : public KvLog {
   [[nodiscard]] virtual Guard& guard() = 0;
   [[nodiscard]] virtual ListState list_state() const = 0;
   [[nodiscard]] virtual Term term() const = 0;
+  // A format level that no election can take back: the cluster's, or 1 while its configuration is not committed.
+  [[nodiscard]] virtual std::uint32_t format_level() const = 0;
   [[nodiscard]] virtual KvSaves saves() const = 0;
   // Whether `submit` may have to wait for a leader.
   [[nodiscard]] bool may_wait_for_leader() const { return list_state() <= ListState::leaderless; }
@@ -115,6 +117,7 @@ class NodeReplica final : public KvReplica, Observer {
   [[nodiscard]] Guard& guard() override { return guard_; }
   [[nodiscard]] ListState list_state() const override;
   [[nodiscard]] Term term() const override { return node_.raft().term(); }
+  [[nodiscard]] std::uint32_t format_level() const override;
   [[nodiscard]] KvSaves saves() const override { return saves_; }
   [[nodiscard]] NodeStatus status() const override { return node_.status(); }
   [[nodiscard]] NodeId leader() const override { return node_.raft().leader(); }

@@ -24,6 +24,7 @@ void KvConnection::process() {
   waiting_ = Waiting::no;
   while (!closed_ && !ending_ && take_request()) {
   }
+  writes_.flush();
 }
 
 // True if there may be another complete request.
@@ -60,6 +61,7 @@ bool KvConnection::dispatch() {
     return transaction_.is_open() ? break_transaction(unknown->error) : refuse(unknown->error);
   }
   const CommandSpec& command = *std::get<const CommandSpec*>(resolved);
+  if (!command.is_write()) writes_.flush();
   if (must_wait_for_batch(command)) return wait_for_batch();
   session_.last_command = command.name;
   if (command.is_script() && (command.name == "eval" || command.name == "eval_ro")) has_sent_source_ = true;
@@ -91,6 +93,7 @@ bool KvConnection::dispatch() {
   if (!has_room_for_reply()) return false;
   if (!server_.turns().has_time()) return wait_for_turn();
   if (const auto* read = std::get_if<ReadHandler>(&command.handler)) return run_read(*read);
+  if (server_.machine().is_inside_entry() && command.name == "keel|get") return wait_for_end_of_entry();
   RespWriter reply = bounded_reply();
   if (const auto* plain = std::get_if<PlainHandler>(&command.handler)) {
     (*plain)(parser_.args(), reply);
@@ -122,6 +125,7 @@ bool KvConnection::close_for_http() {
 // Only a write that waits for nothing else may stay in the WriteAdmissionQueue. A connection that first waits for its
 // own client to read, for example, might wait forever and block all others.
 bool KvConnection::wait(Waiting what) {
+  writes_.flush();
   waiting_ = what;
   if (what != Waiting::for_window) server_.write_line().leave(write_turn);
   if (what == Waiting::for_output && waiter_ != nullptr) waiter_->give_up_turn();
@@ -131,6 +135,12 @@ bool KvConnection::wait(Waiting what) {
 // Reads are executed here, and delay other clients and the node's heartbeats; writes are only forwarded to the log.
 bool KvConnection::wait_for_turn() {
   server_.turns().wait(next_turn());
+  return wait(Waiting::for_turn);
+}
+
+// WATCH, and clients that compare indexes, rely on reading the state at the applied index.
+bool KvConnection::wait_for_end_of_entry() {
+  server_.executor().post(next_turn());
   return wait(Waiting::for_turn);
 }
 
@@ -159,10 +169,11 @@ void KvConnection::take_turn() {
   if (!server_.stopping()) process();
 }
 
-bool KvConnection::has_room_for_reply() { return replies_.size() < max_writes_in_flight || wait(Waiting::for_room); }
+bool KvConnection::has_room_for_reply() { return replies_due() < max_writes_in_flight || wait(Waiting::for_room); }
 
 // Queues the reply after those of the writes in flight.
 bool KvConnection::answer(std::string_view reply) {
+  writes_.flush();
   if (!has_room_for_reply()) return false;
   if (replies_.empty()) {
     output_.append(reply);
@@ -222,6 +233,7 @@ bool KvConnection::read(ReadHandler handler, RespWriter& reply) {
     reply.error(read_failure(read_error_ ? *read_error_ : time_committed_->error()));
     return true;
   }
+  if (server_.machine().is_inside_entry()) return wait_for_end_of_entry();
   const KvStore& store = server_.machine().store();
   // A local read contacts no other node, so keys expire only by the log's time.
   const bool by_clock = store.depends_on_time() && !time_committed_ && session_.reads.level != ReadLevel::local;
@@ -296,7 +308,14 @@ bool KvConnection::run_write(const CommandSpec& command, std::uint64_t steps) {
     writes_.submit_attempt(*waiter_, bytes, steps);
     return wait(Waiting::for_attempt);
   }
+  if (writes_.is_gathering() && writes_.join(command, parser_.args(), bytes, steps)) return request_done(), true;
+  writes_.flush();
   encode_command(parser_.args(), server_.scratch(), server_.max_memory());
+  if (input_bytes() > bytes && !goes_alone && writes_.may_gather(command, bytes, steps)) {
+    const ReplyQueue::Place place = replies_.open();
+    writes_.gather_scratch(command, place, bytes, steps, replies_.size() == 1);
+    return request_done(), true;
+  }
   if (command.is_script()) access_.add_script_terms(server_.scratch());
   return submit_scratch(bytes, steps) && (!goes_alone || wait(Waiting::for_writes));
 }

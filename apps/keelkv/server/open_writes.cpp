@@ -28,19 +28,19 @@ void OpenWrites::add(Place place, std::string_view entry, Admission admission, T
   term_ = term;
 }
 
-std::size_t OpenWrites::remove(Place place, bool may_have_effect) {
+OpenWrites::Admission OpenWrites::remove(Place place, bool may_have_effect) {
   const std::size_t position = position_of(place);
   for (std::size_t before = position; may_have_effect && before > 0; --before) {
     if (std::exchange(writes_[before - 1].is_overtaken, true)) break;
   }
-  const std::size_t bytes = writes_[position].admission.bytes;
+  const Admission admission = writes_[position].admission;
   if (position == 0) {
     writes_.pop_front();
   } else {
     writes_.erase(writes_.begin() + static_cast<std::ptrdiff_t>(position));
   }
   if (writes_.empty() && copies_.capacity() > usual_copies) release(copies_);
-  return bytes;
+  return admission;
 }
 
 bool OpenWrites::may_repeat(Place place, ErrorCode code, Instant now, std::uint64_t list_version) const {

@@ -32,6 +32,7 @@ class OpenWrites {
     std::size_t bytes = 0;  // in the WriteWindow
     Instant deadline;
     std::uint64_t list_version = 0;  // of the access list
+    std::size_t writes = 1;          // more in a pipeline entry, whose writes share a place and an outcome
   };
   struct Void {
     Place place;
@@ -42,8 +43,7 @@ class OpenWrites {
   [[nodiscard]] bool may_add_in(Term term) const { return writes_.empty() || (set_aside_ == 0 && term == term_); }
   // Places ascend.
   void add(Place place, std::string_view entry, Admission admission, Term term);
-  // Returns Admission::bytes.
-  std::size_t remove(Place place, bool may_have_effect);
+  Admission remove(Place place, bool may_have_effect);
 
   [[nodiscard]] bool may_repeat(Place place, ErrorCode code, Instant now, std::uint64_t list_version) const;
   void set_aside(Place place, Error error);

@@ -27,9 +27,9 @@ void WriteWindow::submitted(std::uint64_t write, std::size_t bytes, Instant now,
   steps_ += steps;
 }
 
-void WriteWindow::answered(std::uint64_t write, std::size_t bytes, Instant now, bool succeeded) {
+void WriteWindow::answered(std::uint64_t write, std::size_t bytes, Instant now, bool succeeded, std::size_t writes) {
   bytes_.used -= bytes;
-  writes_.used -= 1;
+  writes_.used -= writes;
   if (const auto found = steps_by_write_.find(write); found != steps_by_write_.end()) {
     steps_ -= found->second;
     steps_by_write_.erase(found);
@@ -91,8 +91,8 @@ void WriteAdmissionQueue::submitted(std::uint64_t write, std::size_t bytes, std:
   window_.submitted(write, bytes, now, steps);
 }
 
-void WriteAdmissionQueue::answered(std::uint64_t write, std::size_t bytes, bool succeeded) {
-  window_.answered(write, bytes, server_.executor().now(), succeeded);
+void WriteAdmissionQueue::answered(std::uint64_t write, std::size_t bytes, bool succeeded, std::size_t writes) {
+  window_.answered(write, bytes, server_.executor().now(), succeeded, writes);
   call_next();
 }
 

@@ -42,10 +42,10 @@ class WriteWindow {
   }
   // A write of `bytes` bytes has to wait because it does not fit.
   void did_not_fit(std::size_t bytes);
-  // `write` identifies the write among those in flight.
+  // `write` identifies the write among those in flight. The writes of one entry share it, and are answered together.
   void submitted(std::uint64_t write, std::size_t bytes, Instant now, std::uint64_t steps = 0);
   // Failed writes are not measured: a refusal is fast, and a lost leader slow.
-  void answered(std::uint64_t write, std::size_t bytes, Instant now, bool succeeded);
+  void answered(std::uint64_t write, std::size_t bytes, Instant now, bool succeeded, std::size_t writes = 1);
 
   [[nodiscard]] std::size_t allowed_bytes() const { return bytes_.allowed; }
   [[nodiscard]] std::size_t allowed_writes() const { return writes_.allowed; }
@@ -108,7 +108,7 @@ class WriteAdmissionQueue {
   // called for it when it should ask again.
   [[nodiscard]] bool admits(KvConnection& connection, std::size_t bytes, std::uint64_t steps);
   void submitted(std::uint64_t write, std::size_t bytes, std::uint64_t steps, Instant now);
-  void answered(std::uint64_t write, std::size_t bytes, bool succeeded);
+  void answered(std::uint64_t write, std::size_t bytes, bool succeeded, std::size_t writes = 1);
   // The connection no longer wants to write.
   void leave(WriteTurn& turn);
 

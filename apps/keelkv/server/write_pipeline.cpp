@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "keel/base/assert.hpp"
 #include "keelkv/data/kv_store.hpp"
 #include "keelkv/data/release.hpp"
 #include "keelkv/resp/command_bytes.hpp"
@@ -15,6 +16,23 @@ namespace keelkv {
 namespace {
 
 constexpr std::size_t usual_scratch = 1u << 20;
+// Of the requests that share an entry. Larger entries would gain little, and a nearly full disk would refuse them sooner.
+constexpr std::size_t most_shared_bytes = 16u << 10;
+
+// Scripts and costly commands go alone, so that an operator can skip one without losing other writes. So do messages,
+// whose cost depends on the subscribers.
+bool can_share_entry(const CommandSpec& command, std::uint64_t steps) {
+  constexpr std::uint64_t most_steps = 1u << 10;
+  return steps <= most_steps && !command.is_script() && command.has_keys() && command.cost != Cost::stores_nothing;
+}
+
+// Returns the number of errors in the reply to an entry, and leaves only what the client gets: see KvMachine.
+std::size_t take_errors(std::string& reply, std::size_t writes) {
+  if (writes == 1 || reply.empty()) return reply.starts_with('-') ? 1 : 0;
+  const auto errors = static_cast<unsigned char>(reply.back());
+  reply.pop_back();
+  return errors;
+}
 
 // A lower bound for the bytes that the next entry frees: each entry removes some expired keys.
 std::uint64_t freed_by_next_entry(const KvStore& store) {
@@ -61,16 +79,51 @@ bool WritePipeline::must_go_alone(std::uint32_t version) {
 std::uint64_t WritePipeline::write_id(Place place) const { return connection_.id() << 32 | place; }
 
 void WritePipeline::submit_scratch(Place place, std::size_t bytes, std::uint64_t steps, bool is_alone) {
+  begin_entry(place, bytes, steps, is_alone);
+  submit_entry();
+}
+
+bool WritePipeline::may_gather(const CommandSpec& command, std::size_t bytes, std::uint64_t steps) const {
+  return can_share_entry(command, steps) && bytes < most_shared_bytes &&
+         server_.replica().format_level() >= format_with_pipelines;
+}
+
+void WritePipeline::gather_scratch(const CommandSpec& command, Place place, std::size_t bytes, std::uint64_t steps,
+                                   bool is_alone) {
+  begin_entry(place, bytes, steps, is_alone);
+  entry_.frees_space = command.frees_space();
+}
+
+// A full disk takes an entry only if all its writes are deletions.
+bool WritePipeline::join(const CommandSpec& command, Args args, std::size_t bytes, std::uint64_t steps) {
+  if (entry_.writes == max_pipeline_writes || entry_.bytes + bytes > most_shared_bytes) return false;
+  if (!can_share_entry(command, steps) || command.frees_space() != entry_.frees_space) return false;
+  append_queued(args, server_.scratch());
+  ++entry_.writes;
+  entry_.bytes += bytes;
+  ++joined_;
+  server_.write_line().submitted(write_id(entry_.place), bytes, steps, entry_.began);
+  server_.batcher().submitted(false);
+  return true;
+}
+
+void WritePipeline::begin_entry(Place place, std::size_t bytes, std::uint64_t steps, bool is_alone) {
+  KEEL_ASSERT(!is_gathering(), "the scratch buffer is flushed before it is used again");
   target_->update(connection_.version(), server_.settings().max_client_output);
   has_written_ = true;
-  const Instant now = server_.executor().now();
-  server_.write_line().submitted(write_id(place), bytes, steps, now);
+  entry_ = {.place = place, .writes = 1, .bytes = bytes, .began = server_.executor().now()};
+  server_.write_line().submitted(write_id(place), bytes, steps, entry_.began);
   // A follower's writes join the batches of its leader.
   server_.batcher().submitted(is_alone && server_.replica().leader() == server_.settings().id);
-  const Instant deadline = now + server_.settings().command_timeout;
-  open_writes_.add(place, server_.scratch(), {bytes, deadline, connection_.access().list_version()},
-                   server_.replica().term());
-  submit_write(place, server_.scratch(), deadline);
+}
+
+void WritePipeline::submit_entry() {
+  const std::size_t writes = std::exchange(entry_.writes, 0);
+  if (writes > 1) mark_as_pipeline(server_.scratch());
+  const Instant deadline = entry_.began + server_.settings().command_timeout;
+  open_writes_.add(entry_.place, server_.scratch(),
+                   {entry_.bytes, deadline, connection_.access().list_version(), writes}, server_.replica().term());
+  submit_write(entry_.place, server_.scratch(), deadline);
   if (server_.scratch().capacity() > usual_scratch) release(server_.scratch());
 }
 
@@ -136,18 +189,23 @@ void WritePipeline::repeat_writes(bool is_confirmed) {
 
 void WritePipeline::answer_write(Place place, Result<Applied>&& result) {
   const bool is_unknown = !result && outcome_of(result.error().code) == Outcome::unknown;
-  const std::size_t bytes = open_writes_.remove(place, result || is_unknown);
-  server_.write_line().answered(write_id(place), bytes, result.has_value());
-  server_.batcher().answered();
+  const OpenWrites::Admission admitted = open_writes_.remove(place, result || is_unknown);
+  const std::size_t writes = admitted.writes;
+  joined_ -= writes - 1;
+  server_.write_line().answered(write_id(place), admitted.bytes, result.has_value(), writes);
+  for (std::size_t i = 0; i < writes; ++i)
+    server_.batcher().answered();
   KvCounters& counters = server_.counters();
   std::string reply;
   if (result) {
     reply = std::move(result->reply);
+    counters.acknowledged += writes - take_errors(reply, writes);
     target_->taken(reply.size());
-    if (!reply.starts_with('-')) ++counters.acknowledged;
   } else {
-    ++(is_unknown ? counters.unknown : counters.not_appended);
-    RespWriter(reply, connection_.version()).error(write_failure(result.error()));
+    (is_unknown ? counters.unknown : counters.not_appended) += writes;
+    const std::string error = write_failure(result.error());
+    for (std::size_t i = 0; i < writes; ++i)
+      RespWriter(reply, connection_.version()).error(error);
   }
   connection_.write_answered(place, std::move(reply));
 }

@@ -20,6 +20,9 @@ class KvServer;
 
 // Takes the writes of one connection from their admission to their outcome, and repeats those that a change of the
 // leader has voided. Each write keeps the connection alive until it has an outcome.
+//
+// Consecutive cheap writes that have arrived together share an entry. They are gathered in the server's scratch buffer,
+// so the connection must `flush` before it does anything else.
 class WritePipeline {
  public:
   using Place = ReplyQueue::Place;
@@ -36,6 +39,18 @@ class WritePipeline {
   // Submits the entry in the server's scratch buffer; KvConnection::write_answered gets the reply. `bytes` and `steps`
   // are what the WriteAdmissionQueue has admitted. `is_alone` says that the client waits for no other reply.
   void submit_scratch(Place place, std::size_t bytes, std::uint64_t steps, bool is_alone);
+  // Whether a write may share an entry with others.
+  [[nodiscard]] bool may_gather(const CommandSpec& command, std::size_t bytes, std::uint64_t steps) const;
+  // Like `submit_scratch`, but further writes may join the entry until `flush`. All their replies go to `place`.
+  void gather_scratch(const CommandSpec& command, Place place, std::size_t bytes, std::uint64_t steps, bool is_alone);
+  // Adds an admitted write to the entry that is being gathered. False if it needs another entry.
+  [[nodiscard]] bool join(const CommandSpec& command, Args args, std::size_t bytes, std::uint64_t steps);
+  [[nodiscard]] bool is_gathering() const { return entry_.writes > 0; }
+  void flush() {
+    if (is_gathering()) submit_entry();
+  }
+  // The writes in flight that have joined another, and so have no place of their own.
+  [[nodiscard]] std::size_t joined() const { return joined_; }
   // Submits a blocking command once; KvConnection::attempt_done gets the outcome.
   void submit_attempt(Waiter& waiter, std::size_t bytes, std::uint64_t steps);
 
@@ -43,6 +58,17 @@ class WritePipeline {
   [[nodiscard]] std::size_t memory() const { return open_writes_.memory(); }
 
  private:
+  // The entry in the scratch buffer.
+  struct Entry {
+    Place place = 0;
+    bool frees_space = false;
+    std::size_t writes = 0;  // 0: there is no entry
+    std::size_t bytes = 0;
+    Instant began = {};
+  };
+
+  void begin_entry(Place place, std::size_t bytes, std::uint64_t steps, bool is_alone);
+  void submit_entry();
   void submit_write(Place place, std::string_view entry, Instant deadline);
   void write_done(Place place, Result<Applied>&& result);
   [[nodiscard]] bool may_repeat_write(Place place, const Error& error) const;
@@ -55,6 +81,8 @@ class WritePipeline {
   KvConnection& connection_;
   std::shared_ptr<ReplyTarget> target_;  // receives the replies
   OpenWrites open_writes_;
+  Entry entry_;
+  std::size_t joined_ = 0;
   bool has_written_ = false;
 };
 

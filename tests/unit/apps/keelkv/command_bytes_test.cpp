@@ -110,17 +110,33 @@ TEST(CommandBytes, NumbersOfEveryWidthHaveTheSizeThatIsReservedForThem) {
 TEST(CommandBytes, HostileNumbersAreRefused) {
   using namespace std::string_literals;
   DecodedEntry entry;
-  for (const std::string& hostile :
-       {"\x01\x00"s, "\x01\xff\xff\xff\xff\x7f"s, "\x01\x80\x80\x80\x80\x80\x80\x80\x01"s,
-        "\x01\x01\xff\xff\xff\xff\x0f"s, "\x01\x80"s, "\x01\x01\x81\x00x"s, "\x02\x05\x00"s,
-        "\x02\x01\x00\xff\xff\xff\xff\xff\xff\xff\xff\xff\x02\x00"s, "\x02\x00\x01\x00"s, "\x02\x00\xff\xff\xff\x0f"s,
-        "\x01\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01"s, "\x04"s, "\x04\x00\x01\x01\x01x"s, "\x04\x07\x03"s,
-        "\x04\x07\x04\x07\x01\x01\x01x"s, "\x05\x01\x01x"s, "\x05\x01\x01\x00\x00\x03"s}) {
+  for (const std::string& hostile : {"\x01\x00"s,
+                                     "\x01\xff\xff\xff\xff\x7f"s,
+                                     "\x01\x80\x80\x80\x80\x80\x80\x80\x01"s,
+                                     "\x01\x01\xff\xff\xff\xff\x0f"s,
+                                     "\x01\x80"s,
+                                     "\x01\x01\x81\x00x"s,
+                                     "\x02\x05\x00"s,
+                                     "\x02\x01\x00\xff\xff\xff\xff\xff\xff\xff\xff\xff\x02\x00"s,
+                                     "\x02\x00\x01\x00"s,
+                                     "\x02\x00\xff\xff\xff\x0f"s,
+                                     "\x01\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01"s,
+                                     "\x04"s,
+                                     "\x04\x00\x01\x01\x01x"s,
+                                     "\x04\x07\x03"s,
+                                     "\x04\x07\x04\x07\x01\x01\x01x"s,
+                                     "\x05\x01\x01x"s,
+                                     "\x05\x01\x01\x00\x00\x03"s,
+                                     "\x06"s,
+                                     "\x06\x01\x01x"s,
+                                     "\x06\x01\x01x\x01\x02x"s,
+                                     "\x05\x01\x01\x00\x00\x06\x01\x01x\x01\x01x"s,
+                                     "\x06" + std::string(3 * (max_pipeline_writes + 1), '\x01')}) {
     const auto result = entry.decode(bytes_of(hostile));
     ASSERT_FALSE(result);
     EXPECT_EQ(result.error().code, ErrorCode::corrupt);
   }
-  for (const std::string& newer : {"\x06\x01\x01x"s, "\x00"s, "\xff"s}) {
+  for (const std::string& newer : {"\x07\x01\x01x"s, "\x00"s, "\xff"s}) {
     const auto result = entry.decode(bytes_of(newer));
     ASSERT_FALSE(result);
     EXPECT_EQ(result.error().code, ErrorCode::wrong_version);

@@ -45,6 +45,7 @@ class ScriptedReplica final : public KvReplica {
   void defer_commit_notices(bool) override {}
   [[nodiscard]] Guard& guard() override { return *guard_; }
   [[nodiscard]] Term term() const override { return state.raft.term; }
+  [[nodiscard]] std::uint32_t format_level() const override { return level; }
   [[nodiscard]] KvSaves saves() const override { return saved; }
   [[nodiscard]] NodeStatus status() const override { return state; }
 
@@ -109,8 +110,9 @@ class ScriptedReplica final : public KvReplica {
   KvSaves saved;
   ListState list = ListState::leads;
   NodeStatus state;
-  std::string audit;    // its lines
-  WallTime log_time{};  // the timestamp of applied entries
+  std::uint32_t level = format_with_pipelines - 1;  // each write is an entry, to which a test can give its own outcome
+  std::string audit;                                // its lines
+  WallTime log_time{};                              // the timestamp of applied entries
 
  private:
   Write take(std::size_t position) {
