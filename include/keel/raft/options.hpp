@@ -41,7 +41,7 @@ struct RaftOptions {
   bool check_quorum = true;  // the leader steps down if it does not hear from a quorum (thesis 6.2)
   bool stickiness = true;    // ignore vote requests while a leader is heard (thesis 4.2.3); needs check_quorum
   bool split_vote_detection = true;
-  bool eager_commit = true;  // send the new commit index at once, not with the next message
+  bool eager_commit = true;  // send the new commit index at once, or within 2 ms from a busy Replica
   // A command that is proposed while the leader writes to its disk must wait for the next write, and on followers with
   // the same disks too. So it may as well be sent later, together with others: when that write ends, 64 KiB have
   // gathered, or the write has taken this long. With many independent clients that saves most messages. It delays
