@@ -1,6 +1,5 @@
 #pragma once
 
-#include <algorithm>
 #include <bit>
 #include <cstddef>
 #include <cstdint>
@@ -32,7 +31,8 @@ Out put_number(Out out, std::uint64_t value) {
 }
 
 inline char* put_text(char* out, std::string_view text) {
-  return std::ranges::copy(text, put_number(out, text.size())).out;
+  out = put_number(out, text.size());
+  return out + text.copy(out, text.size());
 }
 
 inline void append_number(std::string& out, std::uint64_t value) { put_number(std::back_inserter(out), value); }
@@ -47,6 +47,11 @@ inline void append_text(std::string& out, std::string_view text) {
 
 // None if the number is incomplete, not in its shortest form, or does not fit into 64 bits.
 [[nodiscard, gnu::always_inline]] inline std::optional<std::uint64_t> take_number(std::string_view& bytes) {
+  if (!bytes.empty() && static_cast<unsigned char>(bytes[0]) < 0x80) [[likely]] {
+    const auto small = static_cast<unsigned char>(bytes[0]);
+    bytes.remove_prefix(1);
+    return small;
+  }
   constexpr std::size_t longest = 10;
   std::uint64_t value = 0;
   for (std::size_t i = 0; i < bytes.size() && i < longest; ++i) {
@@ -71,7 +76,7 @@ inline void append_text(std::string& out, std::string_view text) {
 [[nodiscard, gnu::always_inline]] inline std::optional<std::string_view> take_text(std::string_view& bytes) {
   const auto size = take_count(bytes);
   if (!size) return std::nullopt;
-  const std::string_view text = bytes.substr(0, *size);
+  const std::string_view text(bytes.data(), *size);
   bytes.remove_prefix(*size);
   return text;
 }

@@ -122,7 +122,8 @@ bool RespParser::split_line(std::string_view line) {
 }
 
 // Reads a number and its line end, after the type character at `position_`.
-RespParser::Number RespParser::read_number(std::string_view input, std::int64_t& value, std::size_t& end) const {
+[[gnu::always_inline]] inline RespParser::Number RespParser::read_number(std::string_view input, std::int64_t& value,
+                                                                         std::size_t& end) const {
   const std::string_view rest = input.substr(position_ + 1);
   std::size_t length = 0;
   std::int64_t plain = 0;  // nearly every number is a few digits, and has arrived with its line end
@@ -133,6 +134,10 @@ RespParser::Number RespParser::read_number(std::string_view input, std::int64_t&
     end = position_ + 1 + length + 2;
     return Number::complete;
   }
+  return read_unusual_number(rest, value, end);
+}
+
+RespParser::Number RespParser::read_unusual_number(std::string_view rest, std::int64_t& value, std::size_t& end) const {
   const std::size_t line = rest.substr(0, max_number_bytes + 1).find('\r');
   if (line == std::string_view::npos) return rest.size() > max_number_bytes ? Number::invalid : Number::incomplete;
   const std::string_view digits = rest.substr(0, line);
@@ -187,7 +192,7 @@ RespParser::Status RespParser::parse_array(std::string_view input) {
 
 RespParser::Status RespParser::finish_array(std::string_view input) {
   for (const Piece& piece : pieces_)
-    args_.push_back(input.substr(piece.offset, piece.size));
+    args_.emplace_back(input.data() + piece.offset, piece.size);
   return Status::complete;
 }
 

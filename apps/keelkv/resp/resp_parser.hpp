@@ -112,6 +112,7 @@ class RespParser {
   Status parse_inline(std::string_view input);
   Status parse_array(std::string_view input);
   Number read_number(std::string_view input, std::int64_t& value, std::size_t& end) const;
+  Number read_unusual_number(std::string_view rest, std::int64_t& value, std::size_t& end) const;
   Status finish_array(std::string_view input);
   Status broken(std::string error);
   bool split_line(std::string_view line);
