@@ -17,7 +17,7 @@ using keel::Result;
 namespace {
 
 std::string name_of(RedisSync sync) {
-  if (sync == RedisSync::on_three_copies) return "redis, three synced copies";
+  if (sync == RedisSync::on_three_copies) return "redis, 3 synced copies";
   return sync == RedisSync::always ? "redis, appendfsync always" : "redis, in memory";
 }
 

@@ -151,7 +151,7 @@ std::vector<Ratio> ratios_of(const Report& report) {
     add_ratio(ratios, "p99: keelkv 64 clients / etcd" + with, ours, etcd, p99, "floor: at most 0.33; aim: 0.25");
     add_ratio(ratios, "CPU time: keelkv 64 clients / etcd" + with, ours, etcd, cpu, "");
   }
-  for (const std::string redis : {"redis, three synced copies", "redis, appendfsync always", "redis, in memory"}) {
+  for (const std::string redis : {"redis, 3 synced copies", "redis, appendfsync always", "redis, in memory"}) {
     if (has_failed(report, redis)) continue;
     const bool has_aim = redis.ends_with("copies");
     add_ratio(ratios, "keelkv / " + redis + ", 64 clients", ours, find(report, redis, "64 clients"), rate,
