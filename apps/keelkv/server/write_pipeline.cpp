@@ -16,7 +16,7 @@ namespace keelkv {
 namespace {
 
 constexpr std::size_t usual_scratch = 1u << 20;
-// Of the requests that share an entry. Larger entries would gain little, and a nearly full disk would refuse them sooner.
+// Of the requests that share an entry. Larger ones would gain little, and a nearly full disk would refuse them sooner.
 constexpr std::size_t most_shared_bytes = 16u << 10;
 
 // Scripts and costly commands go alone, so that an operator can skip one without losing other writes. So do messages,
