@@ -1,5 +1,6 @@
 #include "server/group/command_batch.hpp"
 
+#include <exception>
 #include <utility>
 
 #include "core/base/byte_text.hpp"
@@ -48,7 +49,11 @@ void CallQueue::CommandBatch::start(const std::shared_ptr<CommandBatch>& self) {
   for (std::size_t place = 0; place < slots_.size(); ++place) {
     const Slot& slot = slots_[place];
     if (queue_.is_stopped_ || now >= slot.deadline) {
-      detach(self, place, nullptr);
+      try {
+        detach(self, place, nullptr);
+      } catch (...) {  // an exception of the caller's callback goes to the loop, and must not end the other commands
+        queue_.executor_.post([thrown = std::current_exception()] { std::rethrow_exception(thrown); });
+      }
       continue;
     }
     // Captured by name, `self` would be const, and each move of the completion would copy it.

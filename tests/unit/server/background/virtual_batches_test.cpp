@@ -2,6 +2,7 @@
 #include <deque>
 #include <memory>
 #include <optional>
+#include <stdexcept>
 #include <string>
 #include <vector>
 
@@ -77,6 +78,21 @@ TEST_F(BatchedCommands, AreAllAnsweredWhenTheirQueueIsDestroyed) {
     }
   }
   EXPECT_EQ(stopped, 20);
+}
+
+TEST_F(BatchedCommands, GoOnAfterTheCallbackOfAnExpiredOneHasThrown) {
+  std::vector<ErrorCode> codes;
+  TestExecutor executor;
+  CallQueue calls(executor);
+  for (int i = 0; i < 6; ++i) {
+    calls.submit("a", 0s, [&](const Result<Applied>& result) {
+      codes.push_back(result.error().code);
+      if (codes.size() == 4) throw std::runtime_error("of the program");
+    });
+  }
+  EXPECT_THROW(executor.run_ready(), std::runtime_error);
+  executor.run_ready();
+  EXPECT_EQ(codes, std::vector<ErrorCode>(6, ErrorCode::overloaded));
 }
 
 TEST_F(BatchedCommands, FollowersLearnOfTheLastCommitOfABusyLeaderSoon) {
