@@ -40,9 +40,10 @@ class Recovery {
 
   Result<RecoveredLog> run() {
     using Step = Result<void> (Recovery::*)();
-    for (const Step step : {&Recovery::read_votes, &Recovery::find_segments, &Recovery::find_tail, &Recovery::walk_back,
-                            &Recovery::replay, &Recovery::load_configurations, &Recovery::judge_tail_end,
-                            &Recovery::rewrite_end, &Recovery::read_notes, &Recovery::settle_vote}) {
+    for (const Step step :
+         {&Recovery::read_votes, &Recovery::find_segments, &Recovery::find_tail, &Recovery::walk_back,
+          &Recovery::replay, &Recovery::load_configurations, &Recovery::judge_tail_end, &Recovery::rewrite_end,
+          &Recovery::pad_next_header, &Recovery::read_notes, &Recovery::settle_vote}) {
       KEEL_TRY((this->*step)());
     }
     report();
@@ -454,6 +455,15 @@ class Recovery {
       if (auto written = disk_.write_now(file, at, bytes); !written) return written;
     }
     return {};
+  }
+
+  // A torn write of the header may have left old bytes where SectorPrints expects zeros. They would make a torn record
+  // look damaged.
+  Result<void> pad_next_header() {
+    if (!log_.next || log_.next->prints == nullptr) return {};
+    KEEL_ASSIGN(auto bytes, disk_.read_now(*log_.next->file, 0, segment_prefix));
+    bytes.resize(SectorPrints::block);
+    return disk_.write_now(*log_.next->file, 0, bytes);
   }
 
   Result<void> read_notes() {

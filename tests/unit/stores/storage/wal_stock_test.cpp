@@ -190,6 +190,19 @@ TEST_F(WalStock, APreparedFileKeepsItsPrintsOverARestart) {
   expect_each_tear_is_cut(write_over_prints('\0'));
 }
 
+TEST_F(WalStock, ATornHeaderDoesNotTurnALaterTearIntoDamage) {
+  start_with_stock();
+  const std::string next = segment_name(*segment_sequence(write_over_prints('x').file) + 1);
+  ASSERT_TRUE(has_prints(next));
+  life->disk.crash();
+  life.reset();
+  Image bytes = media.contents(next);
+  std::fill(&bytes[segment_prefix], &bytes[SectorPrints::block], std::byte{'x'});
+  media.put(next, bytes);
+  start();
+  expect_each_tear_is_cut(write_over_prints('y'));
+}
+
 TEST_F(WalStock, DamagedPrintsCostNoEntry) {
   start_with_stock();
   const auto found = start_after(write_over_prints('x'),
