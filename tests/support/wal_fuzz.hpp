@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <memory>
 #include <span>
 #include <string>
 #include <vector>
@@ -12,6 +13,7 @@
 #include "keel/sim/sim_disk.hpp"
 #include "keel/storage/write_ahead_log.hpp"
 #include "keel/wire/frame.hpp"
+#include "stores/storage/wal/sector_prints.hpp"
 #include "stores/storage/wal/wal_format.hpp"
 #include "test_executor.hpp"
 
@@ -20,6 +22,7 @@
 //   bit 0  the rest are changes to a valid directory, 4 bytes each: which file, where (u16), which byte; otherwise
 //          files: which (u8), size (u16), the bytes
 //   bit 1  checksums are corrected first: a fuzzer would never find them, nor the code that runs after they are checked
+//   bit 2  the valid directory ends in reused files with prints
 namespace keel::fuzz {
 
 using Input = std::span<const std::uint8_t>;
@@ -27,8 +30,8 @@ using Input = std::span<const std::uint8_t>;
 inline constexpr LogIdentity identity{ClusterId(0xc1), GroupId(3), NodeId(2)};
 
 struct Process {
-  explicit Process(sim::SimMedia& media)
-      : disk(executor, media), log(disk, executor, {.segment_bytes = 4096, .salt_seed = 0}, identity) {}
+  explicit Process(sim::SimMedia& media, std::uint64_t segment_bytes = 4096)
+      : disk(executor, media), log(disk, executor, {.segment_bytes = segment_bytes, .salt_seed = 0}, identity) {}
   test::TestExecutor executor;
   sim::SimDisk disk;
   WriteAheadLog log;
@@ -78,6 +81,29 @@ inline sim::SimMedia good_directory() {
   return media;
 }
 
+// A segment takes two entries. After the compaction the log fills the prepared file, the spare, and one with prints.
+inline sim::SimMedia directory_with_prints() {
+  sim::SimMedia media(1);
+  Process process(media, SectorPrints::min_segment_bytes);
+  KEEL_ASSERT(process.log.open(), "an empty directory opens");
+  const auto configuration =
+      std::make_shared<Configuration>(make_genesis("fuzz", {{.id = NodeId(2), .address = "x:1"}}).configuration);
+  configuration->format_level = format_with_sector_prints;
+  for (std::uint64_t at = 1; at <= 26; ++at) {
+    WriteBatch batch;
+    batch.hard_state = HardState{Term(1), nobody};
+    batch.entries = {entry(Index(at), Term(1), 5200)};
+    if (at == 20) {
+      batch.compact_to = LogBase{{Term(1), Index(12)}, {}, {}, {}};
+      batch.compact_to->configuration = configuration;
+    }
+    process.write(batch);
+    process.executor.advance(std::chrono::milliseconds(100));
+  }
+  process.disk.crash();  // so that the vote file does not confirm the last record
+  return media;
+}
+
 inline void fix_checksum(std::span<std::byte> bytes, std::uint64_t seed) {
   const std::size_t checked = bytes.size() - 8;
   wire::store(bytes.data() + checked, wire::checksum_of(bytes.first(checked), seed));
@@ -104,6 +130,11 @@ inline void fix_segment(std::span<std::byte> file) {
   fix_checksum(file.first(72), magic);
   fix_checksum(file.subspan(sector_bytes, 72), magic);
   const auto salt = wire::load<std::uint64_t>(file.data() + 48);
+  if (const auto header = decode_segment_header(file);
+      header && header->recycled && file.size() >= SectorPrints::min_segment_bytes) {
+    const std::uint64_t prints = SectorPrints::offset_in(file.size());
+    fix_checksum(file.subspan(prints, (prints / sector_bytes * sizeof(std::uint32_t)) + 8), salt);
+  }
   for (std::uint64_t at = segment_prefix; at + record_fixed < file.size();) {
     const std::span<std::byte> rest = file.subspan(at);
     const std::uint64_t head = wire::load<std::uint32_t>(rest.data() + 16);
@@ -208,9 +239,11 @@ inline bool can_read(Process& process, Index index) {
 // Whether the directory was accepted as a log.
 inline bool take_directory(Input input) {
   static const sim::SimMedia good = good_directory();
+  static const sim::SimMedia with_prints = directory_with_prints();
   if (input.empty()) return false;
+  const sim::SimMedia& valid = (input[0] & 4) != 0 ? with_prints : good;
   const bool changes = (input[0] & 1) != 0;
-  sim::SimMedia media = changes ? good.copy(1) : sim::SimMedia(1);
+  sim::SimMedia media = changes ? valid.copy(1) : sim::SimMedia(1);
   changes ? change(media, input.subspan(1)) : put_files(media, input.subspan(1));
   const bool forged = (input[0] & 2) != 0;
   if (forged) fix_checksums(media);
