@@ -9,8 +9,8 @@
 
 namespace keel {
 
-// Spreads the pieces of one snapshot over time, so that they take about a tenth of a busy event loop. Otherwise commands
-// queue up until the save ends. A save never rests while the log grows faster than the snapshot does.
+// Spreads the pieces of one snapshot over time, so that they take about a tenth of a busy event loop. Otherwise
+// commands queue up until the save ends. A save never rests while the log grows faster than the snapshot does.
 //
 // `log_bytes` is any count of the bytes in applied entries.
 class SavePace {
