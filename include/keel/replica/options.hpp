@@ -127,9 +127,10 @@ struct ReplicaOptions {
   // A call of `save` is not interrupted. 0: no snapshot. Empty: 10 s for a machine that records its results, as typed
   // ones do, and otherwise 0.
   std::optional<Duration> closing_snapshot_time = {};
-  // Any text that changes whenever the state machine's code does, such as a commit. With MachineTraits::records_results,
-  // a member with another text than its leader compares its state more often, and is the last choice as the next leader.
-  // Default: the program's build id. Set it if the machine is in a shared library, or each member has its own build.
+  // Any text that changes whenever the state machine's code does, such as a commit. With
+  // MachineTraits::records_results, a member with another text than its leader compares its state more often, and is
+  // the last choice as the next leader. Default: the program's build id. Set it if the machine is in a shared library,
+  // or each member has its own build.
   std::string release = {};
 };
 

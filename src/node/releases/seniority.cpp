@@ -21,7 +21,8 @@ Index Seniority::agrees_since() const {
   return std::min(since + (runs_other_release_ ? HandOver::rank_of_other_release.value() : 0), never);
 }
 
-// The rank often changes right after a pause, which may have cost the connection. So it is repeated until it comes back.
+// The rank often changes right after a pause, which may have cost the connection. So it is repeated until it comes
+// back.
 void Seniority::tell_leader() {
   if (!started_at_ || raft.leader() == nobody) return;
   if (raft.role() == RoleName::leader) leaders_start_ = started_at_;

@@ -18,10 +18,10 @@ struct SeniorityNeeds {
   const Raft& raft = node.raft();
 };
 
-// Ranks the members by how likely they are to have what callers were told. Those that run the release which gave the last
-// results come first. But equal names of releases prove nothing, because a library or a setting may differ. Those change
-// only at a start, so the member that has run and agreed for longest comes next. Each follower exchanges this rank with
-// its leader, as an index of the log.
+// Ranks the members by how likely they are to have what callers were told. Those that run the release which gave the
+// last results come first. But equal names of releases prove nothing, because a library or a setting may differ. Those
+// change only at a start, so the member that has run and agreed for longest comes next. Each follower exchanges this
+// rank with its leader, as an index of the log.
 class Seniority : private SeniorityNeeds {
  public:
   static constexpr Index never = unknown_end.index;

@@ -283,8 +283,8 @@ void StateProof::result_differs(Index index, ReleaseVerdict::Difference differen
     messenger.send(raft.leader(), message_of({.kind = ResultReport::Kind::runs_fix}));
 }
 
-// All callers wait during a transfer, so a state that takes long to digest is left to the regular checks. The transfer to
-// another release happens once in a rollout, and is worth a longer wait.
+// All callers wait during a transfer, so a state that takes long to digest is left to the regular checks. The transfer
+// to another release happens once in a rollout, and is worth a longer wait.
 bool StateProof::compare_for_take_over() {
   if (comparison_ && (comparison_->with == Comparison::With::transfer || comparison_->theirs)) return false;
   const Duration timeout = raft.options().election_timeout;
