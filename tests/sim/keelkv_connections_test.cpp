@@ -91,7 +91,7 @@ TEST_F(KeelkvConnections, APipelineIsOneEntryThatWakesWaitersAndBreaksWatches) {
 TEST_F(KeelkvConnections, AFullDiskTakesTheDeletionsOfAPipeline) {
   late_("MSET a 1 b 1");
   for (std::size_t node = 0; node < nodes; ++node)
-    disk(node).set_capacity(disk(node).used_bytes() + (5u << 20));  // a node keeps 4 MiB in reserve
+    disk(node).set_capacity(disk(node).used_bytes() + (10u << 20));  // a node keeps 8 MiB in reserve
   for (const std::size_t size : {50'000, 1000, 10}) {
     for (int i = 0; i < 100 && late_("APPEND k " + std::string(size, 'x')).starts_with(':');)
       ++i;
