@@ -20,10 +20,10 @@ constexpr std::size_t usual_scratch = 1u << 20;
 constexpr std::size_t most_shared_bytes = 16u << 10;
 
 // Scripts and costly commands go alone, so that an operator can skip one without losing other writes. So do messages,
-// whose cost depends on the subscribers.
+// which have no keys, and whose cost depends on the subscribers.
 bool can_share_entry(const CommandSpec& command, std::uint64_t steps) {
   constexpr std::uint64_t most_steps = 1u << 10;
-  return steps <= most_steps && !command.is_script() && command.has_keys() && command.cost != Cost::stores_nothing;
+  return steps <= most_steps && !command.is_script() && command.has_keys();
 }
 
 // Returns the number of errors in the reply to an entry, and leaves only what the client gets: see KvMachine.
