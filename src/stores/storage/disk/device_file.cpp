@@ -30,8 +30,8 @@ int write_blocks(const DeviceFile& file, const Staging& from, std::size_t size, 
   while (rest.size() >= BulkPace::piece_bytes && pace.yields_to_log()) {
     const auto began = std::chrono::steady_clock::now();
     const ByteView piece = rest.first(BulkPace::piece_bytes);
-    if (const int reason = write_all(piece, at, std::bind_front(&DeviceFile::write_durably, &file)); reason != 0)
-      return reason;
+    if (const int reason = write_all(piece, at, std::bind_front(&DeviceFile::write, &file)); reason != 0) return reason;
+    if (const int reason = retry_on_eintr([&] { return ::fdatasync(file.number()); }); reason != 0) return reason;
     pace.piece_took(std::chrono::steady_clock::now() - began);
     rest = rest.subspan(piece.size());
     at += piece.size();
