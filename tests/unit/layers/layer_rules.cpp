@@ -143,7 +143,7 @@ bool may_include_asio(const File& file) {
   static const std::regex with_loop(
       R"((include/keel|src/runtime|src/node)/asio/.+|include/keel/(client|replica)\.hpp|src/client/client\.cpp|)"
       R"(src/server/threads/(replica|server_threads|system_platform)\.[ch]pp|apps/keel-bench/.+|apps/keelctl/stopped_node\.hpp|)"
-      R"(include/keel/typed/asio\.hpp|apps/keelkv/server/kv_process\.hpp)");
+      R"(include/keel/typed/asio\.hpp|apps/keelkv/server/kv_process\.hpp|src/server/threads/posted_answers\.hpp)");
   return std::regex_match(file, with_loop);
 }
 
