@@ -87,6 +87,26 @@ class Effects(Sole):
             with self.open() as replica:
                 self.assertEqual(replica.status().snapshot > 0, has_saved)
 
+    def test__release(self):
+        class Recording(Text):
+            records_results = True
+            saves = 0
+
+            def save(self):
+                self.saves += 1
+                return super().save()
+
+        first, _, third = self.open_three(Recording, release="first", election_timeout=2)
+        first.submit("a", timeout=LONG)
+        third.close()
+        until(lambda: first.status().leader in (1, 2))
+        machine = Recording()
+        on_trial = self.open_member(3, machine, release="second", election_timeout=2)
+        until(lambda: on_trial.status().not_ready is None)
+        saves = machine.saves
+        self.assertEqual(first.submit("b", timeout=LONG).text, "ab")
+        until(lambda: machine.saves > saves)  # to compare its state again
+
     def test__first_members(self):
         replica = self.open(first_members={1: self.address}, members={1: self.address, 2: self.reserve_address()})
         self.assertEqual([each.id for each in replica.status().members], [1])
