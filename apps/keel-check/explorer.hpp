@@ -61,6 +61,9 @@ struct Outcome {
 // What a node does depends only on its own state and the input. Each such step is therefore executed once, with the
 // production Raft, and memoized. A state of the whole cluster is then a few numbers: the ids of the node states, of the
 // messages in flight and of the ledger of committed entries, the leader of each term, and the budgets used.
+//
+// A snapshot is not a message in flight: it exists from the moment it is taken, so late, lost and repeated transfers
+// need no state of their own.
 class Explorer {
  public:
   explicit Explorer(const Bounds& bounds);

@@ -1,4 +1,8 @@
 // keel-sim's profile `hosts`. A run draws each step from the state that it finds, so it has no Schedule.
+//
+// About half of the seeds have ranges and machines on disk, and about half have placement. No write or timer may be
+// lost or repeated, replicas and consumers must agree, every change must end or be cancelled, elections and moves must
+// stop, and disk use must follow the state.
 #pragma once
 
 #include "keel/sim/random_run.hpp"

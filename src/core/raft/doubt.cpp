@@ -27,7 +27,8 @@ namespace {
 constexpr int default_absent_member_wait = 15;  // election timeouts
 
 // A reservation travels as a refusal that names the candidate as the voter's choice, so that version 0.2 reads it as a
-// refusal. The reason says which reservation it is.
+// refusal. The reason is 3 for a torn log and 5 for a lost end, or 2 and 1 if the doubted term is that of the
+// candidate's last entry.
 struct Reservation {
   Refusal reason;
   LogEnd end;

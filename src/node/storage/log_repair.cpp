@@ -1,5 +1,6 @@
 // A request for an entry travels as a DataRequest without a name and for no bytes, whose offset is the index. The
 // answer is a DataPart with the entry's frame. If it is `gone`, a size of 1 says that the entry was compacted.
+// Only peers that read format 2 are asked.
 #include "node/storage/log_repair.hpp"
 
 #include <algorithm>

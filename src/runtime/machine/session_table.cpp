@@ -51,6 +51,8 @@ std::uint64_t new_id(const Command& command) {
   return Random(time).next() + command.index.value();
 }
 
+// From format level 2 on, an entry that opens a session ends with the leader's limits: this magic, u64 sessions, u64
+// bytes of replies, and the idle time as a duration.
 constexpr std::uint64_t terms_magic = 0x314d494c'4c45454bULL;  // "KEELLIM1"
 constexpr std::size_t terms_size = 4 * sizeof(std::uint64_t);
 

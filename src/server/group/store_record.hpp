@@ -28,7 +28,8 @@ namespace keel {
 // Releases up to 0.4 look only at the name of the first file, and ignore the second.
 inline constexpr std::string_view moved_log_file = "moved-log";
 inline constexpr std::string_view store_end_file = "moved-log-end";
-// The record is written to the two halves of `moved-log` in turn.
+// The record is written to the two halves of `moved-log` in turn, and the intact one with the higher version counts. A
+// file of another size has no record.
 inline constexpr std::size_t record_slot_bytes = max_notes_bytes + (8u << 10);
 
 // What the store has reported as durable.
@@ -47,7 +48,9 @@ struct StoreRecord {
 [[nodiscard]] std::vector<std::byte> encode(const StoreRecord& record);
 // Empty if the slot is blank or damaged.
 [[nodiscard]] std::optional<StoreRecord> decode_store_record(ByteView slot);
-// The contents of `moved-log-end`. `origin` is that file's Platform::origin_of.
+// The contents of `moved-log-end`. `origin` is that file's Platform::origin_of. The file has the version, the term and
+// index of the last entry, and a checksum whose seed is the checksum of `origin`. It is written after each batch and
+// never synced, so it must expire when the computer restarts.
 [[nodiscard]] std::vector<std::byte> encode_store_end(const StoreRecord& record, std::string_view origin);
 
 struct FoundRecord {

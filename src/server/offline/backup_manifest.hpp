@@ -1,4 +1,8 @@
-// The list of the files in the backup of a cluster of hosts. docs/internals/formats-storage.md describes its text.
+// The list of the files in the backup of a cluster of hosts. Its text has one JSON object per line:
+//
+//   the first           `keel_backup`, which is the format 1, and `history`
+//   one for each group  the members of SavedGroup; `keys` has `begin` and `end`. Data and keys are percent-encoded
+//   the last            `checksum`: XXH3-64 of the lines before, as 16 hexadecimal digits
 #pragma once
 
 #include <cstdint>

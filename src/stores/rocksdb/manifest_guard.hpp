@@ -24,7 +24,8 @@ namespace keel {
     const rocksdb::Options& options, const std::shared_ptr<rocksdb::FileSystem>& files,
     const std::filesystem::path& directory);
 
-// The file with the sizes has the manifest's name, followed by this.
+// The file with the sizes has the manifest's name, followed by this. Each sync appends a line with the size twice, as
+// 15 decimal digits each. Without the file, or with a damaged last line, RocksDB judges the manifest alone.
 inline constexpr std::string_view synced_sizes_suffix = ".synced";
 
 }  // namespace keel

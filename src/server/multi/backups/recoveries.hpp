@@ -16,6 +16,8 @@ namespace keel::multi {
 //
 // A crash before the third step ends leaves the old group as it was, and the next attempt takes the place of this one.
 // After it, the ChangeDriver finishes the recovery.
+//
+// Forcing new members on the replica itself would leave two histories under one id if the lost hosts returned.
 class Recoveries {
  public:
   struct Needs : HostView {

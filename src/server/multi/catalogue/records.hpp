@@ -1,5 +1,20 @@
-// What hosts write down about groups: in the catalogue, in a parent's log, and beside each replica. The bytes are
-// described in docs/internals/formats-storage.md.
+// What hosts write down about groups: in the catalogue, in a parent's log, and beside each replica.
+//
+// A record is u8 format 1, and the members that RecordFormat in records.cpp lists. Enumerators and flags take a byte;
+// texts, lists and maps begin with a u32 count. A KeyRange is two texts of at most 4 KiB: the first key, and the end or
+// an empty text. Members of later format levels follow at the end, each only if it or a later one is set. So a record
+// without them has the bytes of 0.3.
+//
+//   record    may end with
+//   --------  ---------------------------------------------------------------------------------------------------
+//   Origin    `range`; an Origin inside another record leaves it to that record
+//   Label     `needs_other_voters`; the origin's `range`
+//   Request   `is_planned`; `range`
+//   Listings  `refused_on` with `removed_origins`; `declared` with `sessions`; `retired`; `placement`; a map from each
+//             range's group to its first and its present bounds; `programs` with a map of `min_election_voters`
+//   Beat      `clock`
+//
+// An Origin, Label or Request with a `min_election_voters` has format 2: that u32, followed by the fields of format 1.
 #pragma once
 
 #include <cstdint>
@@ -43,7 +58,7 @@ struct Birth {
 };
 
 // A replica's label in the shared log. The label stays when the replica is removed, so that the same replica cannot be
-// created again without its vote.
+// created again without its vote. Its origin then has only the group, unless the StateDeleter still needs the rest.
 struct Label {
   enum class State : std::uint8_t { unborn, live, removed };  // unborn: the child's state is being saved
 
@@ -68,7 +83,9 @@ struct Listing {
   Index changed_at = {};   // the last change of `voters` or `holders`; 0 once the group's own members agree
   NodeId moved_from = {};  // the last move, to recognize its repetition
   NodeId moved_to = {};
-  GroupId child = {};  // the group that is being split off, or the import that is to replace this group
+  // The group that is being split off, or the import that is to replace this group. Such an import has the same bounds,
+  // and its origin has no parent.
+  GroupId child = {};
   // Set for a child or an imported group, until a majority of its founders has its state.
   bool is_unborn = false;
   Hosts born_on = {};

@@ -23,6 +23,9 @@ namespace keel::multi {
 //   a query steps aside to wait for the disk    it queues for the turn again before its own code goes on
 //   a task hangs                                only the later tasks of the same range wait
 //   the application's code blocks such a query  queries do not step aside for a while: see `tick`
+//
+// A plain pool would run the application's code on several threads at once, which programs of 0.4 do not expect. With
+// turns, a query for a cached key also needs no view.
 class CommandThreads {
   struct Worker;
 

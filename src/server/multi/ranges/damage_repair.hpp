@@ -19,6 +19,8 @@ namespace keel::multi {
 // Nothing about this is stored. Until step 3 each read of a lost key fails, also after a restart or in an older release,
 // so no replica with missing keys looks whole. A replica that gets no healthy copy keeps all that it has.
 //
+// Step 3 blanks single blocks, because deleting their file would cost every replica in it.
+//
 // Use it from one thread. It blocks.
 class DamageRepair {
  public:

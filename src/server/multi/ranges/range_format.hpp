@@ -1,5 +1,6 @@
-// The keys and records in a host's database of ranges, and the replies of a range. docs/internals/formats-storage.md
-// describes the bytes.
+// The keys and records in a host's database of ranges, and the replies of a range. Each key begins with a letter and a
+// number of 8 bytes, the highest first. A struct is stored as its members in order, encoded like those of the records
+// in records.hpp, without the byte for the format. A span is two texts: its first stored key, and its end.
 //
 //   g  and a serial       an erased span whose disk space is not yet free
 //   i                     which directory the database belongs to
@@ -7,6 +8,9 @@
 //   p  a group            a RangeProgress, which changes with each batch
 //   r  a group            a RangeRecord
 //   v  a group, a name    a value of the sessions or timers
+//
+// The number of `i` is 0. Spaces and serials come from one counter, and mean nothing on another host. While a snapshot
+// is loaded, its whole space is listed under `g`, with the space as the serial. A start erases all listed spans.
 #pragma once
 
 #include <cstdint>
@@ -20,7 +24,9 @@ namespace keel::multi {
 
 // A replica's keys are stored under a prefix, their space. A child shares the space of its parent, so a split moves no
 // keys. A snapshot is loaded into a new space, so it cannot touch another replica, even if a parent that lags still
-// covers the same keys.
+// covers the same keys. Without spaces, a host would have to refuse a child's snapshot while the parent lags, and erase
+// a replica's old keys before it has the new ones. The price is nine bytes per key, and neighbouring ranges that are
+// not neighbours on disk.
 using KeySpace = Number<struct KeySpaceTag>;
 
 // Where a replica's keys are.
@@ -68,7 +74,11 @@ template <class Value>
 template <class Value>
 [[nodiscard]] Result<Value> decode_stored(std::string_view bytes);
 
-// A reply ends in a byte that says whether the rest is the application's reply, or the message of an error.
+// A reply ends in a byte that callers never see: 0 after the application's reply, and 1 for `wrong_range` or 2 for
+// `rejected` after at most 1 KiB of the message.
+//
+// A refusal is a reply because only the state machine knows its bounds at a command's index. The session then stores
+// the refusal too, so a client knows that no attempt was applied, and may go to another range.
 [[nodiscard]] Reply encode_range_reply(Result<Reply> reply);
 // Errors: `wrong_range`, `rejected`.
 [[nodiscard]] Result<Reply> decode_range_reply(Reply reply);

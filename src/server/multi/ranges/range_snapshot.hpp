@@ -71,6 +71,8 @@ class RangeLoad final : public Load {
   std::uint64_t bytes_ = 0;
 };
 
+// A chain of checksums over the two bounds, and then each key and value. Each has the one before, plus its own size, as
+// the seed; the first has only its size.
 class RangeDigest {
  public:
   explicit RangeDigest(std::unique_ptr<RangeWalk> walk);

@@ -98,7 +98,7 @@ struct RangeOffer {
 // host's executors must be destroyed before it.
 class RangeStore {
  public:
-  // The copy of a range for a backup has its group's id plus this. No group has such an id.
+  // The copy of a range for a backup has its group's id plus this. No group has such an id. A start removes the copy.
   static constexpr std::uint64_t first_copy = std::uint64_t{1} << 63;
 
   // `options` must have `ranges`. Throws std::system_error if a thread cannot start.

@@ -25,6 +25,7 @@
 namespace keel::multi {
 
 // The hosts' beats notice failures. With thousands of groups awake, their own heartbeats would be most of the work.
+// Those are not merged into one message, because each would still need a turn of its node, which is most of the cost.
 [[nodiscard]] inline Duration heartbeat_interval_of_groups(const HostOptions& options) {
   return std::max(options.heartbeat_interval, options.election_timeout / 4);
 }

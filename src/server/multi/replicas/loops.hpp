@@ -10,6 +10,9 @@ namespace keel::multi {
 
 // A host's interface to the loops that run its groups. It delivers their messages and ticks, and detects a stalled
 // loop. Lives on the host's executor. If that executor is the only loop, every call runs at once.
+//
+// The loops encode messages, check entries and fill carriers. The host's executor checks only a message's head, and
+// frames the carriers, whose checksums depend on their index.
 class Loops {
  public:
   // `executors` must outlive this object.

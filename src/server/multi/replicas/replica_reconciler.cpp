@@ -52,8 +52,9 @@ bool has_left(const Label& child, const Listing* listing, NodeId self) {
 
 }  // namespace
 
-// The label of the catalogue's group, which has nothing else here, is the log's id. The cluster's SessionChoice may follow, and
-// then whether there is a database of ranges.
+// The label of the catalogue's group, which has nothing else here, is the log's u64 id. From format level 3 on, the
+// cluster's SessionChoice follows. Once the host has had a database of ranges, the choice is there at any level, and a
+// byte 1 follows it.
 Result<void> ReplicaReconciler::open() {
   for (const auto& [id, stored] : log_.groups()) {
     if (id == catalogue_group) {

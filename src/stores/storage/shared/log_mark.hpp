@@ -14,6 +14,9 @@ namespace keel::shared {
 inline constexpr std::string_view mark_file = "shared-log";
 
 // What a host's directory records about its shared log. The mark may lag behind the log, but is never ahead.
+//
+// The file has 8 KiB: five u64, which are the magic KEELMRK1 and the first four members; at 504 a checksum (seed: the
+// cluster); and then the trailer.
 struct LogMark {
   std::uint64_t log_id = 0;  // 0: not known
   Index reached = {};        // this entry was durable; 0: there is no mark

@@ -16,7 +16,11 @@
 //   43  head     group 5: entries up to 9, in 41; group 6: a vote; group 8: a piece, in 42
 //   44  head     the same bytes
 //
-// Peers can replace what a carrier has, but not a head. The bytes are described in docs/internals/formats-storage.md.
+// Peers can replace what a carrier has, but not a head. Carriers are entries of kind 4, and heads of kind 128.
+//
+// A head is u8 format 1, u8 `casts_doubt`, u64 `first`, u64 `at`, and then its changes. A change is u64 group, a u16
+// mask with one bit for each further member of Change from bit 0 on, and the members whose bits are set. A flag has
+// only its bit. Bytes and lists begin with a u32 count. ChangeFormat in shared_format.cpp has the fields of the rest.
 namespace keel::shared {
 
 inline constexpr EntryKind carrier_kind = EntryKind::command;

@@ -22,6 +22,9 @@ inline constexpr std::size_t trailer_bytes = 24 + (8 * parity_columns) + parity_
   return (end + parity_bytes - 1) / parity_bytes * parity_bytes;
 }
 
+// Stored as its members in order, with the salt inverted, and a checksum (seed: KEELPAR1). The parity is the XOR of
+// 0x5a and all blocks before `end`, padded with zeros. Sum n covers sector n of each block: it adds the checksum (seed:
+// the sector's offset) of the sector's checksum.
 struct Trailer {
   std::uint64_t salt = 0;
   std::uint64_t sequence = 0;

@@ -131,7 +131,8 @@ struct FooterConfiguration {
   bool operator==(const FooterConfiguration&) const = default;
 };
 
-// The combined effect of all records of a segment.
+// The combined effect of all records of a segment. It is written after the next segment's header is durable, and synced
+// before that segment's first record is written. Opening follows the footers back to the newest base.
 //
 //    0  identity, u64 sequence, u64 size of the file, u64 chain_before, u64 chain_after
 //   56  u32 records_end, u32 flags as in a record, u64 term, u64 vote, u64 first, u64 last

@@ -1,5 +1,5 @@
-// The stored and sent bytes of ranges, spelled out from docs/internals/formats-storage.md and formats.md. A difference is
-// a change of format.
+// The stored and sent bytes of ranges, spelled out from range_format.hpp, records.hpp, and the pages on formats in
+// docs/internals. A difference is a change of format.
 #include <gtest/gtest.h>
 
 #include "client/range_protocol.hpp"
