@@ -117,8 +117,8 @@ Error closed_error() { return {ErrorCode::stopping, "this consumer is closed, or
 Error split_error(const FollowedCommand& split) {
   return {
       ErrorCode::wrong_range,
-      fmt::format("the range was split: the keys from '{}' on continue in group {}, at entry {}. Call `next` again for "
-                  "the remaining keys, or follow all with `Client::Keys::follow`",
+      fmt::format("the range was split or merged: the keys from '{}' on continue in group {}, at entry {}. Call `next` "
+                  "again for any remaining keys, or follow all with `Client::Keys::follow`",
                   excerpt(split.text()), split.child, split.index.next().value())};
 }
 

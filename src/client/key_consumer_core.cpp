@@ -80,13 +80,17 @@ void KeyConsumerCore::begin(bool is_release) {
   feed_->next([this](Result<KeyBatch> batch) { finish(std::move(batch)); });
 }
 
-// A feed only divides its keys further, and reports both parts together.
+// A feed that divides a part reports both halves together.
 template <class T>
 void KeyConsumerCore::finish(Result<T> result) {
   std::unique_lock lock(mutex_);
   if constexpr (std::is_same_v<T, KeyBatch>) {
-    for (std::size_t each = 0; result && each < result->positions.size(); ++each)
-      delivered_.insert_or_assign(result->positions[each].keys.begin, result->positions[each]);
+    for (std::size_t each = 0; result && each < result->positions.size(); ++each) {
+      const KeyRange& keys = result->positions[each].keys;
+      delivered_.erase(delivered_.lower_bound(keys.begin),
+                       keys.end.empty() ? delivered_.end() : delivered_.lower_bound(keys.end));
+      delivered_.emplace(keys.begin, result->positions[each]);
+    }
   }
   auto done = std::get<Completion<T>>(std::move(*std::exchange(pending_, std::nullopt)));
   lock.unlock();

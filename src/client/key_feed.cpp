@@ -213,7 +213,30 @@ void KeyFeed::take_commands(Part& part, Result<FollowedBatch> commands) {
   if (std::exchange(part.at.history, part.consumer->history()) != part.consumer->history()) changed(part);
   if (is_split) take_split(part, commands->front());
   if (!is_split && !commands->empty()) result_ = KeyBatch{.commands = std::move(*commands)};
-  rest(part);
+  if (!join_neighbour(part)) rest(part);
+}
+
+// Undoes the divisions of ranges that were merged since, or there would be ever more parts. `part` must have no call. The
+// neighbour's call began at the same position, and its result is filtered only when it is taken.
+bool KeyFeed::join_neighbour(Part& part) {
+  const RangePosition& at = part.at;
+  const auto follows = [](const KeyRange& low, const KeyRange& high) {
+    return !low.end.empty() && low.end == high.begin;
+  };
+  const auto neighbour = std::ranges::find_if(parts_, [&](const Part& other) {
+    return other.at.group == at.group && other.at.next == at.next &&
+           (follows(other.at.keys, at.keys) || follows(at.keys, other.at.keys));
+  });
+  if (neighbour == parts_.end()) return false;
+  KeyRange& keys = neighbour->at.keys;
+  changed_.erase(keys.begin);
+  changed_.erase(at.keys.begin);
+  keys = follows(keys, at.keys) ? KeyRange{keys.begin, at.keys.end} : KeyRange{at.keys.begin, keys.end};
+  changed(*neighbour);
+  if (part.quiet_in == calls_) --quiet_;
+  give_up_turn(part);
+  parts_.remove_if([gone = &part](const Part& each) { return &each == gone; });
+  return true;
 }
 
 Result<void> KeyFeed::keep_own(const Part& part, FollowedBatch& commands) const {
@@ -247,7 +270,7 @@ void KeyFeed::take_piece(Part& part, Result<SnapshotPiece> piece) {
   KeyBatch batch{.pairs = std::move(*pairs)};
   if (const std::optional<KeyRange>& bounds = part.state.bounds(); bounds && !had_bounds) {
     if (!bounds->contains(part.at.keys.begin))
-      return take_error(part, {ErrorCode::wrong_range, "the range was split after its lookup"});
+      return take_error(part, {ErrorCode::wrong_range, "the range was split or merged after its lookup"});
     divide(part, bounds->end, 0, Index());
     batch.cleared = {part.at.keys};
   }

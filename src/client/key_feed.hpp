@@ -74,6 +74,7 @@ class KeyFeed : public std::enable_shared_from_this<KeyFeed> {
   void take_range(Part& part, Result<Answer> answer);
   void take_commands(Part& part, Result<FollowedBatch> commands);
   void take_split(Part& part, const FollowedCommand& split);
+  [[nodiscard]] bool join_neighbour(Part& part);
   void take_piece(Part& part, Result<SnapshotPiece> piece);
   void take_error(Part& part, Error why);
   [[nodiscard]] Result<void> keep_own(const Part& part, FollowedBatch& commands) const;

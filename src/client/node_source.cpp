@@ -42,10 +42,11 @@ void judge_part(const NodeSource::JudgeSplit& judge, Index from, AppliedEntries 
   }
   judge(entry.payload.bytes(), [entry, done = std::move(done)](Result<std::optional<NodeSource::Split>> split) mutable {
     if (!split) return done(std::unexpected(std::move(split).error()));
-    LogPart part{{}, entry.index.next()};
+    const Index index = *split ? std::max(entry.index, (*split)->birth) : entry.index;
+    LogPart part{{}, index.next()};
     if (*split) {
       const Payload key = Payload::copy_of(as_bytes((*split)->key));
-      part.commands.push_back({entry.index,
+      part.commands.push_back({index,
                                entry.term,
                                wire::envelope_of(entry.payload).wall_time,
                                EntryKind::split,

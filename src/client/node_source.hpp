@@ -15,7 +15,8 @@ class NodeSource final : public LogSource {
  public:
   struct Split {
     GroupId child;
-    std::string key;  // its first one
+    std::string key;   // its first one
+    Index birth = {};  // its log begins after this entry. For a merge, that may be an entry of the other parent
   };
   using Verdict = Completion<std::optional<Split>>;
   // For a range: says whether an applied entry of the kind `split` has given keys away.

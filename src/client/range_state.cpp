@@ -47,7 +47,7 @@ bool RangeStateReader::take_record(std::string_view record, Pairs& pairs) {
   const auto end = take_with_size(record);
   if (!begin || !end || !record.empty()) return false;
   bounds_ = KeyRange{std::string(*begin), std::string(*end)};
-  return !bounds_->is_empty();
+  return !bounds_->is_empty() || bounds_->begin == bounds_->end;  // a range that was merged has no keys
 }
 
 }  // namespace keel::client

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <algorithm>
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -109,6 +110,9 @@ struct RangeOptions {
   bool concurrent_queries = false;
   // How fast the host reads all files of the database in turn, to find damage in keys that nobody uses. 0 for never.
   std::uint64_t scrub_bytes_per_second = 2u << 20;
+  // Neighbouring ranges that have no keys and no timers, and to which nothing was written for this long, are replaced
+  // by one new range. A range whose id you have chosen always stays. Needs format level 4. 0 for never.
+  Duration merge_after = std::chrono::seconds(30);
 };
 
 // Keel overrides these two. They serve the classes that your own tests derive.

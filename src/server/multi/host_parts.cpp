@@ -19,7 +19,7 @@ GroupList HostParts::list(const GroupQuery& query) const {
   const LogStats stats = log.stats();
   const GroupLoop::Totals totals = loops.totals();
   return {.groups = status_view.page(query),
-          .in_cluster = catalogue.state().groups.size(),
+          .in_cluster = catalogue.count_in_use(),
           .here = reconciler.replicas(),
           .led_here = loops.leads(),
           .awake = totals.awake,

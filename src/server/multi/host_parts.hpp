@@ -10,6 +10,7 @@
 #include "server/multi/disk_watch.hpp"
 #include "server/multi/placement/placer.hpp"
 #include "server/multi/ports/group_status_view.hpp"
+#include "server/multi/ranges/range_merger.hpp"
 
 namespace keel::multi {
 
@@ -62,6 +63,7 @@ struct HostParts {
   Management management{view};
   HostReporter reporter{{view, links, log, common.ranges}};
   Placer placer{{view, management, reporter, log_line}};
+  RangeMerger merger{{view, management, log_line}};
   Imports imports{view, platform.worker_kind(), management, reconciler};
   HostVersions versions{{executor, options, catalogue, catalogue_calls, reconciler, links, loops, common.format}};
   LogBackups log_backups{options, log, reconciler, loops};

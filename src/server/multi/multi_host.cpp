@@ -202,6 +202,7 @@ void MultiHost::tick() {
   links_.set_troubles({is_stalled || core_.group().node().raft().is_stalled() || parts_->loops.stalled() > 0,
                        totals.has_given_up, totals.has_last_copy});
   parts_->reporter.tick();
+  parts_->merger.tick();
   beat();
   follow_soon();
   parts_->placer.tick(!is_draining() && reported_capacity_ <= Capacity::only_commands, parts_->loops.unfit_peers());
@@ -340,8 +341,10 @@ void MultiHost::before_split(const Origin& child, Completion<SplitOutcome> done)
   if (is_running_) parts_->reconciler.ask_to_split(child, std::move(done));
 }
 
-SplitOutcome MultiHost::outcome_of_split(GroupId child, Index created) const {
-  return is_running_ ? parts_->catalogue.outcome_of(child, created) : SplitOutcome::not_reached;
+SplitFacts MultiHost::facts_of_split(GroupId child, Index created) const {
+  if (!is_running_) return {};
+  const Listing* const listing = catalogue_.find(child);
+  return {catalogue_.outcome_of(child, created), listing == nullptr ? Index() : listing->birth.position.index};
 }
 
 void MultiHost::on_split(AppliedSplit split, Completion<SplitOutcome> done) {

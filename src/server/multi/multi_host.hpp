@@ -85,7 +85,7 @@ class MultiHost final : private HostLinks::Listener, private GroupLoop::Owner, p
   void tell_loops(void (GroupLoop::*news)(NodeId), NodeId host);
 
   void before_split(const Origin& child, Completion<SplitOutcome> done) override;
-  [[nodiscard]] SplitOutcome outcome_of_split(GroupId child, Index created) const override;
+  [[nodiscard]] SplitFacts facts_of_split(GroupId child, Index created) const override;
   void on_split(AppliedSplit split, Completion<SplitOutcome> done) override;
   void on_large_range(GroupId group, std::string key, Completion<void> done) override;
   void on_machine(std::uint64_t kind, std::uint32_t version) override;

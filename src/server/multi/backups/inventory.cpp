@@ -55,7 +55,7 @@ InventoryGroup describe_listing(const Listing& listing) {
   return group;
 }
 
-// A replica that the catalogue has given up, and that is about to be removed, is left out.
+// A replica that the catalogue has given up, and that is about to be removed, is left out. So is a merged range.
 std::optional<InventoryGroup> describe_group(const HostView& host, const shared::SharedLog& log, GroupId id,
                                              bool is_local) {
   const auto replica = host.reconciler.find(id);
@@ -66,6 +66,7 @@ std::optional<InventoryGroup> describe_group(const HostView& host, const shared:
     unlisted = {replica->label().origin, host.reconciler.voters_of(*replica)};
     listing = &unlisted;
   }
+  if (listing->was_merged() || (is_local && replica != nullptr && replica->published().was_merged)) return std::nullopt;
   InventoryGroup group = describe_listing(*listing);
   const auto own = listing->holders.find(host.links.self());
   if (replica != nullptr && (is_local || (own != listing->holders.end() && own->second == replica->label().since)))
@@ -132,7 +133,7 @@ Inventory take_inventory(const HostView& host, const shared::SharedLog& log, con
                       .has_sessions = host.options.sessions.has_value(),
                       .has_ranges = host.options.ranges.has_value(),
                       .has_machines = static_cast<bool>(host.options.make_machine),
-                      .in_cluster = listed.groups.size(),
+                      .in_cluster = host.catalogue.count_in_use(),
                       .max_groups = host.options.max_groups};
   for (const Member& member : hosts.members) {
     if (host.links.is_up(member.id)) inventory.up.push_back(member.id.value());
@@ -145,7 +146,7 @@ Inventory take_inventory(const HostView& host, const shared::SharedLog& log, con
   } else if (auto group = describe_group(host, log, id, query.local)) {
     inventory.groups.push_back(std::move(*group));
   } else {
-    inventory.was_removed = listed.removed.contains(id);
+    inventory.was_removed = listed.removed.contains(id) || listed.groups.contains(id);
     if (listed.refusals.contains(id)) inventory.refusal = listed.refusals.at(id).error.message;
   }
   return inventory;

@@ -28,7 +28,7 @@ std::unexpected<Error> busy(const Listing& listing) {
               fmt::format("group {} is being {}: try again when that is done", listing.origin.group.value(),
                           listing.changed_at != Index() ? "rebuilt"
                           : is_imported(listing)        ? "imported"
-                                                        : "split"));
+                                                        : "split or merged"));
 }
 
 Result<void> check_new(const Request& request, const Hosts& founders) {
@@ -98,9 +98,11 @@ bool Catalogue::load(std::string_view state) {
   state_ = std::move(*loaded);
   changing_.clear();
   ranges_.clear();
+  merged_ = 0;
   for (const auto& [id, listing] : state_.groups) {
     touch(listing);
     ranges_.add(listing);
+    if (listing.was_merged()) ++merged_;
   }
   touched_.insert(state_.removed.begin(), state_.removed.end());
   for (const auto& [id, refusal] : state_.refusals)
@@ -160,6 +162,8 @@ Result<void> Catalogue::check_not_retired(const Request& request) const {
 }
 
 Error Catalogue::why_missing(GroupId group) const {
+  if (const Listing* const listing = find(group); listing != nullptr && listing->was_merged())
+    return {ErrorCode::not_found, fmt::format("group {} was empty, and was merged into another", group.value())};
   return {ErrorCode::not_found, state_.removed.contains(group) ? fmt::format("group {} was removed", group.value())
                                                                : fmt::format("there is no group {}", group.value())};
 }
@@ -180,6 +184,7 @@ Result<void> Catalogue::carry_out(const Request& request) {
   if (request.kind == retire) return this->retire(request.voters);
   if (request.kind == confirm_removal) return this->confirm_removal(request), Result<void>();
   if (request.kind == announce) return this->announce(request);
+  if (request.kind == merge) return begin_merge(request);
   KEEL_TRY(check_floor(request, level_));
   if (request.range && level_ < format_with_histories) {
     return fail(ErrorCode::wrong_version,
@@ -210,8 +215,9 @@ Result<void> Catalogue::carry_out(const Request& request) {
     touch(listing);
   }
   if (!listing.is_unborn || request.version != listing.origin.created) return {};
-  if (request.kind == born) this->born(listing, request);
-  if (request.kind == refuse) this->refuse(listing, request);
+  if (request.kind == refuse) return this->refuse(listing, request), Result<void>();
+  if (request.kind == born)
+    listing.origin.is_merge() ? count_empty_replica(listing, request) : this->born(listing, request);
   return {};
 }
 
@@ -311,10 +317,9 @@ Result<void> Catalogue::create(const Request& request, Hosts founders) {
   if (state_.removed.contains(request.group))
     return fail(ErrorCode::exists,
                 fmt::format("group {} was removed, and an id is never used again: choose a new one", id));
-  if (state_.groups.size() >= request.number) {
-    return fail(
-        ErrorCode::overloaded,
-        fmt::format("the cluster has {} groups, which is the limit (max_groups): remove some", state_.groups.size()));
+  if (count_in_use() >= request.number) {
+    return fail(ErrorCode::overloaded,
+                fmt::format("the cluster has {} groups, which is the limit (max_groups): remove some", count_in_use()));
   }
   if (state_.groups.size() + state_.removed.size() >= max_ids)
     return fail(ErrorCode::overloaded, fmt::format("the cluster has had {} groups, which is the limit", max_ids));
@@ -367,7 +372,7 @@ Result<void> Catalogue::begin_replacing(Request request) {
   const GroupId old_id = std::exchange(request.parent, {});
   if (find(request.group) != nullptr) return import_backup(request);  // a repetition, or an error
   const Listing* const old = find(old_id);
-  if (old == nullptr) return std::unexpected(why_missing(old_id));
+  if (old == nullptr || old->was_merged()) return std::unexpected(why_missing(old_id));
   const Listing* const earlier = find(old->child);
   if (old->is_unborn || (earlier != nullptr && !is_imported(*earlier))) return busy(*old);
   if (std::exchange(request.range, std::nullopt) != old->range)
@@ -391,7 +396,7 @@ const Listing* Catalogue::replaced_by(const Listing& imported) const {
 
 Result<void> Catalogue::split(const Request& request) {
   const auto found = state_.groups.find(request.parent);
-  if (found == state_.groups.end()) return std::unexpected(why_missing(request.parent));
+  if (found == state_.groups.end() || found->second.was_merged()) return std::unexpected(why_missing(request.parent));
   Listing& parent = found->second;
   if (find(request.group) != nullptr) return create(request, parent.voters);  // a repetition, or an error
   if (parent.is_changing()) return busy(parent);
@@ -400,6 +405,7 @@ Result<void> Catalogue::split(const Request& request) {
   KEEL_ASSIGN(child.range, keys_of_child(parent, request));
   KEEL_TRY(create(child, parent.voters));
   parent.child = request.group;
+  parent.emptiness = Emptiness::unknown;
   touch(parent);
   return {};
 }
@@ -426,12 +432,17 @@ Result<void> Catalogue::move(Listing& listing, NodeId from, NodeId to) {
 }
 
 // Removing a parent aborts its open split. The child has never run, so a backup of the parent has the child's keys.
+// An open merge is refused instead, because its other parent goes on.
 Result<void> Catalogue::remove(const Listing& listing) {
   const GroupId id = listing.origin.group;
   const GroupId child = listing.child;
   if ((listing.is_unborn && !is_imported(listing)) || (child != GroupId() && level_ < format_with_histories))
     return busy(listing);
-  if (child != GroupId()) record_removal(child);
+  if (const Listing* const open = find(child); open != nullptr && open->origin.is_merge()) {
+    refuse(*open, refusal(open->origin, {ErrorCode::conflict, "one of the ranges was removed"}));
+  } else if (open != nullptr) {
+    record_removal(child);
+  }
   record_removal(id);
   return {};
 }
@@ -446,6 +457,7 @@ void Catalogue::record_removal(GroupId id) {
 void Catalogue::erase(GroupId id) {
   if (const Listing* const kept = replaced_by(state_.groups.at(id))) end_split(kept->origin.group);
   ranges_.remove(state_.groups.at(id));
+  if (state_.groups.at(id).was_merged()) --merged_;
   state_.groups.erase(id);
   state_.refused_on.erase(id);
   changing_.erase(id);
@@ -498,7 +510,7 @@ void Catalogue::refuse(const Listing& child, const Request& request) {
     add_host(refusers, request.from);
     if (founders.size() - refusers.size() > founders.size() / 2) return;
   }
-  end_split(child.origin.parent);
+  child.origin.is_merge() ? end_merge(child.origin, Emptiness::unknown) : end_split(child.origin.parent);
   if (state_.refusals.size() == max_refusals)
     state_.refusals.erase(
         std::ranges::min_element(state_.refusals, {}, [](const auto& each) { return each.second.created; }));

@@ -38,6 +38,10 @@ class Catalogue final : public SimpleMachine {
   [[nodiscard]] const Listing* find(GroupId group) const;
   // The group that this unborn import is to replace; null if there is none.
   [[nodiscard]] const Listing* replaced_by(const Listing& imported) const;
+  // A neighbour that could be merged with this range now; null if there is none.
+  [[nodiscard]] const Listing* empty_neighbour_of(const Listing& range) const;
+  // How many groups there are, without those that were merged.
+  [[nodiscard]] std::size_t count_in_use() const { return state_.groups.size() - merged_; }
   [[nodiscard]] const RangeIndex& ranges() const { return ranges_; }
   [[nodiscard]] SplitOutcome outcome_of(GroupId child, Index created) const;
   [[nodiscard]] bool has_refused(NodeId host, GroupId child) const;
@@ -68,6 +72,10 @@ class Catalogue final : public SimpleMachine {
   void born(Listing& child, const Request& request);
   void finish_birth(Listing& child);
   void refuse(const Listing& child, const Request& request);
+  Result<void> begin_merge(const Request& request);
+  void count_empty_replica(Listing& child, const Request& request);
+  void finish_merge(Listing& child);
+  void end_merge(const Origin& child, Emptiness of_parents);
   void record_removal(GroupId id);
   void erase(GroupId id);
   void end_split(GroupId parent);
@@ -76,6 +84,7 @@ class Catalogue final : public SimpleMachine {
   const std::function<void()> changed_;
   Listings state_;
   RangeIndex ranges_;
+  std::size_t merged_ = 0;   // listings with Emptiness::merged
   std::uint32_t level_ = 0;  // the format level of the command that is being executed
   // Replaces Listings::removed_origins below format level 3, whose snapshots have no such field.
   std::map<GroupId, Index> unsaved_origins_;

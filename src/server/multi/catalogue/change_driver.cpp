@@ -209,17 +209,18 @@ void ChangeDriver::confirm_removals() {
 
 void ChangeDriver::drive(const Listing& listing) {
   const GroupId id = listing.origin.group;
+  if (listing.is_unborn && listing.origin.is_merge()) return drive_merge(listing.origin);
   if (abort_needless_recovery(listing)) return;
   if (listing.is_unborn) report_birth(listing);
   if (listing.is_unborn && listing.origin.parent != GroupId()) abort_split_if_overdue(listing);
   const auto group = needs_.reconciler.find(id);
   if (group == nullptr) return;
   const Listing* const child = needs_.catalogue.find(listing.child);
-  const bool may_split = child != nullptr && child->origin.parent == id &&
-                         (!listing.range || needs_.ranges == nullptr ||
+  const bool may_split = child != nullptr && child->origin.has_parent(id) &&
+                         (!listing.range || child->origin.is_merge() || needs_.ranges == nullptr ||
                           needs_.ranges->has_flushed_before(child->origin.created, needs_.moved_on));
   if (!group->seems_to_lead()) return;
-  if (may_split) append_split(*child);
+  if (may_split) append_split(id, child->origin);
   const Goal goal{id, Request::Kind::settle, listing.changed_at};
   if (listing.changed_at == Index() || listing.is_unborn || !begin(goal)) return;
   needs_.loops.ask<Term>(
@@ -297,17 +298,45 @@ Hosts ChangeDriver::unready_in(const Listing& listing) const {
 }
 
 // The step does not wait until the entry is applied, because that takes further steps.
-void ChangeDriver::append_split(const Listing& child) {
-  const Origin& origin = child.origin;
-  const Goal goal{origin.parent, Request::Kind::split, origin.created};
+void ChangeDriver::append_split(GroupId parent, const Origin& child) {
+  const Goal goal{parent, Request::Kind::split, child.created};
   if (!begin(goal)) return;
   needs_.loops.ask<void>(
-      goal.group, [origin](HostedGroup& parent, Completion<void> done) { done(parent.propose_split(origin)); },
-      [this, goal, origin](const Result<void>& proposed) {
+      parent, [child](HostedGroup& leader, Completion<void> done) { done(leader.propose_split(child)); },
+      [this, goal, child](const Result<void>& proposed) {
         const bool is_full = !proposed && proposed.error().code == ErrorCode::overloaded;
         if (!is_full || !may_abandon_splits(needs_.format)) return end(goal, false);
-        report(goal, Catalogue::refusal(origin, proposed.error()));
+        report(goal, Catalogue::refusal(child, proposed.error()));
       });
+}
+
+ChangeDriver::Pause& ChangeDriver::pause_of(const Origin& child) {
+  const Instant now = needs_.executor.now();
+  Pause& pause = pauses_[child.group];
+  if (pause.created != child.created) pause = {child.created, now, now, now};
+  return pause;
+}
+
+// A merge saves nothing and is never urgent, so any host gives it up after a short time.
+void ChangeDriver::drive_merge(const Origin& child) {
+  const OpenSplits& splits = needs_.reconciler.splits();
+  const Instant due = pause_of(child).listed + patience_without_founders * needs_.options.election_timeout;
+  if (const Error* const refusal = splits.refusal_of(child); refusal != nullptr || needs_.executor.now() >= due) {
+    const Goal goal{child.group, Request::Kind::refuse, child.created};
+    const Error why = refusal != nullptr ? *refusal : Error{ErrorCode::no_quorum, "too few replicas have answered"};
+    if (begin(goal)) report(goal, Catalogue::refusal(child, why));
+    return;
+  }
+  const NodeId self = needs_.links.self();
+  for (const auto& [id, at] : splits.empty_parents_of(child)) {
+    const Listing& parent = *needs_.catalogue.find(id);
+    const Goal goal{id, Request::Kind::born, child.created};
+    if (std::ranges::binary_search(parent.voters, self) && !std::ranges::binary_search(parent.born_on, self) &&
+        begin(goal))
+      report(
+          goal,
+          {.kind = goal.kind, .group = child.group, .parent = id, .from = self, .version = goal.version, .birth = at});
+  }
 }
 
 void ChangeDriver::abort_split_if_overdue(const Listing& child) {
@@ -315,8 +344,7 @@ void ChangeDriver::abort_split_if_overdue(const Listing& child) {
   const bool has_paused = !child.born_on.empty() || needs_.catalogue.state().refused_on.contains(origin.group);
   if (!may_abandon_splits(needs_.format) || needs_.reconciler.find(origin.parent) == nullptr) return;
   const Instant now = needs_.executor.now();
-  Pause& pause = pauses_[origin.group];
-  if (pause.created != origin.created) pause = {origin.created, now, now, now};
+  Pause& pause = pause_of(origin);
   if (!has_paused) pause.began = now;
   // A replica that is unfit cannot be rebuilt while the split pauses its leader.
   const NodeId self = needs_.links.self();

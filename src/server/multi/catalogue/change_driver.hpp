@@ -50,7 +50,9 @@ class ChangeDriver {
   void check_members(const Goal& goal, Term term);
   void change_members(const Goal& goal, Term term, const Listing& listing);
   [[nodiscard]] Hosts unready_in(const Listing& listing) const;
-  void append_split(const Listing& child);
+  void append_split(GroupId parent, const Origin& child);
+  [[nodiscard]] Pause& pause_of(const Origin& child);
+  void drive_merge(const Origin& child);
   void abort_split_if_overdue(const Listing& child);
   [[nodiscard]] bool abort_needless_recovery(const Listing& imported);
   void report_birth(const Listing& child);

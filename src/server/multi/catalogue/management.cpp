@@ -56,7 +56,7 @@ std::string why_unfinished(const Request& request, const Catalogue& catalogue) {
       needs, request.to.value(), source_of(request, catalogue.find(request.group)).value());
 }
 
-// Ranges are never merged, so no command could ever use both halves of the prefix again.
+// Ranges that have keys are never merged, so no command could ever use both halves of the prefix again.
 Result<void> check_keeps_prefix(const std::string& key, const HostOptions& options) {
   if (key.empty() || !options.ranges || !options.ranges->prefix_bytes) return {};
   std::size_t bytes = 0;
@@ -208,6 +208,15 @@ GroupId Management::next_automatic_id() {
     ++id;
   } while (needs_.catalogue.find(GroupId(id)) != nullptr || state.removed.contains(GroupId(id)));
   return GroupId(id);
+}
+
+// A user may choose a high id too, such as a hash or a time, so there is an upper limit. A group that was created empty
+// has no birth, and always has its user's id.
+bool Management::has_automatic_id(const Listing& listing) {
+  constexpr std::uint64_t entries_before_restore = 10'000'000;
+  const std::uint64_t id = listing.origin.group.value();
+  return listing.birth != Birth() && id > first_automatic_id &&
+         (id - first_automatic_id) / max_members < listing.origin.created.value() + entries_before_restore;
 }
 
 // Another host may choose the same id at the same time. One of the splits then fails, and is tried again.

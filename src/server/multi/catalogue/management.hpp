@@ -35,6 +35,8 @@ class Management {
   void split_large_range(GroupId group, std::string key, Completion<GroupId> done);
   // An id that no group has had, as far as this host knows. Another host may choose the same one at the same time.
   [[nodiscard]] GroupId next_automatic_id();
+  // Whether the id of this group seems to have come from there, also in the cluster from which it was restored.
+  [[nodiscard]] static bool has_automatic_id(const Listing& listing);
   void remove(GroupId group, Duration timeout, Completion<void> done);
   void drain(Duration timeout, Completion<void> done);
   // Done when the catalogue has accepted the request, without waiting for its effects.

@@ -13,11 +13,23 @@ void OpenSplits::when_decided(const Origin& child, std::optional<Error> refusal,
   waiting_.emplace(child.created, Waiter{child.group, true, std::move(refusal), std::move(done)});
 }
 
+void OpenSplits::when_merged(const Origin& child, EmptyParent parent, Completion<SplitOutcome> done) {
+  waiting_.emplace(child.created, Waiter{child.group, true, {}, std::move(done), parent});
+}
+
+std::vector<OpenSplits::EmptyParent> OpenSplits::empty_parents_of(const Origin& child) const {
+  std::vector<EmptyParent> parents;
+  for (auto [each, end] = waiting_.equal_range(child.created); each != end; ++each) {
+    if (const std::optional<EmptyParent>& parent = each->second.empty_parent) parents.push_back(*parent);
+  }
+  return parents;
+}
+
 const Error* OpenSplits::refusal_of(const Origin& child) const {
-  const auto found = waiting_.find(child.created);
-  if (found == waiting_.end()) return nullptr;
-  const std::optional<Error>& refusal = found->second.refusal;
-  return refusal ? &*refusal : nullptr;
+  for (auto [each, end] = waiting_.equal_range(child.created); each != end; ++each) {
+    if (const std::optional<Error>& refusal = each->second.refusal) return &*refusal;
+  }
+  return nullptr;
 }
 
 // A completion resumes its parent, which may at once add its next split to `waiting_`. So the answers are collected

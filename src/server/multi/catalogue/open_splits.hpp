@@ -2,6 +2,7 @@
 
 #include <map>
 #include <optional>
+#include <vector>
 
 #include "server/group/call_queue.hpp"
 #include "server/multi/catalogue/catalogue.hpp"
@@ -19,6 +20,13 @@ class OpenSplits {
   // (`when_decided`).
   void when_reached(const Origin& child, Completion<SplitOutcome> done);
   void when_decided(const Origin& child, std::optional<Error> refusal, Completion<SplitOutcome> done);
+  // A parent of a merge whose replica here is empty at the merge's entry.
+  struct EmptyParent {
+    GroupId id;
+    Birth at;
+  };
+  void when_merged(const Origin& child, EmptyParent parent, Completion<SplitOutcome> done);
+  [[nodiscard]] std::vector<EmptyParent> empty_parents_of(const Origin& child) const;
   // Why this host could not create `child`; null if it has not refused.
   [[nodiscard]] const Error* refusal_of(const Origin& child) const;
 
@@ -35,6 +43,7 @@ class OpenSplits {
     bool needs_decision = false;
     std::optional<Error> refusal;
     Completion<SplitOutcome> done;
+    std::optional<EmptyParent> empty_parent = {};
   };
 
   void read_catalogue();

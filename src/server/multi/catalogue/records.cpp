@@ -56,7 +56,8 @@ struct RecordFormat {
 
   static bool is_valid(const KeyRange& range) { return check_range(range).has_value(); }
   static bool is_valid(Label::State value) { return value <= Label::State::removed; }
-  static bool is_valid(Request::Kind value) { return value <= Request::Kind::announce; }
+  static bool is_valid(Request::Kind value) { return value <= Request::Kind::merge; }
+  static bool is_valid(Emptiness value) { return value <= Emptiness::merged; }
   static bool is_valid(SessionChoice value) { return value <= SessionChoice::with; }
 };
 
@@ -81,8 +82,21 @@ ListedFloors floors_in(const Listings& state) {
   return floors;
 }
 
+// Origin::second_parent and Listing::emptiness, for each range that has either.
+using ListedMerges = std::map<GroupId, std::pair<GroupId, Emptiness>>;
+
+ListedMerges merges_in(const Listings& state) {
+  ListedMerges merges;
+  for (const auto& [id, listing] : state.groups) {
+    if (listing.origin.is_merge() || listing.emptiness != Emptiness::unknown)
+      merges.emplace_hint(merges.end(), id, std::pair(listing.origin.second_parent, listing.emptiness));
+  }
+  return merges;
+}
+
 // How many of the optional parts at the end are stored: each only if it or a later one has a value.
 int count_later_parts(const Listings& state) {
+  if (!merges_in(state).empty()) return 7;
   if (!state.programs.empty() || !floors_in(state).empty()) return 6;
   if (std::ranges::any_of(state.groups, [](const auto& each) { return each.second.range.has_value(); })) return 5;
   if (state.placement.is_used()) return 4;
@@ -99,6 +113,7 @@ void put_later_parts(ByteWriter& out, const Listings& state) {
   if (count >= 4) wire::put_field<RecordFormat>(out, state.placement);
   if (count >= 5) wire::put_field<RecordFormat>(out, ranges_in(state));
   if (count >= 6) wire::put_field<RecordFormat>(out, std::pair(state.programs, floors_in(state)));
+  if (count >= 7) wire::put_field<RecordFormat>(out, merges_in(state));
 }
 
 // An optional field at the end of a record is stored only if it is set.
@@ -110,10 +125,17 @@ void put_flag_and_range(ByteWriter& out, bool flag, const std::optional<KeyRange
   if (flag || range) wire::put_field<RecordFormat>(out, flag);
   put_last(out, range);
 }
+void put_second_parent(ByteWriter& out, const Origin& origin) {
+  if (origin.range && origin.is_merge()) wire::put_field<RecordFormat>(out, origin.second_parent);
+}
 void put_later_parts(ByteWriter& out, const Beat& beat) { put_last(out, beat.clock); }
-void put_later_parts(ByteWriter& out, const Origin& origin) { put_last(out, origin.range); }
+void put_later_parts(ByteWriter& out, const Origin& origin) {
+  put_last(out, origin.range);
+  put_second_parent(out, origin);
+}
 void put_later_parts(ByteWriter& out, const Label& label) {
   put_flag_and_range(out, label.needs_other_voters, label.origin.range);
+  put_second_parent(out, label.origin);
 }
 void put_later_parts(ByteWriter& out, const Request& request) {
   put_flag_and_range(out, request.is_planned, request.range);
@@ -142,6 +164,12 @@ void take_later_parts(ByteReader& in, Listings& state) {
     in.require(state.groups.contains(id));
     if (in.ok()) state.groups.at(id).origin.min_election_voters = floor;
   }
+  ListedMerges merges;
+  take(merges);
+  for (const auto& [id, both] : merges) {
+    in.require(ranges.contains(id));
+    if (in.ok()) std::tie(state.groups.at(id).origin.second_parent, state.groups.at(id).emptiness) = both;
+  }
   in.require(count == count_later_parts(state));
 }
 
@@ -155,10 +183,19 @@ void take_flag_and_range(ByteReader& in, bool& flag, std::optional<KeyRange>& ra
   take_last(in, range);
   in.require(flag || range);
 }
+void take_second_parent(ByteReader& in, Origin& origin) {
+  if (!in.ok() || in.left() == 0) return;
+  wire::take_field<RecordFormat>(in, origin.second_parent);
+  in.require(origin.is_merge());
+}
 void take_later_parts(ByteReader& in, Beat& beat) { take_last(in, beat.clock); }
-void take_later_parts(ByteReader& in, Origin& origin) { take_last(in, origin.range); }
+void take_later_parts(ByteReader& in, Origin& origin) {
+  take_last(in, origin.range);
+  take_second_parent(in, origin);
+}
 void take_later_parts(ByteReader& in, Label& label) {
   take_flag_and_range(in, label.needs_other_voters, label.origin.range);
+  take_second_parent(in, label.origin);
 }
 void take_later_parts(ByteReader& in, Request& request) { take_flag_and_range(in, request.is_planned, request.range); }
 

@@ -7,11 +7,12 @@
 //
 //   record    may end with
 //   --------  ---------------------------------------------------------------------------------------------------
-//   Origin    `range`; an Origin inside another record leaves it to that record
-//   Label     `needs_other_voters`; the origin's `range`
+//   Origin    `range`; `second_parent`. An Origin inside another record leaves both to that record
+//   Label     `needs_other_voters`; the origin's `range`; its `second_parent`
 //   Request   `is_planned`; `range`
 //   Listings  `refused_on` with `removed_origins`; `declared` with `sessions`; `retired`; `placement`; a map from each
-//             range's group to its first and its present bounds; `programs` with a map of `min_election_voters`
+//             range's group to its first and its present bounds; `programs` with a map of `min_election_voters`;
+//             a map from groups to their `second_parent` and `emptiness`
 //   Beat      `clock`
 //
 // An Origin, Label or Request with a `min_election_voters` has format 2: that u32, followed by the fields of format 1.
@@ -42,7 +43,10 @@ struct Origin {
   // The keys with which a range begins. From format level 3 on, and stored only if it is set.
   std::optional<KeyRange> range = {};
   std::uint32_t min_election_voters = 0;  // as in NewGroup. From format level 4 on, and stored only if it is set
+  GroupId second_parent = {};             // of a merge: the range after `parent`. Likewise
 
+  [[nodiscard]] bool is_merge() const { return second_parent != GroupId(); }
+  [[nodiscard]] bool has_parent(GroupId id) const { return id != GroupId() && (id == parent || id == second_parent); }
   [[nodiscard]] GroupInfo info() const { return {group.value(), data, parent.value()}; }
   bool operator==(const Origin&) const = default;
 };
@@ -74,6 +78,13 @@ struct Label {
   bool operator==(const Label&) const = default;
 };
 
+// How far a range is on its way to a merge: see RangeMerger.
+enum class Emptiness : std::uint8_t {
+  unknown,
+  reported,  // by the range's leader. The range may have got keys since
+  merged,    // another range has the keys. This group stays only until callers and consumers have left it
+};
+
 // A group in the catalogue.
 struct Listing {
   Origin origin;
@@ -83,15 +94,17 @@ struct Listing {
   Index changed_at = {};   // the last change of `voters` or `holders`; 0 once the group's own members agree
   NodeId moved_from = {};  // the last move, to recognize its repetition
   NodeId moved_to = {};
-  // The group that is being split off, or the import that is to replace this group. Such an import has the same bounds,
-  // and its origin has no parent.
+  // The group that is being split off, or the merge or import that is to replace this group. Such an import has the same
+  // bounds, and its origin has no parent.
   GroupId child = {};
   // Set for a child or an imported group, until a majority of its founders has its state.
   bool is_unborn = false;
-  Hosts born_on = {};
+  Hosts born_on = {};  // for the parent of an open merge: the hosts that have found it empty
   Birth birth = {};
   std::optional<KeyRange> range = origin.range;  // the keys that a range has after its splits
+  Emptiness emptiness = Emptiness::unknown;
 
+  [[nodiscard]] bool was_merged() const { return emptiness == Emptiness::merged; }
   [[nodiscard]] bool is_moving() const { return holders.size() > voters.size(); }
   [[nodiscard]] bool is_changing() const { return changed_at != Index() || child != GroupId() || is_unborn; }
   bool operator==(const Listing&) const = default;
@@ -105,7 +118,8 @@ struct Request {
     move,
     settle,  // the members are those of `version`
     split,   // `group` is the child; `number` as for `create`
-    born,    // host `from` has the child that was created at `version`
+    // Host `from` has the child that was created at `version`. For a merge, its replica of `parent` is empty at `birth`.
+    born,
     // A state machine has refused to give or take the state of `group`. `number` is the error's code, and `data` its
     // message. `from` names the host if other hosts may have another result.
     refuse,
@@ -124,6 +138,7 @@ struct Request {
     empty,     // the hosts in `voters` are to lose all their replicas
     keep,      // ends the emptying of host `from`
     announce,  // from format level 4 on: host `from` runs the Program in `data`
+    merge,     // from format level 4 on: range `parent` is empty. If a neighbour is too, `group` is to replace both
   };
 
   Kind kind = Kind::enrol;
@@ -165,6 +180,12 @@ enum class SplitOutcome : std::uint8_t {
   made,
   refused,
   forgotten,  // the child's id was removed below format level 3, perhaps after another split with that id
+};
+
+// What a consumer needs to know of a split or merge.
+struct SplitFacts {
+  SplitOutcome outcome = SplitOutcome::not_reached;
+  Index birth = {};  // the child's log begins after this entry; 0 if the child is gone
 };
 
 // Whether a host puts sessions around its state machines.
@@ -232,7 +253,7 @@ struct Listings {
   std::map<NodeId, Retirement> retired = {};  // likewise
   PlacementState placement = {};              // likewise
   // From format level 4 on, for the hosts that have a class of machines, or ranges above version 1. Stored after the ranges,
-  // with the groups' `min_election_voters`.
+  // with the groups' `min_election_voters`. Their `second_parent` and `emptiness` follow.
   std::map<NodeId, Program> programs = {};
 
   bool operator==(const Listings&) const = default;

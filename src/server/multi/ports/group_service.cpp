@@ -21,6 +21,15 @@ client::Answer not_running_answer(std::uint64_t id) {
   return refusal_for(id, {ErrorCode::stopping, "this host is starting or closing"});
 }
 
+// The parent that had this key; null if there is none, or it was removed.
+const Listing* parent_with(std::string_view key, const Origin& child, const Catalogue& catalogue) {
+  for (const GroupId id : {child.second_parent, child.parent}) {
+    const Listing* const parent = catalogue.find(id);
+    if (parent != nullptr && (!child.is_merge() || parent->range.value_or(KeyRange()).contains(key))) return parent;
+  }
+  return nullptr;
+}
+
 }  // namespace
 
 void GroupService::handle(client::Request request, Reply reply) {
@@ -76,11 +85,12 @@ void GroupService::find_ranges(const client::Request& request, Reply reply) {
 void GroupService::find_ancestor(const client::Request& request, Reply reply) {
   auto question = client::decode_range_question(request.body);
   if (!question) return reply(refusal_for(request.id, {ErrorCode::invalid, question.error().message}));
-  auto answer = [this, id = request.id, reply = std::move(reply)](const Result<HostParts::Ranges>& found) mutable {
+  auto answer = [this, id = request.id, key = question->key,
+                 reply = std::move(reply)](const Result<HostParts::Ranges>& found) mutable {
     if (!found) return reply(refusal_for(id, found.error()));
     if (host_ == nullptr) return reply(not_running_answer(id));
     const Origin* oldest = &found->front()->origin;
-    while (const Listing* const parent = host_->catalogue.find(oldest->parent))
+    while (const Listing* const parent = parent_with(key, *oldest, host_->catalogue))
       oldest = &parent->origin;
     const client::FoundRanges first{{oldest->group, oldest->range->begin, oldest->range->end}};
     reply({.id = id, .position = client::extended_answer, .body = client::encode_body(first)});

@@ -52,7 +52,7 @@ std::optional<Error> GroupStatusView::problem_of_absent(const Listing& listing) 
 GroupStatus GroupStatusView::status_of(const Listing& listing, const std::optional<ReplicaState>& here) const {
   GroupStatus status{
       .info = listing.origin.info(), .voters = {}, .is_changing = listing.is_changing(), .is_here = here.has_value()};
-  status.range = listing.range;
+  status.range = listing.was_merged() ? no_keys() : listing.range;
   status.bytes = sizes_.largest(listing.origin.group);
   for (const NodeId host : listing.voters)
     status.voters.push_back(host.value());
@@ -103,6 +103,7 @@ void GroupStatusView::for_each_after(GroupId after, Visit visit) const {
 std::vector<GroupStatus> GroupStatusView::page(const GroupQuery& query) const {
   std::vector<GroupStatus> page;
   const auto is_wanted = [&](const Listing& listing, const std::optional<ReplicaState>& here) {
+    if (listing.was_merged() && query.only != GroupFilter::unhealthy) return false;
     if (query.only == GroupFilter::all) return true;
     if (query.only != GroupFilter::unhealthy) return here && (query.only == GroupFilter::here || here->leads);
     return here ? here->problem || first_down_voter(listing) != nobody || is_held_by_floor(listing)

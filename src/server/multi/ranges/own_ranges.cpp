@@ -22,6 +22,7 @@ std::vector<Listing> ranges_without_catalogue(const ReplicaReconciler& replicas,
   for (const HostedGroup* each = replicas.next_after({}); each != nullptr; each = replicas.next_after(each->id())) {
     const Origin& origin = each->label().origin;
     if (!origin.range) continue;
+    if (origin.range->begin > key && each->published().was_merged) continue;
     if (each->label().needs_other_voters && replicas.voters_of(*each).size() == 1) continue;  // an unfinished import
     if (origin.range->begin > key) later.emplace(origin.range->begin, each);
     if (later.size() >= most && !later.empty()) later.erase(std::prev(later.end()));
@@ -31,7 +32,7 @@ std::vector<Listing> ranges_without_catalogue(const ReplicaReconciler& replicas,
   const std::vector<const Listing*> listed = catalogue.ranges().from(key, 1);
   if (!listed.empty() && (newest == nullptr || listed.front()->origin.created > newest->label().origin.created))
     return {*listed.front()};
-  if (newest == nullptr) return {};
+  if (newest == nullptr || newest->published().was_merged) return {};
   std::vector<Listing> found{listing_of_own(*newest)};
   if (!found.front().range.value_or(KeyRange()).contains(key)) return {};
   for (const auto& [begin, replica] : later)

@@ -30,6 +30,12 @@ Result<void> RangeAccess::read_span(const Span& span, RangeDatabase::Order order
                                                   : database.view()->read(span, order, visit);
 }
 
+// A range that was merged also refuses a call that uses no key, because the caller would take its bounds for real.
+Result<void> RangeAccess::status() const {
+  if (!range_.is_empty()) return status_;
+  return fail(ErrorCode::wrong_range, "this range was empty, and was merged into another; nothing has changed");
+}
+
 bool RangeAccess::may_use(std::string_view key) const {
   if (status_ && !range_.contains(key)) refuse_outside(key);
   return status_.has_value();

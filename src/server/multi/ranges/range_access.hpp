@@ -25,7 +25,7 @@ class RangeAccess : public RangeBatch {
   [[nodiscard]] std::optional<std::string> get(std::string_view key) const override;
   [[nodiscard]] Pairs scan(std::string_view from, std::string_view end, std::size_t max) const override;
   [[nodiscard]] ScanPage scan_page(const ScanOptions& options) const override;
-  [[nodiscard]] Result<void> status() const override { return status_; }
+  [[nodiscard]] Result<void> status() const override;
   void put(std::string_view key, std::string_view value) override { change(key, value); }
   void erase(std::string_view key) override { change(key, std::nullopt); }
   void erase_range(std::string_view from, std::string_view end) override;

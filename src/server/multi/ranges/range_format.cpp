@@ -23,7 +23,7 @@ struct StoredRangeFormat {
   static auto parts(wire::Of<RangeProgress> auto& each) { return std::tie(each.applied, each.bytes); }
   static auto parts(wire::Of<RangeIdentity> auto& each) { return std::tie(each.format, each.directory); }
 
-  static bool is_valid(const KeyRange& range) { return check_range(range).has_value(); }
+  static bool is_valid(const KeyRange& range) { return range == no_keys() || check_range(range); }
   static bool is_valid(const RangeRecord& record) {
     return record.cut.empty() || (record.cut > record.range.begin && record.range.contains(record.cut));
   }
@@ -109,6 +109,7 @@ Result<Reply> decode_range_reply(Reply reply) {
 }
 
 std::string describe(const KeyRange& range) {
+  if (range == no_keys()) return "that was merged";
   return fmt::format("from {} to {}", range.begin.empty() ? "the first key" : excerpt(range.begin),
                      range.end.empty() ? "the last" : "before " + excerpt(range.end));
 }

@@ -29,6 +29,9 @@ namespace keel::multi {
 // not neighbours on disk.
 using KeySpace = Number<struct KeySpaceTag>;
 
+// The bounds of a replica whose range was merged. They contain no key.
+[[nodiscard]] inline KeyRange no_keys() { return {{'\0'}, {'\0'}}; }
+
 // Where a replica's keys are.
 struct RangeRecord {
   Index since;     // as Label::since

@@ -24,7 +24,8 @@ inline void put_range_head(FieldWriter& out, const KeyRange& range) {
   KeyRange range;
   range.begin = take_sized_text(in);
   range.end = take_sized_text(in);
-  return in.ok() && in.left() == 0 && check_range(range) ? std::optional(std::move(range)) : std::nullopt;
+  const bool is_valid = range == no_keys() || check_range(range);
+  return in.ok() && in.left() == 0 && is_valid ? std::optional(std::move(range)) : std::nullopt;
 }
 
 // The range of a snapshot that begins with these bytes; empty if it is the snapshot of another machine.

@@ -9,7 +9,7 @@ namespace keel::multi {
 
 void RangeIndex::add(const Listing& listing) {
   const bool is_open_split = listing.is_unborn && listing.origin.parent != GroupId();
-  if (!listing.range || is_open_split) return;
+  if (!listing.range || is_open_split || listing.was_merged()) return;
   const auto [place, is_free] = ranges_.try_emplace(listing.range->begin, &listing);
   if (!is_free && !listing.is_unborn) place->second = &listing;
 }

@@ -241,6 +241,13 @@ void RangeMachine::end_split(bool is_made) {
   queries_.end_split();
 }
 
+void RangeMachine::find_any_key(Completion<bool> done) { run_pass<RangeProbe>(std::move(done)); }
+
+void RangeMachine::give_up_keys() {
+  own(no_keys());
+  lane_.commands.add(group_, [replica = replica_] { replica->give_up_keys(); });
+}
+
 // The estimate of a range only grows: with each value that is overwritten, and in both halves of a split.
 void RangeMachine::find_split_key(Completion<std::string> done) {
   if (!split_key_.empty()) return done(split_key_);

@@ -53,6 +53,12 @@ class RangeMachine final : public DurableMachine, public Flushable {
   void open_split(const Origin& child, Index split, Values changed, Completion<RangeOffer> done);
   void end_split(bool is_made);
 
+  [[nodiscard]] const RangeProgress& progress() const { return progress_; }
+  void find_any_key(Completion<bool> done);
+  // Call this between two batches, in place of the entry of a merge that was made. The next batch stores it.
+  void give_up_keys();
+  [[nodiscard]] bool was_merged() const { return owned_.is_empty(); }
+
   // Describes the last timer that has used a key outside the range, once. Such a timer has no caller to get the error.
   [[nodiscard]] std::string take_stray_timer() { return std::exchange(stray_timer_, {}); }
 

@@ -37,6 +37,8 @@ class RangeReplica {
   [[nodiscard]] Result<void> open_split(const std::string& cut, Index split, DurableMachine::Values values);
   // The next batch stores the decision.
   void end_split(bool is_made);
+  // After a merge. Likewise.
+  void give_up_keys() { set_record({record_.since, record_.space, no_keys()}); }
 
   // Error: `conflict` while a split waits for its decision, if the child may have changed its keys.
   [[nodiscard]] Result<std::unique_ptr<RangeWalk>> walk();

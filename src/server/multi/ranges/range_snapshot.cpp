@@ -22,6 +22,13 @@ RangeWalk::RangeWalk(std::shared_ptr<RangeTable> table, const RangeRecord& recor
       view_(table_->view()),
       left_(span_of(RangeTag::data, record.space.value(), range_)) {}
 
+Result<bool> RangeWalk::has_key() const {
+  bool found = false;
+  auto scanned = view().scan(left_, [&](std::string_view, std::string_view) { return found = true, false; });
+  if (!scanned) return table_->fail_with(std::move(scanned).error());
+  return found;
+}
+
 Result<bool> RangeWalk::step(const Visit& visit) {
   if (view_ == nullptr) return false;
   std::optional<std::string> next;
@@ -100,6 +107,11 @@ void RangeDigest::add(std::string_view key, std::string_view value) {
 Result<std::optional<StateDigest>> RangeDigest::step() {
   KEEL_ASSIGN(const bool has_more, walk_->step(std::bind_front(&RangeDigest::add, this)));
   return has_more ? std::nullopt : std::optional(digest_);
+}
+
+Result<std::optional<bool>> RangeProbe::step() {
+  KEEL_ASSIGN(const bool has_key, walk_->has_key());
+  return std::optional(has_key);
 }
 
 // Whenever the samples are too many, every other one is dropped and their distance doubles.

@@ -25,6 +25,7 @@ class RangeWalk {
   [[nodiscard]] const RangeDatabase::View& view() const { return **view_; }
   // As RangeDatabase::content_in, for the keys that are left.
   [[nodiscard]] std::optional<std::uint64_t> estimate() const { return table_->database().content_in(left_); }
+  [[nodiscard]] Result<bool> has_key() const;
   // Visits the next keys, for about a millisecond. Returns whether there are more.
   [[nodiscard]] Result<bool> step(const Visit& visit);
 
@@ -84,6 +85,16 @@ class RangeDigest {
 
   const std::unique_ptr<RangeWalk> walk_;
   StateDigest digest_;
+};
+
+// Finds out whether a range has any key.
+class RangeProbe {
+ public:
+  explicit RangeProbe(std::unique_ptr<RangeWalk> walk) : walk_(std::move(walk)) {}
+  [[nodiscard]] Result<std::optional<bool>> step();
+
+ private:
+  const std::unique_ptr<RangeWalk> walk_;
 };
 
 struct RangeSize {

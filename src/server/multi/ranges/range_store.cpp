@@ -48,6 +48,8 @@ Result<void> check_ranges(const RangeOptions& options) {
   if (options.memory_bytes < least_range_memory)
     return fail(ErrorCode::invalid,
                 fmt::format("ranges.memory_bytes is {}; it must be 8 MiB or more", options.memory_bytes));
+  if (options.merge_after < Duration())
+    return fail(ErrorCode::invalid, "ranges.merge_after is negative; it must be more than 0, or 0 for never");
   if (options.versions.machine_version == 0)
     return fail(ErrorCode::invalid, "ranges.versions.machine_version is 0; it must be 1 or more");
   return {};

@@ -88,10 +88,10 @@ struct RangeLane {
   StoreLink flushes;
 };
 
-// The state of a child, which stays where its parent has it.
+// The state of a child, which stays where its parent has it. The parent of a merge offers nothing.
 struct RangeOffer {
-  GroupId parent;
-  StoredRange state;
+  GroupId parent;  // 0 for the empty state with which a merge begins
+  StoredRange state = {};
 };
 
 // The one database of a host's ranges, and the threads that work on it. Lives on the host's executor. The tasks of the

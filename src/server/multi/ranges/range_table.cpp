@@ -230,9 +230,12 @@ Result<void> RangeTable::install(GroupId group, Staging& staging, const StoredRa
 Result<void> RangeTable::adopt(GroupId parent, GroupId child, StoredRange state) {
   const std::scoped_lock lock(records_mutex_);
   const auto offer = records_.find(parent);
-  if (offer == records_.end() || offer->second.space != state.record.space ||
-      KeyRange{offer->second.cut, offer->second.range.end} != state.record.range)
+  if (parent == GroupId()) {
+    state.record.space = new_space();
+  } else if (offer == records_.end() || offer->second.space != state.record.space ||
+             KeyRange{offer->second.cut, offer->second.range.end} != state.record.range) {
     return fail(ErrorCode::stopping, "the parent's replica has left this host during the split");
+  }
   Changes changes;
   if (records_.contains(child)) changes.push_back(erasing(span_of(RangeTag::value, child.value())));
   add_progress(changes, child, state.progress, state.values);

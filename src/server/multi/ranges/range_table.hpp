@@ -98,7 +98,7 @@ class RangeTable {
   // Makes the staged keys the replica's whole state.
   [[nodiscard]] Result<void> install(GroupId group, Staging& staging, const StoredRange& state);
   // Gives a child the keys that its parent has offered: see RangeRecord::cut. The space is the parent's. Error: `stopping` if
-  // the parent's replica has no such split any more.
+  // the parent's replica has no such split any more. Without a parent, the child begins empty in a new space.
   [[nodiscard]] Result<void> adopt(GroupId parent, GroupId child, StoredRange state);
   // Does nothing if the group's record is of a later replica.
   [[nodiscard]] Result<void> remove(GroupId group, Index since);

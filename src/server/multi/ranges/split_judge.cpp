@@ -18,10 +18,12 @@ void SplitJudge::judge(ByteView entry, Verdict done) {
   ask_(*child);
 }
 
-void SplitJudge::on_outcome(Index created, SplitOutcome outcome) {
+void SplitJudge::on_outcome(Index created, const SplitFacts& facts) {
   auto found = calls_.extract(created);
   if (!found) return;
   auto& [split, done] = found.mapped();
+  const SplitOutcome outcome = facts.outcome;
+  split.birth = facts.birth;
   if (outcome == SplitOutcome::refused) return done(std::nullopt);
   if (outcome == SplitOutcome::made || outcome == SplitOutcome::forgotten) return done(std::move(split));
   done(fail(ErrorCode::no_leader, "this host's catalogue does not know yet whether the range was split; try again"));

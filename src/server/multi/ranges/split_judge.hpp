@@ -20,7 +20,7 @@ class SplitJudge {
 
   // `entry` is the payload of an applied split. Errors: `no_leader` while this host's catalogue lags; `corrupt`; `stopping`.
   void judge(ByteView entry, Verdict done);
-  void on_outcome(Index created, SplitOutcome outcome);
+  void on_outcome(Index created, const SplitFacts& facts);
   // Ends all calls, now and from now on.
   void stop();
 

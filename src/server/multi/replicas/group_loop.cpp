@@ -369,8 +369,8 @@ void GroupLoop::ask_to_split(GroupId parent, const Origin& child, Completion<Spl
 
 void GroupLoop::look_up_split(GroupId parent, const Origin& child) {
   bridge_.to_host.send([this, parent, id = child.group, created = child.created] {
-    bridge_.to_loop.send([this, parent, created, outcome = owner_.outcome_of_split(id, created)] {
-      if (HostedGroup* const group = find_in(groups_, parent)) group->on_split_outcome(created, outcome);
+    bridge_.to_loop.send([this, parent, created, facts = owner_.facts_of_split(id, created)] {
+      if (HostedGroup* const group = find_in(groups_, parent)) group->on_split_outcome(created, facts);
     });
   });
 }

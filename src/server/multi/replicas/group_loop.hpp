@@ -53,7 +53,7 @@ class GroupLoop final : private HostedGroup::Listener {
    public:
     virtual ~Owner() = default;
     virtual void before_split(const Origin& child, Completion<SplitOutcome> done) = 0;
-    [[nodiscard]] virtual SplitOutcome outcome_of_split(GroupId child, Index created) const = 0;
+    [[nodiscard]] virtual SplitFacts facts_of_split(GroupId child, Index created) const = 0;
     virtual void on_split(AppliedSplit split, Completion<SplitOutcome> done) = 0;
     // A range that this host leads should be split at this key.
     virtual void on_large_range(GroupId group, std::string key, Completion<void> done) = 0;

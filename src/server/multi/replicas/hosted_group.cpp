@@ -333,7 +333,8 @@ bool HostedGroup::publish() {
   const Raft* const raft = this->raft();
   const bool is_asleep = raft != nullptr && raft->is_asleep();
   ReplicaState now{raft == nullptr ? nobody : raft->leader(), leads(), is_asleep, problem()};
-  if (raft != nullptr && is_range()) now.range_end = machine_->range()->owned().end;
+  now.was_merged = raft != nullptr && is_range() && machine_->range()->was_merged();
+  if (raft != nullptr && is_range() && !now.was_merged) now.range_end = machine_->range()->owned().end;
   is_published_ = is_asleep && !now.problem;
   const std::scoped_lock lock(mutex_);
   published_ = std::move(now);

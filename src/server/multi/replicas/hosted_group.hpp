@@ -27,6 +27,7 @@ struct ReplicaState {
   bool is_asleep = false;
   std::optional<Error> problem = {};
   std::string range_end = {};  // of the keys that a range has here
+  bool was_merged = false;     // the range has no keys any more
 };
 
 // One replica on a host: its machine, its part of the shared log, its node and its callers. It owns no thread,
@@ -156,7 +157,7 @@ class HostedGroup final : private Observer {
   // A leader appends the entry for this split, unless it has done so. Errors: as NodeStatus::not_ready; `overloaded`
   // only for lack of disk space.
   [[nodiscard]] Result<void> propose_split(const Origin& child);
-  void on_split_outcome(Index created, SplitOutcome outcome) { judge_.on_outcome(created, outcome); }
+  void on_split_outcome(Index created, const SplitFacts& facts) { judge_.on_outcome(created, facts); }
   // Answers a client. Requires that `node()` is not null.
   void handle(client::Request request, Completion<client::Answer> done);
 

@@ -9,6 +9,7 @@
 #include "keel/node/restore.hpp"
 #include "keel/raft/configurations.hpp"
 #include "keel/raft/random.hpp"
+#include "runtime/machine/session_table.hpp"
 #include "server/multi/ranges/salvaged_range.hpp"
 #include "stores/storage/catalogue_group.hpp"
 
@@ -285,7 +286,9 @@ void ReplicaReconciler::follow(GroupId id) {
     awaited_parents_.erase(id);
     return;
   }
-  if (log_.ledger().room_for(SpaceUse::snapshot) > 0 && !awaits_parent(*listing)) {
+  if (listing->origin.is_merge() && wanted == listing->origin.created && needs_.ranges != nullptr) {
+    create_merged(*listing);
+  } else if (log_.ledger().room_for(SpaceUse::snapshot) > 0 && !awaits_parent(*listing)) {
     create(*listing, wanted);
   } else {
     postponed_.insert(id);
@@ -322,6 +325,16 @@ void ReplicaReconciler::create(const Listing& listing, Index since) {
   const Label unborn{Label::State::unborn, since, listing.origin, listing.birth};
   log_.begin_group(label.origin.group, label_bytes(unborn));
   finish_birth(unborn, {});
+}
+
+// The first state of a merge is empty, so each founder makes it alone, however late. It does so on a full disk too,
+// because nothing else can serve these keys any more.
+void ReplicaReconciler::create_merged(const Listing& listing) {
+  if (listing.is_unborn) return;
+  const Origin& origin = listing.origin;
+  StoredRange empty{{origin.created, {}, origin.range.value_or(KeyRange())}, {listing.birth.position.index}};
+  if (needs_.options.sessions) empty.values = SessionTable(*needs_.options.sessions, true).values();
+  save_initial_state(origin, listing.birth, RangeOffer{{}, std::move(empty)}, [](const Result<void>&) {});
 }
 
 void ReplicaReconciler::remove(GroupId id, Index since) {
@@ -402,6 +415,10 @@ void ReplicaReconciler::ask_to_split(const Origin& child, Completion<SplitOutcom
 void ReplicaReconciler::deliver(AppliedSplit split, Completion<SplitOutcome> done) {
   const Origin& child = split.child;
   if (runs_here(child)) return done(SplitOutcome::made);
+  if (child.is_merge() && split.state) {
+    splits_.when_merged(child, {std::get<RangeOffer>(*split.state).parent, split.birth}, std::move(done));
+    return needs_.moved_on();
+  }
   auto await = [this, child, has_split = split.state.has_value(),
                 done = std::move(done)](const Result<void>& made) mutable {
     // Below format level 3, one refusal would delete the child, which hosts of version 0.3 may be serving.

@@ -193,6 +193,7 @@ void SplitMachine::split(const std::shared_ptr<Batch>& batch, const Command& com
   split_time_ = command.time();
   inner().use_format_level(command.format_level);
   const Birth birth{{command.term, command.index}, command.time(), command.version};
+  if (range_ != nullptr && child->is_merge()) return merge_range(batch, *child, birth, command.timers->size() > 0);
   if (range_ != nullptr) return split_range(batch, *child, birth, command.timers);
   const auto call = [this, batch, origin = *child, birth] {
     after_other_calls(batch, birth,
@@ -304,6 +305,34 @@ void SplitMachine::offer_range(const std::shared_ptr<Batch>& batch, const Origin
       if (outcome != SplitOutcome::refused) timers->remove_between(keys.begin, keys.end);
       end_range_split(batch, birth.position.index, outcome != SplitOutcome::refused);
     });
+  });
+}
+
+void SplitMachine::merge_range(const std::shared_ptr<Batch>& batch, const Origin& child, const Birth& birth,
+                               bool has_timers) {
+  if (range_->was_merged()) return end_part(batch, Replies(1));
+  split_listener_.ask_to_split(group_, child, [=, this](const Result<SplitOutcome>& known) {
+    if (known == SplitOutcome::refused) return end_range_split(batch, birth.position.index, false);
+    range_->find_any_key([=, this](const Result<bool>& has_key) {
+      has_key ? offer_emptiness(batch, child, birth, !*has_key && !has_timers)
+              : end_part(batch, std::unexpected(has_key.error()));
+    });
+  });
+}
+
+// A replica with keys waits for the decision too. Otherwise a second entry of the same merge could find it empty.
+void SplitMachine::offer_emptiness(const std::shared_ptr<Batch>& batch, const Origin& child, const Birth& birth,
+                                   bool is_empty) {
+  auto offer = is_empty ? Result<InitialState>(RangeOffer{group_}) : fail(ErrorCode::conflict, "a range is not empty");
+  split_listener_.deliver(group_, child, birth, std::move(offer), [=, this](const Result<SplitOutcome>& outcome) {
+    if (!outcome) return end_part(batch, std::unexpected(outcome.error()));
+    if (outcome != SplitOutcome::refused) {
+      if (!is_empty)
+        return end_part(batch,
+                        fail(ErrorCode::failed, "this replica has keys or timers that a majority does not have"));
+      range_->give_up_keys();
+    }
+    end_range_split(batch, birth.position.index, false);
   });
 }
 

@@ -35,6 +35,7 @@ using InitialState = std::variant<std::unique_ptr<SnapshotSource>, RangeOffer>;
 //   made           has refused         fails, and tries again after a restart
 //
 // A range needs no checkpoint, because it changes nothing before the decision. It knows a repeated entry by its keys.
+// The same kind of entry ends a range that is merged: see RangeMerger.
 class SplitMachine final : public ForwardingMachine {
  public:
   // A snapshot begins with the last split's Origin::created.
@@ -129,6 +130,8 @@ class SplitMachine final : public ForwardingMachine {
   void end_split(const std::shared_ptr<Batch>& batch, const Attempt& own, SplitOutcome outcome);
   void split_range(const std::shared_ptr<Batch>& batch, const Origin& child, const Birth& birth, TimerTable* timers);
   void offer_range(const std::shared_ptr<Batch>& batch, const Origin& child, const Birth& birth, TimerTable* timers);
+  void merge_range(const std::shared_ptr<Batch>& batch, const Origin& child, const Birth& birth, bool has_timers);
+  void offer_emptiness(const std::shared_ptr<Batch>& batch, const Origin& child, const Birth& birth, bool is_empty);
   void end_range_split(const std::shared_ptr<Batch>& batch, Index split, bool is_made);
   void resume_after(const std::shared_ptr<Batch>& batch, Index split);
   void end_part(const std::shared_ptr<Batch>& batch, Result<Replies> replies);

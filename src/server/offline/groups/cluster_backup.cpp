@@ -203,6 +203,7 @@ Result<void> ClusterBackup::save_survivors() {
     if (found->best.empty() || !hosts_.insist(attempt)) {
       left_out.emplace_back(&group, saved.error().message);
     } else if (const std::optional<KeyRange>& keys = saved->state->range()) {
+      if (keys->is_empty()) continue;  // its log ends with a merge
       for (const KeyRange& part : saved_keys_.gaps_in(*keys))
         record(group, *saved, part);
     } else {

@@ -16,7 +16,7 @@ std::vector<ListedGroup> GroupOperator::groups() {
   std::erase_if(running, [this](std::uint64_t id) { return avoided_.contains(id); });
   if (running.empty()) return all;
   for (const auto& [id, listing] : site_.catalogue(random_.pick(running)).groups) {
-    if (listing.is_unborn) continue;
+    if (listing.is_unborn || listing.was_merged()) continue;
     all.push_back({listing.origin.info(), {}, {}, listing.range});
     // The child of an automatic split has the data of its parent.
     if (listing.range) all.back().info.data = std::max(listing.origin.data, listing.range->begin);
@@ -141,6 +141,14 @@ GroupOperator::Pending GroupOperator::split(const ListedGroup& group, Duration t
                });
 }
 
+GroupOperator::Pending GroupOperator::split_like_a_host(const ListedGroup& group, const std::string& key) {
+  const GroupSplit split{1'500'000'000 + ++last_id_, group.info.data, key};
+  return begin("split", fmt::format("group {} at key {} into group {}", group.info.id, key, split.child), group.voters,
+               [&](multi::HostParts& host, Completion<void> done) {
+                 host.management.split(GroupId(group.info.id), split, patience, std::move(done));
+               });
+}
+
 GroupOperator::Pending GroupOperator::move(const ListedGroup& group, GroupMove move, Duration timeout) {
   return begin("move", fmt::format("group {} from host {} to {}", group.info.id, move.from, move.to), site_.all_hosts(),
                [&](multi::HostParts& host, Completion<void> done) {
@@ -193,7 +201,7 @@ void GroupOperator::begin_any_scan() {
 }
 
 void GroupOperator::set_automation_paused(bool is_paused) {
-  if (!site_.shape().has_placement && site_.shape().split_bytes == 0) return;
+  if (!site_.shape().has_placement && !site_.shape().has_ranges) return;
   is_automation_paused_ = is_paused;
   begin(is_paused ? "pause" : "resume", "placement and splits", site_.all_hosts(),
         [&](multi::HostParts& host, Completion<void> done) { host.placer.set_paused(is_paused, 5s, std::move(done)); });

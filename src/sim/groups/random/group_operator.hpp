@@ -50,6 +50,8 @@ class GroupOperator {
   Pending import_backup(const NewGroup& group, const std::filesystem::path& file);
   Pending recover(const ListedGroup& group, std::uint64_t survivor);
   Pending split(const ListedGroup& group, Duration timeout = patience);
+  // The child of the range gets an id that counts as automatic, so it can be merged.
+  Pending split_like_a_host(const ListedGroup& group, const std::string& key);
   Pending move(const ListedGroup& group, GroupMove move, Duration timeout = patience);
   Pending remove(const ListedGroup& group);
   void begin_any_change();

@@ -58,6 +58,7 @@ void HostSite::complete(HostOptions& options) {
   if (!shape_.has_ranges) return;
   options.ranges = counting_ranges(std::bind_front(&HostSite::hooks_for, this, id));
   options.ranges->split_bytes = shape_.split_bytes;
+  options.ranges->merge_after = 2s;
   server(id).ranges_take_space = true;
 }
 
@@ -302,6 +303,7 @@ std::string HostSite::why_unsettled(std::uint64_t id) {
   std::size_t expected = 0;
   for (const auto& [group, listing] : listed.groups) {
     if (listing.is_changing()) return fmt::format("a change of group {} has not ended", group.value());
+    if (listing.was_merged()) return fmt::format("group {} was merged, and is not removed", group.value());
     const auto is_given_up = [this](NodeId voter) { return std::ranges::count(hosts_, voter.value()) == 0; };
     if (std::ranges::any_of(listing.voters, is_given_up)) return fmt::format("group {} lacks a replica", group.value());
     if (!listing.holders.contains(NodeId(id))) continue;

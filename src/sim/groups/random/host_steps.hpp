@@ -81,6 +81,7 @@ void work_beside_small_disk(HostsScene& scene);
 void work_beside_unfit_replica(HostsScene& scene);
 void work_beside_dead_disk(HostsScene& scene);
 void fail_all_replicas(HostsScene& scene);
+void merge_empty_ranges(HostsScene& scene);
 
 // The checks at the end, when the hosts have settled and nobody calls.
 void check_background_work_ends(HostsScene& scene);

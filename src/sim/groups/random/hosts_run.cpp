@@ -69,7 +69,8 @@ constexpr auto staged_incidents = std::to_array<Incident>({{"damaged entries on 
                                                            {"work beside a small disk", work_beside_small_disk},
                                                            {"work beside an unfit replica", work_beside_unfit_replica},
                                                            {"work beside a dead disk", work_beside_dead_disk},
-                                                           {"all replicas fail", fail_all_replicas}});
+                                                           {"all replicas fail", fail_all_replicas},
+                                                           {"empty ranges", merge_empty_ranges}});
 
 bool is_staged(const Incident& incident) {
   return std::ranges::count(staged_incidents, incident.name, &Incident::name) > 0;
@@ -92,8 +93,8 @@ struct HostsPlan {
     }
     shape.is_crowded = random.chance(0.4);
     shape.has_timers = random.chance(0.5) && !has(change_host_clock);  // which could put a timer off for an hour
-    shape.has_ranges =
-        random.chance(0.3) || has(hang_host_database) || has(fail_host_database) || has(put_back_old_database);
+    shape.has_ranges = random.chance(0.3) || has(hang_host_database) || has(fail_host_database) ||
+                       has(put_back_old_database) || has(merge_empty_ranges);
     if (shape.has_ranges) shape.split_bytes = random.pick(std::array<std::uint64_t, 4>{0, 6000, 10'000, 16'000});
     shape.has_placement =
         random.chance(shape.has_ranges ? 0.6 : 0.2) || has(remove_any_host) || has(lose_host_for_good);
@@ -256,7 +257,7 @@ std::vector<std::string> hosts_must_reach(std::uint64_t seeds) {
                 "abandoned: splits that most machines refuse", "abandoned: changes of removed groups",
                 "abandoned: splits that cannot be decided", "lost files: put back", "lost files: the host joins again",
                 "hosts: old machines started", "hosts: writes refused on full disks",
-                "hosts: replicas that lose another machine", "changes: import done"});
+                "hosts: replicas that lose another machine", "changes: import done", "changes: merge done"});
   return names;
 }
 

@@ -106,6 +106,36 @@ TEST_P(RangeConsumers, OfOneGroupAreToldOfASplit) {
     EXPECT_FALSE(command.is_split());
 }
 
+// The two ranges end at different indexes, and the merged one begins after both.
+TEST_P(RangeConsumers, FollowKeysThroughAMergeAndKeepItsParentsByTheirName) {
+  begin();
+  KeyConsumer consumer = follow({"h", ""}, {.name = "index"});
+  ASSERT_TRUE(split(1, {.child = automatic_id(1), .key = "h"}));
+  write("i", "1");
+  write("x", "1");
+  ASSERT_TRUE(split(automatic_id(1), {.child = automatic_id(2), .key = "p"}));
+  ASSERT_EQ(take_all(consumer), "");
+  ASSERT_EQ(stored_.size(), 2u);
+  for (const std::string command : {"set x 2", "set x 3", "del x", "del i"})
+    ASSERT_EQ(run(*client_, key_in(command), command), "");
+  run_for(100s);
+  ASSERT_EQ(list(1).groups.size(), 2u);
+  EXPECT_NE(replica(1, automatic_id(1)), nullptr);
+  EXPECT_NE(log.find("stays until the consumer 'index' has read it"), std::string::npos);
+  write("i", "4");
+  write("x", "4");
+
+  for (int round = 0; round < 3; ++round)
+    ASSERT_EQ(take_all(consumer), "");
+  EXPECT_EQ(got_, (Values{{"i", " 1 4"}, {"x", " 1 2 3 4"}}));
+  ASSERT_EQ(stored_.size(), 1u);
+  EXPECT_EQ(stored_.front().keys, (KeyRange{"h", ""}));
+  EXPECT_EQ(consumer.positions(), stored_);
+  run_for(35s);
+  EXPECT_EQ(replica(1, automatic_id(1)), nullptr);
+  EXPECT_EQ(replica(1, automatic_id(2)), nullptr);
+}
+
 TEST_P(RangeConsumers, IgnoreASplitThatWasRefused) {
   begin(5);
   make_leader(1, 1);

@@ -17,6 +17,9 @@ inline NewGroup new_range(std::uint64_t id, KeyRange keys = {}, std::vector<std:
   return {.id = id, .voters = std::move(voters), .range = std::move(keys)};
 }
 
+// An id as the hosts choose them, so that the range can be merged.
+constexpr std::uint64_t automatic_id(std::uint64_t number) { return 1'500'000'000 + number; }
+
 // The reply, or the name of the error.
 inline std::string word_of(const Result<std::string>& result) {
   return result ? *result : std::string(to_string(result.error().code));

@@ -1,0 +1,248 @@
+// Merges of empty ranges.
+#include "seeds.hpp"
+#include "virtual_ranges.hpp"
+
+namespace keel::test {
+namespace {
+
+sim::HostFarm::Tune with_quick_merges(std::uint64_t split_bytes = 0) {
+  return [split_bytes](HostOptions& options) {
+    with_ranges(split_bytes)(options);
+    options.ranges->merge_after = 2s;
+  };
+}
+
+// The first key of each range, with a dash for the very first.
+std::string first_keys_of(const GroupList& list) {
+  std::set<std::string> keys;
+  for (const GroupStatus& group : list.groups)
+    keys.insert(group.range->begin.empty() ? "-" : group.range->begin);
+  return fmt::format("{}", fmt::join(keys, " "));
+}
+
+class RangeMerges : public RangesTest {
+ protected:
+  // Range 1 keeps the keys before the first cut. Each other range has the key of its cut.
+  void begin(std::string_view cuts, std::uint64_t hosts = 3) {
+    found(hosts, with_quick_merges());
+    ASSERT_TRUE(create(new_range(1)));
+    client_ = &add_client(true);
+    for (std::size_t each = cuts.size(); each > 0; --each) {
+      const std::string key(cuts.substr(each - 1, 1));
+      ASSERT_EQ(call("add", key), "1");
+      ASSERT_TRUE(split(1, {.child = automatic_id(each), .key = key}));
+    }
+  }
+  std::string call(const std::string& verb, const std::string& key) { return run(*client_, key, verb + " " + key); }
+  void erase(std::string_view keys) {
+    for (const char key : keys)
+      ASSERT_EQ(call("del", {key}), "");
+  }
+  std::string first_keys() { return first_keys_of(list(1)); }
+  bool has_open_merge() {
+    return std::ranges::any_of(host(1).parts().catalogue.state().groups,
+                               [](const auto& each) { return each.second.is_unborn && each.second.origin.is_merge(); });
+  }
+  Remote& client() { return *client_; }
+
+ private:
+  Remote* client_ = nullptr;
+};
+INSTANTIATE_TEST_SUITE_P(Threads, RangeMerges, one_thread_and_three);
+
+TEST_P(RangeMerges, ReplaceEachRunOfEmptyRangesByOneAndLeaveNothingBehind) {
+  begin("bcdefgh");
+  erase("bcdegh");
+  run_for(15s);
+  EXPECT_EQ(first_keys(), "- b f g");
+  EXPECT_EQ(list(1).in_cluster, 4u);
+  for (std::uint64_t id = 1; id <= 3; ++id) {
+    EXPECT_EQ(count_stored(*this, id, multi::RangeTag::record), 4u);
+    EXPECT_EQ(host(id).parts().reconciler.replicas(), 4u);
+  }
+  EXPECT_EQ(call("add", "c"), "1");
+  EXPECT_EQ(call("add", "f"), "2");
+  EXPECT_EQ(call("add", "z"), "1");
+  restart_all();
+  EXPECT_EQ(call("add", "c"), "2");
+  const Index at_rest = host(1).parts().catalogue.state().index;
+  run_for(10s);
+  EXPECT_EQ(host(1).parts().catalogue.state().index, at_rest);
+}
+
+TEST_P(RangeMerges, SpareRangesWithATimerOrAChosenIdAndWaitDuringAPause) {
+  begin("bcd");
+  ASSERT_TRUE(split(automatic_id(3), {.child = 2, .key = "e"}));
+  ASSERT_TRUE(split(2, {.child = 1'798'000'000, .key = "f"}));
+  ASSERT_TRUE(split(1'798'000'000, {.child = 1'798'000'001, .key = "g"}));
+  ASSERT_EQ(run(client(), "c", "timer c 1000"), "");
+  erase("bcd");
+  run_for(8s);
+  EXPECT_EQ(first_keys(), "- b c d e f g");
+  ASSERT_TRUE(wait<void>([&](auto done) { host(1).parts().placer.set_paused(true, 5s, std::move(done)); }));
+  ASSERT_EQ(call("cancel", "c"), "cancelled");
+  run_for(8s);
+  EXPECT_EQ(first_keys(), "- b c d e f g");
+  ASSERT_TRUE(wait<void>([&](auto done) { host(1).parts().placer.set_paused(false, 5s, std::move(done)); }));
+  run_for(8s);
+  EXPECT_EQ(first_keys(), "- b e f g");
+}
+
+// The catalogue still has the first range as empty when its neighbour becomes so.
+TEST_P(RangeMerges, AreRefusedByARangeThatHasGotAKeyOrATimerMeanwhile) {
+  begin("bcde");
+  erase("bd");
+  run_for(5s);
+  ASSERT_EQ(call("add", "b"), "1");
+  ASSERT_EQ(run(client(), "d", "timer d 12"), "");
+  erase("c");
+  run_for(14s);
+  EXPECT_EQ(host(1).parts().catalogue.state().refusals.size(), 2u);
+  EXPECT_EQ(first_keys(), "- b c d e");
+  for (const std::string key : {"b", "d"})
+    EXPECT_EQ(call("add", key), "2");
+  EXPECT_EQ(call("add", "c"), "1");
+}
+
+TEST_P(RangeMerges, WorkAcrossHostsAndKeepIndexesAscending) {
+  begin("bc", 5);
+  ASSERT_TRUE(move(automatic_id(2), {1, 4}));
+  ASSERT_TRUE(move(automatic_id(2), {2, 5}));
+  for (int count = 0; count < 20; ++count)
+    call("add", "c");
+  const Index last = replica(4, automatic_id(2))->raft()->commit();
+  cut_power(3);
+  erase("bc");
+  ASSERT_TRUE(poll_until([&] { return first_keys() == "- b" && !has_open_merge(); }));
+  EXPECT_EQ(run(4, automatic_id(2), "add c"), "wrong_range");
+  EXPECT_EQ(run(4, automatic_id(2), "nothing"), "wrong_range");
+  EXPECT_EQ(read(1, automatic_id(1), "b"), "wrong_range");
+  EXPECT_EQ(code_of(split(automatic_id(1), {.child = 2, .key = "bb"})), ErrorCode::not_found);
+  EXPECT_EQ(call("add", "c"), "1");
+  const std::uint64_t merged = list(1).groups.back().info.id;
+  EXPECT_GT(replica(1, merged)->raft()->log().base().index, last);
+  start(3);
+  run_for(5s);
+  EXPECT_EQ(verify_range(*this, 3, merged), CheckOutcome::equal);
+}
+
+TEST_P(RangeMerges, AreGivenUpWhenOneRangeLosesItsMajorityOrIsRemoved) {
+  begin("bc", 5);
+  ASSERT_TRUE(move(automatic_id(2), {1, 4}));
+  ASSERT_TRUE(move(automatic_id(2), {2, 5}));
+  erase("c");
+  run_for(5s);
+  cut_power(4);
+  cut_power(5);
+  erase("b");
+  ASSERT_TRUE(poll_until([&] { return has_open_merge(); }));
+  EXPECT_EQ(call("add", "b"), "1");
+  EXPECT_EQ(first_keys(), "- b c");
+
+  start(4);
+  run_for(8s);
+  cut_power(4);
+  erase("b");
+  ASSERT_TRUE(poll_until([&] { return has_open_merge(); }));
+  ASSERT_TRUE(remove(automatic_id(2)));
+  EXPECT_EQ(call("add", "b"), "1");
+  EXPECT_EQ(first_keys(), "- b");
+}
+
+TEST_P(RangeMerges, LevelOffTheRangesOfAscendingKeysWithRetention) {
+  found(3, with_quick_merges(4096));
+  ASSERT_TRUE(create(new_range(1)));
+  Remote& writer = add_client(true);
+  const auto key_of = [](int number) { return fmt::format("k{:04}", number); };
+  std::size_t most = 0;
+  for (int number = 0; number < 70; ++number) {
+    ASSERT_EQ(run(writer, key_of(number), fmt::format("set {} {}", key_of(number), std::string(1500, 'v'))), "");
+    if (number >= 4) {
+      ASSERT_EQ(read(writer, key_of(number - 4)).size(), 1500u);
+      ASSERT_EQ(run(writer, key_of(number - 4), "del " + key_of(number - 4)), "");
+    }
+    run_for(500ms);
+    most = std::max(most, host(1).parts().catalogue.state().groups.size());
+  }
+  EXPECT_GT(host(1).parts().catalogue.state().removed.size(), 30u);
+  EXPECT_LT(most, 20u);
+}
+
+// Two empty ranges that are on different hosts, and a caller that writes to one of them around the crash.
+class CrashedMerge : public VirtualHosts {
+ public:
+  explicit CrashedMerge(std::uint64_t seed) : VirtualHosts(seed, seed % 2 == 0 ? 1 : 2) {}
+
+  // Returns false if the merge had ended before this many writes.
+  bool crash_after(std::uint64_t writes, const std::vector<std::uint64_t>& victims, std::uint64_t turn) {
+    prepare();
+    const std::uint64_t end = writes_so_far() + writes;
+    EXPECT_TRUE(wait<void>([&](auto done) { host(1).parts().placer.set_paused(false, 5s, std::move(done)); }));
+    if (!run_until([&] { return writes_so_far() >= end; }, 4s)) return false;
+    for (const std::uint64_t id : victims) {
+      cut_power(id);
+      server(id).ranges.set_keeps_unflushed(turn % 2 == 0);
+    }
+    for (const std::uint64_t id : victims)
+      start(id);
+    finish_and_check(turn / 2 % 2 == 0);
+    return true;
+  }
+
+ private:
+  void prepare() {
+    found(4, with_quick_merges());
+    ASSERT_TRUE(create(new_range(1)));
+    ASSERT_TRUE(wait<void>([&](auto done) { host(1).parts().placer.set_paused(true, 5s, std::move(done)); }));
+    ASSERT_TRUE(submit_on(*this, 1, 1, "add a"));
+    ASSERT_TRUE(split(1, {.child = automatic_id(2), .key = "t"}));
+    ASSERT_TRUE(split(1, {.child = automatic_id(1), .key = "h"}));
+    ASSERT_TRUE(move(automatic_id(2), {1, 4}));
+    run_for(3s);
+  }
+
+  std::uint64_t writes_so_far() {
+    std::uint64_t writes = 0;
+    for (std::uint64_t id = 1; id <= size(); ++id)
+      writes += server(id).computer.media.ops(sim::DiskOp::write) + server(id).ranges.operations();
+    return writes;
+  }
+
+  void finish_and_check(bool writes_at_once) {
+    Remote& client = add_client(true);
+    const auto add = [&](const std::string& key) {
+      return word_of(call_for_key(*this, client, client::RequestKind::command, key, "add " + key));
+    };
+    if (!writes_at_once) run_for(20s);
+    EXPECT_EQ(add("x"), "1");
+    run_for(8s);
+    EXPECT_EQ(add("x"), "2");
+    EXPECT_EQ(add("a"), "2");
+    const GroupList ranges = list(1);
+    EXPECT_TRUE(first_keys_of(ranges) == "- h" || (writes_at_once && first_keys_of(ranges) == "- h t"));
+    std::size_t records = 0;
+    for (std::uint64_t id = 1; id <= size(); ++id)
+      records += count_stored(*this, id, multi::RangeTag::record);
+    EXPECT_EQ(records, 3 * ranges.groups.size());
+    for (const GroupStatus& range : ranges.groups)
+      EXPECT_EQ(verify_range(*this, 3, range.info.id), CheckOutcome::equal) << range.info.id;
+  }
+};
+
+// Each write gets a cut of all hosts, or of a single one. KEEL_SEED_BASE varies which, and the timing.
+TEST(MergeCrashes, LoseNothingAndLeaveNothingBehind) {
+  const std::uint64_t seed = number_in_environment("KEEL_SEED_BASE", 0) % 1000;
+  const std::uint64_t stride = all_seeds ? 1 : 17;
+  std::uint64_t writes = 1 + (seed % stride);
+  for (bool is_in_merge = true; is_in_merge; writes += stride) {
+    const std::uint64_t turn = seed + writes;
+    const auto victims = turn % 3 == 0 ? std::vector{1 + (turn / 3 % 4)} : std::vector<std::uint64_t>{1, 2, 3, 4};
+    CrashedMerge hosts(seed);
+    is_in_merge = hosts.crash_after(writes, victims, turn);
+    ASSERT_FALSE(HasFailure()) << fmt::format("after {} writes, hosts {}\n{}", writes, victims, hosts.log);
+  }
+  EXPECT_GT(writes, 30u);
+}
+
+}  // namespace
+}  // namespace keel::test
