@@ -42,9 +42,10 @@ const std::map<std::string, LayerNames> built_on = {
     {"process", {"ports"}},
     {"offline", {"group"}},
     {"client/thread", {"client", "asio"}},
-    {"multi", {"process"}},
-    {"offline/groups", {"offline", "multi"}},
-    {"replica", {"offline/groups", "client/thread"}},
+    {"multi/files", {"group"}},
+    {"multi", {"process", "multi/files"}},
+    {"offline/groups", {"offline", "process", "multi/files"}},
+    {"replica", {"offline/groups", "multi", "client/thread"}},
     {"typed", {"replica"}},
     {"recipes", {"typed"}},
     {"c/headers", {}},
@@ -105,6 +106,10 @@ std::string layer_of(const File& file) {
   if (file == "include/keel/follow.hpp") return "client";
   if (file == "include/keel/keel.h" || file == "include/keel/keel17.hpp" || file == "include/keel/recipes.h")
     return "c/headers";
+  // keelctl links only these parts of a host. An optimizer may use any inline function that a header shows it.
+  static const std::regex host_files(
+      R"(^src/server/multi/\w+/(imported_state|records|range_(format|head)|key_bounds)\..+)");
+  if (std::regex_match(file, host_files)) return "multi/files";
   static const std::regex in_layer(
       R"(^(?:include/keel|src/(?:core|runtime|stores|server)|src)/(net/system|offline/groups|sim/operator|sim/groups|[^/]+)/.+|^include/keel/(\w+)\.hpp|^apps/(keelkv/[^/]+|common)/.+|^apps/(keelkv)/.+hpp|^(apps)/.+)");
   std::smatch match;

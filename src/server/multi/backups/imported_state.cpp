@@ -11,9 +11,9 @@
 #include "runtime/machine/session_snapshot.hpp"
 #include "runtime/machine/timer_table.hpp"
 #include "server/group/backup_call.hpp"
+#include "server/multi/catalogue/records.hpp"
 #include "server/multi/ranges/key_bounds.hpp"
 #include "server/multi/ranges/range_head.hpp"
-#include "server/multi/replicas/split_machine.hpp"
 #include "stores/storage/database/database.hpp"
 
 namespace keel::multi {
@@ -122,7 +122,7 @@ Result<void> ImportedState::find_layout(const std::optional<SessionLimits>& sess
   const auto beginning = bytes_at(0, timers_head_size);
   KEEL_ASSIGN(const auto timers, beginning ? size_of_timers(*beginning) : std::unexpected(beginning.error()));
   timers_left_ = timers;
-  to_drop_ = is_backup_of_group(info_) ? SplitMachine::head_bytes : 0;
+  to_drop_ = is_backup_of_group(info_) ? split_head_bytes : 0;
   if (timers_left_ + to_drop_ > info_.snapshot.bytes) return fail(ErrorCode::corrupt, "the state ends too early");
   KEEL_ASSIGN(const auto head, bytes_at(timers_left_ + to_drop_, sessions_head_size));
   const auto table = size_of_sessions(head);
@@ -133,7 +133,7 @@ Result<void> ImportedState::find_layout(const std::optional<SessionLimits>& sess
   KEEL_ASSIGN(const auto own, bytes_at(timers_left_ + to_drop_ + sessions_left_, range_head_bytes));
   range_ = range_in_snapshot(own);
   if (!table && sessions) to_insert_ = table_without_sessions(*sessions);
-  to_insert_.insert(to_insert_.begin(), SplitMachine::head_bytes, std::byte{0});
+  to_insert_.insert(to_insert_.begin(), split_head_bytes, std::byte{0});
   return {};
 }
 

@@ -51,6 +51,9 @@ struct Origin {
   bool operator==(const Origin&) const = default;
 };
 
+// A group's snapshot has the Origin::created of its last split, in so many bytes.
+inline constexpr std::size_t split_head_bytes = sizeof(std::uint64_t);
+
 // The entry of the parent's log that has made a child. The child's log continues after it, so the ids of its sessions
 // stay unique. An imported group has a Birth too.
 struct Birth {

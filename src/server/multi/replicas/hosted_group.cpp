@@ -43,8 +43,7 @@ client::ConsumerHub& HostedGroup::consumers() {
   const std::scoped_lock lock(mutex_);
   if (consumers_ != nullptr) return *consumers_;
   consumers_ = std::make_shared<client::ConsumerHub>(shared_.executor, [this] {
-    return std::make_unique<client::NodeSource>(*node_, calls_.has_sessions(), SplitMachine::head_bytes,
-                                                judge_of_splits());
+    return std::make_unique<client::NodeSource>(*node_, calls_.has_sessions(), split_head_bytes, judge_of_splits());
   });
   return *consumers_;
 }
@@ -103,8 +102,8 @@ client::Service& HostedGroup::service() {
     answer = [&ranges = *shared_.options.ranges](std::string_view query) {
       return RangeQuery::current().answer(ranges, query);
     };
-  service_ = std::make_unique<client::Service>(*node_, *machine_, shared_.executor, std::move(answer),
-                                               SplitMachine::head_bytes, judge_of_splits());
+  service_ = std::make_unique<client::Service>(*node_, *machine_, shared_.executor, std::move(answer), split_head_bytes,
+                                               judge_of_splits());
   return *service_;
 }
 

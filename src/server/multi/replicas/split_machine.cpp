@@ -397,7 +397,7 @@ Result<std::unique_ptr<SnapshotSource>> SplitMachine::snapshot() {
 
 void SplitMachine::restore(std::unique_ptr<SnapshotSource> source, Index index, Completion<void> done) {
   const std::shared_ptr<SnapshotSource> all = std::move(source);
-  read_beginning(all, head_bytes,
+  read_beginning(all, split_head_bytes,
                  [this, all, index, done = std::move(done)](const Result<SnapshotPiece>& head) mutable {
                    if (!head) return done(std::unexpected(head.error()));
                    last_split_ = ByteReader(*head).id<Index>();

@@ -38,9 +38,6 @@ using InitialState = std::variant<std::unique_ptr<SnapshotSource>, RangeOffer>;
 // The same kind of entry ends a range that is merged: see RangeMerger.
 class SplitMachine final : public ForwardingMachine {
  public:
-  // A snapshot begins with the last split's Origin::created.
-  static constexpr std::size_t head_bytes = sizeof(std::uint64_t);
-
   // What a split needs of the host.
   class SplitListener {
    public:
