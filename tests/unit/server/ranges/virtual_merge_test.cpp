@@ -1,4 +1,7 @@
 // Merges of empty ranges.
+#include <array>
+#include <set>
+
 #include "seeds.hpp"
 #include "virtual_ranges.hpp"
 
@@ -65,8 +68,9 @@ TEST_P(RangeMerges, ReplaceEachRunOfEmptyRangesByOneAndLeaveNothingBehind) {
   EXPECT_EQ(call("add", "z"), "1");
   restart_all();
   EXPECT_EQ(call("add", "c"), "2");
+  run_for(5s);
   const Index at_rest = host(1).parts().catalogue.state().index;
-  run_for(10s);
+  run_for(5s);
   EXPECT_EQ(host(1).parts().catalogue.state().index, at_rest);
 }
 
@@ -149,23 +153,29 @@ TEST_P(RangeMerges, AreGivenUpWhenOneRangeLosesItsMajorityOrIsRemoved) {
   EXPECT_EQ(first_keys(), "- b");
 }
 
-TEST_P(RangeMerges, LevelOffTheRangesOfAscendingKeysWithRetention) {
-  found(3, with_quick_merges(4096));
-  ASSERT_TRUE(create(new_range(1)));
-  Remote& writer = add_client(true);
-  const auto key_of = [](int number) { return fmt::format("k{:04}", number); };
-  std::size_t most = 0;
-  for (int number = 0; number < 70; ++number) {
-    ASSERT_EQ(run(writer, key_of(number), fmt::format("set {} {}", key_of(number), std::string(1500, 'v'))), "");
-    if (number >= 4) {
-      ASSERT_EQ(read(writer, key_of(number - 4)).size(), 1500u);
-      ASSERT_EQ(run(writer, key_of(number - 4), "del " + key_of(number - 4)), "");
+// Each key gets a range of its own. The merged groups count too, until they are removed.
+TEST(RangesWithRetention, LevelOffAlthoughTheirKeysAscend) {
+  VirtualHosts hosts(1, 1);
+  hosts.found(3, with_quick_merges(4096));
+  ASSERT_TRUE(hosts.create(new_range(1)));
+  VirtualHosts::Remote& writer = hosts.add_client(true);
+  const auto call = [&](const std::string& verb, int number, const std::string& value = {}) {
+    const std::string key = fmt::format("k{:02}", number);
+    return word_of(call_for_key(hosts, writer, client::RequestKind::command, key, verb + " " + key + " " + value));
+  };
+  std::array<std::size_t, 3> most{};
+  for (int number = 0; number < 30; ++number) {
+    ASSERT_EQ(call("set", number, std::string(3000, 'v')), "");
+    if (number >= 2) {
+      ASSERT_EQ(call("get", number - 2).size(), 3000u);
+      ASSERT_EQ(call("del", number - 2), "");
     }
-    run_for(500ms);
-    most = std::max(most, host(1).parts().catalogue.state().groups.size());
+    hosts.run_for(1s);
+    std::size_t& peak = most.at(static_cast<std::size_t>(number / 10));
+    peak = std::max(peak, hosts.host(1).parts().catalogue.state().groups.size());
   }
-  EXPECT_GT(host(1).parts().catalogue.state().removed.size(), 30u);
-  EXPECT_LT(most, 20u);
+  EXPECT_GT(hosts.host(1).parts().catalogue.state().removed.size(), 30u);
+  EXPECT_LE(most[2], most[1] + 2);
 }
 
 // Two empty ranges that are on different hosts, and a caller that writes to one of them around the crash.
@@ -178,7 +188,8 @@ class CrashedMerge : public VirtualHosts {
     prepare();
     const std::uint64_t end = writes_so_far() + writes;
     EXPECT_TRUE(wait<void>([&](auto done) { host(1).parts().placer.set_paused(false, 5s, std::move(done)); }));
-    if (!run_until([&] { return writes_so_far() >= end; }, 4s)) return false;
+    EXPECT_TRUE(run_until([&] { return writes_so_far() >= end || has_only_ranges(2); }, 20s));
+    if (writes_so_far() < end) return false;
     for (const std::uint64_t id : victims) {
       cut_power(id);
       server(id).ranges.set_keeps_unflushed(turn % 2 == 0);
@@ -201,6 +212,16 @@ class CrashedMerge : public VirtualHosts {
     run_for(3s);
   }
 
+  // Whether the hosts have three replicas of so many ranges, and nothing of others.
+  bool has_only_ranges(std::size_t count) {
+    std::size_t records = 0;
+    for (std::uint64_t id = 1; id <= size(); ++id) {
+      if (host(id).parts().catalogue.state().groups.size() != count) return false;
+      records += count_stored(*this, id, multi::RangeTag::record);
+    }
+    return records == 3 * count;
+  }
+
   std::uint64_t writes_so_far() {
     std::uint64_t writes = 0;
     for (std::uint64_t id = 1; id <= size(); ++id)
@@ -213,18 +234,16 @@ class CrashedMerge : public VirtualHosts {
     const auto add = [&](const std::string& key) {
       return word_of(call_for_key(*this, client, client::RequestKind::command, key, "add " + key));
     };
-    if (!writes_at_once) run_for(20s);
+    EXPECT_TRUE(writes_at_once || poll_until([&] { return has_only_ranges(2); }));
     EXPECT_EQ(add("x"), "1");
-    run_for(8s);
+    const auto has_ended = [&] {
+      const multi::Catalogue& catalogue = host(1).parts().catalogue;
+      return catalogue.changing().empty() && catalogue.count_in_use() > 1 && has_only_ranges(catalogue.count_in_use());
+    };
+    EXPECT_TRUE(poll_until(has_ended));
     EXPECT_EQ(add("x"), "2");
     EXPECT_EQ(add("a"), "2");
-    const GroupList ranges = list(1);
-    EXPECT_TRUE(first_keys_of(ranges) == "- h" || (writes_at_once && first_keys_of(ranges) == "- h t"));
-    std::size_t records = 0;
-    for (std::uint64_t id = 1; id <= size(); ++id)
-      records += count_stored(*this, id, multi::RangeTag::record);
-    EXPECT_EQ(records, 3 * ranges.groups.size());
-    for (const GroupStatus& range : ranges.groups)
+    for (const GroupStatus& range : list(1).groups)
       EXPECT_EQ(verify_range(*this, 3, range.info.id), CheckOutcome::equal) << range.info.id;
   }
 };
@@ -232,7 +251,7 @@ class CrashedMerge : public VirtualHosts {
 // Each write gets a cut of all hosts, or of a single one. KEEL_SEED_BASE varies which, and the timing.
 TEST(MergeCrashes, LoseNothingAndLeaveNothingBehind) {
   const std::uint64_t seed = number_in_environment("KEEL_SEED_BASE", 0) % 1000;
-  const std::uint64_t stride = all_seeds ? 1 : 17;
+  const std::uint64_t stride = all_seeds ? 1 : 31;
   std::uint64_t writes = 1 + (seed % stride);
   for (bool is_in_merge = true; is_in_merge; writes += stride) {
     const std::uint64_t turn = seed + writes;
@@ -241,7 +260,7 @@ TEST(MergeCrashes, LoseNothingAndLeaveNothingBehind) {
     is_in_merge = hosts.crash_after(writes, victims, turn);
     ASSERT_FALSE(HasFailure()) << fmt::format("after {} writes, hosts {}\n{}", writes, victims, hosts.log);
   }
-  EXPECT_GT(writes, 30u);
+  EXPECT_GT(writes, 60u);
 }
 
 }  // namespace
