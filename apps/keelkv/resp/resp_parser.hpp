@@ -27,9 +27,11 @@ class InputBuffer {
   // Prepares for the next read. Invalidates views of the readable bytes.
   void make_room() {
     if (begin_ == end_ && capacity_ > usual_size) reset();
-    if (begin_ > 0 && capacity_ - end_ < capacity_ / 4) slide();
+    if (capacity_ - end_ < capacity_ / 4 && is_worth_sliding()) slide();
     if (end_ == capacity_) grow();
   }
+  // Whether `make_room` would enlarge a buffer that has readable bytes.
+  [[nodiscard]] bool is_full() const { return end_ == capacity_ && end_ > begin_ && !is_worth_sliding(); }
   // Free space for the next read, never empty. Calls `make_room`.
   [[nodiscard]] std::span<char> writable() {
     make_room();
@@ -40,6 +42,10 @@ class InputBuffer {
   [[nodiscard]] std::size_t capacity() const { return capacity_; }
 
  private:
+  // Moving a large backlog after each of its requests would take quadratic time.
+  [[nodiscard]] bool is_worth_sliding() const {
+    return begin_ > 0 && (end_ - begin_ <= usual_size || begin_ >= capacity_ / 4);
+  }
   void reset() {
     bytes_.reset();
     capacity_ = begin_ = end_ = 0;

@@ -31,6 +31,7 @@ KvConnection::KvConnection(KvServer& server, std::unique_ptr<net::Stream> stream
       stream_(std::move(stream)),
       parser_(limits_of(server.settings())),
       linger_timer_(server.executor()),
+      standstill_timer_(server.executor()),
       expulsion_timer_(server.executor()),
       writes_(server, *this, stream_->remote()) {
   session_.id = id;
@@ -53,6 +54,7 @@ void KvConnection::close() {
   server_.write_line().leave(write_turn);
   await_hash(nullptr);
   linger_timer_.cancel();
+  standstill_timer_.cancel();
   expulsion_timer_.cancel();
   waiter_.reset();
   if (is_sending_pop()) put_back_unsent_pop();
@@ -65,6 +67,7 @@ void KvConnection::receive() {
   if (receiving_ || closed_ || ending_ || input_ended_ || (waiting_ != Waiting::no && !reads_while_waiting())) return;
   receiving_ = true;
   make_room();  // now, so that a large buffer is freed even if nothing more arrives
+  if (waiting_ == Waiting::for_output) account();  // before another connection asks whether its buffer may grow
   stream_->when_readable([this] { on_readable(); });
 }
 
@@ -105,7 +108,7 @@ void KvConnection::settle() {
   if (closed_) return;
   const bool can_go_on = (waiting_ == Waiting::for_writes && replies_.empty()) ||
                          (waiting_ == Waiting::for_room && replies_due() <= max_writes_in_flight / 2) ||
-                         (waiting_ == Waiting::for_output && output_bytes() <= output_pause) ||
+                         (waiting_ == Waiting::for_output && (ending_ || !must_pause())) ||
                          waiting_ == Waiting::for_window || waiting_ == Waiting::for_settle ||
                          (waiting_ == Waiting::no && expulsion_);
   if (can_go_on && !server_.stopping()) process();
@@ -118,6 +121,9 @@ void KvConnection::settle() {
     end_after_reply(*stream_);
     return close();
   }
+  // The client may read its last replies only after it has sent the rest of its pipeline.
+  if (ending_ && waiting_ == Waiting::no && wait_writable_ && !input_ended_) return discard_input();
+  if (is_at_standstill()) watch_standstill();
   receive();
 }
 
@@ -129,18 +135,26 @@ void KvConnection::linger() {
     stream_->end_writing();
     server_.messages().leave(*this);
   }
+  discard_input();
+}
+
+void KvConnection::discard_input() {
   parser_.next();
   input_.consume(input_.readable().size());
   if (!std::exchange(receiving_, true)) stream_->when_readable([this] { on_readable(); });
 }
 
 void KvConnection::send() {
-  if (closed_ || wait_writable_) return;
+  if (!closed_ && !wait_writable_ && !write_output()) wait_until_writable();
+}
+
+// False if the stream has no space for the rest.
+bool KvConnection::write_output() {
   while (sent_ < output_.size()) {
     const ByteView unsent = std::as_bytes(std::span(output_)).subspan(sent_);
     const auto bytes = stream_->write(std::span(&unsent, 1));
-    if (!bytes) return close_after(bytes.error());
-    if (*bytes == 0) return wait_until_writable();
+    if (!bytes) return close_after(bytes.error()), true;
+    if (*bytes == 0) return false;
     sent_ += *bytes;
     if (is_sending_pop() && sent_ >= pop_end_) std::exchange(pop_sent_, nullptr)(std::nullopt);
     session_.last_active = server_.executor().now();
@@ -149,6 +163,7 @@ void KvConnection::send() {
   if (output_.capacity() > usual_output) release(output_);
   output_.clear();
   if (waiting_ == Waiting::for_output) server_.touched(*this);
+  return true;
 }
 
 void KvConnection::wait_until_writable() {
@@ -181,7 +196,7 @@ void KvConnection::close_for_output() {
   ++server_.counters().closed_for_output;
   server_.log().warn(
       "client {} at {}: connection closed: its unsent replies would exceed max-client-output ({} bytes), or the memory "
-      "of all clients max-client-memory ({} bytes)",
+      "of all clients max-client-memory ({} bytes); ask for less at once, or raise these limits",
       session_.id, session_.peer, server_.settings().max_client_output, server_.settings().max_client_memory);
   close();
 }

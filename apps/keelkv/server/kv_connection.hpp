@@ -53,7 +53,7 @@ struct KvSession {
 // One client connection. Requests take effect in order: consecutive writes are in flight together; anything else waits
 // until they are answered, and a write waits for the reads before it. Replies that do not depend on the store, such as
 // those to commands queued by MULTI, wait for nothing. While a connection waits it does not read from its socket,
-// except during a blocking command.
+// except during a blocking command, or if it waits for its client to read.
 // Requests that this node executes itself share their time with those of all other connections: see ClientTurns.
 //
 // Kept alive by the server until it is closed, and by its operations in flight.
@@ -140,7 +140,7 @@ class KvConnection final : public Subscriber,
   };
 
   static constexpr std::size_t max_writes_in_flight = 4096;  // per connection; WriteWindow limits all of them together
-  static constexpr std::size_t output_pause = 1u << 20;      // with more unsent bytes of replies, no requests are read
+  static constexpr std::size_t output_pause = 1u << 20;      // with more unsent bytes of replies, requests wait
   static constexpr std::size_t usual_output = 64u << 10;     // a larger buffer is freed once it has been sent
 
   static constexpr Duration last_replies_timeout = std::chrono::seconds(30);  // for a client to read its last replies
@@ -148,15 +148,25 @@ class KvConnection final : public Subscriber,
   // The stream, and the bounds on memory.
   void receive();
   void linger();
+  void discard_input();
   void make_room();
   void on_readable();
   [[nodiscard]] bool has_begun_tls() const;
   void send();
+  bool write_output();
   void wait_until_writable();
   void account();
   bool within_bounds();
   void close_for_output();
   void close_after(const Error& error);
+
+  // Pipelines whose replies are not being read.
+  [[nodiscard]] bool must_pause() const { return output_bytes() > output_pause && !may_run_ahead(); }
+  [[nodiscard]] bool may_enlarge(std::size_t capacity) const;
+  [[nodiscard]] bool may_read_ahead() const;
+  [[nodiscard]] bool may_run_ahead() const;
+  [[nodiscard]] bool is_at_standstill() const;
+  void watch_standstill();
 
   // From bytes to commands, and the order of replies.
   void process();
@@ -233,6 +243,7 @@ class KvConnection final : public Subscriber,
   bool input_ended_ = false;
   bool ending_ = false;           // read nothing more; close when all output is sent
   ScopedTimer linger_timer_;      // set while the connection waits for its client to close
+  ScopedTimer standstill_timer_;  // set while neither requests nor replies have space
   bool has_sent_source_ = false;  // of a script, with EVAL
   bool dismissed_ = false;        // close at the end of this turn
   bool closed_ = false;

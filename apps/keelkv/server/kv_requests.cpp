@@ -21,8 +21,13 @@ bool is_http(std::string_view word) { return equal_ignoring_case(word, "post") |
 
 // Processes the received requests, up to one that must wait.
 void KvConnection::process() {
+  // Requests that are only queued or refused take no turns of their own, and a backlog can have millions.
+  constexpr std::size_t between_turn_checks = 4096;
   waiting_ = Waiting::no;
-  while (!closed_ && !ending_ && take_request()) {
+  for (std::size_t taken = 1; !closed_ && !ending_ && take_request(); ++taken) {
+    if (taken % between_turn_checks != 0 || closed_ || server_.turns().has_time()) continue;
+    wait_for_turn();
+    break;
   }
   writes_.flush();
 }
@@ -36,7 +41,7 @@ bool KvConnection::take_request() {
   }
   if (access_.list_version() != server_.users().guard().list_version()) reauthorize();
   if (expulsion_) return leave(*expulsion_);
-  if (output_bytes() > output_pause) return wait(Waiting::for_output);
+  if (must_pause()) return wait(Waiting::for_output);
   parser_.restrict(access_.authorization().rules == nullptr);
   switch (parser_.parse(input_.readable())) {
     case RespParser::Status::incomplete: return false;

@@ -182,7 +182,7 @@ void KvServer::bound_memory() {
     ++counters_.closed_for_memory;
     log_.warn(
         "client {} at {}: connection closed: it uses {} bytes, more than any other client, and all clients together "
-        "use {}; max-client-memory is {}",
+        "use {}; max-client-memory is {}: send less at once, or raise it",
         largest->session().id, largest->session().peer, largest->accounted(), memory_, settings_.max_client_memory);
     largest->close();
   }

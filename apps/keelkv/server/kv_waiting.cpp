@@ -121,13 +121,14 @@ void KvConnection::put_back_unsent_pop() {
 // Reading is the only way to notice that the client has left. While the waiter is not asleep its next step is near, so
 // a long pipeline is left in the socket.
 bool KvConnection::reads_while_waiting() const {
+  if (waiting_ == Waiting::for_output) return may_read_ahead();
   return waiter_ != nullptr && (waiter_->is_asleep() || input_bytes() < parser_.consumed() + InputBuffer::usual_size);
 }
 
 void KvConnection::received_while_waiting() {
   if (waiter_ == nullptr) return;
   if (input_ended_) waiter_->interrupt();
-  if (input_bytes() - parser_.consumed() > server_.settings().max_request)
+  if (waiter_->is_asleep() && input_bytes() - parser_.consumed() > server_.settings().max_request)
     dismiss("it has sent more than max-request bytes after a command that blocks");
 }
 

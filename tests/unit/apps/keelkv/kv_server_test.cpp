@@ -180,9 +180,10 @@ TEST_F(KvServerTest, AReplyLargerThanTheBoundClosesTheConnection) {
   EXPECT_EQ(server_->counters().closed_for_output, 1u);
 }
 
-// While a client does not read its replies, no more of its requests are processed. This limits memory without closing
+// While a client does not read its replies, its backlog grows only up to a limit. This bounds memory without closing
 // the connection.
 TEST_F(KvServerTest, AClientThatDoesNotReadIsNotServedFurther) {
+  settings_.max_client_memory = 4u << 20;
   const auto client = connect();
   ask_without_reading(*client);
   serve_another();
