@@ -79,11 +79,11 @@ void PopAttempts::submit(std::string_view entry, PutBack put_back, std::shared_p
   flight->put_back = put_back;
   flight->target = removes ? unlimited_target(target->version()) : std::move(target);
   flight->deliver = std::move(deliver);
-  flight->timer.at(node_.deadline(), [flight] {
+  flight->timer.at(node_.deadline() + node_.settings.outcome_wait(), [flight] {
     std::exchange(flight->deliver, nullptr)(fail(ErrorCode::timed_out, "no result within command-timeout"));
   });
   node_.log.submit(std::as_bytes(std::span(entry)), flight->target,
-                   {node_.deadline(), removes ? longest_pursuit : Duration()},
+                   {node_.deadline(), removes ? longest_pursuit : node_.settings.outcome_wait()},
                    [this, flight](const Result<Applied>& result) { completed(flight, result); });
 }
 

@@ -21,7 +21,7 @@ namespace keelkv {
 // The commands of waiters that are on their way through the log. If one takes elements that its client cannot get any
 // more, further entries put them back. That is safe because the end of the reply was not sent.
 //
-// A client gets TIMEOUT after command-timeout, as for any write. But its pop is followed for much longer, so that the
+// A client gets TIMEOUT at the same time as for any other write. But its pop is followed for much longer, so that the
 // node learns whether it has taken anything. Nothing is ever submitted again while its outcome is unknown.
 class PopAttempts {
  public:

@@ -50,6 +50,8 @@ struct KvSettings {
   OnFollower on_follower = OnFollower::forward;
   std::string data;
   std::string name = "keelkv";
+  std::string sentinel_name = "mymaster";
+  bool outage_errors = false;
   std::vector<NodeId> forget;
   Start start = Start::automatic;
   bool let_time_go_back = false;
@@ -95,6 +97,10 @@ struct KvSettings {
   // Where peers reach this node. Empty only in settings that validate() refuses.
   [[nodiscard]] std::string address_for_peers() const;
   [[nodiscard]] bool has_tls() const { return !tls_dir.empty() && tls_mode != TlsMode::off; }
+  // Whether an outage looks to clients like one of Redis: see server/kv_outage.cpp.
+  [[nodiscard]] bool hides_outages() const { return !outage_errors && on_follower == OnFollower::forward; }
+  // How long after command-timeout a client still waits for the outcome of a write that may be in the log.
+  [[nodiscard]] Duration outcome_wait() const { return std::chrono::minutes(hides_outages() ? 2 : 0); }
 };
 
 enum class SettingKind : std::uint8_t {
