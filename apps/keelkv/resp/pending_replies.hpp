@@ -85,6 +85,12 @@ class ReplyQueue {
     }
   }
 
+  // Gives up `place`, which must be open, and all later ones. None of them may be finished afterwards.
+  void drop_from(Place place) {
+    for (; waiting_.size() > place - first_; waiting_.pop_back())
+      bytes_ -= waiting_.back() ? waiting_.back()->size() : 0;
+  }
+
   [[nodiscard]] std::size_t size() const { return waiting_.size(); }
   [[nodiscard]] std::size_t bytes() const { return bytes_; }
   [[nodiscard]] std::size_t memory() const { return bytes_ + waiting_.size() * sizeof(waiting_.front()); }

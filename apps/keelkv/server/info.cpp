@@ -100,6 +100,7 @@ void stats_section(const KvServer& server, Text out) {
                  counters.acknowledged, counters.not_appended, counters.unknown);
   fmt::format_to(out, "closed_for_output:{}\r\nclosed_for_memory:{}\r\nclosed_for_idleness:{}\r\n",
                  counters.closed_for_output, counters.closed_for_memory, counters.closed_for_idleness);
+  fmt::format_to(out, "closed_for_outage:{}\r\n", counters.closed_for_outage);
   fmt::format_to(out, "acl_access_denied_cmd:{}\r\nacl_access_denied_key:{}\r\n", counters.denied_commands,
                  counters.denied_keys);
   fmt::format_to(out, "acl_access_denied_auth:{}\r\nrefused_for_memory:{}\r\n", counters.wrong_passwords,
@@ -270,6 +271,7 @@ void add_metrics(const KvServer& server, MetricsText& out) {
   errors("closed_for_output", counters.closed_for_output);
   errors("closed_for_memory", counters.closed_for_memory);
   errors("closed_for_idleness", counters.closed_for_idleness);
+  errors("closed_for_outage", counters.closed_for_outage);
 }
 
 }  // namespace keelkv

@@ -30,15 +30,18 @@ void KvConnection::reauthorize() {
 bool KvConnection::confirm_list(const CommandSpec& command) {
   if (const Error* const error = access_.list_error(request_end())) {
     const bool is_write = enters_log(command, transaction_);
-    if (!refuse(is_write ? write_failure(*error) : read_failure(*error))) return false;
-    if (transaction_.is_open()) transaction_.clear();  // the refused command was EXEC
+    if (!replies_.empty()) return wait(Waiting::for_writes);
+    if (command.group == "keel") return refuse(read_failure(*error));  // keelctl gives advice by the error
     if (is_write) ++server_.counters().not_appended;
-    return true;
+    if (transaction_.is_open()) transaction_.clear();  // the refused command was EXEC
+    return fail_request(*error, is_write);
   }
-  wait(Waiting::for_read);
+  wait(awaits_leader() ? Waiting::for_leader : Waiting::for_read);
   server_.replica().confirm_list(server_.deadline(), [self = boost::intrusive_ptr(this),
                                                       until = consumed_ + input_bytes()](const Result<Index>& result) {
     if (self->closed_) return;
+    // A library that has given up waiting sends the write again on a new connection.
+    if (self->waiting_ == Waiting::for_leader && self->input_ended_) self->abandon_wait();
     self->access_.list_answered(until, result);
     self->process();
     self->server_.touched(*self);

@@ -42,6 +42,7 @@ KvConnection::KvConnection(KvServer& server, std::unique_ptr<net::Stream> stream
 
 void KvConnection::start(Credentials given, Authorization authorization) {
   access_.become(std::move(given), std::move(authorization));
+  began_at_leader_ = server_.replica().leader() == server_.settings().id;
   server_.log().debug("client {}: connected from {}", session_.id, session_.peer);
   receive();
   server_.touched(*this);

@@ -53,7 +53,7 @@ struct KvSession {
 // One client connection. Requests take effect in order: consecutive writes are in flight together; anything else waits
 // until they are answered, and a write waits for the reads before it. Replies that do not depend on the store, such as
 // those to commands queued by MULTI, wait for nothing. While a connection waits it does not read from its socket,
-// except during a blocking command, or if it waits for its client to read.
+// except during a blocking command, or if it waits for a leader, or for its client to read.
 // Requests that this node executes itself share their time with those of all other connections: see ClientTurns.
 //
 // Kept alive by the server until it is closed, and by its operations in flight.
@@ -94,6 +94,10 @@ class KvConnection final : public Subscriber,
   [[nodiscard]] bool is_closed() const { return closed_; }
   // An empty reply stands for one that was too large.
   void write_answered(ReplyQueue::Place place, std::string&& reply);
+  [[nodiscard]] bool may_hang_up() const;
+  // The write at `first` and all after it have had no effect, and get no reply.
+  void writes_dropped(ReplyQueue::Place first, const Error& error);
+  void write_timed_out();
   bool attempt_done(const Result<Applied>& result, Instant began);
 
   // For messages and blocking commands.
@@ -132,6 +136,7 @@ class KvConnection final : public Subscriber,
     for_room,
     for_window,
     for_read,
+    for_leader,
     for_output,
     for_turn,
     for_key,
@@ -190,6 +195,13 @@ class KvConnection final : public Subscriber,
   void request_done();
   [[nodiscard]] std::uint64_t request_end() const { return consumed_ + parser_.consumed(); }
 
+  // Outages, and changes of the leader.
+  bool hang_up(std::string_view error);
+  bool fail_request(const Error& error, bool is_write);
+  [[nodiscard]] bool awaits_leader() const;
+  [[nodiscard]] bool must_hold_multi() const;
+  bool refuse_at_gate(std::string_view error);
+
   // Requests that ClientAccess refuses or delays.
   bool deny(const ClientAccess::Denial& denial, bool is_exec);
   bool leave(std::string_view error);
@@ -247,6 +259,10 @@ class KvConnection final : public Subscriber,
   bool has_sent_source_ = false;  // of a script, with EVAL
   bool dismissed_ = false;        // close at the end of this turn
   bool closed_ = false;
+
+  std::uint64_t sent_with_timeout_ = 0;  // requests before this stream offset may share a pipeline with a TIMEOUT
+  bool began_at_leader_ = false;
+  bool is_at_former_master_ = false;  // close once the requests that have arrived are answered
 
   std::optional<std::string> expulsion_;  // the error that says why the client must leave
   ScopedTimer expulsion_timer_;

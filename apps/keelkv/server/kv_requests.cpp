@@ -30,6 +30,7 @@ void KvConnection::process() {
     break;
   }
   writes_.flush();
+  if (is_at_former_master_ && input_bytes() == 0 && !transaction_.is_open()) ending_ = true;
 }
 
 // True if there may be another complete request.
@@ -73,9 +74,8 @@ bool KvConnection::dispatch() {
   if (!access_.may_do_everything()) {
     if (const auto denial = access_.denial_of(command, parser_.args())) return deny(*denial, command.name == "exec");
   }
-  if (const auto refusal = server_.gate().refusal(command, parser_.args(), session_, waiter_ != nullptr)) {
-    return transaction_.is_open() ? break_transaction(*refusal) : refuse(*refusal);
-  }
+  if (const auto refusal = server_.gate().refusal(command, parser_.args(), session_, waiter_ != nullptr))
+    return refuse_at_gate(*refusal);
   if (!subscriptions_.empty()) {
     if (const auto may_go_on = dispatch_subscribed(command)) return *may_go_on;
   }
@@ -90,6 +90,7 @@ bool KvConnection::dispatch() {
     return transaction_.is_open() ? break_transaction(writes_.out_of_memory()) : refuse(writes_.out_of_memory());
   }
   const auto* const step = std::get_if<TransactionStep>(&command.handler);
+  if (step != nullptr && *step == TransactionStep::multi && must_hold_multi()) return confirm_list(command);
   if (step != nullptr && !(transaction_.is_open() && command.is_unwatch())) return run_step(*step);
   if (transaction_.is_open() && command.name != "quit" && command.name != "reset") return queue_command(command);
   if (command.is_write()) return run_write(command, cost.steps);
@@ -235,7 +236,9 @@ bool KvConnection::run_read(ReadHandler handler) {
 bool KvConnection::read(ReadHandler handler, RespWriter& reply) {
   if (!may_read()) return false;
   if (read_failed()) {
-    reply.error(read_failure(read_error_ ? *read_error_ : time_committed_->error()));
+    const Error& error = read_error_ ? *read_error_ : time_committed_->error();
+    if (is_outage_for_read(error.code) && may_hang_up()) return hang_up(read_failure(error));
+    reply.error(read_failure(error));
     return true;
   }
   if (server_.machine().is_inside_entry()) return wait_for_end_of_entry();
@@ -334,6 +337,7 @@ bool KvConnection::submit_scratch(std::size_t bytes, std::uint64_t steps) {
 }
 
 void KvConnection::refuse_late_write() {
+  if (awaits_leader()) return resume();  // the writes in flight wait for an outage to end, and so does this one
   std::string reply;
   RespWriter(reply, session_.version)
       .error(write_failure(

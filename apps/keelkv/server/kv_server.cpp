@@ -175,6 +175,15 @@ void KvServer::stop() {
 
 void KvServer::closed(KvConnection& connection) { connections_.erase(connection.session().id); }
 
+void KvServer::closed_for_outage(const KvSession& session, std::string_view error) {
+  constexpr Duration between_lines = std::chrono::seconds(10);
+  ++counters_.closed_for_outage;
+  if (outage_logged_ && executor_.now() < *outage_logged_ + between_lines) return;
+  outage_logged_ = executor_.now();
+  log_.warn("client {} at {}: connection closed, so that its library retries; with outage-errors it would get: {}",
+            session.id, session.peer, error);
+}
+
 void KvServer::bound_memory() {
   const auto size_of = [](const auto& entry) { return entry.second->accounted(); };
   while (memory_ > settings_.max_client_memory && !connections_.empty()) {

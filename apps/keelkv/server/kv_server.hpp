@@ -34,6 +34,7 @@
 namespace keelkv {
 
 class KvConnection;
+struct KvSession;
 
 struct KvCounters {
   std::uint64_t connections = 0;
@@ -46,6 +47,7 @@ struct KvCounters {
   std::uint64_t closed_for_output = 0;
   std::uint64_t closed_for_memory = 0;
   std::uint64_t closed_for_idleness = 0;
+  std::uint64_t closed_for_outage = 0;
   std::uint64_t wrong_passwords = 0;
   std::uint64_t denied_commands = 0;
   std::uint64_t denied_keys = 0;
@@ -83,6 +85,8 @@ class KvServer final : private EntryObserver {
   // For connections and command handlers.
   void touched(KvConnection& connection);  // settles the connection at the end of this turn
   void closed(KvConnection& connection);
+  // Counts a connection that ends in place of this error, and logs some of them.
+  void closed_for_outage(const KvSession& session, std::string_view error);
   [[nodiscard]] bool stopping() const { return stopping_; }
   [[nodiscard]] Executor& executor() const { return executor_; }
   [[nodiscard]] ClientTurns& turns() { return turns_; }
@@ -184,6 +188,7 @@ class KvServer final : private EntryObserver {
   std::uint64_t next_id_ = 1;
   std::uint64_t memory_ = 0;
   bool stopping_ = false;
+  std::optional<Instant> outage_logged_;
   TimerId idle_timer_{};
   ScopedTimer snapshot_timer_{executor_};
   std::vector<boost::intrusive_ptr<KvConnection>> touched_;

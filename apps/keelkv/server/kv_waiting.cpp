@@ -68,7 +68,7 @@ bool KvConnection::confirm_for_waiter() {
       self->read_error_ = std::nullopt;
       self->waiter_->confirmed();
     } else if (!self->may_retry(result.error(), began)) {
-      self->refuse(read_failure(result.error()));
+      self->fail_request(result.error(), false);
     }
     self->resume();
   };
@@ -87,8 +87,10 @@ bool KvConnection::attempt_done(const Result<Applied>& result, Instant began) {
   resume();
   if (!result) {
     if (may_retry(result.error(), began)) return false;
-    ++(outcome_of(result.error().code) == Outcome::unknown ? counters.unknown : counters.not_appended);
-    refuse(write_failure(result.error()));
+    const bool is_unknown = outcome_of(result.error().code) == Outcome::unknown;
+    ++(is_unknown ? counters.unknown : counters.not_appended);
+    if (is_unknown) write_timed_out();
+    fail_request(result.error(), true);
   } else if (result->reply.empty()) {
     close_for_output();
   } else if (is_null_reply(result->reply)) {
@@ -122,6 +124,7 @@ void KvConnection::put_back_unsent_pop() {
 // a long pipeline is left in the socket.
 bool KvConnection::reads_while_waiting() const {
   if (waiting_ == Waiting::for_output) return may_read_ahead();
+  if (waiting_ == Waiting::for_leader) return !input_.is_full();
   return waiter_ != nullptr && (waiter_->is_asleep() || input_bytes() < parser_.consumed() + InputBuffer::usual_size);
 }
 
@@ -143,7 +146,7 @@ void KvConnection::unblock(std::string error, std::move_only_function<void(bool)
 // A waiter that is not asleep gets an error from its own step.
 void KvConnection::end_sleep_and_close(std::string_view error) {
   if (waiting_ != Waiting::for_key) return;
-  refuse(error);
+  may_hang_up() ? hang_up(error) : refuse(error);
   ending_ = true;
   resume();
 }

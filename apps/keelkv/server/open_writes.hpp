@@ -46,6 +46,8 @@ class OpenWrites {
   Admission remove(Place place, bool may_have_effect);
 
   [[nodiscard]] bool may_repeat(Place place, ErrorCode code, Instant now, std::uint64_t list_version) const;
+  // Whether a later write may have taken effect.
+  [[nodiscard]] bool is_overtaken(Place place) const { return writes_[position_of(place)].is_overtaken; }
   void set_aside(Place place, Error error);
   // True if there are writes, and none is in flight.
   [[nodiscard]] bool are_all_set_aside() const { return set_aside_ > 0 && set_aside_ == writes_.size(); }

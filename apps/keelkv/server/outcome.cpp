@@ -13,15 +13,17 @@ std::string cause_in(const Error& error) {
   return error.message.empty() ? "" : fmt::format(" ({})", escape_controls(error.message));
 }
 
+bool is_fault_of_command(ErrorCode code) {
+  return code == ErrorCode::too_large || code == ErrorCode::wrong_version || code == ErrorCode::denied ||
+         code == ErrorCode::invalid;
+}
+
 std::string not_appended(const Error& error) {
+  if (is_fault_of_command(error.code)) return fmt::format("ERR {}; nothing was written", error.message);
   switch (error.code) {
     case ErrorCode::no_leader: return "CLUSTERDOWN no leader known; nothing was written, try again" + cause_in(error);
     case ErrorCode::stopping: return "CLUSTERDOWN this node is stopping; nothing was written, use another node";
     case ErrorCode::overloaded: return fmt::format("BUSY {}; nothing was written, try again later", error.message);
-    case ErrorCode::too_large:
-    case ErrorCode::wrong_version:
-    case ErrorCode::denied:
-    case ErrorCode::invalid: return fmt::format("ERR {}; nothing was written", error.message);
     case ErrorCode::wrong_term:  // a leader's refusal has only this code for both causes
       return "TRYAGAIN the write was delayed on its way to the leader, and later writes or an election came first; "
              "nothing was written";
@@ -43,6 +45,10 @@ std::string write_failure(const Error& error) {
   }
   return fmt::format("TIMEOUT the command may or may not have been applied, or may still be applied later ({}{}{})",
                      to_string(error.code), error.message.empty() ? "" : ": ", error.message);
+}
+
+bool is_outage_for_write(ErrorCode code) {
+  return outcome_of(code) != Outcome::unknown && code != ErrorCode::overloaded && !is_fault_of_command(code);
 }
 
 std::string read_failure(const Error& error) {

@@ -16,6 +16,10 @@ namespace keelkv {
 // A read changes nothing, so it can always be retried.
 [[nodiscard]] std::string read_failure(const Error& error);
 
+// Whether that error begins with CLUSTERDOWN or TRYAGAIN.
+[[nodiscard]] bool is_outage_for_write(ErrorCode code);
+[[nodiscard]] inline bool is_outage_for_read(ErrorCode code) { return code != ErrorCode::overloaded; }
+
 // Whether a call has failed without effect, and only because the leader was changing.
 [[nodiscard]] inline bool is_caused_by_election(ErrorCode code) {
   return code == ErrorCode::no_leader || code == ErrorCode::not_leader || code == ErrorCode::wrong_term ||

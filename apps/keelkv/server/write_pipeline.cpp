@@ -145,14 +145,14 @@ void WritePipeline::submit_attempt(Waiter& waiter, std::size_t bytes, std::uint6
 
 void WritePipeline::submit_write(Place place, std::string_view entry, Instant deadline) {
   server_.messages().announce_now();
-  server_.replica().submit(std::as_bytes(std::span(entry)), target_, deadline,
+  server_.replica().submit(std::as_bytes(std::span(entry)), target_, {deadline, server_.settings().outcome_wait()},
                            [self = boost::intrusive_ptr(&connection_), place](Result<Applied> result) {
                              self->writes().write_done(place, std::move(result));
                            });
 }
 
 void WritePipeline::write_done(Place place, Result<Applied>&& result) {
-  if (!result && may_repeat_write(place, result.error())) {
+  if (!result && (may_repeat_write(place, result.error()) || may_drop_write(place, result.error()))) {
     open_writes_.set_aside(place, std::move(result).error());
   } else {
     answer_write(place, std::move(result));
@@ -168,9 +168,15 @@ bool WritePipeline::may_repeat_write(Place place, const Error& error) const {
          open_writes_.may_repeat(place, error.code, server_.executor().now(), server_.users().guard().list_version());
 }
 
+// Whether the connection may end in place of this write's error. That is final once all its writes are set aside.
+bool WritePipeline::may_drop_write(Place place, const Error& error) const {
+  return is_outage_for_write(error.code) && !open_writes_.is_overtaken(place) && !connection_.is_closed() &&
+         connection_.may_hang_up();
+}
+
 // The writes were authorized under an earlier leader, so the new one must confirm that the access list is the same.
 void WritePipeline::confirm_for_repetition() {
-  if (connection_.is_closed()) return repeat_writes(false);
+  if (connection_.is_closed() || server_.executor().now() >= open_writes_.deadline()) return repeat_writes(false);
   server_.replica().confirm_list(
       open_writes_.deadline(), [self = boost::intrusive_ptr(&connection_)](const Result<Index>& result) {
         self->writes().repeat_writes(result && !self->server().replica().may_wait_for_leader());
@@ -178,16 +184,20 @@ void WritePipeline::confirm_for_repetition() {
 }
 
 void WritePipeline::repeat_writes(bool is_confirmed) {
+  bool drops_rest = false;
   for (auto& [place, error] : open_writes_.take_up(server_.replica().term())) {
-    if (is_confirmed && may_repeat_write(place, error)) {
+    if (!drops_rest && is_confirmed && may_repeat_write(place, error)) {
       submit_write(place, open_writes_.entry(place), server_.deadline());
+    } else if (drops_rest || may_drop_write(place, error)) {
+      if (!std::exchange(drops_rest, true)) connection_.writes_dropped(place, error);
+      end_write(place, std::unexpected(std::move(error)));
     } else {
       answer_write(place, std::unexpected(std::move(error)));
     }
   }
 }
 
-void WritePipeline::answer_write(Place place, Result<Applied>&& result) {
+std::size_t WritePipeline::end_write(Place place, const Result<Applied>& result) {
   const bool is_unknown = !result && outcome_of(result.error().code) == Outcome::unknown;
   const OpenWrites::Admission admitted = open_writes_.remove(place, result || is_unknown);
   const std::size_t writes = admitted.writes;
@@ -195,14 +205,19 @@ void WritePipeline::answer_write(Place place, Result<Applied>&& result) {
   server_.write_line().answered(write_id(place), admitted.bytes, result.has_value(), writes);
   for (std::size_t i = 0; i < writes; ++i)
     server_.batcher().answered();
-  KvCounters& counters = server_.counters();
+  if (!result) (is_unknown ? server_.counters().unknown : server_.counters().not_appended) += writes;
+  if (is_unknown) connection_.write_timed_out();
+  return writes;
+}
+
+void WritePipeline::answer_write(Place place, Result<Applied>&& result) {
+  const std::size_t writes = end_write(place, result);
   std::string reply;
   if (result) {
     reply = std::move(result->reply);
-    counters.acknowledged += writes - take_errors(reply, writes);
+    server_.counters().acknowledged += writes - take_errors(reply, writes);
     target_->taken(reply.size());
   } else {
-    (is_unknown ? counters.unknown : counters.not_appended) += writes;
     const std::string error = write_failure(result.error());
     for (std::size_t i = 0; i < writes; ++i)
       RespWriter(reply, connection_.version()).error(error);

@@ -74,6 +74,9 @@ class WritePipeline {
   [[nodiscard]] bool may_repeat_write(Place place, const Error& error) const;
   void confirm_for_repetition();
   void repeat_writes(bool is_confirmed);
+  [[nodiscard]] bool may_drop_write(Place place, const Error& error) const;
+  // Returns the number of writes in the entry.
+  std::size_t end_write(Place place, const Result<Applied>& result);
   void answer_write(Place place, Result<Applied>&& result);
   [[nodiscard]] std::uint64_t write_id(Place place) const;
 
