@@ -210,18 +210,18 @@ void MessageHub::entry_applied(const Outbox& outbox, const void* context) {
   GlobSteps steps;
   for (const Outbox::Letter& letter : outbox.letters()) {
     if (receivers_.empty()) return;
-    deliver(letter, steps);
+    deliver(letter, context, steps);
     after_message_();
   }
 }
 
 // PUBLISH has matched all patterns in the SubscriberTable within the same number of steps. So the steps run out only
 // while the table lacks this node's patterns.
-void MessageHub::deliver(const Outbox::Letter& letter, GlobSteps& steps) {
+void MessageHub::deliver(const Outbox::Letter& letter, const void* context, GlobSteps& steps) {
   const Topic& channel = letter.channel;
   if (const auto found = receivers_.find(channel); found != receivers_.end()) {
     for (const auto& [id, connection] : found->second)
-      connection->push({words_for(channel.kind).message, channel.name, letter.text});
+      connection->push({words_for(channel.kind).message, channel.name, letter.text}, context);
   }
   if (channel.kind != TopicKind::channel) return;
   auto at = receivers_.lower_bound({TopicKind::pattern, {}});
@@ -229,8 +229,9 @@ void MessageHub::deliver(const Outbox::Letter& letter, GlobSteps& steps) {
     const auto& [pattern, receivers] = *at;
     if (!matches_glob(pattern.name, channel.name, LetterCase::matters, steps) && !steps.spent()) continue;
     for (const auto& [id, connection] : receivers) {
-      steps.spent() ? connection->dismiss("the subscribers' patterns take too many steps to match")
-                    : connection->push({words_for(pattern.kind).message, pattern.name, channel.name, letter.text});
+      steps.spent()
+          ? connection->dismiss("the subscribers' patterns take too many steps to match")
+          : connection->push({words_for(pattern.kind).message, pattern.name, channel.name, letter.text}, context);
     }
   }
 }

@@ -78,7 +78,7 @@ class MessageHub {
   void announcement_failed(const Error& error);
   void watch_deadline();
   void stop_receiving(Subscriber& connection, const Topic& topic);
-  void deliver(const Outbox::Letter& letter, GlobSteps& steps);
+  void deliver(const Outbox::Letter& letter, const void* context, GlobSteps& steps);
 
   const LocalNode node_;
   std::function<void()> after_message_;

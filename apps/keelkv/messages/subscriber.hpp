@@ -64,8 +64,8 @@ class Subscriber {
   // For a command that is answered later: returns the function to call with its reply. The handler then writes none.
   [[nodiscard]] virtual std::move_only_function<void(std::string)> reply_later() = 0;
   virtual void close_after_reply() = 0;
-  // Sends a message, or dismisses a client that has no space for it.
-  virtual void push(std::initializer_list<std::string_view> words) = 0;
+  // Sends a message, or dismisses a client that has no space for it. `context` is that of the message's entry.
+  virtual void push(std::initializer_list<std::string_view> words, const void* context) = 0;
   // Closes the connection at the end of this turn, and sends nothing more. `why` is for the log.
   virtual void dismiss(std::string_view why) = 0;
 

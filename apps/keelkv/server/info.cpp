@@ -71,6 +71,7 @@ void memory_section(const KvServer& server, Text out) {
   fmt::format_to(out, "used_memory:{}\r\nused_memory_human:{}\r\n", used, human_size(used));
   fmt::format_to(out, "used_memory_rss:{}\r\nused_memory_rss_human:{}\r\n", resident, human_size(resident));
   fmt::format_to(out, "used_memory_dataset:{}\r\nmem_clients_normal:{}\r\n", used, server.memory());
+  fmt::format_to(out, "number_of_cached_scripts:{}\r\n", server.machine().store().scripts().size());
   fmt::format_to(out, "total_system_memory:{}\r\ntotal_system_memory_human:{}\r\n", total, human_size(total));
   fmt::format_to(out, "maxmemory:{}\r\nmaxmemory_human:{}\r\nmaxmemory_policy:noeviction\r\n", server.max_memory(),
                  human_size(server.max_memory()));

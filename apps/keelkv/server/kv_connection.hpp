@@ -12,6 +12,7 @@
 #include "keelkv/blocking/waiter.hpp"
 #include "keelkv/commands/command.hpp"
 #include "keelkv/commands/kv_transaction.hpp"
+#include "keelkv/messages/held_messages.hpp"
 #include "keelkv/messages/subscriber.hpp"
 #include "keelkv/namespace.hpp"
 #include "keelkv/resp/pending_replies.hpp"
@@ -92,8 +93,8 @@ class KvConnection final : public Subscriber,
   // For the WritePipeline.
   [[nodiscard]] WritePipeline& writes() { return writes_; }
   [[nodiscard]] bool is_closed() const { return closed_; }
-  // An empty reply stands for one that was too large.
-  void write_answered(ReplyQueue::Place place, std::string&& reply);
+  // An empty reply stands for one that was too large. `entry` is 0 if the write has failed.
+  void write_answered(ReplyQueue::Place place, std::string&& reply, Index entry);
   [[nodiscard]] bool may_hang_up() const;
   // The write at `first` and all after it have had no effect, and get no reply.
   void writes_dropped(ReplyQueue::Place first, const Error& error);
@@ -105,7 +106,7 @@ class KvConnection final : public Subscriber,
   [[nodiscard]] RespVersion version() const override { return session_.version; }
   [[nodiscard]] Subscriptions& subscriptions() override { return subscriptions_; }
   [[nodiscard]] const Subscriptions& subscriptions() const { return subscriptions_; }
-  void push(std::initializer_list<std::string_view> words) override;
+  void push(std::initializer_list<std::string_view> words, const void* context) override;
   void dismiss(std::string_view why) override;
   [[nodiscard]] bool is_blocked() const;
   // Whether closing the connection would put elements back.
@@ -126,7 +127,8 @@ class KvConnection final : public Subscriber,
   [[nodiscard]] std::size_t output_bytes() const { return output_.size() - sent_; }
   [[nodiscard]] std::size_t memory() const {
     return sizeof(*this) + input_.capacity() + parser_.memory() + replies_.memory() + output_.capacity() +
-           transaction_.memory() + subscriptions_.memory() + writes_.memory() + (waiter_ ? waiter_->memory() : 0);
+           transaction_.memory() + subscriptions_.memory() + writes_.memory() + held_messages_.bytes() +
+           (waiter_ ? waiter_->memory() : 0);
   }
 
  private:
@@ -241,6 +243,7 @@ class KvConnection final : public Subscriber,
   void received_while_waiting();
   std::optional<bool> dispatch_subscribed(const CommandSpec& command);
   void reauthorize_subscriptions();
+  void release_messages(Index answered);
 
   KvServer& server_;
   std::unique_ptr<net::Stream> stream_;  // null after `close`
@@ -275,6 +278,7 @@ class KvConnection final : public Subscriber,
   KvTransaction transaction_;
   std::unique_ptr<Waiter> waiter_;  // set while the current request blocks
   Subscriptions subscriptions_;
+  HeldMessages held_messages_;  // empty unless writes are in flight
   // Requests that begin before this stream offset may read, unless `read_error_` is set.
   std::uint64_t reads_confirmed_ = 0;
   std::optional<Error> read_error_;  // set if the last confirmation of a read failed

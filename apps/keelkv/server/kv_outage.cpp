@@ -35,6 +35,7 @@ bool KvConnection::fail_request(const Error& error, bool is_write) {
 void KvConnection::writes_dropped(ReplyQueue::Place first, const Error& error) {
   if (closed_) return;
   replies_.drop_from(first);
+  release_messages(Index());
   hang_up(write_failure(error));
 }
 

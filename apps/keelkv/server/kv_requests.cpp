@@ -350,7 +350,7 @@ void KvConnection::refuse_late_write() {
   server_.touched(*this);
 }
 
-void KvConnection::write_answered(ReplyQueue::Place place, std::string&& reply) {
+void KvConnection::write_answered(ReplyQueue::Place place, std::string&& reply, Index entry) {
   if (closed_) return;
   if (reply.empty()) return close_for_output();
   // ioredis sends a script's source only once on each connection.
@@ -359,6 +359,7 @@ void KvConnection::write_answered(ReplyQueue::Place place, std::string&& reply) 
     if (waiting_ == Waiting::for_window) wait(Waiting::no);  // that write will not be submitted
   }
   replies_.finish(place, std::move(reply), output_);
+  if (held_messages_.is_holding()) release_messages(entry);
   server_.touched(*this);
 }
 

@@ -174,17 +174,28 @@ std::optional<bool> KvConnection::dispatch_subscribed(const CommandSpec& command
 }
 
 // The output holds only whole replies, so a message can be appended at any time.
-void KvConnection::push(std::initializer_list<std::string_view> words) {
+void KvConnection::push(std::initializer_list<std::string_view> words, const void* context) {
   if (ending_) return;
-  RespWriter message = bounded_reply();
+  if (writes_.has_submitted(context) && !replies_.empty()) held_messages_.hold_after(server_.machine().applied_index());
+  const bool is_held = held_messages_.is_holding();
+  const std::size_t used_elsewhere = is_held ? output_.size() + held_messages_.bytes() : 0;
+  std::string held;
+  RespWriter message(is_held ? held : output_, session_.version,
+                     std::max(output_limit(), used_elsewhere) - used_elsewhere);
   message.push(words.size());
   for (const std::string_view word : words)
     message.bulk(word);
+  if (is_held) held_messages_.add(held);
   account();
   server_.touched(*this);
   if (!message.overflowed()) return;
   ++server_.counters().closed_for_output;
   dismiss("it reads its messages too slowly for max-client-output or max-client-memory");
+}
+
+// A write that has failed with TIMEOUT may be applied later, and gets no further reply to wait for.
+void KvConnection::release_messages(Index answered) {
+  replies_.empty() ? held_messages_.release_all(output_) : held_messages_.release(answered, output_);
 }
 
 void KvConnection::dismiss(std::string_view why) {

@@ -222,7 +222,7 @@ void WritePipeline::answer_write(Place place, Result<Applied>&& result) {
     for (std::size_t i = 0; i < writes; ++i)
       RespWriter(reply, connection_.version()).error(error);
   }
-  connection_.write_answered(place, std::move(reply));
+  connection_.write_answered(place, std::move(reply), result ? result->position.index : Index());
 }
 
 }  // namespace keelkv

@@ -54,6 +54,8 @@ class WritePipeline {
   // Submits a blocking command once; KvConnection::attempt_done gets the outcome.
   void submit_attempt(Waiter& waiter, std::size_t bytes, std::uint64_t steps);
 
+  // Whether an entry with this context is one of these writes.
+  [[nodiscard]] bool has_submitted(const void* context) const { return context == target_.get(); }
   [[nodiscard]] bool has_written() const { return has_written_; }
   [[nodiscard]] std::size_t memory() const { return open_writes_.memory(); }
 
