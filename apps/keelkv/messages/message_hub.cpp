@@ -215,6 +215,16 @@ void MessageHub::entry_applied(const Outbox& outbox, const void* context) {
   }
 }
 
+void MessageHub::deliver_here(const Outbox::Letter& letter) {
+  GlobSteps steps;
+  deliver(letter, nullptr, steps);
+}
+
+bool MessageHub::has_unconfirmed(const Topic& topic) const {
+  const auto found = receivers_.find(topic);
+  return counts().count(topic) > (found == receivers_.end() ? 0 : found->second.size());
+}
+
 // PUBLISH has matched all patterns in the SubscriberTable within the same number of steps. So the steps run out only
 // while the table lacks this node's patterns.
 void MessageHub::deliver(const Outbox::Letter& letter, const void* context, GlobSteps& steps) {

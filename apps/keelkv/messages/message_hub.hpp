@@ -44,6 +44,8 @@ class MessageHub {
   void announce_now() { announcer_.announce_now(); }
 
   void entry_applied(const Outbox& outbox, const void* context);
+  // Sends a message of this node's own, which is not in the log, to its subscribers.
+  void deliver_here(const Outbox::Letter& letter);
   // Disconnects all subscribers, because they have missed messages or cannot get any.
   void dismiss_all(std::string_view why);
   // Call this at the start, and after a snapshot was loaded.
@@ -52,6 +54,8 @@ class MessageHub {
 
   // The subscriptions on this node.
   [[nodiscard]] const TopicCounts& counts() const { return announcer_.counts(); }
+  // Whether a subscription to this topic waits for its reply.
+  [[nodiscard]] bool has_unconfirmed(const Topic& topic) const;
   [[nodiscard]] std::size_t unannounced() const { return announcer_.unannounced(); }
   [[nodiscard]] bool empty() const { return counts().empty() && changes_.empty(); }
 

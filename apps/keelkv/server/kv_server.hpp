@@ -24,6 +24,7 @@
 #include "keelkv/server/read_clock.hpp"
 #include "keelkv/server/resource_limits.hpp"
 #include "keelkv/server/roster.hpp"
+#include "keelkv/server/sentinel.hpp"
 #include "keelkv/server/users.hpp"
 #include "keelkv/server/write_admission.hpp"
 #include "keelkv/server/write_batcher.hpp"
@@ -129,6 +130,7 @@ class KvServer final : private EntryObserver {
   [[nodiscard]] const MessageHub& messages() const { return messages_; }
   // Call this when a client begins to depend on entries that it has not asked for.
   void watch_contact() { contact_.start(); }
+  [[nodiscard]] MasterWatch& master_watch() { return master_watch_; }
   // Whether all members understand the commands of this version.
   [[nodiscard]] bool has_machine_version(std::uint32_t version);
   // Reused buffer in which a write is encoded before it is submitted.
@@ -178,6 +180,7 @@ class KvServer final : private EntryObserver {
   MessageHub messages_{local_, [this] { bound_memory(); }};
   ContactWatch contact_{*this, [this] { return waiting_room_.blocked() > 0 || !messages_.empty(); },
                         [this] { contact_lost(); }};
+  MasterWatch master_watch_{*this};
   std::uint32_t machine_version_ = 0;  // the cluster has at least this one
   struct {
     std::uint32_t number = 0;

@@ -10,6 +10,7 @@ template <TopicKind kind>
 void subscribe_to(KvConnection& connection, Args args, RespWriter&) {
   connection.server().messages().subscribe(connection, kind, args.subspan(1));
   connection.server().watch_contact();
+  connection.server().master_watch().subscribed();
 }
 
 template <TopicKind kind>
