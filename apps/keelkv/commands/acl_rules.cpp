@@ -30,7 +30,7 @@ constexpr std::string_view fast_commands =
     "ping pttl quit readonly readwrite renamenx reset rpop rpush rpushx sadd scard select setnx sismember smismember "
     "smove spop srem strlen time touch ttl type unlink unwatch watch zadd zcard zcount zincrby zlexcount zmscore "
     "zpopmax zpopmin zrank zrem zrevrank zscore xack xadd xautoclaim xclaim xdel xlen xsetid bzpopmax bzpopmin publish "
-    "spublish bitfield_ro";
+    "spublish bitfield_ro role";
 // A server command is for administrators unless it is listed here, so a new command cannot be open to all by mistake.
 constexpr std::string_view harmless_server_commands =
     "acl|cat acl|genpass acl|help acl|whoami config|help info keel|applied keel|help keel|status pubsub|help time";
@@ -55,7 +55,7 @@ constexpr std::string_view only_in_redis =
     "failover fcall fcall_ro function geoadd geodist geohash geopos georadius georadius_ro georadiusbymember "
     "georadiusbymember_ro geosearch geosearchstore latency lolwut memory migrate module monitor move pfadd "
     "pfcount pfdebug pfmerge pfselftest psync replconf replicaof restore "
-    "restore-asking role shutdown slaveof slowlog swapdb sync waitaof";
+    "restore-asking shutdown slaveof slowlog swapdb sync waitaof";
 
 bool is_listed(std::string_view name, std::string_view list) {
   if (name.empty() || name.contains(' ')) return false;

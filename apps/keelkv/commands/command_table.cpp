@@ -110,6 +110,7 @@ CommandTable::CommandTable() {
   for (const auto commands : {pop_commands(), publish_commands(), subscribe_commands()})
     add(commands);
   add(script_commands());
+  add(sentinel_commands());
   std::ranges::sort(ordered_, {}, &CommandSpec::name);
 }
 

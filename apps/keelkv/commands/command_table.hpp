@@ -95,6 +95,7 @@ std::span<const CommandSpec> connection_commands();
 std::span<const CommandSpec> client_commands();
 std::span<const CommandSpec> acl_commands();
 std::span<const CommandSpec> cluster_commands();
+std::span<const CommandSpec> sentinel_commands();
 std::span<const CommandSpec> server_commands();
 std::span<const CommandSpec> persistence_commands();
 std::span<const CommandSpec> wait_commands();
