@@ -28,9 +28,9 @@ constexpr std::string_view fast_commands =
     "getset hdel hello hexists hget hincrby hincrbyfloat hlen hmget hmset hset hsetnx hstrlen incr incrby incrbyfloat "
     "keel|applied keel|get keel|read lastsave llen lpop lpush lpushx mget multi persist pexpire pexpireat pexpiretime "
     "ping pttl quit readonly readwrite renamenx reset rpop rpush rpushx sadd scard select setnx sismember smismember "
-    "smove spop srem strlen time touch ttl type unlink unwatch watch zadd zcard zcount zincrby zlexcount zmscore "
+    "smove spop srem strlen time touch ttl type unlink unwatch watch zadd zcard zcount zincrby zlexcount zmscore role "
     "zpopmax zpopmin zrank zrem zrevrank zscore xack xadd xautoclaim xclaim xdel xlen xsetid bzpopmax bzpopmin publish "
-    "spublish bitfield_ro role";
+    "spublish bitfield_ro";
 // A server command is for administrators unless it is listed here, so a new command cannot be open to all by mistake.
 constexpr std::string_view harmless_server_commands =
     "acl|cat acl|genpass acl|help acl|whoami config|help info keel|applied keel|help keel|status pubsub|help time";
