@@ -80,8 +80,7 @@ class KeelkvLibraries : public testing::TestWithParam<std::string_view> {};
 
 TEST_P(KeelkvLibraries, KeepsItsPromiseWhileLeadersAreKilled) {
   if (!is_turn_of_library(GetParam())) GTEST_SKIP() << "KEEL_SEED_BASE selects other libraries";
-  // Some workers end at their first TIMEOUT, so a slow election on a busy machine must not cause one.
-  KeelkvCluster cluster(3, {"--election-timeout", "300ms", "--heartbeat", "30ms", "--command-timeout", "30s"});
+  KeelkvCluster cluster(3, {"--election-timeout", "300ms", "--heartbeat", "30ms"});
   ASSERT_TRUE(cluster.start_all());
   ASSERT_TRUE(cluster.await_leader());
   std::vector<std::string> command = library_command(GetParam());

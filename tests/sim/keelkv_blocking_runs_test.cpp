@@ -51,8 +51,10 @@ class BlockingRun {
   // A node that dies with a pop in flight loses that element, so it first finishes its pops.
   void change_faults() {
     repair();
-    for (std::size_t each = 0; each < VirtualKeelkv::nodes; ++each)
+    for (std::size_t each = 0; each < VirtualKeelkv::nodes; ++each) {
       cluster_.server(each).settings().command_timeout = command_timeout_;
+      cluster_.server(each).settings().outage_errors = random_.chance(0.5);
+    }
     const std::size_t node = random_.below(VirtualKeelkv::nodes);
     isolated_ = random_.chance(0.6) ? std::optional(node) : std::nullopt;
     if (isolated_) return cluster_.isolate(node);

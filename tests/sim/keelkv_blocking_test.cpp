@@ -169,7 +169,7 @@ TEST_F(KeelkvBlocking, ACommandThatWaitsIsNotRedirected) {
   connect(follower_)("XADD s 1 f v\r\nRPUSH q a");
   EXPECT_EQ(reader.take(), "*1 *2 s *1 *2 1-0 *2 f v");
   EXPECT_EQ(worker.take(), "*2 q a");
-  EXPECT_THAT(worker("BLPOP q 0"), AllOf(StartsWith("-MOVED"), EndsWith("new:1")));
+  EXPECT_THAT(worker("BLPOP q 0"), AllOf(StartsWith("-MOVED"), testing::HasSubstr("new:1")));
 }
 
 TEST_F(KeelkvBlocking, AReadOfAnExpiredKeySurvivesAFailover) {
@@ -201,7 +201,7 @@ TEST_F(KeelkvBlocking, AWriteIsNotRepeatedAfterItsUserWasRemoved) {
   Client admin = connect(follower_);
   EXPECT_EQ(admin("ACL DELUSER worker"), ":1");
   heal();
-  EXPECT_THAT(client.after(2s), StartsWith("-TRYAGAIN"));
+  EXPECT_EQ(client.after(2s), closed);
   EXPECT_EQ(admin("GET k"), "$-1");
 }
 
@@ -232,7 +232,14 @@ TEST_F(KeelkvBlocking, ANodeThatIsCutOffClosesItsWaiters) {
   Client client = blocked(leader_, "BLPOP q 0");
   isolate(leader_);
   EXPECT_EQ(client.after(4s), "");
-  EXPECT_THAT(client.after(8s), AllOf(StartsWith("-CLUSTERDOWN"), EndsWith(closed)));
+  EXPECT_EQ(client.after(8s), closed);
+}
+
+TEST_F(KeelkvBlocking, WithOutageErrorsAWaiterIsToldWhyItIsClosed) {
+  writer_("CONFIG SET outage-errors yes");
+  Client client = blocked(leader_, "BLPOP q 0");
+  isolate(leader_);
+  EXPECT_THAT(client.after(12s), AllOf(StartsWith("-CLUSTERDOWN"), EndsWith(closed)));
 }
 
 TEST_F(KeelkvBlocking, RightsThatAreTakenAwayEndTheWait) {

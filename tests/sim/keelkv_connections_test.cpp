@@ -103,7 +103,7 @@ TEST_F(KeelkvConnections, AFullDiskTakesTheDeletionsOfAPipeline) {
 // Pushes ascending numbers without waiting for the replies, as a library with one shared connection does.
 class PipelinedWriter {
  public:
-  PipelinedWriter(VirtualKeelkv::Client client, std::size_t key) : client_(std::move(client)), key_(key) {}
+  PipelinedWriter(VirtualKeelkv& cluster, std::size_t key) : cluster_(cluster), key_(key) {}
 
   // Every fifth writer sends two at once, which share an entry.
   [[nodiscard]] std::size_t at_once() const { return key_ % 5 == 0 ? 2 : 1; }
@@ -116,6 +116,10 @@ class PipelinedWriter {
   void read() {
     std::istringstream words(client_.take());
     for (std::string word; words >> word;) {
+      if (word == VirtualKeelkv::closed) {
+        replies_.resize(sent_, "none");  // a library sends these again, so they must have had no effect
+        client_ = connect();
+      }
       if (word.starts_with(':') || (word.starts_with('-') && !word.starts_with("--"))) replies_.push_back(word);
     }
   }
@@ -134,8 +138,11 @@ class PipelinedWriter {
   }
 
  private:
-  VirtualKeelkv::Client client_;
+  VirtualKeelkv::Client connect() { return cluster_.connect(key_ % VirtualKeelkv::nodes); }
+
+  VirtualKeelkv& cluster_;
   std::size_t key_;
+  VirtualKeelkv::Client client_ = connect();
   std::size_t sent_ = 0;
   std::vector<std::string> replies_;  // their first words
 };
@@ -144,8 +151,9 @@ void run_pipelines_through_faults(std::uint64_t seed) {
   VirtualKeelkv cluster(seed);
   sim::Random random(seed);
   std::deque<PipelinedWriter> writers;
+  cluster.server(seed % VirtualKeelkv::nodes).settings().outage_errors = true;
   for (std::size_t i = 0; i < 12 * VirtualKeelkv::nodes; ++i)
-    writers.emplace_back(cluster.connect(i % VirtualKeelkv::nodes), i);
+    writers.emplace_back(cluster, i);
   for (int step = 0; step < 400; ++step) {
     const std::size_t node = random.below(VirtualKeelkv::nodes);
     if (step % 50 == 0) cluster.heal();

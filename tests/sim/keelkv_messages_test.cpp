@@ -46,6 +46,16 @@ TEST_F(KeelkvMessages, ReachAndCountTheSubscribersOfAllNodes) {
   EXPECT_EQ(last_index(), before);
 }
 
+TEST_F(KeelkvMessages, AClientsOwnMessagesFollowTheirReplies) {
+  for (const std::size_t node : {leader_, follower_}) {
+    Client client = subscriber(node, "HELLO 3\r\nSUBSCRIBE c");
+    EXPECT_EQ(client("PUBLISH c a\r\nPUBLISH x y\r\nPUBLISH c b"), ":1 >3 message c a :0 :1 >3 message c b");
+    EXPECT_EQ(client("MULTI\r\nPUBLISH c a\r\nEXEC"), "+OK +QUEUED *1 :1 >3 message c a");
+    EXPECT_EQ(client("EVAL \"return redis.call('PUBLISH', 'c', 'a')\" 0"), ":1 >3 message c a");
+    EXPECT_THAT(client("INFO memory\r\nUNSUBSCRIBE"), HasSubstr("number_of_cached_scripts:1 "));
+  }
+}
+
 TEST_F(KeelkvMessages, ASubscribedResp2ConnectionTakesFewCommands) {
   Client client = connect(follower_);
   EXPECT_THAT(client("SUBSCRIBE a\r\nPSUBSCRIBE b\r\nSET k v"),

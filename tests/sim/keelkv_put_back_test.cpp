@@ -77,7 +77,7 @@ TEST_F(KeelkvBlocking, MoreThanFitsIntoOneEntryIsPutBack) {
 
 TEST_F(KeelkvBlocking, APopThatIsAppliedAfterItsTimeoutErrorIsPutBack) {
   Client client = connect(follower_);
-  client("CONFIG SET command-timeout 300ms\r\nBLPOP q 0");
+  client("CONFIG SET command-timeout 300ms outage-errors yes\r\nBLPOP q 0");
   push_and_hold_pop("RPUSH q a");
   EXPECT_THAT(client.after(200ms), StartsWith("-TIMEOUT"));
   heal();

@@ -37,6 +37,22 @@ class VirtualKeelkv : public sim::SimCluster {
       const ByteView bytes = std::as_bytes(std::span(lines));
       (void)stream_->write(std::span(&bytes, 1));
     }
+    // Returns how many of the bytes the stream has taken.
+    std::size_t offer(std::string_view text) {
+      const ByteView bytes = std::as_bytes(std::span(text));
+      return text.empty() ? 0 : stream_->write(std::span(&bytes, 1)).value_or(0);
+    }
+    // Up to `most` bytes, as they have arrived.
+    std::string receive(std::size_t most) {
+      std::string text;
+      std::array<char, 4096> space{};
+      while (text.size() < most) {
+        const std::size_t size = stream_->read(std::as_writable_bytes(std::span(space))).value_or(0);
+        if (size == 0) break;
+        text.append(space.data(), size);
+      }
+      return text;
+    }
     // All that has arrived. Ends with `closed` if the connection has ended.
     std::string take() {
       std::array<char, 4096> space{};

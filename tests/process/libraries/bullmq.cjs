@@ -29,7 +29,7 @@ async function add(queue) {
 }
 
 harness.run(async () => {
-  const on = (port) => ({ connection: harness.connect(port) });
+  const on = (port) => ({ connection: { host: '127.0.0.1', port } });
   // A job that was handed to a worker whose reply was lost returns when its lock has expired.
   const recovery = { lockDuration: 1000, stalledInterval: 500, maxStalledCount: 100 };
   for (const port of harness.ports) {

@@ -18,13 +18,13 @@ function countProgress() {
 
 // Ends the program unless the error comes from a failover.
 function tolerate(error) {
-  const expected = /TIMEOUT|TRYAGAIN|CLUSTERDOWN|LOADING|ECONNREFUSED|ECONNRESET|EPIPE|Connection is closed/;
+  const expected = /TIMEOUT|TRYAGAIN|CLUSTERDOWN|LOADING|ECONNREFUSED|ECONNRESET|EPIPE|Connection is closed|max retries/;
   if (!expected.test(error.message)) fail(error);
 }
 
 // A client of one node, which it keeps trying to reach.
 function connect(port) {
-  return new Redis(port, '127.0.0.1', { maxRetriesPerRequest: null }).on('error', tolerate);
+  return new Redis(port, '127.0.0.1').on('error', tolerate);
 }
 
 // Repeats each function, all at the same time, until SIGTERM.

@@ -63,6 +63,14 @@ TEST(Outcome, TheClassOfEachCodeThatACommandEndsWithIsDocumentedInItsWordsRow) {
   }
 }
 
+TEST(Outcome, AnOutageIsWhatClusterdownAndTryagainReport) {
+  const std::set<std::string> words = {"CLUSTERDOWN", "TRYAGAIN"};
+  for (const ErrorCode code : every_code()) {
+    EXPECT_EQ(is_outage_for_write(code), words.contains(word_of(write_failure({code, "why"})))) << to_string(code);
+    EXPECT_EQ(is_outage_for_read(code), words.contains(word_of(read_failure({code, "why"})))) << to_string(code);
+  }
+}
+
 TEST(Outcome, AnOvertakenWriteIsNotBlamedOnTheLeadership) {
   EXPECT_THAT(write_failure({ErrorCode::wrong_term, "why"}),
               testing::AllOf(HasSubstr("later writes"), Not(HasSubstr("leadership"))));
