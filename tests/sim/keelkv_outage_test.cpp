@@ -97,6 +97,20 @@ TEST_F(KeelkvOutage, AWriteWhoseClientHasGivenUpIsNotSubmitted) {
   EXPECT_EQ(again("GET n"), "1");
 }
 
+TEST_F(KeelkvOutage, AWriteThatALibraryRepeatsAfterItsOwnTimeoutIsAppliedOnce) {
+  cut(follower(1), leader_);
+  cut(follower_, leader_);
+  client_("INCR n\r\nGET n");
+  cut_all();
+  run_for(5s);
+  client_.close();
+  Client again = connect(leader_);
+  again("INCR n\r\nGET n");
+  heal();
+  EXPECT_THAT(again.after(4s), AllOf(StartsWith("-TIMEOUT"), EndsWith(" 1")));
+  EXPECT_EQ(again("INCR n"), ":2");
+}
+
 class KeelkvSentinel : public KeelkvOutage {
  protected:
   KeelkvSentinel() {

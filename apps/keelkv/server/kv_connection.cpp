@@ -87,6 +87,7 @@ void KvConnection::on_readable() {
   make_room();
   const auto bytes = stream_->read(std::as_writable_bytes(input_.writable()));
   if (bytes && *bytes == 0) return;
+  if (!bytes) writes_.client_left();
   if (!bytes && !net::is_end_of_stream(bytes.error())) return close_after(bytes.error());
   if (!bytes) input_ended_ = true;  // a half-closed connection still gets its replies
   input_.commit(bytes.value_or(0));

@@ -53,8 +53,8 @@ struct KvSession {
 
 // One client connection. Requests take effect in order: consecutive writes are in flight together; anything else waits
 // until they are answered, and a write waits for the reads before it. Replies that do not depend on the store, such as
-// those to commands queued by MULTI, wait for nothing. While a connection waits it does not read from its socket,
-// except during a blocking command, or if it waits for a leader, or for its client to read.
+// those to commands queued by MULTI, wait for nothing. While a connection waits it reads only to notice that
+// its client has left, or to take a pipeline whose replies are not being read.
 // Requests that this node executes itself share their time with those of all other connections: see ClientTurns.
 //
 // Kept alive by the server until it is closed, and by its operations in flight.

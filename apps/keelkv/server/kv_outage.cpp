@@ -4,7 +4,7 @@
 //   A connection is closed in place of CLUSTERDOWN or TRYAGAIN if nothing that it leaves unanswered can take effect.
 //
 // A write whose outcome is unknown is never left unanswered: it waits for KvSettings::outcome_wait, and then gets
-// TIMEOUT.
+// TIMEOUT. For clients that do not wait so long, see AbandonedWrites.
 #include "keelkv/server/kv_connection.hpp"
 #include "keelkv/server/kv_server.hpp"
 #include "keelkv/server/outcome.hpp"

@@ -17,6 +17,7 @@
 #include "keelkv/config/settings.hpp"
 #include "keelkv/messages/message_hub.hpp"
 #include "keelkv/namespace.hpp"
+#include "keelkv/server/abandoned_writes.hpp"
 #include "keelkv/server/client_turns.hpp"
 #include "keelkv/server/contact_watch.hpp"
 #include "keelkv/server/gate.hpp"
@@ -122,6 +123,7 @@ class KvServer final : private EntryObserver {
   [[nodiscard]] std::uint64_t max_memory() const { return keelkv::max_memory(settings_); }
   [[nodiscard]] WriteAdmissionQueue& write_line() { return write_line_; }
   [[nodiscard]] const WriteAdmissionQueue& write_line() const { return write_line_; }
+  [[nodiscard]] AbandonedWrites& abandoned_writes() { return abandoned_writes_; }
   [[nodiscard]] WaitingRoom& waiting_room() { return waiting_room_; }
   [[nodiscard]] const WaitingRoom& waiting_room() const { return waiting_room_; }
   [[nodiscard]] PopAttempts& attempts() { return attempts_; }
@@ -170,6 +172,7 @@ class KvServer final : private EntryObserver {
   Roster roster_;
   KvCounters counters_;
   WriteAdmissionQueue write_line_;
+  AbandonedWrites abandoned_writes_;
   ClientTurns turns_{executor_};
   // The next batch tells the followers of the commit, so they apply one batch while their disks write the other.
   WriteBatcher batcher_{executor_, settings_.max_append_delay,

@@ -124,7 +124,7 @@ void KvConnection::put_back_unsent_pop() {
 // a long pipeline is left in the socket.
 bool KvConnection::reads_while_waiting() const {
   if (waiting_ == Waiting::for_output) return may_read_ahead();
-  if (waiting_ == Waiting::for_leader) return !input_.is_full();
+  if (waiting_ == Waiting::for_leader || waiting_ == Waiting::for_writes) return !input_.is_full();
   return waiter_ != nullptr && (waiter_->is_asleep() || input_bytes() < parser_.consumed() + InputBuffer::usual_size);
 }
 

@@ -54,6 +54,14 @@ std::string_view OpenWrites::entry(Place place) const {
   return std::string_view(copies_).substr(write.offset - dropped_, write.size);
 }
 
+std::vector<std::string_view> OpenWrites::entries_due_by(Instant latest) const {
+  std::vector<std::string_view> entries;
+  for (const Write& write : writes_) {
+    if (write.size > 0 && write.admission.deadline <= latest) entries.push_back(entry(write.place));
+  }
+  return entries;
+}
+
 void OpenWrites::set_aside(Place place, Error error) {
   writes_[position_of(place)].error = std::make_unique<Error>(std::move(error));
   ++set_aside_;

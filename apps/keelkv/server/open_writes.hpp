@@ -58,6 +58,9 @@ class OpenWrites {
   [[nodiscard]] std::vector<Void> take_up(Term term);
   [[nodiscard]] std::string_view entry(Place place) const;
 
+  // The entries that have copies, and deadlines up to `latest`.
+  [[nodiscard]] std::vector<std::string_view> entries_due_by(Instant latest) const;
+
   [[nodiscard]] std::size_t memory() const { return copies_.capacity() + writes_.size() * sizeof(Write); }
 
  private:

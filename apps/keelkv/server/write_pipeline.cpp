@@ -123,8 +123,26 @@ void WritePipeline::submit_entry() {
   const Instant deadline = entry_.began + server_.settings().command_timeout;
   open_writes_.add(entry_.place, server_.scratch(),
                    {entry_.bytes, deadline, connection_.access().list_version(), writes}, server_.replica().term());
-  submit_write(entry_.place, server_.scratch(), deadline);
+  const bool is_copy = server_.abandoned_writes().take_copy(target_->client().host, server_.scratch(),
+                                                            connection_.session().since, entry_.began);
+  is_copy ? refuse_copy(entry_.place) : submit_write(entry_.place, server_.scratch(), deadline);
   if (server_.scratch().capacity() > usual_scratch) release(server_.scratch());
+}
+
+void WritePipeline::client_left() {
+  if (!server_.settings().hides_outages()) return;
+  const Instant now = server_.executor().now();
+  const Duration timeout = server_.settings().command_timeout;
+  for (const std::string_view entry : open_writes_.entries_due_by(now + timeout - AbandonedWrites::shortest_patience))
+    server_.abandoned_writes().add(target_->client().host, entry, now, timeout);
+}
+
+// In a later task, like any other outcome.
+void WritePipeline::refuse_copy(Place place) {
+  server_.executor().post([self = boost::intrusive_ptr(&connection_), place] {
+    self->writes().write_done(
+        place, fail(ErrorCode::timed_out, "this seems to repeat a write whose client has given up waiting"));
+  });
 }
 
 // No other write of this connection is in flight, so any id will do.

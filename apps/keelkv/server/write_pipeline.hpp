@@ -54,6 +54,9 @@ class WritePipeline {
   // Submits a blocking command once; KvConnection::attempt_done gets the outcome.
   void submit_attempt(Waiter& waiter, std::size_t bytes, std::uint64_t steps);
 
+  // Call this when the client has ended its input, or the connection has broken.
+  void client_left();
+
   // Whether an entry with this context is one of these writes.
   [[nodiscard]] bool has_submitted(const void* context) const { return context == target_.get(); }
   [[nodiscard]] bool has_written() const { return has_written_; }
@@ -71,6 +74,7 @@ class WritePipeline {
 
   void begin_entry(Place place, std::size_t bytes, std::uint64_t steps, bool is_alone);
   void submit_entry();
+  void refuse_copy(Place place);
   void submit_write(Place place, std::string_view entry, Instant deadline);
   void write_done(Place place, Result<Applied>&& result);
   [[nodiscard]] bool may_repeat_write(Place place, const Error& error) const;
