@@ -44,7 +44,8 @@ TEST_F(KeelkvOutage, ClosesConnectionsInPlaceOfErrors) {
 }
 
 TEST_F(KeelkvOutage, KeepsTheErrorsForThoseWhoAskForThem) {
-  for (const char* const wish : {"KEEL READ lease", "CONFIG SET outage-errors yes"}) {
+  for (const char* const wish :
+       {"KEEL READ lease", "CONFIG SET command-timeout 2s", "CONFIG SET command-timeout 5s outage-errors yes"}) {
     Client client = connect(follower_);
     EXPECT_EQ(client(wish), "+OK");
     lose_leader();

@@ -217,6 +217,18 @@ Result<void> set_on_follower(KvSettings& settings, std::string_view text) {
   return {};
 }
 
+Result<void> set_outage_errors(KvSettings& settings, std::string_view text) {
+  const auto value = typed::parse_boolean(text);
+  if (!value && !typed::same_name(text, "auto")) return fail(ErrorCode::invalid, "expected yes, no or auto");
+  settings.outage_errors = value ? std::optional(*value) : std::nullopt;
+  return {};
+}
+
+std::string shown_outage_errors(const KvSettings& settings) {
+  if (!settings.outage_errors) return "auto";
+  return *settings.outage_errors ? "yes" : "no";
+}
+
 Apply yes_or_no(bool KvSettings::* field) {
   return [field](KvSettings& settings, std::string_view text) -> Result<void> {
     const auto value = typed::parse_boolean(text);

@@ -45,6 +45,8 @@ Result<void> set_own_address(KvSettings& settings, std::string_view text);
 Result<void> set_advertise(KvSettings& settings, std::string_view text);
 Result<void> set_admin(KvSettings& settings, std::string_view text);
 Result<void> set_on_follower(KvSettings& settings, std::string_view text);
+Result<void> set_outage_errors(KvSettings& settings, std::string_view text);
+std::string shown_outage_errors(const KvSettings& settings);
 Result<void> set_password(KvSettings& settings, std::string_view text);
 Result<void> set_maxmemory(KvSettings& settings, std::string_view text);
 Result<void> set_log_level(KvSettings& settings, std::string_view text);

@@ -51,7 +51,7 @@ struct KvSettings {
   std::string data;
   std::string name = "keelkv";
   std::string sentinel_name = "mymaster";
-  bool outage_errors = false;
+  std::optional<bool> outage_errors;  // empty: `auto`
   std::vector<NodeId> forget;
   Start start = Start::automatic;
   bool let_time_go_back = false;
@@ -60,7 +60,8 @@ struct KvSettings {
   Duration heartbeat = std::chrono::milliseconds(100);
   Duration disk_stall_timeout = std::chrono::seconds(4);
   Duration absent_member_wait = std::chrono::seconds(15);
-  Duration command_timeout = std::chrono::seconds(5);
+  static constexpr Duration usual_command_timeout = std::chrono::seconds(5);
+  Duration command_timeout = usual_command_timeout;
   Duration spin{};
   std::uint64_t segment_size = 16u << 20;
   std::uint64_t max_log_bytes = 4ull << 30;
@@ -97,8 +98,11 @@ struct KvSettings {
   // Where peers reach this node. Empty only in settings that validate() refuses.
   [[nodiscard]] std::string address_for_peers() const;
   [[nodiscard]] bool has_tls() const { return !tls_dir.empty() && tls_mode != TlsMode::off; }
-  // Whether an outage looks to clients like one of Redis: see server/kv_outage.cpp.
-  [[nodiscard]] bool hides_outages() const { return !outage_errors && on_follower == OnFollower::forward; }
+  // Whether an outage looks to clients like one of Redis: see server/kv_outage.cpp. Whoever has chosen a
+  // command-timeout expects an error after that time.
+  [[nodiscard]] bool hides_outages() const {
+    return !outage_errors.value_or(command_timeout != usual_command_timeout) && on_follower == OnFollower::forward;
+  }
   // How long after command-timeout a client still waits for the outcome of a write that may be in the log.
   [[nodiscard]] Duration outcome_wait() const { return std::chrono::minutes(hides_outages() ? 2 : 0); }
 };

@@ -66,10 +66,10 @@ std::vector<Setting> make_table() {
        "does",
        changeable, set_on_follower,
        [](const S& s) { return std::string(s.on_follower == OnFollower::moved ? "moved" : "forward"); }},
-      {"outage-errors", "YES|NO",
+      {"outage-errors", "YES|NO|AUTO",
        "Without a majority, reply CLUSTERDOWN, TRYAGAIN or TIMEOUT after command-timeout, instead of disconnecting "
-       "clients as an outage of Redis does",
-       changeable, yes_or_no(&S::outage_errors), shown_yes_or_no(&S::outage_errors)},
+       "clients as an outage of Redis does. auto: yes if you have changed command-timeout",
+       changeable, set_outage_errors, shown_outage_errors},
       {"sentinel-name", "NAME", "The master's name for Sentinel clients, besides the cluster's name", usual,
        text_up_to(&S::sentinel_name, max_name_bytes), [](const S& s) { return s.sentinel_name; }},
       {"data", "DIR", "The data directory; created if it does not exist", required, set_data,
