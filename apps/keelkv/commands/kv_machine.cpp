@@ -161,6 +161,7 @@ Result<void> KvMachine::apply_one(const Command& command, const Decoded& decoded
   const DecodedEntry& entry = decoded.entry;
   if (auto resolved = resolve(command.index, entry); !resolved) return resolved;
   store_.use_rules_of_0_1(has_rules_of_0_1(command.envelope));
+  store_.use_version(command.version);
   if (entry.kind() == DecodedEntry::Kind::pipeline) return apply_pipeline(command, entry, reply);
   store_.begin(command.index, command.time().time_since_epoch().count());
   return run_for_client(command, reply, [&](RespWriter& writer) { run(command, entry, writer); });

@@ -64,6 +64,9 @@ class KvStore {
   // state.
   void use_rules_of_0_1(bool uses) { uses_rules_of_0_1_ = uses; }
   [[nodiscard]] bool uses_rules_of_0_1() const { return uses_rules_of_0_1_; }
+  // The machine version of the entry being applied, or of the last one. It is not part of the state either.
+  void use_version(std::uint32_t version) { version_ = version; }
+  [[nodiscard]] std::uint32_t version() const { return version_; }
   static constexpr std::size_t expired_removed_at_once = 64;
   // Removes more expired keys to free memory. False if there are none, or if this entry has reached its limit.
   bool remove_more_expired();
@@ -175,6 +178,7 @@ class KvStore {
   std::uint64_t random_ = 0;
   std::size_t may_remove_ = 0;  // expired keys that may still be removed for the current entry
   bool uses_rules_of_0_1_ = false;
+  std::uint32_t version_ = 1;
   std::unique_ptr<ClearedKeys> cleared_keys_;
   std::uint64_t hash_ = 0;
   std::uint64_t contents_ = 0;  // bytes of keys and values in memory

@@ -79,6 +79,7 @@ class Machine {
   std::int64_t now = 1'000'000;  // the log's time
   std::int64_t wall = 0;         // this node's clock for reads, if later than `now`
   std::uint64_t max_memory = 0;  // the limit that entries carry
+  std::uint32_t version = 1;     // the cluster's machine version
 
   // Runs a read or a write, given as a line. Returns the reply as formatted by `shown`.
   std::string run(std::string_view line) {
@@ -130,6 +131,7 @@ class Machine {
                           .bytes = std::as_bytes(std::span(entry)),
                           .envelope = {.wall_time = WallTime(WallTime::duration(now))},
                           .context = target_});
+      commands.back().version = version;
     }
     Result<Replies> replies = fail(ErrorCode::failed, "apply did not answer");
     machine_.apply(commands, last_, [&](Result<Replies> result) { replies = std::move(result); });
