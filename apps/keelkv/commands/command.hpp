@@ -73,6 +73,7 @@ enum class Cost : std::uint8_t {
   skips_expired_keys,  // may have to skip all expired keys that are not removed yet
   aligns,              // LCS
   runs_script,         // unknown; each command of the script is checked when it is called
+  unpacks,             // RESTORE: only reading its whole payload shows the cost
 };
 
 // The costs of a command that works them out itself, by the rules of `growth_of` and `steps_of` in cost.hpp.

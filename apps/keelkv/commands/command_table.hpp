@@ -82,6 +82,8 @@ std::span<const CommandSpec> stream_group_commands();
 std::span<const CommandSpec> stream_pending_commands();
 std::span<const CommandSpec> stream_info_commands();
 
+std::span<const CommandSpec> dump_commands();
+
 std::span<const CommandSpec> pop_commands();
 std::span<const CommandSpec> publish_commands();
 // Not in the table, because only nodes submit it: see messages/announcement.hpp.
