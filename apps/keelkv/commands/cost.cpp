@@ -17,6 +17,7 @@ constexpr std::uint64_t element_overhead = 200;  // for each argument: it may be
 constexpr std::uint64_t to_pass = 1;
 constexpr std::uint64_t to_find = 5;
 constexpr std::uint64_t to_add = 64;
+constexpr std::uint64_t to_unpack = 4;  // for each byte of a payload
 constexpr std::uint64_t lcs_cells_in_a_step = 8;
 constexpr std::uint64_t most_lcs_cells = 16u << 20;  // LCS refuses to use more
 
@@ -93,6 +94,43 @@ std::uint64_t least(const KvStore& store, std::span<const std::string_view> keys
   return keys.empty() ? 0 : found;
 }
 
+bool searches_list(const CommandSpec& command) {
+  return (command.cost == Cost::searches || command.cost == Cost::searches_and_frees) && command.group == "list";
+}
+
+std::uint64_t steps_for_growth(const CommandSpec& command, Args args, const KvStore& store) {
+  return 1 + growth_of(command, args, store) / bytes_in_a_step;
+}
+
+std::uint64_t steps_of_whole_search(const CommandSpec& command, Args args, const KvStore& store) {
+  return steps_for_growth(command, args, store) + sum(store, keys_of(command, args), steps_through<to_pass>);
+}
+
+// Follows a search in a list for up to `horizon` elements. One that goes further counts as a whole search. A step for
+// each element also pays for moving it, since the side that moves is no longer than the side that was searched.
+std::uint64_t steps_of_search(const CommandSpec& command, Args args, const KvStore& store,
+                              std::size_t horizon = std::numeric_limits<std::size_t>::max()) {
+  const bool can_be_short = store.version() >= first_version_with_short_searches && searches_list(command);
+  const auto search = can_be_short ? list_search_of(command, args) : std::nullopt;
+  const KvValue* const value = search ? value_at(store, args[1]) : nullptr;
+  const auto* const list = value == nullptr ? nullptr : value_as<ListValue>(*value);
+  if (list == nullptr) return steps_of_whole_search(command, args, store);
+  const std::size_t end = search->max_compared == 0 ? list->size() : std::min(search->max_compared, list->size());
+  const std::uint64_t hash = hash_bytes(search->element);
+  std::size_t compared = 0;
+  std::size_t matches = 0;
+  const auto is_over = [&] { return compared == end || (matches > 0 && matches == search->matches); };
+  const auto follow = [&](auto candidate) {
+    for (; !is_over() && compared < horizon; ++compared, ++candidate) {
+      if (candidate->hash == hash && candidate->text == search->element) ++matches;
+    }
+  };
+  search->from_the_end ? follow(list->elements().rbegin()) : follow(list->elements().begin());
+  if (!is_over()) return steps_of_whole_search(command, args, store);
+  return steps_for_growth(command, args, store) + to_pass * compared +
+         matches * search->element.size() / bytes_in_a_step;
+}
+
 // What an UndoLog copies besides the arguments: an element that moves between lists, and the key for each operation of
 // BITFIELD, which has at least three arguments.
 std::uint64_t copied_bytes(const CommandSpec& command, Args args, const KvStore& store) {
@@ -139,10 +177,10 @@ std::uint64_t steps_of(const CommandSpec& command, Args args, const KvStore& sto
     const CostEstimate estimate = command.estimate(store, args);
     return 1 + estimate.growth / bytes_in_a_step + estimate.steps;
   }
-  const std::uint64_t made = 1 + growth_of(command, args, store) / bytes_in_a_step;
+  const std::uint64_t made = steps_for_growth(command, args, store);
   switch (command.cost) {
     case Cost::searches:
-    case Cost::searches_and_frees: return made + sum(store, keys_of(command, args), steps_through<to_pass>);
+    case Cost::searches_and_frees: return steps_of_search(command, args, store);
     case Cost::stores_nothing: return made + bytes_in(args) / bytes_in_a_step;
     case Cost::calculates: return made + digits_of_sum(store, args);
     case Cost::copies: return made + sum(store, args.subspan(1, 1), steps_through<to_add>);
@@ -156,6 +194,33 @@ std::uint64_t steps_of(const CommandSpec& command, Args args, const KvStore& sto
     case Cost::skips_expired_keys: return made + store.count_expired(store.now());
     case Cost::aligns: return made + lcs_cells(store, args) / lcs_cells_in_a_step;
     default: return made;
+  }
+}
+
+TransactionSteps::TransactionSteps(std::span<const CommandSpec* const> commands)
+    : has_list_search_(std::ranges::any_of(commands, [](const CommandSpec* each) { return searches_list(*each); })) {}
+
+std::uint64_t TransactionSteps::of_next(const CommandSpec& command, Args args, const KvStore& store) {
+  if (!has_list_search_ || store.version() < first_version_with_short_searches) return steps_of(command, args, store);
+  const auto search = list_search_of(command, args);
+  const bool may_miss =
+      search && (changed_otherwise_.contains(args[1]) || removed_.contains({args[1], search->element}));
+  const std::uint64_t steps = may_miss ? steps_of_whole_search(command, args, store) : steps_of(command, args, store);
+  const std::uint64_t for_inserted = search ? to_pass * inserted_ : 0;
+  if (command.is_write()) note_write(command, args);
+  return steps + for_inserted;
+}
+
+void TransactionSteps::note_write(const CommandSpec& command, Args args) {
+  if (command.name == "lrem") {
+    removed_.emplace(args[1], args[3]);
+  } else if (command.name == "linsert") {
+    ++inserted_;
+  } else if (command.name.starts_with("lpush") || command.name.starts_with("rpush")) {
+    inserted_ += args.size() - 2;
+  } else {
+    for (const std::string_view key : keys_of(command, args))
+      changed_otherwise_.insert(key);
   }
 }
 
@@ -173,11 +238,17 @@ AdmissionCost admission_cost_of(const CommandSpec& command, Args args, const KvS
   // The minimum for commands that read whole values: writes in flight may put a large value in a key that is still
   // empty.
   constexpr std::uint64_t least_steps = 1u << 15;
+  // Beyond the elements that the writes in flight can remove, but short, because a write that waits is estimated often.
+  constexpr std::size_t search_horizon = 1024;
   // The estimate of SORT reads all that SORT does. That is too slow for a command that is only queued or has to wait,
   // so its growth is left to the replicas.
   if (command.estimate != nullptr && command.name.starts_with("sort"))
     return {.steps = std::max(least_steps, sum(store, args.subspan(1, 1), steps_through<to_add>))};
+  // The same holds for RESTORE. The size of its payload stands in for both figures.
+  if (command.cost == Cost::unpacks) return {.growth = bytes_in(args), .steps = to_unpack * args[3].size()};
   const std::uint64_t growth = command.is_write() ? growth_of(command, args, store) : 0;
+  if (searches_list(command))
+    return {.growth = growth, .steps = std::max(least_steps, steps_of_search(command, args, store, search_horizon))};
   if (command.estimate != nullptr && command.cost == Cost::arguments)
     return {.growth = growth, .steps = steps_of(command, args, store)};
   switch (command.cost) {

@@ -1,6 +1,12 @@
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
+#include <optional>
+#include <set>
+#include <span>
+#include <string_view>
+#include <utility>
 
 #include "keelkv/commands/command.hpp"
 
@@ -23,6 +29,39 @@ inline constexpr std::uint64_t bytes_in_a_step = 64;
 // The work in steps of about 20 ns, without the reply, whose size is limited. This must never change once there are
 // logs to replay: a transaction that was executed must not be refused during replay.
 [[nodiscard]] std::uint64_t steps_of(const CommandSpec& command, Args args, const KvStore& store);
+
+// From this version of the state machine on, a search in a list costs only as much as it has to compare: LREM and
+// LINSERT move the shorter side, and `steps_of` no longer counts the whole list.
+inline constexpr std::uint32_t first_version_with_short_searches = 4;
+
+// What LREM, LINSERT or LPOS looks for in the list at its key.
+struct ListSearch {
+  std::string_view element;
+  std::size_t matches = 0;  // after which the search ends; 0: no limit
+  bool from_the_end = false;
+  std::size_t max_compared = 0;  // 0: no limit
+};
+// None for other commands, and for invalid numbers. Defined in list_commands.cpp.
+[[nodiscard]] std::optional<ListSearch> list_search_of(const CommandSpec& command, Args args);
+
+// Predicts `steps_of` for the commands of a transaction before the first has run. A search in a list counts as short
+// only if no earlier command can have taken away what it finds, because a transaction that exceeds its limit while it
+// runs is left half done. These rules must never change either.
+class TransactionSteps {
+ public:
+  explicit TransactionSteps(std::span<const CommandSpec* const> commands);
+
+  // Call this for each command in turn. The arguments must outlive this object.
+  [[nodiscard]] std::uint64_t of_next(const CommandSpec& command, Args args, const KvStore& store);
+
+ private:
+  void note_write(const CommandSpec& command, Args args);
+
+  bool has_list_search_;
+  std::set<std::pair<std::string_view, std::string_view>> removed_;  // the keys and elements of LREM
+  std::uint64_t inserted_ = 0;                                       // at least the elements added to any list
+  std::set<std::string_view> changed_otherwise_;                     // keys
+};
 
 // The additional steps of a write that an UndoLog records, and the bytes by which the write may enlarge the state and
 // that log together. These must never change either.

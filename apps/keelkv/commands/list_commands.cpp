@@ -1,6 +1,7 @@
 // Commands on lists.
 #include <algorithm>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include <fmt/format.h>
@@ -102,6 +103,12 @@ void lset(KvStore& store, Args args, RespWriter& reply) {
   reply.ok();
 }
 
+// The places of elements are part of the state and its hash, so old entries must move what they have always moved.
+ListValue::Moving moving_in(const KvStore& store) {
+  return store.version() >= first_version_with_short_searches ? ListValue::Moving::shorter_side
+                                                              : ListValue::Moving::back;
+}
+
 // LREM key count element: removes the first `count` matches; the last ones if negative; all if 0.
 void lrem(KvStore& store, Args args, RespWriter& reply) {
   const auto count = parse_integer(args[2]);
@@ -112,7 +119,7 @@ void lrem(KvStore& store, Args args, RespWriter& reply) {
   if (found.entry == nullptr) return reply.integer(0);
   Edit<ListValue> list(store, *found.entry);
   const auto most = static_cast<std::size_t>(*count < 0 ? -*count : *count);
-  const std::size_t removed = list->remove(args[3], most, *count < 0);
+  const std::size_t removed = list->remove(args[3], most, *count < 0, moving_in(store));
   if (removed > 0) list.changed();
   reply.integer(as_integer(removed));
 }
@@ -140,7 +147,7 @@ void linsert(KvStore& store, Args args, RespWriter& reply) {
   if (!found) return;
   if (found.entry == nullptr) return reply.integer(0);
   Edit<ListValue> list(store, *found.entry);
-  if (!list->insert(args[3], after, args[4])) return reply.integer(-1);
+  if (!list->insert(args[3], after, args[4], moving_in(store))) return reply.integer(-1);
   list.changed();
   reply.integer(as_integer(list->size()));
 }
@@ -289,6 +296,26 @@ const CommandSpec list_table[] = {
 };
 
 }  // namespace
+
+std::optional<ListSearch> list_search_of(const CommandSpec& command, Args args) {
+  const auto magnitude = [](std::int64_t number) { return static_cast<std::size_t>(number < 0 ? -number : number); };
+  if (command.name == "linsert") return ListSearch{.element = args[3], .matches = 1};
+  if (command.name == "lrem") {
+    const auto count = parse_integer(args[2]);
+    if (!count || *count < -never) return std::nullopt;
+    return ListSearch{.element = args[3], .matches = magnitude(*count), .from_the_end = *count < 0};
+  }
+  if (command.name != "lpos") return std::nullopt;
+  std::string nothing;
+  RespWriter discarded(nothing, RespVersion::resp3, 0);
+  PositionOptions options;
+  if (!read_position_options(args.subspan(3), options, discarded)) return std::nullopt;
+  const std::size_t wanted = magnitude(options.count.value_or(1));
+  return ListSearch{.element = args[2],
+                    .matches = wanted == 0 ? 0 : magnitude(options.rank) - 1 + wanted,
+                    .from_the_end = options.rank < 0,
+                    .max_compared = magnitude(options.max_compared)};
+}
 
 std::span<const CommandSpec> list_commands() { return list_table; }
 

@@ -44,10 +44,10 @@ void ListValue::before_moving(Side side, std::size_t count) {
 
 void ListValue::after_moving(Side side, std::size_t count) { hash_ += hash_of_end(side, count); }
 
-// Places are part of the state, and version 1 of the state machine always moves the back. Entries with scripts, which
-// alone have journals, came later. They move the shorter side, because job queues change long lists in loops.
-ListValue::Side ListValue::side_to_move(std::span<const std::size_t> positions) const {
-  return journal() != nullptr && positions.back() < size() - positions.front() ? Side::front : Side::back;
+// Entries with scripts, which alone have journals, move the shorter side in every version of the state machine.
+ListValue::Side ListValue::side_to_move(std::span<const std::size_t> positions, Moving moving) const {
+  if (moving == Moving::back && journal() == nullptr) return Side::back;
+  return positions.back() < size() - positions.front() ? Side::front : Side::back;
 }
 
 // A deque frees its blocks, but never shrinks its array of pointers to them.
@@ -124,11 +124,11 @@ std::vector<std::size_t> ListValue::find(std::string_view element, std::size_t c
   return positions;
 }
 
-bool ListValue::insert(std::string_view pivot, bool after, std::string_view element) {
+bool ListValue::insert(std::string_view pivot, bool after, std::string_view element, Moving moving) {
   std::vector<std::size_t> position = find(pivot, 1, false);
   if (position.empty()) return false;
   if (after) ++position.front();
-  const Side moved = side_to_move(position);
+  const Side moved = side_to_move(position, moving);
   insert_at(Element(element), position, moved);
   if (journal() != nullptr) journal()->add([this, at = std::move(position), moved] { erase_at(at, moved); });
   return true;
@@ -178,11 +178,11 @@ void ListValue::keep(std::size_t first, std::size_t count) {
     pop_front();
 }
 
-std::size_t ListValue::remove(std::string_view element, std::size_t count, bool from_the_end) {
+std::size_t ListValue::remove(std::string_view element, std::size_t count, bool from_the_end, Moving moving) {
   std::vector<std::size_t> positions = find(element, count, from_the_end);
   const std::size_t removed = positions.size();
   if (removed == 0) return 0;
-  const Side moved = side_to_move(positions);
+  const Side moved = side_to_move(positions, moving);
   erase_at(positions, moved);
   if (journal() != nullptr)
     journal()->add([this, old = Element(element), from = std::move(positions), moved] { insert_at(old, from, moved); });

@@ -19,7 +19,8 @@
 
 namespace keelkv {
 
-// A list. Access to both ends takes constant time; changes in the middle take time in proportion to the list.
+// A list. Access to both ends takes constant time; changes in the middle take time in proportion to the elements that
+// get new places.
 class ListValue : public Journaled {
  public:
   struct Element {
@@ -38,6 +39,10 @@ class ListValue : public Journaled {
   };
 
   static constexpr std::size_t compared_in_a_step = 16;  // elements, by their hashes; see cost.hpp
+  static constexpr std::size_t element_overhead = 48;    // see memory_of
+
+  // Which elements get new places when others are inserted or removed in the middle.
+  enum class Moving : bool { back, shorter_side };
 
   ListValue() = default;
   // An empty list whose first element will be at this place.
@@ -60,11 +65,11 @@ class ListValue : public Journaled {
   Element pop_back();
   void set(std::size_t position, std::string_view element);
   // Inserts next to the first element that equals `pivot`. False if there is none.
-  bool insert(std::string_view pivot, bool after, std::string_view element);
+  bool insert(std::string_view pivot, bool after, std::string_view element, Moving moving);
   // Keeps `count` elements, starting at `first`.
   void keep(std::size_t first, std::size_t count);
   // Removes the first or last `count` elements that are equal, or all of them for 0; returns how many were removed.
-  std::size_t remove(std::string_view element, std::size_t count, bool from_the_end);
+  std::size_t remove(std::string_view element, std::size_t count, bool from_the_end, Moving moving);
 
   // The observer is told the place of each element that will be changed, moved or removed.
   void observe(ChangeObserver<std::deque<Element>>* observer) const { observer_.set(observer); }
@@ -78,7 +83,7 @@ class ListValue : public Journaled {
   enum class Side : bool { front, back };
   void insert_at(const Element& element, std::span<const std::size_t> positions, Side moved);
   void erase_at(std::span<const std::size_t> positions, Side moved);
-  [[nodiscard]] Side side_to_move(std::span<const std::size_t> positions) const;
+  [[nodiscard]] Side side_to_move(std::span<const std::size_t> positions, Moving moving) const;
   void before_moving(Side side, std::size_t count);
   void after_moving(Side side, std::size_t count);
   [[nodiscard]] std::uint64_t hash_of_end(Side side, std::size_t count) const;
@@ -97,6 +102,8 @@ struct Nothing {};
 class SetValue : public Journaled {
  public:
   using Members = ScanMap<Nothing>;
+
+  static constexpr std::size_t element_overhead = 120;  // see memory_of
 
   [[nodiscard]] const Members& members() const { return members_; }
   [[nodiscard]] bool contains(const HashedKey& member) const { return members_.find(member) != nullptr; }
@@ -137,6 +144,8 @@ class SetValue : public Journaled {
 class HashValue : public Journaled {
  public:
   using Fields = ScanMap<std::string>;
+
+  static constexpr std::size_t element_overhead = 160;  // see memory_of
 
   [[nodiscard]] const Fields& fields() const { return fields_; }
   [[nodiscard]] const std::string* get(const HashedKey& field) const {
@@ -190,6 +199,8 @@ class SortedSetValue : public Journaled {
  public:
   using Members = ScanMap<double>;
   using Ranked = std::pair<double, std::string_view>;  // score and member; scores are never NaN
+
+  static constexpr std::size_t element_overhead = 200;  // see memory_of
 
   [[nodiscard]] const Members& members() const { return members_; }
   [[nodiscard]] std::optional<double> score(const HashedKey& member) const {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <type_traits>
 
 #include "keelkv/data/numbers.hpp"
 #include "keelkv/data/release.hpp"
@@ -76,14 +77,10 @@ auto with_contents(const KvValue& value, Act act) {
       value);
 }
 
-// Memory for an element in addition to its bytes, as measured with glibc and libstdc++ on a 64-bit machine. These
-// numbers must never change: they decide which writes are refused, and all nodes must refuse the same ones, whatever
-// build they run.
+// Memory in addition to the bytes of the elements, as measured with glibc and libstdc++ on a 64-bit machine. This
+// number and each type's `element_overhead` must never change: they decide which writes are refused, and all nodes must
+// refuse the same ones, whatever build they run.
 constexpr std::size_t collection_overhead = 300;
-constexpr std::size_t overhead_of(const ListValue&) { return 48; }
-constexpr std::size_t overhead_of(const SetValue&) { return 120; }
-constexpr std::size_t overhead_of(const HashValue&) { return 160; }
-constexpr std::size_t overhead_of(const SortedSetValue&) { return 200; }
 
 KvValue copy_of(const StringValue& value) { return value; }
 
@@ -135,7 +132,8 @@ std::size_t memory_of(const KvValue& value) {
     if constexpr (requires { contents.memory(); }) {
       return collection_overhead + contents.memory();
     } else if constexpr (requires { contents.size(); }) {
-      return collection_overhead + contents.bytes() + contents.size() * overhead_of(contents);
+      return collection_overhead + contents.bytes() +
+             contents.size() * std::remove_cvref_t<decltype(contents)>::element_overhead;
     } else {
       return contents.bytes();
     }
