@@ -338,9 +338,10 @@ void KvMachine::run_transaction_with_scripts(const DecodedEntry& entry, ScriptCo
 std::string_view KvMachine::transaction_limit_error(const DecodedEntry& entry) {
   std::uint64_t steps = 0;
   std::uint64_t growth = 0;
+  TransactionSteps predicted(specs_);
   for (std::size_t i = 0; i < specs_.size(); ++i) {
     if (steps > max_transaction_steps) return transaction_too_much_work;
-    steps += steps_of(*specs_[i], entry.command(i), store_);
+    steps += predicted.of_next(*specs_[i], entry.command(i), store_);
     if (specs_[i]->is_write()) growth += growth_of(*specs_[i], entry.command(i), store_);
   }
   while (!fits_memory(growth, store_, entry.max_memory())) {
