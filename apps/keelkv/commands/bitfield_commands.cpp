@@ -241,6 +241,7 @@ CostEstimate estimate_bitop(const KvStore& store, Args args) {
 // The first position in `bits` that has the wanted bit.
 std::optional<std::size_t> find_bit(std::string_view text, Slice bits, bool wanted) {
   const char skipped = wanted ? '\0' : '\xff';
+  text = text.substr(0, (bits.first + bits.count + 7) / 8);  // skipping must not go on beyond the range
   for (std::size_t at = bits.first; at < bits.first + bits.count; ++at) {
     if (at % 8 == 0) at = 8 * std::min(text.find_first_not_of(skipped, at / 8), text.size());
     if (at < bits.first + bits.count && is_bit_set(text, at) == wanted) return at;

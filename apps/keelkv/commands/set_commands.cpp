@@ -178,14 +178,18 @@ void intersect(const Sets& sets, std::size_t limit, std::vector<HashedKey>& memb
 }
 
 // Removes the other sets' members from the first. The work is proportional to the stored members, not to the number of
-// named keys times the members.
+// named keys times the members. Of two sets, only the one that is cheaper to look up is read.
 void subtract(const Sets& sets, std::size_t, std::vector<HashedKey>& members) {
   if (sets[0] == nullptr) return;
   SetValue gone;
   for (const SetValue* const other : std::span(sets).subspan(1)) {
-    for (std::size_t i = 0; other != nullptr && i < other->size(); ++i) {
-      const HashedKey member(other->members().at(i).first);
-      if (sets[0]->contains(member)) gone.add(member);
+    if (other == nullptr) continue;
+    const bool reads_first = work_to_look_up(sets[0]) < work_to_look_up(other);
+    const SetValue& read = *(reads_first ? sets[0] : other);
+    const SetValue& asked = *(reads_first ? other : sets[0]);
+    for (std::size_t i = 0; i < read.size(); ++i) {
+      const HashedKey member(read.members().at(i).first);
+      if (asked.contains(member)) gone.add(member);
     }
   }
   for (std::size_t i = 0; i < sets[0]->size(); ++i) {
