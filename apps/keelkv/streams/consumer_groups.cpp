@@ -13,7 +13,8 @@ bool has_gap_from(const StreamValue& stream, StreamId id) {
   return stream.length() > 0 && stream.history().max_deleted_id >= std::max(stream.front_id(), id);
 }
 
-// The number of entries ever added with ids up to `id`. Only ids at the stream's ends allow to say that.
+}  // namespace
+
 std::uint64_t added_up_to(const StreamValue& stream, StreamId id) {
   const StreamHistory& history = stream.history();
   if (history.added == 0) return 0;
@@ -22,8 +23,6 @@ std::uint64_t added_up_to(const StreamValue& stream, StreamId id) {
   if (id > stream.front_id() || has_gap_from(stream, id)) return GroupProgress::unknown;
   return history.added - stream.length() + (id == stream.front_id() ? 1 : 0);
 }
-
-}  // namespace
 
 const StreamGroup* find_group(const KvStore::Entry* key, std::string_view group) {
   const StreamValue* const stream = value_of<StreamValue>(key);

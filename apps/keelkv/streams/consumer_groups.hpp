@@ -29,6 +29,9 @@ void mark_seen(StreamValue& stream, std::string_view group, std::string_view con
 // Records that an entry has become pending for the consumer.
 void mark_active(StreamValue& stream, std::string_view group, std::string_view consumer, std::int64_t now);
 
+// The number of entries ever added with ids up to `id`. Only ids at the stream's ends allow to say that; for others it
+// is GroupProgress::unknown.
+[[nodiscard]] std::uint64_t added_up_to(const StreamValue& stream, StreamId id);
 // A group's progress after it has read its next entry, which has this id.
 [[nodiscard]] GroupProgress advanced(const StreamValue& stream, const GroupProgress& progress, StreamId id);
 // The number of entries that the group has yet to read, by the counters. None if deletions have made that unknown.

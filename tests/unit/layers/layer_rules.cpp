@@ -61,6 +61,7 @@ const std::map<std::string, LayerNames> built_on = {
     {"keelkv/commands", {"keelkv/resp", "machine"}},
     {"keelkv/scripts", {"keelkv/commands"}},
     {"keelkv/streams", {"keelkv/commands"}},
+    {"keelkv/dump", {"keelkv/streams"}},
     {"keelkv/config", {"keelkv/data", "common", "transport"}},
     {"keelkv/local", {"keelkv/config", "keelkv/commands", "node"}},
     {"keelkv/blocking", {"keelkv/local", "keelkv/streams"}},
