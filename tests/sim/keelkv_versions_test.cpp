@@ -13,6 +13,15 @@ TEST(KeelkvVersions, AMemberWithoutLuaKeepsOnlyScriptsFromTheCluster) {
     EXPECT_THAT(client(command), testing::HasSubstr("version 3")) << command;
 }
 
+TEST(KeelkvVersions, RestoreWaitsForAllMembersAndDumpDoesNot) {
+  VirtualKeelkv cluster(1, 2, 5s, 3);
+  auto client = cluster.connect(0);
+  EXPECT_EQ(client("SET a value"), "+OK");
+  EXPECT_THAT(client("DUMP a"), testing::HasSubstr("value"));
+  for (const std::string_view command : {"RESTORE b 0 x", "MULTI\r\nDUMP a\r\nEXEC"})
+    EXPECT_THAT(client(command), testing::HasSubstr("version 4")) << command;
+}
+
 TEST(KeelkvVersions, APipelineThatArrivesBeforeTheVersionHasRisenWaits) {
   VirtualKeelkv cluster(1, VirtualKeelkv::nodes, {});
   auto plain = cluster.connect(0);

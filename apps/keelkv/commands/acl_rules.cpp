@@ -35,7 +35,8 @@ constexpr std::string_view fast_commands =
 constexpr std::string_view harmless_server_commands =
     "acl|cat acl|genpass acl|help acl|whoami config|help info keel|applied keel|help keel|status pubsub|help time";
 constexpr std::string_view other_admin_commands = "client|kill client|list client|no-evict client|unblock";
-constexpr std::string_view other_dangerous_commands = "cluster|getkeysinslot flushall flushdb info keys sort sort_ro";
+constexpr std::string_view other_dangerous_commands =
+    "cluster|getkeysinslot flushall flushdb info keys restore restore-asking sort sort_ro";
 constexpr std::string_view other_connection_commands = "asking keel|read readonly readwrite";
 
 constexpr std::string_view shows_no_value =
@@ -51,11 +52,11 @@ constexpr std::string_view only_in_redis =
     "client|unpause cluster|addslots cluster|addslotsrange cluster|bumpepoch cluster|count-failure-reports "
     "cluster|delslots cluster|delslotsrange cluster|failover cluster|flushslots cluster|forget cluster|links "
     "cluster|meet cluster|replicas cluster|replicate cluster|reset cluster|saveconfig cluster|set-config-epoch "
-    "cluster|setslot cluster|slaves command|getkeysandflags config|rewrite debug dump "
+    "cluster|setslot cluster|slaves command|getkeysandflags config|rewrite debug "
     "failover fcall fcall_ro function geoadd geodist geohash geopos georadius georadius_ro georadiusbymember "
     "georadiusbymember_ro geosearch geosearchstore latency lolwut memory migrate module monitor move pfadd "
-    "pfcount pfdebug pfmerge pfselftest psync replconf replicaof restore "
-    "restore-asking shutdown slaveof slowlog swapdb sync waitaof";
+    "pfcount pfdebug pfmerge pfselftest psync replconf replicaof "
+    "shutdown slaveof slowlog swapdb sync waitaof";
 
 bool is_listed(std::string_view name, std::string_view list) {
   if (name.empty() || name.contains(' ')) return false;

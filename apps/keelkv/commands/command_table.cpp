@@ -111,6 +111,7 @@ CommandTable::CommandTable() {
     add(commands);
   add(script_commands());
   add(sentinel_commands());
+  add(dump_commands());
   std::ranges::sort(ordered_, {}, &CommandSpec::name);
 }
 

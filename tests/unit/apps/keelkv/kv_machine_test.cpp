@@ -207,13 +207,13 @@ TEST(KvMachine, AnEntryThatItCouldNotApplyNeedsALaterVersion) {
     encode_command(words, entry);
     return machine.version_needed_for(std::as_bytes(std::span(entry)));
   };
-  EXPECT_EQ(machine.machine_version(), 3u);
+  EXPECT_EQ(machine.machine_version(), 4u);
   EXPECT_EQ(needed({"set", "k", "v"}), 1u);
-  EXPECT_EQ(needed({"set", "k"}), 4u);
-  EXPECT_EQ(needed({"get", "k"}), 4u);
+  EXPECT_EQ(needed({"set", "k"}), 5u);
+  EXPECT_EQ(needed({"get", "k"}), 5u);
   EXPECT_EQ(needed({"xadd", "k", "*", "f", "v"}), 2u);
   EXPECT_EQ(needed({"xgroup", "destroy", "k", "g"}), 2u);
-  EXPECT_EQ(machine.version_needed_for({}), 4u);
+  EXPECT_EQ(machine.version_needed_for({}), 5u);
 }
 
 // An entry from another build, or one that is not a write, must not be skipped: the state machine fails.
