@@ -187,7 +187,7 @@ std::optional<Error> Versions::check_version(std::uint32_t needed) {
 }
 
 bool Versions::waits_for_command() const {
-  return stack.has_late_version && raft.configurations().current()->format_level < format_with_histories;
+  return stack.has_late_version && raft.configurations().current()->format_level < format_with_schemas;
 }
 
 std::optional<Error> Versions::check_recipes() const {
