@@ -56,7 +56,8 @@ std::string words_of(const DecodedEntry& decoded) {
       text += printable(word);
     }
   }
-  return decoded.kind() == DecodedEntry::Kind::transaction ? fmt::format("MULTI; {}; EXEC", text) : text;
+  if (decoded.kind() == DecodedEntry::Kind::transaction) text = fmt::format("MULTI; {}; EXEC", text);
+  return decoded.database() == 0 ? text : fmt::format("SELECT {}; {}", decoded.database(), text);
 }
 
 std::string payload_text(const Entry& entry) {
@@ -170,6 +171,7 @@ std::string entry_json(const Entry& entry) {
   commands.reserve(decoded.size());
   for (std::size_t i = 0; i < decoded.size(); ++i)
     commands.push_back(decoded.command(i));
+  if (decoded.database() != 0) json.add("database", decoded.database());
   return json.add("commands", commands).text();
 }
 

@@ -9,13 +9,15 @@
 
 namespace {
 
-keel::Result<keel::Replies> apply(keelkv::KvMachine& machine, keel::ByteView bytes, keel::Context context) {
+keel::Result<keel::Replies> apply(keelkv::KvMachine& machine, keel::ByteView bytes, std::uint32_t version,
+                                  keel::Context context) {
   keel::Command command{.index = keel::Index(1),
                         .term = keel::Term(1),
                         .kind = keel::EntryKind::command,
                         .bytes = bytes,
                         .envelope = {},
                         .context = std::move(context)};
+  command.version = version;
   keel::Result<keel::Replies> replies;
   machine.apply({&command, 1}, keel::Index(1),
                 [&](keel::Result<keel::Replies> result) { replies = std::move(result); });
@@ -29,13 +31,13 @@ std::string encoded_again(const keelkv::DecodedEntry& entry) {
     keelkv::append_queued(entry.command(i), commands);
   switch (entry.kind()) {
     case keelkv::DecodedEntry::Kind::command:
-      keelkv::encode_command(entry.command(0), bytes, entry.max_memory());
+      keelkv::encode_command(entry.command(0), bytes, entry.max_memory(), entry.database());
       break;
     case keelkv::DecodedEntry::Kind::transaction:
-      keelkv::encode_transaction(entry.watched(), entry.size(), commands, bytes, entry.max_memory());
+      keelkv::encode_transaction(entry.watched(), entry.size(), commands, bytes, entry.max_memory(), entry.database());
       break;
     case keelkv::DecodedEntry::Kind::pipeline:
-      keelkv::encode_command(entry.command(0), bytes, entry.max_memory());
+      keelkv::encode_command(entry.command(0), bytes, entry.max_memory(), entry.database());
       for (std::size_t i = 1; i < entry.size(); ++i)
         keelkv::append_queued(entry.command(i), bytes);
       keelkv::mark_as_pipeline(bytes);
@@ -60,8 +62,9 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   const auto target = std::make_shared<keelkv::ReplyTarget>(keelkv::RespVersion::resp3, 1u << 16, all);
   keelkv::KvMachine waited_for;
   keelkv::KvMachine alone;
-  const auto replies = apply(waited_for, bytes, target);
-  const auto nothing = apply(alone, bytes, nullptr);
+  const std::uint32_t version = size % 4 == 0 ? 1 : alone.machine_version();  // old logs have rules of their own
+  const auto replies = apply(waited_for, bytes, version, target);
+  const auto nothing = apply(alone, bytes, version, nullptr);
   if (replies.has_value() != nothing.has_value()) std::abort();
   if (replies && (!decoded || replies->size() != 1 || nothing->size() != 1 || !nothing->front().empty())) std::abort();
   const std::size_t trailer = entry.kind() == keelkv::DecodedEntry::Kind::pipeline ? 1 : 0;

@@ -82,6 +82,28 @@ TEST_F(KeelkvUpgrade, KeepsTheWayBackOpenUntilAClientUsesANewCommand) {
   EXPECT_THAT(follower->call({"INFO"}).value().text, testing::Not(testing::HasSubstr("state_version:1\r")));
 }
 
+// Release 0.4 has version 3, and only database 0.
+TEST_F(KeelkvUpgrade, KeepsTheWayBackOpenUntilAClientUsesAnotherDatabase) {
+  unpack_golden("0.4.0", "keelkv", file(""));
+  ASSERT_NO_FATAL_FAILURE(start_and_expect_answers());
+  const std::size_t node = (cluster_.await_leader().value() + 1) % 3;
+  const auto follower = cluster_.client(node);
+  ASSERT_TRUE(keelctl_says({"verify", "--admin", admin(0)}, 0, ""));  // so all members have reported
+  EXPECT_EQ(follower->call({"SET", "new", "zero"}).value().text, "OK");
+  EXPECT_EQ(follower->call({"SELECT", "1"}).value().text, "OK");
+  EXPECT_THAT(follower->call({"INFO"}).value().text, testing::HasSubstr("state_version:3\r"));
+  EXPECT_EQ(follower->call({"SET", "new", "one"}).value().text, "OK");
+  EXPECT_EQ(follower->call({"SAVE"}).value().text, "OK");
+
+  cluster_.kill(node);
+  ASSERT_TRUE(start(node));
+  ASSERT_TRUE(cluster_.await_same_state());
+  const auto again = cluster_.client(node);
+  EXPECT_EQ(again->call({"GET", "new"}).value().text, "zero");
+  EXPECT_EQ(again->call({"SELECT", "1"}).value().text, "OK");
+  EXPECT_EQ(again->call({"GET", "new"}).value().text, "one");
+}
+
 // The parameter is the folder and the archive.
 class KeelkvScriptsData : public KeelkvUpgrade,
                           public testing::WithParamInterface<std::pair<std::string, std::string>> {};

@@ -34,6 +34,7 @@ class SimKvMachine final : public StateMachine, public Digestible {
   void apply(std::span<Command> commands, Index up_to, Completion<Replies> done) override {
     Replies replies;
     for (Command& command : commands) {
+      command.version = machine_.machine_version();
       command.context = nullptr;
       apply_one(alone_, command);
       command.context = target_;
@@ -78,19 +79,39 @@ inline MachineFactory keelkv_machines(std::shared_ptr<HashBook> book = std::make
   return [book = std::move(book)](NodeId) { return std::make_unique<SimKvMachine>(book); };
 }
 
-inline std::string entry_of(std::vector<std::string> words, std::uint64_t max_memory = 0) {
+inline std::string entry_of(std::vector<std::string> words, std::uint64_t max_memory = 0, DatabaseNumber database = 0) {
   std::string entry;
-  encode_command(std::vector<std::string_view>(words.begin(), words.end()), entry, max_memory);
+  encode_command(std::vector<std::string_view>(words.begin(), words.end()), entry, max_memory, database);
   return entry;
 }
 inline std::string transaction_of(const std::vector<std::vector<std::string>>& commands,
-                                  const std::vector<WatchedKey>& watched) {
+                                  const std::vector<WatchedKey>& watched, DatabaseNumber database = 0) {
   std::string queued;
   for (const auto& words : commands)
     append_queued(std::vector<std::string_view>(words.begin(), words.end()), queued);
   std::string entry;
-  encode_transaction(watched, commands.size(), queued, entry);
+  encode_transaction(watched, commands.size(), queued, entry, 0, database);
   return entry;
+}
+
+// Mostly 0, so that commands still meet each other's keys.
+inline DatabaseNumber some_database(Random& random) {
+  if (random.chance(0.8)) return 0;
+  return random.chance(0.5) ? 1 : database_count - 1;
+}
+
+// A random write that crosses databases, or empties one.
+inline std::vector<std::string> some_database_write(Random& random) {
+  const std::string type(1, "shlmzx"[random.below(6)]);
+  const std::string key = type + std::to_string(random.below(6));
+  if (random.chance(0.02)) return {"flushdb"};
+  const std::string database = std::to_string(random.chance(0.5) ? 1 : some_database(random));
+  if (random.chance(0.5)) return {"move", key, database};
+  return {"copy", key, key, "db", database, "replace"};
+}
+
+inline std::vector<std::string> some_select(Random& random) {
+  return {"select", std::to_string(random.chance(0.05) ? database_count : some_database(random))};
 }
 
 // A random write to a stream or its consumer groups.
@@ -115,6 +136,7 @@ inline std::vector<std::string> some_stream_write(Random& random) {
 // A random write to one of a few keys, which may have another type.
 inline std::vector<std::string> some_write(Random& random) {
   if (random.chance(0.15)) return some_stream_write(random);
+  if (random.chance(0.05)) return some_database_write(random);
   const auto number = [&](std::uint64_t below) { return std::to_string(random.below(below)); };
   // One draw per statement: compilers evaluate the operands of + in different orders.
   const auto key = [&](const char* type) {
@@ -192,7 +214,7 @@ inline std::vector<std::string> some_script(Random& random) {
   std::vector<std::string> eval = {"eval", script, "0"};
   if (random.chance(0.5)) eval = {"evalsha", std::string(sha1_of(script).text()), "0"};
   for (std::uint64_t i = random.below(5); i > 0; --i)
-    add_call(eval, some_write(random));
+    add_call(eval, random.chance(0.1) ? some_select(random) : some_write(random));
   return eval;
 }
 
@@ -212,16 +234,19 @@ inline std::string some_entry(Random& random) {
     return time;
   }
   const std::uint64_t max_memory = random.chance(0.3) ? random.between(1, 100'000) : 0;
-  if (random.chance(0.1)) return with_some_terms(entry_of(some_script(random), 3 * max_memory), random);
-  if (!random.chance(0.2)) return entry_of(some_write(random), max_memory);
+  const DatabaseNumber database = some_database(random);
+  if (random.chance(0.1)) return with_some_terms(entry_of(some_script(random), 3 * max_memory, database), random);
+  if (!random.chance(0.2)) return entry_of(some_write(random), max_memory, database);
   std::vector<std::vector<std::string>> commands;
   for (std::uint64_t i = random.below(5); i > 0; --i)
     commands.push_back(random.chance(0.3) ? std::vector<std::string>{"hgetall", "h1"} : some_write(random));
+  if (random.chance(0.2)) commands.insert(commands.end(), {some_select(random), some_write(random)});
   const bool has_script = random.chance(0.2);
   if (has_script) commands.insert(commands.end(), {{"randomkey"}, some_script(random), {"incr", "n0"}});
   const Index since(random.below(2000));
-  const std::string entry =
-      transaction_of(commands, random.chance(0.5) ? std::vector<WatchedKey>{{"s1", since}} : std::vector<WatchedKey>{});
+  std::vector<WatchedKey> watched;
+  if (random.chance(0.5)) watched.push_back({"s1", since, some_database(random)});
+  const std::string entry = transaction_of(commands, watched, database);
   return has_script ? with_some_terms(entry, random) : entry;
 }
 

@@ -94,8 +94,7 @@ TEST_F(KeelkvBlocking, APopThatHasWaitedForALeaderIsFollowedAsLongAsAnyOther) {
   encode_command(std::array<std::string_view, 3>{"blpop", "q", "0"}, entry);
   KvServer& node = server(follower_);
   node.settings().command_timeout = 500ms;
-  node.settings().outage_errors = true;
-  node.attempts().submit(entry, PutBack::list_front,
+  node.attempts().submit(entry, {.put_back = PutBack::list_front},
                          std::make_shared<ReplyTarget>(RespVersion::resp2, 100, node.reply_budget()),
                          [](const Result<Applied>& result) { return result.has_value(); });
   heal();

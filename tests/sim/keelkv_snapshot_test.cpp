@@ -26,6 +26,7 @@ class LoggedMachine {
                     .bytes = std::as_bytes(std::span(entry.bytes)),
                     .envelope = {.wall_time = entry.time},
                     .context = target_};
+    command.version = machine_.machine_version();
     Reply reply;
     machine_.apply({&command, 1}, last_, [&](Result<Replies> replies) { reply = std::move(replies.value().front()); });
     target_->taken(reply.size());
@@ -140,8 +141,10 @@ void add_list_calls(Random& random, std::vector<std::string>& eval) {
 // Random writes in a script that never ends.
 std::string stopped_script(Random& random, const std::string& name) {
   std::vector<std::string> eval = {"evalsha", name, "0"};
-  for (std::uint64_t left = random.below(25); left > 0; --left)
+  for (std::uint64_t left = random.below(25); left > 0; --left) {
+    if (random.chance(0.1)) add_call(eval, some_select(random));
     add_call(eval, random.chance(0.1) ? some_large_write(random) : some_write(random));
+  }
   if (random.chance(0.1)) add_call(eval, {"setbit", "s1", std::to_string(random.below(99'999)), "1"});
   if (random.chance(0.2))
     add_call(eval, {"bitfield", "s2", "set", "i64", std::to_string(random.below(300)), "-2", "incrby", "u4", "7", "1"});

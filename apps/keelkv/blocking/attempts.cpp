@@ -5,6 +5,8 @@
 #include <utility>
 #include <vector>
 
+#include <fmt/format.h>
+
 #include "core/base/text.hpp"
 #include "keelkv/resp/command_bytes.hpp"
 
@@ -33,7 +35,7 @@ std::vector<std::string_view> values_in_reply(std::string_view reply) {
 
 // A pop can take more than fits into one entry. The entries have no memory limit, because they add only what was just
 // removed. A member that was added again meanwhile keeps its new score.
-std::list<std::string> entries_that_put_back(PutBack how, std::string_view reply) {
+std::list<std::string> entries_that_put_back(PutBack how, DatabaseNumber database, std::string_view reply) {
   const std::vector<std::string_view> values = values_in_reply(reply);
   std::vector<std::string_view> args{how == PutBack::list_front ? "lpush" : "rpush", values.front()};
   if (how == PutBack::sorted_set) args = {"zadd", values.front(), "nx"};
@@ -45,14 +47,14 @@ std::list<std::string> entries_that_put_back(PutBack how, std::string_view reply
   for (auto element = values.rbegin(); element != values.rend() - 1; element += width) {
     const std::size_t size = element[width - 1].size() + bytes_around_value;
     if (bytes > 0 && bytes + size > returned_at_once) {
-      encode_command(args, entries.emplace_back());
+      encode_command(args, entries.emplace_back(), 0, database);
       args.resize(head);
       bytes = 0;
     }
     args.insert(args.end(), element, element + width);
     bytes += size;
   }
-  encode_command(args, entries.emplace_back());
+  encode_command(args, entries.emplace_back(), 0, database);
   return entries;
 }
 
@@ -72,11 +74,12 @@ bool is_null_reply(std::string_view reply) { return reply == "_\r\n" || reply ==
 
 PopAttempts::PopAttempts(const LocalNode& node) : node_(node), drain_timer_(node.executor) {}
 
-void PopAttempts::submit(std::string_view entry, PutBack put_back, std::shared_ptr<ReplyTarget> target,
+void PopAttempts::submit(std::string_view entry, const WaitPlan& plan, std::shared_ptr<ReplyTarget> target,
                          Deliver deliver) {
   const auto flight = flights_.emplace(flights_.end(), node_.executor);
-  const bool removes = put_back != PutBack::not_needed;
-  flight->put_back = put_back;
+  const bool removes = plan.put_back != PutBack::not_needed;
+  flight->put_back = plan.put_back;
+  flight->database = plan.database;
   flight->target = removes ? unlimited_target(target->version()) : std::move(target);
   flight->deliver = std::move(deliver);
   flight->timer.at(node_.deadline() + node_.settings.outcome_wait(), [flight] {
@@ -98,17 +101,18 @@ void PopAttempts::completed(Flights::iterator flight, const Result<Applied>& res
   begin_to_put_back(flight, result->reply);
 }
 
-PopAttempts::Sent PopAttempts::follow_sending(PutBack put_back, std::string_view reply) {
-  if (!has_removed(put_back, reply)) return nullptr;
+PopAttempts::Sent PopAttempts::follow_sending(const WaitPlan& plan, std::string_view reply) {
+  if (!has_removed(plan.put_back, reply)) return nullptr;
   const auto flight = flights_.emplace(flights_.end(), node_.executor);
-  flight->put_back = put_back;
+  flight->put_back = plan.put_back;
+  flight->database = plan.database;
   return [this, flight](std::optional<std::string_view> undelivered) {
     undelivered ? begin_to_put_back(flight, *undelivered) : forget(flight);
   };
 }
 
 void PopAttempts::begin_to_put_back(Flights::iterator flight, std::string_view reply) {
-  flight->returning = entries_that_put_back(flight->put_back, reply);
+  flight->returning = entries_that_put_back(flight->put_back, flight->database, reply);
   flight->gives_up = node_.executor.now() + longest_pursuit;
   put_back(flight);
 }
@@ -137,8 +141,9 @@ void PopAttempts::put_back(Flights::iterator flight) {
 void PopAttempts::report_loss(const Flight& flight, std::string_view what) const {
   DecodedEntry entry;
   entry.decode(std::as_bytes(std::span(flight.returning.front()))).value();
-  node_.logger.warn("elements that were taken from the key {} for a client that has left {}",
-                    keel::excerpt(entry.command(0)[1]), what);
+  node_.logger.warn("elements that were taken from the key {}{} for a client that has left {}",
+                    keel::excerpt(entry.command(0)[1]),
+                    flight.database == 0 ? "" : fmt::format(" of database {}", flight.database), what);
 }
 
 void PopAttempts::report_losses() const {

@@ -31,11 +31,11 @@ class PopAttempts {
 
   explicit PopAttempts(const LocalNode& node);
 
-  void submit(std::string_view entry, PutBack put_back, std::shared_ptr<ReplyTarget> target, Deliver deliver);
+  void submit(std::string_view entry, const WaitPlan& plan, std::shared_ptr<ReplyTarget> target, Deliver deliver);
   // Follows a reply that is being sent. Call the result once: with none when all of the reply was sent, or else with the
   // whole reply, whose elements are then put back. The result is empty if nothing would have to be put back.
   using Sent = std::move_only_function<void(std::optional<std::string_view> undelivered)>;
-  [[nodiscard]] Sent follow_sending(PutBack put_back, std::string_view reply);
+  [[nodiscard]] Sent follow_sending(const WaitPlan& plan, std::string_view reply);
   // Calls `done` once, in a later task: when nothing is in flight or being sent, or after `longest`.
   void drain(Duration longest, std::function<void()> done);
   // Call it once when the node stops. Logs the elements that are not back yet.
@@ -48,6 +48,7 @@ class PopAttempts {
     explicit Flight(Executor& executor) : timer(executor) {}
 
     PutBack put_back = PutBack::not_needed;
+    DatabaseNumber database = 0;
     std::shared_ptr<ReplyTarget> target;
     Deliver deliver;                   // empty once it was called
     std::list<std::string> returning;  // the entries that have yet to put elements back

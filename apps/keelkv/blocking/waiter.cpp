@@ -21,7 +21,7 @@ Waiter::Waiter(WaitingRoom& room, const CommandSpec& command, Args args, WaitPla
   for (const std::string_view arg : args)
     memory_ += sizeof(std::string) + sizeof(std::string_view) + arg.size();
   for (const std::string_view key : args.subspan(plan_.first_key, plan_.keys)) {
-    places_.push_back(room_.join(key, plan_.line));
+    places_.push_back(room_.join(plan_.database, key, plan_.line));
     memory_ += memory_of_place + key.size() + plan_.line.size();
   }
   if (plan_.timeout.count() > 0 && plan_.timeout < longest_timeout) ends_ = room_.executor().now() + plan_.timeout;
@@ -61,6 +61,7 @@ Waiter::Step Waiter::next() {
 }
 
 Finding Waiter::look(std::size_t place, std::size_t ahead) const {
+  const KvStore::Selection selection(room_.store(), plan_.database);
   KvView view(room_.store(), room_.store().now(), 0);
   return command_.blocking->look(view, args_, plan_, plan_.first_key + place, ahead);
 }
@@ -133,6 +134,7 @@ void Waiter::end(std::string error, std::move_only_function<void(bool)> told) {
 
 void Waiter::confirmed() {
   if (!confirmed_at_ && command_.blocking->pin != nullptr) {
+    const KvStore::Selection selection(room_.store(), plan_.database);
     KvView view(room_.store(), room_.store().now(), 0);
     command_.blocking->pin(view, plan_, words_);
     args_.assign(words_.begin(), words_.end());

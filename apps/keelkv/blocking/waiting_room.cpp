@@ -8,9 +8,9 @@
 namespace keelkv {
 
 // The store is observed only while somebody waits, so that other writes cost nothing more.
-WaitingRoom::Place WaitingRoom::join(std::string_view key, std::string_view line) {
+WaitingRoom::Place WaitingRoom::join(DatabaseNumber database, std::string_view key, std::string_view line) {
   if (lines_.empty()) machine_.observe_keys(this);
-  const auto place = lines_.try_emplace({hash_bytes(key), std::string(key), std::string(line)}).first;
+  const auto place = lines_.try_emplace({hash_bytes(key), std::string(key), std::string(line), database}).first;
   ++place->second.members;
   return place;
 }

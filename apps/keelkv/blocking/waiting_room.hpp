@@ -27,6 +27,7 @@ class WaitingRoom final : private KeyObserver {
     std::uint64_t key_hash = 0;
     std::string key = {};
     std::string line = {};
+    DatabaseNumber database = 0;
     std::strong_ordering operator<=>(const LineName&) const = default;
   };
   struct Sleeper {
@@ -50,7 +51,7 @@ class WaitingRoom final : private KeyObserver {
 
   // For waiters. Tickets ascend.
   [[nodiscard]] std::uint64_t take_ticket() { return ++last_ticket_; }
-  [[nodiscard]] Place join(std::string_view key, std::string_view line);
+  [[nodiscard]] Place join(DatabaseNumber database, std::string_view key, std::string_view line);
   void leave(Place place);
   // The line's sleepers may find something now.
   void mark_changed(Place place);

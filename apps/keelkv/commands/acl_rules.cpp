@@ -30,7 +30,7 @@ constexpr std::string_view fast_commands =
     "ping pttl quit readonly readwrite renamenx reset rpop rpush rpushx sadd scard select setnx sismember smismember "
     "smove spop srem strlen time touch ttl type unlink unwatch watch zadd zcard zcount zincrby zlexcount zmscore role "
     "zpopmax zpopmin zrank zrem zrevrank zscore xack xadd xautoclaim xclaim xdel xlen xsetid bzpopmax bzpopmin publish "
-    "spublish bitfield_ro";
+    "spublish bitfield_ro move";
 // A server command is for administrators unless it is listed here, so a new command cannot be open to all by mistake.
 constexpr std::string_view harmless_server_commands =
     "acl|cat acl|genpass acl|help acl|whoami config|help info keel|applied keel|help keel|status pubsub|help time";
@@ -44,7 +44,7 @@ constexpr std::string_view shows_no_value =
     "strlen touch type watch xlen zcard";
 constexpr std::string_view reads_what_it_writes =
     "decr decrby getdel getex getset hincrby hincrbyfloat incr incrby incrbyfloat lmove lpop rename renamenx rpop "
-    "rpoplpush setbit smove spop zincrby zpopmax zpopmin blmove brpoplpush bitfield";
+    "rpoplpush setbit smove spop zincrby zpopmax zpopmin blmove brpoplpush bitfield move";
 constexpr std::string_view takes_from_any_key = "blmpop blpop brpop bzmpop bzpopmax bzpopmin lmpop zmpop";
 
 constexpr std::string_view only_in_redis =
@@ -54,7 +54,7 @@ constexpr std::string_view only_in_redis =
     "cluster|meet cluster|replicas cluster|replicate cluster|reset cluster|saveconfig cluster|set-config-epoch "
     "cluster|setslot cluster|slaves command|getkeysandflags config|rewrite debug "
     "failover fcall fcall_ro function geoadd geodist geohash geopos georadius georadius_ro georadiusbymember "
-    "georadiusbymember_ro geosearch geosearchstore latency lolwut memory migrate module monitor move pfadd "
+    "georadiusbymember_ro geosearch geosearchstore latency lolwut memory migrate module monitor pfadd "
     "pfcount pfdebug pfmerge pfselftest psync replconf replicaof "
     "shutdown slaveof slowlog swapdb sync waitaof";
 

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "keelkv/commands/command.hpp"
+#include "keelkv/data/database_number.hpp"
 
 namespace keelkv {
 
@@ -27,6 +28,7 @@ struct WaitPlan {
   // Writes with the same key and line compete for the same elements, and are served in the order of their arrival.
   std::string line = {};
   PutBack put_back = PutBack::not_needed;
+  DatabaseNumber database = 0;  // of the keys; set by the connection
 };
 
 enum class Finding : std::uint8_t {

@@ -115,8 +115,10 @@ struct CommandSpec {
   [[nodiscard]] bool is_unwatch() const { return handler == CommandHandler(TransactionStep::unwatch); }
   // In a transaction or script, TIME is answered from the log.
   [[nodiscard]] bool is_time() const { return name == "time"; }
+  // In a transaction or script, SELECT is executed by `select_database`.
+  [[nodiscard]] bool is_select() const { return name == "select"; }
   [[nodiscard]] bool fits_transaction() const {
-    return is_write() || is_read() || is_plain() || is_unwatch() || is_time();
+    return is_write() || is_read() || is_plain() || is_unwatch() || is_time() || is_select();
   }
 };
 
@@ -148,8 +150,6 @@ inline constexpr std::string_view too_long = "ERR string exceeds maximum allowed
 // every node forever: a setting would let replicas diverge.
 inline constexpr std::size_t max_value_bytes = 8u << 20;
 
-// Whether `number` is the number of the only database; if not, replies with the error.
-[[nodiscard]] bool is_our_database(std::string_view number, RespWriter& reply);
 // Appends the reply of TIME. Its microseconds count the `earlier` events of the same millisecond, because libraries make
 // ids from the reply, and expect them to ascend.
 void reply_time(std::int64_t milliseconds, std::uint64_t earlier, RespWriter& reply);

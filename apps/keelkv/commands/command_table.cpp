@@ -51,19 +51,6 @@ std::string upper(std::string_view name) {
 
 }  // namespace
 
-bool is_our_database(std::string_view number, RespWriter& reply) {
-  const auto parsed = parse_integer(number);
-  if (parsed == 0) return true;
-  if (!parsed) {
-    reply.error(errors::not_an_integer);
-  } else if (*parsed != static_cast<std::int32_t>(*parsed)) {
-    reply.error("ERR value is out of range, value must between -2147483648 and 2147483647");
-  } else {
-    reply.error("ERR DB index is out of range");
-  }
-  return false;
-}
-
 void reply_time(std::int64_t milliseconds, std::uint64_t earlier, RespWriter& reply) {
   reply.array(2);
   reply.bulk(std::to_string(milliseconds / 1000));

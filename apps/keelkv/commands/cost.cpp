@@ -226,7 +226,9 @@ void TransactionSteps::note_write(const CommandSpec& command, Args args) {
 
 std::uint64_t steps_to_record(const CommandSpec& command, Args args, const KvStore& store) {
   constexpr std::uint64_t for_a_change = 40;
-  const std::uint64_t changes = command.name.starts_with("flush") ? store.keys().size() : 1;
+  std::uint64_t changes = 1;
+  if (command.name.starts_with("flush"))
+    changes = command.name == "flushall" ? store.total_keys() : store.keys().size();
   return changes * for_a_change + copied_bytes(command, args, store) / bytes_in_a_step;
 }
 

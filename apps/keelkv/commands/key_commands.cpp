@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include "keelkv/commands/command_table.hpp"
+#include "keelkv/commands/databases.hpp"
 #include "keelkv/commands/typed_values.hpp"
 #include "keelkv/data/expiry.hpp"
 #include "keelkv/data/kv_value.hpp"
@@ -52,24 +53,47 @@ void renamenx(KvStore& store, Args args, RespWriter& reply) {
   reply.integer(1);
 }
 
-// COPY from to [DB 0] [REPLACE]
+constexpr std::string_view same_object_error = "ERR source and destination objects are the same";
+
+// COPY from to [DB number] [REPLACE]
 void copy(KvStore& store, Args args, RespWriter& reply) {
   bool replaces = false;
+  DatabaseNumber database = store.selected();
   for (std::size_t i = 3; i < args.size(); ++i) {
     if (equal_ignoring_case(args[i], "replace")) {
       replaces = true;
     } else if (equal_ignoring_case(args[i], "db") && i + 1 < args.size()) {
-      if (!is_our_database(args[++i], reply)) return;
+      const auto number = parse_database(args[++i], store.databases());
+      if (!number) return reply.error(number.error());
+      database = *number;
     } else {
       return reply.error(errors::syntax);
     }
   }
-  if (args[1] == args[2]) return reply.error("ERR source and destination objects are the same");
+  if (args[1] == args[2] && database == store.selected()) return reply.error(same_object_error);
   const auto* const from = store.find(args[1]);
   if (from == nullptr) return reply.integer(0);
+  const KvStore::Selection selection(store, database);
   const HashedKey to(args[2]);
   if (store.find(to) != nullptr && !replaces) return reply.integer(0);
   store.put(to, copy_of(from->second.value.value), from->second.value.expiry);
+  reply.integer(1);
+}
+
+bool is_in_database(KvStore& store, DatabaseNumber database, const HashedKey& key) {
+  const KvStore::Selection selection(store, database);
+  return store.find(key) != nullptr;
+}
+
+// MOVE key database
+void move_key(KvStore& store, Args args, RespWriter& reply) {
+  const auto database = parse_database(args[2]);
+  if (!database) return reply.error(database.error());
+  if (*database == store.selected()) return reply.error(same_object_error);
+  const HashedKey key(args[1]);
+  auto* const from = store.find(key);
+  if (from == nullptr || is_in_database(store, *database, key)) return reply.integer(0);
+  store.move(*from, *database, key);
   reply.integer(1);
 }
 
@@ -87,12 +111,13 @@ void randomkey(KvView& view, Args, RespWriter& reply) {
 }
 
 // SYNC and ASYNC are accepted and make no difference: the keys are removed when the command is applied.
+template <bool all_databases>
 void flush(KvStore& store, Args args, RespWriter& reply) {
   const bool known =
       args.size() == 1 ||
       (args.size() == 2 && (equal_ignoring_case(args[1], "sync") || equal_ignoring_case(args[1], "async")));
   if (!known) return reply.error(errors::syntax);
-  store.clear();
+  all_databases ? store.clear() : store.clear_selected();
   reply.ok();
 }
 
@@ -126,12 +151,21 @@ const CommandSpec object_subcommands[] = {
 };
 
 const CommandSpec key_table[] = {
-    {"copy", -3, copy, {1, 2, 1}, "generic", "Copies a key: COPY from to [DB 0] [REPLACE].", Cost::copies},
+    {"copy", -3, copy, {1, 2, 1}, "generic", "Copies a key: COPY from to [DB n] [REPLACE].", Cost::copies},
     {"dbsize", 1, dbsize, {}, "server", "Returns the number of keys."},
     {"del", -2, del, all_keys, "generic", "Deletes keys; returns how many were deleted.", Cost::frees},
     {"exists", -2, exists, all_keys, "generic", "Returns how many of the keys exist."},
-    {"flushall", -1, flush, {}, "server", "Removes all keys.", Cost::frees},
-    {"flushdb", -1, flush, {}, "server", "Removes all keys; there is only one database.", Cost::frees},
+    {"flushall", -1, flush<true>, {}, "server", "Removes the keys of all databases.", Cost::frees},
+    {"flushdb", -1, flush<false>, {}, "server", "Removes the keys of the database.", Cost::frees},
+    {"move",
+     3,
+     move_key,
+     one_key,
+     "generic",
+     "Moves a key to another database, unless it exists there.",
+     Cost::stores_nothing,
+     {},
+     first_version_with_databases},
     {"object",
      -2,
      SessionHandler{nullptr},

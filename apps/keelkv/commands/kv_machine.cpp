@@ -9,6 +9,7 @@
 
 #include "keelkv/commands/command_table.hpp"
 #include "keelkv/commands/cost.hpp"
+#include "keelkv/commands/databases.hpp"
 #include "keelkv/data/kv_store.hpp"
 #include "keelkv/data/undo_log.hpp"
 #include "keelkv/resp/command_bytes.hpp"
@@ -97,18 +98,19 @@ std::uint32_t KvMachine::machine_version() const {
 
 std::uint32_t KvMachine::version_needed_for(ByteView command) const {
   if (!submitted_.decode(command)) return machine_version() + 1;
-  std::uint32_t needed = 1;
+  std::uint32_t needed = submitted_.names_database() ? first_version_with_databases : 1;
   for (std::size_t i = 0; i < submitted_.size(); ++i) {
     const CommandSpec* const spec = applicable(submitted_, i);
-    needed = std::max(needed, spec == nullptr ? machine_version() + 1 : spec->since);
+    needed = std::max(needed, spec == nullptr ? machine_version() + 1 : version_for(*spec, submitted_.command(i)));
   }
   return needed;
 }
 
 // Frees the keys that FLUSHALL or a restore has cleared, in steps if there is an executor.
 void KvMachine::free_cleared_keys() {
-  auto cleared = store_.take_cleared_keys();
-  if (cleared != nullptr && executor_ != nullptr) free_in_steps(std::move(cleared), *executor_);
+  for (auto& cleared : store_.take_cleared_keys()) {
+    if (executor_ != nullptr) free_in_steps(std::move(cleared), *executor_);
+  }
 }
 
 // Decodes a few commands at a time, so that the keys they need are prefetched before they are looked up.
@@ -125,6 +127,7 @@ void KvMachine::decode(std::span<const Command> commands) {
     hashes[hashed++] = table_hash(args[likely_key]);
     if (entry.script_terms()) store_.prefetch_removal(args[likely_key]);
   }
+  const KvStore::Selection likely(store_, decoded_.front().entry.database());
   store_.prefetch(std::span(hashes).first(hashed));
 }
 
@@ -162,6 +165,7 @@ Result<void> KvMachine::apply_one(const Command& command, const Decoded& decoded
   if (auto resolved = resolve(command.index, entry); !resolved) return resolved;
   store_.use_rules_of_0_1(has_rules_of_0_1(command.envelope));
   store_.use_version(command.version);
+  const KvStore::Selection selection(store_, entry.database());
   if (entry.kind() == DecodedEntry::Kind::pipeline) return apply_pipeline(command, entry, reply);
   store_.begin(command.index, command.time().time_since_epoch().count());
   return run_for_client(command, reply, [&](RespWriter& writer) { run(command, entry, writer); });
@@ -290,6 +294,7 @@ void KvMachine::count_script_work(std::uint64_t steps) {
 // False if the transaction is not executed, and has its reply.
 bool KvMachine::begin_transaction(const DecodedEntry& entry, RespWriter& reply) {
   for (const WatchedKey& watched : entry.watched()) {
+    const KvStore::Selection selection(store_, watched.database);
     if (store_.changed_since(watched.key, watched.unchanged_since)) return reply.null_array(), false;
   }
   const auto wrong = store_.uses_rules_of_0_1() ? "" : transaction_limit_error(entry);
@@ -339,10 +344,13 @@ std::string_view KvMachine::transaction_limit_error(const DecodedEntry& entry) {
   std::uint64_t steps = 0;
   std::uint64_t growth = 0;
   TransactionSteps predicted(specs_);
+  const KvStore::Selection selection(store_, entry.database());
   for (std::size_t i = 0; i < specs_.size(); ++i) {
     if (steps > max_transaction_steps) return transaction_too_much_work;
     steps += predicted.of_next(*specs_[i], entry.command(i), store_);
     if (specs_[i]->is_write()) growth += growth_of(*specs_[i], entry.command(i), store_);
+    if (specs_[i]->is_select())
+      store_.select(parse_database(entry.command(i)[1], store_.databases()).value_or(store_.selected()));
   }
   while (!fits_memory(growth, store_, entry.max_memory())) {
     if (!store_.remove_more_expired()) return transaction_out_of_memory;
@@ -355,6 +363,7 @@ void KvMachine::run_in_transaction(const CommandSpec& spec, Args args, ScriptCon
                                    RespWriter& reply) {
   if (const auto* script = std::get_if<ScriptHandler>(&spec.handler)) return (*script)(context, args, reply);
   if (spec.is_write()) return write(spec, args, context.max_memory, reply);
+  if (spec.is_select()) return (void)select_database(store_, args, reply);
   if (reply.overflowed()) return;
   if (spec.is_unwatch()) return reply.ok();
   if (spec.is_time()) return reply_time(store_.now(), store_.entries_at_this_time(), reply);

@@ -1,5 +1,6 @@
 // How KvMachine saves and restores snapshots.
 #include <algorithm>
+#include <list>
 #include <utility>
 
 #include <fmt/format.h>
@@ -18,20 +19,50 @@ namespace {
 constexpr std::size_t piece_bytes = 1u << 18;   // read at once
 constexpr std::size_t loaded_bytes = 1u << 14;  // loaded between two checks of the clock
 
-class KvSnapshot final : public SnapshotSource {
+// The records of the selected database, as it is when this object is made.
+class DatabaseReader {
  public:
-  KvSnapshot(const KvStore& store, std::string begin, Executor* executor)
-      : executor_(executor),
-        keys_(read_keys(store.keys(), cleared_->keys)),
-        count_(store.keys().size()),
-        ready_(std::move(begin)) {}
-  ~KvSnapshot() override {
+  // `executor` may be null.
+  DatabaseReader(const KvStore& store, Executor* executor)
+      : executor_(executor), keys_(read_keys(store.keys(), cleared_->keys)) {
+    if (store.selected() == 0) return;
+    const snapshot_format::Record record(head_);
+    append_number(head_, static_cast<std::uint64_t>(snapshot_format::Kind::database));
+    append_number(head_, store.selected());
+    append_number(head_, store.cleared().value());
+  }
+  ~DatabaseReader() {
     keys_.reset();
     if (executor_ != nullptr && !cleared_->keys.empty()) free_in_steps(std::move(cleared_), *executor_);
   }
+  DatabaseReader(const DatabaseReader&) = delete;
+  DatabaseReader& operator=(const DatabaseReader&) = delete;
+
+  // Appends some records. False after the last.
+  bool next(std::string& out) {
+    if (!head_.empty()) out += std::exchange(head_, {});
+    return keys_->next(out);
+  }
+
+ private:
+  Executor* executor_;
+  std::unique_ptr<ClearedKeys> cleared_ = std::make_unique<ClearedKeys>();  // the keys, if they were cleared meanwhile
+  std::unique_ptr<RowReader> keys_;
+  std::string head_;
+};
+
+class KvSnapshot final : public SnapshotSource {
+ public:
+  KvSnapshot(const KvStore& store, std::string begin, Executor* executor)
+      : count_(store.total_keys()), ready_(std::move(begin)) {
+    for (DatabaseNumber number = 0; number < database_count; ++number) {
+      const KvStore::Selection selection(store, number);
+      if (number == 0 || !store.keys().empty() || store.cleared() != Index()) databases_.emplace_back(store, executor);
+    }
+  }
 
   void read(std::size_t max_bytes, Completion<std::vector<std::byte>> done) override {
-    while (keys_ != nullptr && ready_.size() - given_ < max_bytes)
+    while (!databases_.empty() && ready_.size() - given_ < max_bytes)
       write_more();
     const auto bytes =
         std::as_bytes(std::span(ready_)).subspan(given_).first(std::min(max_bytes, ready_.size() - given_));
@@ -46,17 +77,15 @@ class KvSnapshot final : public SnapshotSource {
 
  private:
   void write_more() {
-    if (keys_->next(ready_)) return;
-    keys_.reset();
+    if (databases_.front().next(ready_)) return;
+    databases_.pop_front();
+    if (!databases_.empty()) return;
     const snapshot_format::Record record(ready_);
     append_number(ready_, static_cast<std::uint64_t>(snapshot_format::Kind::end));
     append_number(ready_, count_);
   }
 
-  Executor* executor_;  // may be null
-  std::unique_ptr<ClearedKeys> cleared_ =
-      std::make_unique<ClearedKeys>();  // the store's keys, if it was cleared meanwhile
-  std::unique_ptr<RowReader> keys_;     // null after the last key
+  std::list<DatabaseReader> databases_;  // those that are not read to their end
   std::uint64_t count_;
   std::string ready_;
   std::size_t given_ = 0;  // bytes at the front of `ready_` that were returned

@@ -7,10 +7,12 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "keel/base/ids.hpp"
 #include "keelkv/commands/cost.hpp"
+#include "keelkv/commands/databases.hpp"
 #include "keelkv/data/release.hpp"
 #include "keelkv/namespace.hpp"
 #include "keelkv/resp/command_bytes.hpp"
@@ -22,7 +24,15 @@ class KvTransaction {
  public:
   [[nodiscard]] bool is_open() const { return open_; }
   [[nodiscard]] bool is_broken() const { return broken_; }
-  void open() { open_ = true; }
+  // `of_connection` is the choice at MULTI.
+  void open(const DatabaseChoice& of_connection) {
+    open_ = true;
+    database_ = of_connection;
+    first_database_ = database_.current();
+    if (first_database_ != 0) need_version(first_version_with_databases);
+  }
+  // The choice after the queued commands.
+  [[nodiscard]] DatabaseChoice& database() { return database_; }
   // Marks the transaction as failed: EXEC will reply with an error.
   void mark_broken() { broken_ = open_; }
   void queue(std::span<const std::string_view> args, const AdmissionCost& cost) {
@@ -32,12 +42,15 @@ class KvTransaction {
   }
   void mark_script() { has_script_ = true; }
   [[nodiscard]] bool has_script() const { return has_script_; }
-  // The version of the state machine that the queued commands need.
+  // The version of the state machine that the transaction needs.
   void need_version(std::uint32_t version) { version_ = std::max(version_, version); }
-  [[nodiscard]] std::uint32_t version() const { return version_; }
+  [[nodiscard]] std::uint32_t version() const {
+    const bool watches_other_database = !watched_.empty() && watched_.rbegin()->first.first != 0;
+    return std::max(version_, watches_other_database ? first_version_with_databases : 1);
+  }
   // Watches the key as of `index`. A key that is already watched keeps its earlier index.
-  void watch(std::string_view key, Index index) {
-    if (watched_.try_emplace(std::string(key), index).second) watched_bytes_ += key.size() + watch_overhead;
+  void watch(DatabaseNumber database, std::string_view key, Index index) {
+    if (watched_.try_emplace({database, std::string(key)}, index).second) watched_bytes_ += key.size() + watch_overhead;
   }
   void unwatch() {
     watched_.clear();
@@ -56,8 +69,8 @@ class KvTransaction {
     std::vector<WatchedKey> keys;
     keys.reserve(watched_.size());
     for (const auto& [key, index] : watched_)
-      keys.push_back({key, index});
-    encode_transaction(keys, count_, commands_, out, max_memory);
+      keys.push_back({key.second, index, key.first});
+    encode_transaction(keys, count_, commands_, out, max_memory, first_database_);
   }
 
   // The number of queued commands, or -1 without a transaction.
@@ -76,7 +89,9 @@ class KvTransaction {
   std::size_t count_ = 0;
   AdmissionCost cost_;
   std::string commands_;
-  std::map<std::string, Index> watched_;
+  DatabaseNumber first_database_ = 0;
+  DatabaseChoice database_;
+  std::map<std::pair<DatabaseNumber, std::string>, Index> watched_;
   std::size_t watched_bytes_ = 0;
 };
 

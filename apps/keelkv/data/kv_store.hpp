@@ -1,6 +1,7 @@
 #pragma once
 
 #include <algorithm>
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
@@ -14,6 +15,7 @@
 
 #include "keel/base/ids.hpp"
 #include "keel/port/executor.hpp"
+#include "keelkv/data/database_number.hpp"
 #include "keelkv/data/glob.hpp"
 #include "keelkv/data/kv_value.hpp"
 #include "keelkv/data/ordered_set.hpp"
@@ -33,7 +35,7 @@ struct ByteRange {
   std::size_t size = std::string::npos;
 };
 
-// What a cleared store contained. Freeing millions of keys takes seconds, so it is done in steps.
+// What a cleared database contained. Freeing millions of keys takes seconds, so it is done in steps.
 struct ClearedKeys {
   Keys::Row keys;
   OrderedSet<std::pair<std::int64_t, std::string_view>> expiries;  // the strings belong to `keys`
@@ -51,9 +53,32 @@ void free_in_steps(std::unique_ptr<ClearedKeys> cleared, Executor& executor);
 //
 // Only its own functions change it, so the hash of the whole state, a sum over keys, values and expiries, is always up
 // to date. The cost of a change depends on the size of the change, not on the size of the existing data.
+//
+// Functions that take a key or an entry work in the selected database, so commands need not know about databases.
 class KvStore {
  public:
   using Entry = Keys::Element;
+
+  // Selects a database while it lives. Without one, database 0 is selected. The selection is not part of the state.
+  class Selection {
+   public:
+    Selection(const KvStore& store, DatabaseNumber number) : store_(store), before_(store.selected()) {
+      store.point_at(number);
+    }
+    ~Selection() { store_.point_at(before_); }
+    Selection(const Selection&) = delete;
+    Selection& operator=(const Selection&) = delete;
+
+   private:
+    const KvStore& store_;
+    DatabaseNumber before_;
+  };
+  // Changes the database of the innermost Selection, which must exist.
+  void select(DatabaseNumber number) { point_at(number); }
+  [[nodiscard]] DatabaseNumber selected() const { return selected_number_; }
+  [[nodiscard]] bool has_databases() const { return version_ >= first_version_with_databases; }
+  // The number of databases that the entry being applied may name.
+  [[nodiscard]] DatabaseNumber databases() const { return has_databases() ? database_count : 1; }
 
   // Call this before each entry is applied, with its index and the log's time. Removes a few expired keys, so that no
   // command is delayed for long; the others stay until later, but count as expired.
@@ -77,18 +102,21 @@ class KvStore {
   [[nodiscard]] std::uint64_t entries_at_this_time() const { return index_ - times_.back().second; }
   [[nodiscard]] bool is_expired_key(const Entry& entry) const { return entry.second.value.expiry <= now_; }
 
-  // All keys, including expired ones that are not removed yet.
-  [[nodiscard]] const Keys& keys() const { return keys_; }
-  [[nodiscard]] const Entry* look(const HashedKey& key) const { return keys_.find(key); }
+  // The keys of the selected database, including expired ones that are not removed yet.
+  [[nodiscard]] const Keys& keys() const { return selected_->keys; }
+  // The number of such keys in all databases.
+  [[nodiscard]] std::size_t total_keys() const;
+  [[nodiscard]] const Entry* look(const HashedKey& key) const { return keys().find(key); }
   // Prefetches the keys with these table hashes, which the next commands use.
   void prefetch(std::span<const std::uint64_t> table_hashes) const;
   // Prefetches what removing this key will touch besides the key itself.
   void prefetch_removal(std::string_view key) const;
-  // The number of keys with an expiry.
-  [[nodiscard]] std::size_t expiring() const { return expiries_.size(); }
-  // The number of keys that will have expired at `time`.
-  [[nodiscard]] std::size_t count_expired(std::int64_t time) const {
-    return expiries_.order_of_key(Expiry(time + 1, {}));
+  // The number of keys with an expiry in the selected database.
+  [[nodiscard]] std::size_t expiring() const { return selected_->expiries.size(); }
+  // The number of keys that will have expired at `time`: in all databases, or in the selected one.
+  [[nodiscard]] std::size_t count_expired(std::int64_t time) const;
+  [[nodiscard]] std::size_t count_expired_in_selected(std::int64_t time) const {
+    return selected_->count_expired(time);
   }
 
   // Looks up a key for a write. Pointers to entries are valid until the entry is removed. Looking up an expired key
@@ -105,11 +133,14 @@ class KvStore {
   // `never` removes the expiry. A key whose expiry has passed is removed.
   void set_expiry(Entry& entry, std::int64_t expiry);
   // Moves the value from `from` to `to`, whose old value is lost.
-  void rename(Entry& from, const HashedKey& to);
+  void rename(Entry& from, const HashedKey& to) { move(from, selected(), to); }
+  void move(Entry& from, DatabaseNumber database, const HashedKey& to);
   void erase(Entry& entry);
+  // Removes the keys of all databases, or of the selected one.
   void clear();
-  // What `clear` has removed but not freed. Null if there is nothing.
-  [[nodiscard]] std::unique_ptr<ClearedKeys> take_cleared_keys() { return std::move(cleared_keys_); }
+  void clear_selected();
+  // What those two have removed but not freed.
+  [[nodiscard]] std::vector<std::unique_ptr<ClearedKeys>> take_cleared_keys();
   // A different number at each call. It depends only on the log, like everything else here.
   [[nodiscard]] std::uint64_t random() { return mix(random_++); }
 
@@ -125,6 +156,10 @@ class KvStore {
   // Reads and removes the history from the front of `bytes`. False if the history is invalid; then the store must be
   // cleared.
   [[nodiscard]] bool restore_history(std::string_view& bytes);
+  // The last entry that has cleared the selected database without remembering each key, if any. The history has it only
+  // for database 0.
+  [[nodiscard]] Index cleared() const { return selected_->cleared; }
+  void restore_cleared(Index index) { selected_->cleared = index; }
   // Adds a key from a snapshot. False if the key already exists.
   [[nodiscard]] bool restore(const HashedKey& key, KvValue value, std::int64_t expiry, Index changed);
 
@@ -138,23 +173,47 @@ class KvStore {
   // Null: none.
   void observe_keys(KeyObserver* observer) { key_observer_ = observer; }
 
-  [[nodiscard]] std::uint64_t hash() const { return hash_ + subscribers_.hash() + scripts_.hash(); }
+  [[nodiscard]] std::uint64_t hash() const;
   // Estimated memory use in bytes. It depends only on the current contents, so it is the same on every node.
   [[nodiscard]] std::uint64_t memory() const;
   // The share of the streams' consumers and their pending entries in `memory`.
-  [[nodiscard]] std::uint64_t consumer_memory() const { return consumer_memory_; }
+  [[nodiscard]] std::uint64_t consumer_memory() const;
   // Whether a read can depend on the time: through an expiry, or a consumer's idle time.
-  [[nodiscard]] bool depends_on_time() const { return !expiries_.empty() || consumer_memory_ > 0; }
+  [[nodiscard]] bool depends_on_time() const;
 
  private:
   template <class T>
   friend class Edit;
   friend class UndoLog;
-  using Expiry = std::pair<std::int64_t, std::string_view>;  // the string belongs to `keys_`
+  using Expiry = std::pair<std::int64_t, std::string_view>;  // the string belongs to the database's keys
+
+  struct Database {
+    Keys keys;
+    OrderedSet<Expiry> expiries;  // in the same order on all nodes
+    std::uint64_t hash = 0;
+    std::uint64_t contents = 0;  // bytes of keys and values in memory
+    std::uint64_t consumer_memory = 0;
+    Index cleared;
+    std::unique_ptr<ClearedKeys> cleared_keys;
+
+    [[nodiscard]] std::size_t count_expired(std::int64_t time) const {
+      return expiries.order_of_key(Expiry(time + 1, {}));
+    }
+  };
+
+  void point_at(DatabaseNumber number) const {
+    selected_ = &databases_->at(number);
+    selected_number_ = number;
+  }
+  [[nodiscard]] std::span<Database> used_databases() const { return {databases_->data(), used_}; }
+  // Makes the hashes of equal keys in different databases differ, also in their last bits. 0 for database 0.
+  [[nodiscard]] std::uint64_t salt() const { return selected_number_ * std::uint64_t{0x9e3779b97f4a7c15}; }
+  [[nodiscard]] std::size_t removal_place(std::uint64_t key_hash) const { return (key_hash + salt()) % removal_places; }
+  Index note_removal(std::uint64_t key_hash, const Entry& entry);
 
   // The first log entry whose time is not before `expiry`, which has passed; or a later entry.
   [[nodiscard]] Index index_at(std::int64_t expiry) const;
-  static std::uint64_t share(std::uint64_t key_hash, const KvEntry& entry);
+  [[nodiscard]] std::uint64_t share(std::uint64_t key_hash, const KvEntry& entry) const;
   void subtract_from_totals(std::uint64_t key_hash, const Entry& entry);
   void add_to_totals(std::uint64_t key_hash, const Entry& entry);
   void record_made(const Entry& entry);
@@ -169,25 +228,23 @@ class KvStore {
   bool restore_times(std::string_view& bytes);
   bool restore_removed(std::string_view& bytes);
 
-  Keys keys_;
-  OrderedSet<Expiry> expiries_;  // in the same order on all nodes
-  std::int64_t now_ = 0;         // also the last of `times_`, if there are any
+  using Databases = std::array<Database, database_count>;
+  const std::unique_ptr<Databases> databases_ = std::make_unique<Databases>();  // too large for a stack
+  DatabaseNumber used_ = 1;  // the databases from this one on have never had a key, so sums skip them
+  mutable Database* selected_ = databases_->data();
+  mutable DatabaseNumber selected_number_ = 0;
+  std::uint32_t version_ = 1;
+  std::int64_t now_ = 0;  // also the last of `times_`, if there are any
   Index index_;
   std::deque<std::pair<std::int64_t, Index>> times_;  // recent times of the log, each with the first entry that had it
   static constexpr std::size_t times_kept = 4096;
   std::uint64_t random_ = 0;
   std::size_t may_remove_ = 0;  // expired keys that may still be removed for the current entry
   bool uses_rules_of_0_1_ = false;
-  std::uint32_t version_ = 1;
-  std::unique_ptr<ClearedKeys> cleared_keys_;
-  std::uint64_t hash_ = 0;
-  std::uint64_t contents_ = 0;  // bytes of keys and values in memory
-  std::uint64_t consumer_memory_ = 0;
   // For each hash slot, the index at which a key was last removed. Empty until the first removal.
   // A list of removed keys would have to drop old ones, and then refuse every older WATCH.
   static constexpr std::size_t removal_places = 1u << 16;
   std::vector<Index> removed_;
-  Index cleared_;
   KeyObserver* key_observer_ = nullptr;
   Outbox outbox_;
   SubscriberTable subscribers_;
@@ -242,7 +299,7 @@ class Edit {
 
 template <class T>
 KvStore::Entry& KvStore::make(const HashedKey& key) {
-  const auto [entry, is_new] = keys_.make(key);
+  const auto [entry, is_new] = selected_->keys.make(key);
   if (is_new) {
     if (undo_ != nullptr) record_made(*entry);
     entry->second.value.value = empty_value<T>();
@@ -251,7 +308,7 @@ KvStore::Entry& KvStore::make(const HashedKey& key) {
   return *entry;
 }
 
-// The store as seen by one read: without expired keys.
+// The store's selected database as seen by one read: without expired keys.
 //
 // Keys expire by the log's time, which does not advance while nothing is written. A key whose expiry lies between the
 // log's time and `wall`, this node's clock, is still visible, but `found_due` then returns true: the log's time should
@@ -279,8 +336,8 @@ class KvView {
   [[nodiscard]] const SubscriberTable& subscribers() const { return store_.subscribers(); }
   [[nodiscard]] const ScriptCache& scripts() const { return store_.scripts(); }
   [[nodiscard]] std::size_t size() {
-    const std::size_t dead = store_.count_expired(store_.now());
-    found_due_ = found_due_ || store_.count_expired(now_) > dead;
+    const std::size_t dead = store_.count_expired_in_selected(store_.now());
+    found_due_ = found_due_ || store_.count_expired_in_selected(now_) > dead;
     return store_.keys().size() - dead;
   }
   [[nodiscard]] std::int64_t now() const { return now_; }

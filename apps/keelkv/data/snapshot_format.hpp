@@ -17,7 +17,9 @@ namespace keelkv::snapshot_format {
 //                  the number of elements; for a list also its first element's place
 //     elements     a record for each: an element or member; a score (8 bytes, little-endian) and a member; a field's
 //                  name and value. Streams are described in stream_records.hpp
-//   the end        kind 0, and the number of keys
+//   each database  other than 0, in ascending order: kind 33, its number, and KvStore::cleared. Its keys follow as above.
+//                  Left out if it has no keys and that index is 0, so always before version 4 of the state machine
+//   the end        kind 0, and the number of keys in all databases
 //
 // Keys and elements are in the order of their positions, which is the same on every node, and so are all bytes. Numbers
 // and names are encoded as in fields.hpp. Part of the disk format.
@@ -34,7 +36,8 @@ enum class Kind : std::uint8_t {
   hash = 5,
   stream = 6,
   script = 7,
-  subscribers = 32
+  subscribers = 32,
+  database = 33
 };
 
 inline constexpr std::size_t size_bytes = 4;

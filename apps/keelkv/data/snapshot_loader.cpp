@@ -95,6 +95,7 @@ Result<void> SnapshotLoader::take_history(std::string_view record) {
 Result<void> SnapshotLoader::take_key(std::string_view record) {
   const auto kind = take_number(record);
   if (kind == static_cast<std::uint64_t>(Kind::end)) return take_end(record);
+  if (kind == static_cast<std::uint64_t>(Kind::database)) return begin_database(record);
   if (kind == static_cast<std::uint64_t>(Kind::script))
     return store_.scripts().restore(record) ? Result<void>() : damaged("a script is invalid or repeated");
   if (kind == static_cast<std::uint64_t>(Kind::subscribers))
@@ -115,6 +116,18 @@ Result<void> SnapshotLoader::take_key(std::string_view record) {
   }
   if (*kind == static_cast<std::uint64_t>(Kind::stream)) return begin_stream(record);
   return begin_collection(*kind, record);
+}
+
+Result<void> SnapshotLoader::begin_database(std::string_view record) {
+  if (auto added = add_keys(); !added) return added;
+  const auto number = take_number(record);
+  const auto cleared = take_number(record);
+  if (!number || *number <= database_ || *number >= database_count || !cleared || !record.empty())
+    return damaged("a database is invalid or out of order");
+  database_ = static_cast<DatabaseNumber>(*number);
+  const KvStore::Selection selection(store_, database_);
+  store_.restore_cleared(Index(*cleared));
+  return {};
 }
 
 Result<void> SnapshotLoader::begin_collection(std::uint64_t kind, std::string_view record) {
@@ -158,6 +171,7 @@ Result<void> SnapshotLoader::key_complete() {
 }
 
 Result<void> SnapshotLoader::add_keys() {
+  const KvStore::Selection selection(store_, database_);
   const std::span<Key> keys = std::span(keys_).first(std::exchange(complete_, 0));
   std::array<std::uint64_t, std::tuple_size_v<decltype(keys_)>> hashes;
   std::ranges::transform(keys, hashes.begin(), [](const Key& key) { return table_hash(key.name); });
@@ -171,8 +185,8 @@ Result<void> SnapshotLoader::add_keys() {
 Result<void> SnapshotLoader::take_end(std::string_view record) {
   if (auto added = add_keys(); !added) return added;
   const auto keys = take_number(record);
-  if (!keys || !record.empty() || *keys != store_.keys().size()) {
-    return damaged(fmt::format("{} keys were expected, and there are {}", keys.value_or(0), store_.keys().size()));
+  if (!keys || !record.empty() || *keys != store_.total_keys()) {
+    return damaged(fmt::format("{} keys were expected, and there are {}", keys.value_or(0), store_.total_keys()));
   }
   step_ = &SnapshotLoader::take_nothing;
   return {};

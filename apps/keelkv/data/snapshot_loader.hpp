@@ -32,6 +32,7 @@ class SnapshotLoader {
   Result<void> take_head(std::string_view record);
   Result<void> take_history(std::string_view record);
   Result<void> take_key(std::string_view record);
+  Result<void> begin_database(std::string_view record);
   Result<void> begin_collection(std::uint64_t kind, std::string_view record);
   Result<void> take_element(std::string_view record);
   Result<void> begin_stream(std::string_view record);
@@ -45,6 +46,7 @@ class SnapshotLoader {
   std::string buffer_;        // bytes that are not used yet
   std::uint64_t offset_ = 0;  // of the next record
   Step step_ = &SnapshotLoader::take_head;
+  DatabaseNumber database_ = 0;  // of the keys that are being read
 
   struct Key {
     std::string name;

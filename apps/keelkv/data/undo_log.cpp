@@ -15,7 +15,9 @@ UndoLog::UndoLog(KvStore& store) : store_(store), letters_(store.outbox().size()
 UndoLog::~UndoLog() { store_.undo_ = nullptr; }
 
 UndoLog::Change& UndoLog::add(Kind kind, const KvStore::Entry& entry) {
-  return changes_.emplace_back(kind, entry, &memory_, steps_);
+  Change& change = changes_.emplace_back(kind, entry, &memory_, steps_);
+  change.database = store_.selected();
+  return change;
 }
 
 void UndoLog::made(const KvStore::Entry& entry) { add(Kind::made, entry); }
@@ -51,6 +53,7 @@ void UndoLog::renaming() { changes_.back().kind = Kind::renamed; }
 void UndoLog::undo() {
   for (; !changes_.empty(); changes_.pop_back()) {
     Change& change = changes_.back();
+    const KvStore::Selection selection(store_, change.database);
     change.kind == Kind::erased || change.kind == Kind::renamed ? bring_back(change) : change_back(change);
   }
   store_.outbox().cut_back(letters_);
@@ -62,19 +65,19 @@ void UndoLog::bring_back(Change& change) {
   KvValue& value = change.kind == Kind::renamed ? displaced_ : change.value;
   const bool is_new = store_.restore(key, std::move(value), change.expiry, change.changed);
   KEEL_ASSERT(is_new, "changes are undone in reverse order");
-  store_.keys_.swap_with_last(change.position);
-  store_.removed_[key.hash % KvStore::removal_places] = change.last_removal;
+  store_.selected_->keys.swap_with_last(change.position);
+  store_.removed_[store_.removal_place(key.hash)] = change.last_removal;
 }
 
 void UndoLog::change_back(Change& change) {
   const HashedKey key{std::string_view(change.key)};
-  KvStore::Entry& entry = *store_.keys_.find(key);
+  KvStore::Entry& entry = *store_.selected_->keys.find(key);
   KvEntry& now = entry.second.value;
   store_.subtract_from_totals(key.hash, entry);
   store_.forget_expiry(entry);
   if (change.kind == Kind::made) {
     displaced_ = std::move(now.value);
-    return store_.keys_.erase(entry);
+    return store_.selected_->keys.erase(entry);
   }
   if (change.kind == Kind::replaced) {
     displaced_ = std::exchange(now.value, std::move(change.value));
@@ -87,7 +90,7 @@ void UndoLog::change_back(Change& change) {
   }
   now.expiry = change.expiry;
   now.changed = change.changed;
-  if (now.expiry != never) store_.expiries_.insert(KvStore::Expiry(now.expiry, entry.first));
+  if (now.expiry != never) store_.selected_->expiries.insert(KvStore::Expiry(now.expiry, entry.first));
   store_.add_to_totals(key.hash, entry);
 }
 

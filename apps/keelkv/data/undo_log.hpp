@@ -54,6 +54,7 @@ class UndoLog {
           journal(steps) {}
 
     Kind kind;
+    DatabaseNumber database = 0;
     std::pmr::string key;
     std::int64_t expiry;
     Index changed;

@@ -2,6 +2,7 @@
 
 #include <optional>
 #include <tuple>
+#include <utility>
 
 #include <fmt/format.h>
 
@@ -17,30 +18,43 @@ constexpr std::size_t kept_words = 1u << 12;  // a larger buffer is freed when t
 
 constexpr unsigned char bounded = 4;  // a memory limit, followed by a kind
 constexpr char with_terms = 5;
+constexpr unsigned watching_elsewhere = 8;  // decoded as a transaction
+constexpr unsigned kinds_in_byte = 16;
+static_assert(kinds_in_byte * database_count == 256);
 
-void begin(std::string& out, LoggedKind kind, std::uint64_t max_memory = 0) {
+char kind_byte(unsigned kind, DatabaseNumber database) { return static_cast<char>(database * kinds_in_byte + kind); }
+
+bool has_key_outside(DatabaseNumber database, std::span<const WatchedKey> watched) {
+  return std::ranges::any_of(watched, [&](const WatchedKey& key) { return key.database != database; });
+}
+
+void begin(std::string& out, LoggedKind kind, std::uint64_t max_memory = 0, DatabaseNumber database = 0) {
   out.clear();
   if (max_memory > 0) {
     out.push_back(static_cast<char>(bounded));
     append_number(out, max_memory);
   }
-  out.push_back(static_cast<char>(kind));
+  out.push_back(kind_byte(std::to_underlying(kind), database));
 }
 
 }  // namespace
 
-void encode_command(std::span<const std::string_view> args, std::string& out, std::uint64_t max_memory) {
-  begin(out, LoggedKind::command, max_memory);
+void encode_command(std::span<const std::string_view> args, std::string& out, std::uint64_t max_memory,
+                    DatabaseNumber database) {
+  begin(out, LoggedKind::command, max_memory, database);
   append_queued(args, out);
 }
 
 void encode_transaction(std::span<const WatchedKey> watched, std::size_t count, std::string_view commands,
-                        std::string& out, std::uint64_t max_memory) {
-  begin(out, LoggedKind::transaction, max_memory);
+                        std::string& out, std::uint64_t max_memory, DatabaseNumber database) {
+  begin(out, LoggedKind::transaction, max_memory, database);
+  const bool watches_elsewhere = has_key_outside(database, watched);
+  if (watches_elsewhere) out.back() = kind_byte(watching_elsewhere, database);
   append_number(out, watched.size());
   for (const WatchedKey& key : watched) {
     append_text(out, key.key);
     append_number(out, key.unchanged_since.value());
+    if (watches_elsewhere) append_number(out, key.database);
   }
   append_number(out, count);
   out.append(commands);
@@ -65,7 +79,8 @@ void mark_as_pipeline(std::string& entry) {
     rest.remove_prefix(1);
     std::ignore = take_number(rest);
   }
-  entry[entry.size() - rest.size()] = static_cast<char>(LoggedKind::pipeline);
+  char& kind = entry[entry.size() - rest.size()];
+  kind = kind_byte(std::to_underlying(LoggedKind::pipeline), static_cast<unsigned char>(kind) / kinds_in_byte);
 }
 
 void prepend_script_terms(const ScriptTerms& terms, std::string& entry) {
@@ -134,13 +149,14 @@ Result<void> DecodedEntry::take_kind(std::string_view& bytes) {
   }
   if (bytes.empty()) return fail(ErrorCode::corrupt, "empty command");
   const auto kind = static_cast<unsigned char>(bytes.front());
-  kind_ = static_cast<Kind>(kind);
+  database_ = kind / kinds_in_byte;
+  watches_elsewhere_ = kind % kinds_in_byte == watching_elsewhere;
+  kind_ = watches_elsewhere_ ? Kind::transaction : static_cast<Kind>(kind % kinds_in_byte);
   const bool has_commands = kind_ == Kind::command || kind_ == Kind::transaction || kind_ == Kind::pipeline;
   if (max_memory_ > 0 && !has_commands)
     return fail(ErrorCode::corrupt, fmt::format("unexpected memory limit before a command of kind {}", kind));
-  if (!has_commands && kind_ != Kind::time) {
-    return fail(ErrorCode::wrong_version,
-                fmt::format("unknown command kind {}; this version supports kinds 1 to 6", kind));
+  if (!has_commands && kind != std::to_underlying(Kind::time)) {
+    return fail(ErrorCode::wrong_version, fmt::format("unknown command kind {}; run a version that supports it", kind));
   }
   bytes.remove_prefix(1);
   return {};
@@ -152,9 +168,13 @@ Result<void> DecodedEntry::take_watched(std::string_view& bytes) {
   for (std::size_t i = 0; i < *count; ++i) {
     const auto key = take_text(bytes);
     const auto index = key ? take_number(bytes) : std::nullopt;
-    if (!index) return fail(ErrorCode::corrupt, fmt::format("invalid watched key {} in a transaction", i));
-    watched_.push_back({*key, Index(*index)});
+    const auto database = watches_elsewhere_ ? take_number(bytes) : database_;
+    if (!index || !database || *database >= database_count)
+      return fail(ErrorCode::corrupt, fmt::format("invalid watched key {} in a transaction", i));
+    watched_.push_back({*key, Index(*index), static_cast<DatabaseNumber>(*database)});
   }
+  if (watches_elsewhere_ && !has_key_outside(database_, watched_))
+    return fail(ErrorCode::corrupt, "unexpected databases of the watched keys in a transaction");
   return {};
 }
 

@@ -13,6 +13,7 @@
 #include "keel/base/ids.hpp"
 #include "keel/base/payload.hpp"
 #include "keel/wire/envelope.hpp"
+#include "keelkv/data/database_number.hpp"
 #include "keelkv/namespace.hpp"
 
 namespace keelkv {
@@ -29,6 +30,11 @@ namespace keelkv {
 //      and for a script's memory, then the user's name and rules, each as its size and bytes
 //   6  a pipeline: 2 to 64 writes of one client, each as after a 1. They are applied like entries of their own that
 //      have the same index and time. None is a script. Written only from format level 4 on
+//   8  a transaction that watches a key of another database than its own: as after a 2, with each key's database after
+//      its index. It may stand wherever a 2 may
+//
+// The byte of a 1, 2, 6 or 8 has the number of the database in its upper four bits. That of a transaction is the one in
+// which it begins. An 8, and any database but 0, need version 4 of the state machine.
 //
 // Numbers are LEB128 in the shortest form. Part of the disk format.
 
@@ -38,6 +44,7 @@ inline constexpr std::size_t max_pipeline_writes = 64;
 struct WatchedKey {
   std::string_view key;
   Index unchanged_since;
+  DatabaseNumber database = 0;
 };
 
 // What the scripts of an entry may do. The node that submits the entry decides that, because only it knows the user,
@@ -52,10 +59,11 @@ struct ScriptTerms {
 };
 
 // Each `encode_` function overwrites `out`. `max_memory` is the limit for the state, 0 if there is none.
-void encode_command(std::span<const std::string_view> args, std::string& out, std::uint64_t max_memory = 0);
+void encode_command(std::span<const std::string_view> args, std::string& out, std::uint64_t max_memory = 0,
+                    DatabaseNumber database = 0);
 // `commands` contains `count` commands written by `append_queued`.
 void encode_transaction(std::span<const WatchedKey> watched, std::size_t count, std::string_view commands,
-                        std::string& out, std::uint64_t max_memory = 0);
+                        std::string& out, std::uint64_t max_memory = 0, DatabaseNumber database = 0);
 void encode_time(std::string& out);
 void append_queued(std::span<const std::string_view> args, std::string& commands);
 // Makes a pipeline of an encoded command to which `append_queued` has added further ones.
@@ -72,6 +80,9 @@ class DecodedEntry {
   [[nodiscard]] Result<void> decode(ByteView entry);
 
   [[nodiscard]] Kind kind() const { return kind_; }
+  [[nodiscard]] DatabaseNumber database() const { return database_; }
+  // Whether the entry begins in another database than 0, or watches a key there.
+  [[nodiscard]] bool names_database() const { return database_ != 0 || watches_elsewhere_; }
   // The memory limit for the state in bytes; 0: none.
   [[nodiscard]] std::uint64_t max_memory() const { return max_memory_; }
   [[nodiscard]] const std::optional<ScriptTerms>& script_terms() const { return script_terms_; }
@@ -91,6 +102,8 @@ class DecodedEntry {
   Result<void> take_command(std::string_view& bytes);
 
   Kind kind_ = Kind::time;
+  DatabaseNumber database_ = 0;
+  bool watches_elsewhere_ = false;
   std::uint64_t max_memory_ = 0;
   std::optional<ScriptTerms> script_terms_;
   std::vector<std::string_view> words_;  // the arguments of all commands

@@ -77,12 +77,15 @@ ScriptCall::ScriptCall(ScriptContext& context, StepBudget& budget, const Request
       request_(request),
       rules_(context.terms.rules.empty() ? nullptr : parsed_rules(context.terms.rules)),
       memory_before_(context.store.memory()),
-      random_seed_(context.store.random()) {}
+      random_seed_(context.store.random()),
+      database_(context.store.selected()) {}
 
 // The reply is made even where no client waits, and in the script's own protocol version, because the script reads it.
 std::string_view ScriptCall::execute(Args args, RespVersion version) {
   budget_.charge(steps_to_call + args.size() + size_of_arguments(args) / bytes_copied_in_a_step);
   reply_.clear();
+  const KvStore::Selection selection(context_.store, database_.current());
+  if (context_.store.has_databases()) database_.note(args);
   RespWriter reply(reply_, version, max_script_reply_bytes);
   GlobSteps& for_reads = context_.view.pattern_steps();
   for_reads = GlobSteps::exactly(pattern_steps_in_a_step * (budget_.left() + 1));
@@ -108,13 +111,18 @@ void ScriptCall::dispatch(Args args, RespWriter& reply) {
   const CommandSpec* const command = find(args);
   if (command == nullptr) return reply.error("ERR Unknown Redis command called from script");
   if (!command->takes(args.size())) return reply.error("ERR Wrong number of args calling Redis command from script");
-  const bool is_about_data = command->is_write() || command->is_read() || command->is_plain();
+  if (database_.refuses(*command)) return reply.error(DatabaseChoice::unclear_error);
+  const bool is_about_data = command->is_write() || command->is_read() || command->is_plain() || command->is_select();
   if ((!is_about_data && !command->is_time()) || command->group == "scripting")
     return reply.error("ERR This Redis command is not allowed from script");
   if (const auto of = denial(*command, args)) return deny({*of, command->name}, reply);
   if (command->is_time()) return reply_time(context_.store.now(), context_.store.entries_at_this_time(), reply);
   if (command->is_write()) return write(*command, args, reply);
   budget_.charge(steps_in_advance(*command, args, context_.store));
+  if (command->is_select()) {
+    if (select_database(context_.store, args, reply)) database_ = DatabaseChoice(context_.store.selected());
+    return;
+  }
   if (const auto* const plain = std::get_if<PlainHandler>(&command->handler)) return (*plain)(args, reply);
   std::get<ReadHandler>(command->handler)(context_.view, args, reply);
 }

@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "keelkv/commands/command.hpp"
+#include "keelkv/commands/databases.hpp"
 #include "keelkv/commands/script_context.hpp"
 #include "keelkv/data/outbox.hpp"
 #include "keelkv/resp/resp_writer.hpp"
@@ -57,6 +58,7 @@ class ScriptCall {
   std::shared_ptr<const AclRules> rules_;  // null: the user may do everything
   std::uint64_t memory_before_;            // of the state
   std::uint64_t random_seed_;              // drawn before any command draws a number
+  DatabaseChoice database_;                // a script's SELECT ends with the script
   std::string reply_;
   bool has_written_ = false;
   unsigned lines_logged_ = 0;

@@ -30,15 +30,15 @@ std::string describe(const KvConnection& connection, const KvSession& session, I
   };
   const Subscriptions& topics = connection.subscriptions();
   return fmt::format(
-      "id={} addr={} laddr={} name={} age={} idle={} flags={} db=0 sub={} psub={} ssub={} multi={} qbuf={} omem={} "
+      "id={} addr={} laddr={} name={} age={} idle={} flags={} db={} sub={} psub={} ssub={} multi={} qbuf={} omem={} "
       "tot-mem={} "
       "cmd={} user={} lib-name={} lib-ver={} resp={}\n",
       session.id, session.peer, session.local, session.name, seconds_since(session.since),
-      seconds_since(session.last_active), flags_of_client(connection), topics.count(TopicKind::channel),
-      topics.count(TopicKind::pattern), topics.count(TopicKind::shard_channel), connection.transaction().queued(),
-      connection.input_bytes(), connection.output_bytes(), connection.memory(), session.last_command,
-      escape_controls(connection.access().authorization().user), session.library_name, session.library_version,
-      static_cast<int>(session.version));
+      seconds_since(session.last_active), flags_of_client(connection), session.database.current(),
+      topics.count(TopicKind::channel), topics.count(TopicKind::pattern), topics.count(TopicKind::shard_channel),
+      connection.transaction().queued(), connection.input_bytes(), connection.output_bytes(), connection.memory(),
+      session.last_command, escape_controls(connection.access().authorization().user), session.library_name,
+      session.library_version, static_cast<int>(session.version));
 }
 
 void get_name(KvConnection& connection, Args, RespWriter& reply) {

@@ -93,8 +93,9 @@ void ping(Args args, RespWriter& reply) {
 
 void echo(Args args, RespWriter& reply) { reply.bulk(args[1]); }
 
-void select(Args args, RespWriter& reply) {
-  if (!is_our_database(args[1], reply)) return;
+// KvConnection::database_refusal has checked the number.
+void select(KvConnection& connection, Args, RespWriter& reply) {
+  connection.session().database.grant();
   reply.ok();
 }
 
@@ -125,6 +126,7 @@ void reset(KvConnection& connection, Args, RespWriter& reply) {
   connection.reauthorize();
   session.read_only = session.no_evict = session.no_touch = false;
   session.reads = {};
+  session.database = DatabaseChoice();
   session.version = RespVersion::resp2;
   reply.status("RESET");
 }
@@ -208,7 +210,7 @@ const CommandSpec connection_table[] = {
     {"ping", -1, ping, {}, "connection", "Returns PONG, or its argument."},
     {"quit", -1, quit, {}, "connection", "Closes the connection."},
     {"reset", 1, reset, {}, "connection", "Resets the connection to its initial state."},
-    {"select", 2, select, {}, "connection", "Selects a database; the only one is 0."},
+    {"select", 2, select, {}, "connection", "Selects one of the databases 0 to 15."},
 };
 
 }  // namespace

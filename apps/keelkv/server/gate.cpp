@@ -27,6 +27,8 @@ std::optional<std::string> KvGate::refusal(const CommandSpec& command, Args args
   if (!redirects || is_waiting || std::holds_alternative<SessionHandler>(command.handler)) return std::nullopt;
   const bool may_be_old = session.reads.level == ReadLevel::bounded || session.reads.level == ReadLevel::local;
   if (command.is_read() && (session.read_only || may_be_old)) return std::nullopt;
+  // Selected before `on-follower` was changed. The client would arrive at the leader in database 0.
+  if (session.database.current() != 0) return std::nullopt;
   return redirection(command, args);
 }
 

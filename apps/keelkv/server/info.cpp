@@ -181,8 +181,11 @@ void raft_section(const KvServer& server, Text out) {
 
 void keyspace_section(const KvServer& server, Text out) {
   const KvStore& store = server.machine().store();
-  if (store.keys().empty()) return;
-  fmt::format_to(out, "db0:keys={},expires={},avg_ttl=0\r\n", store.keys().size(), store.expiring());
+  for (DatabaseNumber number = 0; number < database_count; ++number) {
+    const KvStore::Selection selection(store, number);
+    if (store.keys().empty()) continue;
+    fmt::format_to(out, "db{}:keys={},expires={},avg_ttl=0\r\n", number, store.keys().size(), store.expiring());
+  }
 }
 
 struct Section {
@@ -231,7 +234,7 @@ std::string status_json(const KvServer& server) {
   all.add("ready", raft.ready).add("term", raft.term.value()).add("leader", raft.leader.value());
   all.add("leader_address", status.leader_address).add("commit", raft.commit.value());
   all.add("applied", server.applied().value()).add("last", raft.last.value()).add("peers_met", status.peers_met);
-  all.add("state_hash", hash_text(machine.applied_hash())).add("keys", machine.store().keys().size());
+  all.add("state_hash", hash_text(machine.applied_hash())).add("keys", machine.store().total_keys());
   all.add("acknowledged", server.counters().acknowledged).add("not_appended", server.counters().not_appended);
   all.add("unknown", server.counters().unknown).add("clients", server.connections().size());
   all.add("log_bytes", status.log.bytes).add("peers", peers);
@@ -247,7 +250,7 @@ double number(std::uint64_t value) { return static_cast<double>(value); }
 
 void add_metrics(const KvServer& server, MetricsText& out) {
   const KvStore& store = server.machine().store();
-  out.gauge("keelkv_keys", "Keys in the data.", number(store.keys().size()));
+  out.gauge("keelkv_keys", "Keys in the data.", number(store.total_keys()));
   out.gauge("keelkv_data_bytes", "Memory that the data takes.", number(store.memory()));
   out.gauge("keelkv_max_data_bytes", "Above this, writes are refused; 0: no limit.", number(server.max_memory()));
 

@@ -22,6 +22,7 @@ void keel_get(KvConnection& connection, Args args, RespWriter& reply) {
   reply.array(2);
   reply.integer(static_cast<std::int64_t>(connection.server().applied().value()));
   const KvStore& store = connection.server().machine().store();
+  const KvStore::Selection selection(store, connection.session().database.current());
   KvView view(store, store.now(), 0);
   const auto* const entry = view.find(args[2]);
   const StringValue* const value = value_of<StringValue>(entry);

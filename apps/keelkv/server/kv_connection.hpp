@@ -11,6 +11,7 @@
 #include "keelkv/blocking/attempts.hpp"
 #include "keelkv/blocking/waiter.hpp"
 #include "keelkv/commands/command.hpp"
+#include "keelkv/commands/databases.hpp"
 #include "keelkv/commands/kv_transaction.hpp"
 #include "keelkv/messages/held_messages.hpp"
 #include "keelkv/messages/subscriber.hpp"
@@ -49,6 +50,7 @@ struct KvSession {
   Instant since;
   Instant last_active;  // when bytes were last received or sent
   std::string_view last_command;
+  DatabaseChoice database;
 };
 
 // One client connection. Requests take effect in order: consecutive writes are in flight together; anything else waits
@@ -232,6 +234,15 @@ class KvConnection final : public Subscriber,
   bool run_transaction();
   bool run_watch();
 
+  // Databases.
+  [[nodiscard]] DatabaseChoice& database();
+  void note_database_meant();
+  [[nodiscard]] std::optional<std::string_view> database_refusal(const CommandSpec& command);
+  [[nodiscard]] DatabaseNumber database_for(const CommandSpec& command) const;
+  [[nodiscard]] std::uint32_t version_of_write(const CommandSpec& command) const;
+  [[nodiscard]] AdmissionCost admission_cost(const CommandSpec& command);
+  void selecting_exec_answered(std::string_view reply);
+
   // Blocking commands and subscriptions.
   std::optional<bool> dispatch_blocking(const CommandSpec& command);
   void resume();
@@ -276,6 +287,7 @@ class KvConnection final : public Subscriber,
   WritePipeline writes_;
   ReplyQueue replies_;  // replies to writes in flight, and later replies that wait for them
   KvTransaction transaction_;
+  bool exec_selects_ = false;       // the only write in flight is an EXEC that changes the database
   std::unique_ptr<Waiter> waiter_;  // set while the current request blocks
   Subscriptions subscriptions_;
   HeldMessages held_messages_;  // empty unless writes are in flight

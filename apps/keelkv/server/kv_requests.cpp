@@ -61,6 +61,7 @@ bool KvConnection::take_request() {
 // Anything but a write waits until the writes before it are answered, so that it sees them and replies stay in order.
 bool KvConnection::dispatch() {
   if (is_http(parser_.args()[0])) return close_for_http();
+  note_database_meant();
   const auto resolved = CommandTable::get().resolve(parser_.args());
   if (const auto* unknown = std::get_if<CommandTable::Unknown>(&resolved)) {
     if (equal_ignoring_case(parser_.args()[0], "exec")) return abort_transaction(unknown->error);
@@ -74,6 +75,8 @@ bool KvConnection::dispatch() {
   if (!access_.may_do_everything()) {
     if (const auto denial = access_.denial_of(command, parser_.args())) return deny(*denial, command.name == "exec");
   }
+  if (const auto refusal = database_refusal(command))
+    return transaction_.is_open() ? break_transaction(*refusal) : refuse(*refusal);
   if (const auto refusal = server_.gate().refusal(command, parser_.args(), session_, waiter_ != nullptr))
     return refuse_at_gate(*refusal);
   if (!subscriptions_.empty()) {
@@ -83,8 +86,7 @@ bool KvConnection::dispatch() {
     if (const auto may_go_on = dispatch_blocking(command)) return *may_go_on;
   }
   if (access_.needs_newer_list(command, parser_.args(), transaction_, request_end())) return confirm_list(command);
-  const AdmissionCost cost =
-      command.is_write() ? admission_cost_of(command, parser_.args(), server_.machine().store()) : AdmissionCost();
+  const AdmissionCost cost = command.is_write() ? admission_cost(command) : AdmissionCost();
   if (command.is_write() && !writes_.fits_memory(cost)) {
     if (expiry_may_free_memory()) return advance_log_time();
     return transaction_.is_open() ? break_transaction(writes_.out_of_memory()) : refuse(writes_.out_of_memory());
@@ -243,6 +245,7 @@ bool KvConnection::read(ReadHandler handler, RespWriter& reply) {
   }
   if (server_.machine().is_inside_entry()) return wait_for_end_of_entry();
   const KvStore& store = server_.machine().store();
+  const KvStore::Selection selection(store, session_.database.current());
   // A local read contacts no other node, so keys expire only by the log's time.
   const bool by_clock = store.depends_on_time() && !time_committed_ && session_.reads.level != ReadLevel::local;
   KvView view(store, by_clock ? server_.read_clock().now() : store.now(), server_.counters().requests);
@@ -309,7 +312,7 @@ bool KvConnection::may_submit(std::size_t bytes, std::uint64_t steps) {
 
 bool KvConnection::run_write(const CommandSpec& command, std::uint64_t steps) {
   const std::size_t bytes = parser_.consumed();
-  const bool goes_alone = writes_.must_go_alone(command.since);
+  const bool goes_alone = writes_.must_go_alone(version_of_write(command));
   if (goes_alone && !replies_.empty()) return wait(Waiting::for_writes);
   if (!may_submit(bytes, steps)) return false;
   if (waiter_ != nullptr) {
@@ -318,7 +321,7 @@ bool KvConnection::run_write(const CommandSpec& command, std::uint64_t steps) {
   }
   if (writes_.is_gathering() && writes_.join(command, parser_.args(), bytes, steps)) return request_done(), true;
   writes_.flush();
-  encode_command(parser_.args(), server_.scratch(), server_.max_memory());
+  encode_command(parser_.args(), server_.scratch(), server_.max_memory(), database_for(command));
   if (input_bytes() > bytes && !goes_alone && writes_.may_gather(command, bytes, steps)) {
     const ReplyQueue::Place place = replies_.open();
     writes_.gather_scratch(command, place, bytes, steps, replies_.size() == 1);
@@ -353,6 +356,7 @@ void KvConnection::refuse_late_write() {
 void KvConnection::write_answered(ReplyQueue::Place place, std::string&& reply, Index entry) {
   if (closed_) return;
   if (reply.empty()) return close_for_output();
+  if (exec_selects_) selecting_exec_answered(reply);
   // ioredis sends a script's source only once on each connection.
   if (has_sent_source_ && std::string_view(reply).substr(1).starts_with(transaction_lacks_script)) {
     ending_ = true;

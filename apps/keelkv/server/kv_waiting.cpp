@@ -22,6 +22,7 @@ std::optional<bool> KvConnection::dispatch_blocking(const CommandSpec& command) 
     if (is_sending_pop()) return wait(Waiting::for_output);
     if (plan->keys > Waiter::max_keys)
       return refuse(fmt::format("ERR a command may wait for at most {} keys", Waiter::max_keys));
+    plan->database = session_.database.current();
     waiter_ = std::make_unique<Waiter>(server_.waiting_room(), command, parser_.args(), std::move(*plan),
                                        [this] { resume(); });
   }
@@ -102,7 +103,7 @@ bool KvConnection::attempt_done(const Result<Applied>& result, Instant began) {
     refuse("ERR the reply would exceed max-client-output or max-client-memory; its elements are put back");
   } else {
     if (!result->reply.starts_with('-')) ++counters.acknowledged;
-    pop_sent_ = server_.attempts().follow_sending(waiter_->plan().put_back, result->reply);
+    pop_sent_ = server_.attempts().follow_sending(waiter_->plan(), result->reply);
     pop_begin_ = output_.size();
     output_.append(result->reply);
     pop_end_ = output_.size();

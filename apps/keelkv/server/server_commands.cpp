@@ -25,7 +25,7 @@ std::map<std::string, std::string> redis_parameters(const KvServer& server, cons
   return {
       {"appendfsync", "always"},
       {"appendonly", "yes"},
-      {"databases", "1"},
+      {"databases", fmt::format("{}", settings.on_follower == OnFollower::moved ? 1 : database_count)},
       {"maxclients", fmt::format("{}", settings.max_clients)},
       {"maxmemory", fmt::format("{}", server.max_memory())},
       {"maxmemory-policy", "noeviction"},

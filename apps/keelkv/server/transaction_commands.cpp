@@ -48,7 +48,7 @@ bool KvConnection::run_step(TransactionStep step) {
     case TransactionStep::multi:
       if (transaction_.is_open()) return answer("-ERR MULTI calls can not be nested\r\n");
       if (!answer("+OK\r\n")) return false;
-      transaction_.open();
+      transaction_.open(session_.database);
       return true;
     case TransactionStep::exec: return run_transaction();
     case TransactionStep::discard:
@@ -92,8 +92,9 @@ bool KvConnection::queue_command(const CommandSpec& command) {
   }
   const Args args = parser_.args();
   if (!has_room_for_reply()) return false;
-  transaction_.queue(args, admission_cost_of(command, args, server_.machine().store()));
-  transaction_.need_version(command.since);
+  transaction_.queue(args, admission_cost(command));
+  transaction_.need_version(version_for(command, args));
+  if (command.is_select()) transaction_.database().grant();
   if (command.is_script()) transaction_.mark_script();
   return answer("+QUEUED\r\n");
 }
@@ -108,7 +109,9 @@ bool KvConnection::run_transaction() {
   if (!writes_.fits_memory(transaction_.cost())) {
     return expiry_may_free_memory() ? advance_log_time() : abort_transaction(writes_.out_of_memory());
   }
-  const bool goes_alone = writes_.must_go_alone(transaction_.version());
+  // The database of the next request may depend on whether the transaction is executed.
+  const bool selects = session_.database.is_unclear() && !transaction_.database().is_unclear();
+  const bool goes_alone = selects || writes_.must_go_alone(transaction_.version());
   if (goes_alone && !replies_.empty()) return wait(Waiting::for_writes);
   const std::size_t bytes = transaction_.queued_bytes() + parser_.consumed();
   const std::uint64_t steps = transaction_.cost().steps;
@@ -120,6 +123,7 @@ bool KvConnection::run_transaction() {
   }
   if (transaction_.has_script()) access_.add_script_terms(server_.scratch());
   transaction_.clear();
+  exec_selects_ = selects;
   return submit_scratch(bytes, steps) && (!goes_alone || wait(Waiting::for_writes));
 }
 
@@ -130,7 +134,7 @@ bool KvConnection::run_watch() {
   if (!read(look_at_keys, reply)) return false;
   if (!read_failed()) {
     for (const std::string_view key : parser_.args().subspan(1))
-      transaction_.watch(key, server_.machine().applied_index());
+      transaction_.watch(session_.database.current(), key, server_.machine().applied_index());
   }
   return reply_done(reply);
 }

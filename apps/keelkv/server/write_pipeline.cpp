@@ -152,8 +152,8 @@ void WritePipeline::submit_attempt(Waiter& waiter, std::size_t bytes, std::uint6
   server_.write_line().submitted(write_id(0), bytes, steps, began);
   has_written_ = true;
   std::string entry;
-  encode_command(waiter.args(), entry, server_.max_memory());
-  server_.attempts().submit(entry, waiter.plan().put_back, target_,
+  encode_command(waiter.args(), entry, server_.max_memory(), waiter.plan().database);
+  server_.attempts().submit(entry, waiter.plan(), target_,
                             [self = boost::intrusive_ptr(&connection_), bytes, began](const Result<Applied>& result) {
                               self->server().write_line().answered(self->writes().write_id(0), bytes,
                                                                    result.has_value());

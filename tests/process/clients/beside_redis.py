@@ -57,6 +57,7 @@ KEYS pattern
 RENAME any any
 RENAMENX any any
 COPY any any [DB database] [REPLACE]
+MOVE any database
 TOUCH any...
 EXPIRE any ttl [NX|XX|GT|LT|YY] [NX|XX|GT|LT]
 PEXPIRE any ttl [NX|XX|GT|LT]
@@ -70,7 +71,7 @@ PERSIST any
 DBSIZE
 OBJECT FREQ any
 OBJECT NOSUCH any
-SELECT database
+SELECT 0
 ECHO value
 PING [value]
 NOSUCH string value
@@ -213,7 +214,7 @@ WORDS = {  # how it is mostly, and now and then
     "far-ms": (["4102444800000"], []),
     "when": (["4102444800", "4202444800"], ["1000", "-5", "0", "abc", "9223372036854775807"]),
     "when-ms": (["4102444800000", "4202444800000"], ["1000", "-5", "abc", "9223372036854775807"]),
-    "database": (["0"], ["abc", "-1", "1000", "99999999999"]),
+    "database": (["0", "1", "15"], ["abc", "-1", "16", "1000", "99999999999"]),
     "everything": (["100"], ["0", "abc", "9223372036854775808"]),
     "pattern": (["*", "k*", "[h-l][1-3]", "?1", "[^k]*", "k\\1"], []),
     "type": (["string", "list", "hash", "set", "zset"], ["nosuch"]),
@@ -461,7 +462,7 @@ def compare(addresses, grammar, seed):
 
 def start_redis(folder):
     path = folder + "/redis.sock"
-    words = ["redis-server", "--port", "0", "--unixsocket", path, "--dir", folder, "--save", "", "--databases", "1"]
+    words = ["redis-server", "--port", "0", "--unixsocket", path, "--dir", folder, "--save", ""]
     server = subprocess.Popen(words, executable="/usr/bin/redis-check-rdb", stdout=subprocess.DEVNULL,
                               preexec_fn=lambda: ctypes.CDLL(None).prctl(1, signal.SIGKILL))  # it ends with this process
     deadline = time.monotonic() + 60

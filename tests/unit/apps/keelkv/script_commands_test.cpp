@@ -89,9 +89,9 @@ TEST_F(Scripts, NeedMachineVersionThree) {
   }
 }
 
-TEST_F(Scripts, AreAllThatABuildWithoutLuaLacks) {
+TEST_F(Scripts, AreAllThatTheirVersionAdds) {
   for (const auto& [command, categories] : categorized_commands())
-    EXPECT_TRUE(command->since < first_version_with_scripts || command->group == "scripting") << command->name;
+    EXPECT_TRUE(command->since != first_version_with_scripts || command->group == "scripting") << command->name;
 }
 
 TEST_F(Scripts, LimitsAboveThoseOfThisVersionAreRefused) {

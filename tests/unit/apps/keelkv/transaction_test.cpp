@@ -169,12 +169,12 @@ TEST_F(TransactionCommands, TakeWhatNeedsNoData) {
   expect("MULTI", "+OK\r\n");
   expect("PING", "+QUEUED\r\n");
   expect("ECHO hello", "+QUEUED\r\n");
-  expect("SELECT 1", "+QUEUED\r\n");
+  expect("SELECT 0", "+QUEUED\r\n");
   expect("SET k v", "+QUEUED\r\n");
   send("EXEC");
   await_writes(1);
   replica_.apply();
-  client_->expect("*4\r\n+PONG\r\n$5\r\nhello\r\n-ERR DB index is out of range\r\n+OK\r\n");
+  client_->expect("*4\r\n+PONG\r\n$5\r\nhello\r\n+OK\r\n+OK\r\n");
 }
 
 TEST_F(TransactionCommands, DiscardAndNesting) {
