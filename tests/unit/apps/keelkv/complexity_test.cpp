@@ -64,7 +64,7 @@ constexpr std::string_view short_commands[] = {
     "xpending stream g - + 5 d", "xinfo stream stream", "xinfo stream stream full", "xinfo groups stream",
     "xinfo consumers stream g", "xgroup create stream h 0", "xgroup setid stream h 9000",
     "xgroup createconsumer stream h c", "xgroup delconsumer stream g d", "xgroup destroy stream h",
-    "xsetid stream 9000N"};
+    "xsetid stream 9000N", "move key5N 1"};
 // clang-format on
 
 // By Redis's documentation, these take time in proportion to all that they name.
