@@ -23,7 +23,7 @@ struct MachineParts {
   bool has_sessions_twice = false;
   const RecipeReporter* recipes = nullptr;
   bool is_range = false;
-  // The release before cannot start once the cluster has the machine's new version. So below format level 3, the
+  // The release before cannot start once the cluster has the machine's new version. So below format level 4, the
   // version rises only when a command needs it.
   bool version_rises_on_use = false;
   DurableMachine* durable = nullptr;   // the outermost machine of that class
