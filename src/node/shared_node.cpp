@@ -30,6 +30,8 @@ void SharedNode::defer_commit_notices(Node::Impl& impl, bool defers) {
     impl.feed_routine([&] { raft.defer_commit_notices(defers); });
 }
 
+DeadlineHold& SharedNode::deadline_hold(Node& node) { return node.impl_->deadline_hold(); }
+
 void SharedNode::hold_notices(Node& node, bool holds) { node.impl_->jobs().output.hold_notices(holds); }
 
 NodeId SharedNode::hand_over(Node& node, TransferReason reason, const succession::Preference& preference) {

@@ -7,6 +7,7 @@
 
 namespace keel {
 
+class DeadlineHold;
 class Newcomer;
 class SharedClock;
 
@@ -34,6 +35,8 @@ class SharedNode {
   static void defer_commit_notices(Node& node, bool defers) { defer_commit_notices(*node.impl_, defers); }
   // As RaftOutput::hold_notices, for a node that shares nothing.
   static void hold_notices(Node& node, bool holds);
+  // As Runtime::deadline_hold, for a node that shares nothing.
+  [[nodiscard]] static DeadlineHold& deadline_hold(Node& node);
   // As HandOver::request, also for a node that shares nothing.
   static NodeId hand_over(Node& node, TransferReason reason, const succession::Preference& preference);
   // As SnapshotSet::keep_for_reader, also for a node that shares nothing.

@@ -200,7 +200,7 @@ void Reader::run() {
   if (reads_.size() > 0) progress.query_may_follow();
   if (const auto hung = health.why_hung()) reads_.end_all(*hung, node.completions(), true);
   if (can_read() && !may_show_other_results()) reads_.applied(applier.applied(), node.completions());
-  reads_.expire(node.now(), node.completions());
+  reads_.expire(node.deadline_hold().expired_at(node.now()), node.completions());
 }
 
 }  // namespace keel

@@ -115,7 +115,9 @@ class Reader : private ReaderNeeds {
   [[nodiscard]] bool has_new() const { return reads_.has_new(); }
   void handle_ready(const ReadReady& ready);
   void run();
-  [[nodiscard]] std::optional<Instant> next_deadline() const { return reads_.next_deadline(); }
+  [[nodiscard]] std::optional<Instant> next_deadline() const {
+    return node.deadline_hold().end_of(reads_.next_deadline());
+  }
   void end_all(const Error& why) { reads_.end_all(why, node.completions()); }
   [[nodiscard]] std::size_t waiting() const { return reads_.size(); }
   // Whether a read waits only for the leader to confirm this node's last results: see ResultCheck.

@@ -30,7 +30,7 @@ void Submitter::submit(ByteView bytes, SubmitOptions&& submitted, Completion<App
 
 void Submitter::submit_own(ByteView bytes, SubmitOptions&& submitted, Completion<Applied>&& done) {
   auto refused = check(bytes, submitted);
-  if (!refused && submitted.deadline && *submitted.deadline <= node.now()) {
+  if (!refused && submitted.deadline && node.deadline_hold().end_of(*submitted.deadline) <= node.now()) {
     refused = Error{ErrorCode::invalid, "the deadline had already expired; the command was not appended"};
   }
   if (!refused && submitted.kind == EntryKind::split) proposer.prepare_split();
@@ -158,8 +158,8 @@ Instant Submitter::default_deadline() const { return node.now() + forward_patien
 void Submitter::run() {
   const Instant now = node.now();
   if (now < next_deadline().value_or(Instant::max())) return;
-  commands_.expire(now, node.completions());
-  forwards_.expire(now, node.completions());
+  commands_.expire(node.deadline_hold().expired_at(now), node.completions());
+  forwards_.expire(node.deadline_hold().expired_at(now), node.completions());
   for (Forwards::Resend& again : forwards_.unconfirmed(now))
     messenger.send_next_turn(again.leader, std::move(again.request));
 }

@@ -44,8 +44,8 @@ class Submitter : private SubmitterNeeds {
   void handle_reply(NodeId from, Incarnation directory, const ForwardReply& reply);
   void run();
   [[nodiscard]] std::optional<Instant> next_deadline() const {
-    if (forwards_.size() == 0) return commands_.next_deadline();
-    return earliest(commands_.next_deadline(), forwards_.next_deadline());
+    const std::optional<Instant> own = node.deadline_hold().end_of(commands_.next_deadline());
+    return forwards_.size() == 0 ? own : earliest(own, forwards_.next_deadline(node.deadline_hold()));
   }
   void follow_settings() { forwards_.set_patience(raft.options().election_timeout); }
   [[nodiscard]] std::size_t waiting() const { return commands_.size() + forwards_.size() + gate.waiting(); }

@@ -44,8 +44,8 @@ void Forwards::confirm(Waiting& command) {
   });
 }
 
-std::optional<Instant> Forwards::next_deadline() const {
-  const auto deadline = deadlines_.next();
+std::optional<Instant> Forwards::next_deadline(const DeadlineHold& hold) const {
+  const auto deadline = hold.end_of(deadlines_.next());
   const auto repetition = repetitions_.next();
   return deadline && repetition ? std::min(*deadline, *repetition) : deadline ? deadline : repetition;
 }

@@ -9,6 +9,7 @@
 #include "keel/raft/ring.hpp"
 #include "keel/wire/peer_message.hpp"
 #include "node/state/completion_queue.hpp"
+#include "node/state/deadline_hold.hpp"
 #include "node/state/deadlines.hpp"
 
 namespace keel {
@@ -94,7 +95,7 @@ class Forwards {
   void term_applied(LogPosition position, CompletionQueue& completions);
 
   void expire(Instant now, CompletionQueue& completions);
-  [[nodiscard]] std::optional<Instant> next_deadline() const;
+  [[nodiscard]] std::optional<Instant> next_deadline(const DeadlineHold& hold = {}) const;
   // The leader has applied the command. Its reply is used if a snapshot passes over the entry.
   void leader_replied(std::uint64_t tag, LogPosition position, Reply reply);
   // Ends the commands that may be at or before this index. `spares_unconfirmed`: those whose index is not known go on,

@@ -10,6 +10,7 @@
 
 #include "keel/node/node.hpp"
 #include "node/state/completion_queue.hpp"
+#include "node/state/deadline_hold.hpp"
 #include "node/state/events.hpp"
 #include "node/state/once.hpp"
 #include "node/state/steady_state.hpp"
@@ -59,6 +60,8 @@ class Runtime : public std::enable_shared_from_this<Runtime> {
   }
   [[nodiscard]] Raft& raft() { return raft_; }
   [[nodiscard]] SteadyState& steady() { return steady_; }
+  // For the deadlines of commands and reads.
+  [[nodiscard]] DeadlineHold& deadline_hold() { return deadline_hold_; }
   [[nodiscard]] ClusterId cluster() const { return cluster_; }
   // This node may have led this term, or an earlier one, before it was restarted.
   [[nodiscard]] Term term_at_start() const { return term_at_start_; }
@@ -202,6 +205,7 @@ class Runtime : public std::enable_shared_from_this<Runtime> {
   Events events_;
   Raft raft_;
   const ClusterId cluster_;
+  DeadlineHold deadline_hold_;
   const Term term_at_start_;
   const Index last_index_at_start_;
   std::optional<Error> failure_;
