@@ -7,7 +7,8 @@
 
 namespace keelkv {
 
-UndoLog::UndoLog(KvStore& store) : store_(store), letters_(store.outbox().size()) {
+UndoLog::UndoLog(KvStore& store, std::function<void()> offer_break)
+    : store_(store), work_{std::move(offer_break)}, letters_(store.outbox().size()) {
   KEEL_ASSERT(store_.undo_ == nullptr, "a store has one UndoLog at a time");
   store_.undo_ = this;
 }
@@ -15,7 +16,7 @@ UndoLog::UndoLog(KvStore& store) : store_(store), letters_(store.outbox().size()
 UndoLog::~UndoLog() { store_.undo_ = nullptr; }
 
 UndoLog::Change& UndoLog::add(Kind kind, const KvStore::Entry& entry) {
-  Change& change = changes_.emplace_back(kind, entry, &memory_, steps_);
+  Change& change = changes_.emplace_back(kind, entry, &memory_, work_);
   change.database = store_.selected();
   return change;
 }
@@ -55,8 +56,14 @@ void UndoLog::undo() {
     Change& change = changes_.back();
     const KvStore::Selection selection(store_, change.database);
     change.kind == Kind::erased || change.kind == Kind::renamed ? bring_back(change) : change_back(change);
+    work_.count_change();
   }
   store_.outbox().cut_back(letters_);
+}
+
+void UndoLog::keep() {
+  for (; !changes_.empty(); changes_.pop_front())
+    work_.count_change();
 }
 
 // The key returns to its position, or a scan that is in progress could miss it.

@@ -20,7 +20,8 @@ namespace keelkv {
 // at its address for its journals.
 class UndoLog {
  public:
-  explicit UndoLog(KvStore& store);
+  // `offer_break` is called now and then during long work, also in the middle of a change.
+  explicit UndoLog(KvStore& store, std::function<void()> offer_break = {});
   // The changes stay, unless they were undone.
   ~UndoLog();
   UndoLog(const UndoLog&) = delete;
@@ -28,8 +29,10 @@ class UndoLog {
 
   // Afterwards the store gives the same snapshot as before the changes, and their messages are withdrawn.
   void undo();
+  // Frees the records, as the destructor would, but with breaks.
+  void keep();
   // What the journals have counted since the last call.
-  [[nodiscard]] std::uint64_t take_steps() { return std::exchange(steps_, 0); }
+  [[nodiscard]] std::uint64_t take_steps() { return std::exchange(work_.steps, 0); }
 
   // The store calls the following functions once the entry has been subtracted from its totals, and before it changes.
   void made(const KvStore::Entry& entry);
@@ -46,12 +49,12 @@ class UndoLog {
  private:
   enum class Kind : std::uint8_t { made, expiry, string_edit, collection_edit, replaced, erased, renamed };
   struct Change {
-    Change(Kind kind, const KvStore::Entry& entry, std::pmr::memory_resource* memory, std::uint64_t& steps)
+    Change(Kind kind, const KvStore::Entry& entry, std::pmr::memory_resource* memory, JournalWork& work)
         : kind(kind),
           key(entry.first, memory),
           expiry(entry.second.value.expiry),
           changed(entry.second.value.changed),
-          journal(steps) {}
+          journal(work) {}
 
     Kind kind;
     DatabaseNumber database = 0;
@@ -71,7 +74,7 @@ class UndoLog {
   void change_back(Change& change);
 
   KvStore& store_;
-  std::uint64_t steps_ = 0;
+  JournalWork work_;
   std::size_t letters_;                       // in the store's outbox at the start
   std::array<std::byte, 2048> first_memory_;  // enough for the changes of a short script
   std::pmr::monotonic_buffer_resource memory_{first_memory_.data(), first_memory_.size()};
