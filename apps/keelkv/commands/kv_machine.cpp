@@ -46,26 +46,52 @@ const CommandSpec* applicable(const DecodedEntry& entry, std::size_t i) {
 
 void KvMachine::apply(std::span<Command> commands, Index up_to, Completion<Replies> done) {
   batch_ = {.commands = commands, .up_to = up_to, .done = std::move(done), .replies = Replies(commands.size())};
+  if (!commands.empty()) known_version_ = std::max(known_version_, commands.back().version);
   apply_batch();
 }
 
 void KvMachine::apply_batch() {
-  if (executor_ != nullptr) batch_.break_at = executor_->now() + longest_turn;
-  const bool resumes_entry = is_inside_entry();
+  if (executor_ != nullptr)
+    batch_.break_at = executor_->now() + (is_inside_script() ? turn_of_long_script : longest_turn);
+  batch_.resumes_entry = is_inside_entry();
+  is_inside_script() ? breaks_.resume(batch_.break_at) : apply_entries();
+  if (!batch_.result) return end_batch();
+  if (is_inside_script() && on_script_break_) on_script_break_();
+  if (is_inside_entry()) return take_break();
+  if (batch_.resumes_entry) {
+    for (Task& task : std::exchange(after_entry_, {}))
+      task();
+  }
+  if (batch_.resumes_entry || batch_.next < batch_.commands.size()) return take_break();
+  applied_ = std::max(applied_, batch_.up_to);
+  end_batch();
+}
+
+// Returns at an error, when a break is due, and after an entry that has had one, because others have waited for its
+// end. Changing stacks takes as long as a short script, so it happens once, at the first script.
+void KvMachine::apply_entries() {
   const auto commands = batch_.commands;
   for (std::size_t& i = batch_.next; i < commands.size();) {
-    if (executor_ != nullptr && executor_->now() >= batch_.break_at) return take_break();
-    if (i % decoded_ahead == 0) decode(commands.subspan(i, std::min(decoded_ahead, commands.size() - i)));
+    if (i == batch_.decoded) {
+      batch_.decoded = std::min(i + decoded_ahead, commands.size());
+      decode(commands.subspan(i, batch_.decoded - i));
+    }
+    const Decoded& decoded = decoded_[i % decoded_ahead];
+    if (executor_ != nullptr && decoded.entry.script_terms()) {
+      if (!breaks_.is_running()) return breaks_.run(*executor_, batch_.break_at, [this] { apply_entries(); });
+      before_entry_ = totals();
+    }
+    if (executor_ != nullptr && executor_->now() >= batch_.break_at) return;
     applied_ = std::max(applied_, commands[i].index.previous());
-    if (auto applied = apply_one(commands[i], decoded_[i % decoded_ahead], batch_.replies[i]); !applied)
-      return end_batch(std::move(applied));
-    if (is_inside_entry()) return take_break();
+    if (auto applied = apply_one(commands[i], decoded, batch_.replies[i]); !applied) {
+      batch_.result = std::move(applied);
+      return;
+    }
+    if (is_inside_entry()) return;
     applied_ = std::max(applied_, commands[i++].index);
     ++commands_applied_;
-    if (resumes_entry) return take_break();  // for the reads that have waited for the end of the entry
+    if (batch_.resumes_entry) return;
   }
-  applied_ = std::max(applied_, batch_.up_to);
-  end_batch({});
 }
 
 void KvMachine::take_break() {
@@ -73,11 +99,11 @@ void KvMachine::take_break() {
 }
 
 // The completion may call `apply` with the next batch immediately.
-void KvMachine::end_batch(Result<void> result) {
+void KvMachine::end_batch() {
   free_cleared_keys();
   pipeline_ = {};
   Batch ended = std::exchange(batch_, {});
-  if (!result) return ended.done(std::unexpected(std::move(result).error()));
+  if (!ended.result) return ended.done(std::unexpected(std::move(ended.result).error()));
   ended.done(std::move(ended.replies));
 }
 
@@ -93,12 +119,16 @@ bool KvMachine::frees_space(ByteView command) const {
 
 std::uint32_t KvMachine::machine_version() const {
   if (!can_run_scripts()) return first_version_with_scripts - 1;
-  return (*std::ranges::max_element(CommandTable::get().all(), {}, &CommandSpec::since))->since;
+  return std::max(first_version_with_long_scripts,
+                  (*std::ranges::max_element(CommandTable::get().all(), {}, &CommandSpec::since))->since);
 }
 
 std::uint32_t KvMachine::version_needed_for(ByteView command) const {
   if (!submitted_.decode(command)) return machine_version() + 1;
-  std::uint32_t needed = submitted_.names_database() ? first_version_with_databases : 1;
+  const auto& terms = submitted_.script_terms();
+  const bool has_large_heap = terms && terms->max_heap_bytes > ScriptTerms().max_heap_bytes;
+  std::uint32_t needed = has_large_heap ? first_version_with_long_scripts : 1;
+  if (submitted_.names_database()) needed = std::max(needed, first_version_with_databases);
   for (std::size_t i = 0; i < submitted_.size(); ++i) {
     const CommandSpec* const spec = applicable(submitted_, i);
     needed = std::max(needed, spec == nullptr ? machine_version() + 1 : version_for(*spec, submitted_.command(i)));
@@ -178,7 +208,7 @@ Result<void> KvMachine::apply_pipeline(const Command& command, const DecodedEntr
     if (i % decoded_ahead == 0) prefetch_keys(entry, i);
     const std::uint64_t memory_before = store_.memory();
     if (i == 0) {
-      pipeline_.hash_before = store_.hash();
+      before_entry_ = totals();
       store_.begin(command.index, command.time().time_since_epoch().count());
     } else {
       store_.begin_next_write();
@@ -254,6 +284,7 @@ void KvMachine::run(const Command& command, const DecodedEntry& entry, RespWrite
   ScriptContext context{.store = store_,
                         .view = view,
                         .terms = terms,
+                        .breaks = breaks_,
                         .max_memory = entry.max_memory(),
                         .version = command.version,
                         .log = command.context != nullptr && script_log_ ? &script_log_ : nullptr,
@@ -265,13 +296,13 @@ void KvMachine::run(const Command& command, const DecodedEntry& entry, RespWrite
 
 // A limit undoes a whole transaction, because libraries that send many scripts in one ignore their single errors.
 void KvMachine::run_scripts(const DecodedEntry& entry, ScriptContext& context, RespWriter& reply) {
-  UndoLog changes(store_);
+  UndoLog changes(store_, [this] { breaks_.offer_inside_change(); });
   context.changes = &changes;
   context.is_transaction ? run_transaction_with_scripts(entry, context, reply)
                          : std::get<ScriptHandler>(specs_[0]->handler)(context, entry.command(0), reply);
   context.changes = nullptr;
   count_script_work(context.steps);
-  if (context.limit_error.empty()) return;
+  if (context.limit_error.empty()) return changes.keep();
   changes.undo();
   reply.start_over();
   if (!context.is_transaction || context.limit_error == transaction_lacks_script)
@@ -319,6 +350,7 @@ void KvMachine::run_transaction(const DecodedEntry& entry, ScriptContext& contex
 void KvMachine::run_transaction_with_scripts(const DecodedEntry& entry, ScriptContext& context, RespWriter& reply) {
   KvView view(store_, store_.now(), applied_.value(), GlobSteps::for_transaction());
   for (std::size_t i = 0; i < specs_.size() && context.limit_error.empty(); ++i) {
+    breaks_.offer();
     const CommandSpec& spec = *specs_[i];
     const bool is_plain_write = spec.is_write() && !spec.is_script();
     context.steps += steps_of(spec, entry.command(i), store_) +

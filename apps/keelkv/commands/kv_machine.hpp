@@ -11,6 +11,7 @@
 #include "keel/port/executor.hpp"
 #include "keel/port/state_machine.hpp"
 #include "keelkv/commands/command.hpp"
+#include "keelkv/commands/script_breaks.hpp"
 #include "keelkv/commands/script_context.hpp"
 #include "keelkv/data/kv_store.hpp"
 #include "keelkv/namespace.hpp"
@@ -27,9 +28,9 @@ class KvMachine final : public StateMachine {
   KvMachine();
   ~KvMachine() override;
 
-  // Lets `apply` split a batch that takes longer than a few milliseconds into several tasks of `executor`, so that it
-  // does not delay heartbeats and other clients. Without an executor a batch is applied in one go. The machine and the
-  // executor must live until the last task has run.
+  // Lets `apply` split a batch that takes longer than a few milliseconds into several tasks of `executor`, also in the
+  // middle of a script, so that it does not delay heartbeats. Without an executor a batch is applied in one go. The
+  // machine may be destroyed during a break, if the executor runs no further task.
   void enable_yielding(Executor& executor) { executor_ = &executor; }
   // The memory limit of this process, whatever limit the entries carry: beyond it this node stops with an error, before
   // the kernel kills it.
@@ -41,6 +42,8 @@ class KvMachine final : public StateMachine {
     steps_between_snapshots_ = steps;
     on_long_replay_ = std::move(told);
   }
+  // `told` is called at each break in a script.
+  void on_script_break(std::function<void()> told) { on_script_break_ = std::move(told); }
 
   // There is at most one observer of each kind. Null: none.
   void observe_entries(EntryObserver* observer) { observer_ = observer; }
@@ -53,8 +56,10 @@ class KvMachine final : public StateMachine {
   keel::MachineTraits machine_traits() override {
     return {.parts = {.version_rises_on_use = true}, .needs_order = true};
   }
-  // A batch of slow scripts is not a machine that hangs.
-  [[nodiscard]] std::uint64_t steps_finished() const override { return commands_applied_ + further_writes_; }
+  // A slow script, or a batch of them, is not a machine that hangs.
+  [[nodiscard]] std::uint64_t steps_finished() const override {
+    return commands_applied_ + further_writes_ + breaks_.taken();
+  }
 
   // The format is described in data/snapshot_format.hpp. Equal states give equal bytes.
   Result<std::unique_ptr<SnapshotSource>> snapshot() override;
@@ -64,18 +69,26 @@ class KvMachine final : public StateMachine {
 
   // True for the commands that are also allowed above the memory limit because they remove data.
   [[nodiscard]] bool frees_space(ByteView command) const override;
-  // `machine_version` is the highest CommandSpec::since of all commands, and `version_needed_for` the highest in one
-  // entry. An entry that this build could not apply needs a version that it does not have. A build without Lua
-  // has version 2, because it could not follow a cluster whose other members run scripts.
+  // `version_needed_for` is the highest CommandSpec::since in an entry, unless its ScriptTerms need more. An entry that
+  // this build could not apply needs a version that it does not have. A build without Lua has version 2, because it
+  // could not follow a cluster whose other members run scripts.
   [[nodiscard]] std::uint32_t machine_version() const override;
   [[nodiscard]] std::uint32_t version_needed_for(ByteView command) const override;
   [[nodiscard]] std::optional<StateDigest> quick_digest() const override { return StateDigest{.value = store_.hash()}; }
 
   [[nodiscard]] Index applied_index() const { return applied_; }
-  // True during a break in a slow pipeline. The store then shows more than `applied_index` says.
-  [[nodiscard]] bool is_inside_entry() const { return pipeline_.next > 0; }
-  // The store's hash at `applied_index`.
-  [[nodiscard]] std::uint64_t applied_hash() const { return is_inside_entry() ? pipeline_.hash_before : store_.hash(); }
+  // The cluster has at least this machine version, because a committed entry had it.
+  [[nodiscard]] std::uint32_t known_version() const { return known_version_; }
+  // True during a break in a slow pipeline or script. The store then shows more than `applied_index` says.
+  [[nodiscard]] bool is_inside_entry() const { return pipeline_.next > 0 || is_inside_script(); }
+  // Then nobody may look at the keys of `store`: they may be half changed, and the changes may yet be undone.
+  [[nodiscard]] bool is_inside_script() const { return breaks_.is_paused(); }
+  // Runs `task` now, or if `is_inside_entry`, between that entry and the next. Not at all if the entry fails.
+  void between_entries(Task task) { is_inside_entry() ? after_entry_.push_back(std::move(task)) : task(); }
+  // These three are the store's at `applied_index`.
+  [[nodiscard]] std::uint64_t applied_hash() const { return applied_totals().hash; }
+  [[nodiscard]] std::uint64_t applied_memory() const { return applied_totals().memory; }
+  [[nodiscard]] std::size_t applied_keys() const { return applied_totals().keys; }
   // The average since the start, and at least 1. A transaction counts as one write.
   [[nodiscard]] std::uint64_t writes_per_entry() const { return 1 + further_writes_ / (commands_applied_ + 1); }
   // False while a snapshot is restored, and after a failed restore: then the store contains only part of a state.
@@ -84,6 +97,8 @@ class KvMachine final : public StateMachine {
 
  private:
   static constexpr Duration longest_turn = std::chrono::milliseconds(10);
+  // A heartbeat and its answer need several turns of the event loop.
+  static constexpr Duration turn_of_long_script = std::chrono::milliseconds(2);
 
   // Entries are decoded ahead of being applied.
   struct Decoded {
@@ -98,19 +113,29 @@ class KvMachine final : public StateMachine {
     Completion<Replies> done;
     Replies replies;
     std::size_t next = 0;
+    std::size_t decoded = 0;  // commands, from the first
     Instant break_at = {};
+    bool resumes_entry = false;
+    Result<void> result = {};
   };
   // The progress of the pipeline that is being applied.
   struct Pipeline {
     std::size_t next = 0;
-    std::uint64_t hash_before = 0;
     std::uint8_t errors = 0;
     bool has_overflowed = false;
   };
+  struct Totals {
+    std::uint64_t hash = 0;
+    std::uint64_t memory = 0;
+    std::size_t keys = 0;
+  };
 
+  [[nodiscard]] Totals totals() const { return {store_.hash(), store_.memory(), store_.keys().size()}; }
+  [[nodiscard]] Totals applied_totals() const { return is_inside_entry() ? before_entry_ : totals(); }
   void apply_batch();
+  void apply_entries();
   void take_break();
-  void end_batch(Result<void> result);
+  void end_batch();
   void decode(std::span<const Command> commands);
   Result<void> apply_one(const Command& command, const Decoded& decoded, Reply& reply);
   Result<void> apply_pipeline(const Command& command, const DecodedEntry& entry, Reply& reply);
@@ -147,10 +172,14 @@ class KvMachine final : public StateMachine {
   std::uint64_t further_writes_ = 0;  // of pipelines, after the first of each
   Batch batch_;                       // the batch being applied
   Pipeline pipeline_;
+  Totals before_entry_;  // set for entries that can have a break
+  std::vector<Task> after_entry_;
+  std::uint32_t known_version_ = 1;
   std::unique_ptr<Restore> restore_;
   bool is_whole_ = true;
   Executor* executor_ = nullptr;
   ScriptLog script_log_;
+  std::function<void()> on_script_break_;
   std::function<void()> on_long_replay_;
   std::uint64_t steps_between_snapshots_ = 0;
   std::uint64_t script_steps_ = 0;  // since `on_long_replay_` was last called
@@ -159,6 +188,7 @@ class KvMachine final : public StateMachine {
   mutable DecodedEntry submitted_;  // reused by `version_needed_for` to decode its entry
   std::array<Decoded, decoded_ahead> decoded_;
   std::vector<const CommandSpec*> specs_;  // for the commands of the entry being applied
+  ScriptBreaks breaks_;                    // last, because ending a paused script needs the other members
 };
 
 }  // namespace keelkv

@@ -106,7 +106,8 @@ Result<std::unique_ptr<SnapshotSource>> KvMachine::snapshot() {
   }
   store_.subscribers().append_records(begin);
   store_.scripts().append_records(begin);
-  return std::make_unique<KvSnapshot>(store_, std::move(begin), executor_);
+  std::unique_ptr<SnapshotSource> source = std::make_unique<KvSnapshot>(store_, std::move(begin), executor_);
+  return executor_ == nullptr ? std::move(source) : breaks_.guard(std::move(source), *executor_);
 }
 
 struct KvMachine::Restore {

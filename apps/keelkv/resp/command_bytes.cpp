@@ -133,7 +133,7 @@ Result<void> DecodedEntry::take_script_terms(std::string_view& bytes) {
   const auto rules = user ? take_text(bytes) : std::nullopt;
   if (!rules || bytes.starts_with(static_cast<char>(Kind::time)) || bytes.starts_with(with_terms))
     return fail(ErrorCode::corrupt, "invalid terms for scripts");
-  if (*steps > ScriptTerms::most_steps || *heap_bytes > ScriptTerms().max_heap_bytes)
+  if (*steps > ScriptTerms::most_steps || *heap_bytes > ScriptTerms::most_heap_bytes)
     return fail(ErrorCode::wrong_version, "the limits for scripts are higher than this version supports");
   script_terms_ = {*steps, *heap_bytes, *user, *rules};
   return {};

@@ -51,9 +51,11 @@ struct WatchedKey {
 // and all replicas follow it.
 struct ScriptTerms {
   static constexpr std::uint64_t most_steps = 1'000'000'000;
+  static constexpr std::uint64_t most_heap_bytes = 256u << 20;
 
+  // The defaults are those of release 0.4.
   std::uint64_t max_steps = 8'000'000;       // for each script; at most `most_steps`
-  std::uint64_t max_heap_bytes = 64u << 20;  // at most this default
+  std::uint64_t max_heap_bytes = 64u << 20;  // more needs machine version 4; at most `most_heap_bytes`
   std::string_view user = {};
   std::string_view rules = {};  // as AclRules::text writes them; empty: the user may do everything
 };

@@ -12,7 +12,8 @@ class RespWriter;
 class ScriptCall;
 
 // Lua, as the rest of keelkv sees it. The files lua_*.cpp implement this, or no_lua.cpp in a build without Lua. Every
-// result depends only on the arguments. Any thread may call these functions; they run one at a time.
+// result depends only on the arguments. Any thread may call these functions; they run one at a time,
+// but others may run during a script's break.
 
 // The memory of a Lua state that is about to run a script.
 struct ScriptImage;

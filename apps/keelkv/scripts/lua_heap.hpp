@@ -23,7 +23,7 @@ class Heap {
   };
 
  public:
-  static constexpr std::size_t capacity = 64u << 20;
+  static constexpr std::size_t capacity = 256u << 20;
 
   struct Image {
     // Aligned like the heap, which makes the copy a quarter faster.

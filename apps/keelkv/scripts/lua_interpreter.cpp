@@ -8,6 +8,7 @@
 #include <cstring>
 #include <mutex>
 #include <optional>
+#include <tuple>
 #include <utility>
 
 #include <fmt/format.h>
@@ -31,7 +32,7 @@ struct ScriptImage {
 namespace lua {
 namespace {
 
-static_assert(ScriptTerms().max_heap_bytes <= Heap::capacity);
+static_assert(ScriptTerms::most_heap_bytes <= Heap::capacity);
 
 // Most scripts end before they have allocated this much, and never pay for a collection.
 constexpr std::size_t garbage_before_collecting = 256u << 10;
@@ -54,6 +55,60 @@ class RunScope {
   }
 
   locale_t locale_;
+};
+
+// The right to use the heap. A script that takes a break leaves its state there. That is copied only if another script
+// needs the heap meanwhile, which takes several nodes in one process, as in the simulator.
+class HeapMutex final : public ScriptBreaks::Lender {
+ public:
+  explicit HeapMutex(Heap& heap) : heap_(heap) {}
+
+  void lock() {
+    std::unique_lock lock(mutex_);
+    move_paused_script_out();
+    std::ignore = lock.release();
+  }
+  void unlock() { mutex_.unlock(); }
+
+  void lend_during(const std::function<void()>& pause) override {
+    std::optional<Heap::Image> moved_out;
+    paused_ = &moved_out;
+    Run* const run = std::exchange(current_run, nullptr);
+    const locale_t locale = uselocale(LC_GLOBAL_LOCALE);
+    mutex_.unlock();
+    pause();
+    mutex_.lock();
+    uselocale(locale);
+    current_run = run;
+    if (moved_out) {
+      move_paused_script_out();
+      heap_.restore(*moved_out);
+    }
+    paused_ = nullptr;
+  }
+
+ private:
+  void move_paused_script_out() {
+    if (paused_ == nullptr) return;
+    *paused_ = heap_.save();
+    paused_ = nullptr;
+  }
+
+  Heap& heap_;
+  std::mutex mutex_;
+  std::optional<Heap::Image>* paused_ = nullptr;  // where to save the state in the heap, if it is a paused script's
+};
+
+// Lends the heap during the breaks of a script.
+class LendingScope {
+ public:
+  LendingScope(ScriptBreaks& breaks, HeapMutex& heap) : breaks_(breaks) { breaks_.set_lender(&heap); }
+  ~LendingScope() { breaks_.set_lender(nullptr); }
+  LendingScope(const LendingScope&) = delete;
+  LendingScope& operator=(const LendingScope&) = delete;
+
+ private:
+  ScriptBreaks& breaks_;
 };
 
 int refuse_missing_global(lua_State* lua) {
@@ -176,6 +231,7 @@ class Interpreter {
     Run run{.budget = call.budget(), .heap = heap_, .max_heap_bytes = call.max_heap_bytes(), .call = &call};
     run.earlier_replies = {earlier.data(), earlier.size()};
     const RunScope scope(run);
+    const LendingScope lending(call.breaks(), mutex_);
     heap_.restore(image.heap);
     charge(heap_.used() / (8 * bytes_copied_in_a_step));
     run.collects_from = heap_.used() + garbage_before_collecting;
@@ -220,8 +276,8 @@ class Interpreter {
     return block;
   }
 
-  std::mutex mutex_;
   Heap heap_;
+  HeapMutex mutex_{heap_};
   lua_State* lua_ = nullptr;  // in the heap, at the same place in every image
   Heap::Image sandbox_;       // has the message handler on its stack; a script's image has the script above it
 };

@@ -9,6 +9,7 @@
 
 #include <boost/container/small_vector.hpp>
 
+#include "keelkv/resp/command_bytes.hpp"
 #include "keelkv/resp/resp_writer.hpp"
 #include "keelkv/scripts/lua_heap.hpp"
 #include "keelkv/scripts/script_limits.hpp"
@@ -47,7 +48,7 @@ struct AfterInstruction {
 struct Run {
   StepBudget& budget;
   Heap& heap;
-  std::size_t max_heap_bytes = Heap::capacity;
+  std::size_t max_heap_bytes = ScriptTerms().max_heap_bytes;
   ScriptCall* call = nullptr;                         // null while a script is compiled
   std::span<const std::string> earlier_replies = {};  // of the next commands: see lua_simple_script.hpp
 

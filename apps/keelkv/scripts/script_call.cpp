@@ -23,6 +23,8 @@ constexpr std::uint64_t reserves_in_max_memory = 16;
 constexpr std::uint64_t steps_to_call = 12;
 constexpr std::uint64_t steps_to_deliver = 4;  // a message to one subscriber
 constexpr std::uint64_t pattern_steps_in_a_step = 4;
+// Even a write that adds nothing leaves a record, and a long script could make millions.
+constexpr std::uint64_t bytes_of_undo_record = 200;
 
 // Parsing takes longer than most scripts, and a cluster has few different rules.
 std::shared_ptr<const AclRules> parsed_rules(std::string_view text) {
@@ -88,7 +90,9 @@ std::string_view ScriptCall::execute(Args args, RespVersion version) {
   if (context_.store.has_databases()) database_.note(args);
   RespWriter reply(reply_, version, max_script_reply_bytes);
   GlobSteps& for_reads = context_.view.pattern_steps();
-  for_reads = GlobSteps::exactly(pattern_steps_in_a_step * (budget_.left() + 1));
+  const std::uint64_t most =
+      context_.may_be_long() ? std::min(budget_.left(), most_steps_without_break) : budget_.left();
+  for_reads = GlobSteps::exactly(pattern_steps_in_a_step * (most + 1));
   const auto pattern_steps_left = [&] { return for_reads.left() + context_.store.outbox().pattern_steps_left(); };
   const std::uint64_t before = pattern_steps_left();
   dispatch(args, reply);
@@ -156,7 +160,8 @@ void ScriptCall::write(const CommandSpec& command, Args args, RespWriter& reply)
     if (has_written_ || context_.is_transaction) throw ScriptLimitReached{ScriptLimit::max_memory};
     return reply.error(errors::out_of_memory);
   }
-  context_.written_bytes += std::max(bytes_to_record(command, args, store), size_of_arguments(args));
+  context_.written_bytes += std::max({bytes_to_record(command, args, store), size_of_arguments(args),
+                                      context_.may_be_long() ? bytes_of_undo_record : 0});
   if (context_.written_bytes > context_.max_written_bytes()) throw ScriptLimitReached{ScriptLimit::writes};
   const std::uint64_t deliveries = store.outbox().deliveries();
   std::get<WriteHandler>(command.handler)(store, args, reply);

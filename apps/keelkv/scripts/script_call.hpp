@@ -33,6 +33,7 @@ class ScriptCall {
 
   [[nodiscard]] const Request& request() const { return request_; }
   [[nodiscard]] StepBudget& budget() const { return budget_; }
+  [[nodiscard]] ScriptBreaks& breaks() const { return context_.breaks; }
   [[nodiscard]] std::uint64_t max_heap_bytes() const { return context_.terms.max_heap_bytes; }
   [[nodiscard]] std::uint64_t random_seed() const { return random_seed_; }
 

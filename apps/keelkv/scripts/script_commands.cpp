@@ -50,7 +50,7 @@ template <class Work>
 void within_limits(ScriptContext& context, const std::optional<Sha1>& name, std::string_view source, Work work) {
   const std::uint64_t left = context.max_entry_steps() - std::min(context.steps, context.max_entry_steps());
   const std::uint64_t allowed = std::min(left, context.terms.max_steps);
-  StepBudget budget(allowed);
+  StepBudget budget(allowed, &context.breaks);
   try {
     budget.charge(steps_to_start);
     work(budget);
@@ -97,7 +97,10 @@ const CachedScript* cache_script(ScriptContext& context, std::string_view source
   if (const CachedScript* const known = context.store.scripts().use(name.text(), loads)) return known;
   const auto shebang = read_shebang(source);
   if (!shebang) return reply.error(shebang.error()), nullptr;
-  budget.charge(steps_to_compile(shebang->code));
+  const std::uint64_t steps = steps_to_compile(shebang->code);
+  if (context.may_be_long() && steps > most_steps_without_break)
+    return reply.error("ERR the script has too many conditions to be compiled quickly; split it"), nullptr;
+  budget.charge(steps);
   auto compiled = compile_script(shebang->code);
   if (!compiled) return reply.error("ERR Error compiling script (new function): " + compiled.error()), nullptr;
   const std::uint64_t memory = source.size() + compiled->memory;
@@ -215,7 +218,7 @@ void script_flush(KvStore& store, Args args, RespWriter& reply) {
   reply.ok();
 }
 
-// No command is served while a script runs, and every script ends by itself.
+// This command waits while a script runs, and every script ends by itself.
 void script_kill(Args, RespWriter& reply) { reply.error("NOTBUSY No scripts in execution right now."); }
 
 constexpr CommandSpec script_command(std::string_view name, int arity, CommandHandler handler, std::string_view summary,

@@ -97,8 +97,15 @@ TEST_F(Scripts, AreAllThatTheirVersionAdds) {
 TEST_F(Scripts, LimitsAboveThoseOfThisVersionAreRefused) {
   std::string entry;
   encode_command(Words{"eval", "", "0"}, entry);
-  prepend_script_terms({.max_heap_bytes = ScriptTerms().max_heap_bytes + 1}, entry);
+  prepend_script_terms({.max_heap_bytes = ScriptTerms::most_heap_bytes + 1}, entry);
   EXPECT_GT(machine_->version_needed_for(std::as_bytes(std::span(entry))), machine_->machine_version());
+}
+
+TEST_F(Scripts, NeedVersionFourForMoreMemoryThanVersionThreeAllows) {
+  std::string entry;
+  encode_command(Words{"eval", "", "0"}, entry);
+  prepend_script_terms({.max_heap_bytes = ScriptTerms().max_heap_bytes + 1}, entry);
+  EXPECT_EQ(machine_->version_needed_for(std::as_bytes(std::span(entry))), 4u);
 }
 
 TEST_F(Scripts, LogOnlyWhereTheClientWaits) {
