@@ -82,12 +82,17 @@ void PopAttempts::submit(std::string_view entry, const WaitPlan& plan, std::shar
   flight->database = plan.database;
   flight->target = removes ? unlimited_target(target->version()) : std::move(target);
   flight->deliver = std::move(deliver);
-  flight->timer.at(node_.deadline() + node_.settings.outcome_wait(), [flight] {
-    std::exchange(flight->deliver, nullptr)(fail(ErrorCode::timed_out, "no result within command-timeout"));
-  });
+  time_out_at(flight, node_.deadline() + node_.settings.outcome_wait());
   node_.log.submit(std::as_bytes(std::span(entry)), flight->target,
                    {node_.deadline(), removes ? longest_pursuit : node_.settings.outcome_wait()},
                    [this, flight](const Result<Applied>& result) { completed(flight, result); });
+}
+
+void PopAttempts::time_out_at(Flights::iterator flight, Instant deadline) {
+  flight->timer.at(node_.log.deadline_hold().end_of(deadline), [this, flight, deadline] {
+    if (node_.log.deadline_hold().end_of(deadline) > node_.executor.now()) return time_out_at(flight, deadline);
+    std::exchange(flight->deliver, nullptr)(fail(ErrorCode::timed_out, "no result within command-timeout"));
+  });
 }
 
 void PopAttempts::completed(Flights::iterator flight, const Result<Applied>& result) {

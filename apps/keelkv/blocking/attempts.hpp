@@ -57,6 +57,7 @@ class PopAttempts {
   };
   using Flights = std::list<Flight>;
 
+  void time_out_at(Flights::iterator flight, Instant deadline);
   void completed(Flights::iterator flight, const Result<Applied>& result);
   void begin_to_put_back(Flights::iterator flight, std::string_view reply);
   void put_back(Flights::iterator flight);

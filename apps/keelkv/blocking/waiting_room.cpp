@@ -35,7 +35,7 @@ void WaitingRoom::mark_changed(Place place) {
   if (is_closed_ || line.sleepers.empty() || std::exchange(line.is_changed, true)) return;
   ++line.members;
   changed_.push_back(place);
-  if (changed_.size() == 1) executor_.post([this] { wake_changed(); });
+  if (changed_.size() == 1) executor_.post([this] { machine_.between_entries([this] { wake_changed(); }); });
 }
 
 // A half-loaded snapshot wakes nobody. All lines are marked again when it is complete.

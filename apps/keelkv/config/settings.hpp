@@ -86,7 +86,8 @@ struct KvSettings {
   std::uint64_t max_bulk = 64u << 20;
   std::uint64_t max_request = 128u << 20;
   static constexpr std::uint64_t most_script_steps = 1'000'000'000;
-  std::uint64_t max_script_steps = 8'000'000;
+  static constexpr std::uint64_t usual_script_steps = 300'000'000;
+  std::uint64_t max_script_steps = usual_script_steps;
   std::uint64_t max_client_output = 64u << 20;
   std::uint64_t max_client_memory = 1u << 30;
   LogLevels log_level = *LogLevels::parse("warn,audit=info");

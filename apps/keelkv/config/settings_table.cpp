@@ -143,7 +143,7 @@ std::vector<Setting> make_table() {
        shown_size(&S::max_bulk)},
       {"max-request", "SIZE", "Maximum size of one request", usual, size_between(&S::max_request, kb, gb),
        shown_size(&S::max_request)},
-      {"max-script-steps", "N", "Maximum work of a script, in steps of 20 to 50 ns; no node serves anybody meanwhile",
+      {"max-script-steps", "N", "Maximum work of a script, in steps of 20 to 50 ns; other commands wait meanwhile",
        changeable, number_between(&S::max_script_steps, 10'000, S::most_script_steps),
        shown_number(&S::max_script_steps)},
       {"max-client-output", "SIZE", "Maximum size of unsent replies per client; beyond it the connection is closed",

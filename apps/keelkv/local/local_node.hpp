@@ -10,6 +10,7 @@
 #include "keelkv/config/settings.hpp"
 #include "keelkv/namespace.hpp"
 #include "keelkv/resp/pending_replies.hpp"
+#include "node/state/deadline_hold.hpp"
 
 namespace keelkv {
 
@@ -30,6 +31,8 @@ class KvLog {
   virtual void submit(ByteView command, std::shared_ptr<ReplyTarget> target, SubmitDeadlines deadlines,
                       Completion<Applied> done) = 0;
   [[nodiscard]] virtual NodeStatus status() const = 0;
+  // Applies to every deadline that follows from command-timeout, except those of the wait for a leader.
+  [[nodiscard]] virtual keel::DeadlineHold& deadline_hold() = 0;
   // The leader that this node knows, or `nobody`. Cheaper than status(): called for each command if followers redirect.
   [[nodiscard]] virtual NodeId leader() const { return status().raft.leader; }
 };

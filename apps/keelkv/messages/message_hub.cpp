@@ -169,8 +169,9 @@ void MessageHub::announcement_failed(const Error& error) {
 
 void MessageHub::watch_deadline() {
   if (changes_.empty() || deadline_timer_.is_set()) return;
-  deadline_timer_.at(changes_.front().deadline, [this] {
-    while (!changes_.empty() && changes_.front().deadline <= node_.executor.now())
+  deadline_timer_.at(node_.log.deadline_hold().end_of(changes_.front().deadline), [this] {
+    const Instant expired = node_.log.deadline_hold().expired_at(node_.executor.now());
+    while (!changes_.empty() && changes_.front().deadline <= expired)
       fail_first({ErrorCode::timed_out, "no leader has confirmed it within command-timeout"});
     watch_deadline();
   });

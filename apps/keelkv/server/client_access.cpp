@@ -112,10 +112,12 @@ bool ClientAccess::may_keep(const Subscriptions& subscriptions) const {
 // Puts the user's rules into the entry, because only the replicas learn which commands its scripts call.
 void ClientAccess::add_script_terms(std::string& entry) const {
   static_assert(KvSettings::most_script_steps <= ScriptTerms::most_steps);
-  const std::uint64_t steps = server_.settings().max_script_steps;
-  if (may_do_everything()) return prepend_script_terms({.max_steps = steps}, entry);
+  ScriptTerms terms = script_limits(server_.settings(), server_.allows_long_scripts());
+  if (may_do_everything()) return prepend_script_terms(terms, entry);
   const std::string rules = authorization_.rules->permissions_text();
-  prepend_script_terms({.max_steps = steps, .user = authorization_.user, .rules = rules}, entry);
+  terms.user = authorization_.user;
+  terms.rules = rules;
+  prepend_script_terms(terms, entry);
 }
 
 // Whether the leader must confirm the access list before the command runs. A read normally needs no confirmation: it is

@@ -65,7 +65,7 @@ std::string human_size(std::uint64_t bytes) {
 }
 
 void memory_section(const KvServer& server, Text out) {
-  const std::uint64_t used = server.machine().store().memory();
+  const std::uint64_t used = server.machine().applied_memory();
   const std::uint64_t resident = resident_memory();
   const std::uint64_t total = machine_memory();
   fmt::format_to(out, "used_memory:{}\r\nused_memory_human:{}\r\n", used, human_size(used));
@@ -200,16 +200,21 @@ constexpr Section sections_in_order[] = {
     {"Keyspace", keyspace_section},
 };
 
-}  // namespace
-
-std::string info_text(const KvServer& server, std::span<const std::string_view> sections) {
+bool shows_section(std::span<const std::string_view> sections, std::string_view title) {
   const auto named = [&](std::string_view name) {
     return std::ranges::any_of(sections, [&](std::string_view word) { return equal_ignoring_case(word, name); });
   };
-  const bool all = sections.empty() || named("all") || named("default") || named("everything");
+  return sections.empty() || named("all") || named("default") || named("everything") || named(title);
+}
+
+}  // namespace
+
+bool shows_keyspace(std::span<const std::string_view> sections) { return shows_section(sections, "Keyspace"); }
+
+std::string info_text(const KvServer& server, std::span<const std::string_view> sections) {
   std::string text;
   for (const auto& [title, write] : sections_in_order) {
-    if (!all && !named(title)) continue;
+    if (!shows_section(sections, title)) continue;
     fmt::format_to(std::back_inserter(text), "{}# {}\r\n", text.empty() ? "" : "\r\n", title);
     write(server, std::back_inserter(text));
   }
@@ -234,7 +239,7 @@ std::string status_json(const KvServer& server) {
   all.add("ready", raft.ready).add("term", raft.term.value()).add("leader", raft.leader.value());
   all.add("leader_address", status.leader_address).add("commit", raft.commit.value());
   all.add("applied", server.applied().value()).add("last", raft.last.value()).add("peers_met", status.peers_met);
-  all.add("state_hash", hash_text(machine.applied_hash())).add("keys", machine.store().total_keys());
+  all.add("state_hash", hash_text(machine.applied_hash())).add("keys", machine.applied_keys());
   all.add("acknowledged", server.counters().acknowledged).add("not_appended", server.counters().not_appended);
   all.add("unknown", server.counters().unknown).add("clients", server.connections().size());
   all.add("log_bytes", status.log.bytes).add("peers", peers);
@@ -249,9 +254,8 @@ double number(std::uint64_t value) { return static_cast<double>(value); }
 }  // namespace
 
 void add_metrics(const KvServer& server, MetricsText& out) {
-  const KvStore& store = server.machine().store();
-  out.gauge("keelkv_keys", "Keys in the data.", number(store.total_keys()));
-  out.gauge("keelkv_data_bytes", "Memory that the data takes.", number(store.memory()));
+  out.gauge("keelkv_keys", "Keys in the data.", number(server.machine().applied_keys()));
+  out.gauge("keelkv_data_bytes", "Memory that the data takes.", number(server.machine().applied_memory()));
   out.gauge("keelkv_max_data_bytes", "Above this, writes are refused; 0: no limit.", number(server.max_memory()));
 
   const KvCounters& counters = server.counters();

@@ -13,6 +13,7 @@ class KvServer;
 
 // The reply to INFO; all sections if none is named.
 [[nodiscard]] std::string info_text(const KvServer& server, std::span<const std::string_view> sections);
+[[nodiscard]] bool shows_keyspace(std::span<const std::string_view> sections);
 
 // The reply to KEEL STATUS: the node's status as one line of JSON, for programs.
 [[nodiscard]] std::string status_json(const KvServer& server);

@@ -185,6 +185,7 @@ class KvConnection final : public Subscriber,
   bool close_for_http();
   bool wait(Waiting what);
   bool wait_for_turn();
+  [[nodiscard]] bool must_wait_for_script(const CommandSpec& command) const;
   bool wait_for_end_of_entry();
   [[nodiscard]] bool must_wait_for_batch(const CommandSpec& command) const;
   bool wait_for_batch();

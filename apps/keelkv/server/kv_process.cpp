@@ -62,7 +62,6 @@ KvProcess::~KvProcess() { stop(); }
 Result<void> KvProcess::start() {
   if (auto enough = bound_clients(); !enough) return enough;
   warn_if_maxmemory_too_high();
-  reserve_stack();
   if (auto known = await_names(); !known) return known;
   if (auto opened = open_trace(); !opened) return opened;
   if (settings_.start == Start::join_or_found) signals_.add(SIGTERM);  // kept while the start asks other nodes
@@ -139,15 +138,6 @@ void KvProcess::warn_if_maxmemory_too_high() {
           "maxmemory is {} bytes, but this node stops when its data takes {}: choose a smaller maxmemory on every "
           "node, or give this node more memory",
           max_memory(settings_), most);
-}
-
-void KvProcess::reserve_stack() {
-  if (raise_stack_limit()) return;
-  logs_.of(LogSubject::client)
-      .warn(
-          "the stack is limited to less than {} KiB, so a deeply nested script can crash this node; raise the limit "
-          "(ulimit -s)",
-          stack_for_scripts >> 10);
 }
 
 // Errors from the storage layer have file names without their directory, except that of the lock.

@@ -84,7 +84,6 @@ class KvProcess {
   void announce_when_ready(LineWriter& output);
   Result<void> bound_clients();
   void warn_if_maxmemory_too_high();
-  void reserve_stack();
   Result<void> await_names();
   Result<HostPort> await_name(const HostPort& address);  // returns the address with a numeric host
   Result<void> open_trace();

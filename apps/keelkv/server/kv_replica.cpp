@@ -113,6 +113,8 @@ void NodeReplica::confirm_list(Instant deadline, Completion<Index> done) {
 
 void NodeReplica::defer_commit_notices(bool defers) { SharedNode::defer_commit_notices(node_, defers); }
 
+keel::DeadlineHold& NodeReplica::deadline_hold() { return SharedNode::deadline_hold(node_); }
+
 std::uint32_t NodeReplica::format_level() const {
   const Configurations& known = node_.raft().configurations();
   return known.current_index() <= node_.raft().commit() ? known.current()->format_level : 1;

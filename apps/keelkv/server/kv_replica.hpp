@@ -114,6 +114,7 @@ class NodeReplica final : public KvReplica, Observer {
     editor_.edit(std::move(edit), timeout, std::move(done));
   }
   void defer_commit_notices(bool defers) override;
+  [[nodiscard]] keel::DeadlineHold& deadline_hold() override;
   [[nodiscard]] Guard& guard() override { return guard_; }
   [[nodiscard]] ListState list_state() const override;
   [[nodiscard]] Term term() const override { return node_.raft().term(); }

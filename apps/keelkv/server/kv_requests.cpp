@@ -8,6 +8,7 @@
 #include "keelkv/commands/cost.hpp"
 #include "keelkv/data/kv_store.hpp"
 #include "keelkv/resp/command_bytes.hpp"
+#include "keelkv/server/info.hpp"
 #include "keelkv/server/kv_connection.hpp"
 #include "keelkv/server/kv_server.hpp"
 #include "keelkv/server/outcome.hpp"
@@ -82,6 +83,7 @@ bool KvConnection::dispatch() {
   if (!subscriptions_.empty()) {
     if (const auto may_go_on = dispatch_subscribed(command)) return *may_go_on;
   }
+  if (server_.machine().is_inside_script() && must_wait_for_script(command)) return wait_for_end_of_entry();
   if (command.blocking != nullptr && !transaction_.is_open()) {
     if (const auto may_go_on = dispatch_blocking(command)) return *may_go_on;
   }
@@ -146,9 +148,15 @@ bool KvConnection::wait_for_turn() {
   return wait(Waiting::for_turn);
 }
 
+// Writes look at the store too, to estimate their cost.
+bool KvConnection::must_wait_for_script(const CommandSpec& command) const {
+  if (command.name == "info" && shows_keyspace(parser_.args().subspan(1))) return true;
+  return command.is_write() || command.is_read() || command.group == "scripting" || transaction_.is_open();
+}
+
 // WATCH, and clients that compare indexes, rely on reading the state at the applied index.
 bool KvConnection::wait_for_end_of_entry() {
-  server_.executor().post(next_turn());
+  server_.between_entries(next_turn());
   return wait(Waiting::for_turn);
 }
 

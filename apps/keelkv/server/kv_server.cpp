@@ -52,6 +52,7 @@ KvServer::KvServer(Executor& executor, KvSettings& settings, KvReplica& replica,
   constexpr std::uint64_t longest_replay = 400'000'000;  // steps of scripts; about 10 s
   machine_.observe_entries(this);
   machine_.on_long_replay(longest_replay, [this] { save_after({}); });
+  machine_.on_script_break([this] { replica_.deadline_hold().extend_to(deadline()); });
   messages_.watch_table();
 }
 
@@ -59,6 +60,7 @@ KvServer::~KvServer() {
   stop();
   machine_.observe_entries(nullptr);
   machine_.on_long_replay(0, {});
+  machine_.on_script_break({});
 }
 
 // Tries again until a snapshot is saved. The node reports each failure.
@@ -256,6 +258,13 @@ bool KvServer::has_machine_version(std::uint32_t version) {
   if (shown != shown_version_.number) shown_version_ = {shown, status.raft.last};
   if (status.raft.commit >= shown_version_.log_end) machine_version_ = shown;
   return machine_version_ >= version;
+}
+
+// Asking for the status takes longer than a short script, and below the newest format level the version may stay low
+// for months.
+bool KvServer::allows_long_scripts() {
+  return machine_.known_version() >= first_version_with_long_scripts ||
+         (replica_.format_level() >= newest_format && has_machine_version(first_version_with_long_scripts));
 }
 
 void KvServer::contact_lost() {

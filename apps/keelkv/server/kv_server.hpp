@@ -96,6 +96,7 @@ class KvServer final : private EntryObserver {
   [[nodiscard]] KvSettings& settings() const { return settings_; }
   [[nodiscard]] KvReplica& replica() const { return replica_; }
   [[nodiscard]] const KvMachine& machine() const { return machine_; }
+  void between_entries(Task task) { machine_.between_entries(std::move(task)); }
   [[nodiscard]] ReadClock& read_clock() { return *read_clock_; }
   // The last entry whose effect the machine shows. It may be one of Raft's own, which the machine does not see.
   [[nodiscard]] Index applied() const;
@@ -135,6 +136,7 @@ class KvServer final : private EntryObserver {
   [[nodiscard]] MasterWatch& master_watch() { return master_watch_; }
   // Whether all members understand the commands of this version.
   [[nodiscard]] bool has_machine_version(std::uint32_t version);
+  [[nodiscard]] bool allows_long_scripts();
   // Reused buffer in which a write is encoded before it is submitted.
   [[nodiscard]] std::string& scratch() { return scratch_; }
   // `told` is called after CONFIG SET has changed a setting.

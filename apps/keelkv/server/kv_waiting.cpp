@@ -73,7 +73,9 @@ bool KvConnection::confirm_for_waiter() {
     }
     self->resume();
   };
-  server_.replica().confirm_list(server_.deadline(), on_result);
+  server_.replica().confirm_list(server_.deadline(), [&server = server_, on_result](const Result<Index>& result) {
+    server.between_entries([on_result, result] { on_result(result); });  // the waiter looks at the store
+  });
   return wait(Waiting::for_read);
 }
 

@@ -22,13 +22,6 @@ void raise_descriptor_limit() {
 
 std::uint64_t descriptor_limit() { return static_cast<std::uint64_t>(count_open_files().limit); }
 
-bool raise_stack_limit() {
-  rlimit limit{};
-  if (::getrlimit(RLIMIT_STACK, &limit) != 0 || limit.rlim_cur >= stack_for_scripts) return true;
-  limit.rlim_cur = stack_for_scripts;
-  return ::setrlimit(RLIMIT_STACK, &limit) == 0;
-}
-
 std::uint64_t reserved_descriptors(const KvSettings& settings) {
   constexpr std::int64_t ports = 3;
   constexpr std::uint64_t for_each_member = 4;
@@ -112,6 +105,18 @@ DataMemory data_memory(const KvSettings& settings) {
 
 std::uint64_t max_memory(const KvSettings& settings) {
   return settings.maxmemory ? *settings.maxmemory : data_memory(settings).usual;
+}
+
+// A member of 0.4 does nothing else during a script, so it gets more steps only if an operator has chosen them.
+ScriptTerms script_limits(const KvSettings& settings, bool may_be_long) {
+  ScriptTerms terms;
+  if (may_be_long || settings.max_script_steps != KvSettings::usual_script_steps)
+    terms.max_steps = settings.max_script_steps;
+  if (!may_be_long) return terms;
+  const std::uint64_t data = max_memory(settings);
+  terms.max_heap_bytes =
+      std::clamp(data == 0 ? unlimited : data / 2, terms.max_heap_bytes, ScriptTerms::most_heap_bytes);
+  return terms;
 }
 
 }  // namespace keelkv

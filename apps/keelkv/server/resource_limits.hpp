@@ -4,6 +4,7 @@
 #include <filesystem>
 
 #include "keelkv/config/settings.hpp"
+#include "keelkv/resp/command_bytes.hpp"
 
 namespace keelkv {
 
@@ -13,11 +14,6 @@ namespace keelkv {
 // Raises the soft limit of open files to the hard limit.
 void raise_descriptor_limit();
 [[nodiscard]] std::uint64_t descriptor_limit();
-
-// Scripts run on the main thread. The deepest nesting that they are allowed needs up to half of this.
-inline constexpr std::uint64_t stack_for_scripts = 1u << 20;
-// Raises the soft limit of that thread's stack to `stack_for_scripts`. False if the hard limit is lower.
-[[nodiscard]] bool raise_stack_limit();
 
 // The number of descriptors that clients cannot have.
 [[nodiscard]] std::uint64_t reserved_descriptors(const KvSettings& settings);
@@ -43,5 +39,7 @@ struct DataMemory {
 [[nodiscard]] DataMemory data_memory(const KvSettings& settings);
 // The size of the data above which writes are refused: --maxmemory, or DataMemory::usual. 0: no limit.
 [[nodiscard]] std::uint64_t max_memory(const KvSettings& settings);
+// The limits for the scripts that this node submits. `may_be_long`: all members take breaks in scripts.
+[[nodiscard]] ScriptTerms script_limits(const KvSettings& settings, bool may_be_long);
 
 }  // namespace keelkv

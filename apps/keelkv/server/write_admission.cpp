@@ -109,7 +109,8 @@ void WriteAdmissionQueue::call_next() {
 // One timer is enough, because the first in line has waited longest.
 void WriteAdmissionQueue::await_end() {
   if (timer_ || line_.empty()) return;
-  timer_ = server_.executor().at(line_.begin()->second->write_turn.ends, [this] {
+  const Instant ends = server_.replica().deadline_hold().end_of(line_.begin()->second->write_turn.ends);
+  timer_ = server_.executor().at(ends, [this] {
     timer_.reset();
     refuse_late();
     await_end();
@@ -117,8 +118,8 @@ void WriteAdmissionQueue::await_end() {
 }
 
 void WriteAdmissionQueue::refuse_late() {
-  const Instant now = server_.executor().now();
-  while (!line_.empty() && line_.begin()->second->write_turn.ends <= now) {
+  const Instant expired = server_.replica().deadline_hold().expired_at(server_.executor().now());
+  while (!line_.empty() && line_.begin()->second->write_turn.ends <= expired) {
     const boost::intrusive_ptr late = line_.begin()->second;
     leave(late->write_turn);
     late->refuse_late_write();

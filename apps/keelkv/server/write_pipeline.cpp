@@ -182,8 +182,9 @@ void WritePipeline::write_done(Place place, Result<Applied>&& result) {
 }
 
 bool WritePipeline::may_repeat_write(Place place, const Error& error) const {
+  const Instant expired = server_.replica().deadline_hold().expired_at(server_.executor().now());
   return !connection_.is_closed() &&
-         open_writes_.may_repeat(place, error.code, server_.executor().now(), server_.users().guard().list_version());
+         open_writes_.may_repeat(place, error.code, expired, server_.users().guard().list_version());
 }
 
 // Whether the connection may end in place of this write's error. That is final once all its writes are set aside.

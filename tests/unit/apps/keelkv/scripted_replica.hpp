@@ -43,6 +43,7 @@ class ScriptedReplica final : public KvReplica {
     edits_.emplace_back(std::move(edit), std::move(done));
   }
   void defer_commit_notices(bool) override {}
+  [[nodiscard]] DeadlineHold& deadline_hold() override { return hold; }
   [[nodiscard]] Guard& guard() override { return *guard_; }
   [[nodiscard]] Term term() const override { return state.raft.term; }
   [[nodiscard]] std::uint32_t format_level() const override { return level; }
@@ -108,6 +109,7 @@ class ScriptedReplica final : public KvReplica {
   std::deque<SnapshotRead> snapshot_reads;
   std::vector<SnapshotInfo> stored;
   KvSaves saved;
+  DeadlineHold hold;
   ListState list = ListState::leads;
   NodeStatus state;
   std::uint32_t level = format_with_pipelines - 1;  // each write is an entry, to which a test can give its own outcome
