@@ -104,9 +104,16 @@ class VirtualKeelkv : public sim::SimCluster {
       settings.log.segment_bytes = settings.log.first_segment_bytes = 64u << 10;
       settings.node.raft.absent_member_wait = 100ms;
     };
+    if (has_slow_scripts_) process->machine.enable_yielding(process->slow_processor);
     process->host.open(options, process->versioned).value();
     process->listen(NodeId(node + 1));
     processes_[node] = std::move(process);
+  }
+  // From now on scripts take time, and breaks: see SlowProcessor.
+  void slow_down_scripts() {
+    has_slow_scripts_ = true;
+    for (const auto& process : processes_)
+      process->machine.enable_yielding(process->slow_processor);
   }
   void kill(std::size_t node) { processes_[node].reset(); }
   [[nodiscard]] bool runs(std::size_t node) const { return processes_[node] != nullptr; }
@@ -165,6 +172,23 @@ class VirtualKeelkv : public sim::SimCluster {
     std::uint32_t version_;  // 0: that of the machine
   };
 
+  // A script takes each break that it is offered, which lasts 100 ms. So 82,000 steps take a second.
+  class SlowProcessor final : public Executor {
+   public:
+    SlowProcessor(Executor& loop, const KvMachine& machine) : loop_(loop), machine_(machine) {}
+
+    void post(Task task) override { at(now_ + (machine_.is_inside_script() ? 100ms : 0ms), std::move(task)); }
+    TimerId at(Instant when, Task task) override { return loop_.at(loop_.now() + (when - now_), std::move(task)); }
+    void cancel(TimerId timer) override { loop_.cancel(timer); }
+    [[nodiscard]] Instant now() const override { return now_ += 4ms; }
+    [[nodiscard]] WallTime wall_now() const override { return loop_.wall_now(); }
+
+   private:
+    Executor& loop_;
+    const KvMachine& machine_;
+    mutable Instant now_;
+  };
+
   struct Process {
     Process(sim::Computer& computer, std::uint32_t version) : platform(computer), versioned(machine, version) {}
     ~Process() {
@@ -184,6 +208,7 @@ class VirtualKeelkv : public sim::SimCluster {
     sim::SimPlatform platform;
     KvSettings settings;
     KvMachine machine;
+    SlowProcessor slow_processor{platform.executor(), machine};
     VersionedMachine versioned;
     spdlog::logger log{"test", std::make_shared<spdlog::sinks::null_sink_st>()};
     sim::SimServerCore host{platform};
@@ -195,6 +220,7 @@ class VirtualKeelkv : public sim::SimCluster {
 
   std::size_t old_node_;
   std::uint32_t old_version_;
+  bool has_slow_scripts_ = false;
   std::deque<sim::Computer> computers_;
   sim::Computer clients_computer_{environment_, "10.1.0.1", sim::Random(0)};
   sim::SimPlatform clients_{clients_computer_};
