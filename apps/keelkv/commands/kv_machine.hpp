@@ -130,7 +130,7 @@ class KvMachine final : public StateMachine {
     std::size_t keys = 0;
   };
 
-  [[nodiscard]] Totals totals() const { return {store_.hash(), store_.memory(), store_.keys().size()}; }
+  [[nodiscard]] Totals totals() const { return {store_.hash(), store_.memory(), store_.total_keys()}; }
   [[nodiscard]] Totals applied_totals() const { return is_inside_entry() ? before_entry_ : totals(); }
   void apply_batch();
   void apply_entries();
