@@ -131,12 +131,13 @@ TEST_F(KeelkvLongScripts, ShowNothingBeforeTheyAreUndone) {
 TEST_F(KeelkvLongScripts, DoNotGiveAStreamsReaderAnIdThatIsUndone) {
   server(leader_).settings().max_script_steps = 150'000;
   Client script = connect(leader_);
-  Client reader = connect(follower_);
-  cut(leader_, follower_);
+  Client reader = connect(leader_);
+  cut(follower(0), leader_);
+  cut(follower(1), leader_);
   reader.send("XREAD BLOCK 0 STREAMS s $");
   run_for(20ms);
   script.send(working_script("redis.call('xadd', 's', 5, 'f', 'v')", 100, ""));
-  await_break(leader_);
+  run_for(20ms);
   heal();
   EXPECT_THAT(script.after(3s), StartsWith("-ERR the script was stopped"));
   script("XADD s 1 f v");
