@@ -20,6 +20,10 @@ Result<FoundRanges> ranges_in(const Result<Answer>& answer, const RangeQuestion&
 // No bound of a range is longer than 4 KiB, so the beginning of a longer key is in the same range.
 constexpr std::size_t routed_key_bytes = 4u << 10;
 
+// While the catalogue has no majority, lookups wait for it during a tenth of the time at most.
+constexpr Duration longest_confirmation = std::chrono::seconds(1);
+constexpr Duration time_between_confirmations = std::chrono::seconds(10);
+
 }  // namespace
 
 void KeyRouter::call(std::string key, Request request, Duration timeout, Completion<Answer> done) {
@@ -54,6 +58,22 @@ void KeyRouter::learn_all(const FoundRanges& found) {
   if (ranges_.size() >= max_ranges) ranges_.clear();
   for (const FoundRange& range : found)
     learn(range);
+}
+
+// A range keeps its first key for life. So two groups that claim one have replaced each other, and nothing here says
+// which is the newer. Only the part around `key` is learned that has no such claim against it.
+void KeyRouter::learn_unconfirmed(FoundRange range, std::string_view key, GroupId refused_by) {
+  for (auto each = ranges_.lower_bound(range.begin); each != ranges_.end() && has_key(range, each->first); ++each) {
+    const FoundRange& known = each->second;
+    if (known.group == range.group || known.group == refused_by) continue;
+    if (has_key(known, key)) return;
+    if (known.begin > key) {
+      range.end = known.begin;
+    } else {
+      range.begin = known.end;
+    }
+  }
+  learn(range);
 }
 
 void KeyRouter::send(Call& call, GroupId group) {
@@ -100,7 +120,8 @@ void KeyRouter::verify_route(RangeQuestion question) {
     const Result<FoundRanges> found = ranges_in(answer, question);
     if (!found && question.needs_fresh) return verify_route({false, question.key});
     if (found && question.needs_fresh) learn_all(*found);
-    if (found && !question.needs_fresh && narrows_route(found->front(), question.key)) learn(found->front());
+    if (found && !question.needs_fresh && narrows_route(found->front(), question.key))
+      learn_unconfirmed(found->front(), question.key, GroupId());
     is_verifying_ = false;
     verify_routes();
   };
@@ -131,20 +152,45 @@ void KeyRouter::look_up() {
     const Call& call = calls_.at(asked_for_);
     RangeQuestion question{call.needs_fresh, call.key};
     ++lookups_;
-    groups_.call({.kind = RequestKind::read, .body = encode_body(question), .group = range_directory}, longest_attempt,
-                 [this, question](Result<Answer> answer) {
-                   if (is_closed_) return;
-                   next_lookup_ = executor_.at(
-                       executor_.now(), [this, question, answer = std::move(answer)] { looked_up(question, answer); });
-                 });
+    ask(question, longest_attempt, [this, question](Result<Answer> answer) {
+      const bool is_doubtful = answer && answer->position == unconfirmed_ranges;
+      if (is_doubtful && executor_.now() >= next_confirmation_) return confirm(question, std::move(*answer));
+      looked_up(question, answer);
+    });
   });
+}
+
+void KeyRouter::ask(const RangeQuestion& question, Duration timeout, Completion<Answer> then) {
+  groups_.call({.kind = RequestKind::read, .body = encode_body(question), .group = range_directory}, timeout,
+               [this, then = std::move(then)](Result<Answer> answer) mutable {
+                 if (is_closed_) return;
+                 next_lookup_ = executor_.at(
+                     executor_.now(),
+                     [then = std::move(then), answer = std::move(answer)]() mutable { then(std::move(answer)); });
+               });
+}
+
+void KeyRouter::confirm(const RangeQuestion& question, Answer unconfirmed) {
+  auto then = [this, question, unconfirmed = std::move(unconfirmed)](const Result<Answer>& fresh) {
+    if (fresh || !is_temporary(fresh.error().code)) return looked_up({true, question.key}, fresh);
+    next_confirmation_ = executor_.now() + time_between_confirmations;
+    looked_up(question, unconfirmed);
+  };
+  ask({true, question.key}, longest_confirmation, std::move(then));
 }
 
 void KeyRouter::looked_up(const RangeQuestion& question, const Result<Answer>& answer) {
   const Result<FoundRanges> found = ranges_in(answer, question);
   if (!found) trouble_ = found.error().message;
+  if (found && answer->position == unconfirmed_ranges) {
+    const GroupId refused_by = waiting_.contains(asked_for_) ? calls_.at(asked_for_).refused_by : GroupId();
+    if (ranges_.size() >= max_ranges) ranges_.clear();
+    for (const FoundRange& range : *found)
+      learn_unconfirmed(range, std::max(range.begin, question.key), refused_by);
+  } else if (found) {
+    learn_all(*found);
+  }
   if (found) asked_for_ = 0;
-  if (found) learn_all(*found);
   for (const std::uint64_t id : std::set(waiting_)) {
     if (waiting_.contains(id)) resume(calls_.at(id), question, found);
   }

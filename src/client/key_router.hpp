@@ -16,6 +16,10 @@ namespace keel::client {
 //
 // A command moves to another group only after `wrong_range` or `not_found`, which say that no attempt was applied. The
 // parent of a split keeps its sessions, so it still recognizes a command that it has applied before the split.
+//
+// A host without the catalogue may name a range that a recovery has replaced, and its lost hosts may serve that range.
+// So such an answer is used only if no host gives a fresh one, and never takes the place of a route that has not been
+// refused.
 class KeyRouter {
  public:
   // At this number of known ranges, all are forgotten.
@@ -42,12 +46,15 @@ class KeyRouter {
   [[nodiscard]] GroupId group_of(std::string_view key) const;
   void learn(const FoundRange& range);
   void learn_all(const FoundRanges& found);
+  void learn_unconfirmed(FoundRange range, std::string_view key, GroupId refused_by);
   void send(Call& call, GroupId group);
   void answered(std::uint64_t id, GroupId group, Result<Answer> answer);
   void verify_routes();
   void verify_route(RangeQuestion question);
   [[nodiscard]] bool narrows_route(const FoundRange& range, std::string_view key) const;
   void look_up();
+  void ask(const RangeQuestion& question, Duration timeout, Completion<Answer> then);
+  void confirm(const RangeQuestion& question, Answer unconfirmed);
   void looked_up(const RangeQuestion& question, const Result<Answer>& answer);
   void resume(Call& call, const RangeQuestion& question, const Result<FoundRanges>& found);
   void expire(std::uint64_t id);
@@ -62,8 +69,9 @@ class KeyRouter {
   GroupId last_verified_;
   ClientSession no_session_{false};
   std::uint64_t lookups_ = 0;
-  std::uint64_t asked_for_ = 0;  // the call of the last lookup, unless that lookup has succeeded
-  std::string trouble_;          // why a lookup has last failed; empty if none has
+  std::uint64_t asked_for_ = 0;                 // the call of the last lookup, unless that lookup has succeeded
+  std::string trouble_;                         // why a lookup has last failed; empty if none has
+  Instant next_confirmation_ = Instant::min();  // until then, the catalogue is taken to have no majority
   TimerId next_lookup_;
   TimerId next_verification_;
   bool is_looking_up_ = false;

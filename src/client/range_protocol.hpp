@@ -15,6 +15,9 @@ inline constexpr GroupId range_directory{~std::uint64_t{0} - 1};
   return request.group == range_directory && request.kind == RequestKind::read;
 }
 
+// Answer::position from a host that is out of touch with the catalogue. It may name a range that was replaced.
+inline constexpr LogPosition unconfirmed_ranges{Term(), Index(2)};
+
 struct RangeQuestion {
   bool needs_fresh = false;  // the host should not answer from a copy of the catalogue that lags
   std::string key;

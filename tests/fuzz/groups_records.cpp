@@ -4,6 +4,7 @@
 #include "replay/accepted.hpp"
 #include "server/multi/catalogue/catalogue.hpp"
 #include "server/multi/links/host_report.hpp"
+#include "server/multi/links/removal_note.hpp"
 #include "stores/storage/shared/stored_group.hpp"
 
 namespace {
@@ -89,6 +90,9 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   check_record<PlacementOptions>(bytes);
   const auto report = multi::decode_host_report(bytes);
   if (report && multi::decode_host_report(multi::encode_host_report(*report)) != *report) std::abort();
+  const auto note = multi::decode_removal_note(bytes);
+  if (note && multi::decode_removal_note(multi::encode_removal_note(*note)) != *note) std::abort();
+  if (note) fuzz::was_accepted = true;
   replay_head(bytes);
   run_catalogue(bytes);
   return 0;

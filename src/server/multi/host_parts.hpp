@@ -11,6 +11,7 @@
 #include "server/multi/placement/placer.hpp"
 #include "server/multi/ports/group_status_view.hpp"
 #include "server/multi/ranges/range_merger.hpp"
+#include "server/multi/replicas/removal_watch.hpp"
 
 namespace keel::multi {
 
@@ -61,6 +62,7 @@ struct HostParts {
                       reconciler, links,   loops,     common.format};
   ChangeDriver driver{{view, common.ranges, moved_on, log}};
   Management management{view};
+  RemovalWatch removals{{view, links, reconciler, std::bind_front(log_line, LogLevel::warn)}};
   HostReporter reporter{{view, links, log, common.ranges}};
   Placer placer{{view, management, reporter, log_line}};
   RangeMerger merger{{view, management, log_line}};

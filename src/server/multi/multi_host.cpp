@@ -191,6 +191,7 @@ void MultiHost::tick() {
   report_damage();
   if (format_.level() >= format_with_host_facts) links_.clock().tick(core_.group().node().raft(), links_.run());
   mark_->tick(parts_->reconciler.log_id());
+  parts_->loops.set_early_elections(!parts_->removals.awaits_answers());
   parts_->disk_watch.tick();
   const bool is_stalled = parts_->disk_watch.is_stalled();
   if (!std::exchange(was_disk_stalled_, is_stalled) && is_stalled)
@@ -286,6 +287,7 @@ void MultiHost::follow_soon() {
     if (is_running_) format_.follow(core_.group().node().raft());
     if (is_running_) parts_->versions.run();
     if (is_running_) parts_->reconciler.run();
+    if (is_running_) parts_->removals.run();
     if (is_running_) parts_->driver.run();
     if (is_running_ && parts_->reconciler.followed() != reported_followed_) beat();
     if (is_running_) parts_->imports.run();
@@ -331,6 +333,11 @@ void MultiHost::on_notes(NodeId host, const Beat& beat) {
 
 void MultiHost::on_dropped_queue(NodeId host, GroupId group) {
   parts_->loops.tell(group, [host, group](GroupLoop& loop) { loop.on_dropped_queue(host, group); });
+}
+
+void MultiHost::on_host_back(NodeId host) {
+  tell_loops(&GroupLoop::on_host_back, host);
+  follow_soon();
 }
 
 void MultiHost::tell_loops(void (GroupLoop::*news)(NodeId), NodeId host) {

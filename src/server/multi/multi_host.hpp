@@ -80,7 +80,7 @@ class MultiHost final : private HostLinks::Listener, private GroupLoop::Owner, p
   void on_lost_messages(NodeId host) override { tell_loops(&GroupLoop::on_lost_messages, host); }
   void on_dropped_queue(NodeId host, GroupId group) override;
   void on_host_gone(NodeId host) override { tell_loops(&GroupLoop::on_host_gone, host); }
-  void on_host_back(NodeId host) override { tell_loops(&GroupLoop::on_host_back, host); }
+  void on_host_back(NodeId host) override;
   void on_lapse(NodeId host) override { tell_loops(&GroupLoop::on_lapse, host); }
   void tell_loops(void (GroupLoop::*news)(NodeId), NodeId host);
 

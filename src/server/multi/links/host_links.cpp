@@ -91,6 +91,7 @@ constexpr GroupId group_of_beats{~std::uint64_t{1}};
 // The request's tag. Releases before 0.5 send 0, and ignore it. They are sent no reports.
 constexpr std::uint64_t tag_of_beats = 1;
 constexpr std::uint64_t tag_of_reports = 2;
+constexpr std::uint64_t tag_of_removal_notes = 3;
 // After such a stall a host is on probation, as after a crash.
 constexpr int timeouts_of_a_long_stall = 5;
 
@@ -164,6 +165,12 @@ void HostLinks::report(const HostReport& own) {
   for (const auto& [id, peer] : peers_) {
     if (peer.is_up && peer.sends_reports) send({group_of_beats, self_, id, carrier, sender_});
   }
+}
+
+void HostLinks::send_removal_note(NodeId host, const RemovalNote& note) {
+  const DataRequest carrier{.tag = tag_of_removal_notes, .name = Payload::copy_of(encode_removal_note(note))};
+  send({group_of_beats, self_, host, carrier, sender_});
+  flush();
 }
 
 // However short the break was, both sides may have missed that a sleeping group has lost its leader.
@@ -268,6 +275,11 @@ void HostLinks::receive(PeerMessage&& message) {
   if (carrier->tag == tag_of_reports) {
     auto report = decode_host_report(carrier->name.bytes());
     if (report && take_report_) take_report_(message.from, std::move(*report));
+    return;
+  }
+  if (carrier->tag == tag_of_removal_notes) {
+    auto note = decode_removal_note(carrier->name.bytes());
+    if (note && take_removal_note_) take_removal_note_(message.from, std::move(*note));
     return;
   }
   peers_[message.from].free_bytes = ~carrier->offset;

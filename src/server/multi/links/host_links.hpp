@@ -14,6 +14,7 @@
 #include "server/multi/catalogue/records.hpp"
 #include "server/multi/links/host_clock.hpp"
 #include "server/multi/links/host_report.hpp"
+#include "server/multi/links/removal_note.hpp"
 
 namespace keel::multi {
 
@@ -170,6 +171,9 @@ class HostLinks final : public GroupsReceiver {
   // Sends a report to every host that is up and sends reports itself. It travels with the next beat.
   void report(const HostReport& own);
   void when_reported(std::function<void(NodeId, HostReport)> take) { take_report_ = std::move(take); }
+  // Only for a host that sends reports, or has sent such a note.
+  void send_removal_note(NodeId host, const RemovalNote& note);
+  void when_removal_noted(std::function<void(NodeId, RemovalNote)> take) { take_removal_note_ = std::move(take); }
   void tell_to_sleep(NodeId host, const Beat::Sleeper& group) { peers_[host].next.sleep.push_back(group); }
   void tell_to_wake(NodeId host, GroupId group) { peers_[host].next.wake.push_back(group); }
   // Makes the other hosts wake the sleeping groups that this host leads. Call when a group that this host may have led
@@ -228,6 +232,7 @@ class HostLinks final : public GroupsReceiver {
   bool has_listened_ = false;  // for long enough to hear each host that runs
   HostTroubles troubles_;
   std::function<void(NodeId, HostReport)> take_report_;
+  std::function<void(NodeId, RemovalNote)> take_removal_note_;
   bool is_cut_off_ = false;
   bool is_flush_posted_ = false;
 };

@@ -68,17 +68,22 @@ std::string GroupService::list_hosts() const {
   return client::encode_found_hosts(hosts);
 }
 
+// A host that cannot read the catalogue says so at once, so that the client has time to ask the others.
 void GroupService::find_ranges(const client::Request& request, Reply reply) {
   auto question = client::decode_range_question(request.body);
   if (!question) return reply(refusal_for(request.id, {ErrorCode::invalid, question.error().message}));
-  host_->find_ranges(std::move(question->key), ranges_per_answer, question->needs_fresh, request.timeout,
-                     [id = request.id, reply = std::move(reply)](const Result<HostParts::Ranges>& ranges) mutable {
-                       if (!ranges) return reply(refusal_for(id, ranges.error()));
-                       client::FoundRanges found;
-                       for (const Listing* const each : *ranges)
-                         found.push_back({each->origin.group, each->range->begin, each->range->end});
-                       reply({.id = id, .body = client::encode_body(found)});
-                     });
+  const bool is_in_touch = host_->reconciler.splits().has_caught_up() && host_->view.catalogue_raft.leader() != nobody;
+  const LogPosition mark = question->needs_fresh || is_in_touch ? LogPosition() : client::unconfirmed_ranges;
+  const Duration timeout = host_->reaches_catalogue_majority() ? request.timeout : Duration();
+  host_->find_ranges(
+      std::move(question->key), ranges_per_answer, question->needs_fresh, timeout,
+      [id = request.id, mark, reply = std::move(reply)](const Result<HostParts::Ranges>& ranges) mutable {
+        if (!ranges) return reply(refusal_for(id, ranges.error()));
+        client::FoundRanges found;
+        for (const Listing* const each : *ranges)
+          found.push_back({each->origin.group, each->range->begin, each->range->end});
+        reply({.id = id, .position = mark, .body = client::encode_body(found)});
+      });
 }
 
 // Only a current catalogue knows the ancestors. If one was removed, the log of the oldest one that is left shows a consumer that commands are missing.

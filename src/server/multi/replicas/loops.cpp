@@ -70,7 +70,7 @@ void Loops::deliver_notes(NodeId host, const Beat& beat) {
 
 // The host's beats vouch for the sleeping leaders on a stalled loop too. So the other hosts must wake their followers.
 void Loops::tick(bool is_draining) {
-  GroupLoop::Tick tick{.peers = {}, .is_draining = is_draining};
+  GroupLoop::Tick tick{.peers = {}, .is_draining = is_draining, .allows_early_elections = allows_early_elections_};
   for (const auto& [id, peer] : links_.peers())
     tick.peers[id] = {.is_up = peer.is_up,
                       .is_draining = peer.last.is_draining,

@@ -51,6 +51,8 @@ class Loops {
   void deliver(PeerMessage&& message);
   void deliver(const UndecodedMessage& message);
   void deliver_notes(NodeId host, const Beat& beat);
+  // Whether restarted replicas may campaign before their election timeout, from the next tick on.
+  void set_early_elections(bool are_allowed) { allows_early_elections_ = are_allowed; }
   // Call once per heartbeat interval.
   void tick(bool is_draining);
   // Brings `totals` up to date, and with `publishes` the replicas' states too. Then runs `then`, perhaps at once. It
@@ -112,6 +114,7 @@ class Loops {
   std::size_t ticks_ = 0;
   std::uint64_t last_survey_ = 0;
   std::deque<std::pair<std::uint64_t, Task>> surveys_;
+  bool allows_early_elections_ = false;
   bool is_stopped_ = false;
 };
 

@@ -60,7 +60,6 @@ void Quiescence::campaign_after_restart() {
 }
 
 void Quiescence::tick(bool is_crowded) {
-  campaign_after_restart();
   for (const GroupId id : retries_.tick(links_.peers()))
     alarms_.try_emplace(id, Alarm::check);
   load_ = 0;

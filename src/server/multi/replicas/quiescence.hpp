@@ -93,6 +93,8 @@ class Quiescence {
     offered_.erase(group);
   }
   void note_snapshot_offer(GroupId group) { offered_.insert(group); }
+  // Call before a `tick`, to spare the replicas of restarted hosts their election timeout.
+  void campaign_after_restart();
   // Call before each `tick`.
   void watch_space();
   // Call once per heartbeat interval, before the beat. On a crowded loop, groups that were written stay awake for a
@@ -134,7 +136,6 @@ class Quiescence {
   bool sleep_as_follower(HostedGroup& group, NodeId leader, LogPosition last);
   void schedule_retry(const HostedGroup& group);
   void begin_settling(GroupId group);
-  void campaign_after_restart();
   void break_tie(HostedGroup& group, Awake& seen);
   void wake_silent_leader(const HostedGroup& group, Awake& seen);
   bool sleep(HostedGroup& group);

@@ -33,6 +33,10 @@ std::vector<std::byte> label_bytes(const Label& label) {
 // which reads no further state of a label, is not disturbed by it.
 HardState mark_of_undecided(const Label& child, NodeId self) { return {child.birth.position.term, self}; }
 
+// The label of a removed replica has no use for a birth. This one says that the whole group was removed, which older
+// releases ignore.
+Birth mark_of_removed_group(Index created) { return {.position = {Term(), created}}; }
+
 Result<Configurations> configurations_of(const shared::StoredGroup& group) {
   const auto stored = group.recovered();
   return stored ? Configurations::recover(*stored) : std::unexpected(stored.error());
@@ -339,7 +343,7 @@ void ReplicaReconciler::create_merged(const Listing& listing) {
 
 void ReplicaReconciler::remove(GroupId id, Index since) {
   std::unique_lock lock(mutex_);
-  const auto removed = replicas_.extract(id);
+  const auto removed = (set_aside_.contains(id) ? set_aside_ : replicas_).extract(id);
   lock.unlock();
   undecided_.erase(id);
   if (removed) {
@@ -354,8 +358,29 @@ void ReplicaReconciler::remove(GroupId id, Index since) {
   }
   const Label old = label_of(id).value();
   const bool keeps_origin = removed && deleter_.needs_origin(old);
-  log_.begin_group(id, label_bytes({Label::State::removed, since, keeps_origin ? old.origin : Origin{.group = id}}));
+  Label label{Label::State::removed, since, keeps_origin ? old.origin : Origin{.group = id}};
+  if (catalogue_.state().removed.contains(id)) label.birth = mark_of_removed_group(old.origin.created);
+  log_.begin_group(id, label_bytes(label));
   if (keeps_origin || old.origin.range) deleter_.add(old);
+}
+
+bool ReplicaReconciler::set_aside(GroupId id, Index created) {
+  const auto found = replicas_.find(id);
+  if (is_stopped_ || found == replicas_.end() || found->second.group->label().origin.created != created) return false;
+  std::unique_lock lock(mutex_);
+  const Replica& replica = set_aside_.insert(replicas_.extract(found)).position->second;
+  lock.unlock();
+  needs_.loops.tell(id, [id](GroupLoop& loop) { loop.remove(id, false); });
+  replica.stores->close();
+  return true;
+}
+
+bool ReplicaReconciler::knows_of_removal(GroupId id, Index created) const {
+  if (id == catalogue_group || created == Index() || replicas_.contains(id)) return false;
+  const std::map<GroupId, Index>& removed = catalogue_.state().removed_origins;
+  if (const auto found = removed.find(id); found != removed.end()) return found->second == created;
+  const std::optional<Label> label = label_of(id);
+  return label && label->state == Label::State::removed && label->birth == mark_of_removed_group(created);
 }
 
 // The stopped replica stays listed until its successor is added. A node takes all that it finds in its log for durable.
@@ -385,7 +410,8 @@ void ReplicaReconciler::restart(GroupId id, Index since) {
 }
 
 void ReplicaReconciler::forget_origin(GroupId id, Index since) {
-  log_.relabel(id, label_bytes({.state = Label::State::removed, .since = since, .origin = {.group = id}}));
+  const Birth mark = label_of(id).value_or(Label()).birth;
+  log_.relabel(id, label_bytes({Label::State::removed, since, {.group = id}, mark}));
   due_.insert(id);
   needs_.moved_on();
 }
@@ -580,6 +606,7 @@ void ReplicaReconciler::release() {
   deleter_.release();
   const std::scoped_lock lock(mutex_);
   replicas_.clear();
+  set_aside_.clear();
 }
 
 }  // namespace keel::multi

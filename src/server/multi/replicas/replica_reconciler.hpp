@@ -47,6 +47,11 @@ class ReplicaReconciler {
   void run();
   // Stops the replica with this Label::since, and starts it again from what it has stored, as a restart of the host would.
   void restart(GroupId id, Index since);
+  // For a group that another host knows to be removed. Stops its replica until the next start, but deletes nothing:
+  // only the catalogue decides that. `created` is as in Origin. Returns whether there was such a replica.
+  bool set_aside(GroupId id, Index created);
+  // Whether the catalogue has removed this group. A host that had a replica then also knows it without the catalogue.
+  [[nodiscard]] bool knows_of_removal(GroupId id, Index created) const;
   // No replica writes after `stop`. May be called from any callback.
   void stop();
   // Releases all replicas. Call after `stop`.
@@ -141,6 +146,7 @@ class ReplicaReconciler {
   Catalogue& catalogue_ = needs_.catalogue;
   mutable std::mutex mutex_;  // held while `replicas_` is changed or searched
   std::map<GroupId, Replica> replicas_;
+  std::map<GroupId, Replica> set_aside_;
   std::set<GroupId> due_;                       // to be compared with the catalogue
   std::set<GroupId> postponed_;                 // to be created when the disk has space, or the parent has had its time
   std::map<GroupId, Instant> awaited_parents_;  // by child: until when it waits for its parent's replica

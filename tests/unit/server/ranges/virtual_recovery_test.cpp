@@ -37,6 +37,21 @@ class HostsToRecover : public VirtualHosts {
     EXPECT_TRUE(plan) << plan.error().message;
     return plan ? recovery.run(*plan, ports.report) : 1;
   }
+  // The lost hosts are 1 and 2.
+  void cut_off_lost(const std::vector<std::uint64_t>& others) {
+    for (const std::uint64_t other : others) {
+      for (const std::uint64_t lost : {1, 2}) {
+        set_cut(lost, other, true);
+        set_cut(other, lost, true);
+      }
+    }
+  }
+  // Returns whether the old group has had a leader.
+  bool lost_hosts_return() {
+    start(1);
+    start(2);
+    return run_until([this] { return leader_of(1) != 0; }, 5s);
+  }
   const multi::Listings& listed() { return host(4).parts().catalogue.state(); }
   void begin_recovery() {
     host(3).parts().recoveries.begin({.id = 1, .source = 1}, [](const Result<CopyReply>&) {});
@@ -172,6 +187,67 @@ TEST(GroupRecovery, OldReplicasThatReturnAreDeletedBeforeTheyLead) {
   EXPECT_FALSE(hosts.run_until([&] { return hosts.leader_of(1) != 0; }, 5s));
   EXPECT_TRUE(hosts.replica(1, 1) == nullptr && hosts.replica(2, 1) == nullptr);
   EXPECT_EQ(values_by_key(hosts, "a"), "1");
+}
+
+TEST(GroupRecovery, HostsThatTheClusterHasRemovedLearnOfItFromAnyPeer) {
+  HostsToRecover hosts;
+  hosts.leave_only_third();
+  ASSERT_EQ(hosts.recover(), 0u) << hosts.ports.lines;
+  for (const std::uint64_t id : {6, 7}) {
+    with_ranges()(hosts.add_server().options);
+    hosts.join(id);
+  }
+  hosts.run_for(5s);
+  ASSERT_THAT(hosts.ask(4, "/members", R"({"changes":"1 none, 2 none"})"), testing::StartsWith("200"));
+  hosts.run_for(30s);
+  hosts.cut_off_lost({3, 5, 6, 7});
+  EXPECT_FALSE(hosts.lost_hosts_return());
+  EXPECT_THAT(hosts.log, HasSubstr("host 4 reports that group 1 was removed or replaced"));
+  EXPECT_EQ(count_stored(hosts, 1), 2u);
+}
+
+TEST(GroupRecovery, TheSurvivorTellsTheLostHostsEvenIfAllRestartTogether) {
+  HostsToRecover hosts(2);
+  hosts.leave_only_third();
+  ASSERT_EQ(hosts.recover(), 0u) << hosts.ports.lines;
+  hosts.run_for(2s);
+  for (const std::uint64_t id : {3, 4, 5})
+    hosts.start(id);
+  EXPECT_FALSE(hosts.lost_hosts_return());
+  EXPECT_TRUE(hosts.poll_until([&] { return count_stored(hosts, 1) + count_stored(hosts, 2) == 0; }));
+}
+
+TEST(GroupRecovery, LostHostsThatAreCutOffStopWhenTheyMeetAPeerThatKnows) {
+  HostsToRecover hosts;
+  hosts.leave_only_third();
+  ASSERT_EQ(hosts.recover(), 0u) << hosts.ports.lines;
+  hosts.cut_off_lost({3, 4, 5});
+  ASSERT_TRUE(hosts.lost_hosts_return());
+  const std::uint64_t follower = hosts.host(4).parts().view.catalogue_raft.leader() == NodeId(4) ? 5 : 4;
+  hosts.set_cut(1, follower, false);
+  hosts.set_cut(follower, 1, false);
+  EXPECT_TRUE(hosts.run_until([&] { return hosts.replica(1, 1) == nullptr; }, 10s));
+  EXPECT_FALSE(submit_on(hosts, 2, 1, "add a"));
+}
+
+TEST(GroupRecovery, ClientsPreferTheReplacementToLostHostsThatAreCutOff) {
+  HostsToRecover hosts;
+  hosts.leave_only_third();
+  ASSERT_EQ(hosts.recover(), 0u) << hosts.ports.lines;
+  hosts.cut_off_lost({3, 4, 5});
+  ASSERT_TRUE(hosts.lost_hosts_return());
+  const auto add = [&](VirtualHosts::Remote& client) {
+    return word_of(call_for_key(hosts, client, client::RequestKind::command, "a", "add a", 5s));
+  };
+  VirtualHosts::Remote* last = nullptr;
+  for (int count = 2; count < 10; ++count) {
+    last = &hosts.add_client(true);
+    ASSERT_EQ(add(*last), std::to_string(count));
+  }
+  for (const std::uint64_t id : {3, 4, 5})
+    hosts.kill(id);
+  for (int count = 0; count < 4; ++count)
+    EXPECT_THAT(add(*last), testing::AnyOf("no_leader", "timed_out", "leadership_lost"));
 }
 
 TEST(GroupRecovery, TheOldRangeKeepsItsKeysInASnapshotOfTheCatalogue) {
