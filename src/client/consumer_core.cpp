@@ -15,9 +15,11 @@
 
 namespace keel::client {
 
-Consumer ConsumerHub::follow(Index from, FollowOptions options, MakeSource make_source) {
+Consumer ConsumerHub::follow(Index from, FollowOptions options, MakeSource make_source,
+                             std::shared_ptr<const Index> still_needed) {
   if (!make_source) make_source = make_source_;
-  auto consumer = std::make_shared<ConsumerCore>(shared_from_this(), from, std::move(options), std::move(make_source));
+  auto consumer = std::make_shared<ConsumerCore>(shared_from_this(), from, std::move(options), std::move(make_source),
+                                                 std::move(still_needed));
   add(consumer);
   return Consumer(std::move(consumer));
 }
@@ -132,10 +134,11 @@ bool hold_may_succeed_later(ErrorCode code) {
 }  // namespace
 
 ConsumerCore::ConsumerCore(std::shared_ptr<ConsumerHub> hub, Index from, FollowOptions options,
-                           ConsumerHub::MakeSource make_source)
+                           ConsumerHub::MakeSource make_source, std::shared_ptr<const Index> still_needed)
     : hub_(std::move(hub)),
       make_source_(std::move(make_source)),
       options_(within_bounds(std::move(options))),
+      still_needed_(std::move(still_needed)),
       position_(std::max(from, Index(1))),
       history_(options_.history),
       needed_(position_.load()) {}
@@ -227,8 +230,9 @@ void ConsumerCore::begin(Wanted wanted) {
 
 void ConsumerCore::step() {
   if (wanted_ == Wanted::release) return hold(Index());
-  const bool is_due = held_ == Index() || needed_ < held_ || (needed_ > held_ && now() >= hold_at_);
-  if (!options_.name.empty() && is_due) return hold(needed_);
+  const Index needed = still_needed_ == nullptr ? needed_ : std::min(needed_, *still_needed_);
+  const bool is_due = held_ == Index() || needed < held_ || (needed > held_ && now() >= hold_at_);
+  if (!options_.name.empty() && is_due) return hold(needed);
   if (wanted_ == Wanted::batch) return read_batch();
   source_->read_snapshot(snapshot_, std::max(position(), first_available_), options_.max_bytes, time_left(),
                          later<SnapshotBytes>([this](Result<SnapshotBytes> piece) {

@@ -33,8 +33,10 @@ class ConsumerHub : public std::enable_shared_from_this<ConsumerHub> {
   explicit ConsumerHub(Executor& executor, MakeSource make_source = {})
       : executor_(executor), make_source_(std::move(make_source)) {}
 
-  // From any thread. `make_source` replaces the hub's own.
-  [[nodiscard]] Consumer follow(Index from, FollowOptions options = {}, MakeSource make_source = {});
+  // From any thread. `make_source` replaces the hub's own. The consumer's name holds the log from `*still_needed` on,
+  // even if the consumer has come further. Only the executor may change that index.
+  [[nodiscard]] Consumer follow(Index from, FollowOptions options = {}, MakeSource make_source = {},
+                                std::shared_ptr<const Index> still_needed = {});
   // From any thread.
   void add(const std::shared_ptr<Member>& consumer);
   // From any thread. False if the hub has stopped; `task` is then left as it is.
@@ -103,8 +105,8 @@ class ConsumerCore final : public ConsumerHub::Member, public std::enable_shared
   // A call's completion. The alternative identifies the call: `next`, `read_snapshot` or `release`.
   using Call = std::variant<Completion<FollowedBatch>, Completion<SnapshotPiece>, Completion<void>>;
 
-  ConsumerCore(std::shared_ptr<ConsumerHub> hub, Index from, FollowOptions options,
-               ConsumerHub::MakeSource make_source);
+  ConsumerCore(std::shared_ptr<ConsumerHub> hub, Index from, FollowOptions options, ConsumerHub::MakeSource make_source,
+               std::shared_ptr<const Index> still_needed);
 
   // From any thread.
   void call(Call call);
@@ -139,6 +141,7 @@ class ConsumerCore final : public ConsumerHub::Member, public std::enable_shared
   const std::shared_ptr<ConsumerHub> hub_;
   const ConsumerHub::MakeSource make_source_;
   const FollowOptions options_;
+  const std::shared_ptr<const Index> still_needed_;  // may be null
   std::atomic<Index> position_;
 
   mutable std::mutex mutex_;  // guards the next three members

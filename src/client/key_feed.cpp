@@ -79,6 +79,32 @@ void KeyFeed::add_part(RangePosition at) {
   enqueue(part);
 }
 
+void KeyFeed::changed(Part& part) {
+  changed_[part.at.keys.begin] = &part;
+  if (options_.name.empty() || part.at.group == 0) return;
+  const Index first = std::max(part.at.next, Index(1));
+  std::shared_ptr<Index>& needed = needed_[part.at.group];
+  if (needed == nullptr) needed = std::make_shared<Index>(first);
+  *needed = std::min(*needed, first);
+}
+
+// The caller has the present position of each part. Parts in the same group share the name, so the slowest decides.
+void KeyFeed::acknowledge() {
+  std::map<std::uint64_t, Index> firsts;
+  for (const Part& part : parts_) {
+    Index& first = firsts.try_emplace(part.at.group, part.at.next).first->second;
+    first = std::min(first, part.at.next);
+  }
+  for (const auto& [group, needed] : needed_) {
+    if (firsts.contains(group)) {
+      *needed = std::max(firsts.at(group), Index(1));
+    } else {
+      to_release_.push_back(group);
+    }
+  }
+  std::erase_if(needed_, [&](const auto& each) { return !firsts.contains(each.first); });
+}
+
 void KeyFeed::enqueue(Part& part) { (part.needs_state() ? to_load_ : to_follow_).push_back(&part); }
 
 // Gives the keys from `key` on to a new part, if the part has any of them and any others.
@@ -94,6 +120,7 @@ void KeyFeed::next(Completion<KeyBatch> done) {
   ++calls_;
   quiet_ = 0;
   wait_ends_ = now() + bounded_timeout(options_.wait);
+  if (std::exchange(has_new_positions_, false) && !options_.name.empty()) acknowledge();
   release_next();
   proceed();
 }
@@ -116,7 +143,7 @@ void KeyFeed::proceed_later() {
   if (done_) (void)hub_->post(task);
 }
 
-// Calls begin only while the caller waits, because a named consumer's call acknowledges its last batch. A range that
+// Calls begin only while the caller waits, so that each part reads one batch ahead at most. A range that
 // never runs out of other keys' commands, or does not answer, delays an empty batch by half the timeout at most.
 void KeyFeed::proceed() {
   if (!done_) return;
@@ -130,6 +157,7 @@ void KeyFeed::proceed() {
   if (!result_ && now() < wait_ends_ + patience) return;
   Result<KeyBatch> result = std::exchange(result_, std::nullopt).value_or(KeyBatch());
   if (result) {
+    has_new_positions_ = !changed_.empty();
     for (const auto& [begin, part] : std::exchange(changed_, {}))
       result->positions.push_back(part->at);
   }
@@ -159,20 +187,24 @@ void KeyFeed::start_call(Part& part) {
                           .group = range_directory},
                          options_.timeout, when_asked(&KeyFeed::take_range, part));
   }
-  if (!part.consumer) part.consumer = open(at.group, at.next, part.needs_state() ? HistoryId() : at.history);
+  // Another host may still have a snapshot that ends before the log which was too short.
+  const Index from = part.needs_state() && at.group == part.lost_in ? part.first_available : at.next;
+  if (!part.consumer) part.consumer = open(at.group, from, part.needs_state() ? HistoryId() : at.history);
   if (part.needs_state()) return part.consumer->read_snapshot(when_asked(&KeyFeed::take_piece, part));
   part.consumer->next(when_asked(&KeyFeed::take_commands, part));
 }
 
 Consumer KeyFeed::open(std::uint64_t group, Index from, HistoryId history) const {
-  return hub_->follow(from,
-                      {.name = options_.name,
-                       .wait = std::clamp(options_.wait, shortest_poll, ConsumerCore::longest_poll),
-                       .timeout = options_.timeout,
-                       .max_bytes = options_.max_bytes,
-                       .history = history,
-                       .delivers_splits = true},
-                      [log_of = sources_.log_of, group] { return log_of(GroupId(group)); });
+  return hub_->follow(
+      from,
+      {.name = options_.name,
+       .wait = std::clamp(options_.wait, shortest_poll, ConsumerCore::longest_poll),
+       .timeout = options_.timeout,
+       .max_bytes = options_.max_bytes,
+       .history = history,
+       .delivers_splits = true},
+      [log_of = sources_.log_of, group] { return log_of(GroupId(group)); },
+      needed_.contains(group) ? needed_.at(group) : nullptr);
 }
 
 // For a part that follows.
@@ -255,8 +287,8 @@ Result<void> KeyFeed::keep_own(const Part& part, FollowedBatch& commands) const 
 // The second entry of the same split finds none of the child's keys in the part.
 void KeyFeed::take_split(Part& part, const FollowedCommand& split) {
   if (split.text() > part.at.keys.begin) return divide(part, std::string(split.text()), split.child, part.at.next);
-  leave_group(part);
   part.at.group = split.child;
+  changed(part);
   part.consumer.reset();
 }
 
@@ -288,6 +320,10 @@ void KeyFeed::take_piece(Part& part, Result<SnapshotPiece> piece) {
 void KeyFeed::take_error(Part& part, Error why) {
   const bool has_lost_log =
       part.at.group != 0 && (why.code == ErrorCode::compacted || why.code == ErrorCode::not_found);
+  if (has_lost_log) {
+    part.lost_in = part.at.group;
+    part.first_available = Index(why.first_available);
+  }
   const bool loads = part.needs_state() || (has_lost_log && options_.loads_state);
   if (!loads || (!has_lost_log && why.code != ErrorCode::wrong_range)) {
     why.message =
@@ -297,7 +333,6 @@ void KeyFeed::take_error(Part& part, Error why) {
     result_ = std::unexpected(std::move(why));
   }
   if (!loads) return rest(part);
-  leave_group(part);
   give_up_turn(part);
   part.at = {.keys = part.at.keys, .next = Index()};
   changed(part);
@@ -308,26 +343,19 @@ void KeyFeed::release(Completion<void> done) {
   if (options_.name.empty())
     return done(fail(ErrorCode::invalid, "this consumer has no name to release: set KeyFollowOptions::name"));
   if (!std::exchange(has_ended_, true)) {
-    for (Part& part : parts_) {
+    for (Part& part : parts_)
       part.consumer.reset();
-      leave_group(part);
-    }
+    for (const auto& [group, needed] : std::exchange(needed_, {}))
+      to_release_.push_back(group);
   }
   released_ = std::move(done);
   release_next();
 }
 
-void KeyFeed::leave_group(const Part& part) {
-  if (options_.name.empty() || part.at.group == 0) return;
-  if (std::ranges::count(to_release_, part.at.group) == 0) to_release_.push_back(part.at.group);
-}
-
 // A part that has loaded its state is often back in the group that it has left.
 void KeyFeed::release_next() {
   if (releaser_) return;
-  std::erase_if(to_release_, [this](std::uint64_t group) {
-    return !has_ended_ && std::ranges::any_of(parts_, [group](const Part& part) { return part.at.group == group; });
-  });
+  std::erase_if(to_release_, [this](std::uint64_t group) { return needed_.contains(group); });
   if (to_release_.empty()) return released_ ? std::exchange(released_, nullptr)({}) : void();
   releaser_ = open(to_release_.front(), Index(1), {});
   releaser_->release([weak = weak_from_this()](const Result<void>& released) {

@@ -27,7 +27,8 @@ namespace keel::client {
 //   [a, m) in group 1 at 13    drops a late command for x, which the parent has refused
 //   [m, z) in group 2 at 13    gets that command when its client repeats it
 //
-// A part's position changes only while a call is pending, and goes out with the next batch. Lives on the hub's executor,
+// A part's position changes only while a call is pending, and goes out with the next batch. The call after that batch
+// acknowledges it, and only then may the consumer's name let go of the log before it. Lives on the hub's executor,
 // and must be owned by a shared_ptr. It runs a completion as the last thing.
 class KeyFeed : public std::enable_shared_from_this<KeyFeed> {
  public:
@@ -55,6 +56,9 @@ class KeyFeed : public std::enable_shared_from_this<KeyFeed> {
     RangeStateReader state = {};
     std::uint64_t asked_in = 0;  // the call of `next` in which its own last call began
     std::uint64_t quiet_in = 0;  // the last call of `next` in which the part had nothing new
+    // The group whose log has last lacked the part's commands, and its Error::first_available.
+    std::uint64_t lost_in = 0;
+    Index first_available = {};
 
     [[nodiscard]] bool needs_state() const { return at.next == Index(); }
   };
@@ -62,7 +66,8 @@ class KeyFeed : public std::enable_shared_from_this<KeyFeed> {
   void add_part(RangePosition at);
   void enqueue(Part& part);
   void divide(Part& part, const std::string& key, std::uint64_t group, Index next);
-  void changed(Part& part) { changed_[part.at.keys.begin] = &part; }
+  void changed(Part& part);
+  void acknowledge();
   template <class T>
   [[nodiscard]] Completion<T> when_asked(void (KeyFeed::*take)(Part&, Result<T>), Part& part);
   void proceed_later();
@@ -79,7 +84,6 @@ class KeyFeed : public std::enable_shared_from_this<KeyFeed> {
   void take_error(Part& part, Error why);
   [[nodiscard]] Result<void> keep_own(const Part& part, FollowedBatch& commands) const;
   [[nodiscard]] Consumer open(std::uint64_t group, Index from, HistoryId history) const;
-  void leave_group(const Part& part);
   void release_next();
   void on_released(const Result<void>& released);
   [[nodiscard]] Instant now() const { return hub_->executor().now(); }
@@ -89,6 +93,9 @@ class KeyFeed : public std::enable_shared_from_this<KeyFeed> {
   const KeyFollowOptions options_;
   std::list<Part> parts_;
   std::map<std::string, Part*> changed_;  // by first key: the parts whose positions the caller lacks
+  // With a name, for each group: the first entry that a restart from the acknowledged positions would need.
+  std::map<std::uint64_t, std::shared_ptr<Index>> needed_;
+  bool has_new_positions_ = false;  // in the last batch
 
   std::deque<Part*> idle_;       // these have a turn, and wait for their next call
   std::deque<Part*> to_follow_;  // these wait for one of `max_following` turns

@@ -6,6 +6,30 @@
 namespace keel::test {
 namespace {
 
+// Notes from which entry on a consumer has asked for snapshots.
+class WatchedSource final : public client::LogSource {
+ public:
+  WatchedSource(client::Connector& connector, GroupId group, Index& needed)
+      : inner_(connector, group), needed_(needed) {}
+
+  void read(Index from, std::size_t max_bytes, Duration wait, Duration timeout,
+            Completion<client::LogPart> done) override {
+    inner_.read(from, max_bytes, wait, timeout, std::move(done));
+  }
+  void hold(const std::string& name, Index from, Duration timeout, Completion<void> done) override {
+    inner_.hold(name, from, timeout, std::move(done));
+  }
+  void read_snapshot(client::SnapshotPlace place, Index needed, std::size_t max_bytes, Duration timeout,
+                     Completion<client::SnapshotBytes> done) override {
+    inner_.read_snapshot(place, needed_ = needed, max_bytes, timeout, std::move(done));
+  }
+  [[nodiscard]] HistoryRecord history() const override { return inner_.history(); }
+
+ private:
+  client::RemoteSource inner_;
+  Index& needed_;
+};
+
 class RangeConsumers : public RangesTest {
  protected:
   using Values = std::map<std::string, std::string>;
@@ -231,6 +255,41 @@ TEST_P(RangeConsumers, ThatAreTooLateFailOrLoadTheState) {
   (void)take_all(consumer);  // a lookup may have failed before
   EXPECT_EQ(take_all(consumer), "");
   EXPECT_EQ(got_, (Values{{"b", "=2"}, {"o", "=4"}}));
+}
+
+TEST_P(RangeConsumers, AskForASnapshotThatTheLogContinues) {
+  begin(3, 0, 0);
+  for (const std::uint64_t id : {1, 2, 3})
+    outlast_log(id, 1, "c");
+  Index needed;
+  const auto log_of = [&](GroupId group) { return std::make_unique<WatchedSource>(client_->connector, group, needed); };
+  KeyConsumer consumer = client::KeyConsumerCore::follow(
+      client_->consumers, {log_of, std::bind_front(&client::GroupRouter::call, &client_->router)}, {},
+      {.key_of = key_in, .loads_state = true, .wait = {}});
+  EXPECT_EQ(take_all(consumer), "");
+  EXPECT_GT(needed, Index(2));
+}
+
+TEST_P(RangeConsumers, HoldTheLogFromThePositionsThatTheirCallerHasGot) {
+  begin();
+  write("a", "1");
+  const auto held = [this] { return replica(1, 1)->node()->status().consumers.at("index"); };
+  const auto follow_by_name = [this] {
+    return client_->follow({"a", "m"}, {.key_of = key_in, .positions = stored_, .name = "index", .wait = 10s});
+  };
+  KeyConsumer consumer = follow_by_name();
+  ASSERT_TRUE(take(consumer).value());
+  auto pending = consumer.next();
+  write("x", "1");
+  ASSERT_TRUE(split(1, {.child = 2, .key = "f"}));
+  run_for(5s);
+  EXPECT_EQ(held(), stored_.at(0).next);
+
+  const Index before = held();
+  consumer = follow_by_name();
+  EXPECT_FALSE(take(consumer).value());
+  EXPECT_FALSE(take(consumer).value());
+  EXPECT_GT(held(), before);
 }
 
 class ConsumersOfManyRanges : public RangeConsumers {};
