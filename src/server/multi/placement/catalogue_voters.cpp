@@ -32,7 +32,8 @@ std::pair<bool, std::ptrdiff_t> safety_of(const Seats& voters) {
   std::erase_if(alive, [](const Seat& each) { return each.is_lost; });
   const std::ptrdiff_t spare = std::ssize(alive) - (std::ssize(voters) / 2) - 1;
   const auto can_go = [&](const Seat& each) { return seats_in_zone(alive, each) <= spare; };
-  return {spare >= 0 && std::ranges::all_of(alive, can_go), std::min(spare, enough_failures)};
+  const bool outlives_zones = spare >= 0 && std::ranges::all_of(alive, can_go);
+  return {outlives_zones, outlives_zones ? std::min(spare, enough_failures) : spare};
 }
 
 // A host that is being removed gives its seat up early only if Raft would refuse the removal otherwise.

@@ -1,12 +1,13 @@
 // Which hosts vote in the catalogue: pure functions of its members and of what is known about the hosts.
 //
 // Every host begins as a voter. Roles change only if the catalogue then outlives the loss of any one zone and did not
-// before, or else tolerates more failed hosts, of which two are enough. So the changes come to rest, and a cluster that
-// is well spread is never touched.
+// before, or else tolerates more failed hosts. Two are enough for a catalogue that outlives any zone. So the changes
+// come to rest, and a cluster that is well spread is never touched.
 //
 //   zones of the hosts    voters    why
 //   a b c a b c           all       each zone has two of six
 //   a b c a               a b c     zone a would have two of four
+//   a a a b c             a b c     five would tolerate two failed hosts, but not zone a, which is a single fault
 //   a b c a b c, c dead   a b a b   the other hosts tolerate one more failure, and the roles return with zone c
 //
 // Member::data records that placement has taken a vote, so that an operator's choices can be told from its own:

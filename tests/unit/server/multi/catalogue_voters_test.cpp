@@ -91,6 +91,15 @@ TEST_F(CatalogueVoters, ADeadZoneLosesItsVotesUntilItReturns) {
   EXPECT_EQ(roles(), "vvvvvl");
 }
 
+TEST_F(CatalogueVoters, OutlivingAZoneComesFirstAndThenTheMostFailedHosts) {
+  found("aaabc");
+  EXPECT_EQ(roles(), "vllvv");
+  found("aaaaaabbc");
+  ASSERT_EQ(roles(), "vvllllvvv");
+  set_down(9, true, true);
+  EXPECT_EQ(roles(), "vvvvvlvvl");
+}
+
 TEST_F(CatalogueVoters, TheChoicesOfAnOperatorStay) {
   found("abca");
   ASSERT_EQ(roles(), "vvvl");
