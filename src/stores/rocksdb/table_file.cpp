@@ -64,36 +64,12 @@ class PatchedFiles final : public rocksdb::FileSystemWrapper {
   const TableFile::Patches& patches_;
 };
 
-// RocksDB says which block is damaged only in its message:
-//   block checksum mismatch: stored = 7, computed = 9, type = 4  in ranges/000012.sst offset 20485 size 16390
-struct BlockMismatch {
-  std::uint64_t offset;
-  std::size_t bytes;       // with the trailer
-  std::uint32_t shortage;  // what the checksum in the file lacks
-};
-
 std::optional<std::uint64_t> number_after(std::string_view text, std::size_t at, std::string_view label) {
   if (at == std::string_view::npos) return std::nullopt;
   text.remove_prefix(at + label.size());
   std::uint64_t number = 0;
   const bool is_number = std::from_chars(text.data(), text.data() + text.size(), number).ec == std::errc();
   return is_number ? std::optional(number) : std::nullopt;
-}
-
-std::optional<BlockMismatch> mismatch_in(const rocksdb::Status& status) {
-  const std::string text = status.ToString();
-  if (!status.IsCorruption() || !text.contains("block checksum mismatch: stored")) return std::nullopt;
-  const auto first = [&](std::string_view label) { return number_after(text, text.find(label), label); };
-  const auto last = [&](std::string_view label) { return number_after(text, text.rfind(label), label); };
-  const auto stored = first(" = ");
-  const auto computed = first(", computed = ");
-  const auto offset = last(" offset ");
-  const auto size = last(" size ");
-  if (!stored || !computed || !offset || !size) return std::nullopt;
-  // A CRC is stored rotated and with a constant added, and is shown without that.
-  const int rotation = first(", type = ") == std::uint64_t{rocksdb::kCRC32c} ? 15 : 0;
-  const auto as_stored = [rotation](std::uint64_t sum) { return std::rotr(static_cast<std::uint32_t>(sum), rotation); };
-  return BlockMismatch{*offset, *size + block_trailer_bytes, as_stored(*computed) - as_stored(*stored)};
 }
 
 // Keys with different first bytes never share a block, so damage among the application's keys spares the records.
@@ -135,6 +111,23 @@ std::unique_ptr<rocksdb::SstFileReader> make_reader(rocksdb::Env& env, const roc
 }
 
 }  // namespace
+
+std::optional<BlockMismatch> block_mismatch_in(const rocksdb::Status& status) {
+  const std::string text = status.ToString();
+  if (!status.IsCorruption() || !text.contains("block checksum mismatch: stored")) return std::nullopt;
+  const auto first = [&](std::string_view label) { return number_after(text, text.find(label), label); };
+  const auto last = [&](std::string_view label) { return number_after(text, text.rfind(label), label); };
+  const auto stored = first(" = ");
+  const auto computed = first(", computed = ");
+  const auto offset = last(" offset ");
+  const auto size = last(" size ");
+  if (!stored || !computed || !offset || !size || *size > std::numeric_limits<std::uint32_t>::max())
+    return std::nullopt;
+  // A CRC is stored rotated and with a constant added, and is shown without that.
+  const int rotation = first(", type = ") == std::uint64_t{rocksdb::kCRC32c} ? 15 : 0;
+  const auto as_stored = [rotation](std::uint64_t sum) { return std::rotr(static_cast<std::uint32_t>(sum), rotation); };
+  return BlockMismatch{*offset, *size + block_trailer_bytes, as_stored(*computed) - as_stored(*stored)};
+}
 
 // With a shortened key in the index, a block would seem to reach up to the first key of the next.
 void prepare_for_damage(rocksdb::Options& options) {
@@ -189,10 +182,11 @@ rocksdb::Status TableFile::patch_damaged_blocks() {
   const auto pass = [&](std::string_view key, std::string_view) { return left.begin = key, true; };
   while (true) {
     rocksdb::Status read = scan(left, pass);
-    const auto damaged = mismatch_in(read);
+    const auto damaged = block_mismatch_in(read);
     if (!damaged || patches_.contains(damaged->offset)) return read;
     std::string& block = patches_[damaged->offset] = std::string(damaged->bytes, '\0');
-    const auto zeros = mismatch_in(scan({left.begin, {}}, [](std::string_view, std::string_view) { return true; }));
+    const auto zeros =
+        block_mismatch_in(scan({left.begin, {}}, [](std::string_view, std::string_view) { return true; }));
     if (!zeros || zeros->offset != damaged->offset) return read;
     for (std::size_t byte = 0; byte < block_checksum_bytes; ++byte)
       block[block.size() - block_checksum_bytes + byte] = static_cast<char>(zeros->shortage >> (8 * byte));

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -49,6 +50,16 @@ class TableFile {
   const std::unique_ptr<rocksdb::Env> env_;
   std::unique_ptr<rocksdb::SstFileReader> reader_;
 };
+
+// RocksDB says which block is damaged only in its message:
+//   block checksum mismatch: stored = 7, computed = 9, type = 4  in ranges/000012.sst offset 20485 size 16390
+struct BlockMismatch {
+  std::uint64_t offset;
+  std::size_t bytes;       // with the trailer
+  std::uint32_t shortage;  // what the checksum in the file lacks
+};
+// Empty for any other status.
+[[nodiscard]] std::optional<BlockMismatch> block_mismatch_in(const rocksdb::Status& status);
 
 // Sets the options that keep the effect of a damaged block small, and that let a compaction read a blanked one.
 void prepare_for_damage(rocksdb::Options& options);
