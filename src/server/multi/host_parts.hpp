@@ -69,8 +69,8 @@ struct HostParts {
   Imports imports{view, platform.worker_kind(), management, reconciler};
   HostVersions versions{{executor, options, catalogue, catalogue_calls, reconciler, links, loops, common.format}};
   LogBackups log_backups{options, log, reconciler, loops};
-  Uploads uploads{{view, management, placer, imports, random}};
-  Recoveries recoveries{{view, management, placer, imports, log_backups, log, log_line}};
+  Uploads uploads{{view, management, placer, reporter, imports, random}};
+  Recoveries recoveries{{view, management, placer, reporter, imports, log_backups, log, log_line}};
   GroupStatusView status_view{view, reporter.sizes()};
 };
 

@@ -79,7 +79,8 @@ void Recoveries::replace(const Listing& lost, GroupId by, const BackupInfo& copy
     return done(fail(ErrorCode::exists, fmt::format("there is a group {} already: choose a new id", by.value())));
   } else {
     const Hosts proposed = needs_.placer.propose_voters().value_or(Hosts());
-    group.voters = choose_import_voters(needs_, needs_.management, proposed, lost.voters.size());
+    const ImportVoters::Group wanted{lost.voters.size(), state.size(), lost.range.has_value(), proposed};
+    group.voters = ImportVoters(needs_, needs_.management, needs_.reporter, wanted).choose();
   }
   group.min_election_voters = std::min(origin.min_election_voters, static_cast<std::uint32_t>(group.voters.size()));
   needs_.log_line(

@@ -23,6 +23,7 @@ class Recoveries {
   struct Needs : HostView {
     Management& management;
     const Placer& placer;
+    const HostReporter& reporter;
     Imports& imports;
     LogBackups& log_backups;
     const shared::SharedLog& log;

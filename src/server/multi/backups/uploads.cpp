@@ -62,7 +62,12 @@ Result<void> Uploads::complete(RestoreRequest& request) {
     group.id = needs_.management.next_automatic_id().value();
   KEEL_ASSIGN(const Hosts proposed, needs_.placer.propose_voters());
   const std::size_t count = proposed.empty() || group.min_election_voters != 0 ? request.replicas : proposed.size();
-  group.voters = choose_import_voters(needs_, needs_.management, proposed, count);
+  const ImportVoters voters(needs_, needs_.management, needs_.reporter,
+                            {count, request.backup.snapshot.bytes, group.range.has_value(), proposed});
+  if (voters.should_leave_to_others())
+    return fail(ErrorCode::overloaded,
+                "this host's disk is too full for the group: name the admin ports of other hosts too");
+  group.voters = voters.choose();
   group.min_election_voters = std::min(group.min_election_voters, static_cast<std::uint32_t>(group.voters.size()));
   for (const std::uint64_t voter : group.voters) {
     if (needs_.links.works(NodeId(voter))) continue;

@@ -19,6 +19,7 @@ class Uploads {
   struct Needs : HostView {
     Management& management;
     const Placer& placer;
+    const HostReporter& reporter;
     Imports& imports;
     Random& random;
   };

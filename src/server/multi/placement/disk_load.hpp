@@ -28,6 +28,11 @@ class DiskLoad {
     std::uint64_t peak = 0;    // while it arrives
   };
 
+  // A range that arrives takes four times its size: see SpaceLedger::admit.
+  [[nodiscard]] static std::uint64_t peak_of(std::uint64_t bytes, bool is_range) {
+    return is_range ? 4 * bytes : bytes;
+  }
+
   DiskLoad() = default;
   explicit DiskLoad(const DiskReport& disk) : disk_(disk) {}
 

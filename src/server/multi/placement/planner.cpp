@@ -12,7 +12,6 @@ namespace {
 constexpr double tolerated_share = 1.1;  // of another disk's
 // With more than one in so many ranges unmeasured, as after a start, the shares of the disks are not known.
 constexpr std::size_t groups_per_unmeasured = 20;
-constexpr std::uint64_t copies_of_arriving_range = 4;  // see SpaceLedger::admit
 
 PlacementHost* find_site(Sites& sites, NodeId id) {
   const auto found = std::ranges::lower_bound(sites, id, {}, &PlacementHost::id);
@@ -132,7 +131,7 @@ PlacementHost& Planning::site(NodeId id) {
 DiskLoad::Replica Planning::replica_on(const Listing& listing, NodeId host) const {
   const std::uint64_t bytes = sizes_.on(listing, host);
   return {bytes, knows_disks_ ? sizes_.weight_on(listing, host) : 0,
-          listing.range ? copies_of_arriving_range * bytes : bytes};
+          DiskLoad::peak_of(bytes, listing.range.has_value())};
 }
 
 // The size that a host last reported before it died may be long out of date. A host that still holds the group needs no

@@ -108,6 +108,7 @@ class ClusterRestore {
   void take_over(const InventoryGroup& listed, const CheckedGroup& group);
   [[nodiscard]] Result<void> check_fits(const Inventory& cluster) const;
   [[nodiscard]] Result<BackupDirectory::State> open(const Step& step) const;
+  [[nodiscard]] std::vector<std::uint64_t> hosts_for(const Step& step);
   Result<std::uint64_t> upload(const Step& step);
   Result<void> await_all_but(std::size_t count);
 
@@ -239,17 +240,31 @@ Result<BackupDirectory::State> ClusterRestore::open(const Step& step) const {
   return state;
 }
 
-// A failed upload counts for its host too, so the next attempt goes to another.
+// The hosts that have got the fewest bytes come first.
+std::vector<std::uint64_t> ClusterRestore::hosts_for(const Step& step) {
+  if (hosts_.all().contains(step.host)) return {step.host};
+  std::vector<std::uint64_t> hosts;
+  for (const auto& [host, about] : hosts_.all())
+    hosts.push_back(host);
+  std::ranges::sort(hosts, {}, [this](std::uint64_t host) { return std::pair(sent_bytes_[host], host); });
+  return hosts;
+}
+
+// A failed upload counts for its host too, so the next attempt goes to another. A host that is full or busy is skipped.
 Result<std::uint64_t> ClusterRestore::upload(const Step& step) {
   const SavedGroup& saved = step.group->saved;
-  const auto bytes_sent_to = [this](const auto& each) { return sent_bytes_[each.first]; };
-  const std::uint64_t host =
-      hosts_.all().contains(step.host) ? step.host : std::ranges::min_element(hosts_.all(), {}, bytes_sent_to)->first;
-  sent_bytes_[host] += std::max<std::uint64_t>(saved.bytes, max_restore_body_bytes);
   KEEL_ASSIGN(const auto state, open(step));
   const RestoreRequest request{
       {step.id, {}, saved.data, step.keys, saved.min_election_voters}, saved.replicas, state->info(), options_.fencing};
-  KEEL_ASSIGN(auto reply, hosts_.send(host, restore_path, to_json(request), longest_part));
+  Result<CopyReply> begun;
+  std::uint64_t host = 0;
+  for (const std::uint64_t each : hosts_for(step)) {
+    host = each;
+    sent_bytes_[host] += std::max<std::uint64_t>(saved.bytes, max_restore_body_bytes);
+    begun = hosts_.send(host, restore_path, to_json(request), longest_part);
+    if (begun || begun.error().code != ErrorCode::overloaded) break;
+  }
+  KEEL_ASSIGN(auto reply, std::move(begun));
   for (std::uint64_t offset = 0; reply.upload != 0;) {
     std::string part;
     while (part.size() < max_restore_body_bytes) {

@@ -89,6 +89,25 @@ TEST_F(ClusterCopy, RestoresKeysTimersAndOtherGroupsWherePlacementWantsThem) {
   EXPECT_EQ(restore(ports).value().restored, 0u);
 }
 
+TEST_F(ClusterCopy, AvoidsADiskAboveTheMarkUnlessThereIsNoOther) {
+  ASSERT_TRUE(back_up());
+  for (const std::uint64_t size : {4, 3}) {
+    VirtualHosts hosts(2);
+    hosts.found(size, with_ranges());
+    hosts.run_for(3s);
+    const auto disk = [&] { return hosts.host(2).parts().reporter.report_of(NodeId(1))->disk; };
+    sim::SimMedia& media = hosts.server(1).computer.media;
+    for (std::uint64_t free = disk().overhead; multi::DiskLoad(disk()).used() < 0.81; free -= free / 16) {
+      media.set_capacity(media.used_bytes() + free);
+      hosts.run_for(2s);
+    }
+    VirtualPorts ports(hosts);
+    const auto restored = restore(ports);
+    ASSERT_TRUE(restored) << restored.error().message;
+    EXPECT_EQ(hosts.list(1).here, size == 3 ? 3u : 0u);
+  }
+}
+
 TEST_F(ClusterCopy, SavesWhatSplitsAndMovesTakeAwayMeanwhile) {
   old_.add_server().options.ranges = range_test_options();
   old_.server(4).options.sessions.emplace();
