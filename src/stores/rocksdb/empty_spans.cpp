@@ -50,10 +50,15 @@ void EmptySpans::Search::note_put(const std::string& key) {
 }
 
 std::string EmptySpans::Search::begin_for(std::uint64_t sequence) const {
-  const std::scoped_lock lock(spans_.mutex_);
-  auto span = spans_.spans_.upper_bound(begin_);
-  if (span == spans_.spans_.begin() || (--span)->second.sequence > sequence) return begin_;
-  return std::max(begin_, span->second.end);
+  const auto span = spans_.find(begin_, sequence);
+  return span ? span->end : begin_;
+}
+
+std::optional<RangeDatabase::Span> EmptySpans::find(std::string_view key, std::uint64_t sequence) {
+  const std::scoped_lock lock(mutex_);
+  auto span = spans_.upper_bound(key);
+  if (span == spans_.begin() || (--span)->second.sequence > sequence || key >= span->second.end) return std::nullopt;
+  return RangeDatabase::Span{span->first, span->second.end};
 }
 
 void EmptySpans::Search::found_empty(std::string_view end, std::uint64_t sequence) {

@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <map>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -11,8 +12,9 @@
 
 namespace keel {
 
-// Spans in which a scan has found only tombstones. Later scans begin after them, so taking the first job of a queue does
-// not step over all earlier jobs, however long the next compaction takes. Safe from any thread.
+// Spans that were erased, or in which a scan has found only tombstones. Later scans begin after them, so taking the
+// first job of a queue does not step over all earlier jobs, however long the next compaction takes. Safe from any
+// thread.
 //
 // Its rule: a span has had no key in any state of the database from its sequence number on. So a put ends the span before
 // the database gets that put:
@@ -59,6 +61,9 @@ class EmptySpans {
     const std::string& begin_;
     std::string end_;  // of the span, or its lowest key that was put meanwhile
   };
+
+  // The span with this key, if it is empty in the state with this sequence number and in all later ones.
+  [[nodiscard]] std::optional<RangeDatabase::Span> find(std::string_view key, std::uint64_t sequence);
 
  private:
   static constexpr std::size_t max_spans = 1024;

@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <optional>
 #include <set>
+#include <utility>
 
 namespace keel {
 namespace {
@@ -20,8 +21,9 @@ constexpr bool iterators_forget_errors = (100 * ROCKSDB_MAJOR) + ROCKSDB_MINOR <
 // iterator only confirms that a key was not erased. Where it does not, a lookup decides.
 class TwoIterators final : public rocksdb::Iterator {
  public:
-  TwoIterators(rocksdb::DB& db, const rocksdb::ReadOptions& options, rocksdb::ColumnFamilyHandle* family)
-      : db_(db), family_(family), options_(options) {
+  TwoIterators(rocksdb::DB& db, const rocksdb::ReadOptions& options, rocksdb::ColumnFamilyHandle* family,
+               FindErasedBound find_bound)
+      : db_(db), family_(family), find_bound_(std::move(find_bound)), options_(options) {
     if (options_.snapshot == nullptr) options_.snapshot = moment_.emplace(&db).snapshot();
     // In this order, a tombstone that is flushed meanwhile is in a file of `stored_`, and so is not overlooked.
     open(visible_, false);
@@ -89,19 +91,30 @@ class TwoIterators final : public rocksdb::Iterator {
   }
 
   void skip_erased() {
-    for (; Valid() && !is_confirmed(); step(*stored_.at)) {
+    while (Valid() && !is_confirmed()) {
+      if (skip_span()) continue;
       rocksdb::PinnableSlice value;
       const rocksdb::Status found = db_.Get(options_, family_, key(), &value);
-      if (found.IsNotFound()) continue;
-      status_ = found;
-      return;
+      if (!found.IsNotFound()) {
+        status_ = found;
+        return;
+      }
+      step(*stored_.at);
     }
+  }
+
+  bool skip_span() {
+    const std::optional<std::string> bound = find_bound_ ? find_bound_(key(), is_forward_) : std::nullopt;
+    if (!bound || key() == *bound) return false;
+    is_forward_ ? stored_.at->Seek(*bound) : stored_.at->SeekForPrev(*bound);
+    return true;
   }
 
   void refuse_turn() { status_ = rocksdb::Status::NotSupported("this iterator keeps the direction of its last seek"); }
 
   rocksdb::DB& db_;
   rocksdb::ColumnFamilyHandle* const family_;
+  const FindErasedBound find_bound_;
   rocksdb::ReadOptions options_;
   std::optional<rocksdb::ManagedSnapshot> moment_;
   Side visible_;
@@ -113,8 +126,8 @@ class TwoIterators final : public rocksdb::Iterator {
 }  // namespace
 
 std::unique_ptr<rocksdb::Iterator> checked_iterator(rocksdb::DB& db, const rocksdb::ReadOptions& options,
-                                                    rocksdb::ColumnFamilyHandle* family) {
-  if (iterators_forget_errors) return std::make_unique<TwoIterators>(db, options, family);
+                                                    rocksdb::ColumnFamilyHandle* family, FindErasedBound find_bound) {
+  if (iterators_forget_errors) return std::make_unique<TwoIterators>(db, options, family, std::move(find_bound));
   return std::unique_ptr<rocksdb::Iterator>(db.NewIterator(options, family));
 }
 

@@ -19,6 +19,7 @@
 #include <charconv>
 #include <chrono>
 #include <limits>
+#include <list>
 #include <optional>
 #include <thread>
 #include <utility>
@@ -123,6 +124,15 @@ std::uint64_t seek_and_count(rocksdb::Iterator& at, const std::string& key) {
   return skipped() - before;
 }
 
+// Exists while the tombstone of a span is written, and so learns of the puts that the span must end at.
+struct ErasedSpan {
+  ErasedSpan(EmptySpans& all, const RangeDatabase::Change& change)
+      : span{change.key, change.value}, search(all, span) {}
+
+  const RangeDatabase::Span span;
+  EmptySpans::Search search;
+};
+
 class RocksdbRanges final : public RangeDatabase {
  public:
   // `files` is null if the application has a manager of its own.
@@ -217,6 +227,7 @@ class RocksdbRanges final : public RangeDatabase {
   Result<void> scan_backward(rocksdb::ReadOptions options, const Span& span, const Visit& visit) const;
   Result<void> scan_with(rocksdb::ReadOptions options, const Span& span, const Visit& visit) const;
   [[nodiscard]] rocksdb::ReadOptions without_damage_outside(rocksdb::ReadOptions options, const Span& span) const;
+  [[nodiscard]] std::unique_ptr<rocksdb::Iterator> iterate(const rocksdb::ReadOptions& options, const Span& span) const;
   [[nodiscard]] std::unique_ptr<rocksdb::Iterator> seek(const rocksdb::ReadOptions& options, const Span& span) const;
   Result<void> delete_files_in(const Span& span);
   // Returns whether it has come to the end.
@@ -271,7 +282,7 @@ Result<void> RocksdbRanges::scan_backward(rocksdb::ReadOptions options, const Sp
   options.iterate_lower_bound = &begin;
   options.iterate_upper_bound = &end;
   const auto seek_last = [&] {
-    auto last = checked_iterator(*db_, without_damage_outside(options, span), db_->DefaultColumnFamily());
+    auto last = iterate(options, span);
     last->SeekForPrev(end);  // the upper bound leaves out that key itself
     return last;
   };
@@ -302,11 +313,22 @@ rocksdb::ReadOptions RocksdbRanges::without_damage_outside(rocksdb::ReadOptions 
   return options;
 }
 
+std::unique_ptr<rocksdb::Iterator> RocksdbRanges::iterate(const rocksdb::ReadOptions& options, const Span& span) const {
+  const std::uint64_t sequence =
+      options.snapshot == nullptr ? db_->GetLatestSequenceNumber() : options.snapshot->GetSequenceNumber();
+  const auto find_bound = [this, sequence](const rocksdb::Slice& key, bool is_forward) -> std::optional<std::string> {
+    const std::optional<Span> empty = empty_spans_.find(key.ToStringView(), sequence);
+    if (!empty) return std::nullopt;
+    return is_forward ? empty->end : empty->begin;
+  };
+  return checked_iterator(*db_, without_damage_outside(options, span), db_->DefaultColumnFamily(), find_bound);
+}
+
 std::unique_ptr<rocksdb::Iterator> RocksdbRanges::seek(const rocksdb::ReadOptions& options, const Span& span) const {
   EmptySpans::Search search(empty_spans_, span);
   const std::uint64_t latest = db_->GetLatestSequenceNumber();
   const std::uint64_t sequence = options.snapshot == nullptr ? latest : options.snapshot->GetSequenceNumber();
-  auto at = checked_iterator(*db_, without_damage_outside(options, span), db_->DefaultColumnFamily());
+  auto at = iterate(options, span);
   const std::uint64_t skipped = seek_and_count(*at, std::min(search.begin_for(sequence), span.end));
   if (skipped >= many_skipped_keys && sequence == latest && at->status().ok())
     search.found_empty(at->Valid() ? at->key().ToStringView() : span.end, db_->GetLatestSequenceNumber());
@@ -328,8 +350,14 @@ Result<void> RocksdbRanges::write(const Changes& changes) {
   const WithoutCounters uncounted;
   rocksdb::WriteOptions unlogged;
   unlogged.disableWAL = true;
+  std::list<ErasedSpan> erased;
+  for (const Change& change : changes) {
+    if (change.kind == Change::Kind::erase_span) erased.emplace_back(empty_spans_, change);
+  }
   const EmptySpans::Write announced(empty_spans_, changes);
   KEEL_TRY(check(db_->Write(unlogged, &batch)));
+  for (ErasedSpan& each : erased)
+    each.search.found_empty(each.span.end, db_->GetLatestSequenceNumber());
   unflushed_bytes_ += bytes;  // too much after a flush, until the next `watch_disk`
   const auto is_hot = [](const Change& change) { return change.key.starts_with(hot_keys); };
   if (!has_changed_ && !std::ranges::all_of(changes, is_hot)) has_changed_ = true;

@@ -16,6 +16,9 @@ namespace keel::multi {
 namespace {
 
 constexpr std::size_t bytes_per_write = 64;  // see `max_written_bytes`
+// A span with fewer keys and bytes is erased key by key.
+constexpr std::size_t many_erased_keys = 256;
+constexpr std::size_t many_erased_bytes = 1u << 20;
 
 }  // namespace
 
@@ -201,12 +204,31 @@ void RangeAccess::end_command(bool keeps_writes) {
   status_ = {};
 }
 
+// In RocksDB, each tombstone of a span slows down all reads until it is compacted, and more so if they overlap. A queue
+// that erased "all before the next job" would write one for each job. If the span cannot be read, it is erased as it
+// is.
+void RangeAccess::erase_stored(Span span, RangeDatabase::Changes& changes) const {
+  using Kind = RangeDatabase::Change::Kind;
+  std::vector<std::string> keys;
+  std::size_t bytes = 0;
+  const auto is_few = [&] { return keys.size() < many_erased_keys && bytes < many_erased_bytes; };
+  const Result<void> read = table_.database().scan(span, [&](std::string_view key, std::string_view value) {
+    keys.emplace_back(key);
+    bytes += key.size() + value.size();
+    return is_few();
+  });
+  if (!read || !is_few())
+    return changes.push_back({Kind::erase_span, std::move(read ? keys.front() : span.begin), std::move(span.end)});
+  for (std::string& key : keys)
+    changes.push_back({Kind::erase, std::move(key)});
+}
+
 std::uint64_t RangeAccess::take_writes(RangeDatabase::Changes& changes) {
   using Kind = RangeDatabase::Change::Kind;
   std::uint64_t bytes = 0;
   changes.reserve(changes.size() + erased_.size() + writes_.size() + 1);
   for (auto& [begin, end] : std::exchange(erased_, {}))
-    changes.push_back({Kind::erase_span, begin, std::move(end)});
+    erase_stored({begin, std::move(end)}, changes);
   while (!writes_.empty()) {
     auto write = writes_.extract(writes_.begin());
     Value& value = write.mapped();

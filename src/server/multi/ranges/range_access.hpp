@@ -70,6 +70,7 @@ class RangeAccess : public RangeBatch {
   template <class Iterator>
   [[nodiscard]] Result<void> merge(Span left, bool is_reverse, Iterator written, Iterator last,
                                    PageBuilder& page) const;
+  void erase_stored(Span span, RangeDatabase::Changes& changes) const;
   [[nodiscard]] bool may_write(std::size_t bytes);
   void change(std::string_view key, std::optional<std::string_view> value);
 

@@ -10,6 +10,7 @@
 #include "keel/raft/random.hpp"
 #include "keel/rocksdb/rocksdb_ranges.hpp"
 #include "real_ranges.hpp"
+#include "server/multi/ranges/range_access.hpp"
 #include "server/multi/ranges/range_snapshot.hpp"
 #include "server/multi/ranges/range_upkeep.hpp"
 #include "stores/rocksdb/empty_spans.hpp"
@@ -226,6 +227,46 @@ TEST_F(RocksdbUpkeep, FindsTheFirstJobOfAQueueWithoutSteppingOverAllEarlierOnes)
   EXPECT_THAT(most, testing::AllOf(testing::Gt(0u), testing::Lt(100u)));
 }
 
+TEST_F(RocksdbUpkeep, AQueueThatErasesSpansLeavesFewTombstonesOfSpans) {
+  fill(600, 10);
+  const KeyRange all;
+  int spans = 0;
+  for (int number = 0; number <= 100; ++number) {
+    RangeAccess access(*table_, spaces_.at(2), all);
+    ASSERT_EQ(access.scan("", "", 1).size(), 1u);
+    access.erase_range("", fmt::format("{:06}", number == 99 ? 500 : number + 1));
+    access.end_command(true);
+    RangeDatabase::Changes changes;
+    access.take_writes(changes);
+    spans += static_cast<int>(std::ranges::count(changes, Kind::erase_span, &RangeDatabase::Change::kind));
+    ASSERT_TRUE(table_->write(changes));
+  }
+  EXPECT_EQ(spans, 1);
+  EXPECT_EQ(keys_of(2), 100);
+}
+
+TEST_F(RocksdbUpkeep, ScansSkipAnErasedSpanWithoutALookupForEachKey) {
+  fill(3000, 10);
+  const auto before = table_->view();
+  ASSERT_TRUE(table_->write({{Kind::erase_span, key(2, 1), key(2, 2999)}, {Kind::put, key(2, 2990), ""}}));
+  const auto after = table_->view();
+  const auto count = [](const RangeTable::View& view, RangeDatabase::Order order) {
+    int keys = 0;
+    EXPECT_TRUE((*view)->read(span_of(RangeTag::data, 2), order,
+                              [&](std::string_view, std::string_view) { return ++keys, true; }));
+    return keys;
+  };
+  const rocksdb::PerfContext& counters = *rocksdb::get_perf_context();
+  rocksdb::SetPerfLevel(rocksdb::kEnableTime);  // the database turns off only the usual level
+  for (const auto order : {RangeDatabase::Order::ascending, RangeDatabase::Order::descending}) {
+    const std::uint64_t lookups = counters.get_from_memtable_count;
+    EXPECT_EQ(count(after, order), 3);
+    EXPECT_LT(counters.get_from_memtable_count - lookups, 20u);
+    EXPECT_EQ(count(before, order), 3000);
+  }
+  rocksdb::SetPerfLevel(rocksdb::kEnableCount);
+}
+
 TEST_F(RocksdbUpkeep, ScansAgreeWithAModelAmongManyTombstones) {
   fill(0);
   Random random(1);
@@ -238,6 +279,11 @@ TEST_F(RocksdbUpkeep, ScansAgreeWithAModelAmongManyTombstones) {
     const bool puts = random.next() % 30 == 0;
     ASSERT_TRUE(table_->write({{puts ? Kind::put : Kind::erase, changed}}));
     puts ? (void)keys.insert(changed) : (void)keys.erase(changed);
+    if (step % 40 == 0) {
+      const std::string end = key(1, any());
+      ASSERT_TRUE(end <= changed || table_->write({{Kind::erase_span, changed, end}}));
+      std::erase_if(keys, [&](const std::string& each) { return each >= changed && each < end; });
+    }
     if (step % 50 == 0) std::tie(view, viewed) = std::pair(table_->view(), keys);
     const RangeDatabase::Span span{key(1, any() / 100 * 100), key(1, 250 + any())};
     const auto first_in = [&](const std::set<std::string>& all) {

@@ -19,8 +19,11 @@ TEST(RangeBatchRule, ErasingASpanIsOneChangeWhateverItsSize) {
   multi::RangeTable table(files.opener()({.directory = {}, .may_create = true}).value());
   const KeyRange all;
   multi::RangeAccess access(table, multi::KeySpace(1), all);
-  for (int key = 0; key < 1000; ++key)
+  for (int key = 0; key < 1000; ++key) {
+    const std::string stored = multi::stored_key(multi::RangeTag::data, 1, std::to_string(key));
+    ASSERT_TRUE(table.write({{RangeDatabase::Change::Kind::put, stored, "old"}}));
     access.put(std::to_string(key), "value");
+  }
   access.erase_range("5", std::string(2 * max_written_bytes, 'z'));
   access.erase_range("0", "5");
   access.put("7", "new");
