@@ -51,6 +51,13 @@ class MemoryRanges final : public RangeDatabase {
   Result<std::vector<Span>> reclaim(const std::vector<Span>& erased, bool /*is_short_of_space*/) override {
     return erased;
   }
+  std::uint64_t bytes_in(const Span& span, Measure measure) const override {
+    if (measure != Measure::space) return measure == Measure::files ? 0 : unknown_bytes;
+    std::uint64_t bytes = 0;
+    (void)scan(span,
+               [&](std::string_view key, std::string_view value) { return bytes += key.size() + value.size(), true; });
+    return bytes;
+  }
 
  private:
   struct Copy final : View {

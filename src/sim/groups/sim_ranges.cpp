@@ -112,11 +112,10 @@ class SimRanges::Database final : public RangeDatabase {
   void watch_disk() override { has_space_to_flush_ = has_free(2 * reserve_bytes_); }
   bool has_space_to_flush() const override { return has_space_to_flush_; }
   Sizes sizes() const override { return {.files = stored_bytes_, .unflushed = unflushed_bytes()}; }
-  std::uint64_t bytes_in(const Span& span) const override { return bytes_of(files_.durable_, span); }
   // As in RocksDB, this reads no file, and so meets no damage.
-  std::uint64_t estimate_bytes(const Span& span) const override { return bytes_of(*files_.current_, span); }
-  std::optional<std::uint64_t> content_in(const Span& span) const override {
-    return std::max(bytes_in(span), bytes_of(*files_.current_, span));
+  std::uint64_t bytes_in(const Span& span, Measure measure) const override {
+    const std::uint64_t stored = measure == Measure::space ? 0 : bytes_of(files_.durable_, span);
+    return measure == Measure::files ? stored : std::max(stored, bytes_of(*files_.current_, span));
   }
   Result<bool> compact_span(const Span& span) override {
     if (!has_free(0)) return false;

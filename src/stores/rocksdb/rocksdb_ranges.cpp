@@ -168,11 +168,9 @@ class RocksdbRanges final : public RangeDatabase {
   void watch_disk() override;
   bool has_space_to_flush() const override { return has_space_to_flush_; }
   Sizes sizes() const override { return {stored_bytes_, unflushed_bytes_, space_to_compact_}; }
-  std::uint64_t estimate_bytes(const Span& span) const override;
+  std::uint64_t bytes_in(const Span& span, Measure measure) const override;
   Backlog backlog() const override;
   void interrupt() override { db_->DisableManualCompaction(); }
-  std::uint64_t bytes_in(const Span& span) const override;
-  std::optional<std::uint64_t> content_in(const Span& span) const override;
   Result<bool> compact_span(const Span& span) override {
     const rocksdb::Slice begin(span.begin);
     const rocksdb::Slice end(span.end);
@@ -229,6 +227,8 @@ class RocksdbRanges final : public RangeDatabase {
   [[nodiscard]] rocksdb::ReadOptions without_damage_outside(rocksdb::ReadOptions options, const Span& span) const;
   [[nodiscard]] std::unique_ptr<rocksdb::Iterator> iterate(const rocksdb::ReadOptions& options, const Span& span) const;
   [[nodiscard]] std::unique_ptr<rocksdb::Iterator> seek(const rocksdb::ReadOptions& options, const Span& span) const;
+  [[nodiscard]] std::uint64_t unflushed_in(const rocksdb::Range& range) const;
+  [[nodiscard]] std::optional<double> compression_in(const rocksdb::Range& range) const;
   Result<void> delete_files_in(const Span& span);
   // Returns whether it has come to the end.
   Result<bool> compact(const rocksdb::Slice* begin, const rocksdb::Slice* end);
@@ -364,29 +364,48 @@ Result<void> RocksdbRanges::write(const Changes& changes) {
   return {};
 }
 
-std::uint64_t RocksdbRanges::bytes_in(const Span& span) const {
+// Memory comes first, so that a flush meanwhile cannot make the estimate too low.
+std::uint64_t RocksdbRanges::bytes_in(const Span& span, Measure measure) const {
   const rocksdb::Range range(span.begin, span.end);
-  std::uint64_t bytes = 0;
-  const rocksdb::Status measured =
-      db_->GetApproximateSizes(rocksdb::SizeApproximationOptions(), db_->DefaultColumnFamily(), &range, 1, &bytes);
-  return measured.ok() ? bytes : ~std::uint64_t{0} >> 24;
+  const std::uint64_t unflushed = measure == Measure::files ? 0 : unflushed_in(range);
+  std::uint64_t stored = 0;
+  if (!db_->GetApproximateSizes(rocksdb::SizeApproximationOptions(), db_->DefaultColumnFamily(), &range, 1, &stored)
+           .ok())
+    return unknown_bytes;
+  if (measure != Measure::content) return stored + unflushed;
+  const std::optional<double> ratio = compression_in(range);
+  if (!ratio) return unknown_bytes;
+  return unflushed + static_cast<std::uint64_t>(static_cast<double>(stored + negligible_bytes) * *ratio);
 }
 
 // RocksDB's own estimate for memtables comes from the upper levels of a skip list, and can be off by several times.
-std::uint64_t RocksdbRanges::estimate_bytes(const Span& span) const {
+std::uint64_t RocksdbRanges::unflushed_in(const rocksdb::Range& range) const {
   const WithoutCounters uncounted;
-  const rocksdb::Range range(span.begin, span.end);
-  std::uint64_t bytes = 0;
-  if (!db_->GetApproximateSizes(rocksdb::SizeApproximationOptions(), db_->DefaultColumnFamily(), &range, 1, &bytes)
-           .ok())
-    bytes = 0;
   rocksdb::ReadOptions in_memory;
   in_memory.read_tier = rocksdb::kMemtableTier;
   in_memory.iterate_upper_bound = &range.limit;
   const std::unique_ptr<rocksdb::Iterator> at(db_->NewIterator(in_memory));
-  for (at->Seek(span.begin); at->Valid(); at->Next())
+  std::uint64_t bytes = 0;
+  for (at->Seek(range.start); at->Valid(); at->Next())
     bytes += at->key().size() + at->value().size();
   return bytes;
+}
+
+// The bytes of keys and values for each stored byte, in these tables as a whole. Tables know nothing of the values that
+// an application has moved to blob files.
+std::optional<double> RocksdbRanges::compression_in(const rocksdb::Range& range) const {
+  std::uint64_t blobs = 0;
+  db_->GetIntProperty(rocksdb::DB::Properties::kLiveBlobFileSize, &blobs);
+  rocksdb::TablePropertiesCollection tables;
+  if (blobs > 0 || !db_->GetPropertiesOfTablesInRange(db_->DefaultColumnFamily(), &range, 1, &tables).ok())
+    return std::nullopt;
+  double content = 0;
+  double stored = 1;
+  for (const auto& [name, table] : tables) {
+    content += static_cast<double>(table->raw_key_size + table->raw_value_size);
+    stored += static_cast<double>(table->data_size);
+  }
+  return content / stored;
 }
 
 RangeDatabase::Backlog RocksdbRanges::backlog() const {
@@ -401,35 +420,14 @@ RangeDatabase::Backlog RocksdbRanges::backlog() const {
           number(Properties::kActualDelayedWriteRate) != 0 || number(Properties::kIsWriteStopped) != 0};
 }
 
-// The span is taken to compress like its tables as a whole, and to have all that is not flushed. Tables know nothing of the
-// values that an application has moved to blob files.
-std::optional<std::uint64_t> RocksdbRanges::content_in(const Span& span) const {
-  std::uint64_t unflushed = 0;
-  std::uint64_t blobs = 0;
-  db_->GetIntProperty(rocksdb::DB::Properties::kCurSizeAllMemTables, &unflushed);
-  db_->GetIntProperty(rocksdb::DB::Properties::kLiveBlobFileSize, &blobs);
-  const rocksdb::Range range(span.begin, span.end);
-  rocksdb::TablePropertiesCollection tables;
-  if (blobs > 0 || !db_->GetPropertiesOfTablesInRange(db_->DefaultColumnFamily(), &range, 1, &tables).ok())
-    return std::nullopt;
-  double content = 0;
-  double stored = 1;
-  for (const auto& [name, table] : tables) {
-    content += static_cast<double>(table->raw_key_size + table->raw_value_size);
-    stored += static_cast<double>(table->data_size);
-  }
-  const auto blocks = static_cast<double>(bytes_in(span) + negligible_bytes);
-  return unflushed + static_cast<std::uint64_t>(blocks * content / stored);
-}
-
 // Deleting files needs no space. It may delete the span's tombstone too, which is therefore written again.
 Result<void> RocksdbRanges::delete_files_in(const Span& span) {
-  const std::uint64_t before = bytes_in(span);
+  const std::uint64_t before = bytes_in(span, Measure::files);
   if (before == 0) return {};
   const rocksdb::Slice begin(span.begin);
   const rocksdb::Slice end(span.end);
   KEEL_TRY(check(rocksdb::DeleteFilesInRange(db_.get(), db_->DefaultColumnFamily(), &begin, &end, false)));
-  if (bytes_in(span) == before) return {};
+  if (bytes_in(span, Measure::files) == before) return {};
   return write({{Change::Kind::erase_span, span.begin, span.end}});
 }
 
@@ -471,7 +469,7 @@ Result<std::vector<RangeDatabase::Span>> RocksdbRanges::reclaim(const std::vecto
   std::uint64_t garbage = 0;
   for (const Span& span : erased) {
     if (may_delete_files) KEEL_TRY(delete_files_in(span));
-    garbage += bytes_in(span);
+    garbage += bytes_in(span, Measure::files);
   }
   std::uint64_t all = 0;
   db_->GetIntProperty(rocksdb::DB::Properties::kLiveSstFilesSize, &all);
@@ -480,8 +478,8 @@ Result<std::vector<RangeDatabase::Span>> RocksdbRanges::reclaim(const std::vecto
   for (const Span& span : erased) {
     const rocksdb::Slice begin(span.begin);
     const rocksdb::Slice end(span.end);
-    if (is_worth_compacting && bytes_in(span) >= negligible_bytes) KEEL_TRY(compact(&begin, &end));
-    if (bytes_in(span) < negligible_bytes) reclaimed.push_back(span);
+    if (is_worth_compacting && bytes_in(span, Measure::files) >= negligible_bytes) KEEL_TRY(compact(&begin, &end));
+    if (bytes_in(span, Measure::files) < negligible_bytes) reclaimed.push_back(span);
   }
   return reclaimed;
 }

@@ -151,7 +151,7 @@ void HostReporter::measure() {
     Measured measured{{}, table->database().backlog()};
     for (const GroupId group : changed) {
       const std::optional<RangeDatabase::Span> keys = table->keys_of(group);
-      measured.sizes.push_back({group, keys ? table->database().estimate_bytes(*keys) : 0});
+      measured.sizes.push_back({group, keys ? table->database().bytes_in(*keys, RangeDatabase::Measure::space) : 0});
     }
     return measured;
   };

@@ -16,6 +16,7 @@ constexpr std::uint64_t bytes_per_compaction = 128u << 20;
 constexpr std::uint64_t keys_per_distance = 256;
 constexpr std::size_t max_key_samples = 2048;
 constexpr std::size_t max_span_samples = 2 * max_key_samples;
+constexpr RangeDatabase::Measure in_files = RangeDatabase::Measure::files;
 
 }  // namespace
 
@@ -70,10 +71,10 @@ void ErasedKeys::weigh(const RangeDatabase& database) {
   lock.unlock();
   for (const Sample& sample : samples) {
     if (const auto tally = changed.find(sample.group); tally != changed.end())
-      tally->second.weight += sample.count * database.bytes_in(sample.span);
+      tally->second.weight += sample.count * database.bytes_in(sample.span, in_files);
   }
   for (auto& [group, tally] : changed)
-    tally.stored = database.bytes_in(tally.span);
+    tally.stored = database.bytes_in(tally.span, in_files);
   lock.lock();
   for (const auto& [group, found] : changed) {
     const auto tally = tallies_.find(group);
@@ -104,7 +105,7 @@ Result<ErasedKeys::Progress> ErasedKeys::compact_next(RangeDatabase& database) {
   if (spans.empty()) return Progress::nothing_due;
   std::size_t taken = 1;
   Span span = spans.front().second;
-  while (taken < spans.size() && database.bytes_in(span.joined(spans[taken].second)) <= bytes_per_compaction)
+  while (taken < spans.size() && database.bytes_in(span.joined(spans[taken].second), in_files) <= bytes_per_compaction)
     span = span.joined(spans[taken++].second);
 
   // Keys that are erased during the compaction begin new tallies.

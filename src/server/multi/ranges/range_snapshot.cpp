@@ -133,7 +133,8 @@ void RangeMeasure::add(std::string_view key, std::size_t bytes) {
 
 Result<std::optional<RangeSize>> RangeMeasure::step() {
   if (const std::uint64_t small = std::exchange(small_bytes_, 0); small > 0) {
-    if (const std::uint64_t estimate = walk_->estimate().value_or(small); estimate < small) return RangeSize{estimate};
+    if (const std::uint64_t estimate = walk_->estimate(); estimate < std::min(small, RangeDatabase::unknown_bytes))
+      return RangeSize{estimate};
   }
   Result<void> added;
   KEEL_ASSIGN(const bool has_more, walk_->step([&](std::string_view key, std::string_view value) {

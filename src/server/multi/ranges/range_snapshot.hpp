@@ -23,8 +23,10 @@ class RangeWalk {
   [[nodiscard]] const KeyRange& range() const { return range_; }
   // Valid until the last step.
   [[nodiscard]] const RangeDatabase::View& view() const { return **view_; }
-  // As RangeDatabase::content_in, for the keys that are left.
-  [[nodiscard]] std::optional<std::uint64_t> estimate() const { return table_->database().content_in(left_); }
+  // For the keys that are left.
+  [[nodiscard]] std::uint64_t estimate() const {
+    return table_->database().bytes_in(left_, RangeDatabase::Measure::content);
+  }
   [[nodiscard]] Result<bool> has_key() const;
   // Visits the next keys, for about a millisecond. Returns whether there are more.
   [[nodiscard]] Result<bool> step(const Visit& visit);

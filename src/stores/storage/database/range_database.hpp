@@ -90,15 +90,15 @@ class RangeDatabase {
   };
   // As of the last `watch_disk`, but `unflushed` may include later writes. Does not block.
   [[nodiscard]] virtual Sizes sizes() const { return {}; }
-  // The space that these keys take in files and in memory. Erased keys may count until they are compacted.
-  [[nodiscard]] virtual std::uint64_t estimate_bytes(const Span& span) const {
-    std::uint64_t bytes = 0;
-    (void)scan(span, [&](std::string_view key, std::string_view value) {
-      bytes += key.size() + value.size();
-      return true;
-    });
-    return bytes;
-  }
+  // What an estimate counts. Each may include erased and overwritten keys until they are compacted.
+  enum class Measure : std::uint8_t {
+    files,    // the space in files, which a compaction could free. This one is cheap
+    space,    // that, and the keys and values that are not flushed yet
+    content,  // the keys and values without compression. It errs on the high side, and may be `unknown_bytes`
+  };
+  static constexpr std::uint64_t unknown_bytes = ~std::uint64_t{0} >> 24;  // more than any range, and safe to add up
+  // About how many bytes the span has, without reading its files.
+  [[nodiscard]] virtual std::uint64_t bytes_in(const Span& span, Measure measure) const = 0;
   // How far the compactions are behind.
   struct Backlog {
     std::uint64_t level0_files = 0;
@@ -109,11 +109,6 @@ class RangeDatabase {
   // Ends `reclaim` and the compactions early, now and from now on.
   virtual void interrupt() {}
 
-  // About how many bytes the files have in this span, including those of erased keys.
-  [[nodiscard]] virtual std::uint64_t bytes_in(const Span& /*span*/) const { return 0; }
-  // An estimate of the bytes of the span's keys and values, without reading them. It errs on the high side, because it
-  // may count erased and overwritten ones. Empty if the database cannot tell.
-  [[nodiscard]] virtual std::optional<std::uint64_t> content_in(const Span& /*span*/) const { return std::nullopt; }
   // Flushes, and frees the space of the keys in the span that were erased. Returns false if the disk is too full.
   [[nodiscard]] virtual Result<bool> compact_span(const Span& /*span*/) { return true; }
 

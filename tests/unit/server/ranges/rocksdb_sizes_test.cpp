@@ -22,9 +22,9 @@ TEST(RocksdbSizes, CountsTheKeysOfASpanInMemoryAndInFiles) {
     ASSERT_TRUE(database->write({{RangeDatabase::Change::Kind::put, key, value}}));
   }
   for (const std::uint64_t files : {0u, 1u}) {
-    EXPECT_NEAR(static_cast<double>(database->estimate_bytes({"a", "b"})), 200'000, 30'000);
-    EXPECT_NEAR(static_cast<double>(database->estimate_bytes({"b", "c"})), 0, 30'000);
-    EXPECT_NEAR(static_cast<double>(database->estimate_bytes({"c", "d"})), 800'000, 30'000);
+    EXPECT_NEAR(static_cast<double>(database->bytes_in({"a", "b"}, RangeDatabase::Measure::space)), 200'000, 30'000);
+    EXPECT_NEAR(static_cast<double>(database->bytes_in({"b", "c"}, RangeDatabase::Measure::space)), 0, 30'000);
+    EXPECT_NEAR(static_cast<double>(database->bytes_in({"c", "d"}, RangeDatabase::Measure::space)), 800'000, 30'000);
     EXPECT_EQ(database->backlog().level0_files, files);
     EXPECT_FALSE(database->backlog().delays_writes);
     ASSERT_TRUE(database->flush());
