@@ -7,6 +7,8 @@
 #include "server/admin/configuration_text.hpp"
 #include "server/admin/hex.hpp"
 #include "server/group/invitation.hpp"
+#include "server/group/standby_mark.hpp"
+#include "stores/storage/catalogue_group.hpp"
 
 namespace keel {
 namespace {
@@ -55,7 +57,10 @@ void Joiner::start() {
         "this node was removed from the cluster; to join again, start it with an empty directory. A host that still "
         "has groups must keep its directory: add it with POST /members");
   }
-  if (is_learner)
+  // A promotion would keep placement from choosing the catalogue's voters.
+  const bool is_standby =
+      is_learner && parts_.node.raft().options().group == catalogue_group && self->data == standby_mark;
+  if (is_learner && !is_standby)
     tell(fmt::format("this node is a learner and has no vote: 'keelctl promote {}' gives it one", id_.value()));
 }
 

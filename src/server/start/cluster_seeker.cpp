@@ -12,6 +12,7 @@
 #include "node/shared_node.hpp"
 #include "server/admin/hex.hpp"
 #include "server/start/beacon.hpp"
+#include "stores/storage/catalogue_group.hpp"
 
 namespace keel {
 namespace {
@@ -31,10 +32,18 @@ std::string nodes_text(const std::set<NodeId>& ids) {
   return text;
 }
 
-std::string summary_of(const Findings& found) {
+std::string_view way_to_recover(const Node& node) {
+  if (node.raft().options().group != catalogue_group)
+    return "use 'keelctl recover' (docs/guide/backup-and-recovery.md)";
+  return "save the groups with 'keelctl backup DIR --whole-log', and restore them into a new cluster "
+         "(docs/guide/troubleshooting.md)";
+}
+
+std::string summary_of(const Findings& found, const Node& node) {
   if (found.cluster != ClusterSeen::none) {
-    return "this node has no data, and waits for its cluster to elect a leader. If most members have lost their data, "
-           "use 'keelctl recover' (docs/guide/backup-and-recovery.md)";
+    return fmt::format(
+        "this node has no data, and waits for its cluster to elect a leader. If most members have lost their data, {}",
+        way_to_recover(node));
   }
   if (!found.silent.empty())
     return fmt::format("this node has no data, and waits for {} to say whether a cluster exists",
@@ -213,9 +222,8 @@ void ClusterSeeker::follow_holders(const std::vector<PortAnswer>& answers, const
 void ClusterSeeker::add_own_obstacles(Findings& found) const {
   if (!holders_.empty() && found.cluster == ClusterSeen::none) {
     found.obstacles.push_back(
-        fmt::format("{} may have data: if most members have lost theirs, use 'keelctl recover'; "
-                    "if all have, restart this node",
-                    nodes_text(holders_)));
+        fmt::format("{} may have data: if most members have lost theirs, {}; if all have, restart this node",
+                    nodes_text(holders_), way_to_recover(node_)));
   }
   // Blank servers connect to their peers too, and a refused connection does not show whether its node has data.
   const auto is_recent = [this](std::optional<Instant> at) {
@@ -274,7 +282,7 @@ void ClusterSeeker::start_again(const Findings& found) {
 void ClusterSeeker::explain_wait(const Findings& found) {
   const bool is_founding = newcomer_.stage() == StartStage::founder && !found.has_lost_founders;
   if (is_founding || found.cluster == ClusterSeen::with_leader) return;
-  reason_ = summary_ = summary_of(found);
+  reason_ = summary_ = summary_of(found, node_);
   for (const std::string& obstacle : found.obstacles) {
     if (reason_.size() < enough_reason_bytes) reason_ += "; " + obstacle;
   }

@@ -47,7 +47,8 @@ std::string about_removed_holder(const Listing* listing, const Cluster& hosts) {
 
 std::string why_unfinished(const Request& request, const Catalogue& catalogue) {
   const std::string_view needs =
-      "the change goes on: it needs a majority of all hosts, and one of the group with working state machines";
+      "the change goes on: it needs a majority of the catalogue's voters, and one of the group with working state "
+      "machines";
   if (request.kind == Request::Kind::import_backup) return fmt::format("{}. An import needs all its voters too", needs);
   if (request.kind != Request::Kind::move) return std::string(needs);
   return fmt::format(
@@ -143,7 +144,7 @@ void Management::submit_postponed() {
     } else {
       call.done(fail(ErrorCode::timed_out,
                      "the group was not created: this host or its voters are still starting or joining, for which "
-                     "the catalogue needs a majority of all hosts"));
+                     "the catalogue needs a majority of its voters"));
     }
   }
 }
@@ -225,7 +226,7 @@ void Management::split_large_range(GroupId group, std::string key, Completion<Gr
   const Listing* const parent = needs_.catalogue.find(group);
   const auto not_yet = [&](const char* why) { done(fail(ErrorCode::conflict, why)); };
   if (parent == nullptr || !needs_.reconciler.splits().has_caught_up())
-    return not_yet("the catalogue needs a majority of all hosts");
+    return not_yet("the catalogue needs a majority of its voters");
   if (state.placement.is_paused) return not_yet("automatic splits are paused until `keelctl groups resume`");
   if (parent->is_changing()) return not_yet("it is being moved, rebuilt or split: see `keelctl groups`");
   const GroupId child = next_automatic_id();
@@ -379,7 +380,7 @@ void Management::submit(Call call) {
         if (is_stopped_ || code == ErrorCode::stopping) return call.done(host_is_closed());
         if (needs_.executor.now() >= call.deadline)
           return call.done(
-              fail(ErrorCode::timed_out, "the catalogue needs a majority of all hosts: " + applied.error().message));
+              fail(ErrorCode::timed_out, "the catalogue needs a majority of its voters: " + applied.error().message));
         if (code == ErrorCode::timed_out || code == ErrorCode::leadership_lost) return submit(std::move(call));
         call.done(std::unexpected(applied.error()));
       });

@@ -250,7 +250,7 @@ struct Listings {
   std::map<GroupId, Hosts> refused_on = {};       // for an unborn child, the founders that have refused it
   std::map<GroupId, Index> removed_origins = {};  // Origin::created of each group that was removed
   // `declared` and `sessions` are used from format level 3 on, and stored only if they or a later field have an
-  // element. The first choice that a majority of the hosts has declared is the cluster's, permanently.
+  // element. The first choice that a majority of the voters has declared is the cluster's, permanently.
   std::map<NodeId, SessionChoice> declared = {};
   SessionChoice sessions = SessionChoice::unknown;
   std::map<NodeId, Retirement> retired = {};  // likewise

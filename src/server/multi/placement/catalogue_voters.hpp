@@ -21,15 +21,13 @@
 #include <optional>
 #include <span>
 #include <string>
-#include <string_view>
 #include <vector>
 
 #include "keel/raft/configuration.hpp"
+#include "server/group/standby_mark.hpp"
 #include "server/multi/placement/planner.hpp"
 
 namespace keel::multi {
-
-inline constexpr std::string_view standby_mark = "standby";
 
 struct VoterPlan {
   std::vector<MemberChange> changes;

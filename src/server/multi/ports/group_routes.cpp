@@ -217,7 +217,7 @@ void GroupRoutes::send_inventory(InventoryQuery query, Completion<std::string> d
   const bool is_local = query.local;
   auto send = [this, query = std::move(query), done = std::move(done)](const Result<ReadPoint>& fresh) mutable {
     if (!fresh)
-      return done(fail(fresh.error().code, "the catalogue needs a majority of its hosts: " + fresh.error().message));
+      return done(fail(fresh.error().code, "the catalogue needs a majority of its voters: " + fresh.error().message));
     survey(false, [this, query = std::move(query), done = std::move(done)]() mutable {
       if (host_ == nullptr) return done(not_running());
       Inventory inventory = take_inventory(host_->view, host_->log, query);

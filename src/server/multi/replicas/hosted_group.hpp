@@ -35,7 +35,7 @@ struct ReplicaState {
 class HostedGroup final : private Observer {
  public:
   static constexpr std::string_view pause_of_split =
-      "is paused until its split is saved and a majority of all hosts has recorded it";
+      "is paused until its split is saved and the catalogue has recorded it";
 
   // What a replica tells its loop.
   class Listener : public SplitMachine::SplitListener {

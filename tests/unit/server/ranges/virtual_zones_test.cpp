@@ -78,6 +78,9 @@ TEST_P(RangeZones, ALearnerWithANewDiskTakesTheVoteOfADeadHost) {
   const std::uint64_t learner = catalogue_voters(2).front() == NodeId(1) ? 4 : 1;
   join(learner);
   run_for(10s);
+  start(learner);
+  run_for(3s);
+  EXPECT_THAT(log, Not(testing::HasSubstr("keelctl promote")));
   kill(5 - learner);
   run_for(15s);
   EXPECT_THAT(catalogue_voters(2), testing::UnorderedElementsAre(NodeId(2), NodeId(3), NodeId(learner)));
