@@ -25,7 +25,7 @@ COPY LICENSE /usr/local/share/doc/keel/
 # Kubernetes can verify that a user is not root only by its number.
 USER 10001:10001
 RUN keelkv --version && keelctl --version
-# A subdirectory, because a recovery moves the data directory aside, which a mount point does not allow.
-ENV KEELKV_DATA=/var/lib/keelkv/data
+# Set `data` to a subdirectory, because a recovery moves the data directory aside, which a mount point does not allow.
+# KEELKV_DATA has no default here, because it would override a configuration file.
 VOLUME /var/lib/keelkv
 ENTRYPOINT ["keelkv"]
