@@ -356,7 +356,7 @@ if(KEEL_FUZZ)
   endif()
   foreach(target ${lowest} keel_wire keel_port keel_storage keel_sqlite keel_node keel_transport keel_asio keel_client
                  keel_group_part keel_hosts_part keel_host_files_part keel_tools_part app_common keelkv_protocol
-                 keelkv_settings keelkv_flags app_keelkv)
+                 keelkv_settings keelkv_flags app_keelkv keel_rocksdb)
     if(BUILD_SHARED_LIBS AND target MATCHES "_part$")
       set(target keel_replica)
     endif()
