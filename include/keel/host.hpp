@@ -171,10 +171,10 @@ class Group {
 // Every call is safe from any thread. A group's state machine and callbacks run on one of the host's threads, so they
 // must not block; never wait for a future there.
 //
-// Calls that change the catalogue work on any host, and need a majority of all hosts. They are done when the hosts that
-// are up have followed. After `timed_out` or `stopping` the change may still be completed: repeat the call, which does
-// no harm. Any other error means that nothing has changed. A host whose disk is full creates its replica later, and
-// `groups` shows that as a problem.
+// Calls that change the catalogue work on any host, and need a majority of its voters. They are done when the hosts
+// that are up have followed. After `timed_out` or `stopping` the change may still be completed: repeat the call, which
+// does no harm. Any other error means that nothing has changed. A host whose disk is full creates its replica later,
+// and `groups` shows that as a problem.
 class Host {
  public:
   // Starts a host on threads of its own, and reads its log. Errors: as for Replica::open.
@@ -215,7 +215,7 @@ class Host {
   // This host's replica. Errors: `not_found` if it has none, and `groups` tells which hosts do; `stopping`.
   [[nodiscard]] Result<Group> group(std::uint64_t id) const;
   // The range that has this key. It may be split at any time, so call this again after `wrong_range`. Errors:
-  // `not_found`; `no_leader` if this host knows no such range, and cannot ask a majority of the hosts.
+  // `not_found`; `no_leader` if this host knows no such range, and the catalogue has no majority.
   [[nodiscard]] std::future<Result<GroupStatus>> find_range(std::string_view key, CallOptions options = {}) const;
   // From this host's copy of the catalogue, which may lag. Wakes no group.
   [[nodiscard]] std::future<Result<GroupList>> groups(GroupQuery query = {}) const;

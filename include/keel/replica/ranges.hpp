@@ -66,8 +66,8 @@ class RangeBatch : public RangeReader {
  public:
   virtual void put(std::string_view key, std::string_view value) = 0;
   virtual void erase(std::string_view key) = 0;
-  // Erases all keys from `from` on and before `end`, which mean what they do for `scan`. It reads nothing, and counts
-  // as one written key, however many it erases. Timers stay.
+  // Erases all keys from `from` on and before `end`, which mean what they do for `scan`. It reads only the first few,
+  // and counts as one written key, however many it erases. Timers stay.
   virtual void erase_range(std::string_view from, std::string_view end);
 };
 
