@@ -197,7 +197,7 @@ void GroupLoop::tick(Tick tick) {
   if (shared_.ranges != nullptr) shared_.ranges->commands.tick([this](GroupId id) { return steps_of_range(id); });
   quiescence_.watch_space();
   notices_.end_tick();
-  if (tick.allows_early_elections) quiescence_.campaign_after_restart();
+  quiescence_.campaign_after_restart(tick.allows_early_elections);
   quiescence_.tick(notices_.is_crowded());
   if (tick.balances || tick.is_draining)
     balancer_.tick(tick.leads_on_other_loops, tick.is_draining, shared_.executor.now());

@@ -44,7 +44,7 @@ void Quiescence::after_message(const HostedGroup& group) {
 // A leader answers a restarted replica at once. If none has, then probably all hosts have restarted, and each batch of
 // groups would wait for an election timeout. So the last leader asks for pre-votes at every other tick, unless it has
 // much to replay.
-void Quiescence::campaign_after_restart() {
+void Quiescence::campaign_after_restart(bool is_allowed) {
   std::erase_if(restarted_, [this](const auto& each) {
     const Raft* const raft = groups_.at(each.first)->raft();
     return raft == nullptr || raft->leader() != nobody || each.second == ticks_to_find_leader;
@@ -53,7 +53,8 @@ void Quiescence::campaign_after_restart() {
     const HostedGroup& group = *groups_.at(id);
     const Raft& raft = *group.raft();
     const auto* candidate = std::get_if<Candidate>(&raft.role_state());
-    if (++ticks % 2 != 0 || (candidate != nullptr && !candidate->pre_vote) || !has_quorum(raft)) continue;
+    ticks = is_allowed ? ticks + 1 : 1;
+    if (ticks % 2 != 0 || (candidate != nullptr && !candidate->pre_vote) || !has_quorum(raft)) continue;
     if (raft.hard_state().vote == links_.self() && raft.log().last().index <= raft.last_applied() + short_replay)
       group.node()->expire(Timer::election);
   }

@@ -93,8 +93,9 @@ class Quiescence {
     offered_.erase(group);
   }
   void note_snapshot_offer(GroupId group) { offered_.insert(group); }
-  // Call before a `tick`, to spare the replicas of restarted hosts their election timeout.
-  void campaign_after_restart();
+  // Call before a `tick`, to spare the replicas of restarted hosts their election timeout. Unless that
+  // `is_allowed`, they only wait for the first tick at which it is.
+  void campaign_after_restart(bool is_allowed);
   // Call before each `tick`.
   void watch_space();
   // Call once per heartbeat interval, before the beat. On a crowded loop, groups that were written stay awake for a

@@ -38,7 +38,16 @@ void RemovalWatch::run() {
   }
   if (now < next_look_) return;
   next_look_ = now + (needs_.options.heartbeat_interval / 2);
+  repeat_questions();
   ask_peer_ahead();
+}
+
+// A question is lost if the connection to its peer is not up yet, which is common after a start.
+void RemovalWatch::repeat_questions() {
+  for (const auto& [host, inquiry] : open_) {
+    if (needs_.executor.now() >= inquiry.asked_at + (needs_.options.heartbeat_interval / 2))
+      needs_.sender.send_removal_note(host, inquiry.question);
+  }
 }
 
 // Each change of the catalogue reaches some peer first, so only a lead that has lasted since the last look counts.
@@ -63,11 +72,12 @@ void RemovalWatch::begin(NodeId host, const PeerHost& peer) {
 
 void RemovalWatch::ask_next(NodeId host) {
   Inquiry& inquiry = open_.at(host);
-  RemovalNote question;
+  RemovalNote& question = inquiry.question;
+  question.groups.clear();
   while (question.groups.size() < RemovalNote::max_groups) {
-    const HostedGroup* const next = needs_.reconciler.next_after(inquiry.last);
+    const HostedGroup* const next = needs_.reconciler.next_after(question.last);
     if (next == nullptr) break;
-    question.last = inquiry.last = next->id();
+    question.last = next->id();
     question.groups.push_back({next->id(), next->label().origin.created});
   }
   inquiry.asked_at = needs_.executor.now();
@@ -93,7 +103,8 @@ void RemovalWatch::take_answer(NodeId host, const RemovalNote& answer) {
     ++stopped;
     example = each.id;
   }
-  if (const auto open = open_.find(host); open != open_.end() && open->second.last == answer.last) ask_next(host);
+  if (const auto open = open_.find(host); open != open_.end() && open->second.question.last == answer.last)
+    ask_next(host);
   if (stopped == 0) return;
   needs_.warn(
       fmt::format("host {} reports that group {}{} was removed or replaced. This host has stopped serving it, and "

@@ -37,12 +37,13 @@ class RemovalWatch {
   struct Inquiry {
     std::uint64_t run;  // these two are from the peer's last beat before the first question
     Index followed;
-    GroupId last = {};  // of the open question
+    RemovalNote question = {};  // the open one
     Instant asked_at = {};
   };
 
   [[nodiscard]] bool was_asked(NodeId host, const PeerHost& peer) const;
   void begin(NodeId host, const PeerHost& peer);
+  void repeat_questions();
   void ask_peer_ahead();
   void ask_next(NodeId host);
   void answer(NodeId host, RemovalNote question);
