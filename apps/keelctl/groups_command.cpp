@@ -471,8 +471,8 @@ void add_groups_commands(CLI::App& app, Chosen& chosen) {
   GroupsCommand(groups, chosen, "remove", "Delete a group and its data on all hosts", remove_group).group();
   GroupsCommand(groups, chosen, "drain", "Make a host hand over all leaderships", drain_host)
       .number("HOST", &GroupsFlags::host, "The host's id");
-  GroupsCommand(groups, chosen, "pause", "Begin no further automatic moves or splits", pause_placement);
-  GroupsCommand(groups, chosen, "resume", "Allow automatic moves and splits again", resume_placement);
+  GroupsCommand(groups, chosen, "pause", "Begin no further automatic moves, splits or merges", pause_placement);
+  GroupsCommand(groups, chosen, "resume", "Allow automatic moves, splits and merges again", resume_placement);
   GroupsCommand(groups, chosen, "keep", "Stop emptying a host whose removal has begun", keep_host)
       .number("HOST", &GroupsFlags::id, "The host's id");
 }
