@@ -2,6 +2,7 @@
 #include <string>
 #include <vector>
 
+#include "keelkv/dump/dump_value.hpp"
 #include "keelkv/server/info.hpp"
 #include "keelkv_servers.hpp"
 
@@ -87,6 +88,7 @@ TEST_F(KeelkvLongScripts, MakeOtherClientsWaitBeyondCommandTimeoutWithoutErrors)
 }
 
 TEST_F(KeelkvLongScripts, DelayNoTimeoutOnceTheyHaveEnded) {
+  server(leader_).settings().outage_errors = true;
   caller_.send(working_script("", 1, "return 1"));
   EXPECT_EQ(caller_.after(2s), ":1");
   Client writer = connect(leader_);
@@ -164,6 +166,39 @@ TEST_F(KeelkvLongScripts, OutliveTheirLeaderAndAreReplayed) {
   start(leader_);
   EXPECT_EQ(caller_.after(15s), "+OK +QUEUED +QUEUED +QUEUED *3 :1 :7 :3");
   expect_equal_states();
+}
+
+// As redis-rb does at its timeout. A client that leaves at once has not meant to wait.
+TEST_F(KeelkvLongScripts, DropTheWriteOfAClientThatGivesUpWaiting) {
+  caller_.send(working_script("", 3, "return 1"));
+  await_break(follower_);
+  std::vector<Client> clients = send_each(follower_, {"INCR hasty", "INCR patient"});
+  run_for(100ms);
+  clients[0].close();
+  run_for(1s);
+  clients[1].close();
+  EXPECT_EQ(connect(follower_)("PING"), "+PONG");
+  clients = send_each(follower_, {"INCR patient"});
+  EXPECT_EQ(clients[0].after(4s), ":1");
+  EXPECT_EQ(caller_("MGET hasty patient"), ":1 *2 1 1");
+}
+
+TEST_F(KeelkvLongScripts, TakeBreaksInLargeRestoresAndFlushes) {
+  caller_("EVAL \"for i = 1, 2000 do redis.call('sadd', 'set', 'm' .. i) redis.call('set', i, 1) end\" 0");
+  run_for(10s);
+  const auto& value = server(leader_).machine().store().look(std::string_view("set"))->second.value.value;
+  const std::string payload = rdb::dump_value(value).value();
+  const std::string restore =
+      fmt::format("*4\r\n$7\r\nRESTORE\r\n$4\r\ncopy\r\n$1\r\n0\r\n${}\r\n{}", payload.size(), payload);
+  for (const std::string& request : {restore, std::string("EVAL \"return redis.call('flushdb')\" 0")}) {
+    caller_.take();
+    caller_.send(request);
+    await_break(leader_);
+    run_for(200ms);
+    EXPECT_TRUE(server(leader_).machine().is_inside_script());
+    EXPECT_EQ(caller_.after(5s), "+OK");
+    expect_equal_states();
+  }
 }
 
 TEST(KeelkvScriptLimits, RiseOnlyWhenAllMembersTakeBreaks) {

@@ -42,6 +42,16 @@ const CommandSpec* applicable(const DecodedEntry& entry, std::size_t i) {
   return (entry.kind() == Kind::transaction ? spec->fits_transaction() : spec->is_write()) ? spec : nullptr;
 }
 
+// Whether the entry runs on the stack of ScriptBreaks. A payload of a few megabytes can take a second to unpack.
+bool takes_breaks(const DecodedEntry& entry) {
+  if (entry.script_terms()) return true;
+  if (entry.kind() == DecodedEntry::Kind::pipeline) return false;
+  for (std::size_t i = 0; i < entry.size(); ++i) {
+    if (equal_ignoring_case(entry.command(i)[0].substr(0, 7), "restore")) return true;
+  }
+  return false;
+}
+
 }  // namespace
 
 void KvMachine::apply(std::span<Command> commands, Index up_to, Completion<Replies> done) {
@@ -77,7 +87,7 @@ void KvMachine::apply_entries() {
       decode(commands.subspan(i, batch_.decoded - i));
     }
     const Decoded& decoded = decoded_[i % decoded_ahead];
-    if (executor_ != nullptr && decoded.entry.script_terms()) {
+    if (executor_ != nullptr && decoded.result && takes_breaks(decoded.entry)) {
       if (!breaks_.is_running()) return breaks_.run(*executor_, batch_.break_at, [this] { apply_entries(); });
       before_entry_ = totals();
     }

@@ -121,7 +121,10 @@ struct KvMachine::Restore {
   bool was_answered = false;  // the source completed before its `read` returned
 };
 
-KvMachine::KvMachine() = default;
+KvMachine::KvMachine() {
+  store_.offer_breaks_with([this] { breaks_.offer_inside_change(); });
+}
+
 KvMachine::~KvMachine() = default;
 
 void KvMachine::restore(std::unique_ptr<SnapshotSource> source, Index index, Completion<void> done) {

@@ -246,7 +246,7 @@ void KvStore::clear() {
 void KvStore::clear_selected() {
   Database& database = *selected_;
   if (undo_ != nullptr) {
-    while (!database.keys.empty())
+    for (; !database.keys.empty(); count_work())
       erase(database.keys.at(database.keys.size() - 1));
     return;
   }

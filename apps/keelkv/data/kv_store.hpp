@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <memory>
 #include <span>
 #include <string>
@@ -17,6 +18,7 @@
 #include "keel/port/executor.hpp"
 #include "keelkv/data/database_number.hpp"
 #include "keelkv/data/glob.hpp"
+#include "keelkv/data/journal.hpp"
 #include "keelkv/data/kv_value.hpp"
 #include "keelkv/data/ordered_set.hpp"
 #include "keelkv/data/outbox.hpp"
@@ -172,6 +174,9 @@ class KvStore {
   [[nodiscard]] Outbox& outbox() { return outbox_; }
   // Null: none.
   void observe_keys(KeyObserver* observer) { key_observer_ = observer; }
+  // For a command that builds or removes many elements, to call after each. It may take a break, and it may throw.
+  void count_work() { work_.count_change(); }
+  void offer_breaks_with(std::function<void()> offer_break) { work_.offer_break = std::move(offer_break); }
 
   [[nodiscard]] std::uint64_t hash() const;
   // Estimated memory use in bytes. It depends only on the current contents, so it is the same on every node.
@@ -246,6 +251,7 @@ class KvStore {
   static constexpr std::size_t removal_places = 1u << 16;
   std::vector<Index> removed_;
   KeyObserver* key_observer_ = nullptr;
+  JournalWork work_;
   Outbox outbox_;
   SubscriberTable subscribers_;
   ScriptCache scripts_;

@@ -72,6 +72,7 @@ void ScriptCache::append_records(std::string& out) const {
       out += script.source;
     }
   }
+  runaways_.append_records(out);
 }
 
 bool ScriptCache::restore(std::string_view record) {

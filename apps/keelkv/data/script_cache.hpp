@@ -9,6 +9,7 @@
 #include <string_view>
 #include <unordered_map>
 
+#include "keelkv/data/runaway_scripts.hpp"
 #include "keelkv/data/sha1.hpp"
 
 namespace keelkv {
@@ -42,13 +43,14 @@ class ScriptCache {
   // The script must be new. Evicts others until all together take at most `room` bytes, or none is left.
   const CachedScript& add(CachedScript script, std::uint64_t room);
   void clear();
+  [[nodiscard]] RunawayScripts& runaways() { return runaways_; }
 
   [[nodiscard]] std::size_t size() const { return by_name_.size(); }
   [[nodiscard]] std::uint64_t memory() const { return memory_; }
   // 0 without scripts. It covers each script's memory, so nodes whose Lua libraries differ are found to differ.
-  [[nodiscard]] std::uint64_t hash() const { return hash_; }
+  [[nodiscard]] std::uint64_t hash() const { return hash_ + runaways_.hash(); }
 
-  // Appends a snapshot record for each script.
+  // Appends a snapshot record for each script, and those of `runaways`.
   void append_records(std::string& out) const;
   // Adds the script of such a record, after its kind. False if the record is invalid or repeats a script.
   [[nodiscard]] bool restore(std::string_view record);
@@ -64,6 +66,7 @@ class ScriptCache {
   std::uint64_t memory_ = 0;
   std::uint64_t unloaded_memory_ = 0;  // part of `memory_`
   std::uint64_t hash_ = 0;
+  RunawayScripts runaways_;
 };
 
 }  // namespace keelkv

@@ -13,6 +13,7 @@ namespace keelkv::snapshot_format {
 //   the history    see KvStore::append_history
 //   for each topic kind 32, a node, the kind of topic, its number of subscribers there, and its name: see SubscriberTable
 //   each script    kind 7, whether it was loaded, its memory, and its source: see ScriptCache
+//   each runaway   kind 34, the steps that were too few, the time, and the script's name: see RunawayScripts
 //   for each key   its kind, expiry (0: none), last change, and name; then, for a string, the value, and for a collection
 //                  the number of elements; for a list also its first element's place
 //     elements     a record for each: an element or member; a score (8 bytes, little-endian) and a member; a field's
@@ -37,7 +38,8 @@ enum class Kind : std::uint8_t {
   stream = 6,
   script = 7,
   subscribers = 32,
-  database = 33
+  database = 33,
+  runaway_script = 34
 };
 
 inline constexpr std::size_t size_bytes = 4;

@@ -98,6 +98,8 @@ Result<void> SnapshotLoader::take_key(std::string_view record) {
   if (kind == static_cast<std::uint64_t>(Kind::database)) return begin_database(record);
   if (kind == static_cast<std::uint64_t>(Kind::script))
     return store_.scripts().restore(record) ? Result<void>() : damaged("a script is invalid or repeated");
+  if (kind == static_cast<std::uint64_t>(Kind::runaway_script))
+    return store_.scripts().runaways().restore(record) ? Result<void>() : damaged("a script is invalid or repeated");
   if (kind == static_cast<std::uint64_t>(Kind::subscribers))
     return store_.subscribers().restore(record) ? Result<void>() : damaged("a topic is invalid or repeated");
   const auto expiry = take_number(record);

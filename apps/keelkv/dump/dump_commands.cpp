@@ -82,7 +82,7 @@ void restore_key(KvStore& store, Args args, RespWriter& reply) {
   if (old != nullptr && !options->replaces) return reply.error("BUSYKEY Target key name already exists.");
   const auto expiry = parse_restored_expiry(args[2], *options, store.now());
   if (!expiry) return reply.error(expiry.error());
-  auto value = load_value(args[3]);
+  auto value = load_value(args[3], [&] { store.count_work(); });
   if (!value) return reply.error(value.error());
   if (*expiry > store.now()) {
     store.put(key, *std::move(value), *expiry);

@@ -220,11 +220,11 @@ CostEstimate cost_of_loading(std::string_view payload) {
           .steps = readings * (payload.size() / checked_in_a_step + tally.steps()) + tally.memory() / built_in_a_step};
 }
 
-Parsed<KvValue> load_value(std::string_view payload) {
+Parsed<KvValue> load_value(std::string_view payload, const std::function<void()>& on_element) {
   KEEL_ASSIGN(const Body body, body_of(payload));
-  Tally checking;
+  Tally checking(on_element);
   KEEL_TRY(load_body(body, checking, nullptr));
-  Tally building;
+  Tally building(on_element);
   KvValue value;
   KEEL_TRY(load_body(body, building, &value));
   return value;

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <string_view>
 
 #include "keelkv/commands/command.hpp"
@@ -15,6 +16,7 @@ namespace keelkv::rdb {
 
 // The value in a payload of DUMP, which may be any bytes. Only duplicates show while the value is built. All other
 // faults are found before, so they are refused quickly and take no memory that `cost_of_loading` has not stated.
-[[nodiscard]] Parsed<KvValue> load_value(std::string_view payload);
+// `on_element` is that of Tally.
+[[nodiscard]] Parsed<KvValue> load_value(std::string_view payload, const std::function<void()>& on_element = {});
 
 }  // namespace keelkv::rdb

@@ -3,6 +3,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <expected>
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -32,8 +33,14 @@ class Tally {
   static constexpr std::uint64_t max_memory = 128u << 20;
   static constexpr std::uint64_t max_steps = 1u << 23;
 
+  // `on_element` is called for each part of the value, so that a long load can take breaks.
+  explicit Tally(std::function<void()> on_element = {}) : on_element_(std::move(on_element)) {}
+
   // Of the value, as memory_of counts it.
-  [[nodiscard]] Parsed<void> add_memory(std::uint64_t bytes) { return add(memory_, bytes, max_memory); }
+  [[nodiscard]] Parsed<void> add_memory(std::uint64_t bytes) {
+    if (on_element_) on_element_();
+    return add(memory_, bytes, max_memory);
+  }
   // For reading, without building the value: see cost.hpp.
   [[nodiscard]] Parsed<void> add_steps(std::uint64_t steps) { return add(steps_, steps, max_steps); }
 
@@ -47,6 +54,7 @@ class Tally {
     return {};
   }
 
+  std::function<void()> on_element_;
   std::uint64_t memory_ = 0;
   std::uint64_t steps_ = 0;
 };

@@ -19,11 +19,12 @@ constexpr std::string_view no_script = "NOSCRIPT No matching script. Please use 
 constexpr int log_warning = 3;
 constexpr std::uint64_t steps_to_start = 100;
 
+std::string stopped(std::string_view why) {
+  return fmt::format("ERR the script was stopped and has changed nothing: {}", why);
+}
+
 std::string limit_error(ScriptLimit limit, const ScriptContext& context) {
   const ScriptTerms& terms = context.terms;
-  const auto stopped = [](const std::string& why) {
-    return fmt::format("ERR the script was stopped and has changed nothing: {}", why);
-  };
   switch (limit) {
     case ScriptLimit::steps:
       return stopped(fmt::format("it takes more than {} steps (max-script-steps)", terms.max_steps));
@@ -38,10 +39,18 @@ std::string limit_error(ScriptLimit limit, const ScriptContext& context) {
     case ScriptLimit::writes:
       return context.is_transaction ? entry_writes_error(context)
                                     : stopped(fmt::format("it writes more than {} bytes", context.max_written_bytes()));
-    case ScriptLimit::messages: return stopped(std::string(context.store.outbox().refusal()));
+    case ScriptLimit::messages: return stopped(context.store.outbox().refusal());
     case ScriptLimit::max_memory: break;
   }
   return fmt::format("{} The script has changed nothing.", errors::out_of_memory);
+}
+
+// The error of a script that has used up `allowed` steps, of the `own` that it has if the entry has enough left.
+std::string steps_error(std::uint64_t allowed, std::uint64_t own, const ScriptContext& context) {
+  if (allowed < own) return entry_steps_error(context);
+  if (own == context.terms.max_steps) return limit_error(ScriptLimit::steps, context);
+  return stopped(
+      fmt::format("it takes more than {} steps, its limit for a minute after it has used up max-script-steps", own));
 }
 
 // Runs `work` with the steps of one script, or with those that the entry has left. The log shows `name`, or if that is
@@ -49,17 +58,23 @@ std::string limit_error(ScriptLimit limit, const ScriptContext& context) {
 template <class Work>
 void within_limits(ScriptContext& context, const std::optional<Sha1>& name, std::string_view source, Work work) {
   const std::uint64_t left = context.max_entry_steps() - std::min(context.steps, context.max_entry_steps());
-  const std::uint64_t allowed = std::min(left, context.terms.max_steps);
+  const auto script = [&] { return name ? *name : sha1_of(source); };
+  RunawayScripts& runaways = context.store.scripts().runaways();
+  runaways.forget_old(context.store.now());
+  const bool is_reduced = !runaways.empty() && runaways.is_reduced(script().text(), context.terms.max_steps);
+  const std::uint64_t own = is_reduced ? RunawayScripts::reduced_steps : context.terms.max_steps;
+  const std::uint64_t allowed = std::min(left, own);
   StepBudget budget(allowed, &context.breaks);
   try {
     budget.charge(steps_to_start);
     work(budget);
   } catch (const ScriptLimitReached& reached) {
-    const bool is_entry_at_fault = reached.limit == ScriptLimit::steps && allowed < context.terms.max_steps;
-    context.limit_error = is_entry_at_fault ? entry_steps_error(context) : limit_error(reached.limit, context);
+    const bool lacks_steps = reached.limit == ScriptLimit::steps;
+    context.limit_error = lacks_steps ? steps_error(allowed, own, context) : limit_error(reached.limit, context);
+    if (lacks_steps && allowed == own && context.may_be_long()) runaways.add(script().text(), own, context.store.now());
     // Libraries retry their housekeeping in silence, and only an operator can give it more steps.
-    if (reached.limit == ScriptLimit::steps && context.log != nullptr)
-      (*context.log)(log_warning, fmt::format("{}: {}", (name ? *name : sha1_of(source)).text(), context.limit_error));
+    if (lacks_steps && context.log != nullptr)
+      (*context.log)(log_warning, fmt::format("{}: {}", script().text(), context.limit_error));
   }
   context.steps += allowed - budget.left();
 }

@@ -91,8 +91,8 @@ void KvConnection::on_readable() {
   if (!bytes && !net::is_end_of_stream(bytes.error())) return close_after(bytes.error());
   if (!bytes) input_ended_ = true;  // a half-closed connection still gets its replies
   input_.commit(bytes.value_or(0));
-  session_.last_active = server_.executor().now();
-  if (waiting_ != Waiting::no) return received_while_waiting();
+  const Instant before = std::exchange(session_.last_active, server_.executor().now());
+  if (waiting_ != Waiting::no) return received_while_waiting(session_.last_active - before);
   if (!has_begun_tls()) return process();
   access_.audit_refusal("TLS on a port without it: start this node with --tls-dir, or connect in plain text");
   close();

@@ -143,6 +143,7 @@ class KvConnection final : public Subscriber,
     for_leader,
     for_output,
     for_turn,
+    for_entry,
     for_key,
     for_attempt,
     for_settle
@@ -252,7 +253,7 @@ class KvConnection final : public Subscriber,
   [[nodiscard]] bool may_retry(const Error& error, Instant began);
   void put_back_unsent_pop();
   [[nodiscard]] bool reads_while_waiting() const;
-  void received_while_waiting();
+  void received_while_waiting(Duration silence);
   std::optional<bool> dispatch_subscribed(const CommandSpec& command);
   void reauthorize_subscriptions();
   void release_messages(Index answered);

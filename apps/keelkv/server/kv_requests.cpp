@@ -157,7 +157,7 @@ bool KvConnection::must_wait_for_script(const CommandSpec& command) const {
 // WATCH, and clients that compare indexes, rely on reading the state at the applied index.
 bool KvConnection::wait_for_end_of_entry() {
   server_.between_entries(next_turn());
-  return wait(Waiting::for_turn);
+  return wait(Waiting::for_entry);
 }
 
 // A connection that waits reads nothing, which would split a pipeline. It would also lose its place among the waiters

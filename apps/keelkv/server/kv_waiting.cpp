@@ -128,10 +128,16 @@ void KvConnection::put_back_unsent_pop() {
 bool KvConnection::reads_while_waiting() const {
   if (waiting_ == Waiting::for_output) return may_read_ahead();
   if (waiting_ == Waiting::for_leader || waiting_ == Waiting::for_writes) return !input_.is_full();
+  if (waiting_ == Waiting::for_entry && waiter_ == nullptr) return !input_.is_full();
   return waiter_ != nullptr && (waiter_->is_asleep() || input_bytes() < parser_.consumed() + InputBuffer::usual_size);
 }
 
-void KvConnection::received_while_waiting() {
+// `silence` is the time since the client's previous bytes.
+void KvConnection::received_while_waiting(Duration silence) {
+  // A library that has given up waiting sends the write again on a new connection.
+  const bool has_given_up =
+      input_ended_ && silence >= AbandonedWrites::shortest_patience && server_.settings().hides_outages();
+  if (has_given_up && waiting_ == Waiting::for_entry && waiter_ == nullptr) abandon_wait();
   if (waiter_ == nullptr) return;
   if (input_ended_) waiter_->interrupt();
   if (waiter_->is_asleep() && input_bytes() - parser_.consumed() > server_.settings().max_request)

@@ -180,37 +180,50 @@ void replication_role(KvConnection& connection, Args, RespWriter& reply) {
   }
 }
 
+// A script must get the same error for these commands on every member, and those of 0.4 do not know them.
+constexpr CommandSpec sentinel_command(CommandSpec command) {
+  command.since = 4;
+  return command;
+}
+
 // They are in @connection, because a client needs them to connect.
 const CommandSpec sentinel_subcommands[] = {
-    {"sentinel|get-master-addr-by-name", 3, sentinel_master_address, {}, "connection", "Returns the leader's address."},
-    {"sentinel|help",
-     2,
-     list_subcommands,
-     {},
-     "connection",
-     "Lists the subcommands. To change the cluster, use keelctl."},
-    {"sentinel|master", 3, sentinel_master, {}, "connection", "Describes the leader."},
-    {"sentinel|masters",
-     2,
-     sentinel_masters,
-     {},
-     "connection",
-     "Describes the leader under each of the master's names."},
-    {"sentinel|replicas", 3, sentinel_replicas, {}, "connection", "Describes the followers that serve reads."},
-    {"sentinel|sentinels", 3, sentinel_peers, {}, "connection", "Describes the other nodes."},
-    {"sentinel|slaves", 3, sentinel_replicas, {}, "connection", "The same as REPLICAS."},
+    sentinel_command({"sentinel|get-master-addr-by-name",
+                      3,
+                      sentinel_master_address,
+                      {},
+                      "connection",
+                      "Returns the leader's address."}),
+    sentinel_command({"sentinel|help",
+                      2,
+                      list_subcommands,
+                      {},
+                      "connection",
+                      "Lists the subcommands. To change the cluster, use keelctl."}),
+    sentinel_command({"sentinel|master", 3, sentinel_master, {}, "connection", "Describes the leader."}),
+    sentinel_command({"sentinel|masters",
+                      2,
+                      sentinel_masters,
+                      {},
+                      "connection",
+                      "Describes the leader under each of the master's names."}),
+    sentinel_command(
+        {"sentinel|replicas", 3, sentinel_replicas, {}, "connection", "Describes the followers that serve reads."}),
+    sentinel_command({"sentinel|sentinels", 3, sentinel_peers, {}, "connection", "Describes the other nodes."}),
+    sentinel_command({"sentinel|slaves", 3, sentinel_replicas, {}, "connection", "The same as REPLICAS."}),
 };
 
 const CommandSpec sentinel_table[] = {
-    {"role", 1, replication_role, {}, "server", "Returns master on the leader, and slave on other nodes."},
-    {"sentinel",
-     -2,
-     SessionHandler{nullptr},
-     {},
-     "connection",
-     "Describes the cluster in Redis Sentinel's format.",
-     Cost::arguments,
-     sentinel_subcommands},
+    sentinel_command(
+        {"role", 1, replication_role, {}, "server", "Returns master on the leader, and slave on other nodes."}),
+    sentinel_command({"sentinel",
+                      -2,
+                      SessionHandler{nullptr},
+                      {},
+                      "connection",
+                      "Describes the cluster in Redis Sentinel's format.",
+                      Cost::arguments,
+                      sentinel_subcommands}),
 };
 
 }  // namespace

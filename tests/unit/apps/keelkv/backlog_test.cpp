@@ -75,6 +75,35 @@ TEST_F(Backlogs, AScriptThatRunsOutOfStepsIsLogged) {
   EXPECT_THAT(log, testing::AllOf(StartsWith("3 " + load("while true do end")), HasSubstr("max-script-steps")));
 }
 
+TEST_F(Backlogs, AScriptThatHasRunOutOfStepsGetsFewForAMinute) {
+  machine_.version = first_version_with_long_scripts;
+  terms_.max_steps = 9'000'000;
+  const std::string name = load("while true do local s = ('x'):rep(1e5) end");
+  const auto call = [&](Machine& machine) { return run_on(machine, {"evalsha", name, "0"}); };
+  EXPECT_THAT(call(machine_), HasSubstr("more than 9000000 steps"));
+  Machine copy;
+  copy.version = machine_.version;
+  restore_from(machine_, copy);
+  for (Machine* const machine : {&machine_, &copy}) {
+    machine->now += 59'000;
+    EXPECT_THAT(call(*machine), HasSubstr("more than 8000000 steps"));
+    machine->now += 1000;
+    EXPECT_THAT(call(*machine), HasSubstr("more than 9000000 steps"));
+  }
+  EXPECT_EQ(copy->store().hash(), machine_->store().hash());
+  terms_.max_steps += 1;
+  EXPECT_THAT(call(machine_), HasSubstr("more than 9000001 steps"));
+}
+
+// Members of 0.4 apply the same entries.
+TEST_F(Backlogs, AScriptKeepsItsStepsBeforeVersion4) {
+  terms_.max_steps = 9'000'000;
+  for (int call = 0; call < 2; ++call)
+    EXPECT_THAT(eval("while true do local s = ('x'):rep(1e5) end"), HasSubstr("more than 9000000 steps"));
+  for (const char* const call : {"'role'", "'sentinel', 'masters'", "'sentinel', 'help'", "'sentinel'"})
+    EXPECT_THAT(eval(fmt::format("return redis.pcall({})", call)), HasSubstr("Unknown Redis command")) << call;
+}
+
 TEST_F(Backlogs, AConsumerGetsNoMoreBytesThanAReplyCanHold) {
   terms_ = {};
   machine_.run("xgroup create x g 0 mkstream");

@@ -247,7 +247,9 @@ TEST_F(Complexity, MovingTheShorterSideChangesNoReplyAndNoSnapshotInProgress) {
   const keel::SnapshotBytes before = keel::snapshot_of(*machine_);
   keel::SnapshotBytes read;
   auto snapshot = machine_->snapshot().value();
+  bool has_moved_front = false;
   for (int round = 0; round < 200; ++round) {
+    has_moved_front = has_moved_front || stored<ListValue>("list").first() != 0;
     run_both(fmt::format("linsert list {} {} {}", round % 2 == 0 ? "before" : "after", any(), any()));
     run_both(fmt::format("lrem list {} {}", round % 3 == 0 ? -1 : round % 3, any()));
     keel::read_some(*snapshot, 500, read);
@@ -257,7 +259,7 @@ TEST_F(Complexity, MovingTheShorterSideChangesNoReplyAndNoSnapshotInProgress) {
   snapshot.reset();
   EXPECT_TRUE(read == before);
   run_both("lrange list 0 -1");
-  EXPECT_NE(stored<ListValue>("list").first(), 0u);
+  EXPECT_TRUE(has_moved_front);
   EXPECT_EQ(value_as<ListValue>(old->store().look(std::string_view("list"))->second.value.value)->first(), 0u);
   Machine copy;
   restore_from(machine_, copy);
