@@ -1,9 +1,11 @@
 #include "server/ports/repeated_change.hpp"
 
 #include <algorithm>
+#include <chrono>
 #include <utility>
 
 #include "server/admin/configuration_text.hpp"
+#include "server/group/standby_mark.hpp"
 
 namespace keel {
 namespace {
@@ -31,6 +33,24 @@ void drop_what_is_in_force(GroupCore& group, const Executor& clock, std::vector<
     return done(ChangeDone{.members_index = known.changed_at(), .was_in_force = true, .absent = std::move(absent)});
   if (dropped == 0) return done(std::unexpected(refusal));
   change_unless_in_force(group, clock, std::move(changes), options, with_absent(std::move(absent), std::move(done)));
+}
+
+// Placement may leave the catalogue no more voters than it must have. A voter that joins with a new disk is a learner at
+// first, so a standby gets a vote in the same change. The standbys take turns, because one may be down.
+void promote_standby_for_join(const Raft& catalogue, Instant now, std::vector<MemberChange>& changes) {
+  if (changes.size() != 1 || !changes.front().directory) return;
+  const Configuration& current = *catalogue.configurations().current();
+  const Member* const earlier = current.find(changes.front().id);
+  if (earlier == nullptr || earlier->role <= MemberRole::learner || earlier->directory == changes.front().directory ||
+      catalogue.cluster().incoming().size() > catalogue.genesis()->min_election_voters)
+    return;
+  std::vector<NodeId> standbys;
+  for (const Member& member : current.members) {
+    if (member.role == MemberRole::learner && member.data == standby_mark) standbys.push_back(member.id);
+  }
+  if (standbys.empty()) return;
+  const auto turn = static_cast<std::size_t>(now.time_since_epoch() / std::chrono::seconds(1));
+  changes.push_back({.id = standbys[turn % standbys.size()], .role = MemberRole::voter, .data = ""});
 }
 
 }  // namespace
@@ -63,6 +83,7 @@ void change_hosts(GroupAdmin& groups, GroupCore& catalogue, const Executor& cloc
       return done(fail(ErrorCode::invalid, "member " + std::to_string(each.id.value()) + " is changed twice"));
     if (each.role == MemberRole::none) leaving.push_back(each.id);
   }
+  promote_standby_for_join(catalogue.node().raft(), clock.now(), changes);
   if (leaving.empty()) return change_unless_in_force(catalogue, clock, std::move(changes), options, std::move(done));
   const Index current = catalogue.node().raft().configurations().changed_at();
   if (options.expected &&

@@ -4,6 +4,7 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "server/multi/catalogue/management.hpp"
 
@@ -23,6 +24,8 @@ namespace keel::multi {
 class RangeMerger {
  public:
   static constexpr std::size_t looks_per_tick = 64;
+  // With more merged groups, no consumer keeps them: a name that nobody releases would keep ever more.
+  static constexpr std::size_t most_kept_for_consumers = 256;
 
   struct Needs : HostView {
     Management& management;
@@ -41,6 +44,12 @@ class RangeMerger {
     Index probed = {};                    // RangeProgress::applied at the last search for a key
     Instant probed_at = Instant::min();
     bool is_empty = false;  // as of `probed`
+    Index on_all = {};      // the last entry that every replica is known to have
+  };
+  // A consumer that needs an entry of `group` up to `up_to` has yet to read a certain merged group.
+  struct Path {
+    GroupId group;
+    Index up_to;
   };
   struct Watch {
     Usage usage = {};
@@ -52,7 +61,10 @@ class RangeMerger {
   static void probe(HostedGroup& leader, Usage usage, Duration patience, Completion<Usage> done);
   void look(const HostedGroup& replica);
   void report_if_empty(GroupId id, const Usage& usage);
+  [[nodiscard]] bool is_safe_to_merge(const Listing& range, Index on_all) const;
   void remove_if_unused(const Listing& merged, Watch& watch);
+  [[nodiscard]] std::vector<Path> paths_to(const Listing& merged) const;
+  void remove_unless_followed(GroupId id, std::vector<Path> paths);
   [[nodiscard]] Duration patience() const;
 
   const Needs needs_;

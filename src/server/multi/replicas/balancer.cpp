@@ -90,13 +90,18 @@ void Balancer::tick(std::uint64_t on_other_loops, bool is_draining, Instant now)
   }
 }
 
-// If most of a group's hosts are full, then all its followers report that they are, whatever space they have.
-void Balancer::look_for_space(HostedGroup& group, std::uint64_t free_bytes) {
+// If most of a group's hosts are full, then all its followers report that they are, whatever space they have. So does
+// a follower that has space for commands, but less than a new leader should have.
+void Balancer::look_for_space(HostedGroup& group, std::uint64_t free_bytes, bool takes_commands) {
   const SharedNode& node = *group.shared_node();
-  if (!node.owes_snapshot() || !node.lacks_space_for_snapshot()) return;
+  const bool needs_snapshot = node.owes_snapshot() && node.lacks_space_for_snapshot();
+  if (!needs_snapshot && takes_commands) return;
   const PeerStates& hosts = links_.peers();
   const auto accepts = [&](NodeId id) {
-    return hosts.contains(id) && !hosts.at(id).is_draining && hosts.at(id).free_bytes > free_bytes + (free_bytes / 8);
+    if (!hosts.contains(id)) return false;
+    const PeerState& host = hosts.at(id);
+    return !host.is_draining && host.free_bytes > free_bytes + (free_bytes / 8) &&
+           (needs_snapshot || host.capacity <= Capacity::only_commands);
   };
   const auto has_more = [&](NodeId one, NodeId other) { return hosts.at(one).free_bytes > hosts.at(other).free_bytes; };
   SharedNode::hand_over(*group.node(), TransferReason::space, {accepts, has_more});

@@ -72,7 +72,7 @@ class Balancer {
   // Call once per heartbeat interval. `on_other_loops` is the number of groups that this host leads on its other loops.
   void tick(std::uint64_t on_other_loops, bool is_draining, Instant now);
   // Call on each tick, for each leader that is awake. `free_bytes` are those of this host.
-  void look_for_space(HostedGroup& group, std::uint64_t free_bytes);
+  void look_for_space(HostedGroup& group, std::uint64_t free_bytes, bool takes_commands);
 
  private:
   [[nodiscard]] std::uint64_t expected_leads(const PeerState& peer) const;

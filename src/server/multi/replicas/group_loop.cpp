@@ -186,7 +186,7 @@ void GroupLoop::tick(Tick tick) {
     group.pace_learner(now);
     peer_space_.count_backlog(*group.raft());
     if (peer_space_.is_blocked(id, *group.raft(), now)) group.node()->step_down();
-    if (group.leads()) balancer_.look_for_space(group, ledger_.reported_bytes());
+    if (group.leads()) balancer_.look_for_space(group, ledger_.reported_bytes(), ledger_.fits(SpaceUse::command));
   }
   rebuilder_.tick([this](GroupId id) { return is_paused(id); });
   release_watch_.tick(shared_.executor.now());

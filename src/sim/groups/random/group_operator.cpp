@@ -39,11 +39,18 @@ std::optional<ListedGroup> GroupOperator::any_group() {
   return all.empty() ? std::nullopt : std::optional(random_.pick(all));
 }
 
+// The host whose catalogue is read may lag, or may have just started.
 ListedGroup GroupOperator::group_with(const std::string& key) {
-  for (const ListedGroup& group : groups()) {
-    if (std::ranges::count(group.keys, key) > 0) return group;
-  }
-  site_.fail("durability", "no group has the key " + key);
+  ListedGroup found;
+  site_.await("durability", [&]() -> std::string {
+    for (ListedGroup& group : groups()) {
+      if (std::ranges::count(group.keys, key) == 0) continue;
+      found = std::move(group);
+      return "";
+    }
+    return "no group has the key " + key;
+  });
+  return found;
 }
 
 bool GroupOperator::can_split(const ListedGroup& group) {

@@ -160,6 +160,24 @@ TEST_P(RangeConsumers, FollowKeysThroughAMergeAndKeepItsParentsByTheirName) {
   EXPECT_EQ(replica(1, automatic_id(2)), nullptr);
 }
 
+TEST_P(RangeConsumers, KeepMergedRangesThatTheyHaveNotReachedYet) {
+  begin();
+  KeyConsumer consumer = follow({}, {.name = "index"});
+  write("i", "1");
+  ASSERT_EQ(take_all(consumer), "");
+  ASSERT_TRUE(split(1, {.child = automatic_id(1), .key = "h"}));
+  ASSERT_TRUE(split(automatic_id(1), {.child = automatic_id(2), .key = "p"}));
+  for (const std::string command : {"set x 2", "del x", "del i"})
+    ASSERT_EQ(run(*client_, key_in(command), command), "");
+  run_for(100s);
+  ASSERT_EQ(list(1).groups.size(), 2u);
+  for (int round = 0; round < 3; ++round)
+    ASSERT_EQ(take_all(consumer), "");
+  EXPECT_EQ(got_, (Values{{"i", " 1"}, {"x", " 2"}}));
+  run_for(35s);
+  EXPECT_EQ(replica(1, automatic_id(2)), nullptr);
+}
+
 TEST_P(RangeConsumers, IgnoreASplitThatWasRefused) {
   begin(5);
   make_leader(1, 1);

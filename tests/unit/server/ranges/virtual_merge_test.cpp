@@ -130,6 +130,19 @@ TEST_P(RangeMerges, WorkAcrossHostsAndKeepIndexesAscending) {
   EXPECT_EQ(verify_range(*this, 3, merged), CheckOutcome::equal);
 }
 
+// That replica has the only other copy of the child's keys.
+TEST_P(RangeMerges, WaitForAReplicaThatHasMissedASplit) {
+  begin("bc");
+  cut_power(3);
+  ASSERT_EQ(call("add", "d"), "1");
+  ASSERT_TRUE(split(automatic_id(2), {.child = automatic_id(3), .key = "d"}));
+  erase("bc");
+  run_for(15s);
+  EXPECT_EQ(first_keys(), "- b c d");
+  start(3);
+  EXPECT_TRUE(poll_until([&] { return first_keys() == "- b d"; }));
+}
+
 TEST_P(RangeMerges, AreGivenUpWhenOneRangeLosesItsMajorityOrIsRemoved) {
   begin("bc", 5);
   ASSERT_TRUE(move(automatic_id(2), {1, 4}));
@@ -139,15 +152,22 @@ TEST_P(RangeMerges, AreGivenUpWhenOneRangeLosesItsMajorityOrIsRemoved) {
   cut_power(4);
   cut_power(5);
   erase("b");
-  ASSERT_TRUE(poll_until([&] { return has_open_merge(); }));
+  run_for(8s);
+  EXPECT_THAT(host(1).parts().catalogue.state().refusals, testing::IsEmpty());
+  EXPECT_FALSE(has_open_merge());
+
+  const auto lose_majority_during_merge = [&] {
+    start(4);
+    ASSERT_TRUE(run_until([&] { return has_open_merge(); }, 30s));
+    cut_power(4);
+  };
+  lose_majority_during_merge();
   EXPECT_EQ(call("add", "b"), "1");
   EXPECT_EQ(first_keys(), "- b c");
 
-  start(4);
-  run_for(8s);
-  cut_power(4);
   erase("b");
-  ASSERT_TRUE(poll_until([&] { return has_open_merge(); }));
+  run_for(8s);
+  lose_majority_during_merge();
   ASSERT_TRUE(remove(automatic_id(2)));
   EXPECT_EQ(call("add", "b"), "1");
   EXPECT_EQ(first_keys(), "- b");

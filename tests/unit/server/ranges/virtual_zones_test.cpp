@@ -86,6 +86,15 @@ TEST_P(RangeZones, ALearnerWithANewDiskTakesTheVoteOfADeadHost) {
   EXPECT_THAT(catalogue_voters(2), testing::UnorderedElementsAre(NodeId(2), NodeId(3), NodeId(learner)));
 }
 
+TEST_P(RangeZones, AVoterWithANewDiskJoinsAlthoughTheCatalogueHasNoVoterToSpare) {
+  found(4, in_zones("abca"));
+  run_for(3s);
+  ASSERT_EQ(catalogue_voters(3).size(), 3u);
+  join(2);
+  run_for(10s);
+  EXPECT_THAT(catalogue_voters(2), testing::AllOf(testing::SizeIs(3), testing::Contains(NodeId(2))));
+}
+
 TEST_P(RangeZones, HostsWarnIfTheCatalogueCannotOutliveAZone) {
   found(3, in_zones("aab"));
   run_for(12s);
