@@ -59,12 +59,12 @@ def all_sent(connection: Connection) -> list[Any]:
 
 
 def comparable(command: list[bytes], replies: list[Any]) -> Any:
-    """Redis promises no order of channels, nor of the patterns that match a message."""
+    """Redis promises no order of channels or patterns, and 7.0 sends a publisher its message before the reply."""
     if command[0].lower().endswith(b"unsubscribe") and len(command) == 1:
         return [sorted(map(repr, (value[i] for _, value in replies[:-1]))) for i in range(3)]
     if command[0].lower() == b"pubsub" and b"channels" in b"".join(command[1:2]).lower():
         return [(kind, sorted(value, key=repr) if kind == "*" else value) for kind, value in replies]
-    return sorted(replies, key=repr) if command[0].lower() == b"publish" else replies
+    return sorted(replies, key=repr) if command[0].lower() in (b"publish", b"spublish") else replies
 
 
 def compare_messages(addresses: list[Any], seed: int) -> None:
