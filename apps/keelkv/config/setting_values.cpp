@@ -220,7 +220,7 @@ Result<void> set_on_follower(KvSettings& settings, std::string_view text) {
 Result<void> set_outage_errors(KvSettings& settings, std::string_view text) {
   const auto value = typed::parse_boolean(text);
   if (!value && !typed::same_name(text, "auto")) return fail(ErrorCode::invalid, "expected yes, no or auto");
-  settings.outage_errors = value ? std::optional(*value) : std::nullopt;
+  settings.outage_errors = value;
   return {};
 }
 

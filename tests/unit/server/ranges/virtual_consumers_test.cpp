@@ -297,7 +297,7 @@ TEST_P(RangeConsumers, HoldTheLogFromThePositionsThatTheirCallerHasGot) {
   };
   KeyConsumer consumer = follow_by_name();
   ASSERT_TRUE(take(consumer).value());
-  auto pending = consumer.next();
+  std::ignore = consumer.next();
   write("x", "1");
   ASSERT_TRUE(split(1, {.child = 2, .key = "f"}));
   run_for(5s);

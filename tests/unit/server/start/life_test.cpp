@@ -63,7 +63,7 @@ TEST_P(JoinOrFound, NamesTheWayOutWhenMostVolumesAreLost) {
   lose_volume(2);
   ASSERT_TRUE(start({1, 2}) && stays_blank(1));
   ASSERT_TRUE(start({3}) && stays_blank(1));
-  EXPECT_THAT(ask(1, "/ready"), HasSubstr(GetParam() == ServerKind::host ? "--whole-log" : "keelctl recover"));
+  EXPECT_THAT(ask(1, "/ready"), HasSubstr(GetParam() == ServerKind::host ? "whole_log" : "keelctl recover"));
 }
 
 TEST_P(JoinOrFound, ALateFounderVotesWhenTheFirstHasLostItsVolume) {
