@@ -35,8 +35,9 @@ void merge_empty_ranges(HostsScene& scene) {
     scene.users.avoid(unused);
   }
   site.heal();
-  for (const std::string& key : keys)
-    insist_on_write(scene, {.key = key});
+  for (const std::string& key : keys) {  // some faults have the operator remove a group
+    if (!site.ledger().key(key).may_be_removed) insist_on_write(scene, {.key = key});
+  }
   scene.admin.settle();
   const auto is_merge = [](const auto& each) { return each.second.origin.is_merge(); };
   if (std::ranges::any_of(site.catalogue(site.any_host()).groups, is_merge))
