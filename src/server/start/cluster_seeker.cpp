@@ -35,7 +35,7 @@ std::string nodes_text(const std::set<NodeId>& ids) {
 std::string_view way_to_recover(const Node& node) {
   if (node.raft().options().group != catalogue_group)
     return "use 'keelctl recover' (docs/guide/backup-and-recovery.md)";
-  return "back up the groups with BackupOptions::whole_log, and restore them into a new cluster "
+  return "back up the groups with `BackupOptions::whole_log`, and restore them into a new cluster "
          "(docs/guide/troubleshooting.md)";
 }
 
