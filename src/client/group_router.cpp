@@ -25,8 +25,8 @@ void HostConnections::follow_known_hosts() {
       return line.is_retired && line.calls == 0 && line.dial_at != Instant::max() && !line.connector->answering();
     });
     if (unused != lines_.end()) unused->connector->close();
-    (unused == lines_.end() ? lines_.emplace_back() : *unused) = {.connector = client_.make_for_host(entry.address),
-                                                                  .named = entry};
+    Line& line = unused == lines_.end() ? lines_.emplace_back() : *unused;
+    line = Line{.connector = client_.make_for_host(entry.address), .named = entry};
   }
 }
 
