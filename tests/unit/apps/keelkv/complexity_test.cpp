@@ -250,7 +250,8 @@ TEST_F(Complexity, MovingTheShorterSideChangesNoReplyAndNoSnapshotInProgress) {
   bool has_moved_front = false;
   for (int round = 0; round < 200; ++round) {
     has_moved_front = has_moved_front || stored<ListValue>("list").first() != 0;
-    run_both(fmt::format("linsert list {} {} {}", round % 2 == 0 ? "before" : "after", any(), any()));
+    const std::string pivot = any();
+    run_both(fmt::format("linsert list {} {} {}", round % 2 == 0 ? "before" : "after", pivot, any()));
     run_both(fmt::format("lrem list {} {}", round % 3 == 0 ? -1 : round % 3, any()));
     keel::read_some(*snapshot, 500, read);
   }
