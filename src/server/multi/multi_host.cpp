@@ -245,6 +245,10 @@ void MultiHost::report_damage() {
   for (const std::string& line : log_->take_restored())
     on_line(LogSubject::log, LogLevel::warn, fmt::format("{}{}; check the disk", prefix_of_shared_log, line));
   if (!is_running_) return;
+  if (ranges_ != nullptr) {
+    for (const std::string& line : ranges_->table()->database().take_restored())
+      on_line(LogSubject::log, LogLevel::warn, line + "; check the disk");
+  }
   for (const shared::SharedLog::Loss& loss : log_->take_losses()) {
     parts_->loops.tell(loss.group, [loss](GroupLoop& loop) {
       if (HostedGroup* const group = loop.find_started(loss.group)) group->repair(loss);

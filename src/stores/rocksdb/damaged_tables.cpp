@@ -7,6 +7,7 @@
 #include <charconv>
 #include <utility>
 
+#include "stores/rocksdb/env_with_files.hpp"
 #include "stores/rocksdb/open.hpp"
 #include "stores/rocksdb/table_file.hpp"
 
@@ -16,10 +17,12 @@ namespace {
 constexpr int watches_between_attempts = 60;
 
 // RocksDB names the table only in its message, as in "ranges/000012.sst".
-std::optional<std::uint64_t> table_named_in(std::string_view message) {
+std::optional<std::uint64_t> damaged_table_in(const rocksdb::Status& status) {
+  if (!status.IsCorruption() || error_of(status, {}).code != ErrorCode::corrupt) return std::nullopt;
+  const std::string message = status.ToString();
   const std::size_t end = message.rfind(".sst");
   if (end == std::string_view::npos) return std::nullopt;
-  const std::string_view before = message.substr(0, end);
+  const std::string_view before = std::string_view(message).substr(0, end);
   const std::string_view digits = before.substr(before.find_last_not_of("0123456789") + 1);
   std::uint64_t number = 0;
   const bool is_number = std::from_chars(digits.data(), digits.data() + digits.size(), number).ec == std::errc();
@@ -28,13 +31,28 @@ std::optional<std::uint64_t> table_named_in(std::string_view message) {
 
 }  // namespace
 
+DamagedTables::DamagedTables(rocksdb::Options& options, const std::filesystem::path& folder)
+    : parity_(std::make_shared<TableParity>(options.env->GetFileSystem(), folder)),
+      env_(std::make_unique<EnvWithFiles>(options.env, parity_)) {
+  options.env = env_.get();
+}
+
+void DamagedTables::OnTableFileCreated(const rocksdb::TableFileCreationInfo& table) {
+  if (table.status.ok() && table.file_size > 0) parity_->protect(table.file_path);
+}
+
+bool DamagedTables::restore(const rocksdb::Status& status) {
+  const auto number = damaged_table_in(status);
+  return number && !find(*number) && parity_->restore(parity_->path_of(*number));
+}
+
+// A second reader may report a table that was just restored. DamageRepair finds no loss there, and has it dropped from
+// the list.
 bool DamagedTables::note(const rocksdb::Status& status) {
-  if (!status.IsCorruption() || error_of(status, {}).code != ErrorCode::corrupt) return false;
-  std::string message = status.ToString();
-  const auto number = table_named_in(message);
-  if (!number) return false;
+  const auto number = damaged_table_in(status);
+  if (!number || restore(status)) return number.has_value();
   const std::scoped_lock lock(mutex_);
-  tables_.try_emplace(*number, Table{std::move(message)});
+  tables_.try_emplace(*number, Table{status.ToString()});
   has_any_ = true;
   return true;
 }
@@ -123,6 +141,7 @@ rocksdb::Status DamagedTables::discard(rocksdb::DB& db, std::uint64_t number, co
   rocksdb::Status status = file.open_as_database();
   if (status.ok()) {
     status = file.blank_damaged_blocks(kept);
+    if (status.ok()) parity_->protect(table->path);
     const std::scoped_lock lock(mutex_);
     if (status.ok()) tables_.erase(number);
     return status;

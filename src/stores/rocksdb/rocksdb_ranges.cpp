@@ -141,12 +141,12 @@ class RocksdbRanges final : public RangeDatabase {
                 std::uint64_t reserve_bytes, std::shared_ptr<DamagedTables> damaged)
       : path_(std::move(path)),
         env_(std::move(env)),
+        damaged_(std::move(damaged)),
         guard_(std::move(guard)),
         db_(std::move(db)),
         files_(std::move(files)),
         flushes_at_close_(flushes_at_close),
-        reserve_bytes_(reserve_bytes),
-        damaged_(std::move(damaged)) {}
+        reserve_bytes_(reserve_bytes) {}
   ~RocksdbRanges() override {
     if (flushes_at_close_) (void)RocksdbRanges::flush();  // after an error, the next start replays the log
   }
@@ -176,6 +176,7 @@ class RocksdbRanges final : public RangeDatabase {
     const rocksdb::Slice end(span.end);
     return compact(&begin, &end);
   }
+  std::vector<std::string> take_restored() override { return damaged_->parity().take_restored(); }
   Scrubbed scrub(std::uint64_t bytes) override { return scrubber_.step(bytes); }
   std::vector<Damage> watch_damage() override { return damaged_->watch(*db_); }
   Result<void> check_file(std::uint64_t file, const Span& span) override {
@@ -237,12 +238,12 @@ class RocksdbRanges final : public RangeDatabase {
 
   const std::filesystem::path path_;
   const std::shared_ptr<rocksdb::Env> env_;
+  const std::shared_ptr<DamagedTables> damaged_;
   const CompactionGuard guard_;
   const std::unique_ptr<rocksdb::DB> db_;
   const std::shared_ptr<rocksdb::SstFileManager> files_;
   const bool flushes_at_close_;
   const std::uint64_t reserve_bytes_;
-  const std::shared_ptr<DamagedTables> damaged_;
   TableScrubber scrubber_{*db_, *damaged_};
   mutable EmptySpans empty_spans_;
   std::atomic<bool> has_space_to_flush_ = true;
@@ -257,7 +258,8 @@ Result<std::optional<std::string>> RocksdbRanges::get_at(const rocksdb::Snapshot
   rocksdb::ReadOptions options;
   options.snapshot = moment;
   std::string value;
-  const rocksdb::Status found = db_->Get(options, key, &value);
+  rocksdb::Status found = db_->Get(options, key, &value);
+  if (damaged_->note(found)) found = db_->Get(options, key, &value);  // the table may be restored
   if (found.IsNotFound()) return std::nullopt;
   KEEL_TRY(check(found));
   return value;
@@ -287,7 +289,7 @@ Result<void> RocksdbRanges::scan_backward(rocksdb::ReadOptions options, const Sp
     return last;
   };
   auto at = seek_last();
-  if (damaged_->note(at->status())) at = seek_last();  // the table may be outside the span
+  if (damaged_->note(at->status())) at = seek_last();  // the table may be restored, or outside the span
   while (at->Valid() && visit(at->key().ToStringView(), at->value().ToStringView()))
     at->Prev();
   return check(at->status());
@@ -298,7 +300,7 @@ Result<void> RocksdbRanges::scan_with(rocksdb::ReadOptions options, const Span& 
   const rocksdb::Slice end(span.end);
   options.iterate_upper_bound = &end;
   auto at = seek(options, span);
-  if (damaged_->note(at->status())) at = seek(options, span);  // the table may be outside the span
+  if (damaged_->note(at->status())) at = seek(options, span);  // the table may be restored, or outside the span
   while (at->Valid() && visit(at->key().ToStringView(), at->value().ToStringView()))
     at->Next();
   return check(at->status());
@@ -510,9 +512,11 @@ void RocksdbRanges::watch_disk() {
 
 // RocksDB opens the first 16 tables at once, and fails if one has a damaged index or footer. With the lowest limit of
 // open files, it opens only two.
-rocksdb::Status open_beside_damage(rocksdb::Options options, const std::string& path,
+rocksdb::Status open_beside_damage(rocksdb::Options options, const std::string& path, DamagedTables& damaged,
                                    std::unique_ptr<rocksdb::DB>& db) {
   rocksdb::Status opened = rocksdb::DB::Open(options, path, OpenedInto(db));
+  for (int table = 0; table < 16 && damaged.restore(opened); ++table)
+    opened = rocksdb::DB::Open(options, path, OpenedInto(db));
   if (!opened.IsCorruption() || !opened.ToString().contains(".sst")) return opened;
   const int wanted = std::exchange(options.max_open_files, 20);
   if (!rocksdb::DB::Open(options, path, OpenedInto(db)).ok()) return opened;
@@ -539,7 +543,7 @@ Result<std::shared_ptr<RangeDatabase>> open_ranges(const RangeDatabaseRequest& r
     return fail(ErrorCode::invalid, "ranges are ordered by the bytes of their keys: leave RocksDB's comparator alone");
   options.memtable_insert_with_hint_prefix_extractor = std::make_shared<HotKeys>();
   prepare_for_damage(options);
-  const auto damaged = std::make_shared<DamagedTables>();
+  const auto damaged = std::make_shared<DamagedTables>(options, path);
   options.listeners.push_back(damaged);
 
   // RocksDB's own last flush waits for compactions, and so forever on a full disk.
@@ -555,7 +559,7 @@ Result<std::shared_ptr<RangeDatabase>> open_ranges(const RangeDatabaseRequest& r
   CompactionGuard guard(options, request.reserve_bytes);
   ::mkdir(path.c_str(), 0700);  // RocksDB would make it readable by everybody, and reports any error
   std::unique_ptr<rocksdb::DB> db;
-  const rocksdb::Status opened = open_beside_damage(options, path.string(), db);
+  const rocksdb::Status opened = open_beside_damage(options, path.string(), *damaged, db);
   if (!opened.ok()) return std::unexpected(error_of_opening(opened, path));
   warn_of_ignored(*db, safe.ignored);
   auto ranges = std::make_shared<RocksdbRanges>(path, safe.env, std::move(guard), std::move(db), std::move(files),

@@ -204,13 +204,12 @@ rocksdb::Status TableFile::blank_damaged_blocks(const std::vector<Span>& kept) {
     if (auto whole = check(span); !whole.ok()) return whole;
   }
   patches_.clear();
-  return write(blanks);
+  return write_patches(*env_->GetFileSystem(), path_, blanks);
 }
 
-// A write that a crash tears leaves the block damaged, as it was.
-rocksdb::Status TableFile::write(const Patches& patches) const {
+rocksdb::Status write_patches(rocksdb::FileSystem& files, const std::string& path, const TableFile::Patches& patches) {
   std::unique_ptr<rocksdb::FSRandomRWFile> file;
-  if (auto opened = env_->GetFileSystem()->NewRandomRWFile(path_, {}, &file, nullptr); !opened.ok()) return opened;
+  if (auto opened = files.NewRandomRWFile(path, {}, &file, nullptr); !opened.ok()) return opened;
   for (const auto& [offset, block] : patches) {
     if (auto written = file->Write(offset, block, {}, nullptr); !written.ok()) return written;
   }

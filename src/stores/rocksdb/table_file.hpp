@@ -42,7 +42,6 @@ class TableFile {
 
  private:
   [[nodiscard]] rocksdb::Status patch_damaged_blocks();
-  [[nodiscard]] rocksdb::Status write(const Patches& patches) const;
 
   const std::string path_;
   const std::shared_ptr<const rocksdb::FilterPolicy> filters_;
@@ -50,6 +49,10 @@ class TableFile {
   const std::unique_ptr<rocksdb::Env> env_;
   std::unique_ptr<rocksdb::SstFileReader> reader_;
 };
+
+// Overwrites these places of a table, durably. A write that a crash tears leaves its place damaged, as it was.
+[[nodiscard]] rocksdb::Status write_patches(rocksdb::FileSystem& files, const std::string& path,
+                                            const TableFile::Patches& patches);
 
 // RocksDB says which block is damaged only in its message:
 //   block checksum mismatch: stored = 7, computed = 9, type = 4  in ranges/000012.sst offset 20485 size 16390

@@ -20,6 +20,7 @@ constexpr std::uint64_t bytes_per_lookup = 512u << 10;
 
 // The order is random, or a host that restarts often would never reach the last tables.
 void TableScrubber::begin_pass() {
+  damaged_.parity().delete_orphans();
   std::vector<rocksdb::LiveFileMetaData> files;
   db_.GetLiveFilesMetaData(&files);
   for (const rocksdb::LiveFileMetaData& file : files)
@@ -63,6 +64,8 @@ bool TableScrubber::read_table(std::uint64_t bytes, RangeDatabase::Scrubbed& fou
   };
   if (status.ok()) status = file.scan({first, {}}, visit);
   end_piece();
+  if (status.ok() && next_key_.empty() && !damaged_.parity().protects(paths_.front()))
+    damaged_.parity().protect(paths_.front());
   // A compaction may have deleted the table. Any other error is left to the reads that need the table.
   if (!status.ok() && !damaged_.note(status) && db_.GetEnv()->FileExists(paths_.front()).ok())
     rocksdb::Warn(db_.GetDBOptions().info_log, "Keel cannot scrub a table: %s", status.ToString().c_str());

@@ -63,13 +63,21 @@ Result<void> RangeTable::load() {
   return fail(ErrorCode::invalid, fmt::format("{}: this database has the data of another program", folder_));
 }
 
+// The database may restore the damage that ends a scan, so the rest is tried again.
 Result<void> RangeTable::load_span(const Span& span) {
+  constexpr int attempts = 4;
   Result<void> loaded;
-  auto scanned = database_->scan(span, [&](std::string_view key, std::string_view value) {
+  std::string next = span.begin;
+  const auto take = [&](std::string_view key, std::string_view value) {
     const std::scoped_lock lock(mutex_);
+    next.assign(key).push_back('\0');
     loaded = load_key(key, value);
     return loaded.has_value();
-  });
+  };
+  auto scanned = database_->scan(span, take);
+  for (int attempt = 1; attempt < attempts && loaded && !scanned && scanned.error().code == ErrorCode::corrupt;
+       ++attempt)
+    scanned = database_->scan({next, span.end}, take);
   if (!scanned) return load_beside_damage(span, std::move(scanned).error());
   if (!loaded) loaded.error().message = fmt::format("{}: {}", folder_, loaded.error().message);
   return loaded;

@@ -18,7 +18,8 @@ namespace keel {
 // writes since, always whole and in their order, so the database then has a state that it really had.
 //
 // Any thread may call any function, and each may block. Errors: `io`, `overloaded`, `corrupt`. A read or a compaction
-// that fails with `corrupt` has met a damaged file, and the database goes on working.
+// that fails with `corrupt` has met a damaged file, and the database goes on working. It may have restored that file, so
+// that a second attempt succeeds.
 class RangeDatabase {
  public:
   // The keys from `begin` on and before `end`, which is not empty.
@@ -111,6 +112,8 @@ class RangeDatabase {
 
   // Flushes, and frees the space of the keys in the span that were erased. Returns false if the disk is too full.
   [[nodiscard]] virtual Result<bool> compact_span(const Span& /*span*/) { return true; }
+  // A line for each file whose damage was restored since the last call. Does not block.
+  [[nodiscard]] virtual std::vector<std::string> take_restored() { return {}; }
 
   // Only one thread may call the remaining functions.
 

@@ -17,6 +17,11 @@
 namespace keel::test {
 namespace {
 
+void damage_without_parity(std::filesystem::path table, std::streamoff at) {
+  std::fstream(table, std::ios::in | std::ios::out | std::ios::binary).seekp(at).put('!');
+  remove(table.replace_extension(".parity"));
+}
+
 // An older file has the key "v2". A newer one erases it, and has many blocks with keys that begin with "v1". One of those
 // blocks is damaged.
 class RocksdbReadErrors : public testing::Test {
@@ -33,8 +38,7 @@ class RocksdbReadErrors : public testing::Test {
     ASSERT_TRUE(database_->write(changes));
     database_.reset();
     for (const auto& file : std::filesystem::directory_iterator(folder_.path() / "ranges")) {
-      if (file.path().extension() == ".sst" && file.file_size() > 200'000)
-        std::fstream(file.path(), std::ios::in | std::ios::out | std::ios::binary).seekp(100'000).put('!');
+      if (file.path().extension() == ".sst" && file.file_size() > 200'000) damage_without_parity(file.path(), 100'000);
     }
     open();
   }
@@ -73,7 +77,7 @@ class RocksdbDamagedFile : public RocksdbReadErrors {
       if (file.path().extension() == ".sst") files.insert(file.path());
     }
     ASSERT_GE(files.size(), 3u);
-    std::fstream(*std::next(files.begin()), std::ios::in | std::ios::out | std::ios::binary).seekp(500).put('!');
+    damage_without_parity(*std::next(files.begin()), 500);
     open_with_small_files();
   }
   void open_with_small_files() {

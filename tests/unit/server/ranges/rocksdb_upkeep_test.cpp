@@ -4,8 +4,8 @@
 #include <rocksdb/table.h>
 
 #include <fstream>
-#include <iterator>
 #include <set>
+#include <sstream>
 
 #include "keel/raft/random.hpp"
 #include "keel/rocksdb/rocksdb_ranges.hpp"
@@ -46,15 +46,28 @@ std::uint64_t bytes_of_tables(const std::filesystem::path& database) {
   return bytes;
 }
 
-// Flips a bit in the value that `noise` has made for the marker, or else in the last byte of its table.
+std::filesystem::path parity_beside(std::filesystem::path table) { return table.replace_extension(".parity"); }
+
+std::string bytes_of_table(const std::filesystem::path& table) {
+  std::ostringstream bytes;
+  bytes << std::ifstream(table, std::ios::binary).rdbuf();
+  return bytes.str();
+}
+
+void overwrite(const std::filesystem::path& table, std::size_t at, const std::string& bytes) {
+  std::fstream(table, std::ios::in | std::ios::out | std::ios::binary).seekp(static_cast<std::streamoff>(at)) << bytes;
+}
+
+// Flips a bit in the value that `noise` has made for the marker, or else in the last byte of its table. The table loses
+// its parity, so that the damage stays.
 void flip_bit(const std::filesystem::path& database, const std::string& marker, bool is_in_footer = false) {
   const std::string part = noise(marker, 100).substr(50);
   for (const auto& table : tables_in(database)) {
-    std::fstream file(table, std::ios::in | std::ios::out | std::ios::binary);
-    const std::string bytes(std::istreambuf_iterator<char>(file), {});
+    const std::string bytes = bytes_of_table(table);
     if (!bytes.contains(part)) continue;
     const std::size_t at = is_in_footer ? bytes.size() - 1 : bytes.find(part);
-    file.seekp(static_cast<std::streamoff>(at)).put(static_cast<char>(bytes[at] ^ 1));
+    overwrite(table, at, {static_cast<char>(bytes[at] ^ 1)});
+    remove(parity_beside(table));
     return;
   }
   FAIL() << "no table has " << marker;
@@ -111,6 +124,10 @@ class RocksdbUpkeep : public testing::Test {
       EXPECT_EQ(keys_of(group), keys) << group;
     return reloaded;
   }
+  std::filesystem::path largest_table() {
+    return std::ranges::max(tables_in(path_), {}, [](const std::filesystem::path& table) { return file_size(table); });
+  }
+  bool scrub_all() { return upkeep_.emplace(table_, 64u << 20).run(false).has_value(); }
 
   const test::TemporaryDirectory folder_;
   const std::filesystem::path path_ = folder_.path() / "ranges";
@@ -119,6 +136,59 @@ class RocksdbUpkeep : public testing::Test {
   std::shared_ptr<RangeTable> table_;
   std::optional<RangeUpkeep> upkeep_;
 };
+
+// The table has keys, several blocks of records, a tombstone of a span, a filter, an index, properties and a footer.
+TEST_F(RocksdbUpkeep, RestoresAFlippedBitAnywhereInATable) {
+  open();
+  ASSERT_TRUE(table_->claim(Incarnation(1)));
+  load(1, 10);
+  RangeDatabase::Changes changes{{Kind::erase_span, key(1, 9), key(1, 10)}};
+  add_progress(changes, GroupId(1), {Index(7)}, {{"a", noise("a", 20'000)}, {"b", noise("b", 20'000)}});
+  ASSERT_TRUE(table_->write(changes) && table_->flush(table_->writes()));
+  const std::filesystem::path table = largest_table();
+  const std::string whole = bytes_of_table(table);
+  const auto step_from = [](std::size_t back) -> std::size_t { return back < 56 ? 3 : back < 2000 ? 67 : 9000; };
+  for (std::size_t back = 1; back <= whole.size(); back += step_from(back)) {
+    for (const bool restarts : {false, true}) {
+      SCOPED_TRACE(fmt::format("{} bytes before the end, restart: {}", back, restarts));
+      const std::size_t at = whole.size() - back;
+      overwrite(table, at, {static_cast<char>(whole[at] ^ (1 << (back % 8)))});
+      if (restarts) {
+        ASSERT_NO_FATAL_FAILURE(open());
+        ASSERT_EQ(table_->take_found(GroupId(1), Index(1)).value_or(StoredRange()).values.size(), 2u);
+      }
+      ASSERT_TRUE(scrub_all());
+      ASSERT_EQ(keys_of(1), 9);
+      ASSERT_TRUE(bytes_of_table(table) == whole);
+      ASSERT_THAT(table_->database().take_restored(), testing::ElementsAre(testing::HasSubstr(table.string())));
+    }
+  }
+}
+
+TEST_F(RocksdbUpkeep, RestoresAZeroedBlockWithinTheReadThatMeetsIt) {
+  fill(30);
+  overwrite(largest_table(), 4096, std::string(4096, '\0'));
+  EXPECT_EQ(table_->database().get(key(1, 1)), noise("1/1", 4000));
+}
+
+TEST_F(RocksdbUpkeep, ReloadsWhatIsTooMuchForParity) {
+  fill(30);
+  overwrite(largest_table(), 40'960, std::string(8192, '\0'));
+  EXPECT_EQ(repair(30), std::set<std::uint64_t>{1});
+}
+
+TEST_F(RocksdbUpkeep, KeepsOneParityFileForEachTable) {
+  fill(30);
+  const std::filesystem::path table = largest_table();
+  rename(parity_beside(table), path_ / "999999.parity");
+  ASSERT_TRUE(scrub_all());
+  EXPECT_TRUE(exists(parity_beside(table)));
+  EXPECT_FALSE(exists(path_ / "999999.parity"));
+  load(1, 30);
+  ASSERT_TRUE(compact());
+  open();
+  EXPECT_FALSE(exists(parity_beside(table)));
+}
 
 TEST_F(RocksdbUpkeep, ReloadsOnlyTheReplicasWithDamagedBlocksInLevel0) {
   fill(30);
