@@ -94,6 +94,7 @@ constexpr std::uint64_t tag_of_reports = 2;
 constexpr std::uint64_t tag_of_removal_notes = 3;
 // After such a stall a host is on probation, as after a crash.
 constexpr int timeouts_of_a_long_stall = 5;
+constexpr int timeouts_of_an_absence = 3;
 
 }  // namespace
 
@@ -106,7 +107,7 @@ void HostLinks::start(TcpHub& connections, NodeId self, ClusterId cluster, Incar
   sender_.cluster = cluster;
   sender_.incarnation = directory;
   run_ = run;
-  started_at_ = ticked_at_ = executor_.now();
+  started_at_ = ticked_at_ = heard_any_at_ = executor_.now();
 }
 
 bool HostLinks::is_up(NodeId host) const {
@@ -124,6 +125,8 @@ void HostLinks::tick(std::span<const Member> hosts, Duration timeout) {
   const Instant now = executor_.now();
   const Duration pause = now - std::exchange(ticked_at_, now);
   has_listened_ = now >= started_at_ + (2 * timeout);
+  least_absence_ = timeouts_of_an_absence * timeout;
+  notice_absence();
   const auto own = std::ranges::find(hosts, self_, &Member::id);
   sender_.added = own != hosts.end() && own->directory == sender_.incarnation ? own->added : Index();
   for (const Member& host : hosts) {
@@ -173,9 +176,25 @@ void HostLinks::send_removal_note(NodeId host, const RemovalNote& note) {
   flush();
 }
 
-// However short the break was, both sides may have missed that a sleeping group has lost its leader.
 void HostLinks::set_cut_off(bool is_cut_off) {
-  if (!std::exchange(is_cut_off_, is_cut_off) || is_cut_off) return;
+  if (std::exchange(is_cut_off_, is_cut_off) && !is_cut_off) lapse_both_ways();
+}
+
+// After a hang, the overdue tick runs before any new command can be committed, because that takes a round trip.
+void HostLinks::notice_absence() {
+  if (executor_.now() - heard_any_at_ < least_absence_) return;
+  is_absent_ = true;
+  returned_at_.reset();
+}
+
+void HostLinks::end_absence() {
+  is_absent_ = false;
+  returned_at_.reset();
+  lapse_both_ways();
+}
+
+// However short the break was, both sides may have missed that a sleeping group has lost its leader.
+void HostLinks::lapse_both_ways() {
   lapse();
   for (const auto& [id, peer] : peers_)
     listener_.on_lapse(id);
@@ -269,7 +288,7 @@ void HostLinks::flush() {
 
 void HostLinks::receive(PeerMessage&& message) {
   if (connections_ == nullptr || is_cut_off_) return;
-  if (message.group != group_of_beats) return listener_.on_group_message(std::move(message));
+  if (message.group != group_of_beats) return is_absent_ ? void() : listener_.on_group_message(std::move(message));
   const auto* carrier = std::get_if<DataRequest>(&message.body);
   if (carrier == nullptr) return;
   if (carrier->tag == tag_of_reports) {
@@ -288,7 +307,7 @@ void HostLinks::receive(PeerMessage&& message) {
 }
 
 bool HostLinks::take_undecoded(const UndecodedMessage& message) {
-  if (connections_ == nullptr || is_cut_off_ || message.head.group == group_of_beats) return false;
+  if (connections_ == nullptr || is_cut_off_ || is_absent_ || message.head.group == group_of_beats) return false;
   listener_.on_undecoded_message(message);
   return true;
 }
@@ -298,6 +317,9 @@ void HostLinks::report_malformed(InboundId connection, const Error& error) {
 }
 
 void HostLinks::take_beat(NodeId host, Beat beat) {
+  notice_absence();
+  heard_any_at_ = executor_.now();
+  if (is_absent_ && !returned_at_) returned_at_ = heard_any_at_;
   PeerHost& peer = peers_[host];
   if (peer.last.run != beat.run) on_stopped(host);
   const bool has_lapsed = peer.is_up && peer.last.lapses != beat.lapses;

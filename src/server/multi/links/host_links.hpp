@@ -5,6 +5,7 @@
 #include <deque>
 #include <functional>
 #include <map>
+#include <optional>
 #include <variant>
 #include <vector>
 
@@ -158,6 +159,11 @@ class HostLinks final : public GroupsReceiver {
   void set_cut_off(bool is_cut_off);
   [[nodiscard]] bool is_cut_off() const { return is_cut_off_; }
 
+  // A host that has heard no peer for several election timeouts is absent, whether it hung or its network did. Its groups
+  // then get no messages until `end_absence`: see RemovalWatch. Returns when an absent host has heard a peer again.
+  [[nodiscard]] std::optional<Instant> returned_at() const { return returned_at_; }
+  void end_absence();
+
   // For this host's next beats.
   void set_troubles(HostTroubles troubles) { troubles_ = troubles; }
   [[nodiscard]] HostTroubles troubles_of(NodeId host) const;
@@ -208,6 +214,8 @@ class HostLinks final : public GroupsReceiver {
 
  private:
   void take_beat(NodeId host, Beat beat);
+  void notice_absence();
+  void lapse_both_ways();
   [[nodiscard]] bool is_window_full(NodeId host) const;
   void enqueue(PeerMessage message);
   void enqueue(NodeId to, GroupId from, FairQueue::Item message);
@@ -229,6 +237,10 @@ class HostLinks final : public GroupsReceiver {
   std::uint64_t dropped_queues_ = 0;
   Instant ticked_at_{};
   Instant started_at_{};
+  Instant heard_any_at_{};
+  Duration least_absence_ = Duration::max();
+  std::optional<Instant> returned_at_;
+  bool is_absent_ = false;
   bool has_listened_ = false;  // for long enough to hear each host that runs
   HostTroubles troubles_;
   std::function<void(NodeId, HostReport)> take_report_;

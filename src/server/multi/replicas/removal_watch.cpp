@@ -31,15 +31,31 @@ bool RemovalWatch::awaits_answers() const {
 void RemovalWatch::run() {
   const Instant now = needs_.executor.now();
   std::erase_if(open_, [&](const auto& each) { return now >= each.second.asked_at + needs_.options.election_timeout; });
-  if (!needs_.reconciler.splits().has_caught_up()) {
+  const std::optional<Instant> returned_at = needs_.links.returned_at();
+  if (returned_at && std::exchange(returned_at_, *returned_at) != *returned_at) {
+    open_.clear();
+    asked_runs_.clear();
+  }
+  if (returned_at || !needs_.reconciler.splits().has_caught_up()) {
     for (const auto& [host, peer] : needs_.links.peers()) {
       if (peer.is_up && !was_asked(host, peer) && !open_.contains(host)) begin(host, peer);
     }
   }
+  maybe_end_absence();
   if (now < next_look_) return;
   next_look_ = now + (needs_.options.heartbeat_interval / 2);
   repeat_questions();
   ask_peer_ahead();
+}
+
+void RemovalWatch::maybe_end_absence() {
+  if (needs_.links.returned_at() != returned_at_) return;
+  const auto has_answered = [this](NodeId host) {
+    const auto peer = needs_.links.peers().find(host);
+    return host == needs_.links.self() || (peer != needs_.links.peers().end() && was_asked(host, peer->second));
+  };
+  const bool has_waited = needs_.executor.now() >= returned_at_ + (2 * needs_.options.election_timeout);
+  if (has_waited || needs_.catalogue_raft.cluster().is_quorum(has_answered)) needs_.sender.end_absence();
 }
 
 // A question is lost if the connection to its peer is not up yet, which is common after a start.
@@ -105,6 +121,7 @@ void RemovalWatch::take_answer(NodeId host, const RemovalNote& answer) {
   }
   if (const auto open = open_.find(host); open != open_.end() && open->second.question.last == answer.last)
     ask_next(host);
+  maybe_end_absence();
   if (stopped == 0) return;
   needs_.warn(
       fmt::format("host {} reports that group {}{} was removed or replaced. This host has stopped serving it, and "

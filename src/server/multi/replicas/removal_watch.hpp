@@ -17,6 +17,9 @@ namespace keel::multi {
 // copy. One peer that knows is enough, because a removal is final. A host that reaches no such peer goes on serving: it
 // cannot tell a recovery from the death of the others.
 //
+// A host that returns from an absence may still lead, so its groups wait until a majority of the catalogue has answered.
+// They wait for two election timeouts at most, because they must also work without that majority.
+//
 // Lives on the host's executor.
 class RemovalWatch {
  public:
@@ -44,6 +47,7 @@ class RemovalWatch {
   [[nodiscard]] bool was_asked(NodeId host, const PeerHost& peer) const;
   void begin(NodeId host, const PeerHost& peer);
   void repeat_questions();
+  void maybe_end_absence();
   void ask_peer_ahead();
   void ask_next(NodeId host);
   void answer(NodeId host, RemovalNote question);
@@ -51,6 +55,7 @@ class RemovalWatch {
 
   const Needs needs_;
   const Instant started_at_ = needs_.executor.now();
+  Instant returned_at_ = Instant::min();  // from the last absence; earlier answers do not count
   std::map<NodeId, Inquiry> open_;
   std::map<NodeId, std::uint64_t> asked_runs_;  // of the peers that have answered all questions
   Index checked_;                               // no replica here belongs to a group that was removed up to this entry

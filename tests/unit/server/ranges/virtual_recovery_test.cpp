@@ -46,6 +46,11 @@ class HostsToRecover : public VirtualHosts {
       }
     }
   }
+  // The operator's tool cannot reach the host either.
+  void set_unplugged(std::uint64_t id, bool is_cut) {
+    set_isolated(id, is_cut);
+    if (is_cut) fabric_.cut(address_of(199), address_of(id));
+  }
   // Returns whether the old group has had a leader.
   bool lost_hosts_return() {
     start(1);
@@ -228,6 +233,36 @@ TEST(GroupRecovery, LostHostsThatAreCutOffStopWhenTheyMeetAPeerThatKnows) {
   hosts.set_cut(follower, 1, false);
   EXPECT_TRUE(hosts.run_until([&] { return hosts.replica(1, 1) == nullptr; }, 10s));
   EXPECT_FALSE(submit_on(hosts, 2, 1, "add a"));
+}
+
+// The lost hosts come back with their leader and a waiting command, and find each other a little before the others.
+TEST(GroupRecovery, HostsThatOnlyHungOrLostTheirNetworkAcknowledgeNothing) {
+  for (const std::uint64_t seed : {1, 2, 3, 4}) {
+    HostsToRecover hosts(seed);
+    const auto set_away = [&](bool is_away) {
+      for (const std::uint64_t id : {1, 2}) {
+        const auto call = is_away ? &sim::SimExecutor::pause : &sim::SimExecutor::resume;
+        seed <= 2 ? hosts.server(id).process->on_each_thread(call) : hosts.set_unplugged(id, is_away);
+      }
+    };
+    set_away(true);
+    hosts.run_for(5s);
+    ASSERT_EQ(hosts.recover(), 0u) << hosts.ports.lines;
+    set_away(false);
+    hosts.cut_off_lost({3, 4, 5});
+    hosts.later(1s, [&] { hosts.set_isolated(4, false); });
+    EXPECT_FALSE(submit_on(hosts, 1, 1, "add a")) << seed;
+    EXPECT_TRUE(hosts.run_until([&] { return hosts.replica(1, 1) == nullptr; }, 10s)) << seed;
+  }
+}
+
+TEST(GroupRecovery, AHostThatReturnsServesEvenIfMostHostsAreDead) {
+  HostsToRecover hosts;
+  for (const std::uint64_t id : {2, 3, 4, 5})
+    hosts.kill(id);
+  hosts.run_for(10s);
+  hosts.start(2);
+  EXPECT_EQ(submit_on(hosts, 1, 1, "add a"), "2");
 }
 
 TEST(GroupRecovery, ClientsPreferTheReplacementToLostHostsThatAreCutOff) {
