@@ -10,6 +10,7 @@ namespace keel::multi {
 namespace {
 
 constexpr double tolerated_share = 1.1;  // of another disk's
+constexpr double tolerated_swing = 1.5;  // likewise, if that disk has lately given a range away
 // With more than one in so many ranges unmeasured, as after a start, the shares of the disks are not known.
 constexpr std::size_t groups_per_unmeasured = 20;
 
@@ -90,7 +91,7 @@ class Planning {
   void replace(const Listing& listing, NodeId host);
   void relieve_full_disks();
   [[nodiscard]] bool may_even_out() const;
-  [[nodiscard]] bool evens_disks(const Listing& listing, NodeId from, const PlacementHost& to);
+  [[nodiscard]] bool is_worth_moving(const Listing& listing, NodeId from, const PlacementHost& to);
   [[nodiscard]] Shift best_shift(const Listing& listing);
   void even_out_disks();
   void even_out_counts(const Listing& listing);
@@ -110,7 +111,8 @@ class Planning {
   std::size_t unmeasured_ = 0;     // ranges
   // Stands for each host that has replicas and is no longer a member.
   PlacementHost removed_{.id = nobody, .is_up = false, .is_well = false, .is_dead = true, .is_eligible = false};
-  std::set<NodeId> slow_;  // the targets of overdue moves
+  std::set<NodeId> relieved_;  // the hosts that a range with a weight has left lately
+  std::set<NodeId> slow_;      // the targets of overdue moves
   std::vector<PlacementHost*>
       lightest_;  // of each zone, the least loaded host that is fit and not slow; by ascending load
   std::vector<PlacementHost*> emptiest_;  // likewise by the share of the disk, with one more range of the mean weight
@@ -175,6 +177,10 @@ void Planning::weigh() {
     }
   }
   mean_weight_ = weights / std::max<std::uint64_t>(count, 1);
+  for (const auto& [id, host] : departures_) {
+    const auto listing = catalogue_.groups.find(id);
+    if (listing != catalogue_.groups.end() && replica_on(listing->second, host).weight > 0) relieved_.insert(host);
+  }
 }
 
 // During a move, the source may still be the one that votes.
@@ -367,9 +373,13 @@ bool Planning::may_even_out() const {
          (!knows_disks_ || unmeasured_ <= catalogue_.groups.size() / groups_per_unmeasured);
 }
 
-bool Planning::evens_disks(const Listing& listing, NodeId from, const PlacementHost& to) {
-  return site(from).disk.is_evened_by(replica_on(listing, from).weight, to.disk) &&
-         !departures_.contains({listing.origin.group, to.id});
+// For a move that only evens out.
+bool Planning::is_worth_moving(const Listing& listing, NodeId from, const PlacementHost& to) {
+  if (departures_.contains({listing.origin.group, to.id})) return false;
+  const std::uint64_t weight = replica_on(listing, from).weight;
+  const DiskLoad& source = site(from).disk;
+  const bool may_be_swing = relieved_.contains(to.id) && source.share() <= tolerated_swing * to.disk.share();
+  return weight == 0 || (!may_be_swing && source.is_evened_by(weight, to.disk));
 }
 
 Planning::Shift Planning::best_shift(const Listing& listing) {
@@ -384,7 +394,7 @@ Planning::Shift Planning::best_shift(const Listing& listing) {
     if (target == emptiest_.end() || source.share() <= tolerated_share * (*target)->disk.share()) continue;
     const double half = static_cast<double>(weight) / 2;
     const double gain = half * (source.share(-half) - (*target)->disk.share(half));
-    if (gain > best.gain && evens_disks(listing, voter, **target) && has_space(**target, listing, voter))
+    if (gain > best.gain && is_worth_moving(listing, voter, **target) && has_space(**target, listing, voter))
       best = {gain, voter, *target};
   }
   return best.to != nullptr && !worst_fault_of(listing) ? best : Shift();
@@ -417,8 +427,7 @@ void Planning::even_out_counts(const Listing& listing) {
     PlacementHost* const target = lightest_for(listing, voter);
     const std::uint64_t gap = target == nullptr ? 0 : load - std::min(load, target->replicas);
     if (gap <= std::max({std::uint64_t{1}, load / 20, widest_gap})) continue;
-    const std::uint64_t weight = replica_on(listing, voter).weight;
-    if ((weight == 0 || evens_disks(listing, voter, *target)) && has_space(*target, listing, voter))
+    if (is_worth_moving(listing, voter, *target) && has_space(*target, listing, voter))
       std::tie(widest_gap, from, to) = std::tuple(gap, voter, target);
   }
   if (to != nullptr && !worst_fault_of(listing)) add(listing, from, *to, MoveReason::uneven);
@@ -478,8 +487,13 @@ Plan Planning::run(const UnfitReplicas& unfit) {
   for (const Fault& fault : faults) {
     if (!is_full()) repair(fault);
   }
-  for (const auto& [id, host] : unfit) {
-    if (plan_.replacements.size() < most_ && catalogue_.groups.contains(id)) replace(catalogue_.groups.at(id), host);
+  // Moves to an unfit replica come first, because they hold the places that the others wait for.
+  for (const bool is_moving : {true, false}) {
+    for (const auto& [id, host] : unfit) {
+      const auto listing = catalogue_.groups.find(id);
+      if (listing == catalogue_.groups.end() || listing->second.is_moving() != is_moving) continue;
+      if (plan_.replacements.size() < most_) replace(listing->second, host);
+    }
   }
   relieve_full_disks();
   if (may_even_out()) {

@@ -80,7 +80,8 @@ void count_replicas(const Listings& catalogue, Sites& sites);
 // adds none of its own kind or an earlier one. Each of the fifth lowers the sum of the squares of the disks' shares,
 // weighted by their sizes. Each of the last does not raise that, and lowers the sum of the squares of the counts.
 //
-// Sizes may swing, as that of a queue does. So no range goes back to one of its `departures` only to even out.
+// Sizes may swing, as that of a queue does. So no group goes back to one of its `departures` only to even out, and
+// other ranges go to that host only across a wide gap.
 //
 // While a host sends no reports, only the counts are evened out, as that host would do if it were the one that plans.
 [[nodiscard]] Plan plan_moves(const Listings& catalogue, Sites sites, const std::set<GroupId>& overdue,

@@ -171,6 +171,20 @@ TEST_F(PlannerDisks, NoRangeGoesBackAtOnce) {
   EXPECT_THAT(plan({{GroupId(1), NodeId(2)}, {GroupId(2), NodeId(2)}}).moves, testing::IsEmpty());
 }
 
+TEST_F(PlannerDisks, NoEmptyRangeGoesBackAtOnce) {
+  add_hosts("aa");
+  add_ranges(2, {1}, 0);
+  EXPECT_THAT(plan({{GroupId(1), NodeId(2)}}).moves, testing::ElementsAre(testing::Field(&PlannedMove::group, 2)));
+}
+
+TEST_F(PlannerDisks, AHostThatHasJustGivenARangeAwayGetsNoneForASmallGap) {
+  add_hosts("aa");
+  add_ranges(13, {1}, 5);
+  add_ranges(10, {2}, 5);
+  EXPECT_EQ(plan().moves.size(), 1u);
+  EXPECT_THAT(plan({{GroupId(1), NodeId(2)}}).moves, testing::IsEmpty());
+}
+
 TEST_F(PlannerDisks, OnlyCountsAreEvenedOutBesideAHostWithoutReports) {
   add_hosts("aaa");
   add_ranges(4, {1}, 50);

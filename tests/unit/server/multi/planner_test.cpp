@@ -80,6 +80,16 @@ class PlannerTest : public testing::Test {
   Listings catalogue_;
 };
 
+TEST_F(PlannerTest, RedirectsAMoveToAnUnfitReplicaBeforeOthersThatNeedItsPlace) {
+  add_hosts("----");
+  add_group({1, 2, 3});
+  add_group({1, 3, 4});
+  begin({2, {1, 2}, MoveReason::uneven});
+  const Plan plan = plan_moves(catalogue(), sites(), {}, 1, {{GroupId(1), NodeId(2)}, {GroupId(2), NodeId(2)}});
+  EXPECT_THAT(plan.replacements, testing::ElementsAre(testing::Field(&PlannedMove::group, 2)));
+  EXPECT_EQ(plan.moving, 0u);
+}
+
 TEST_F(PlannerTest, RepairsTheWorstFaultsFirst) {
   add_hosts("abcabcd");
   add_group({1, 2, 4});
