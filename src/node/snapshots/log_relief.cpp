@@ -20,6 +20,8 @@ void LogRelief::run() {
     return stuck_.reset();
   }
   if (!stuck_) stuck_ = std::make_unique<Stuck>(std::max(raft.commit(), applier.applied()));
+  if (stuck_->postponed && !stuck_->wanted && !keeps_for_callers())
+    stuck_->arrived = std::exchange(stuck_->postponed, {});
   if (stuck_->arrived) return finish(*stuck_->arrived);
   const Index next = std::max(stuck_->commit, snapshot_set.newest().next());
   if (!stuck_->wanted && next <= raft.commit() && is_due()) stuck_->wanted = next;
@@ -75,7 +77,8 @@ void LogRelief::finish(LogPosition snapshot) {
   if (info != nullptr && raft.log().has(snapshot) && snapshot.index >= applier.applied()) {
     if (snapshot.index > std::min(raft.commit(), raft.log().stable()) || raft.has_output()) return;
     stuck_->kept_bytes = bytes_after(snapshot.index);
-    if (snapshot.index > raft.log().base().index && !keeps_for_callers()) replace_log(SnapshotInfo(*info));
+    stuck_->postponed = keeps_for_callers() ? std::optional(snapshot) : std::nullopt;
+    if (snapshot.index > raft.log().base().index && !stuck_->postponed) replace_log(SnapshotInfo(*info));
     stuck_->fetched = snapshot.index;
     stuck_->least_bytes = stats_of(log).bytes;
   }

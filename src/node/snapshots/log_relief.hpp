@@ -56,6 +56,7 @@ class LogRelief : private LogReliefNeeds {
     Index commit;  // when the machine was found stuck, so not before the end of the batch at fault
     std::optional<Index> wanted = {};
     std::optional<LogPosition> arrived = {};
+    std::optional<LogPosition> postponed = {};  // a snapshot that has arrived while callers needed the log
     Index fetched = {};
     std::uint64_t least_bytes = 0;  // of the log since the last snapshot: a store may free only whole files
     std::uint64_t kept_bytes = 0;   // of the entries that had arrived while that snapshot was fetched

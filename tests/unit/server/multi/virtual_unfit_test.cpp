@@ -111,6 +111,22 @@ TEST_P(UnfitReplicas, AMachineThatMayOnlyBeSlowIsKeptForTenMinutes) {
   EXPECT_TRUE(is_rebuilt(slow));
 }
 
+TEST_P(UnfitReplicas, AHungOneUsesASnapshotThatHasArrivedWhileACallerWaited) {
+  max_hang_ = HostOptions().max_machine_hang;
+  begin(3, 1);
+  const std::uint64_t slow = (leader_of(1) % 3) + 1;
+  ailment(slow).hangs = 1;
+  begin_add(slow, 1, "a", 20s, [](const Result<std::string>&) {});
+  run_for(5s);
+  write(1);
+  const auto hung = replica(slow, 1);
+  const Index last = replica(leader_of(1), 1)->raft()->commit();
+  ASSERT_TRUE(poll_until([&] { return hung->shared_node()->fetch_state(last); }, 10s));
+  ASSERT_LT(hung->raft()->log().base().index, last);
+  run_for(30s);
+  EXPECT_GE(hung->raft()->log().base().index, last);
+}
+
 TEST_P(UnfitReplicas, AMachineWithoutSnapshotsIsRebuiltFromItsLog) {
   begin(3, 1, false);
   ailment(2).failures = 1;
