@@ -165,11 +165,7 @@ std::string what_is_left_over(HostSite& site, std::uint64_t id) {
   return stored_in(site, id, {}).size() == owned.size() ? "" : "keys are left over";
 }
 
-std::string what_is_left_to_do(HostSite& site, std::uint64_t id) {
-  if (std::string why = site.why_unsettled(id); !why.empty()) return why;
-  const PlacementStatus placement = site.host(id).parts().placer.status();
-  if (placement.moving > 0 || !placement.next.empty()) return "placement is not at rest";
-  if (placement.problem) return placement.problem->message;
+std::string what_is_unsplit(HostSite& site, std::uint64_t id) {
   for (const auto& [group, listing] : site.catalogue(id).groups) {
     if (!listing.range || site.shape().split_bytes == 0) continue;
     const auto stored = stored_in(site, id, *listing.range);
@@ -183,11 +179,23 @@ std::string what_is_left_to_do(HostSite& site, std::uint64_t id) {
     if (bytes > largest + (largest / 8) && bytes > site.shape().split_bytes / 4 * 5)
       return fmt::format("group {} has {} bytes, and is not split", group.value(), bytes);
   }
-  return what_is_left_over(site, id);
+  return {};
+}
+
+std::string what_is_left_to_do(HostSite& site, std::uint64_t id) {
+  if (std::string why = site.why_unsettled(id); !why.empty()) return why;
+  const PlacementStatus placement = site.host(id).parts().placer.status();
+  if (placement.moving > 0 || !placement.next.empty()) return "placement is not at rest";
+  if (placement.problem) return placement.problem->message;
+  const std::string unsplit = what_is_unsplit(site, id);
+  return unsplit.empty() ? what_is_left_over(site, id) : unsplit;
 }
 
 // For longer than a host needs to count as dead, neither the catalogue nor a database changes.
 void check_automation_rests(HostSite& site) {
+  // After a split that has timed out, the RangeSplitter leaves its range alone for up to ten minutes.
+  for (const std::uint64_t id : site.running_hosts())
+    site.await("rest", [&] { return what_is_unsplit(site, id); }, 10min);
   std::uint64_t last = 0;
   SimTime changed_at = site.now();
   site.await(
