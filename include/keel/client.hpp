@@ -141,7 +141,7 @@ class Client {
     [[nodiscard]] Keys reversed() const { return {*core_, keys_, true}; }
 
     // Asks RangeOptions::answer of the first range with these keys. Its RangeReader::range is only their part in that
-    // range. If its last scan has stopped at a limit, in the direction of this read, RangeAnswer::keys end there.
+    // range. If its last scan has stopped at a limit, RangeAnswer::keys end there.
     // So one loop pages through all keys, each once, whatever is split meanwhile:
     //
     //   for (std::optional<KeyRange> left = keys; left;) {
@@ -150,7 +150,8 @@ class Client {
     //   }
     //
     // Each answer is from a moment of its own. HostOptions::authorize gets only the query. Errors: as for `for_key`;
-    // `invalid` if the span is empty; `wrong_version` from a host of Keel 0.4.
+    // `invalid` if the span is empty, or such a scan goes the other way than this read; `wrong_version` from a host of
+    // Keel 0.4.
     [[nodiscard]] std::future<Result<RangeAnswer>> read(std::string_view query, ReadOptions options = {}) const {
       auto [done, future] = make_future<RangeAnswer>();
       begin_read(*core_, *this, std::string(query), options, std::move(done));

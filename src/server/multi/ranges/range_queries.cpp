@@ -61,9 +61,14 @@ Result<std::string> RangeQuery::answer_span(const RangeOptions& options, const c
   }
   keys_ = keys_.intersection(span.keys);
   KEEL_ASSIGN(std::string text, answer(options, query));
+  if (unread_ && was_reverse_ != span.reverse) {
+    return fail(ErrorCode::invalid,
+                "the query's scan has stopped at a limit, and goes the other way than this read, which would skip "
+                "keys: use Client::Keys::reversed and ScanOptions::reverse together");
+  }
   KeyRange covered = keys_;
-  if (unread_ && was_reverse_ && span.reverse) covered.begin = unread_->end;
-  if (unread_ && !was_reverse_ && !span.reverse) covered.end = unread_->begin;
+  if (unread_ && span.reverse) covered.begin = unread_->end;
+  if (unread_ && !span.reverse) covered.end = unread_->begin;
   return client::encode_body(client::SpanAnswer{std::move(covered), std::move(text)});
 }
 

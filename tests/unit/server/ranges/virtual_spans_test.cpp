@@ -81,7 +81,8 @@ TEST_P(SpanReads, FollowSplitsBetweenTwoPages) {
   ASSERT_TRUE(split(4, {.child = 5, .key = "i"}));
   EXPECT_EQ(list_all({}, "down"), "jihgfedcba");
   EXPECT_EQ(ask({"a", "x"}, false, "down").value().keys, (KeyRange{"a", "b"})) << "a scan in the other direction";
-  EXPECT_EQ(ask({"f", "x"}, false, "down").value().rest, (KeyRange{"i", "x"}));
+  EXPECT_EQ(ask({"f", "x"}, false, "down").error().code, ErrorCode::invalid);
+  EXPECT_EQ(ask({"a", "i"}, true, "up").error().code, ErrorCode::invalid);
   ASSERT_TRUE(remove(3));
   EXPECT_EQ(list_all({}, "up"), "abcdnot_found");
 }
