@@ -29,6 +29,7 @@ constexpr OptionSpelling keelctl_flags[] = {
     {"ClientOptions::password_file", "--password-file"},
     {"ClientOptions::user", "--user"},
     {"ClusterRestoreOptions::only_missing", "--missing"},
+    {"ClusterRestoreOptions::skips_damaged", "--skip-damaged"},
     {"FencingOptions::keep_position", "--keep-position"},
     {"TlsOptions::directory", "--tls-dir"},
     {"UserChange::force", "--force"},

@@ -110,9 +110,18 @@ int restore_hosts(const AdminFlags& admin, const std::string& directory, const k
   NamedHostPorts ports(*nodes);
   const auto restored = keel::restore_cluster(ports, directory, options, say_step);
   if (!restored) return print_error(restored.error());
-  say_line(fmt::format("{}: the restore is complete. The backup has {} groups; {} were restored now, {}", directory,
-                       restored->in_backup, restored->restored, size_text(restored->bytes)));
-  return 0;
+  const std::string skipped = restored->damaged == 0 ? "" : fmt::format(", apart from {} skipped", restored->damaged);
+  say_line(fmt::format("{}: the restore is complete{}. The backup has {} groups; {} were restored now, {}", directory,
+                       skipped, restored->in_backup, restored->restored, size_text(restored->bytes)));
+  return restored->damaged == 0 ? 0 : found_problem;
+}
+
+int verify_backup_of_hosts(const std::string& directory) {
+  const auto checked = keel::verify_cluster_backup(directory, say_step);
+  if (!checked) return print_error(checked.error());
+  say_line(fmt::format("{}: backup of {} groups: {}", directory, checked->in_backup,
+                       checked->damaged == 0 ? "no damage" : fmt::format("{} cannot be restored", checked->damaged)));
+  return checked->damaged == 0 ? 0 : found_problem;
 }
 
 CLI::Option* add_patience_flag(CLI::App& command, keel::Duration& patience) {

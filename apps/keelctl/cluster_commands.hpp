@@ -10,9 +10,10 @@
 
 namespace keelctl {
 
-// Both return the exit status.
+// These return the exit status.
 int back_up_hosts(const AdminNodes& nodes, const std::string& directory, const keel::ClusterBackupOptions& options);
 int restore_hosts(const AdminFlags& admin, const std::string& directory, const keel::ClusterRestoreOptions& options);
+int verify_backup_of_hosts(const std::string& directory);
 
 // Adds --timeout, for how long such a command tries one group.
 CLI::Option* add_patience_flag(CLI::App& command, keel::Duration& patience);

@@ -163,6 +163,11 @@ void show_worst(const std::vector<AdminAnswer>& hosts) {
     say_line("  " + line);
 }
 
+bool has_group_without_leader(const AdminAnswer& host) {
+  return std::ranges::any_of(host.objects("groups"),
+                             [](const auto& group) { return word_in(group, "code") == "no_leader"; });
+}
+
 void show_placement(const boost::json::object& placement) {
   const std::string_view state = !is_true_in(placement, "on")      ? "off"
                                  : is_true_in(placement, "paused") ? "paused"
@@ -201,6 +206,8 @@ int show_summary(const AdminNodes& nodes, bool json) {
     show_totals(all);
     show_storage(*hosts);
     show_worst(*hosts);
+    if (std::ranges::any_of(*hosts, has_group_without_leader))
+      say_line("  If most hosts of a group are lost for good, run `keelctl groups recover`.");
     if (const auto* const placement = placement_in(first)) show_placement(*placement);
     if (first.fields.contains("gap_begin")) {
       say("");
@@ -453,6 +460,8 @@ void add_groups_commands(CLI::App& app, Chosen& chosen) {
   groups.add_flag("--all", flags->all, "List every group instead");
   groups.require_subcommand(0, 1);
   groups.footer(
+      "Sizes: data is the host's replicas, with erased keys until they are compacted; disk is what Keel has and could "
+      "still get; used includes its reserve; level 0 and to compact are RocksDB's backlog.\n"
       "Exit status: 0 all is well; 1 a host does not answer, a group cannot serve or lacks a host, or placement has a "
       "problem.");
   groups.callback([flags, &groups, &chosen] {

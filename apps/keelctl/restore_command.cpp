@@ -78,7 +78,8 @@ Result<void> check_restore_form(const CLI::App& command, bool is_for_node) {
     if (is_given(flag) == is_for_node) continue;
     return keel::fail(keel::ErrorCode::invalid, is_for_node ? flag + " is required" : "DIR is required with " + flag);
   }
-  for (const char* const flag : is_for_node ? std::vector{"--missing", "--timeout"} : std::vector{"--tls-mode"}) {
+  for (const char* const flag :
+       is_for_node ? std::vector{"--missing", "--skip-damaged", "--timeout"} : std::vector{"--tls-mode"}) {
     if (!is_given(flag)) continue;
     return keel::fail(keel::ErrorCode::invalid,
                       fmt::format("{} has no effect {} DIR: leave it out", flag, is_for_node ? "with" : "without"));
@@ -127,12 +128,15 @@ void add_restore_command(CLI::App& app, Chosen& chosen) {
   add_node_tls_flags(*command, options->tls);
   command->add_flag("--missing", options->of_hosts.only_missing,
                     "For hosts that have lost only some groups: restore just the keys that no range has");
+  command->add_flag("--skip-damaged", options->of_hosts.skips_damaged,
+                    "For hosts: restore the other groups if files are missing or damaged");
   add_patience_flag(*command, options->of_hosts.patience);
   add_fencing_flags(*command, options->fencing);
   command->footer(
       "Run it for every node, with the same FILE and the same flags but --id. Then start the nodes with that id, name "
       "and cluster. Once the cluster has started, do not restore a node again: let it join with an empty directory.\n"
-      "For hosts, run it once without DIR, and repeat it after an interruption. --tls-dir then has your certificate.");
+      "For hosts, run it once without DIR, and repeat it after an interruption. --tls-dir then has your certificate.\n"
+      "Exit status: 0 all is restored; 1 a file is damaged, or was skipped; 2 any other error.");
   command->callback(
       [options, command, &chosen] { chosen = [options, command] { return restore_either(*command, *options); }; });
 }

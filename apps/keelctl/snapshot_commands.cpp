@@ -6,10 +6,12 @@
 #include "keel/asio/run.hpp"
 #include "keel/storage/file_snapshot_store.hpp"
 #include "keel/storage/snapshot_file.hpp"
+#include "keelctl/cluster_commands.hpp"
 #include "keelctl/commands.hpp"
 #include "keelctl/entry_text.hpp"
 #include "keelctl/output.hpp"
 #include "keelctl/stopped_node.hpp"
+#include "server/offline/groups/backup_directory.hpp"
 
 namespace keelctl {
 namespace {
@@ -64,6 +66,7 @@ int verify_file(const std::string& name) {
 int look_at_snapshots(const std::string& directory, bool verify) {
   if (verify && std::filesystem::is_regular_file(directory)) return verify_file(directory);
   const auto opened = StoppedNode::open(directory);
+  if (!opened && verify && keel::BackupDirectory::has_manifest(directory)) return verify_backup_of_hosts(directory);
   if (!opened) return print_error(opened.error());
   StoppedNode& node = **opened;
   keel::FileSnapshotStore store(node.disk(), node.executor(), node.owner());
@@ -99,7 +102,7 @@ void add_snapshot_commands(CLI::App& app, Chosen& chosen) {
     command
         ->add_option(verify ? "DIR_OR_FILE" : "DIR", *directory,
                      fmt::format("Data directory of a stopped node, or a copy of one{}; it is not changed",
-                                 verify ? ", or a backup file" : ""))
+                                 verify ? ", or a backup's file or directory" : ""))
         ->required()
         ->option_text(" ");
     command->callback([directory, verify, &chosen] { chosen = [=] { return look_at_snapshots(*directory, verify); }; });

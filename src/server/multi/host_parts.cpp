@@ -71,7 +71,8 @@ void HostParts::find_ranges(std::string key, std::size_t most, bool needs_fresh,
         if (!fresh) return done(range_is_unknown(key));
         if (Ranges known = catalogue.ranges().from(key, most); !known.empty()) return done(std::move(known));
         done(fail(ErrorCode::not_found,
-                  fmt::format("no range has the key '{}': import its backup, or create one", excerpt(key))));
+                  fmt::format("no range has the key '{}': finish the restore of its backup, or create a range",
+                              excerpt(key))));
       });
 }
 

@@ -134,7 +134,7 @@ client::Answer GroupService::hint_for(std::uint64_t id, GroupId group) const {
   hint.leader = others[id % others.size()];
   hint.error = ErrorCode::not_leader;
   hint.body = fmt::format(
-      "group {} is on other hosts, such as {}; `ClientOptions::servers` must name those that this client cannot find",
+      "group {} is on other hosts, such as {}; it has no leader, or `ClientOptions::servers` must name those hosts",
       group.value(), hint.leader.value());
   return hint;
 }

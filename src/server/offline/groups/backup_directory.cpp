@@ -65,6 +65,11 @@ Result<BackupDirectory> BackupDirectory::open_for_reading(const std::filesystem:
                                                 (path / manifest_name).string()));
 }
 
+bool BackupDirectory::has_manifest(const std::filesystem::path& path) {
+  std::error_code none;
+  return exists(path / manifest_name, none);
+}
+
 Result<void> BackupDirectory::lock_and_read(int operation) {
   if (lock_->number >= 0 && ::flock(lock_->number, operation | LOCK_NB) < 0 && errno == EWOULDBLOCK)
     return fail(ErrorCode::locked, fmt::format("another backup or restore is using {}", path_.string()));

@@ -22,6 +22,7 @@ class BackupDirectory {
   static Result<BackupDirectory> open_for_writing(const std::filesystem::path& path);
   // Errors: `not_found` if there is no complete backup, `locked`, `corrupt`, `wrong_version`, `io`.
   static Result<BackupDirectory> open_for_reading(const std::filesystem::path& path);
+  [[nodiscard]] static bool has_manifest(const std::filesystem::path& path);
 
   [[nodiscard]] const std::filesystem::path& path() const { return path_; }
   // That of the last complete backup.

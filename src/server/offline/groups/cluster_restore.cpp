@@ -26,13 +26,15 @@ struct CheckedGroup {
   LogPosition birth;  // of its import
 };
 
-Result<CheckedGroup> check_saved_group(const BackupDirectory& directory, const SavedGroup& saved,
-                                       const FencingOptions& fencing) {
+struct CheckedBackup {
+  std::vector<CheckedGroup> intact;
+  std::vector<Error> damaged;
+};
+
+Result<LogBase> check_saved_group(const BackupDirectory& directory, const SavedGroup& saved) {
   const auto state = directory.check(saved.file);
   const auto bad_file = [&](ErrorCode code, std::string_view why) {
-    return fail(code,
-                fmt::format("cannot restore {}: {}. Nothing was changed: put the file back, or use another backup",
-                            name_of_group(saved.id, saved.keys), why));
+    return fail(code, fmt::format("cannot restore {}: {}", name_of_group(saved.id, saved.keys), why));
   };
   if (!state) return bad_file(state.error().code, state.error().message);
   const SnapshotInfo& info = (*state)->info().snapshot;
@@ -41,26 +43,32 @@ Result<CheckedGroup> check_saved_group(const BackupDirectory& directory, const S
     return bad_file(ErrorCode::corrupt, fmt::format("{} is not the file that the manifest lists",
                                                     (directory.path() / saved.file).string()));
   }
-  KEEL_ASSIGN(const LogPosition birth, fenced_position(info.base.position, fencing));
-  return CheckedGroup{saved, info.base, birth};
+  return info.base;
 }
 
-Result<std::vector<CheckedGroup>> check_saved_groups(const BackupDirectory& directory, const FencingOptions& fencing,
-                                                     const ReportStep& report) {
+Result<CheckedBackup> check_saved_groups(const BackupDirectory& directory, const FencingOptions& fencing,
+                                         const ReportStep& report) {
   const std::vector<SavedGroup>& all = directory.manifest()->groups;
-  std::vector<CheckedGroup> checked;
+  CheckedBackup checked;
   multi::KeySet keys;
   std::set<std::uint64_t> ids;
   for (const SavedGroup& saved : all) {
-    KEEL_ASSIGN(checked.emplace_back(), check_saved_group(directory, saved, fencing));
+    const Result<LogBase> base = check_saved_group(directory, saved);
+    if (base) {
+      KEEL_ASSIGN(const LogPosition birth, fenced_position(base->position, fencing));
+      checked.intact.push_back({saved, *base, birth});
+    } else {
+      checked.damaged.push_back(base.error());
+    }
     if (saved.keys ? keys.has_any_of(*saved.keys) : !ids.insert(saved.id).second)
       return fail(ErrorCode::corrupt,
                   fmt::format("the manifest has a duplicate of {}", name_of_group(saved.id, saved.keys)));
     if (saved.keys) keys.add(*saved.keys);
-    report(fmt::format("[{}/{}] checked {}", checked.size(), all.size(), saved.file));
+    report(fmt::format("[{}/{}] {}", checked.intact.size() + checked.damaged.size(), all.size(),
+                       base ? "checked " + saved.file : base.error().message));
   }
   // A range can take another id, so the groups that need theirs come first.
-  std::ranges::sort(checked, {}, [](const CheckedGroup& each) {
+  std::ranges::sort(checked.intact, {}, [](const CheckedGroup& each) {
     return std::pair(each.saved.keys.transform([](const KeyRange& range) { return range.begin; }), each.saved.id);
   });
   return checked;
@@ -120,7 +128,8 @@ class ClusterRestore {
   std::vector<Step> steps_;
   std::deque<Spreading> spreading_;
   std::map<std::uint64_t, std::uint64_t> sent_bytes_;  // by host
-  ClusterRestoreTotals totals_{.in_backup = groups_.size()};
+  ClusterRestoreTotals totals_{.in_backup = directory_.manifest()->groups.size(),
+                               .damaged = directory_.manifest()->groups.size() - groups_.size()};
 };
 
 Result<void> ClusterRestore::run() {
@@ -293,9 +302,23 @@ Result<ClusterRestoreTotals> restore_cluster(HostPorts& ports, const std::filesy
   ReachedHosts hosts(ports, options.patience);
   KEEL_TRY(hosts.connect());
   KEEL_ASSIGN(auto groups, check_saved_groups(folder, options.fencing, report));
-  ClusterRestore restore(hosts, folder, std::move(groups), options, report);
+  if (!groups.damaged.empty() && !options.skips_damaged) {
+    const Error& first = groups.damaged.front();
+    return fail(first.code,
+                fmt::format("{}. Nothing was changed: put the file back, use another backup, or restore the "
+                            "intact groups ({} of {}) with `ClusterRestoreOptions::skips_damaged`",
+                            first.message, groups.intact.size(), folder.manifest()->groups.size()));
+  }
+  ClusterRestore restore(hosts, folder, std::move(groups.intact), options, report);
   KEEL_TRY(hosts.insist([&] { return restore.run(); }));
   return restore.totals();
+}
+
+Result<ClusterRestoreTotals> verify_cluster_backup(const std::filesystem::path& directory, const ReportStep& report) {
+  KEEL_ASSIGN(const auto folder, BackupDirectory::open_for_reading(directory));
+  KEEL_ASSIGN(const auto groups, check_saved_groups(folder, {}, report));
+  return ClusterRestoreTotals{.in_backup = groups.intact.size() + groups.damaged.size(),
+                              .damaged = groups.damaged.size()};
 }
 
 }  // namespace keel

@@ -257,6 +257,23 @@ TEST_F(ClusterCopy, AnUploadThatIsAbandonedEndsByItselfOrIsTakenOverFromADeadHos
   EXPECT_THAT(hosts.ask(2, target_of({1, 0, "a"}), "a"), HasSubstr("has ended"));
 }
 
+TEST_F(ClusterCopy, RestoresTheIntactGroupsOnRequestAndTheOthersOnceTheirFilesAreBack) {
+  ASSERT_TRUE(back_up());
+  const std::vector<std::filesystem::path> all = files();
+  rename(all.at(0), directory_ / "aside");
+  std::fstream(all.at(2)).seekp(3).put('!');
+  VirtualHosts hosts(2);
+  hosts.found(1, with_ranges());
+  VirtualPorts ports(hosts);
+  EXPECT_EQ(verify_cluster_backup(directory_, ports.report).value().damaged, 2u);
+  EXPECT_THAT(restore(ports).error().message, HasSubstr("(1 of 3)"));
+  EXPECT_EQ(restore(ports, {.skips_damaged = true}).value().restored, 1u);
+  EXPECT_EQ(values_by_key(hosts, "x"), "1");
+  rename(directory_ / "aside", all.at(0));
+  EXPECT_EQ(restore(ports, {.skips_damaged = true}).value().damaged, 1u);
+  EXPECT_EQ(values_by_key(hosts, "agx"), "1,1,1");
+}
+
 TEST_F(ClusterCopy, RestoresOnlyTheMissingKeysIntoTheOldCluster) {
   ASSERT_TRUE(back_up());
   ASSERT_TRUE(submit_on(old_, 1, 1, "add a add g"));
