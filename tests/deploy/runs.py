@@ -106,8 +106,9 @@ def founding(folder: Path) -> Iterator[str]:
     chart.stop(2)
     chart.lose(0, 1)
     data = survivor.spec.environment["KEELKV_DATA"]
+    run(*survivor.inside("keelctl", "recover", data, data + "-new", "--yes", "kv"))
     run(*survivor.inside("mv", data, data + "-old"))
-    run(*survivor.inside("keelctl", "recover", data + "-old", data, "--yes", "kv"))
+    run(*survivor.inside("mv", data + "-new", data))
     chart.start(0, 1, 2)
     expect_voters(chart, 3)
     chart.close()
