@@ -8,7 +8,7 @@
 
 namespace keelkv {
 
-// The scripts that have recently run out of steps. When a light script begins to loop, hundreds of its calls can be in
+// The scripts that a limit has stopped lately. When a light script begins to loop, hundreds of its calls can be in
 // the log already, and each would hold up the cluster for seconds. So its further calls get few steps for a while.
 // This is replicated state, from version 4 of the state machine on. Times are the log's, in milliseconds.
 class RunawayScripts {
@@ -16,7 +16,7 @@ class RunawayScripts {
   static constexpr std::uint64_t reduced_steps = 8'000'000;
   static constexpr std::int64_t remembered_for = 60'000;
 
-  // A call has used up `steps`. Does nothing if those are no more than `reduced_steps`.
+  // A long call that could take `steps` was stopped. Does nothing if those are no more than `reduced_steps`.
   void add(std::string_view name, std::uint64_t steps, std::int64_t now);
   void forget_old(std::int64_t now);
   // False for a call that may take more steps than those that were too few, so that raising the limit helps at once.

@@ -49,8 +49,7 @@ std::string limit_error(ScriptLimit limit, const ScriptContext& context) {
 std::string steps_error(std::uint64_t allowed, std::uint64_t own, const ScriptContext& context) {
   if (allowed < own) return entry_steps_error(context);
   if (own == context.terms.max_steps) return limit_error(ScriptLimit::steps, context);
-  return stopped(
-      fmt::format("it takes more than {} steps, its limit for a minute after it has used up max-script-steps", own));
+  return stopped(fmt::format("it takes more than {} steps, its limit for a minute after a long call was stopped", own));
 }
 
 // Runs `work` with the steps of one script, or with those that the entry has left. The log shows `name`, or if that is
@@ -71,9 +70,11 @@ void within_limits(ScriptContext& context, const std::optional<Sha1>& name, std:
   } catch (const ScriptLimitReached& reached) {
     const bool lacks_steps = reached.limit == ScriptLimit::steps;
     context.limit_error = lacks_steps ? steps_error(allowed, own, context) : limit_error(reached.limit, context);
-    if (lacks_steps && allowed == own && context.may_be_long()) runaways.add(script().text(), own, context.store.now());
+    // A loop that writes or allocates reaches another limit first.
+    const bool is_runaway = lacks_steps ? allowed == own : allowed - budget.left() > RunawayScripts::reduced_steps;
+    if (is_runaway && context.may_be_long()) runaways.add(script().text(), own, context.store.now());
     // Libraries retry their housekeeping in silence, and only an operator can give it more steps.
-    if (lacks_steps && context.log != nullptr)
+    if ((lacks_steps || is_runaway) && context.log != nullptr)
       (*context.log)(log_warning, fmt::format("{}: {}", script().text(), context.limit_error));
   }
   context.steps += allowed - budget.left();

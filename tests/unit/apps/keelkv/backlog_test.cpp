@@ -95,6 +95,14 @@ TEST_F(Backlogs, AScriptThatHasRunOutOfStepsGetsFewForAMinute) {
   EXPECT_THAT(call(machine_), HasSubstr("more than 9000001 steps"));
 }
 
+TEST_F(Backlogs, ALongScriptThatAnotherLimitHasStoppedGetsFewStepsToo) {
+  machine_.version = first_version_with_long_scripts;
+  terms_.max_steps = 300'000'000;
+  const std::string script = "for i = 1, 9e6 do end return ('x'):rep(2^29)";
+  EXPECT_THAT(eval(script), HasSubstr("bytes of memory"));
+  EXPECT_THAT(eval(script), HasSubstr("more than 8000000 steps"));
+}
+
 // Members of 0.4 apply the same entries.
 TEST_F(Backlogs, AScriptKeepsItsStepsBeforeVersion4) {
   terms_.max_steps = 9'000'000;
