@@ -1,5 +1,6 @@
 // What clients see while there is no majority, and how Sentinel clients find the leader.
 #include <string>
+#include <vector>
 
 #include "keelkv_servers.hpp"
 
@@ -98,6 +99,63 @@ TEST_F(KeelkvOutage, AWriteWhoseClientHasGivenUpIsNotSubmitted) {
   EXPECT_EQ(again("GET n"), "1");
 }
 
+TEST(KeelkvImpatience, NoWriteIsSubmittedAfterItsClientHasGivenUp) {
+  const std::string long_pipeline = "INCR n\r\nECHO " + std::string(40'000, 'x');
+  for (const bool is_script : {false, true}) {
+    VirtualKeelkv cluster;
+    const std::size_t node = cluster.leader();
+    VirtualKeelkv::Client other = cluster.connect(node);
+    if (is_script) {
+      cluster.slow_down_scripts();
+      other.send(R"(EVAL "for i = 1, 500000 do end" 0)");
+    } else {
+      cluster.isolate(node);
+    }
+    cluster.run_for(3s);
+    std::vector<VirtualKeelkv::Client> clients;
+    for (const std::string before : {"", "GET n\r\n", "WATCH m\r\n", "BLPOP q 0.1\r\n"}) {
+      for (const std::string writes : {"INCR n", "MULTI\r\nINCR n\r\nEXEC", long_pipeline.c_str()})
+        clients.emplace_back(cluster.connect(node)).send(before + writes);
+    }
+    cluster.run_for(1s);
+    clients.clear();
+    cluster.run_for(100ms);
+    cluster.heal();
+    cluster.run_for(10s);
+    EXPECT_EQ(cluster.connect(node)("GET n"), "$-1") << is_script;
+  }
+}
+
+TEST_F(KeelkvOutage, AConnectionThatWatchesKeysGetsErrors) {
+  Client late = connect(leader_);
+  for (Client* const client : {&client_, &late})
+    ASSERT_EQ((*client)("WATCH n"), "+OK");
+  isolate(leader_);
+  client_.send("MULTI\r\nINCR n\r\nEXEC");
+  run_for(3s);
+  late.send("GET n\r\nMULTI\r\nINCR n\r\nEXEC");
+  EXPECT_THAT(late.after(12s), AllOf(HasSubstr("+QUEUED -CLUSTERDOWN"), Not(EndsWith(closed))));
+  heal();
+  EXPECT_THAT(client_.after(5s), AllOf(HasSubstr("+QUEUED -TRYAGAIN"), Not(EndsWith(closed))));
+}
+
+TEST_F(KeelkvOutage, AnElectionCutsOffNoPipelineOfLargeValues) {
+  std::string unsent;
+  const auto push_for = [&](int values, Duration time) {
+    for (int count = 0; count < values; ++count)
+      unsent += "RPUSH q " + std::string(40'000, 'x') + "\r\n";
+    for (; time > 0ms; time -= 1ms, run_for(1ms))
+      unsent.erase(0, client_.offer(unsent));
+  };
+  push_for(100, 500ms);  // widens the window for writes
+  isolate(leader_);
+  push_for(40, 2500ms);
+  EXPECT_GT(server(leader_).write_line().window().bytes(), 1u << 20);
+  heal();
+  push_for(0, 5s);
+  EXPECT_THAT(client_.take(), EndsWith(":139 :140"));
+}
+
 TEST_F(KeelkvOutage, AWriteThatALibraryRepeatsAfterItsOwnTimeoutIsAppliedOnce) {
   cut(follower(1), leader_);
   cut(follower_, leader_);
@@ -143,6 +201,12 @@ TEST_F(KeelkvSentinel, EveryNodeNamesTheLeader) {
   EXPECT_EQ(asker_("SENTINEL GET-MASTER-ADDR-BY-NAME x\r\nSENTINEL MASTER x"),
             "*-1 -ERR No such master with that name");
   EXPECT_THAT(asker_("SENTINEL FAILOVER mymaster"), StartsWith("-ERR unknown subcommand"));
+}
+
+TEST_F(KeelkvSentinel, AnswersDuringALongScript) {
+  slow_down_scripts();
+  EXPECT_EQ(client_(R"(EVAL "for i = 1, 200000 do end" 0)"), "");
+  EXPECT_EQ(asker_("SENTINEL GET-MASTER-ADDR-BY-NAME mymaster"), "*2 " + address(leader_));
 }
 
 TEST_F(KeelkvSentinel, NoNodeIsNamedThatCannotServe) {

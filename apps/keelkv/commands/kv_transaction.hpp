@@ -52,6 +52,7 @@ class KvTransaction {
   void watch(DatabaseNumber database, std::string_view key, Index index) {
     if (watched_.try_emplace({database, std::string(key)}, index).second) watched_bytes_ += key.size() + watch_overhead;
   }
+  [[nodiscard]] bool is_watching() const { return !watched_.empty(); }
   void unwatch() {
     watched_.clear();
     watched_bytes_ = 0;

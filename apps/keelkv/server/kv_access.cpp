@@ -33,15 +33,14 @@ bool KvConnection::confirm_list(const CommandSpec& command) {
     if (!replies_.empty()) return wait(Waiting::for_writes);
     if (command.group == "keel") return refuse(read_failure(*error));  // keelctl gives advice by the error
     if (is_write) ++server_.counters().not_appended;
+    const bool may_go_on = fail_request(*error, is_write);
     if (transaction_.is_open()) transaction_.clear();  // the refused command was EXEC
-    return fail_request(*error, is_write);
+    return may_go_on;
   }
-  wait(awaits_leader() ? Waiting::for_leader : Waiting::for_read);
+  wait(Waiting::for_read);
   server_.replica().confirm_list(server_.deadline(), [self = boost::intrusive_ptr(this),
                                                       until = consumed_ + input_bytes()](const Result<Index>& result) {
     if (self->closed_) return;
-    // A library that has given up waiting sends the write again on a new connection.
-    if (self->waiting_ == Waiting::for_leader && self->input_ended_) self->abandon_wait();
     self->access_.list_answered(until, result);
     self->process();
     self->server_.touched(*self);

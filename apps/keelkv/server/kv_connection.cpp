@@ -67,8 +67,8 @@ void KvConnection::close() {
 void KvConnection::receive() {
   if (receiving_ || closed_ || ending_ || input_ended_ || (waiting_ != Waiting::no && !reads_while_waiting())) return;
   receiving_ = true;
-  make_room();                                     // now, so that a large buffer is freed even if nothing more arrives
-  if (waiting_ == Waiting::for_output) account();  // before another connection asks whether its buffer may grow
+  make_room();                             // now, so that a large buffer is freed even if nothing more arrives
+  if (waiting_ != Waiting::no) account();  // before another connection asks whether its buffer may grow
   stream_->when_readable([this] { on_readable(); });
 }
 

@@ -140,7 +140,6 @@ class KvConnection final : public Subscriber,
     for_room,
     for_window,
     for_read,
-    for_leader,
     for_output,
     for_turn,
     for_entry,
@@ -205,6 +204,7 @@ class KvConnection final : public Subscriber,
   bool hang_up(std::string_view error);
   bool fail_request(const Error& error, bool is_write);
   [[nodiscard]] bool awaits_leader() const;
+  [[nodiscard]] bool is_giving_up(Duration silence) const;
   [[nodiscard]] bool must_hold_multi() const;
   bool refuse_at_gate(std::string_view error);
 
@@ -277,6 +277,8 @@ class KvConnection final : public Subscriber,
   bool closed_ = false;
 
   std::uint64_t sent_with_timeout_ = 0;  // requests before this stream offset may share a pipeline with a TIMEOUT
+  bool has_watched_exec_ = false;        // among the writes in flight
+  bool has_given_up_ = false;            // no further write is submitted
   bool began_at_leader_ = false;
   bool is_at_former_master_ = false;  // close once the requests that have arrived are answered
 

@@ -13,9 +13,18 @@ namespace keelkv {
 
 // The errors stay for those who need them: a client that has chosen a level with KEEL READ, and whoever sets up a
 // cluster that has never held an election. Some libraries repeat a whole pipeline, so they also stay after a TIMEOUT.
+// And ioredis would repeat a transaction without its WATCH.
 bool KvConnection::may_hang_up() const {
   return server_.settings().hides_outages() && session_.reads.level == ReadLevel::linearizable &&
-         server_.replica().term() > Term(1) && consumed_ >= sent_with_timeout_;
+         server_.replica().term() > Term(1) && consumed_ >= sent_with_timeout_ && !transaction_.is_watching() &&
+         !has_watched_exec_;
+}
+
+// Whether a client that ends its input after this silence, while a request waits, has reached a timeout of its own. Its
+// library then sends the writes again on a new connection. Other clients just do not mean to read their replies.
+bool KvConnection::is_giving_up(Duration silence) const {
+  if (!server_.settings().hides_outages() || waiting_ == Waiting::for_output) return false;
+  return silence >= AbandonedWrites::shortest_patience || awaits_leader();
 }
 
 // Drops the current request and all later ones. The replies that are still due are sent first.

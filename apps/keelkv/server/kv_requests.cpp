@@ -314,6 +314,7 @@ bool KvConnection::expiry_may_free_memory() const {
 
 // False if the write has to wait until fewer writes are in flight on this node, from all clients.
 bool KvConnection::may_submit(std::size_t bytes, std::uint64_t steps) {
+  if (has_given_up_) return abandon_wait();
   if (!writes_.keeps_order_in(server_.replica().term())) return wait(Waiting::for_writes);
   return has_room_for_reply() && (server_.write_line().admits(*this, bytes, steps) || wait(Waiting::for_window));
 }
@@ -371,6 +372,7 @@ void KvConnection::write_answered(ReplyQueue::Place place, std::string&& reply, 
     if (waiting_ == Waiting::for_window) wait(Waiting::no);  // that write will not be submitted
   }
   replies_.finish(place, std::move(reply), output_);
+  if (replies_.empty()) has_watched_exec_ = false;
   if (held_messages_.is_holding()) release_messages(entry);
   server_.touched(*this);
 }

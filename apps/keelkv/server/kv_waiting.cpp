@@ -123,21 +123,20 @@ void KvConnection::put_back_unsent_pop() {
                      session_.id, session_.peer);
 }
 
-// Reading is the only way to notice that the client has left. While the waiter is not asleep its next step is near, so
-// a long pipeline is left in the socket.
+// Reading is the only way to notice that the client has left. A long pipeline is left in the socket unless the wait is
+// likely to be long.
 bool KvConnection::reads_while_waiting() const {
   if (waiting_ == Waiting::for_output) return may_read_ahead();
-  if (waiting_ == Waiting::for_leader || waiting_ == Waiting::for_writes) return !input_.is_full();
-  if (waiting_ == Waiting::for_entry && waiter_ == nullptr) return !input_.is_full();
-  return waiter_ != nullptr && (waiter_->is_asleep() || input_bytes() < parser_.consumed() + InputBuffer::usual_size);
+  if (waiter_ == nullptr && (waiting_ == Waiting::for_turn || waiting_ == Waiting::for_settle)) return false;
+  const bool has_space = waiter_ == nullptr
+                             ? !input_.is_full()
+                             : waiter_->is_asleep() || input_bytes() < parser_.consumed() + InputBuffer::usual_size;
+  return has_space || ((server_.machine().is_inside_script() || awaits_leader()) && may_read_ahead());
 }
 
 // `silence` is the time since the client's previous bytes.
 void KvConnection::received_while_waiting(Duration silence) {
-  // A library that has given up waiting sends the write again on a new connection.
-  const bool has_given_up =
-      input_ended_ && silence >= AbandonedWrites::shortest_patience && server_.settings().hides_outages();
-  if (has_given_up && waiting_ == Waiting::for_entry && waiter_ == nullptr) abandon_wait();
+  has_given_up_ = input_ended_ && is_giving_up(silence);
   if (waiter_ == nullptr) return;
   if (input_ended_) waiter_->interrupt();
   if (waiter_->is_asleep() && input_bytes() - parser_.consumed() > server_.settings().max_request)

@@ -16,7 +16,7 @@ std::size_t OpenWrites::position_of(Place place) const {
   return std::ranges::lower_bound(writes_, place - first, {}, distance) - writes_.begin();
 }
 
-void OpenWrites::add(Place place, std::string_view entry, Admission admission, Term term) {
+void OpenWrites::add(Place place, std::string_view entry, Admission admission, Term term, std::size_t most_copied) {
   const std::size_t unused = writes_.empty() ? copies_.size() : writes_.front().offset - dropped_;
   if (copies_.size() - unused + entry.size() > most_copied) entry = {};
   if (2 * unused > copies_.size()) {

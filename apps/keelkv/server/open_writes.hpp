@@ -41,8 +41,8 @@ class OpenWrites {
 
   // Whether a new write may be submitted in this term. In a later term than the others, it would overtake them.
   [[nodiscard]] bool may_add_in(Term term) const { return writes_.empty() || (set_aside_ == 0 && term == term_); }
-  // Places ascend.
-  void add(Place place, std::string_view entry, Admission admission, Term term);
+  // Places ascend. The write gets no copy if all copies would have more than `most_copied` bytes.
+  void add(Place place, std::string_view entry, Admission admission, Term term, std::size_t most_copied);
   Admission remove(Place place, bool may_have_effect);
 
   [[nodiscard]] bool may_repeat(Place place, ErrorCode code, Instant now, std::uint64_t list_version) const;
@@ -64,7 +64,6 @@ class OpenWrites {
   [[nodiscard]] std::size_t memory() const { return copies_.capacity() + writes_.size() * sizeof(Write); }
 
  private:
-  static constexpr std::size_t most_copied = 1u << 20;
   static constexpr std::size_t usual_copies = 16u << 10;  // a larger buffer is freed when it is empty
 
   struct Write {

@@ -44,20 +44,22 @@ SentinelView sentinel_view(KvServer& server, bool is_confirmed) {
   return view;
 }
 
-// A follower believes in a dead leader for an election timeout, so only a read shows that the leader serves.
+// A follower believes in a dead leader for an election timeout, so only a read shows that the leader serves. But a
+// read would wait for a long script, and clients give a Sentinel little time.
 template <class Write>
 void answer_with_view(KvConnection& connection, Write write) {
   KvServer& server = connection.server();
   const Instant deadline = std::min(server.deadline(), server.executor().now() + longest_wait_for_master);
   connection.hold_requests();
-  server.replica().read({.deadline = deadline}, [self = boost::intrusive_ptr(&connection),
-                                                 write = std::move(write)](const Result<Index>& confirmed) {
+  auto answer = [self = boost::intrusive_ptr(&connection), write = std::move(write)](const Result<Index>& confirmed) {
     if (self->is_closed()) return;
     std::string text;
     RespWriter reply(text, self->version());
     write(sentinel_view(self->server(), confirmed.has_value()), reply);
     self->release_requests(std::move(text));
-  });
+  };
+  if (server.machine().is_inside_script()) return server.executor().post(std::bind_front(std::move(answer), Index()));
+  server.replica().read({.deadline = deadline}, std::move(answer));
 }
 
 bool is_master_name(KvConnection& connection, std::string_view name) {

@@ -122,6 +122,7 @@ bool KvConnection::run_transaction() {
     return deny(*denial, true);
   }
   if (transaction_.has_script()) access_.add_script_terms(server_.scratch());
+  has_watched_exec_ = has_watched_exec_ || transaction_.is_watching();
   transaction_.clear();
   exec_selects_ = selects;
   return submit_scratch(bytes, steps) && (!goes_alone || wait(Waiting::for_writes));

@@ -121,8 +121,11 @@ void WritePipeline::submit_entry() {
   const std::size_t writes = std::exchange(entry_.writes, 0);
   if (writes > 1) mark_as_pipeline(server_.scratch());
   const Instant deadline = entry_.began + server_.settings().command_timeout;
+  // By default that is more than the WriteWindow lets through. The buffer of the copies can take four times as much.
+  const std::size_t most_copied = std::max<std::size_t>(server_.settings().max_client_memory / 16, 1u << 20);
   open_writes_.add(entry_.place, server_.scratch(),
-                   {entry_.bytes, deadline, connection_.access().list_version(), writes}, server_.replica().term());
+                   {entry_.bytes, deadline, connection_.access().list_version(), writes}, server_.replica().term(),
+                   most_copied);
   const bool is_copy = server_.abandoned_writes().take_copy(target_->client().host, server_.scratch(),
                                                             connection_.session().since, entry_.began);
   is_copy ? refuse_copy(entry_.place) : submit_write(entry_.place, server_.scratch(), deadline);
