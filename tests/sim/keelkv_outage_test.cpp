@@ -126,6 +126,19 @@ TEST(KeelkvImpatience, NoWriteIsSubmittedAfterItsClientHasGivenUp) {
   }
 }
 
+TEST_F(KeelkvOutage, ALoaderThatEndsItsInputAtOnceHasNotGivenUp) {
+  Client late = connect(leader_);
+  lose_leader();
+  client_.send("INCR n\r\nINCR n");
+  client_.end_input();
+  EXPECT_EQ(late("INCR n\r\nINCR n"), "");
+  late.end_input();
+  run_for(10ms);
+  heal();
+  EXPECT_THAT(client_.after(4s), StartsWith(":1 :2"));
+  EXPECT_THAT(late.take(), AllOf(StartsWith("-ERR"), EndsWith("dropped (closed)")));
+}
+
 TEST_F(KeelkvOutage, AConnectionThatWatchesKeysGetsErrors) {
   Client late = connect(leader_);
   for (Client* const client : {&client_, &late})
@@ -140,20 +153,15 @@ TEST_F(KeelkvOutage, AConnectionThatWatchesKeysGetsErrors) {
 }
 
 TEST_F(KeelkvOutage, AnElectionCutsOffNoPipelineOfLargeValues) {
-  std::string unsent;
-  const auto push_for = [&](int values, Duration time) {
-    for (int count = 0; count < values; ++count)
-      unsent += "RPUSH q " + std::string(40'000, 'x') + "\r\n";
-    for (; time > 0ms; time -= 1ms, run_for(1ms))
-      unsent.erase(0, client_.offer(unsent));
-  };
-  push_for(100, 500ms);  // widens the window for writes
+  const std::string push = "*3\r\n$5\r\nRPUSH\r\n$1\r\nq\r\n$1100000\r\n" + std::string(1'100'000, 'x') + "\r\n";
   isolate(leader_);
-  push_for(40, 2500ms);
+  for (std::string_view unsent = push; !unsent.empty(); run_for(1ms))
+    unsent.remove_prefix(client_.offer(unsent));
+  EXPECT_EQ(client_("RPUSH q b"), "");
   EXPECT_GT(server(leader_).write_line().window().bytes(), 1u << 20);
+  run_for(2500ms);
   heal();
-  push_for(0, 5s);
-  EXPECT_THAT(client_.take(), EndsWith(":139 :140"));
+  EXPECT_EQ(client_.after(5s), ":1 :2");
 }
 
 TEST_F(KeelkvOutage, AWriteThatALibraryRepeatsAfterItsOwnTimeoutIsAppliedOnce) {

@@ -73,6 +73,7 @@ class VirtualKeelkv : public sim::SimCluster {
       send(commands);
       return after(200ms);
     }
+    void end_input() { stream_->end_writing(); }
     void close() { stream_.reset(); }
 
    private:

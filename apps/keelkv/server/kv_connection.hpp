@@ -205,6 +205,7 @@ class KvConnection final : public Subscriber,
   bool fail_request(const Error& error, bool is_write);
   [[nodiscard]] bool awaits_leader() const;
   [[nodiscard]] bool is_giving_up(Duration silence) const;
+  bool drop_further_writes();
   [[nodiscard]] bool must_hold_multi() const;
   bool refuse_at_gate(std::string_view error);
 

@@ -21,10 +21,17 @@ bool KvConnection::may_hang_up() const {
 }
 
 // Whether a client that ends its input after this silence, while a request waits, has reached a timeout of its own. Its
-// library then sends the writes again on a new connection. Other clients just do not mean to read their replies.
+// library then sends the writes again on a new connection. A bulk loader ends its input right after its last request.
 bool KvConnection::is_giving_up(Duration silence) const {
   if (!server_.settings().hides_outages() || waiting_ == Waiting::for_output) return false;
-  return silence >= AbandonedWrites::shortest_patience || awaits_leader();
+  constexpr Duration shortest_in_outage = std::chrono::milliseconds(100);
+  return silence >= (awaits_leader() ? shortest_in_outage : AbandonedWrites::shortest_patience);
+}
+
+// A client that has only ended its input still reads this error.
+bool KvConnection::drop_further_writes() {
+  return refuse("ERR the client has ended its input while it waited; this write and all later requests were dropped") &&
+         abandon_wait();
 }
 
 // Drops the current request and all later ones. The replies that are still due are sent first.

@@ -314,7 +314,7 @@ bool KvConnection::expiry_may_free_memory() const {
 
 // False if the write has to wait until fewer writes are in flight on this node, from all clients.
 bool KvConnection::may_submit(std::size_t bytes, std::uint64_t steps) {
-  if (has_given_up_) return abandon_wait();
+  if (has_given_up_) return drop_further_writes();
   if (!writes_.keeps_order_in(server_.replica().term())) return wait(Waiting::for_writes);
   return has_room_for_reply() && (server_.write_line().admits(*this, bytes, steps) || wait(Waiting::for_window));
 }

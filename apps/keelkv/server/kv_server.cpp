@@ -18,7 +18,7 @@ namespace {
 WriteWindow make_window(const KvSettings& settings) {
   constexpr std::uint64_t most = 24u << 20;
   const std::uint64_t nodes = std::max<std::size_t>(1, settings.cluster.size());
-  return {std::min(most, settings.max_uncommitted_bytes / nodes),
+  return {std::min({most, settings.max_uncommitted_bytes / nodes, most_copied_bytes(settings)}),
           std::max<std::uint64_t>(settings.max_waiting_commands, 2) - 1};
 }
 

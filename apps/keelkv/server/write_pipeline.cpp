@@ -42,6 +42,10 @@ std::uint64_t freed_by_next_entry(const KvStore& store) {
 
 }  // namespace
 
+std::uint64_t most_copied_bytes(const KvSettings& settings) {
+  return std::max<std::uint64_t>(settings.max_client_memory / 32, WriteWindow::least_bytes);
+}
+
 WritePipeline::WritePipeline(KvServer& server, KvConnection& connection, const net::Address& client)
     : server_(server),
       connection_(connection),
@@ -121,11 +125,9 @@ void WritePipeline::submit_entry() {
   const std::size_t writes = std::exchange(entry_.writes, 0);
   if (writes > 1) mark_as_pipeline(server_.scratch());
   const Instant deadline = entry_.began + server_.settings().command_timeout;
-  // By default that is more than the WriteWindow lets through. The buffer of the copies can take four times as much.
-  const std::size_t most_copied = std::max<std::size_t>(server_.settings().max_client_memory / 16, 1u << 20);
   open_writes_.add(entry_.place, server_.scratch(),
                    {entry_.bytes, deadline, connection_.access().list_version(), writes}, server_.replica().term(),
-                   most_copied);
+                   most_copied_bytes(server_.settings()));
   const bool is_copy = server_.abandoned_writes().take_copy(target_->client().host, server_.scratch(),
                                                             connection_.session().since, entry_.began);
   is_copy ? refuse_copy(entry_.place) : submit_write(entry_.place, server_.scratch(), deadline);

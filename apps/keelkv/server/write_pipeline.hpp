@@ -17,6 +17,10 @@ namespace keelkv {
 
 class KvConnection;
 class KvServer;
+struct KvSettings;
+
+// The bytes of writes in flight that can have copies in OpenWrites, whose buffers may take four times as much.
+[[nodiscard]] std::uint64_t most_copied_bytes(const KvSettings& settings);
 
 // Takes the writes of one connection from their admission to their outcome, and repeats those that a change of the
 // leader has voided. Each write keeps the connection alive until it has an outcome.
