@@ -321,14 +321,23 @@ bool ReplicaReconciler::awaits_parent(const Listing& listing) {
 void ReplicaReconciler::create(const Listing& listing, Index since) {
   if (listing.is_unborn && listing.origin.parent != GroupId()) return;
   const Label label{.since = since, .origin = listing.origin};
-  if ((!listing.is_unborn && listing.birth == Birth()) || !label.is_founder()) {
-    log_.begin_group(label.origin.group, label_bytes(label));
-    return add(label);
-  }
+  if ((!listing.is_unborn && listing.birth == Birth()) || !label.is_founder()) return create_empty(label);
   if (listing.is_unborn) return;
   const Label unborn{Label::State::unborn, since, listing.origin, listing.birth};
   log_.begin_group(label.origin.group, label_bytes(unborn));
   finish_birth(unborn, {});
+}
+
+// A machine may create files at once. Nobody would delete those if a crash took the label, and the group moved on.
+void ReplicaReconciler::create_empty(const Label& label) {
+  const GroupId id = label.origin.group;
+  log_.begin_group(id, label_bytes(label));
+  if (!deleter_.needs_origin(label)) return add(label);
+  log_.when_durable([this, id, label](const Result<void>& written) {
+    if (!written || is_stopped_ || label_of(id) != label) return;
+    add(label);
+    needs_.moved_on();
+  });
 }
 
 // The first state of a merge is empty, so each founder makes it alone, however late. It does so on a full disk too,

@@ -134,6 +134,7 @@ class ReplicaReconciler {
   void confirm(Index index);
   [[nodiscard]] bool is_given_up(const Label& label) const;
   void create(const Listing& listing, Index since);
+  void create_empty(const Label& label);
   void create_merged(const Listing& listing);
   void remove(GroupId id, Index since);
   void finish_birth(Label label, Completion<void> done, const std::string& schema = {});

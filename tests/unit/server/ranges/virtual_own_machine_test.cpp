@@ -129,6 +129,15 @@ TEST_P(OwnMachineOnDisk, KeepsItsLogUntilItHasFlushed) {
   EXPECT_EQ(add(1, 1, ""), "13");
 }
 
+TEST_P(OwnMachineOnDisk, LeavesNoFilesIfItsHostLosesPowerAsItArrives) {
+  on(1).create({5, {1, 2, 4}, "mine"}, 20s, [](const Result<void>&) {});
+  ASSERT_TRUE(run_until([&] { return files_.contains({4, 5}); }));
+  cut_power(4);
+  ASSERT_TRUE(move(5, {4, 3}));
+  start(4);
+  EXPECT_TRUE(poll_until([&] { return !files_.contains({4, 5}); }));
+}
+
 TEST_P(OwnMachineOnDisk, IsToldToDeleteUntilItHasAndOnlyThenReturns) {
   ASSERT_EQ(add(3, 1, ""), "1");
   fails_to_delete_ = true;
