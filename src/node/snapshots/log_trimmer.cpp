@@ -24,9 +24,12 @@ void LogTrimmer::use(StateOnDisk& disk) {
 
 void LogTrimmer::trim() {
   if (applier.applied() <= raft.log().base().index) return;
-  is_round_due_ = true;
+  add_round();
   node.wake();
 }
+
+// It takes two rounds to trim a burst, so two that fall due during one slow flush must not count as one.
+void LogTrimmer::add_round() { rounds_due_ = std::min(rounds_due_ + 1, 2); }
 
 void LogTrimmer::run() {
   if (disk_ == nullptr) return;
@@ -78,14 +81,16 @@ LogBase LogTrimmer::current_base() const {
 void LogTrimmer::flush() {
   is_flushing_ = true;
   flush_late_at_ = node.now() + timeouts_for_a_flush * raft.options().election_timeout;
-  auto done = node.completion([this, base = current_base(), is_round = std::exchange(is_round_due_, false),
-                               restores = restores_](const Result<Index>& durable) {
-    is_flushing_ = false;
-    flush_late_at_ = {};
-    node.feed([&] {
-      if (restores == restores_ && restorer.has_state() && !state.is_broken()) flushed(base, is_round, durable);
-    });
-  });
+  const bool is_round = rounds_due_ > 0;
+  if (is_round) --rounds_due_;
+  auto done =
+      node.completion([this, base = current_base(), is_round, restores = restores_](const Result<Index>& durable) {
+        is_flushing_ = false;
+        flush_late_at_ = {};
+        node.feed([&] {
+          if (restores == restores_ && restorer.has_state() && !state.is_broken()) flushed(base, is_round, durable);
+        });
+      });
   holds.when_durable(holds.applied_entry(),
                      [this, done = std::move(done)]() mutable { disk_->flush(std::move(done)); });
 }
@@ -103,16 +108,13 @@ void LogTrimmer::flushed(const LogBase& base, bool is_round, const Result<Index>
   if (!durable)
     node.record(SnapshotFailed{{durable.error().code, "cannot flush the state: " + durable.error().message}});
   if (durable_ < base.position.index) {
-    is_round_due_ = is_round_due_ || is_round;
+    if (is_round) add_round();
     next_flush_ = node.now() + timeouts_after_failure * raft.options().election_timeout;
     return;
   }
   if (!is_round) return;
   // The log must continue a snapshot that is still being saved, so the round is repeated after it.
-  if (snapshot_set.is_saving()) {
-    is_round_due_ = true;
-    return;
-  }
+  if (snapshot_set.is_saving()) return add_round();
   recoverable_ = std::exchange(earlier_, base);
   compact();
 }

@@ -62,7 +62,8 @@ class LogTrimmer : private LogTrimmerNeeds {
  private:
   [[nodiscard]] bool has_base() const;
   [[nodiscard]] LogBase current_base() const;
-  [[nodiscard]] bool wants_flush() const { return is_round_due_ || snapshot_set.newest() > durable_; }
+  [[nodiscard]] bool wants_flush() const { return rounds_due_ > 0 || snapshot_set.newest() > durable_; }
+  void add_round();
   void flush();
   void warn_of_late_flush();
   void flushed(const LogBase& base, bool is_round, const Result<Index>& durable);
@@ -86,7 +87,7 @@ class LogTrimmer : private LogTrimmerNeeds {
   Instant flush_late_at_{};  // set while a flush runs that has caused no warning yet
   Instant next_snapshot_{};  // the earliest snapshot after one that no peer has read
   int unread_snapshots_ = 0;
-  bool is_round_due_ = false;
+  int rounds_due_ = 0;
   bool is_flushing_ = false;
 };
 
