@@ -285,7 +285,7 @@ void add_groups_bench(CLI::App& app) {
   add_size("--data-mib", options->sizes.data_mib, "MiB in all ranges together; each of the three hosts stores them");
   groups->add_flag("--one-copy", options->sizes.has_one_copy, "Only one host stores --data-mib");
   add_size("--split-mib", options->sizes.split_mib, "MiB in the range that splits");
-  add_size("--move-mib", options->sizes.move_mib, "MiB that move, are erased or are balanced");
+  add_size("--move-mib", options->sizes.move_mib, "MiB that move, are erased, are balanced or are read cold");
   groups->add_option("--jobs", options->sizes.jobs, "Jobs that pass through the queue")
       ->check(CLI::Range(200, 1'000'000'000))
       ->capture_default_str();

@@ -15,6 +15,7 @@
 #include "keel-bench/interrupt.hpp"
 #include "keel-bench/range_hosts.hpp"
 #include "keel-bench/ranges.hpp"
+#include "keel-bench/slow_disk.hpp"
 
 namespace bench::groups {
 namespace {
@@ -113,16 +114,19 @@ void measure_range_balance(const RunOptions& options, const RangeSizes& sizes) {
              std::ranges::max(full_ranges) * 3 / per_host);
 }
 
-// The queries wait as they would for busy network storage, because a local disk's speed says little about that.
-void measure_range_cold_reads(const RunOptions& options, const RangeSizes& /*sizes*/) {
+// The queries read the older half of a range, which the newer half has pushed out of memory.
+void measure_range_cold_reads(const RunOptions& options, const RangeSizes& sizes) {
   RangeHosts hosts(options);
   const Groups written = hosts.create(1, true);
   const keel::Group cold = hosts.create(1, true).front();
-  const auto query = [](const keel::RangeReader& reader) {
-    std::this_thread::sleep_for(std::chrono::milliseconds(10));
-    return reader.get(reader.range().begin).has_value();
-  };
+  const std::uint64_t keys = sizes.move_mib * keys_per_mib;
+  hosts.fill(1, 0, 2 * keys);
+  CommandMaker chooser;  // the writer's thread uses the other one
   const auto read = [&](keel::Completion<keel::Applied> done) {
+    const auto query = [key = key_of(cold.info().id, chooser.number_below(keys))](const keel::RangeReader& reader) {
+      const SlowReads slow;
+      return reader.get(key).has_value();
+    };
     cold.read<keel::RangeReader>(query, {.timeout = patient.timeout},
                                  [done = std::move(done)](const keel::Result<bool>& found) mutable {
                                    done(found ? keel::Result<keel::Applied>() : std::unexpected(found.error()));
@@ -131,17 +135,20 @@ void measure_range_cold_reads(const RunOptions& options, const RangeSizes& /*siz
   const Submit writes = hosts.writes_to(written);
   Histogram usual;
   Histogram beside;
+  double seconds = 0;
   for (int round = 0; round < options.rounds; ++round) {
     time_writes(writes, usual, [&] { sleep_for_a_round(options); });
-    time_writes(writes, beside, [&] {
+    seconds += time_writes(writes, beside, [&] {
       const auto end = AgingClock::now() + std::chrono::duration<double>(options.seconds);
       keep_in_flight(read, 16, [&](std::size_t) { return AgingClock::now() < end; });
     });
   }
   fmt::print(
-      "writes' p99 beside reads of another range that take 10 ms / usual: {:.1f} ({:.1f} and {:.1f} ms); aim: at most "
-      "2\n",
-      beside.quantile(0.99) / usual.quantile(0.99), beside.quantile(0.99) / 1e6, usual.quantile(0.99) / 1e6);
+      "writes' p99 beside reads of another range that take {} ms / usual: {:.1f} ({:.1f} and {:.1f} ms, {:.0f} reads "
+      "of "
+      "the disk per second); aim: at most 2\n",
+      SlowReads::delay.count(), beside.quantile(0.99) / usual.quantile(0.99), beside.quantile(0.99) / 1e6,
+      usual.quantile(0.99) / 1e6, static_cast<double>(SlowReads::count()) / seconds);
 }
 
 }  // namespace bench::groups

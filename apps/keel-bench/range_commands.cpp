@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "keel-bench/slow_disk.hpp"
 #include "keel/rocksdb/rocksdb_ranges.hpp"
 
 namespace bench::groups {
@@ -95,7 +96,7 @@ keel::RangeOptions range_options() {
     if (command.text().front() == takes_first_pair) batch.erase(batch.scan(batch.range().begin, "", 1).at(0).first);
     return reply;
   };
-  return {.database = keel::rocksdb_ranges(), .execute = execute, .split_bytes = 0};
+  return {.database = keel::rocksdb_ranges(allow_slow_reads), .execute = execute, .split_bytes = 0};
 }
 
 keel::Reply KeysInMemory::execute(const keel::Command& command) { return run(command.text()); }
