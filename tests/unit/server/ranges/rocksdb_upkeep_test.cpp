@@ -351,7 +351,9 @@ TEST_F(RocksdbUpkeep, ScansAgreeWithAModelAmongManyTombstones) {
     puts ? (void)keys.insert(changed) : (void)keys.erase(changed);
     if (step % 40 == 0) {
       const std::string end = key(1, any());
-      ASSERT_TRUE(end <= changed || table_->write({{Kind::erase_span, changed, end}}));
+      if (changed < end) {
+        ASSERT_TRUE(table_->write({{Kind::erase_span, changed, end}}));
+      }
       std::erase_if(keys, [&](const std::string& each) { return each >= changed && each < end; });
     }
     if (step % 50 == 0) std::tie(view, viewed) = std::pair(table_->view(), keys);
