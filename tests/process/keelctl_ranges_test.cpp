@@ -143,11 +143,11 @@ TEST_F(KeelctlRanges, BacksUpAndRestoresAllGroups) {
       StartsWith("0"));
   EXPECT_EQ(hosts_[0].group(9)->submit("list b", patient_).get().value().reply, "b,");
 
-  EXPECT_THAT(tool({"snapshot", "verify", backup_}), AllOf(StartsWith("0"), HasSubstr("2 groups: no damage")));
+  EXPECT_THAT(offline({"snapshot", "verify", backup_}), AllOf(StartsWith("0"), HasSubstr("2 groups: no damage")));
   for (const auto& file : std::filesystem::directory_iterator(backup_)) {
     if (file.path().extension() == ".group") resize_file(file.path(), 10);
   }
-  EXPECT_THAT(tool({"snapshot", "verify", backup_}), AllOf(StartsWith("1"), HasSubstr("2 cannot be restored")));
+  EXPECT_THAT(offline({"snapshot", "verify", backup_}), AllOf(StartsWith("1"), HasSubstr("2 cannot be restored")));
   EXPECT_THAT(tool({"restore", backup_, "--skip-damaged"}), AllOf(StartsWith("1"), HasSubstr("2 skipped")));
 }
 
