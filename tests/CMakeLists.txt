@@ -426,6 +426,9 @@ if(NOT KEEL_SANITIZE)
                                -p "*_test.py")
   set_tests_properties(c_abi python PROPERTIES TIMEOUT 900 COST 60
                        ENVIRONMENT "KEEL_LIBRARY=$<TARGET_FILE:keel_c>;PYTHONPATH=${PROJECT_SOURCE_DIR}/python")
+  if(KEEL_PYTHON_PRELOAD)  # gevent loads the system's libstdc++, which is too old for the code of a newer compiler
+    set_property(TEST python APPEND PROPERTY ENVIRONMENT "LD_PRELOAD=${KEEL_PYTHON_PRELOAD}")
+  endif()
   if(TARGET keelctl AND NOT BUILD_SHARED_LIBS)
     add_test(NAME python_wheel COMMAND /usr/bin/python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/package/wheel_test.py")
     set_tests_properties(python_wheel PROPERTIES TIMEOUT 300 COST 8 ENVIRONMENT "KEEL_BUILD_DIR=${PROJECT_BINARY_DIR}")
