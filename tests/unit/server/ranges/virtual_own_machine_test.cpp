@@ -58,13 +58,22 @@ class Tally : public DurableMachine {
   TallyFile state_;
 };
 
+struct TallyDisk {
+  bool fails = false;
+  bool is_slow = false;
+  std::vector<Task> flushes = {};  // each ends a slow flush
+};
+
 class FlushedTally final : public Tally, public Flushable {
  public:
-  FlushedTally(TallyFile& file, const bool& fails) : Tally(file), fails_(fails) {}
-  void flush(Completion<Index> done) override { done(fails_ ? fail(ErrorCode::io, "no sync") : Result<Index>(sync())); }
+  FlushedTally(TallyFile& file, TallyDisk& disk) : Tally(file), disk_(disk) {}
+  void flush(Completion<Index> done) override {
+    if (!disk_.is_slow) return done(disk_.fails ? fail(ErrorCode::io, "no sync") : Result<Index>(sync()));
+    disk_.flushes.emplace_back([done = std::move(done), durable = sync()]() mutable { done(durable); });
+  }
 
  private:
-  const bool& fails_;
+  TallyDisk& disk_;
 };
 
 // The parameter is HostOptions::threads. Group 1 is Flushable, and the others are not.
@@ -77,7 +86,7 @@ class OwnMachineOnDisk : public RangesTest {
       options.sessions = SessionLimits();
       options.make_machine = [this, id = options.id](const GroupInfo& group) -> std::unique_ptr<StateMachine> {
         TallyFile& file = files_[{id, group.id}];
-        if (group.id == 1) return std::make_unique<FlushedTally>(file, fails_to_flush_);
+        if (group.id == 1) return std::make_unique<FlushedTally>(file, disk_of_tally_);
         return std::make_unique<Tally>(file);
       };
       options.delete_state = [this, id = options.id](const GroupInfo& group) {
@@ -96,7 +105,7 @@ class OwnMachineOnDisk : public RangesTest {
   }
 
   std::map<std::pair<std::uint64_t, std::uint64_t>, TallyFile> files_;  // by host and group
-  bool fails_to_flush_ = false;
+  TallyDisk disk_of_tally_;
   bool fails_to_delete_ = false;
 };
 INSTANTIATE_TEST_SUITE_P(Threads, OwnMachineOnDisk, one_thread_and_three);
@@ -121,12 +130,23 @@ TEST_P(OwnMachineOnDisk, KeepsSessionsAndTimersThroughMovesAndPowerCuts) {
 }
 
 TEST_P(OwnMachineOnDisk, KeepsItsLogUntilItHasFlushed) {
-  fails_to_flush_ = true;
+  disk_of_tally_.fails = true;
   write_much(1);
   EXPECT_EQ(replica(1, 1)->raft()->log().base().index, Index());
   EXPECT_THAT(log, testing::HasSubstr("no sync"));
   restart_all();
   EXPECT_EQ(add(1, 1, ""), "13");
+}
+
+TEST_P(OwnMachineOnDisk, TrimsWhatWasWrittenDuringASlowFlush) {
+  disk_of_tally_.is_slow = true;
+  write_much(1);
+  const Index written = replica(1, 1)->raft()->commit();
+  ASSERT_FALSE(disk_of_tally_.flushes.empty());
+  for (Task& end : std::exchange(disk_of_tally_, {}).flushes)
+    end();
+  run_for(10s);
+  EXPECT_GE(replica(1, 1)->raft()->log().base().index, written);
 }
 
 TEST_P(OwnMachineOnDisk, LeavesNoFilesIfItsHostLosesPowerAsItArrives) {
