@@ -74,6 +74,14 @@ struct SchemaWalk {
   std::size_t values = 0;
 };
 
+// A named concept, because GCC 16 finds the same condition false inside the archive's own function.
+template <class T, class Archive>
+concept HasNoexceptSerialize = requires(T& value, Archive& archive) {
+  { value.serialize(archive) } noexcept;
+} || requires(T& value, Archive& archive) {
+  { serialize(archive, value) } noexcept;
+};
+
 // What cereal wants an archive of that direction to derive from.
 template <class Archive, bool Loads>
 using ArchiveBase = std::conditional_t<Loads, cereal::InputArchive<Archive, cereal::AllowEmptyClassElision>,
@@ -175,10 +183,7 @@ class ArchiveDescriber : public ArchiveBase<ArchiveDescriber<Loads>, Loads> {
   template <class T>
   void add_fields_of(const T& value) {
     T& fields = const_cast<T&>(value);  // as cereal does, because `serialize` is never const
-    if constexpr (
-        requires { requires noexcept(fields.serialize(*this)); } ||
-        requires { requires noexcept(serialize(*this, fields)); })
-      walk_.open.back().may_leave = false;
+    if constexpr (HasNoexceptSerialize<T, ArchiveDescriber>) walk_.open.back().may_leave = false;
     Base::operator()(fields);
   }
 
