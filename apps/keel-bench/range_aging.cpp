@@ -145,8 +145,7 @@ void measure_range_cold_reads(const RunOptions& options, const RangeSizes& sizes
   }
   fmt::print(
       "writes' p99 beside reads of another range that take {} ms / usual: {:.1f} ({:.1f} and {:.1f} ms, {:.0f} reads "
-      "of "
-      "the disk per second); aim: at most 2\n",
+      "of the disk per second); aim: at most 2\n",
       SlowReads::delay.count(), beside.quantile(0.99) / usual.quantile(0.99), beside.quantile(0.99) / 1e6,
       usual.quantile(0.99) / 1e6, static_cast<double>(SlowReads::count()) / seconds);
 }
