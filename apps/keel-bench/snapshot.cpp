@@ -69,14 +69,13 @@ class LoadedServers {
   [[nodiscard]] std::size_t follower() const { return (servers_.leader() + 1) % Replicas::count; }
   [[nodiscard]] pid_t process(std::size_t node) const { return servers_.processes()[node]; }
 
-  // The node may be saving one by itself, which is too old, or loading the leader's.
+  // The node may be loading the leader's.
   Result<void> save_snapshot(std::size_t node) {
     for (;;) {
       const auto saved = ask(node, {"SAVE"});
       if (!saved) return std::unexpected(saved.error());
       if (saved->kind != keelkv::RespAnswer::Kind::error) return {};
-      const bool is_busy = saved->text.contains("already in progress") || saved->text.starts_with("LOADING");
-      if (!is_busy) return keel::fail(ErrorCode::failed, saved->text);
+      if (!saved->text.starts_with("LOADING")) return keel::fail(ErrorCode::failed, saved->text);
       std::this_thread::sleep_for(10ms);
     }
   }

@@ -12,22 +12,20 @@ namespace keelkv {
 
 namespace {
 
-constexpr std::string_view already_saving = "ERR Background save already in progress";
-
 // SCHEDULE is for a Redis that is rewriting its log, which keelkv never does.
 void bgsave(KvConnection& connection, Args args, RespWriter& reply) {
   if (args.size() > 2 || (args.size() == 2 && !equal_ignoring_case(args[1], "schedule")))
     return reply.error(errors::syntax);
   KvReplica& replica = connection.server().replica();
-  if (replica.status().saving_snapshot) return reply.error(already_saving);
+  if (replica.status().saving_snapshot) return reply.error("ERR Background save already in progress");
   replica.save([](const Result<Index>&) {});  // the node reports failures itself
   reply.status("Background saving started");
 }
 
-// Unlike in Redis, only this client waits.
+// Unlike in Redis, only this client waits. It also waits for a save in progress, because the node begins those at times
+// that no client can foresee.
 void save(KvConnection& connection, Args, RespWriter& reply) {
   KvReplica& replica = connection.server().replica();
-  if (replica.status().saving_snapshot) return reply.error(already_saving);
   replica.save([answer = connection.reply_later(), version = reply.version()](const Result<Index>& saved) mutable {
     std::string text;
     RespWriter writer(text, version);

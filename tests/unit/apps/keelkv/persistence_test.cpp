@@ -26,8 +26,8 @@ TEST_F(Persistence, BgsaveStartsASnapshot) {
   client->expect("+Background saving started\r\n");
   ASSERT_EQ(replica_.saves_asked.size(), 1u);
   replica_.state.saving_snapshot = true;
-  client->send("BGSAVE\r\nBGSAVE SCHEDULE\r\nSAVE\r\nBGSAVE NOW\r\n");
-  for (int i = 0; i < 3; ++i)
+  client->send("BGSAVE\r\nBGSAVE SCHEDULE\r\nBGSAVE NOW\r\n");
+  for (int i = 0; i < 2; ++i)
     client->expect("-ERR Background save already in progress\r\n");
   client->expect("-ERR syntax error\r\n");
   EXPECT_EQ(replica_.saves_asked.size(), 1u);
@@ -45,6 +45,15 @@ TEST_F(Persistence, SaveIsAnsweredWhenTheSnapshotIsOnDisk) {
   await_save();
   end_save(fail(ErrorCode::overloaded, "the disk is full"));
   client->expect("-ERR no snapshot was saved: the disk is full\r\n");
+}
+
+TEST_F(Persistence, SaveWaitsForASaveThatTheNodeHasBegun) {
+  replica_.state.saving_snapshot = true;
+  const auto client = connect();
+  client->send("SAVE\r\n");
+  ASSERT_NO_FATAL_FAILURE(await_save());
+  end_save(Index(5));
+  client->expect("+OK\r\n");
 }
 
 TEST_F(Persistence, AClientThatLeavesDuringSaveIsForgotten) {
