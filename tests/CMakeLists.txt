@@ -215,6 +215,9 @@ foreach(folder IN LISTS unit_folders)
     if(name STREQUAL "typed")  # the node's fixtures and child_process.hpp use the same names
       set_source_files_properties(unit/typed/schema_test.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
     endif()
+    if(name STREQUAL "sqlite")  # likewise the node's fixtures and those of the stores
+      set_source_files_properties(unit/stores/sqlite/sqlite_releases_test.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+    endif()
     if(name STREQUAL "keelkv")
       list(APPEND links keel_replica)  # keelkv itself links only a part of it
     endif()

@@ -169,4 +169,5 @@ class Releases(Sole):
             until(lambda: "changes the past" in str(mistyped.status().not_ready))
             mistyped.close()
         repaired = self.open_member(3, Orders(), **KEEPS_ITS_LEADER)
+        until(lambda: repaired.status().not_ready is None)
         self.assertEqual(Orders.on(repaired, timeout=LONG).count(), 3)

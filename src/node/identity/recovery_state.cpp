@@ -15,6 +15,7 @@ constexpr std::uint32_t lost_bit = 1u << 19;
 constexpr std::uint32_t distrust_bit = 1u << 20;  // versions 0.2 and 0.3 ignore both distrust bits
 constexpr std::uint32_t distrusted_index_bit = 1u << 21;
 constexpr std::uint32_t contradicted_bit = 1u << 22;  // from format level 4 on
+constexpr std::uint32_t may_differ_bit = 1u << 23;    // likewise
 constexpr std::uint32_t has_sessions_bit = 1u << 24;
 constexpr std::uint32_t lacks_sessions_bit = 1u << 25;
 constexpr std::uint32_t used_timers_bit = 1u << 26;
@@ -43,6 +44,7 @@ StoredRecoveryState pack(const RecoveryState& recovery_state, std::uint32_t star
   }
   if (recovery_state.is_alone) stored.bits |= alone_bit;
   if (recovery_state.was_contradicted) stored.bits |= contradicted_bit;
+  if (recovery_state.may_differ) stored.bits |= may_differ_bit;
   if (recovery_state.distrusts_machine) stored.bits |= distrust_bit;
   if (recovery_state.distrusted_index != Index()) {
     const bool has_place = recovery_state.doubt.end != LogEnd::lost;
@@ -76,6 +78,7 @@ RecoveryState unpack(const StoredRecoveryState& stored, std::uint32_t starts, Lo
                             stored.acknowledged != Index();
     acknowledged = knows_more ? LogPosition{recovery_state.doubt.term, stored.acknowledged} : LogPosition{};
   }
+  recovery_state.may_differ = (stored.bits & may_differ_bit) != 0;
   return recovery_state;
 }
 
@@ -99,7 +102,8 @@ RecoveryState recovery_state_of(const Raft& raft, const RecoveryState& recorded,
           .is_alone = has_met_others && is_alone(raft),
           .distrusts_machine = recorded.distrusts_machine,
           .distrusted_index = recorded.distrusted_index,
-          .was_contradicted = recorded.was_contradicted};
+          .was_contradicted = recorded.was_contradicted,
+          .may_differ = recorded.may_differ};
 }
 
 }  // namespace keel

@@ -21,6 +21,8 @@ struct RecoveryState {
   // The node has stopped because a peer contradicted it, so it may have the last copy of some writes. It gives up none
   // of its log, until a leader has committed an entry after it.
   bool was_contradicted = false;
+  // The database may get results that differ from the leader's, so the next start must compare first: see StateProof.
+  bool may_differ = false;
   bool operator==(const RecoveryState&) const = default;
 };
 
@@ -46,7 +48,8 @@ struct StoredRecoveryState {
   std::uint64_t doubted_term = 0;
   std::uint32_t starts =
       0;  // Notes::starts: if that differs, version 0.2 has run since, and this record is out of date
-  // 0 to 15: the longest promise in ms; 16: it is set; 17: alone; 18, 19: the LogEnd; 20, 21: distrust; 22: contradicted
+  // 0 to 15: the longest promise in ms; 16: it is set; 17: alone; 18, 19: the LogEnd; 20, 21: distrust;
+  // 22: contradicted; 23: may differ
   std::uint32_t bits = 0;
   // With LogEnd::lost, Notes::acknowledged is stored as the end of the doubted term, which version 0.2 understands.
   // This is its index if it lies in that term. Without LogEnd::lost it is RecoveryState::distrusted_index.

@@ -49,6 +49,8 @@ class Seniority : private SeniorityNeeds {
   [[nodiscard]] bool are_both_founders() const { return started_at_ == Index() && leaders_start_ == Index(); }
   // Whether this node has started after its leader. Until the leader has answered, the last one counts.
   [[nodiscard]] bool is_newer() const { return started_at_.value_or(never) > leaders_start_.value_or(Index()); }
+  // Whether no leader has said yet when it has started, and an answer may still come.
+  [[nodiscard]] bool awaits_leader() const { return !leaders_start_ && (told_in_ != raft.term() || repeats_left_ > 0); }
   // Whether the leader was running before this node last stopped.
   [[nodiscard]] bool leader_kept_running() const {
     return is_newer() && leaders_start_.value_or(never) <= node.last_index_at_start();

@@ -26,7 +26,22 @@ bool is_loose(const DigestAt& digest) {
 
 StateProof::StateProof(const StateProofNeeds& needs) : StateProofNeeds(needs) {
   if (is_on_) doubt();
-  if (!stack.is_in_memory) state.set_trust(StateTrust::proven);
+  // The node writes its notes when it starts.
+  const bool might_differ = std::exchange(metadata.edit().recovery_state.may_differ, may_differ());
+  if (!stack.is_in_memory && !(is_on_ && might_differ)) state.set_trust(StateTrust::proven);
+}
+
+bool StateProof::may_differ() const {
+  if (!is_on_ || stack.is_in_memory || raft.configurations().current()->format_level < format_with_host_facts)
+    return false;
+  const bool is_unproven = state.trust() == StateTrust::unproven || state.trust() == StateTrust::changed;
+  return !decides() &&
+         (is_unproven || attempts_left_ > 0 || seniority.runs_other_release() || state.has_other_release());
+}
+
+void StateProof::record_risk() {
+  const bool is_at_risk = may_differ();
+  if (std::exchange(metadata.edit().recovery_state.may_differ, is_at_risk) != is_at_risk) metadata.write();
 }
 
 void StateProof::doubt() {
@@ -39,7 +54,8 @@ void StateProof::run_between_batches() {
   if (!is_on_ || !restorer.has_state() || state.is_broken()) return;
   if (std::exchange(restores_, state.restores()) != restores_) state_was_loaded();
   // Before the first command there is no past, and below format level 4 nobody can be asked.
-  const bool is_empty = state.last_command() == Index() && state.restores() == 0 && !applier.is_applying();
+  const bool is_empty = state.last_command() == Index() && state.restores() == 0 &&
+                        state.applied_at_start() == Index() && !applier.is_applying();
   const bool is_current = (catch_up.is_caught_up() || raft.role() == RoleName::leader) && has_applied_term();
   if (!is_current) return;
   seniority.note_start(is_empty && node.last_index_at_start() <= Index(1) ? Index() : raft.commit());
@@ -56,6 +72,7 @@ void StateProof::run() {
   answer_successor();
   conclude();
   seniority.tell_leader();
+  record_risk();
   if (state.trust() == StateTrust::suspended) return;
   if (state.trust() == StateTrust::changed) {
     if (!reload.ask_for_snapshot()) ask_for_comparison();
@@ -258,10 +275,12 @@ void StateProof::conclude() {
   // A result that differs says more about this release than the state does, so the results come first.
   const bool follows = state.is_proven() && raft.role() == RoleName::follower;
   if (with == leader && follows && own != theirs && !state.is_confirmed(own.index)) return;
+  const bool always_yields = stack.is_in_memory || !state.is_proven();
+  if (with == leader && own != theirs && !always_yields && seniority.awaits_leader()) return;
   comparison_.reset();
   const bool is_known = own.method != MachineReport::no_digest && theirs.method != MachineReport::no_digest;
   const bool differs = is_known && own.method == theirs.method && own.value != theirs.value;
-  const bool yields = stack.is_in_memory || seniority.leader_kept_running();
+  const bool yields = always_yields || seniority.leader_kept_running();
   if (is_known && own == theirs) compared_at_ = own.index;
   if (with == leader) concluded_at_ = own.index;
   if (with == leader && is_known) agreed_at_ = own == theirs ? std::optional(node.now()) : std::nullopt;

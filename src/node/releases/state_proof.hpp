@@ -52,9 +52,11 @@ struct StateProofNeeds {
 //
 // No majority decides here: replicas that have replayed the log must not outvote the one that gave the answers.
 //
-// A database replays nothing at its start, and may take hours to digest. So it starts proven, compares meanwhile, and
-// yields only to the digest of a leader that has kept running or hands over. It would keep a change through a restart, so the node
-// records that it distrusts the file.
+// A database replays nothing at its start, and may take hours to digest. So it usually starts proven, compares
+// meanwhile, and yields only to the digest of a leader that has kept running or hands over. It would keep a change
+// through a restart, so the node records that it distrusts the file. The node may stop before it has noticed the change,
+// or before that record is durable. So it also records, in advance, for as long as a change is likely: from each start
+// until the first comparison, and while its leader runs another release. After such a stop it starts unproven, and yields to any leader.
 class StateProof : private StateProofNeeds {
  public:
   explicit StateProof(const StateProofNeeds& needs);
@@ -149,6 +151,8 @@ class StateProof : private StateProofNeeds {
   void conclude_transfer(const DigestAt& own);
   void tell_successor();
   void doubt();
+  [[nodiscard]] bool may_differ() const;
+  void record_risk();
   void end_attempt();
   void follow_term();
   void state_was_loaded();

@@ -9,6 +9,7 @@ namespace keel {
 MachineState::MachineState(const MachineStateNeeds& needs, Index applied, WallTime log_time, Stopped stopped)
     : MachineStateNeeds(needs),
       stopped_(std::move(stopped)),
+      applied_at_start_(applied),
       restored_at_(applied),
       reported_(raft.log().base().index),
       log_time_(log_time) {}

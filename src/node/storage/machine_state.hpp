@@ -96,6 +96,8 @@ class MachineState : private MachineStateNeeds {
   [[nodiscard]] WallTime log_time() const { return log_time_; }
   // The last command that was applied since the start; 0: none.
   [[nodiscard]] Index last_command() const { return last_command_; }
+  // The last entry that the machine had in its own files at the start.
+  [[nodiscard]] Index applied_at_start() const { return applied_at_start_; }
   // The bytes of the entries applied since the newest snapshot was taken.
   [[nodiscard]] std::uint64_t log_bytes() const { return log_bytes_; }
   void snapshot_covers(std::uint64_t bytes) { log_bytes_ -= std::min(log_bytes_, bytes); }
@@ -121,6 +123,7 @@ class MachineState : private MachineStateNeeds {
   std::optional<Index> unconfirmed_after_;
   std::optional<Index> wanted_;
   std::uint64_t restores_ = 0;
+  Index applied_at_start_;
   Index restored_at_;
   Index last_command_;
   Index reported_;

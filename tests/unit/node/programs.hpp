@@ -21,7 +21,8 @@ struct Program {
   bool forgets_in_load = false;
   std::optional<SessionLimits> sessions = {};
   std::function<void(NodeOptions&)> adjust = {};
-  StateMachine* instead = nullptr;  // of the machine that the other fields describe
+  StateMachine* instead = nullptr;                                    // of the machine that the other fields describe
+  std::function<std::unique_ptr<LogStore>(Executor&)> make_log = {};  // in place of a log in memory
 };
 
 // Its state is the text of all commands. "v2..." needs version 2, "crash" throws, and "version" shows the cluster's.
@@ -77,6 +78,7 @@ class Programs : public testing::Test {
     std::shared_ptr<LogImage> log_image = std::make_shared<LogImage>();
     std::shared_ptr<SnapshotImage> snapshot_image = std::make_shared<SnapshotImage>();
     std::unique_ptr<MemoryLogStore> log;
+    std::unique_ptr<LogStore> own_log;  // from Program::make_log
     std::unique_ptr<MemorySnapshotStore> snapshots;
     std::unique_ptr<ProgrammedMachine> machine;
     std::unique_ptr<SessionMachine> sessions;
@@ -91,6 +93,8 @@ class Programs : public testing::Test {
     server.node.reset();
     executor_.advance(1ms);  // each start sees another time
     server.log = std::make_unique<MemoryLogStore>(executor_, server.log_image);
+    const bool is_first = program.make_log ? server.own_log == nullptr : server.log_image->last() == Index();
+    if (program.make_log) server.own_log = program.make_log(executor_);
     server.snapshots = std::make_unique<MemorySnapshotStore>(executor_, server.snapshot_image);
     server.machine = std::make_unique<ProgrammedMachine>(program);
     server.sessions = program.sessions ? std::make_unique<SessionMachine>(*server.machine, *program.sessions) : nullptr;
@@ -98,7 +102,7 @@ class Programs : public testing::Test {
     server.observer = std::make_unique<Recorder>();
     StateMachine& own = program.sessions ? static_cast<StateMachine&>(*server.sessions) : *server.machine;
     const Pilot pilot{.transport = *server.transport,
-                      .log = *server.log,
+                      .log = program.make_log ? *server.own_log : *server.log,
                       .machine = program.instead != nullptr ? *program.instead : own,
                       .snapshots = server.snapshots.get(),
                       .observer = server.observer.get()};
@@ -107,8 +111,7 @@ class Programs : public testing::Test {
     options.asks_to_join = joins;
     if (program.adjust) program.adjust(options);
     const auto first_start = joins ? Node::join : Node::bootstrap;
-    auto node = server.log_image->last() == Index() ? first_start(genesis_, options, pilot, executor_)
-                                                    : Node::start(options, pilot, executor_);
+    auto node = is_first ? first_start(genesis_, options, pilot, executor_) : Node::start(options, pilot, executor_);
     if (!node) return std::unexpected(node.error());
     server.node = std::move(*node);
     return {};
@@ -138,6 +141,7 @@ class Programs : public testing::Test {
   }
 
   void wait(Duration time) { executor_.advance(time); }
+  Instant now() { return executor_.now(); }
   std::uint64_t leader() {
     for (const auto& [id, server] : servers_) {
       if (server.node != nullptr && server.node->status().raft.ready) return id;

@@ -1,0 +1,159 @@
+// A database keeps what a release has done to it, so a restart must not serve results that the leader did not have.
+#include "../../node/programs.hpp"
+#include "bank.hpp"
+#include "node/releases/result_report.hpp"
+#include "temporary_directory.hpp"
+
+namespace keel::test {
+namespace {
+
+// A base class, so that the stores outlive the nodes.
+struct BankStores {
+  TemporaryDirectory directory;
+  std::map<std::uint64_t, std::unique_ptr<SqliteStore>> stores;
+};
+
+class SqliteReleases : private BankStores, public Programs {
+ protected:
+  enum class Release : std::uint8_t { first, typo };  // with the typo, every transfer fails
+
+  void SetUp() override {
+    for (const std::uint64_t id : {1, 2, 3})
+      run(id, Release::first);
+    lead(1);
+    ASSERT_TRUE(submit(1, "1 2 1")->ok());
+  }
+  // Kills the node, and starts it with this release.
+  void run(std::uint64_t id, Release release) {
+    if (stores.contains(id)) crash(id);
+    const auto execute = [release](sqlite3* db, const Command& command) -> Result<Reply> {
+      const bool fails = release == Release::typo && !command.text().starts_with("SELECT");
+      Result<Reply> reply = fails ? fail(ErrorCode::failed, "typo") : run_in_bank(db, command);
+      command.record_result(reply.value_or("failed"));
+      return reply;
+    };
+    stores[id] = std::make_unique<SqliteStore>(SqliteOptions{.file = directory.path() / std::to_string(id),
+                                                             .schema = bank_schema,
+                                                             .execute = execute,
+                                                             .versions = {.records_results = true}});
+    SqliteStore& store = *stores[id];
+    start(id, {.adjust = [release](NodeOptions& options) { options.release = 1u + std::to_underlying(release); },
+               .instead = &store,
+               .make_log =
+                   [&store, id](Executor& executor) {
+                     return store.log_on(executor)(executor, {.cluster = {}, .group = {}, .node = NodeId(id)});
+                   }});
+  }
+  std::string balances(std::uint64_t id) { return query(stores.at(id)->reader(), "SELECT balance FROM account"); }
+  // Stops the node, and changes its database as a release might without any result showing it.
+  void spoil(std::uint64_t id) {
+    crash(id);
+    sqlite3* db = nullptr;
+    EXPECT_EQ(sqlite3_open((directory.path() / std::to_string(id)).c_str(), &db), SQLITE_OK);
+    query(db, "UPDATE account SET balance = 0");
+    sqlite3_close(db);
+  }
+  // What the first read that succeeds sees.
+  std::string read(std::uint64_t id, ReadLevel level = ReadLevel::linearizable) {
+    const auto seen = std::make_shared<std::string>();
+    for (int tries = 0; tries < 100 && seen->empty(); ++tries) {
+      node(id).read({.level = level}, [this, seen, id](const Result<Index>& point) {
+        if (point && seen->empty()) *seen = balances(id);
+      });
+      wait(100ms);
+    }
+    return *seen;
+  }
+  // Node 3 applies a transfer that the leader has not recorded yet, because the command before it has used up the record.
+  void differ_unnoticed() {
+    for (const std::string_view text : {"SELECT 1", "1 2 1"}) {
+      node(1).submit(bytes_of(text), {}, {});
+      wait(5ms);
+    }
+    ASSERT_NE(balances(3), balances(1));
+    ASSERT_EQ(status(3).readiness, Readiness::ready);
+  }
+  void lose_for_a_second(ResultReport::Kind kind) {
+    network().lose = [this, kind, until = now() + 1s](const PeerMessage& message) {
+      const auto* const part = std::get_if<DataPart>(&message.body);
+      return now() < until && part != nullptr && part->tag == result_report_tag &&
+             decode_result_report(part->bytes.bytes()).value().kind == kind;
+    };
+  }
+  // On virtual time a digest would otherwise be ready before any read.
+  void run_with_slow_comparison(std::uint64_t id, Release release) {
+    lose_for_a_second(ResultReport::Kind::ask_comparison);
+    run(id, release);
+  }
+};
+
+TEST_F(SqliteReleases, ABadReleaseThatIsKilledBeforeItNoticesLeavesNoWrongRead) {
+  run(3, Release::typo);
+  wait(5s);
+  ASSERT_NO_FATAL_FAILURE(differ_unnoticed());
+  run_with_slow_comparison(3, Release::first);
+  EXPECT_EQ(read(3), "98 102 100");
+}
+
+TEST_F(SqliteReleases, TheOldReleaseUnderANewLeaderLeavesNoWrongReadEither) {
+  run(1, Release::typo);
+  wait(5s);
+  lead(1);
+  wait(5s);
+  ASSERT_NO_FATAL_FAILURE(differ_unnoticed());
+  run_with_slow_comparison(3, Release::typo);
+  EXPECT_EQ(read(3), "99 101 100");
+}
+
+TEST_F(SqliteReleases, ABadReleaseYieldsToALeaderThatHasRestartedMeanwhile) {
+  run(3, Release::typo);
+  wait(5s);
+  ASSERT_NO_FATAL_FAILURE(differ_unnoticed());
+  crash(3);
+  run(1, Release::first);
+  run(2, Release::first);
+  wait(10s);
+  run(3, Release::first);
+  EXPECT_EQ(read(3), "98 102 100");
+}
+
+TEST_F(SqliteReleases, AChangedDatabaseIsReplacedAlthoughTheLeadersAgeComesLate) {
+  spoil(3);
+  lose_for_a_second(ResultReport::Kind::age);
+  run(3, Release::first);
+  wait(5s);
+  EXPECT_EQ(read(3), "99 101 100");
+}
+
+TEST_F(SqliteReleases, AChangedDatabaseIsReplacedAlthoughNoCommandFollowsItsSnapshot) {
+  for (int changes = 0; changes < 2; ++changes) {  // the first repair leaves such a snapshot
+    spoil(3);
+    run(3, Release::first);
+    wait(5s);
+    EXPECT_EQ(read(3), "99 101 100") << changes;
+  }
+}
+
+TEST_F(SqliteReleases, TheLeadersReleaseServesWithoutWaitingForAComparison) {
+  wait(5s);
+  run(3, Release::first);
+  for (int steps = 0; steps < 10'000 && status(3).readiness != Readiness::ready; ++steps) {
+    ASSERT_NE(status(3).readiness, Readiness::comparing_state);
+    wait(100us);
+  }
+  EXPECT_EQ(read(3), "99 101 100");
+}
+
+TEST_F(SqliteReleases, RepeatedStartsWithoutALeaderServeLocalReads) {
+  crash(1);
+  crash(2);
+  for (int starts = 0; starts < 3; ++starts) {
+    run(3, Release::first);
+    EXPECT_EQ(read(3, ReadLevel::local), "99 101 100") << starts;
+  }
+  run(2, Release::first);
+  EXPECT_EQ(read(3), "99 101 100");
+}
+
+}  // namespace
+}  // namespace keel::test
