@@ -149,11 +149,11 @@ void StateProof::prove() {
 void StateProof::go_by_records(std::string_view because) {
   if (state.trust() != StateTrust::unproven) return;
   const bool has_replayed = stack.is_in_memory && state.last_command() > snapshot_set.newest();
-  if (has_replayed && !state.is_proven() && raft.cluster().members().size() > 1) {
-    node.record(OptionsWarning{fmt::format(
-        "this node has not compared its state with a peer's, because {}; it serves because it agrees with all results "
-        "that the log records",
-        because)});
+  if ((has_replayed || !stack.is_in_memory) && !state.is_proven() && raft.cluster().members().size() > 1) {
+    node.record(
+        OptionsWarning{fmt::format("this node has not compared its state with a peer's, because {}; {}", because,
+                                   has_replayed ? "it serves because it agrees with all results that the log records"
+                                                : "it serves its database as it is, so run `keelctl verify`")});
   }
   prove();
 }
@@ -177,11 +177,14 @@ void StateProof::prove_as_leader() {
 }
 
 // A full disk, here or on the leader, takes no comparison, and only a snapshot would make room for one. So the node
-// does not wait forever, but it goes on asking.
+// does not wait forever, but it goes on asking. No record vouches for what a database has applied before its start, and
+// the leader's digest may take hours, so a database gives up only if its own disk is full.
 void StateProof::prove_as_follower() {
   const bool has_moved = std::exchange(seen_position_, applier.position()) != seen_position_;
   const bool is_busy = applier.position() < raft.commit() || digester.is_busy() || snapshot_set.is_receiving();
-  if (has_moved || is_busy || raft.leader() == nobody || !restorer.has_state()) waiting_since_ = node.now();
+  const bool may_give_up = stack.is_in_memory || space.is_full() || space.drops_entries();
+  if (has_moved || is_busy || !may_give_up || raft.leader() == nobody || !restorer.has_state())
+    waiting_since_ = node.now();
   const bool is_current = catch_up.is_caught_up() && has_applied_term() && restorer.has_state() && !comparison_;
   const bool is_late = node.now() >= waiting_since_ + (patience_with_comparisons * raft.options().election_timeout);
   if (is_late || (is_current && attempts_left_ == 0)) go_by_records("no comparison with the leader was possible");
@@ -275,12 +278,11 @@ void StateProof::conclude() {
   // A result that differs says more about this release than the state does, so the results come first.
   const bool follows = state.is_proven() && raft.role() == RoleName::follower;
   if (with == leader && follows && own != theirs && !state.is_confirmed(own.index)) return;
-  const bool always_yields = stack.is_in_memory || !state.is_proven();
-  if (with == leader && own != theirs && !always_yields && seniority.awaits_leader()) return;
+  if (with == leader && own != theirs && !stack.is_in_memory && seniority.awaits_leader()) return;
   comparison_.reset();
   const bool is_known = own.method != MachineReport::no_digest && theirs.method != MachineReport::no_digest;
   const bool differs = is_known && own.method == theirs.method && own.value != theirs.value;
-  const bool yields = always_yields || seniority.leader_kept_running();
+  const bool yields = stack.is_in_memory || seniority.leader_kept_running();
   if (is_known && own == theirs) compared_at_ = own.index;
   if (with == leader) concluded_at_ = own.index;
   if (with == leader && is_known) agreed_at_ = own == theirs ? std::optional(node.now()) : std::nullopt;

@@ -52,11 +52,13 @@ struct StateProofNeeds {
 //
 // No majority decides here: replicas that have replayed the log must not outvote the one that gave the answers.
 //
-// A database replays nothing at its start, and may take hours to digest. So it usually starts proven, compares
-// meanwhile, and yields only to the digest of a leader that has kept running or hands over. It would keep a change
-// through a restart, so the node records that it distrusts the file. The node may stop before it has noticed the change,
-// or before that record is durable. So it also records, in advance, for as long as a change is likely: from each start
-// until the first comparison, and while its leader runs another release. After such a stop it starts unproven, and yields to any leader.
+// A database replays nothing at its start, and may take hours to digest. So it usually starts proven, and compares
+// meanwhile. It yields only to the digest of a leader that has kept running or hands over, because it may be the last
+// good copy. It would keep a change through a restart, so the node records that it distrusts the file.
+//
+// The node may stop before it has noticed a change, or before that record is durable. So it records the risk in advance:
+// from each start until the first comparison, and while its leader runs another release. After a stop during that time,
+// a database starts unproven too.
 class StateProof : private StateProofNeeds {
  public:
   explicit StateProof(const StateProofNeeds& needs);

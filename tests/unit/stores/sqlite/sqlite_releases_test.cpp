@@ -24,7 +24,7 @@ class SqliteReleases : private BankStores, public Programs {
     ASSERT_TRUE(submit(1, "1 2 1")->ok());
   }
   // Kills the node, and starts it with this release.
-  void run(std::uint64_t id, Release release) {
+  void run(std::uint64_t id, Release release, Duration election_timeout = 1s) {
     if (stores.contains(id)) crash(id);
     const auto execute = [release](sqlite3* db, const Command& command) -> Result<Reply> {
       const bool fails = release == Release::typo && !command.text().starts_with("SELECT");
@@ -37,12 +37,13 @@ class SqliteReleases : private BankStores, public Programs {
                                                              .execute = execute,
                                                              .versions = {.records_results = true}});
     SqliteStore& store = *stores[id];
-    start(id, {.adjust = [release](NodeOptions& options) { options.release = 1u + std::to_underlying(release); },
-               .instead = &store,
-               .make_log =
-                   [&store, id](Executor& executor) {
-                     return store.log_on(executor)(executor, {.cluster = {}, .group = {}, .node = NodeId(id)});
-                   }});
+    const auto adjust = [=](NodeOptions& options) {
+      options.release = 1u + std::to_underlying(release);
+      options.raft.election_timeout = election_timeout;
+    };
+    start(id, {.adjust = adjust, .instead = &store, .make_log = [&store, id](Executor& executor) {
+                 return store.log_on(executor)(executor, {.cluster = {}, .group = {}, .node = NodeId(id)});
+               }});
   }
   std::string balances(std::uint64_t id) { return query(stores.at(id)->reader(), "SELECT balance FROM account"); }
   // Stops the node, and changes its database as a release might without any result showing it.
@@ -73,8 +74,8 @@ class SqliteReleases : private BankStores, public Programs {
     ASSERT_NE(balances(3), balances(1));
     ASSERT_EQ(status(3).readiness, Readiness::ready);
   }
-  void lose_for_a_second(ResultReport::Kind kind) {
-    network().lose = [this, kind, until = now() + 1s](const PeerMessage& message) {
+  void lose(ResultReport::Kind kind, Duration time) {
+    network().lose = [this, kind, until = now() + time](const PeerMessage& message) {
       const auto* const part = std::get_if<DataPart>(&message.body);
       return now() < until && part != nullptr && part->tag == result_report_tag &&
              decode_result_report(part->bytes.bytes()).value().kind == kind;
@@ -82,7 +83,7 @@ class SqliteReleases : private BankStores, public Programs {
   }
   // On virtual time a digest would otherwise be ready before any read.
   void run_with_slow_comparison(std::uint64_t id, Release release) {
-    lose_for_a_second(ResultReport::Kind::ask_comparison);
+    lose(ResultReport::Kind::ask_comparison, 1s);
     run(id, release);
   }
 };
@@ -105,21 +106,36 @@ TEST_F(SqliteReleases, TheOldReleaseUnderANewLeaderLeavesNoWrongReadEither) {
   EXPECT_EQ(read(3), "99 101 100");
 }
 
-TEST_F(SqliteReleases, ABadReleaseYieldsToALeaderThatHasRestartedMeanwhile) {
+TEST_F(SqliteReleases, ADatabaseAtRiskWaitsForAVerySlowComparison) {
   run(3, Release::typo);
   wait(5s);
   ASSERT_NO_FATAL_FAILURE(differ_unnoticed());
-  crash(3);
-  run(1, Release::first);
-  run(2, Release::first);
-  wait(10s);
+  lose(ResultReport::Kind::ask_comparison, 60s);
   run(3, Release::first);
+  wait(55s);
+  EXPECT_EQ(status(3).readiness, Readiness::comparing_state);
   EXPECT_EQ(read(3), "98 102 100");
+}
+
+// Both nodes are at risk, and node 2 is right.
+TEST_F(SqliteReleases, ADatabaseIsNotReplacedByThatOfALeaderWhichHasRestartedToo) {
+  crash(1);
+  spoil(3);
+  for (const std::uint64_t id : {2, 3}) {
+    run(id, Release::first);
+    wait(100ms);
+    crash(id);
+  }
+  run(2, Release::first, 5s);
+  run(3, Release::first);
+  wait(20s);
+  ASSERT_EQ(leader(), 3u);
+  EXPECT_EQ(balances(2), "99 101 100");
 }
 
 TEST_F(SqliteReleases, AChangedDatabaseIsReplacedAlthoughTheLeadersAgeComesLate) {
   spoil(3);
-  lose_for_a_second(ResultReport::Kind::age);
+  lose(ResultReport::Kind::age, 1s);
   run(3, Release::first);
   wait(5s);
   EXPECT_EQ(read(3), "99 101 100");
