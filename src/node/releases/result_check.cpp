@@ -71,6 +71,7 @@ void ResultCheck::note_result(const Entry& entry, const Envelope* envelope, Repl
   if (!report || report->index >= entry.index) return;
   if (report->kind == ResultReport::Kind::digest) return proof.leader_reported(*report);
   seniority.note_release(entry.index, report->digest);
+  if (report->kind == ResultReport::Kind::comparison) seniority.note_comparison(*report);
   if (report->kind != ResultReport::Kind::results) return;
   compare(*report, {});  // the log counts, even if an earlier leader's message has confirmed these results
   own_.forget_up_to(report->index);

@@ -22,7 +22,7 @@ inline constexpr std::uint64_t result_report_tag = 0x31534552'4c45454bULL;  // "
 struct ResultReport {
   enum class Kind : std::uint8_t {
     results = 1,          // entry or message: the leader's hashes up to `index`, apart from those of earlier entries
-    comparison,           // entry: each member digests its state here
+    comparison,           // entry: each member digests its state here; see Seniority::comparison
     digest,               // entry or message: the leader's digest for the comparison at `index`
     ask_results,          // message to the leader
     ask_comparison,       // message to the leader, for a comparison after `index`
@@ -31,7 +31,7 @@ struct ResultReport {
     age,                  // message: the follower has agreed since `index`, and the sender has started at `digest`
     ask_digest,           // message to a leader that hands over at `index`, and is to wait for `digest` microseconds
     vouches_for_nothing,  // message from such a leader whose own state is not proven
-    compares_later,       // message: the answer of a leader that must rest before the next comparison
+    compares_later,       // message: the answer of a leader that must rest, save or digest first
   };
   // The leader's reply to a command that the receiver has forwarded.
   struct Reply {

@@ -16,8 +16,21 @@ void Seniority::note_release(Index index, std::uint64_t release) {
   runs_other_release_ = differs;
 }
 
+ResultReport Seniority::comparison() const {
+  ResultReport entry{.kind = ResultReport::Kind::comparison, .digest = node.options().release};
+  if (!started_at_ || is_disputed_) return entry;
+  entry.index = std::min(*started_at_, agreed_state_since_);
+  entry.method = 1;
+  return entry;
+}
+
+void Seniority::note_agreement() {
+  agreed_state_since_ = std::min(agreed_state_since_, leaders_state_since_);
+  is_disputed_ = false;
+}
+
 Index Seniority::agrees_since() const {
-  const Index since = state.is_suspect() ? never : std::max(started_at_.value_or(never), differed_at_);
+  const Index since = state.is_suspect() || is_disputed_ ? never : std::max(started_at_.value_or(never), differed_at_);
   return std::min(since + (runs_other_release_ ? HandOver::rank_of_other_release.value() : 0), never);
 }
 

@@ -32,10 +32,19 @@ class Seniority : private SeniorityNeeds {
   void note_start(Index index) { started_at_ = started_at_.value_or(index); }
   void note_difference() {
     note_start(raft.commit());
+    is_disputed_ = false;  // the state is being replaced
     differed_at_ = state.is_barred() ? never : std::max(differed_at_, raft.commit());
   }
   // The entry at `index` names the release of the leader that has appended it.
   void note_release(Index index, std::uint64_t release);
+  // The entry with which a leader begins a comparison. It names the release. With method 1, its index says since when
+  // the leader's state has been running: here, or on a member that had an equal one.
+  [[nodiscard]] ResultReport comparison() const;
+  void note_comparison(const ResultReport& entry) { leaders_state_since_ = entry.method == 1 ? entry.index : never; }
+  // The outcomes of the last comparison.
+  void note_agreement();
+  void note_dispute() { is_disputed_ = is_newer(); }
+  [[nodiscard]] bool is_disputed() const { return is_disputed_; }
   void tell_leader();
   [[nodiscard]] std::optional<Instant> next_deadline() const {
     return repeats_left_ > 0 ? node.if_ahead(repeats_at_) : std::nullopt;
@@ -51,9 +60,9 @@ class Seniority : private SeniorityNeeds {
   [[nodiscard]] bool is_newer() const { return started_at_.value_or(never) > leaders_start_.value_or(Index()); }
   // Whether no leader has said yet when it has started, and an answer may still come.
   [[nodiscard]] bool awaits_leader() const { return !leaders_start_ && (told_in_ != raft.term() || repeats_left_ > 0); }
-  // Whether the leader was running before this node last stopped.
+  // Whether the leader's state, as of the last comparison, was running before this node last stopped.
   [[nodiscard]] bool leader_kept_running() const {
-    return is_newer() && leaders_start_.value_or(never) <= node.last_index_at_start();
+    return is_newer() && leaders_state_since_ <= node.last_index_at_start();
   }
 
  private:
@@ -62,11 +71,14 @@ class Seniority : private SeniorityNeeds {
   std::optional<Index> started_at_;
   Index differed_at_;
   std::optional<Index> leaders_start_;
+  Index leaders_state_since_ = never;
+  Index agreed_state_since_ = never;  // that of a leader which had the same digest
   Term told_in_;
   Index told_;
   Instant repeats_at_{};
   int repeats_left_ = 0;
   bool runs_other_release_ = false;
+  bool is_disputed_ = false;  // the node then ranks last, and its state replaces no database
 };
 
 }  // namespace keel

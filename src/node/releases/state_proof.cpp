@@ -6,6 +6,8 @@
 
 #include <fmt/format.h>
 
+#include "node/releases/comparison_rules.hpp"
+
 namespace keel {
 namespace {
 
@@ -22,6 +24,14 @@ bool is_loose(const DigestAt& digest) {
   return digest.method >= 0x8000'0000 && digest.method != MachineReport::hash_of_snapshot;
 }
 
+using Digests = ComparisonFacts::Digests;
+
+Digests relate(const DigestAt& own, const DigestAt& theirs) {
+  if (own.method == MachineReport::no_digest || theirs.method == MachineReport::no_digest) return Digests::missing;
+  if (own.method != theirs.method) return Digests::other_methods;
+  return own.value == theirs.value ? Digests::equal : Digests::differ;
+}
+
 }  // namespace
 
 StateProof::StateProof(const StateProofNeeds& needs) : StateProofNeeds(needs) {
@@ -35,8 +45,8 @@ bool StateProof::may_differ() const {
   if (!is_on_ || stack.is_in_memory || raft.configurations().current()->format_level < format_with_host_facts)
     return false;
   const bool is_unproven = state.trust() == StateTrust::unproven || state.trust() == StateTrust::changed;
-  return !decides() &&
-         (is_unproven || attempts_left_ > 0 || seniority.runs_other_release() || state.has_other_release());
+  return !decides() && (is_unproven || attempts_left_ > 0 || seniority.runs_other_release() ||
+                        state.has_other_release() || seniority.is_disputed());
 }
 
 void StateProof::record_risk() {
@@ -85,8 +95,7 @@ void StateProof::run() {
   if (state.trust() == StateTrust::unproven || attempts_left_ > 0)
     raft.role() == RoleName::leader ? prove_as_leader() : prove_as_follower();
   const bool can_digest = !comparison_ && !digester.is_busy() && !snapshot_set.is_saving();
-  if (is_asked_ && decides() && can_digest && !must_rest() &&
-      append({.kind = ResultReport::Kind::comparison, .digest = options.release})) {
+  if (is_asked_ && decides() && can_digest && !must_rest() && append(seniority.comparison())) {
     is_asked_ = false;
     appended_ = raft.log().last().index;
     turns.paused_for_peer(digest_cost().blocking);
@@ -177,18 +186,17 @@ void StateProof::prove_as_leader() {
 }
 
 // A full disk, here or on the leader, takes no comparison, and only a snapshot would make room for one. So the node
-// does not wait forever, but it goes on asking. No record vouches for what a database has applied before its start, and
-// the leader's digest may take hours, so a database gives up only if its own disk is full.
+// does not wait forever, but it goes on asking. A digest may take hours, so a leader says when it is still at work.
 void StateProof::prove_as_follower() {
   const bool has_moved = std::exchange(seen_position_, applier.position()) != seen_position_;
   const bool is_busy = applier.position() < raft.commit() || digester.is_busy() || snapshot_set.is_receiving();
-  const bool may_give_up = stack.is_in_memory || space.is_full() || space.drops_entries();
-  if (has_moved || is_busy || !may_give_up || raft.leader() == nobody || !restorer.has_state())
-    waiting_since_ = node.now();
+  if (has_moved || is_busy || raft.leader() == nobody || !restorer.has_state()) waiting_since_ = node.now();
   const bool is_current = catch_up.is_caught_up() && has_applied_term() && restorer.has_state() && !comparison_;
   const bool is_late = node.now() >= waiting_since_ + (patience_with_comparisons * raft.options().election_timeout);
   if (is_late || (is_current && attempts_left_ == 0)) go_by_records("no comparison with the leader was possible");
-  if (is_current && attempts_left_ > 0) ask_for_comparison();
+  const bool awaits_digest =
+      !state.is_proven() && asked_after_ && comparison_ && comparison_->own && !comparison_->theirs;
+  if ((is_current && attempts_left_ > 0) || awaits_digest) ask_for_comparison();
 }
 
 void StateProof::ask_for_comparison() {
@@ -202,7 +210,10 @@ void StateProof::peer_asks(NodeId peer, Index after) {
   node.steady().end();
   follow_term();
   is_asked_ = is_asked_ || (raft.role() == RoleName::leader && appended_ <= after);
-  if (is_asked_ && must_rest()) messenger.send(peer, message_of({.kind = ResultReport::Kind::compares_later}));
+  const bool is_at_work =
+      decides() && (digester.is_busy() || snapshot_set.is_saving()) && space.fits(SpaceUse::deletion);
+  if (is_at_work || (is_asked_ && must_rest()))
+    messenger.send(peer, message_of({.kind = ResultReport::Kind::compares_later}));
 }
 
 bool StateProof::append(const ResultReport& report) {
@@ -275,31 +286,52 @@ void StateProof::conclude() {
   }
   const DigestAt theirs = *comparison_->theirs;
   const Comparison::With with = comparison_->with;
-  // A result that differs says more about this release than the state does, so the results come first.
-  const bool follows = state.is_proven() && raft.role() == RoleName::follower;
-  if (with == leader && follows && own != theirs && !state.is_confirmed(own.index)) return;
-  if (with == leader && own != theirs && !stack.is_in_memory && seniority.awaits_leader()) return;
+  if (with == leader) return conclude_with_leader(own, theirs);
   comparison_.reset();
-  const bool is_known = own.method != MachineReport::no_digest && theirs.method != MachineReport::no_digest;
-  const bool differs = is_known && own.method == theirs.method && own.value != theirs.value;
-  const bool yields = stack.is_in_memory || seniority.leader_kept_running();
-  if (is_known && own == theirs) compared_at_ = own.index;
-  if (with == leader) concluded_at_ = own.index;
-  if (with == leader && is_known) agreed_at_ = own == theirs ? std::optional(node.now()) : std::nullopt;
+  const Digests digests = relate(own, theirs);
+  if (digests == Digests::equal) compared_at_ = own.index;
   if (with == snapshot) {
-    can_compare_ = !differs && !is_loose(own);
+    can_compare_ = digests != Digests::differ && !is_loose(own);
   } else if (with == transfer) {
-    if (is_known && own != theirs) found_change("the state", own.index, true);
-  } else if (differs && (with == leader ? can_compare_ && yields : own.index > options.accept_results_up_to)) {
+    if (digests == Digests::differ || digests == Digests::other_methods) found_change("the state", own.index, true);
+  } else if (digests == Digests::differ && own.index > options.accept_results_up_to) {
     found_change("the state", own.index, verdict_.is_fix());
-  } else if (with == leader && !is_known) {
-    end_attempt();
-  } else if (with == leader && own.method != theirs.method && !state.is_proven() && !has_reloaded_) {
-    found_change("the kind of digest", own.index, false);  // only the leader's snapshot gives certainty
-  } else if (with == leader) {
-    attempts_left_ = 0;
-    prove();
   }
+}
+
+void StateProof::conclude_with_leader(const DigestAt& own, const DigestAt& theirs) {
+  using enum ComparisonFacts::Leader;
+  // A result that differs says more about this release than the state does, so the results come first.
+  if (state.is_proven() && raft.role() == RoleName::follower && own != theirs && !state.is_confirmed(own.index)) return;
+  const Digests digests = relate(own, theirs);
+  const ComparisonFacts::Leader leader = seniority.leader_kept_running() ? kept_running : restarted;
+  const ComparisonVerdict verdict = judge_comparison({.digests = digests,
+                                                      .leader = seniority.awaits_leader() ? not_known_yet : leader,
+                                                      .is_in_memory = stack.is_in_memory,
+                                                      .can_compare = can_compare_,
+                                                      .is_certain = state.is_proven() || has_reloaded_});
+  if (verdict == ComparisonVerdict::wait) return;
+  comparison_.reset();
+  concluded_at_ = own.index;
+  if (verdict == ComparisonVerdict::repeat) return end_attempt();
+  agreed_at_ = digests == Digests::equal ? std::optional(node.now()) : std::nullopt;
+  if (digests == Digests::equal) {
+    compared_at_ = own.index;
+    seniority.note_agreement();
+  }
+  if (verdict == ComparisonVerdict::reload) {
+    const bool differs = digests == Digests::differ;
+    return found_change(differs ? "the state" : "the kind of digest", own.index, differs && verdict_.is_fix());
+  }
+  if (verdict == ComparisonVerdict::dispute) {
+    seniority.note_dispute();
+    node.record(OptionsWarning{
+        fmt::format("this node's database differs from the leader's at entry {}, and either may be right; run `keelctl "
+                    "verify` before you restart another node (docs/guide/upgrades.md)",
+                    own.index.value())});
+  }
+  attempts_left_ = 0;
+  prove();
 }
 
 void StateProof::result_differs(Index index, ReleaseVerdict::Difference difference) {

@@ -53,8 +53,8 @@ struct StateProofNeeds {
 // No majority decides here: replicas that have replayed the log must not outvote the one that gave the answers.
 //
 // A database replays nothing at its start, and may take hours to digest. So it usually starts proven, and compares
-// meanwhile. It yields only to the digest of a leader that has kept running or hands over, because it may be the last
-// good copy. It would keep a change through a restart, so the node records that it distrusts the file.
+// meanwhile. comparison_rules.hpp says when it yields. It would keep a change through a restart, so the node records that
+// it distrusts the file.
 //
 // The node may stop before it has noticed a change, or before that record is durable. So it records the risk in advance:
 // from each start until the first comparison, and while its leader runs another release. After a stop during that time,
@@ -160,6 +160,7 @@ class StateProof : private StateProofNeeds {
   void state_was_loaded();
   void begin(const Comparison& comparison);
   void conclude();
+  void conclude_with_leader(const DigestAt& own, const DigestAt& theirs);
   void prove();
   void go_by_records(std::string_view because);
   void prove_as_leader();

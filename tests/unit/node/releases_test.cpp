@@ -1,6 +1,7 @@
 // A new release of the user's program does not change what callers were told.
 #include <random>
 
+#include "node/releases/comparison_rules.hpp"
 #include "node/releases/release_verdict.hpp"
 #include "node/releases/result_report.hpp"
 #include "programs.hpp"
@@ -41,11 +42,19 @@ class OrderBook final : public SimpleMachine {
     return true;
   }
   [[nodiscard]] MachineTraits machine_traits() override { return {.records_results = release_ != Release::unrecorded}; }
+  void compute_digest(Completion<StateDigest> done) override {
+    if (!is_slow_) return StateMachine::compute_digest(std::move(done));
+    digest_ = std::move(done);
+  }
   [[nodiscard]] const std::string& orders() const { return orders_; }
+  // The next digest never ends.
+  void slow_down() { is_slow_ = true; }
 
  private:
   Release release_;
   std::string orders_;
+  bool is_slow_ = false;
+  Completion<StateDigest> digest_;
 };
 
 // A base class, so that the machines outlive the nodes.
@@ -84,6 +93,7 @@ class Releases : private OrderBooks, public Programs {
   }
   bool is_ready(std::uint64_t id) { return status(id).readiness == Readiness::ready; }
   const std::string& books_of(std::uint64_t id) { return books.at(id)->orders(); }
+  void slow_down(std::uint64_t id) { books.at(id)->slow_down(); }
   // What a local read sees; "-" if the node serves none within 10 ms.
   std::string read(std::uint64_t id) {
     const auto seen = std::make_shared<std::string>("-");
@@ -320,6 +330,16 @@ TEST_F(UnrecordedResult, ReachesTheSuccessorInATransfer) {
   expect_everywhere("ab");
 }
 
+// After the second start, the leader's digest is that for the first.
+TEST_F(Releases, ARestartedNodeWaitsWhileItsLeaderDigests) {
+  slow_down(1);
+  for (int starts = 0; starts < 2; ++starts) {
+    run(3, Release::forgetful);
+    wait(30s);
+    EXPECT_EQ(status(3).readiness, Readiness::comparing_state) << starts;
+  }
+}
+
 TEST_F(Releases, AReleaseThatSavesOtherBytesReloadsOnce) {
   run(3, Release::new_format);
   wait(5s);
@@ -516,6 +536,33 @@ TEST(ReleaseVerdict, TellsAFixFromABadRelease) {
       if (kinds.contains(event)) verdict.differed(kinds.at(event));
     }
     EXPECT_EQ(verdict.is_fix(), expected == "fix") << events;
+  }
+}
+
+// A row has the verdict for a state in memory under any leader, and then those for a database whose leader has kept
+// running, has restarted, or is not known yet.
+TEST(ComparisonRules, GiveTheVerdictsOfThisTable) {
+  using enum ComparisonVerdict;
+  using enum ComparisonFacts::Digests;
+  using Row = std::array<ComparisonVerdict, 4>;
+  const auto row_for = [](ComparisonFacts::Digests digests, bool can_compare, bool is_certain) {
+    if (digests == missing) return Row{repeat, repeat, repeat, repeat};
+    if (digests == differ && can_compare) return Row{reload, reload, dispute, wait};
+    if (digests == other_methods && !is_certain) return Row{reload, reload, accept, wait};
+    return Row{accept, accept, accept, accept};
+  };
+  for (const ComparisonFacts::Digests digests : {equal, differ, other_methods, missing}) {
+    for (std::size_t each = 0; each < 24; ++each) {
+      const std::size_t leader = each / 8;
+      const ComparisonFacts facts{.digests = digests,
+                                  .leader = static_cast<ComparisonFacts::Leader>(leader),
+                                  .is_in_memory = (each & 1) != 0,
+                                  .can_compare = (each & 2) != 0,
+                                  .is_certain = (each & 4) != 0};
+      const Row row = row_for(digests, facts.can_compare, facts.is_certain);
+      EXPECT_EQ(judge_comparison(facts), row.at(facts.is_in_memory ? 0 : 1 + leader))
+          << static_cast<int>(digests) << " " << each;
+    }
   }
 }
 

@@ -51,7 +51,7 @@ class SqliteReleases : private BankStores, public Programs {
     crash(id);
     sqlite3* db = nullptr;
     EXPECT_EQ(sqlite3_open((directory.path() / std::to_string(id)).c_str(), &db), SQLITE_OK);
-    query(db, "UPDATE account SET balance = 0");
+    query(db, "UPDATE account SET balance = 0 WHERE id = 3");
     sqlite3_close(db);
   }
   // What the first read that succeeds sees.
@@ -106,15 +106,45 @@ TEST_F(SqliteReleases, TheOldReleaseUnderANewLeaderLeavesNoWrongReadEither) {
   EXPECT_EQ(read(3), "99 101 100");
 }
 
-TEST_F(SqliteReleases, ADatabaseAtRiskWaitsForAVerySlowComparison) {
+TEST_F(SqliteReleases, ABadReleaseYieldsAfterARollingRestartOfTheOthers) {
   run(3, Release::typo);
   wait(5s);
   ASSERT_NO_FATAL_FAILURE(differ_unnoticed());
-  lose(ResultReport::Kind::ask_comparison, 60s);
-  run(3, Release::first);
-  wait(55s);
-  EXPECT_EQ(status(3).readiness, Readiness::comparing_state);
+  crash(3);
+  lead(2);
+  run(1, Release::first);
+  wait(10s);
+  lead(1);
+  run_with_slow_comparison(3, Release::first);
   EXPECT_EQ(read(3), "98 102 100");
+}
+
+TEST_F(SqliteReleases, DatabasesAtRiskDoNotWaitForeverForALeaderThatCannotCompare) {
+  lose(ResultReport::Kind::ask_comparison, 1h);
+  for (const std::uint64_t id : {2, 2, 3, 3}) {
+    run(id, Release::first);
+    wait(100ms);
+  }
+  wait(5s);
+  ASSERT_EQ(status(3).readiness, Readiness::comparing_state);
+  EXPECT_EQ(read(3), "99 101 100");
+  EXPECT_EQ(observer(3).count("OptionsWarning"), 1u);
+}
+
+TEST_F(SqliteReleases, ADisputedDatabaseReplacesNoOther) {
+  spoil(3);
+  for (const std::uint64_t id : {1, 2})
+    run(id, Release::first);
+  lead(1);
+  run(3, Release::first);
+  wait(5s);
+  EXPECT_EQ(observer(3).count("OptionsWarning"), 1u);
+  crash(2);
+  ASSERT_TRUE(submit(1, "1 2 1")->ok());
+  crash(1);
+  run(2, Release::first);
+  wait(20s);
+  EXPECT_EQ(balances(2), "98 102 100");
 }
 
 // Both nodes are at risk, and node 2 is right.
