@@ -6,6 +6,10 @@ namespace {
 // A leader whose state machine records no results never answers.
 constexpr int most_repeats_of_age = 20;
 
+// The methods of a comparison's entry.
+constexpr std::uint32_t names_state_since = 1;  // in its index
+constexpr std::uint32_t vouches_for_no_past = 2;
+
 }  // namespace
 
 void Seniority::note_release(Index index, std::uint64_t release) {
@@ -17,20 +21,27 @@ void Seniority::note_release(Index index, std::uint64_t release) {
 }
 
 ResultReport Seniority::comparison() const {
-  ResultReport entry{.kind = ResultReport::Kind::comparison, .digest = node.options().release};
-  if (!started_at_ || is_disputed_) return entry;
+  ResultReport entry{
+      .kind = ResultReport::Kind::comparison, .method = vouches_for_no_past, .digest = node.options().release};
+  if (!started_at_ || is_disputed()) return entry;
   entry.index = std::min(*started_at_, agreed_state_since_);
-  entry.method = 1;
+  entry.method = names_state_since;
   return entry;
+}
+
+// An entry with neither method leaves the age of the state to the leader's own start.
+void Seniority::note_comparison(const ResultReport& entry) {
+  const Index otherwise = entry.method == vouches_for_no_past ? never : leaders_start_.value_or(never);
+  leaders_state_since_ = entry.method == names_state_since ? entry.index : otherwise;
 }
 
 void Seniority::note_agreement() {
   agreed_state_since_ = std::min(agreed_state_since_, leaders_state_since_);
-  is_disputed_ = false;
+  disputed_at_ = {};
 }
 
 Index Seniority::agrees_since() const {
-  const Index since = state.is_suspect() || is_disputed_ ? never : std::max(started_at_.value_or(never), differed_at_);
+  const Index since = state.is_suspect() || is_disputed() ? never : std::max(started_at_.value_or(never), differed_at_);
   return std::min(since + (runs_other_release_ ? HandOver::rank_of_other_release.value() : 0), never);
 }
 

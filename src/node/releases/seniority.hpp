@@ -32,19 +32,26 @@ class Seniority : private SeniorityNeeds {
   void note_start(Index index) { started_at_ = started_at_.value_or(index); }
   void note_difference() {
     note_start(raft.commit());
-    is_disputed_ = false;  // the state is being replaced
+    disputed_at_ = {};  // the state is being replaced
     differed_at_ = state.is_barred() ? never : std::max(differed_at_, raft.commit());
   }
   // The entry at `index` names the release of the leader that has appended it.
   void note_release(Index index, std::uint64_t release);
-  // The entry with which a leader begins a comparison. It names the release. With method 1, its index says since when
-  // the leader's state has been running: here, or on a member that had an equal one.
+  // The entry with which a leader begins a comparison. It names the release, and says since when the leader's state has
+  // been running: here, or on a member that had an equal one.
   [[nodiscard]] ResultReport comparison() const;
-  void note_comparison(const ResultReport& entry) { leaders_state_since_ = entry.method == 1 ? entry.index : never; }
-  // The outcomes of the last comparison.
+  void note_comparison(const ResultReport& entry);
+  // The leader had the same digest at the last comparison.
   void note_agreement();
-  void note_dispute() { is_disputed_ = is_newer(); }
-  [[nodiscard]] bool is_disputed() const { return is_disputed_; }
+  // A node that has started after its leader, and differs from it, ranks last. Its state then replaces no database.
+  void note_dispute(Index index) {
+    if (is_newer()) disputed_at_ = index;
+  }
+  // The majority had this node's digest at this entry.
+  void note_majority(Index index) {
+    if (index > disputed_at_) disputed_at_ = {};
+  }
+  [[nodiscard]] bool is_disputed() const { return disputed_at_ != Index(); }
   void tell_leader();
   [[nodiscard]] std::optional<Instant> next_deadline() const {
     return repeats_left_ > 0 ? node.if_ahead(repeats_at_) : std::nullopt;
@@ -71,6 +78,7 @@ class Seniority : private SeniorityNeeds {
   std::optional<Index> started_at_;
   Index differed_at_;
   std::optional<Index> leaders_start_;
+  Index disputed_at_;
   Index leaders_state_since_ = never;
   Index agreed_state_since_ = never;  // that of a leader which had the same digest
   Term told_in_;
@@ -78,7 +86,6 @@ class Seniority : private SeniorityNeeds {
   Instant repeats_at_{};
   int repeats_left_ = 0;
   bool runs_other_release_ = false;
-  bool is_disputed_ = false;  // the node then ranks last, and its state replaces no database
 };
 
 }  // namespace keel

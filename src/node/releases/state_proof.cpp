@@ -237,6 +237,7 @@ bool StateProof::take_check(Index index) {
 }
 
 void StateProof::keep_agreed(const DigestAt& digest) {
+  seniority.note_majority(digest.index);
   const bool has_level = raft.configurations().current()->format_level >= format_with_host_facts;
   if (!is_on_ || !stack.is_in_memory) return;
   if (has_level && !is_loose(digest) && digest.index > snapshot_set.newest() && !snapshot_set.is_saving())
@@ -324,7 +325,7 @@ void StateProof::conclude_with_leader(const DigestAt& own, const DigestAt& their
     return found_change(differs ? "the state" : "the kind of digest", own.index, differs && verdict_.is_fix());
   }
   if (verdict == ComparisonVerdict::dispute) {
-    seniority.note_dispute();
+    seniority.note_dispute(own.index);
     node.record(OptionsWarning{
         fmt::format("this node's database differs from the leader's at entry {}, and either may be right; run `keelctl "
                     "verify` before you restart another node (docs/guide/upgrades.md)",

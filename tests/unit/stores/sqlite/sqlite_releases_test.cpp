@@ -139,11 +139,34 @@ TEST_F(SqliteReleases, ADisputedDatabaseReplacesNoOther) {
   run(3, Release::first);
   wait(5s);
   EXPECT_EQ(observer(3).count("OptionsWarning"), 1u);
-  crash(2);
-  ASSERT_TRUE(submit(1, "1 2 1")->ok());
-  crash(1);
   run(2, Release::first);
+  wait(5s);
+  lead(2);
+  run(1, Release::first);  // so node 3 differs from a leader that has started after it too
+  wait(5s);
+  crash(1);
+  ASSERT_TRUE(submit(2, "1 2 1")->ok());
+  crash(2);
+  run(1, Release::first);
   wait(20s);
+  EXPECT_EQ(balances(1), "98 102 100");
+}
+
+TEST_F(SqliteReleases, AMajorityEndsADispute) {
+  crash(1);
+  spoil(3);
+  run(2, Release::first, 5s);
+  run(3, Release::first);
+  wait(20s);
+  ASSERT_EQ(leader(), 3u);
+  run(1, Release::first);
+  wait(5s);
+  ASSERT_EQ(verify(1), "differ: agrees agrees differs");
+  lead(1);
+  ASSERT_TRUE(submit(1, "1 2 1")->ok());
+  spoil(2);
+  run(2, Release::first);
+  wait(10s);
   EXPECT_EQ(balances(2), "98 102 100");
 }
 
