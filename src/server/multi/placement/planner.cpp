@@ -78,12 +78,15 @@ class Planning {
   [[nodiscard]] bool is_full() const { return plan_.moves.size() >= most_; }
   void weigh();
   [[nodiscard]] bool has_majority(const Listing& listing);
+  [[nodiscard]] std::ptrdiff_t voters_in_zone(const Listing& listing, const PlacementHost& of, NodeId except);
   [[nodiscard]] bool shares_zone(const Listing& listing, const PlacementHost& with, NodeId except);
+  [[nodiscard]] bool zone_allows(const PlacementHost& host, const Fault& fault);
+  [[nodiscard]] bool must_leave_a_host(const Listing& listing);
   [[nodiscard]] std::optional<Fault> worst_fault_of(const Listing& listing);
   [[nodiscard]] std::optional<Fault> fault_of_move(const Listing& listing);
   [[nodiscard]] bool fits(const PlacementHost& host, const Fault& fault, bool may_share_zone);
   [[nodiscard]] PlacementHost* target_for(const Fault& fault, bool may_share_zone);
-  [[nodiscard]] PlacementHost* lightest_for(const Listing& listing, NodeId from);
+  [[nodiscard]] PlacementHost* first_for(const std::vector<PlacementHost*>& hosts, const Fault& fault);
   [[nodiscard]] PlacementHost* fit_target_for(const Fault& fault);
   void find_lightest();
   [[nodiscard]] std::vector<Fault> survey();
@@ -191,9 +194,25 @@ bool Planning::has_majority(const Listing& listing) {
   return 2 * std::ranges::count_if(listing.holders, votes) > std::ssize(listing.voters);
 }
 
+std::ptrdiff_t Planning::voters_in_zone(const Listing& listing, const PlacementHost& of, NodeId except) {
+  return std::ranges::count_if(listing.voters,
+                               [&](NodeId voter) { return voter != except && site(voter).shares_zone_with(of); });
+}
+
 bool Planning::shares_zone(const Listing& listing, const PlacementHost& with, NodeId except) {
-  return std::ranges::any_of(listing.voters,
-                             [&](NodeId voter) { return voter != except && site(voter).shares_zone_with(with); });
+  return voters_in_zone(listing, with, except) > 0;
+}
+
+// A replica that already shares a zone may go on sharing one. Otherwise no host could be emptied or relieved, and new
+// hosts would stay empty, for as long as a zone is missing.
+bool Planning::zone_allows(const PlacementHost& host, const Fault& fault) {
+  const std::ptrdiff_t there = voters_in_zone(*fault.listing, host, fault.host);
+  if (there == 0 || fault.reason == MoveReason::host_has_failed) return true;
+  return fault.reason != MoveReason::same_zone && there <= voters_in_zone(*fault.listing, site(fault.host), fault.host);
+}
+
+bool Planning::must_leave_a_host(const Listing& listing) {
+  return std::ranges::any_of(listing.voters, [this](NodeId voter) { return why_to_empty(site(voter)).has_value(); });
 }
 
 std::optional<Planning::Fault> Planning::worst_fault_of(const Listing& listing) {
@@ -227,7 +246,7 @@ std::optional<Planning::Fault> Planning::fault_of_move(const Listing& listing) {
 
 bool Planning::fits(const PlacementHost& host, const Fault& fault, bool may_share_zone) {
   return host.is_eligible && !std::ranges::binary_search(fault.listing->voters, host.id) &&
-         (may_share_zone || !shares_zone(*fault.listing, host, fault.host));
+         (may_share_zone ? zone_allows(host, fault) : !shares_zone(*fault.listing, host, fault.host));
 }
 
 // The earlier targets of a move stay among the holders until it ends.
@@ -247,17 +266,18 @@ PlacementHost* Planning::target_for(const Fault& fault, bool may_share_zone) {
   return best;
 }
 
-// This runs for every group, so it looks only at as many hosts as the group has voters. The result may be `from`.
-PlacementHost* Planning::lightest_for(const Listing& listing, NodeId from) {
-  const auto found =
-      std::ranges::find_if(lightest_, [&](const PlacementHost* each) { return !shares_zone(listing, *each, from); });
-  return found == lightest_.end() ? nullptr : *found;
+// This runs for every group. `hosts` has one of each zone, so it looks only at as many as the group has voters. The
+// result may be the replica's own host.
+PlacementHost* Planning::first_for(const std::vector<PlacementHost*>& hosts, const Fault& fault) {
+  const auto found = std::ranges::find_if(hosts, [&](const PlacementHost* each) {
+    return each->id == fault.host ? zone_allows(*each, fault) : fits(*each, fault, true);
+  });
+  return found == hosts.end() ? nullptr : *found;
 }
 
 // The first test spares a look at all hosts for each group that has nowhere to go.
 PlacementHost* Planning::fit_target_for(const Fault& fault) {
-  PlacementHost* const target =
-      lightest_for(*fault.listing, fault.host) == nullptr ? nullptr : target_for(fault, false);
+  PlacementHost* const target = first_for(lightest_, fault) == nullptr ? nullptr : target_for(fault, true);
   return target != nullptr && is_fit(*target) ? target : nullptr;
 }
 
@@ -302,7 +322,7 @@ std::vector<Planning::Fault> Planning::survey() {
 
 void Planning::repair(const Fault& fault) {
   PlacementHost* target = fault.reason == MoveReason::same_zone ? fit_target_for(fault) : target_for(fault, false);
-  const bool may_share_zone = fault.reason == MoveReason::host_has_failed;
+  const bool may_share_zone = fault.reason != MoveReason::same_zone;
   if (target == nullptr && may_share_zone) target = target_for(fault, true);
   if (target != nullptr) return add(*fault.listing, fault.host, *target, fault.reason);
   if (fault.is_retry) return;
@@ -389,15 +409,14 @@ Planning::Shift Planning::best_shift(const Listing& listing) {
     const DiskLoad& source = site(voter).disk;
     const std::uint64_t weight = replica_on(listing, voter).weight;
     if (weight == 0 || !source.is_known()) continue;
-    const auto target =
-        std::ranges::find_if(emptiest_, [&](const PlacementHost* each) { return !shares_zone(listing, *each, voter); });
-    if (target == emptiest_.end() || source.share() <= tolerated_share * (*target)->disk.share()) continue;
+    PlacementHost* const target = first_for(emptiest_, {MoveReason::uneven, &listing, voter});
+    if (target == nullptr || source.share() <= tolerated_share * target->disk.share()) continue;
     const double half = static_cast<double>(weight) / 2;
-    const double gain = half * (source.share(-half) - (*target)->disk.share(half));
-    if (gain > best.gain && is_worth_moving(listing, voter, **target) && has_space(**target, listing, voter))
-      best = {gain, voter, *target};
+    const double gain = half * (source.share(-half) - target->disk.share(half));
+    if (gain > best.gain && is_worth_moving(listing, voter, *target) && has_space(*target, listing, voter))
+      best = {gain, voter, target};
   }
-  return best.to != nullptr && !worst_fault_of(listing) ? best : Shift();
+  return best.to != nullptr && !must_leave_a_host(listing) ? best : Shift();
 }
 
 // Each move changes what the next would gain, so the gains are computed again.
@@ -424,13 +443,13 @@ void Planning::even_out_counts(const Listing& listing) {
   for (const NodeId voter : listing.voters) {
     const PlacementHost& host = site(voter);
     const std::uint64_t load = host.replicas;
-    PlacementHost* const target = lightest_for(listing, voter);
+    PlacementHost* const target = first_for(lightest_, {MoveReason::uneven, &listing, voter});
     const std::uint64_t gap = target == nullptr ? 0 : load - std::min(load, target->replicas);
     if (gap <= std::max({std::uint64_t{1}, load / 20, widest_gap})) continue;
     if (is_worth_moving(listing, voter, *target) && has_space(*target, listing, voter))
       std::tie(widest_gap, from, to) = std::tuple(gap, voter, target);
   }
-  if (to != nullptr && !worst_fault_of(listing)) add(listing, from, *to, MoveReason::uneven);
+  if (to != nullptr && !must_leave_a_host(listing)) add(listing, from, *to, MoveReason::uneven);
 }
 
 void Planning::add(const Listing& listing, NodeId from, PlacementHost& to, MoveReason reason) {

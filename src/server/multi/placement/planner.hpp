@@ -66,8 +66,8 @@ void count_replicas(const Listings& catalogue, Sites& sites);
 [[nodiscard]] std::optional<Hosts> choose_voters(Sites& sites, std::size_t count);
 
 // Up to `most` moves. They restore redundancy, empty leaving hosts, separate zones, relieve full disks, even out the
-// disks and even out the counts, in this order. Only the first kind may put two replicas into one zone, because a group is
-// never safer with a dead one. No move takes its target above the marks of DiskLoad.
+// disks and even out the counts, in this order. Only the first kind may spread a group worse over the zones, because a
+// group is never safer with a dead replica. No move takes its target above the marks of DiskLoad.
 //
 // `overdue` are the groups whose move has taken too long. Its target may be slow, or may never work, so only the first two
 // kinds still go there, and only for lack of another host. If the group has a replica on a dead or leaving host, the move

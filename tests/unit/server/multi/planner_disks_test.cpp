@@ -145,6 +145,26 @@ TEST_F(PlannerDisks, ADeadZoneTakesNoMoreThanHalfOfADiskUntilItsHostIsRemoved) {
   EXPECT_EQ(stored().at(2), 0u);
 }
 
+TEST_F(PlannerDisks, TheHostsThatRemainOfTwoZonesAreEvenedOut) {
+  add_hosts("abcab");
+  add_ranges(40, {1, 2, 4}, 2);
+  let_die(3);
+  come_to_rest();
+  const auto even = testing::AllOf(testing::Ge(56), testing::Le(64));
+  EXPECT_THAT(stored(), testing::ElementsAre(even, even, 0, even, even));
+  EXPECT_THAT(problem(), testing::HasSubstr("in a zone that it lacks"));
+}
+
+TEST_F(PlannerDisks, ANewHostRelievesAFullOneWhoseReplicasShareAZone) {
+  add_hosts("a", 100);
+  add_hosts("aba");
+  add_ranges(8, {1, 2, 3}, 12);
+  const Plan next = plan();
+  ASSERT_THAT(next.moves, testing::Not(testing::IsEmpty()));
+  EXPECT_EQ(next.moves[0].reason, MoveReason::disk_is_full);
+  EXPECT_EQ(next.moves[0].move.to, 4u);
+}
+
 TEST_F(PlannerDisks, AFullHostGivesReplicasAwayAlthoughAnotherIsDown) {
   add_hosts("abcd", 100);
   add_ranges(8, {1}, 12);

@@ -127,6 +127,58 @@ TEST_F(PlannerTest, OnlyTheReplicaOfAFailedHostMayJoinAnotherInItsZone) {
   EXPECT_EQ(text_of(plan()), "1: 3>4 its host has failed; ");
 }
 
+TEST_F(PlannerTest, AReplicaThatSharesAZoneCanLeaveItsHostForAnotherInThatZone) {
+  add_hosts("aaba");
+  add_group({1, 2, 3});
+  let_leave(1);
+  EXPECT_EQ(text_of(plan()), "1: 1>4 its host is being removed; ");
+}
+
+TEST_F(PlannerTest, NewHostsGetTheirShareWhileAZoneIsMissing) {
+  add_hosts("aabbab");
+  for (int count = 0; count < 20; ++count)
+    add_group({1, 2, 3});
+  come_to_rest();
+  EXPECT_THAT(sites(),
+              testing::Each(testing::Field(&PlacementHost::replicas, testing::AllOf(testing::Ge(9), testing::Le(11)))));
+}
+
+TEST_F(PlannerTest, NoMoveBetweenWorkingHostsSpreadsAGroupWorse) {
+  // For each voter, how many are in its zone, summed up.
+  const auto crowding = [this](const Listing& listing) {
+    std::ptrdiff_t sum = 0;
+    for (const NodeId voter : listing.voters) {
+      sum += std::ranges::count_if(
+          listing.voters, [&](NodeId other) { return site(other.value()).shares_zone_with(site(voter.value())); });
+    }
+    return sum;
+  };
+  for (std::uint64_t seed = 1; seed <= 200; ++seed) {
+    Random random(seed);
+    sites().clear();
+    catalogue() = {};
+    const std::uint64_t zones = 2 + (random.next() % 2);
+    for (int count = 0; count < 9; ++count)
+      add_hosts(std::string_view("abc").substr(random.next() % zones, 1));
+    if (seed % 2 == 0) let_leave(1);
+    for (int count = 0; count < 8; ++count) {
+      add_group({1, 2, 3});
+      add_group({1, 2, 3, 4, 5});
+    }
+    int moves = 0;
+    for (Plan next = plan(); !next.moves.empty(); next = plan()) {
+      for (const PlannedMove& move : next.moves) {
+        const Listing& listing = catalogue().groups.at(GroupId(move.group));
+        const std::ptrdiff_t before = crowding(listing);
+        begin(move);
+        finish(move);
+        ASSERT_LE(crowding(listing), before) << "seed " << seed;
+        ASSERT_LE(++moves, 128) << "seed " << seed;
+      }
+    }
+  }
+}
+
 TEST_F(PlannerTest, AGroupWithoutAMajorityStaysAndTakesNoSlot) {
   add_hosts("-----");
   add_group({1, 2, 3});
