@@ -68,7 +68,8 @@ def _names_used(wanted: str, methods: Iterable[str], bases: list[type]) -> set[s
     used: set[str] = set()
     names = [*methods, "__init__", "__setattr__"]  # __init__ may store a bound method, or give the machine to a helper
     for name in names:  # which grows meanwhile
-        for function in (each for base in bases for each in _functions_in(vars(base).get(name))):
+        members = (vars(base).get(name) for base in bases)
+        for function in (each for member in members if not _is_of_keel(member) for each in _functions_in(member)):
             if not isinstance(function, types.FunctionType) or function.__code__.co_argcount == 0:
                 return None
             for code in _with_nested(function.__code__):
@@ -77,6 +78,12 @@ def _names_used(wanted: str, methods: Iterable[str], bases: list[type]) -> set[s
                 used.update(code.co_names)
                 names += used.difference(names)
     return used
+
+
+def _is_of_keel(member: object) -> bool:
+    """Whether Keel has written this method, such as `sql` or `__setattr__` of a store. None looks at the version."""
+    module = member.__globals__.get("__name__") if isinstance(member, types.FunctionType) else None
+    return str(module).partition(".")[0] == "keel"
 
 
 def _functions_in(member: Any) -> list[Any]:
