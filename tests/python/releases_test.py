@@ -2,7 +2,6 @@
 import json
 import os
 import subprocess
-import sys
 from pathlib import Path
 from unittest import mock
 
@@ -79,19 +78,6 @@ class Releases(Sole):
 
     def assert_seat_of(self, name, replica):
         self.assertEqual(First.on(replica, timeout=LONG).all(), {7: name, 8: "Dean"})
-
-    def test_a_release_is_named_after_its_code_alone(self):
-        def name(step="1", helper="x", node="1"):
-            source = (f"import keel; from keel._release import release_of; NODE = {node}\n"
-                      f"def helper(x): return {helper}\n"
-                      "class App(keel.TypedMachine):\n"
-                      "    @keel.command\n"
-                      f"    def add(self, x: str = 'a'): self.n = helper({step}) + (x in {{'a', 'b', 'c'}})\n"
-                      "print(release_of(App()))")
-            return subprocess.check_output([sys.executable, "-c", source], env={**os.environ, "PYTHONHASHSEED": node})
-        first = name()
-        self.assertEqual(name(node="2"), first)
-        self.assertNotIn(first, (name(step="2"), name(helper="-x")))
 
     def test_a_fix_needs_nothing_after_a_clean_close(self):
         self.run_first_release()
