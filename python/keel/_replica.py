@@ -148,7 +148,7 @@ class Replica(Owner):
         check_interval (5 min): between comparisons of the members' states; 0: only `verify` compares them.
         max_machine_stall (10 s): a machine that finishes nothing for this long counts as hung; 0: no limit.
         closing_snapshot_time (10 s with `records_results`, else 0): how long `close` waits for a last snapshot.
-        release (a hash of the machine's module): any text that changes whenever the code of the commands does.
+        release (a hash of the program's modules): any text that changes whenever the code of the commands does.
         snapshot_log_bytes (64 MiB): of commands between two snapshots.
         max_held_log_bytes (1 GiB): that named consumers keep from compaction.
         admin_listen, client_listen: "host:port" for keelctl and metrics, and for a keel.Client. Each needs its
