@@ -10,6 +10,7 @@
 # tests/package/wheel_test.py -> python_wheel     the wheel, made from this build tree
 # tests/install/              -> other_project    Keel as a part of another project; what each build compiles; ./dev
 # tests/no_rtti/              -> no_rtti          a program that is compiled with -fno-rtti
+# tests/release_name/         -> release_name     the default name of a release, with machines in shared objects
 # tests/releases/<version>/   -> release_<version>_<name>  programs of earlier releases, built from an install tree
 # tiers.cmake says which of these are the quick tier.
 # tests/lint/ and tests/upgrade/ are run by ./dev lint and ./dev upgrade-check.
@@ -420,6 +421,21 @@ if(NOT KEEL_SANITIZE)
   target_compile_options(no_rtti PRIVATE -fno-rtti)
   target_link_libraries(no_rtti PRIVATE keel_node keel_storage)
   add_test(NAME no_rtti COMMAND no_rtti)
+  add_executable(release_name release_name/default_release_test.cpp)
+  target_include_directories(release_name PRIVATE "${PROJECT_SOURCE_DIR}/src")
+  target_link_libraries(release_name PRIVATE keel_port GTest::gtest_main ${CMAKE_DL_LIBS})
+  target_compile_definitions(release_name PRIVATE KEEL_PLUGINS="$<TARGET_FILE_DIR:plugin_sha1_1>")
+  foreach(id sha1 none)
+    foreach(step 1 2)
+      add_library(plugin_${id}_${step} MODULE release_name/plugin.cpp)
+      target_include_directories(plugin_${id}_${step} PRIVATE "${PROJECT_SOURCE_DIR}/include")
+      target_compile_features(plugin_${id}_${step} PRIVATE cxx_std_23)
+      target_compile_definitions(plugin_${id}_${step} PRIVATE KEEL_STEP=${step})
+      target_link_options(plugin_${id}_${step} PRIVATE LINKER:--build-id=${id})
+      add_dependencies(release_name plugin_${id}_${step})
+    endforeach()
+  endforeach()
+  add_test(NAME release_name COMMAND release_name)
   add_test(NAME draw_order COMMAND /usr/bin/python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/sim/draw_order.py" "${PROJECT_SOURCE_DIR}")
   foreach(script only_what_is_used dev_test)
     add_test(NAME ${script} COMMAND /usr/bin/python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/install/${script}.py")

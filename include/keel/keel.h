@@ -442,7 +442,8 @@ typedef struct keel_replica_options {
   // How long closing may wait for a last snapshot, from which the next release starts without executing old commands.
   // KEEL_NONE: no snapshot. Default: 10 s for a machine in memory with `records_results`, and otherwise none.
   int64_t closing_snapshot_time_ms;
-  // With `records_results`: any text that changes whenever the machine's code does. Default: the program's build id.
+  // With `records_results`: any text that changes whenever the machine's code does. The default covers the executable,
+  // and the shared objects that have the machine's functions.
   const char* release;
   // Where the others reach this replica, if it is not in `members`. It then needs `join_through`.
   const char* own_address;

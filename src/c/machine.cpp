@@ -10,6 +10,7 @@
 #include "c/arguments.hpp"
 #include "c/callbacks.hpp"
 #include "c/pieces.hpp"
+#include "runtime/machine/default_release.hpp"
 
 namespace keel::c {
 namespace {
@@ -173,6 +174,12 @@ void Machine::compute_digest(Completion<StateDigest> done) {
 }
 
 std::uint32_t Machine::version_needed_for(ByteView command) const { return versions_.needed_for(command); }
+
+std::string Machine::release() const {
+  const auto release_of = [](auto... each) { return release_of_code({reinterpret_cast<const void*>(each)...}); };
+  return release_of(functions_.execute, functions_.execute_run, functions_.save, functions_.save_piece, functions_.load,
+                    functions_.load_piece);
+}
 
 bool Machine::keeps_its_own_state() const {
   return functions_.save != nullptr || functions_.save_piece != nullptr || functions_.digest != nullptr ||

@@ -39,6 +39,8 @@ class Machine final : public SimpleMachine {
   [[nodiscard]] std::function<std::string(std::string_view)> answerer() const;
   // Whether it has functions that a database has no use for.
   [[nodiscard]] bool keeps_its_own_state() const;
+  // The default name of the release. It follows the program's functions, because this class is Keel's own.
+  [[nodiscard]] std::string release() const;
   // Like `execute`, for a database: the error of a command that fails is its reply.
   [[nodiscard]] Result<Reply> execute_in_database(const Command& command);
 

@@ -14,9 +14,9 @@
 #include "core/base/units.hpp"
 #include "core/base/words.hpp"
 #include "keel/base/assert.hpp"
+#include "runtime/machine/default_release.hpp"
 #include "server/process/server_core.hpp"
 #include "server/threads/accept_variable.hpp"
-#include "server/threads/build_id.hpp"
 #include "server/threads/default_log.hpp"
 #include "server/threads/posted_answers.hpp"
 #include "server/threads/server_threads.hpp"
@@ -124,7 +124,7 @@ struct Replica::OpenSession {
 Result<void> Replica::Core::open(ReplicaOptions options, StateMachine& machine) {
   KEEL_TRY(read_skip_variable(options));
   KEEL_TRY(read_accept_variable(options));
-  if (options.release.empty()) options.release = build_id();
+  if (options.release.empty()) options.release = default_release(machine);
   if (!options.log)
     options.log =
         default_log("keel: node " + std::to_string(options.id) + ": ", options.log_levels, platform().executor());

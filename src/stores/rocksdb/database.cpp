@@ -7,6 +7,7 @@
 #include "core/base/byte_text.hpp"
 #include "core/base/try.hpp"
 #include "keel/rocksdb/rocksdb_store.hpp"
+#include "runtime/machine/default_release.hpp"
 #include "runtime/machine/timer_table.hpp"
 #include "stores/rocksdb/iterator.hpp"
 #include "stores/rocksdb/keys.hpp"
@@ -193,8 +194,10 @@ std::unique_ptr<Dump> RocksdbDatabase::dump(std::uint32_t format_level) {
 std::unique_ptr<Load> RocksdbDatabase::load_snapshot() { return std::make_unique<RocksdbLoad>(*this, *tables_); }
 std::unique_ptr<Digester> RocksdbDatabase::digester() { return std::make_unique<RocksdbDigester>(open_); }
 
-RocksdbStore::RocksdbStore(RocksdbOptions options) : DatabaseStore(options.versions), options_(std::move(options)) {}
-RocksdbStore::~RocksdbStore() = default;
+RocksdbStore::RocksdbStore(RocksdbOptions options) : DatabaseStore(options.versions), options_(std::move(options)) {
+  declare_code(*this, code_of(options_.execute));
+}
+RocksdbStore::~RocksdbStore() { forget_code(*this); }
 
 std::unique_ptr<StateDatabase> RocksdbStore::make_database() const {
   return std::make_unique<RocksdbDatabase>(options_);

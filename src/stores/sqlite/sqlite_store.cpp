@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "core/base/try.hpp"
+#include "runtime/machine/default_release.hpp"
 #include "stores/sqlite/catalog.hpp"
 #include "stores/sqlite/commands.hpp"
 #include "stores/sqlite/connection.hpp"
@@ -303,8 +304,9 @@ std::unique_ptr<Digester> SqliteDatabase::digester() { return std::make_unique<S
 SqliteStore::SqliteStore(SqliteOptions options) : DatabaseStore(options.versions), options_(std::move(options)) {
   std::error_code failed;  // snapshots and digests open the file again, perhaps after a `chdir`
   if (auto file = std::filesystem::absolute(options_.file, failed); !failed) options_.file = std::move(file);
+  declare_code(*this, code_of(options_.execute));
 }
-SqliteStore::~SqliteStore() = default;
+SqliteStore::~SqliteStore() { forget_code(*this); }
 
 std::unique_ptr<StateDatabase> SqliteStore::make_database() const { return std::make_unique<SqliteDatabase>(options_); }
 
