@@ -5,7 +5,10 @@
 int main() {
   auto client = keel::Client::open(
       {.servers = {"127.0.0.1:7211", "127.0.0.1:7212", "127.0.0.1:7213"}, .cluster = "shop", .exactly_once = true});
-  if (!client) return std::cerr << client.error().message << "\n", 1;
+  if (!client) {
+    std::cerr << client.error().message << "\n";
+    return 1;
+  }
   for (std::string line; std::getline(std::cin, line);) {
     if (line.find(' ') == std::string::npos) {
       const auto number = client->read(line).get();

@@ -46,6 +46,9 @@ int main(int, char** argv) {
                    .answer = [&](std::string_view item) { return std::to_string(stock.count(std::string(item))); }},
        .sessions = keel::SessionLimits()},  // for clients with `exactly_once`
       stock);
-  if (!replica) return std::cerr << replica.error().message << "\n", 1;
+  if (!replica) {
+    std::cerr << replica.error().message << "\n";
+    return 1;
+  }
   std::cin.get();  // runs until its input ends
 }

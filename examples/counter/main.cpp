@@ -15,14 +15,20 @@ struct Counter {  // the state: every replica executes the same commands in the 
 using CounterApi = keel::TypedApi<keel::CerealCodec, 1, keel::TypedCommand<"add", Add, std::uint64_t>>;
 
 int main(int argc, char** argv) {
-  if (argc != 4) return std::cerr << "usage: counter ID DIRECTORY new|existing\n", 2;
+  if (argc != 4) {
+    std::cerr << "usage: counter ID DIRECTORY new|existing\n";
+    return 2;
+  }
   keel::ReplicaOptions options{.cluster = "counter", .id = std::stoull(argv[1]), .members = {}, .directory = argv[2]};
   options.members = {{1, "127.0.0.1:7471"}, {2, "127.0.0.1:7472"}, {3, "127.0.0.1:7473"}};
   options.start = std::string_view(argv[3]) == "new" ? keel::Start::new_cluster : keel::Start::existing;
-  keel::TypedMachine<CounterApi, Counter> counter;
   options.sessions = keel::SessionLimits();  // lets callers retry safely; it cannot be added later
+  keel::TypedMachine<CounterApi, Counter> counter;
   auto replica = keel::Replica::open(options, counter);
-  if (!replica) return std::cerr << replica.error().message << "\n", 1;
+  if (!replica) {
+    std::cerr << replica.error().message << "\n";
+    return 1;
+  }
   for (Add add; std::cin >> add.amount;) {
     const auto sum = keel::typed(*replica, counter).submit(add).get();
     std::cout << (sum ? std::to_string(*sum) : sum.error().message) << std::endl;

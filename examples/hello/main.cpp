@@ -13,12 +13,18 @@ struct Counter : keel::SimpleMachine {  // gets the same commands in the same or
 };
 
 int main(int argc, char** argv) {
-  if (argc != 3) return std::cerr << "usage: counter ID DIRECTORY\n", 2;
+  if (argc != 3) {
+    std::cerr << "usage: counter ID DIRECTORY\n";
+    return 2;
+  }
   Counter counter;
   const std::map<std::uint64_t, std::string> all{{1, "127.0.0.1:7101"}, {2, "127.0.0.1:7102"}, {3, "127.0.0.1:7103"}};
   auto replica = keel::Replica::open(
       {.cluster = "counter", .id = std::stoull(argv[1]), .members = all, .directory = argv[2]}, counter);
-  if (!replica) return std::cerr << replica.error().message << "\n", 1;
+  if (!replica) {
+    std::cerr << replica.error().message << "\n";
+    return 1;
+  }
   for (std::string number; std::cin >> number;) {
     const auto answer = replica->submit(number).get();
     std::cout << (answer ? answer->reply : answer.error().message) << std::endl;

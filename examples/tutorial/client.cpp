@@ -7,12 +7,18 @@
 #include "api.hpp"
 
 int main(int argc, char** argv) {
-  if (argc < 3) return std::cerr << "usage: lock_client CLUSTER HOST...\n", 2;
+  if (argc < 3) {
+    std::cerr << "usage: lock_client CLUSTER HOST...\n";
+    return 2;
+  }
   keel::ClientOptions options{.cluster = argv[1], .token_file = "secret", .exactly_once = true};
   for (int i = 2; i < argc; ++i)
     options.servers.push_back(std::string(argv[i]) + ":7302");
   auto client = keel::Client::open(options);
-  if (!client) return std::cerr << client.error().message << "\n", 1;
+  if (!client) {
+    std::cerr << client.error().message << "\n";
+    return 1;
+  }
 
   const auto locks = keel::typed<LockApi>(*client);
   for (std::string line; std::getline(std::cin, line);) {

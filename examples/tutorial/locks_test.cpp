@@ -14,7 +14,10 @@ int main() {
   };
   for (std::uint64_t seed = 1; seed <= 10; ++seed) {
     const auto report = keel::sim::run_seed(seed, *keel::sim::find_profile("crash"), options);
-    if (report.failed) return std::cerr << "seed " << seed << ": " << report.text << "\n", 1;
+    if (report.failed) {
+      std::cerr << "seed " << seed << ": " << report.text << "\n";
+      return 1;
+    }
   }
   std::cout << "10 seeds passed\n";
 }

@@ -7,7 +7,10 @@
 
 int main(int argc, char** argv) {
   const std::vector<std::string> args(argv, argv + argc);
-  if (argc < 5) return std::cerr << "usage: lock_server CLUSTER ID new|existing HOST...\n", 2;
+  if (argc < 5) {
+    std::cerr << "usage: lock_server CLUSTER ID new|existing HOST...\n";
+    return 2;
+  }
   const std::vector<std::string> hosts(args.begin() + 4, args.end());
 
   keel::ReplicaOptions options{.cluster = args[1], .id = std::stoull(args[2])};
@@ -30,7 +33,10 @@ int main(int argc, char** argv) {
 
   options.sessions = keel::SessionLimits();
   const auto replica = keel::Replica::open(options, locks);
-  if (!replica) return std::cerr << replica.error().message << "\n", 1;
+  if (!replica) {
+    std::cerr << replica.error().message << "\n";
+    return 1;
+  }
   int signal = 0;
   sigwait(&stop, &signal);
 }
