@@ -78,6 +78,9 @@ keel_own_details()
 
 if(KEEL_BUILD_APPS)
   add_subdirectory(apps)
+  install(CODE "
+    cmake_path(APPEND MANUAL_DESTINATION \"\${CMAKE_INSTALL_PREFIX}\" \"${CMAKE_INSTALL_DOCDIR}\")
+    include(\"${PROJECT_SOURCE_DIR}/cmake/InstallManual.cmake\")" COMPONENT apps)
 endif()
 if(KEEL_BUILD_TESTS)
   enable_testing()

@@ -2,7 +2,7 @@
 # tests/scenario/             -> scenario         chosen messages in the simulator
 # tests/sim/                  -> sim_tests        random runs in the simulator
 # tests/process/              -> process_tests    real processes, two tests at a time
-# tests/page/                 -> trace_page, admin_page  pages in a headless Chromium
+# tests/page/                 -> trace_page, admin_page, manual_page  pages in a headless Chromium
 # tests/monitoring/           -> monitoring_<name>  HAProxy and promtool
 # tests/fuzz/<name>.cpp       -> fuzz_<name>      replays the committed corpus; with KEEL_FUZZ also finds new inputs
 # examples/<name>/            -> example_<name>   built from an install tree
@@ -332,6 +332,17 @@ if(TARGET keelkv AND NOT KEEL_SANITIZE)
            COMMAND "${KEEL_NODE}" "${CMAKE_CURRENT_SOURCE_DIR}/page/admin_page.mjs" "$<TARGET_FILE:keelkv>"
                    "${KEEL_CHROMEDRIVER}" "${KEEL_CHROMIUM}" "${CMAKE_CURRENT_BINARY_DIR}/page")
   set_tests_properties(admin_page PROPERTIES TIMEOUT 120 COST 8)
+endif()
+
+# The installed manual, likewise.
+if(TARGET keelctl AND KEEL_CHROMIUM)
+  set(manual "${CMAKE_CURRENT_BINARY_DIR}/manual")
+  add_test(NAME manual_links
+           COMMAND python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/page/manual_links.py" "${PROJECT_SOURCE_DIR}" "${manual}")
+  add_test(NAME manual_page COMMAND "${KEEL_NODE}" "${CMAKE_CURRENT_SOURCE_DIR}/page/manual.mjs" "${KEEL_CHROMEDRIVER}"
+                                    "${KEEL_CHROMIUM}" "${manual}")
+  set_tests_properties(manual_links PROPERTIES FIXTURES_SETUP manual TIMEOUT 300 COST 15)
+  set_tests_properties(manual_page PROPERTIES FIXTURES_REQUIRED manual TIMEOUT 120)
 endif()
 
 # The admin port with the real HAProxy, and the metrics and alert rules with the real promtool.

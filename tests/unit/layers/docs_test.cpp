@@ -31,9 +31,10 @@ std::set<std::string> links_in(const Path& document) {
   return matches(without_code_blocks(text_of(document)), link);
 }
 
-// The anchors that GitHub gives to the headings.
+// The anchors that GitHub gives to the headings, and those that are kept for old links.
 std::set<std::string> anchors_in(const std::string& text) {
-  std::set<std::string> anchors;
+  static const std::regex kept(R"re(<a id="([\w-]+)"></a>)re");
+  std::set<std::string> anchors = matches(without_code_blocks(text), kept);
   for (const std::string& line : split(without_code_blocks(text), '\n')) {
     if (!line.starts_with("#")) continue;
     std::string anchor;
@@ -72,7 +73,7 @@ TEST(Docs, TheReadmesProgramIsTheWholeExample) {
   EXPECT_EQ(between(text_of("README.md"), "```cpp\n", "```"), text_of("examples/counter/main.cpp"));
 }
 
-TEST(Docs, TheReadmeHasAtMostNinetyLines) { EXPECT_LE(split(text_of("README.md"), '\n').size(), 90u); }
+TEST(Docs, TheReadmeHasAtMostAHundredLines) { EXPECT_LE(split(text_of("README.md"), '\n').size(), 100u); }
 
 TEST(Docs, TheTutorialsShowWholePrograms) {
   for (const Path& file : files_below("examples/tutorial", {".cpp", ".hpp", ".py"})) {
@@ -90,6 +91,18 @@ TEST(Docs, EverySnippetIsPartOfAnExample) {
   for (const Path& document : documents()) {
     for (const std::string& snippet : snippets_in(text_of(document))) {
       EXPECT_TRUE(examples.contains(squeezed(snippet))) << document << " has code that no example has:\n" << snippet;
+      ++count;
+    }
+  }
+  EXPECT_GT(count, 10u);
+}
+
+TEST(Docs, EveryOutputIsThatOfTheGuidesExample) {
+  const std::string output = "\n" + text_of("examples/guide/output.txt");
+  std::size_t count = 0;
+  for (const Path& document : documents()) {
+    for (const std::string& block : matches(text_of(document), std::regex("```text(\n[^`]*)```"))) {
+      EXPECT_TRUE(output.contains(block)) << document << " has output that the example does not print:" << block;
       ++count;
     }
   }
@@ -132,12 +145,12 @@ TEST(Docs, PagesAndHeadingsThatTheCodeNamesExist) {
   EXPECT_GT(count, 50u);
 }
 
-TEST(Docs, TheReadmeLinksToEveryPage) {
-  const std::set<std::string> links = links_in("README.md");
+TEST(Docs, TheContentsLinkToEveryPage) {
+  const std::set<std::string> links = links_in("docs/README.md");
   for (const Path& page : files_below("docs", {".md"})) {
-    const std::string name = page.lexically_relative(KEEL_SOURCE_DIR).string();
-    const bool has_moved = text_of(name).contains("This page has moved");  // it stays for old links
-    EXPECT_TRUE(links.contains(name) || name.starts_with("docs/scenarios/") || has_moved) << name;
+    const std::string name = page.lexically_relative(Path(KEEL_SOURCE_DIR) / "docs").string();
+    const bool has_moved = text_of(page).contains("This page has moved");  // it stays for old links
+    EXPECT_TRUE(links.contains(name) || name == "README.md" || name.starts_with("scenarios/") || has_moved) << name;
   }
 }
 

@@ -56,7 +56,7 @@ std::string canonical(std::string value) {
   static const std::map<std::string, std::uint64_t> times{{"ms", 1},         {"milliseconds", 1}, {"s", 1000},
                                                           {"seconds", 1000}, {"min", 60'000},     {"minutes", 60'000},
                                                           {"h", 3'600'000},  {"hours", 3'600'000}};
-  static const std::set<std::string> nothing{"", "0", "{}", "nullptr", "none", "required"};
+  static const std::set<std::string> nothing{"", "0", "{}", "nullptr", "none", "required", "unset"};
   const auto scaled = [](const std::string& number, const std::string& unit) {
     if (sizes.contains(unit)) return std::to_string(std::stoull(number) * sizes.at(unit));
     return times.contains(unit) ? std::to_string(std::stoull(number) * times.at(unit)) + " ms" : number + " " + unit;

@@ -1,0 +1,183 @@
+#!/usr/bin/python3
+"""Builds the manual as a site that works without a network or a server.
+
+Usage: docs/site/build.py FOLDER [LOG]
+FOLDER must not exist. Doxygen's warnings go to the file LOG.
+
+The site has each page as Markdown, because Keel's messages name those files, and as HTML. Without MkDocs it has only
+the Markdown, and without Doxygen it lacks the API reference. No link leads out of the site in either case.
+"""
+import importlib.util
+import json
+import os
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+from html import escape, unescape
+from pathlib import Path
+from typing import Any
+from xml.etree import ElementTree
+
+ROOT = Path(__file__).resolve().parents[2]
+DOCS = ROOT / "docs"
+HERE = DOCS / "site"
+LINK = re.compile(r"\]\(([^):#\s]+)(#[^)\s]*)?\)")
+CODE_BLOCK = re.compile(r"(?ms)(^ *```.*?^ *```$)")
+LANGUAGES = {".cpp": "cpp", ".hpp": "cpp", ".c": "c", ".h": "c", ".py": "python", ".json": "json", ".toml": "toml"}
+# Their thousands of lines would bury the answers that a user looks for.
+NOT_SEARCHED = ("source/", "scenarios/", "CHANGELOG")
+
+
+def version() -> str:
+    header = (ROOT / "include/keel/base/version.hpp").read_text()
+    return ".".join(re.findall(r"(?m)^#define KEEL_VERSION_\w+ (\d+)", header))
+
+
+def place_of(file: Path) -> Path:
+    """Where a file or folder of the repository is in the site."""
+    if file == ROOT / "README.md":
+        return Path("overview.md")
+    if file.parent == ROOT and file.suffix == ".md":
+        return Path(file.name)
+    if file.is_relative_to(DOCS) and file.suffix in (".md", ".svg", ".png"):
+        return file.relative_to(DOCS)
+    name = "/".join(part.lstrip(".") for part in file.relative_to(ROOT).parts)  # MkDocs leaves out hidden files
+    return Path("source", f"{name}/index.md" if file.is_dir() else f"{name}.md")
+
+
+def page_of_source(file: Path) -> str:
+    title = f"# {file.relative_to(ROOT)}\n\n"
+    if file.is_dir():
+        names = sorted(each.name for each in file.iterdir() if not re.match(r"build|__pycache__|\.", each.name))
+        return title + "".join(f"* [`{name}`]({name})\n" for name in names)
+    language = "cmake" if file.name == "CMakeLists.txt" else LANGUAGES.get(file.suffix, "")
+    return f"{title}````{language}\n{file.read_text(errors='replace').rstrip()}\n````\n"
+
+
+def comments_of_fields(header: Path, struct: str) -> dict[str, str]:
+    """Each field of the struct, with the comment above or beside it."""
+    body = header.read_text().partition(f"\nstruct {struct} {{\n")[2].partition("\n};")[0]
+    if not body:
+        sys.exit(f"options-and-limits.md links to {header.resolve()}, which has no struct {struct}")
+    comments, above = {}, []
+    for line in body.splitlines():
+        code, _, comment = line.partition("//")
+        is_example = re.match(r"   [^ ]", comment) and not code.strip() and not comment.rstrip().endswith(".")
+        above.append(f"`{comment.strip()}`" if is_example and "`" not in comment else comment.strip())
+        if field := re.search(r"(\w+)(?:\{\}| =.*)?;\s*$", code):
+            comments[field[1]] = " ".join(above).strip()
+        if not line.strip() or code.rstrip().endswith(";"):
+            above = []
+    return comments
+
+
+def as_cell(comment: str) -> str:
+    parts = comment.replace("|", r"\|").split("`")
+    text = "`".join(part if number % 2 else escape(part, quote=False) for number, part in enumerate(parts))
+    return text[:1].upper() + text[1:]
+
+
+def with_meanings(page: str) -> str:
+    """Gives each option in the reference a row of its own, with its comment from the header."""
+    def explain(table: re.Match[str]) -> str:
+        comments = comments_of_fields(DOCS / "reference" / table["header"], table["struct"])
+        cells = [row.split("|") for row in table["rows"].splitlines()]
+        defaults = {name: row[2].strip() for row in cells for name in re.findall(r"`(\w+)`", row[1])}
+        rows = [f"| `{name}` | {defaults[name]} | {as_cell(comments.get(name, ''))} |\n"
+                for name in {**comments, **defaults} if name in defaults]
+        return f"{table['head']} meaning |\n|---|---|---|\n{''.join(rows)}"
+
+    return re.sub(r"(?P<head>### (?P<struct>\w+)\n[^|]*\| \[option\]\((?P<header>[^)]+)\) \| default \|)\n.*\n"
+                  r"(?P<rows>(?:\|.*\n)+)", explain, page)
+
+
+def write_pages(site: Path) -> None:
+    """Copies the pages, and makes a page of each file in the repository that they link to."""
+    waiting = sorted(DOCS.rglob("*.md"))
+    known = set(waiting)
+
+    def relink(link: re.Match[str]) -> str:
+        target = (file if file.is_dir() else file.parent).joinpath(link[1]).resolve()
+        if not target.exists():
+            sys.exit(f"{file} links to {link[1]}, which does not exist")
+        if target not in known:
+            known.add(target)
+            waiting.append(target)
+        return f"]({os.path.relpath(site / place_of(target), place.parent)}{link[2] or ''})"
+
+    while waiting:
+        file = waiting.pop()
+        place = site / place_of(file)
+        place.parent.mkdir(parents=True, exist_ok=True)
+        if place.suffix != ".md":
+            shutil.copyfile(file, place)
+            continue
+        text = page_of_source(file) if place.is_relative_to(site / "source") else file.read_text()
+        if file.name == "options-and-limits.md":
+            text = with_meanings(text)
+        if file.is_dir() or not place.is_relative_to(site / "source"):
+            parts = CODE_BLOCK.split(text)
+            text = "".join(part if number % 2 else LINK.sub(relink, part) for number, part in enumerate(parts))
+        place.write_text(text)
+
+
+def sidebar(contents: str) -> list[dict[str, Any]]:
+    """Each heading of the table of contents is a part, and the first link of each item below it is a page."""
+    parts = []
+    for section in contents.split("\n## ")[1:]:
+        pages = [{title: page} for title, page in re.findall(r"(?m)^\* \[(.+?)\]\(([^)#]+)\)", section)]
+        parts.append({section.splitlines()[0]: pages})
+    return [{"Contents": "README.md"}, *parts]
+
+
+def write_api(site: Path, work: Path, log: Path) -> list[dict[str, str]]:
+    """Runs Doxygen, and returns the entries for the search."""
+    settings = (f'@INCLUDE = docs/Doxyfile\nOUTPUT_DIRECTORY = "{site}"\nWARN_LOGFILE = "{log}"\n'
+                f'GENERATE_TAGFILE = "{work}/api.xml"\nPROJECT_NUMBER = {version()}\n')
+    subprocess.run(["doxygen", "-"], input=settings, text=True, cwd=ROOT, check=True)
+    entries = []
+    for compound in ElementTree.parse(work / "api.xml").iter("compound"):
+        if compound.get("kind") in ("class", "struct"):
+            members = {member.findtext("name", ""): None for member in compound.iter("member")}
+            entries.append({"location": f"api/{compound.findtext('filename')}", "page": "API reference",
+                            "title": compound.findtext("name", ""), "text": ", ".join(members)})
+    return entries
+
+
+def write_html(site: Path, work: Path, api: list[dict[str, str]]) -> None:
+    settings = {"INHERIT": str(HERE / "mkdocs.yml"), "docs_dir": str(work / "pages"), "site_dir": str(work / "html"),
+                "theme": {"name": None, "custom_dir": str(HERE / "theme")},
+                "nav": sidebar((site / "README.md").read_text()), "extra": {"version": version(), "has_api": bool(api)}}
+    (work / "mkdocs.yml").write_text(json.dumps(settings))
+    subprocess.run([sys.executable, "-m", "mkdocs", "build", "--quiet", "--config-file", work / "mkdocs.yml"],
+                   check=True)
+    shutil.copytree(work / "html", site, dirs_exist_ok=True, ignore=shutil.ignore_patterns("search", "sitemap.*"))
+    write_search_index(site, json.loads((work / "html/search/search_index.json").read_text())["docs"], api)
+
+
+def write_search_index(site: Path, found: list[dict[str, str]], api: list[dict[str, str]]) -> None:
+    """A page on disk may load a script, but neither the JSON nor the worker that the search of MkDocs needs."""
+    titles = {entry["location"]: unescape(entry["title"]) for entry in found}
+    sections = [{"location": entry["location"], "page": titles[entry["location"].split("#")[0]],
+                 "title": unescape(entry["title"]), "text": entry["text"]}
+                for entry in found if "#" in entry["location"] and not entry["location"].startswith(NOT_SEARCHED)]
+    (site / "search-index.js").write_text(f"const searchIndex = {json.dumps(sections + api)};\n")
+
+
+def build(site: Path, work: Path, log: Path) -> None:
+    write_pages(work / "pages")
+    shutil.copytree(work / "pages", site)
+    if not all(importlib.util.find_spec(name) for name in ("mkdocs", "pymdownx", "pygments")):
+        print("The manual has only Markdown, because MkDocs or its extensions are missing.", file=sys.stderr)
+        return
+    write_html(site, work, write_api(site, work, log) if shutil.which("doxygen") else [])
+
+
+if __name__ == "__main__":
+    if len(sys.argv) not in (2, 3) or os.path.exists(sys.argv[1]) or sys.argv[1].startswith("-"):
+        sys.exit(__doc__)
+    with tempfile.TemporaryDirectory() as folder:
+        log_file = sys.argv[2] if len(sys.argv) == 3 else f"{folder}/api.log"
+        build(Path(sys.argv[1]).resolve(), Path(folder), Path(log_file).resolve())
