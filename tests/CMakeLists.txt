@@ -335,7 +335,7 @@ if(TARGET keelkv AND NOT KEEL_SANITIZE)
 endif()
 
 # The installed manual, likewise.
-if(TARGET keelctl AND KEEL_CHROMIUM)
+if(TARGET keelkv AND NOT KEEL_SANITIZE)
   set(manual "${CMAKE_CURRENT_BINARY_DIR}/manual")
   add_test(NAME manual_links
            COMMAND python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/page/manual_links.py" "${PROJECT_SOURCE_DIR}" "${manual}")

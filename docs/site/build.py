@@ -146,6 +146,18 @@ def write_api(site: Path, work: Path, log: Path) -> list[dict[str, str]]:
     return entries
 
 
+def plain_text(html: str) -> str:
+    return " ".join(unescape(re.sub(r'<a class="headerlink".*?</a>|<[^>]*>', "", html)).split())
+
+
+def sections_of(site: Path, name: str) -> list[dict[str, str]]:
+    """A page's entries for the search. MkDocs' own search needs a web server, and splits names such as keel::Client."""
+    article = (site / name).read_text().partition("<article>")[2].partition("<footer>")[0]
+    sections = re.findall(r'(?s)<h\d id="([^"]+)">(.*?)</h\d>(.*?)(?=<h\d id=|\Z)', article)
+    return [{"location": f"{name}#{anchor}", "page": plain_text(sections[0][1]), "title": plain_text(title),
+             "text": plain_text(text)} for anchor, title, text in sections]
+
+
 def write_html(site: Path, work: Path, api: list[dict[str, str]]) -> None:
     settings = {"INHERIT": str(HERE / "mkdocs.yml"), "docs_dir": str(work / "pages"), "site_dir": str(work / "html"),
                 "theme": {"name": None, "custom_dir": str(HERE / "theme")},
@@ -153,16 +165,12 @@ def write_html(site: Path, work: Path, api: list[dict[str, str]]) -> None:
     (work / "mkdocs.yml").write_text(json.dumps(settings))
     subprocess.run([sys.executable, "-m", "mkdocs", "build", "--quiet", "--config-file", work / "mkdocs.yml"],
                    check=True)
-    shutil.copytree(work / "html", site, dirs_exist_ok=True, ignore=shutil.ignore_patterns("search", "sitemap.*"))
-    write_search_index(site, json.loads((work / "html/search/search_index.json").read_text())["docs"], api)
-
-
-def write_search_index(site: Path, found: list[dict[str, str]], api: list[dict[str, str]]) -> None:
-    """A page on disk may load a script, but neither the JSON nor the worker that the search of MkDocs needs."""
-    titles = {entry["location"]: unescape(entry["title"]) for entry in found}
-    sections = [{"location": entry["location"], "page": titles[entry["location"].split("#")[0]],
-                 "title": unescape(entry["title"]), "text": entry["text"]}
-                for entry in found if "#" in entry["location"] and not entry["location"].startswith(NOT_SEARCHED)]
+    for page in (work / "html").rglob("*.html"):
+        # Unlike GitHub, Python-Markdown keeps the backslash of an escaped bar in a table's code.
+        page.write_text(re.sub(r"(?m)^<td.*", lambda cell: cell[0].replace(r"\|", "|"), page.read_text()))
+    names = sorted(str(page.relative_to(work / "html")) for page in (work / "html").rglob("*.html"))
+    shutil.copytree(work / "html", site, dirs_exist_ok=True, ignore=shutil.ignore_patterns("sitemap.*"))
+    sections = [section for name in names if not name.startswith(NOT_SEARCHED) for section in sections_of(site, name)]
     (site / "search-index.js").write_text(f"const searchIndex = {json.dumps(sections + api)};\n")
 
 

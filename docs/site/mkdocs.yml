@@ -2,7 +2,8 @@
 site_name: Keel
 # A browser finds no index.html by itself in a folder on disk.
 use_directory_urls: false
-plugins: [search]
+# build.py writes the index for the search.
+plugins: []
 markdown_extensions:
   - toc: {permalink: "#"}
   - sane_lists

@@ -2,6 +2,8 @@
 // To stay short, the excerpts call `value()`, which throws if a call has failed.
 #include <iostream>
 #include <keel/client.hpp>
+#include <keel/host.hpp>
+#include <keel/port/forwarding_machine.hpp>
 #include <keel/replica/lite.hpp>
 #include <keel/typed/caller.hpp>
 #include <latch>
@@ -105,11 +107,22 @@ struct Lights : keel::SimpleMachine {
   std::set<std::string> lit;
 };
 
+// Counts the commands that reach another state machine.
+struct Counting : keel::ForwardingMachine {
+  using ForwardingMachine::ForwardingMachine;
+  void apply(std::span<keel::Command> commands, keel::Index up_to, keel::Completion<keel::Replies> done) override {
+    count += commands.size();
+    inner().apply(commands, up_to, std::move(done));
+  }
+  std::size_t count = 0;
+};
+
 void run_lights(const std::filesystem::path& directory) {
   Lights lights;
+  Counting counting(lights);
   keel::ReplicaOptions options{.cluster = "hall", .id = 1, .members = {{1, "127.0.0.1:26743"}}, .directory = directory};
   options.start = keel::Start::new_cluster;
-  keel::Replica replica = keel::Replica::open(options, lights).value();
+  keel::Replica replica = keel::Replica::open(options, counting).value();
 
   const keel::Applied applied = replica.submit("stairs").get().value();
   std::cout << "reply: " << applied.reply << "\n";
@@ -125,6 +138,20 @@ void run_lights(const std::filesystem::path& directory) {
 
   const std::size_t lit = replica.read([&] { return lights.lit.size(); }).get().value();
   std::cout << "lights on: " << lit << "\n";
+  std::cout << "commands and timers: " << replica.read([&] { return counting.count; }).get().value() << "\n";
+}
+
+void run_groups(const std::filesystem::path& directory) {
+  keel::HostOptions options{.cluster = "banks", .id = 1, .hosts = {{1, "127.0.0.1:26744"}}, .directory = directory};
+  options.start = keel::Start::new_cluster;
+  options.make_machine = [](const keel::GroupInfo& /*group*/) { return std::make_unique<BankMachine>(); };
+  keel::Host host = keel::Host::open(options).value();
+
+  for (const std::uint32_t id : {7U, 8U}) {
+    host.create_group({.id = id, .voters = {1}}).get().value();
+    const auto bank = keel::typed<BankMachine>(host.group(id).value());
+    std::cout << "group " << id << " has " << bank.submit(Deposit{"ann", 5}).get().value() << "\n";
+  }
 }
 
 }  // namespace
@@ -136,4 +163,5 @@ int main(int argc, char** argv) {
   }
   run_bank(std::filesystem::path(argv[1]) / "bank");
   run_lights(std::filesystem::path(argv[1]) / "lights");
+  run_groups(std::filesystem::path(argv[1]) / "groups");
 }
