@@ -18,6 +18,7 @@ void add_recover_command(CLI::App& app, Chosen& chosen);
 void add_upgrade_command(CLI::App& app, Chosen& chosen);
 void add_status_command(CLI::App& app, Chosen& chosen);
 void add_verify_command(CLI::App& app, Chosen& chosen);
+void add_accept_release_command(CLI::App& app, Chosen& chosen);
 void add_settings_command(CLI::App& app, Chosen& chosen);
 void add_transfer_command(CLI::App& app, Chosen& chosen);
 void add_members_commands(CLI::App& app, Chosen& chosen);

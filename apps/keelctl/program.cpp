@@ -22,6 +22,7 @@ int run_program(int argc, char** argv) {
   Chosen chosen;
   add_status_command(app, chosen);
   add_verify_command(app, chosen);
+  add_accept_release_command(app, chosen);
   add_transfer_command(app, chosen);
   add_members_commands(app, chosen);
   add_groups_commands(app, chosen);

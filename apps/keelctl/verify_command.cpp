@@ -80,7 +80,7 @@ keel::Error incomplete_check(const std::vector<Verdict>& verdicts) {
       keel::ErrorCode::timed_out,
       fmt::format(
           "not compared: node {}. It may be down, lag, need a longer --timeout, have neither a digest nor snapshots, "
-          "or compute its digest in another way",
+          "compute its digest in another way, or run another release whose state differs",
           fmt::join(unknown, ", "))};
 }
 

@@ -447,6 +447,9 @@ typedef struct keel_replica_options {
   const char* release;
   // Where the others reach this replica, if it is not in `members`. It then needs `join_through`.
   const char* own_address;
+  // With `records_results`: keeps this replica unready if its release gives other results than the leader's, until
+  // `keelctl accept-release`.
+  int64_t hold_differing_release;
 } keel_replica_options;
 
 // Starts a replica. The machine's functions may be called before this returns. Blocks, for a few seconds at most

@@ -60,6 +60,14 @@ groups:
         annotations:
           summary: Members of {{ $labels.job }} have different states. Run keelctl verify.
 
+      - alert: KeelReleaseDiffers
+        expr: max by (job, instance) (keel_release_differs > 0 or keel_groups_release_differs > 0)
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ $labels.instance }} has given other results than its leader. That is expected while a changed release
+            rolls out. Run keelctl status.
+
       - alert: KeelElectionsRepeat
         expr: max by (job) (increase(keel_leader_changes_total[1h])) > 5
         labels: {severity: warning}

@@ -129,7 +129,8 @@ class Replica(Owner):
                  max_machine_stall: float | None = None, tuning: Mapping[str, Setting] | None = None,
                  metrics: Callable[[Metrics], object] | None = None, recipes: bool | None = None,
                  min_election_voters: int | None = None, closing_snapshot_time: float | None = None,
-                 release: str | None = None, own_address: str | None = None) -> None:
+                 release: str | None = None, own_address: str | None = None,
+                 hold_differing_release: bool = False) -> None:
         """Blocks, for a few seconds at most besides reading the log. Times are in seconds; None selects the default.
 
         machine: a new object, because it gets the log from the last snapshot on.
@@ -149,6 +150,7 @@ class Replica(Owner):
         max_machine_stall (10 s): a machine that finishes nothing for this long counts as hung; 0: no limit.
         closing_snapshot_time (10 s with `records_results`, else 0): how long `close` waits for a last snapshot.
         release (a hash of the program's modules): any text that changes whenever the code of the commands does.
+        hold_differing_release: stay unready if this release gives other results, until `keelctl accept-release`.
         snapshot_log_bytes (64 MiB): of commands between two snapshots.
         max_held_log_bytes (1 GiB): that named consumers keep from compaction.
         admin_listen, client_listen: "host:port" for keelctl and metrics, and for a keel.Client. Each needs its
@@ -181,6 +183,7 @@ class Replica(Owner):
             max_machine_stall_ms=as_milliseconds(max_machine_stall, "max_machine_stall", _abi.NONE),
             closing_snapshot_time_ms=as_milliseconds(closing_snapshot_time, "closing_snapshot_time", _abi.NONE),
             release=as_text(release_of(machine) if release is None else release, "release"),
+            hold_differing_release=as_flag(hold_differing_release, "hold_differing_release"),
             snapshot_log_bytes=as_number(snapshot_log_bytes, "snapshot_log_bytes"),
             max_held_log_bytes=as_number(max_held_log_bytes, "max_held_log_bytes"),
             admin_listen=as_text(admin_listen, "admin_listen"),

@@ -112,6 +112,7 @@ ReplicaOptions options_of(const keel_replica_options& given) {
   options.first_members = members_of(given.first_members, given.first_member_count, "first_members");
   options.join_through = texts_of(given.join_through, given.join_through_count, "join_through");
   options.release = text_or_empty(given.release);
+  options.hold_differing_release = given.hold_differing_release != 0;
   options.listen = text_or_empty(given.listen);
   options.start = enum_of(given.start, Start::join_or_found, "start");
   options.own_address = text_or_empty(given.own_address);

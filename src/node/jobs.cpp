@@ -7,12 +7,12 @@ namespace {
 
 // The jobs that have work in each turn, in the order in which they run.
 auto in_order(auto& jobs) {
-  return std::tie(jobs.progress, jobs.repair, jobs.eligibility, jobs.member_changes, jobs.versions, jobs.proof,
-                  jobs.results, jobs.leader_choice, jobs.checker, jobs.membership, jobs.proposer, jobs.timer_trigger,
-                  jobs.holds, jobs.applied_reader, jobs.hold_requests, jobs.trimmer, jobs.snapshotter, jobs.sender,
-                  jobs.relief, jobs.receiver, jobs.gate, jobs.exchange, jobs.scrubber, jobs.hand_over, jobs.clock_watch,
-                  jobs.output, jobs.submitter, jobs.change_forwarder, jobs.reader, jobs.identity, jobs.machine_history,
-                  jobs.turns);
+  return std::tie(jobs.progress, jobs.repair, jobs.eligibility, jobs.member_changes, jobs.versions, jobs.eras,
+                  jobs.proof, jobs.results, jobs.reload, jobs.admission, jobs.leader_choice, jobs.checker,
+                  jobs.membership, jobs.proposer, jobs.timer_trigger, jobs.holds, jobs.applied_reader,
+                  jobs.hold_requests, jobs.trimmer, jobs.snapshotter, jobs.sender, jobs.relief, jobs.receiver,
+                  jobs.gate, jobs.exchange, jobs.scrubber, jobs.hand_over, jobs.clock_watch, jobs.output,
+                  jobs.submitter, jobs.change_forwarder, jobs.reader, jobs.identity, jobs.machine_history, jobs.turns);
 }
 
 template <class Job>
@@ -68,8 +68,7 @@ void Jobs::run() {
 
 void Jobs::run_between_batches() {
   checker.resume_applying();
-  proof.run_between_batches();
-  leader_choice.run_between_batches();
+  eras.run();
   results.run_between_batches();
   if (!snapshotter.has_missed_turn()) return;
   state.report_to_raft();
@@ -114,7 +113,10 @@ bool Jobs::have_more() const {
 // A follower that still replays its log or compares its state must stay awake until its leader has heard of that.
 bool Jobs::are_idle() const {
   const Index replayed = std::min(node.last_index_at_start(), node.raft().commit());
-  if (restorer.has_state() && (applier.position() < replayed || !state.is_proven())) return false;
+  if (restorer.has_state() && applier.position() < replayed) return false;
+  if (eras.is_guarded() && restorer.has_state() &&
+      !(admission.is_idle() && reload.is_idle() && proof.is_idle() && leader_choice.is_idle()))
+    return false;
   return submitter.waiting() == 0 && !member_changes.next_deadline() && !change_forwarder.next_deadline() &&
          !checker.has_callers() && !progress.is_hung() && !state.is_broken() && !snapshot_set.is_receiving() &&
          !repair.unreadable_from() && !outbox.is_paused() && !metadata.notes().joining &&

@@ -133,13 +133,15 @@ struct Jobs {
                  repair, restorer, identity, progress}};
   Membership membership{{node, metadata, outbox, identity, founding, versions}};
   ChangeForwarder change_forwarder{{node, metadata, messenger}};
-  HandOver hand_over{{node, outbox, messenger, gate, health, change_forwarder}};
+  PeerReleases peer_releases{node.raft(), node.options().release};
+  HandOver hand_over{{node, outbox, messenger, gate, health, change_forwarder, peer_releases}};
   MemberChanges member_changes{{node, formats, membership, change_forwarder, space}};
   ClockWatch clock_watch{{node, clock}};
   ChangeServer change_server{{node, messenger, member_changes, hand_over}};
 
   // commands/: commands and reads.
-  Proposer proposer{{node, pilot.machine, clock, founding, holds, space, gate, applier, timed.stack(), versions}};
+  Proposer proposer{
+      {node, pilot.machine, clock, founding, holds, space, gate, applier, timed.stack(), versions, state}};
   Submitter submitter{{node, metadata, messenger, space, versions, gate, health, proposer}};
   ForwardServer forward_server{
       {node, messenger, space, versions, gate, proposer, submitter, member_changes, timed.stack()}};
@@ -163,13 +165,16 @@ struct Jobs {
                              relief}};
 
   // releases/: a new release of the user's program does not change the past.
-  Seniority seniority{{node, messenger, state, health, hand_over}};
-  StateReload reload{{node, applier, state, snapshot_set, restorer, submitter, reader, snapshotter}};
+  EraWatch eras{
+      {node, pilot.log, metadata, applier, state, snapshot_set, space, restorer, proposer, snapshotter, timed.stack()}};
+  ReleaseAdmission admission{{node, messenger, applier, catch_up, state, snapshot_set, restorer, peer_releases,
+                              submitter, reader, snapshotter, eras}};
+  StateReload reload{{node, applier, state, snapshot_set, restorer, reader, eras, admission}};
   StateProof proof{{node, messenger, applier, digester, catch_up, state, snapshot_set, digests, space, restorer,
-                    hand_over, proposer, reload, snapshotter, timed.stack(), metadata, seniority, turns}};
-  LeaderChoice leader_choice{{node, messenger, applier, state, hand_over, seniority, reload, proof}};
-  ResultCheck results{{node, timed, messenger, applier, state, snapshot_set, submitter, reader, seniority, proof,
-                       leader_choice, proposer}};
+                    peer_releases, snapshotter, timed.stack(), turns, eras, admission, reload}};
+  LeaderChoice leader_choice{{node, applier, state, peer_releases, hand_over, eras, admission, reload, proof}};
+  ResultCheck results{{node, timed, messenger, applier, state, peer_releases, submitter, reader, eras, admission, proof,
+                       leader_choice}};
 
   // background/: checks and timers.
   Scrubber scrubber{{node, pilot.log, state, snapshot_set, repair, restorer}};
@@ -179,7 +184,7 @@ struct Jobs {
 
   // io/: input and output.
   MachineFeed machine_feed{{node, timed, applier, founding, state, versions, gate, repair, submitter, snapshotter,
-                            checker, holds, retention, metadata, snapshot_set, restorer, results}};
+                            checker, holds, retention, metadata, snapshot_set, restorer, eras, proof, results}};
   RaftOutput output{{node,        pilot.log, outbox, metadata,    messenger, clock,      applier,          founding,
                      eligibility, gate,      repair, restorer,    health,    membership, change_forwarder, hand_over,
                      clock_watch, submitter, reader, machine_feed}};

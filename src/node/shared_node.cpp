@@ -44,15 +44,17 @@ const detail::RecipeReporter* SharedNode::recipes_of(Node& node) { return node.i
 
 Duration SharedNode::closing_snapshot_time(Node& node, std::optional<Duration> wanted) {
   const Jobs& jobs = node.impl_->jobs();
-  if (!jobs.state.is_proven() || !jobs.restorer.has_state() || jobs.state.last_command() <= jobs.snapshot_set.newest())
+  if (!jobs.state.trust().is_trusted() || !jobs.restorer.has_state() ||
+      jobs.state.last_command() <= jobs.snapshot_set.newest())
     return {};
-  return wanted.value_or(jobs.proof.is_on() && jobs.timed.stack().is_in_memory ? usual_closing_time : Duration());
+  return wanted.value_or(jobs.eras.is_on() && jobs.timed.stack().is_in_memory ? usual_closing_time : Duration());
 }
 
 bool SharedNode::is_last_with_release(Node& node) {
   const Jobs& jobs = node.impl_->jobs();
   const bool follows = node.raft().role() != RoleName::leader && node.raft().leader() != nobody;
-  return !follows && jobs.state.is_proven() && !jobs.state.is_broken() && jobs.hand_over.has_only_other_releases();
+  return !follows && jobs.state.trust().is_trusted() && !jobs.state.is_broken() &&
+         jobs.peer_releases.has_only_other_releases();
 }
 
 Duration SharedNode::take_over_time(Node& node) { return node.impl_->jobs().proof.take_over_time(); }
@@ -79,14 +81,22 @@ void SharedNode::take_closing_snapshot(Node& node, Completion<Index> done) {
 
 bool SharedNode::take_consumer_activity() { return impl_.jobs().applied_reader.take_activity(); }
 
-bool SharedNode::is_proven() const { return impl_.jobs().state.is_proven(); }
+bool SharedNode::is_trusted() const { return impl_.jobs().state.trust().is_trusted(); }
 
+// A restarted replica does not know yet which era the rest of its log belongs to.
 bool SharedNode::may_serve_release() const {
-  const MachineState& state = impl_.jobs().state;
-  return (state.is_proven() || state.holds_callers()) && !state.refuses_callers();
+  const Jobs& jobs = impl_.jobs();
+  if (jobs.state.refuses_callers() || jobs.state.is_broken()) return false;
+  return jobs.eras.decides() || (jobs.state.release().is_admitted && jobs.state.may_serve());
 }
 
-bool SharedNode::has_yielded_to_fix() const { return impl_.jobs().leader_choice.has_yielded_to_fix(); }
+const ReleaseCondition& SharedNode::release() const { return impl_.jobs().state.release(); }
+
+bool SharedNode::needs_take_over(NodeId peer) const { return impl_.jobs().peer_releases.needs_take_over(peer); }
+
+bool SharedNode::accept_release(Node& node, bool always) {
+  return node.impl_->runs() && node.impl_->jobs().admission.accept(always);
+}
 
 bool SharedNode::has_failed_everywhere() const {
   const auto has_stopped = [this](const Member& member) {
@@ -97,13 +107,8 @@ bool SharedNode::has_failed_everywhere() const {
          std::ranges::all_of(impl_.raft().configurations().current()->members, has_stopped);
 }
 
-std::optional<Error> SharedNode::why_changed() const {
-  const MachineState& state = impl_.jobs().state;
-  return state.refuses_callers() ? std::optional(state.why_changed()) : std::nullopt;
-}
-
 void SharedNode::advise_accepting_with(Node& node, std::uint64_t number) {
-  node.impl_->jobs().proof.advise_accepting_with(number);
+  node.impl_->jobs().admission.advise_accepting_with(number);
 }
 
 void SharedNode::require_format(std::uint32_t level) {

@@ -10,6 +10,7 @@ namespace keel {
 class DeadlineHold;
 class Newcomer;
 class SharedClock;
+struct ReleaseCondition;
 
 // Why a state machine applies nothing.
 enum class MachineFault : std::uint8_t { none, hung, failed, differs };
@@ -64,17 +65,18 @@ class SharedNode {
   // Whether a consumer waits for entries here, or has asked for some since the last call.
   [[nodiscard]] bool take_consumer_activity();
 
-  // As MachineState::is_proven.
-  [[nodiscard]] bool is_proven() const;
-  // Also true while a node with a bug fix reloads its state.
+  // As Trust::is_trusted.
+  [[nodiscard]] bool is_trusted() const;
+  // Whether the node has caught up, and its release lets it serve.
   [[nodiscard]] bool may_serve_release() const;
-  // Whether this node has handed over to a majority with another release.
-  [[nodiscard]] bool has_yielded_to_fix() const;
+  [[nodiscard]] const ReleaseCondition& release() const;
+  // As PeerReleases::needs_take_over.
+  [[nodiscard]] bool needs_take_over(NodeId peer) const;
+  // As ReleaseAdmission::accept, also for a node that shares nothing.
+  static bool accept_release(Node& node, bool always = false);
   // Whether this node's state machine has failed, and no member reports one that works.
   [[nodiscard]] bool has_failed_everywhere() const;
-  // Empty unless this node waits for another state, because its release has changed the past.
-  [[nodiscard]] std::optional<Error> why_changed() const;
-  // As StateProof::advise_accepting_with, also for a node that shares nothing.
+  // As ReleaseAdmission::advise_accepting_with, also for a node that shares nothing.
   static void advise_accepting_with(Node& node, std::uint64_t number);
   // As Founding::require_level.
   void require_format(std::uint32_t level);

@@ -8,6 +8,8 @@
 #include "node/impl.hpp"
 #include "node/start_plan.hpp"
 #include "node/state/old_log_store.hpp"
+#include "runtime/machine/default_release.hpp"
+#include "runtime/machine/release_hash.hpp"
 
 namespace keel {
 namespace {
@@ -106,6 +108,12 @@ Result<StartPlan> inspect_and_plan(NodeFacts facts, NodeOptions& options, const 
   }
   facts.machine =
       inspect_machine(machine, executor, facts.genesis != nullptr && notes.joining && facts.has_snapshot_store);
+  if (facts.machine && options.hold_differing_release && !facts.machine->stack.records_results &&
+      !options.shares_space) {
+    return fail(ErrorCode::invalid,
+                "`hold_differing_release` has no effect, because the state machine records no results: use a typed "
+                "machine, or set MachineTraits::records_results");
+  }
   facts.log_can_replace = pilot.log.can_replace();
   facts.is_of_replay = pilot.timers != nullptr;
   options.raft.seed = seed_of_start(options.raft, notes, executor);
@@ -143,6 +151,7 @@ Result<std::unique_ptr<Node>> Node::open(FirstStart first, const NodeOptions& op
     return std::unexpected(std::move(plan).error());
   }
 
+  if (own.release == 0 && timed->stack().records_results) own.release = hash_of_release(default_release(pilot.machine));
   plan->found.timed = timed;
   const Index known = plan->found.last_known();
   const Pilot parts{pilot.transport, pilot.log, *timed, pilot.snapshots, pilot.observer, pilot.gate};

@@ -273,9 +273,9 @@ Result<StartPlan> plan_start(NodeFacts facts, Notes notes, const NodeOptions& op
   plan.found.machine_version = *machine.version;
 
   RecoveryState& recorded = plan.found.notes.recovery_state;
-  // A database that a release has changed may be the last copy: see StateProof.
+  // A database that a release has changed may be the last copy: see EraWatch.
   if (machine.stack.records_results && machine.applied > Index() && machine.applied <= options.accept_results_up_to)
-    recorded.distrusts_machine = recorded.may_differ = false;
+    recorded.may_differ = std::exchange(recorded.distrusts_machine, false) || recorded.may_differ;
   KEEL_ASSIGN(const auto files, judge_files(facts, plan, joins));
   recorded.distrusts_machine = files != FilesVerdict::keep;
   if (files == FilesVerdict::replace_as_old) recorded.distrusted_index = machine.applied;

@@ -73,6 +73,7 @@ NodeStatus Node::Impl::status() {
   status.machine_version = jobs_.versions.own();
   status.timers = jobs_.timed.table().size();
   status.space = jobs_.space.rows(status.log);
+  status.release_difference = jobs_.state.release().difference;
   status.log_holder = jobs_.snapshot_set.log_holder();
   return status;
 }

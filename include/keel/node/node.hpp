@@ -108,6 +108,9 @@ struct NodeStatus {
   std::string log_holder = {};  // for people: who keeps entries that this node no longer needs; empty if nobody does
   Readiness readiness = Readiness::ready;  // the reason of `not_ready`, for programs
   std::string why_no_leader = {};  // the known causes, for people; empty if there are none, or a leader is known
+  // For people: how this node's results or state have differed from the leader's, and what to do. Empty if they have not.
+  // See MachineTraits::records_results.
+  std::string release_difference = {};
 };
 
 // How many entries of a leader's log this peer does not have yet, as far as the leader knows.
@@ -214,13 +217,14 @@ struct NodeOptions {
   // Lets this release change the results of stored entries up to this one (MachineTraits::records_results). For a
   // Replica, the environment variable KEEL_ACCEPT_RESULTS sets it.
   Index accept_results_up_to = {};
-  // A hash of what ReplicaOptions::release describes. 0: unknown, so only the order of their starts ranks the members.
+  // A hash of what ReplicaOptions::release describes. 0: the same default as there.
   std::uint64_t release = 0;
   // A snapshot that is due by the log's size waits until the entries since the last one are this many times the state.
   // It waits only while the log takes at most a fifth of its space, and while the further entries would add less than
   // ten seconds to a replay. It never waits with a `snapshot_policy`, in the groups of a Host, or if LogStats::left is
   // unlimited, as for a log in memory. 0: 4, or 1 if `snapshot_log_bytes` is changed.
   std::uint32_t snapshot_log_ratio = 0;
+  bool hold_differing_release = false;  // as in ReplicaOptions
 };
 
 // A part of the log, for a consumer that follows it.

@@ -51,9 +51,10 @@ struct MachineTraits {
   Splittable* splittable = nullptr;
   // Likewise for flushes. A ThreadedMachine clears this, because `flush` would run beside its thread.
   Flushable* flushable = nullptr;
-  // The machine calls Command::record_result, with the same bytes on all replicas. A release that changes a past result
-  // or state then takes the leader's: see docs/guide/upgrades.md. This needs format level 4, and a state in memory that
-  // is not speculative. A database store has the same option in StoreVersions.
+  // The machine calls Command::record_result, with the same bytes on all replicas. A new release of the program then
+  // takes effect at one entry of the log, and continues from the old one's state: see docs/guide/releases.md. This needs
+  // format level 4, and a state in memory that is not speculative. A database store has the same option in
+  // StoreVersions.
   bool records_results = false;
 };
 

@@ -148,8 +148,9 @@ struct HostOptions {
   // Lets this release change the past results of all groups on this host. The message "this release changes the past"
   // names the number, which holds only for the host's next start. The environment variable KEEL_ACCEPT_RESULTS sets it.
   std::uint64_t accept_results = 0;
-  std::string release = {};      // as in ReplicaOptions
-  std::string own_address = {};  // of a host that is not in `hosts`
+  std::string release = {};             // as in ReplicaOptions
+  std::string own_address = {};         // of a host that is not in `hosts`
+  bool hold_differing_release = false;  // as in ReplicaOptions, for the groups that record their results
 };
 
 // For Host::create_group and Host::import_group.

@@ -129,13 +129,16 @@ struct ReplicaOptions {
   // ones do, and otherwise 0.
   std::optional<Duration> closing_snapshot_time = {};
   // Any text that changes whenever the state machine's code does, such as a commit. With
-  // MachineTraits::records_results, a member with another text than its leader compares its state more often, and is
-  // the last choice as the next leader. Default: the program's build id. Set it if the machine is in a shared library,
-  // or each member has its own build.
+  // MachineTraits::records_results, callers get one release's results until most voters run another. The default covers
+  // the executable, and the shared objects that have the machine's functions. Set it if each member has its own build, or
+  // if commands depend on another library or on a setting.
   std::string release = {};
   // Where the others reach this replica, if it is not in `members`. It then needs `join_through`, and never founds a
   // cluster. A replica that is in `members` may repeat its address here.
   std::string own_address = {};
+  // Keeps this replica unready if its release gives other results or another state than the leader's, so that a rolling
+  // update stops at it, until `keelctl accept-release`. Error without MachineTraits::records_results: `invalid`.
+  bool hold_differing_release = false;
 };
 
 }  // namespace keel

@@ -2,9 +2,9 @@
 //
 //   reason    comes from                                          prefers
 //   leaving   Raft: it steps down, or may not lead any longer     -
-//   asked     Node::transfer_leadership without a target          the voter whose state has agreed for longest
+//   asked     Node::transfer_leadership without a target          a voter with the same release of the program
 //             a Replica that closes                               likewise
-//             LeaderChoice                                        likewise, or a voter with the majority's release
+//             LeaderChoice                                        the best state, or the majority's release
 //   unfit     HandOver: broken, loading, full or damaged          the fittest, whatever its priority
 //   drain     Balancer, also while its Host closes                hosts that stay and keep up, then as `balance`
 //             MultiHost, for the catalogue                        any host that stays and has no lower priority

@@ -16,7 +16,7 @@ void Checker::run() {
   // may be the only one that can win an election.
   if (std::exchange(has_heard_leader_, false) && state.differs() && raft.role() == RoleName::follower)
     raft.delay_campaign(node.now() + campaign_delay * raft.options().election_timeout);
-  if (digest_on_trial_.index != Index()) report_digest_on_trial();
+  if (provisional_digest_.index != Index()) report_provisional_digest();
   if (has_level_two(raft)) exchange_reports();
   if (!verify_callers_.empty()) answer_verifiers();
   if (!node.runs() || !has_level_two(raft) || raft.role() != RoleName::leader || !needs_check()) return;
@@ -77,10 +77,9 @@ void Checker::note_own_verdict() {
 }
 
 MachineFacts Checker::own_facts() const {
-  const Index wanted = std::max(verify_callers_.wanted_after(), last_skipped_);
+  const Index wanted = std::max({verify_callers_.wanted_after(), last_skipped_, state.release().wants_check_after});
   return {.version = versions.own(),
-          .is_applying = !state.is_broken() && versions.held_at() == Index() && !progress.is_hung() &&
-                         state.trust() != StateTrust::changed,
+          .is_applying = !state.is_broken() && versions.held_at() == Index() && !progress.is_hung(),
           .check = own_digest_,
           .snapshot = digests.newest(),
           .restored_at = state.restored_at(),
@@ -166,6 +165,7 @@ void Checker::check_state(Index index, std::uint32_t format_level) {
 // their digests.
 void Checker::begin_check(Index index, std::uint32_t format_level) {
   if (proof.take_check(index)) return;
+  is_digest_provisional_ = !state.trust().is_trusted();
   const Index newest = results_.newest();
   // The term is compared too, because a later leader may have replaced the end of the log since this node started.
   const bool is_from_before = index <= node.last_index_at_start() && raft.log().term_at(index) <= last_term_at_start_;
@@ -181,8 +181,8 @@ void Checker::compare_state(Index index) {
 
 void Checker::digest_finished(const DigestAt& digest) {
   schedule_.finished(node.now(), digester.cost().total, digester.cost().blocking);
-  if (proof.is_on_trial() && digest.method != MachineReport::no_digest) {
-    digest_on_trial_ = digest;
+  if (is_digest_provisional_ && digest.method != MachineReport::no_digest) {
+    provisional_digest_ = digest;
   } else {
     report_digest(digest);
   }
@@ -194,14 +194,14 @@ void Checker::report_digest(const DigestAt& digest) {
   if (digest.index > own_digest_.index) own_digest_ = digest;
 }
 
-void Checker::report_digest_on_trial() {
+void Checker::report_provisional_digest() {
   const Member* const leader = raft.configurations().current()->find(raft.leader());
-  const DigestAt* const leaders = leader == nullptr ? nullptr : results_.find(digest_on_trial_.index, *leader);
-  if (leaders == nullptr && proof.is_on_trial() && results_.newest() <= digest_on_trial_.index) return;
-  const DigestAt own = std::exchange(digest_on_trial_, {});
-  const bool is_equal = leaders != nullptr && *leaders == own;
-  if (!is_equal && leaders != nullptr && leaders->method == own.method) proof.compare_again();
-  report_digest(is_equal ? own : DigestAt{.index = own.index});
+  const DigestAt* const leaders = leader == nullptr ? nullptr : results_.find(provisional_digest_.index, *leader);
+  const bool may_come = raft.role() != RoleName::leader && results_.newest() <= provisional_digest_.index;
+  if (leaders == nullptr && may_come) return;
+  const DigestAt own = std::exchange(provisional_digest_, {});
+  if (leaders != nullptr) proof.compare_with_leader(own, *leaders);
+  report_digest(leaders != nullptr && *leaders == own ? own : DigestAt{.index = own.index});
 }
 
 void Checker::verify(Duration timeout, Completion<StateCheck> done) {

@@ -129,8 +129,8 @@ struct CheckerNeeds {
 //   member    digests its state at that entry, beside normal work, and reports the digest to all others (MachineReports)
 //   member    judges for itself (CheckResults), and stops serving if a majority of the voters has another digest
 //
-// No majority decides between releases. A member that is on trial reports its digest only if the leader has the same.
-// Otherwise it reports none, and leaves the difference to StateProof.
+// No majority decides between releases. A provisional state's digest is reported only if the leader has the same.
+// Otherwise the member reports none, and leaves the difference to StateProof.
 //
 // Members cannot take turns for a digest that blocks: each needs the state at the same entry, so none could apply later
 // commands before its own pause. They announce their pauses and take them together, which is the shortest.
@@ -159,7 +159,7 @@ class Checker : private CheckerNeeds {
   void resume_applying();
   // The machine is idle, and has the state at this check entry.
   void check_state(Index index, std::uint32_t format_level);
-  // The same for a comparison that a starting member has asked for.
+  // The same for a comparison that a provisional member has asked for.
   void compare_state(Index index);
   void digest_finished(const DigestAt& digest);
   // Requests a check after a skipped command, in case some member has applied that command.
@@ -172,7 +172,7 @@ class Checker : private CheckerNeeds {
   void pause_for(Work work);
   void begin_check(Index index, std::uint32_t format_level);
   void report_digest(const DigestAt& digest);
-  void report_digest_on_trial();
+  void report_provisional_digest();
   void exchange_reports();
   void note_own_verdict();
   [[nodiscard]] MachineFacts own_facts() const;
@@ -186,10 +186,11 @@ class Checker : private CheckerNeeds {
   VerifyCallers verify_callers_;
   std::shared_ptr<const Configuration> reported_to_;  // the configuration whose members get this node's reports
   DigestAt own_digest_;                               // at the latest check that this node has digested
-  DigestAt digest_on_trial_;                          // waits for the leader's; its index is 0 if none does
+  DigestAt provisional_digest_;                       // waits for the leader's; its index is 0 if none does
   Index last_skipped_;
   std::optional<Instant> waits_until_;  // set while a check entry waits
   Index waits_after_;                   // the entry before the waiting check entry
+  bool is_digest_provisional_ = false;  // the one that was begun last
   bool has_heard_leader_ = false;       // in this turn
   const Term last_term_at_start_ = raft.log().last().term;
 };

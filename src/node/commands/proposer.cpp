@@ -19,6 +19,8 @@ Result<LogPosition> Proposer::propose(EntryKind kind, Payload payload, Envelope 
     return fail(ErrorCode::no_leader, "this node is starting and has not yet read the end of its log");
   }
   if (is_being_founded()) return fail(ErrorCode::no_leader, "the cluster is being founded; try again");
+  if (awaits_era() && reaches_machine(kind))
+    return fail(ErrorCode::no_leader, "the members are choosing which release of the program leads; try again");
   if (auto refused = gate.check_command(kind)) return std::unexpected(std::move(*refused));
   if (is_for_machine(kind) && is_far_ahead_of_machine())
     return fail(ErrorCode::overloaded, "the leader's state machine is far behind its log; try again later");
@@ -61,7 +63,7 @@ bool Proposer::is_far_ahead_of_machine() {
 }
 
 bool Proposer::holds_commands() const {
-  return raft.role() == RoleName::leader && (awaits_record_ || is_being_founded()) && held_.accepts();
+  return raft.role() == RoleName::leader && (awaits_era() || is_being_founded()) && held_.accepts();
 }
 
 void Proposer::hold(std::size_t bytes, Task resume) {
@@ -69,11 +71,10 @@ void Proposer::hold(std::size_t bytes, Task resume) {
   node.wake();
 }
 
-// If commands have waited too long for the founding, `propose` refuses them.
+// If commands have waited too long, `propose` refuses them.
 void Proposer::run() {
   if (held_.empty()) return;
-  if (raft.role() == RoleName::leader && (awaits_record_ || is_being_founded()) && !held_.is_late(node.now())) return;
-  awaits_record_ = false;
+  if (raft.role() == RoleName::leader && (awaits_era() || is_being_founded()) && !held_.is_late(node.now())) return;
   held_.release();
 }
 

@@ -15,6 +15,7 @@
 #include "node/storage/data_gate.hpp"
 #include "node/storage/holds.hpp"
 #include "node/storage/log_space.hpp"
+#include "node/storage/machine_state.hpp"
 #include "node/storage/versions.hpp"
 #include "runtime/machine/stack.hpp"
 
@@ -49,7 +50,7 @@ class Backlog {
 };
 
 // Commands that reach the first leader of a cluster before it has recorded the format level and the machine version, a
-// few round trips after its election. Also a split that waits for a record of results, and the commands behind it.
+// few round trips after its election. Also those that reach a leader before it has begun its era: see LeaderChoice.
 class HeldCommands {
  public:
   [[nodiscard]] bool empty() const { return waiting_.empty(); }
@@ -94,6 +95,7 @@ struct ProposerNeeds {
   const Applier& applier;
   const MachineStack& stack;
   const Versions& versions;
+  const MachineState& state;
   Raft& raft = node.raft();
 };
 
@@ -104,11 +106,6 @@ class Proposer : private ProposerNeeds {
 
   [[nodiscard]] Result<LogPosition> propose(EntryKind kind, Payload payload, Envelope envelope,
                                             std::optional<Term> expected);
-  // A child gets each replica's own state, so replicas must have compared all results before they apply a split. From
-  // this call until `results_recorded`, commands are held.
-  void prepare_split() { awaits_record_ = stack.records_results && raft.role() == RoleName::leader && held_.accepts(); }
-  [[nodiscard]] bool awaits_record() const { return awaits_record_; }
-  void results_recorded() { awaits_record_ = false; }
   [[nodiscard]] bool holds_commands() const;
   // `resume` submits the command again.
   void hold(std::size_t bytes, Task resume);
@@ -122,10 +119,12 @@ class Proposer : private ProposerNeeds {
   [[nodiscard]] bool is_being_founded() const {
     return !node.steady().holds() && (founding.is_in_progress() || versions.awaits_founders());
   }
+  [[nodiscard]] bool awaits_era() const {
+    return !node.steady().holds() && raft.role() == RoleName::leader && state.awaits_era();
+  }
   [[nodiscard]] bool is_far_ahead_of_machine();
 
   HeldCommands held_;
-  bool awaits_record_ = false;
   Backlog backlog_;
 };
 

@@ -124,7 +124,7 @@ void Reads::end_all(const Error& why, CompletionQueue& completions, bool spares_
 std::optional<Error> Reader::refusal_of(ReadLevel level) const {
   if (!node.runs()) return node.failed_error();
   if (state.is_broken()) return state.why_stopped();
-  if (state.refuses_callers()) return state.why_changed();
+  if (state.refuses_callers()) return state.why_refused();
   if (progress.is_hung() && (level != ReadLevel::local || progress.blocks_queries())) return health.why_hung();
   if (const Readiness why = health.readiness_to_apply(); why != Readiness::ready && level != ReadLevel::local)
     return Error{ErrorCode::failed, std::string(describe(why))};
@@ -133,10 +133,11 @@ std::optional<Error> Reader::refusal_of(ReadLevel level) const {
                                                   options.max_waiting_reads)};
 }
 
-// Without a leader nothing can be proven. Local reads then get the state of the snapshot, which no replay has changed.
 bool Reader::can_read() const {
   if (!restorer.has_state() || applier.is_recalling()) return false;
-  return state.is_proven() || (state.last_command() == Index() && raft.leader() == nobody);
+  const StateRank rank = state.trust().rank();
+  return rank >= StateRank::trusted ||
+         (rank == StateRank::matching && state.release().is_compared && raft.role() != RoleName::leader);
 }
 
 bool Reader::may_show_other_results() const {
@@ -160,7 +161,7 @@ void Reader::read(const ReadOptions& wanted, Completion<Index> done) {
   progress.query_may_follow();
   const std::optional<Index> index = known_index(wanted);
   if (!index) return reads_.add(std::move(done), wanted.deadline);
-  if (can_read() && applier.applied() >= *index && !state.has_other_release())
+  if (can_read() && applier.applied() >= *index && state.trust().is_current())
     return node.completions().add<Index>(std::move(done), applier.applied());
   ask_raft();
   reads_.add_confirmed(*index, std::move(done), wanted.deadline);
@@ -172,7 +173,7 @@ std::optional<Index> Reader::known_index(const ReadOptions& wanted) const {
     case ReadLevel::linearizable: break;
     case ReadLevel::lease: return raft.lease_index(node.executor().now());
     case ReadLevel::bounded: return reads_.known_since(node.now() - wanted.max_age);
-    case ReadLevel::local: return Index(0);
+    case ReadLevel::local: return state.answered();
   }
   return std::nullopt;
 }

@@ -33,7 +33,6 @@ void Submitter::submit_own(ByteView bytes, SubmitOptions&& submitted, Completion
   if (!refused && submitted.deadline && node.deadline_hold().end_of(*submitted.deadline) <= node.now()) {
     refused = Error{ErrorCode::invalid, "the deadline had already expired; the command was not appended"};
   }
-  if (!refused && submitted.kind == EntryKind::split) proposer.prepare_split();
   if (!refused && proposer.holds_commands()) {
     return proposer.hold(bytes.size(), [this, copy = Payload::copy_of(bytes), submitted = std::move(submitted),
                                         done = std::move(done)]() mutable {
@@ -176,6 +175,15 @@ void Submitter::applied(LogPosition position, const Envelope* envelope, Reply* r
     commands_.applied(position, reply, node.completions());
   }
   if (forwards_.size() > 0) forwards_.term_applied(position, node.completions());
+}
+
+// A command that this node has appended as the leader has no other reply, and neither have those after it.
+void Submitter::withhold_own_reply(LogPosition position, const Envelope& envelope) {
+  const Error unknown{ErrorCode::leadership_lost,
+                      "this node's release gives another result than the leader's; the command may have been applied"};
+  if (envelope.origin == options.raft.id)
+    return forwards_.end_without_own_reply(envelope.origin_tag, position, unknown, node.completions());
+  commands_.end_all(last_issued_, unknown, unknown, node.completions());
 }
 
 void Submitter::state_replaced(Index snapshot, const Error& unknown, bool spares_unconfirmed) {

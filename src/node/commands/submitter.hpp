@@ -64,6 +64,10 @@ class Submitter : private SubmitterNeeds {
   void leader_replied(std::uint64_t tag, LogPosition position, Reply reply) {
     forwards_.leader_replied(tag, position, std::move(reply));
   }
+  // Ends the command with the leader's reply if that has come, and otherwise with an unknown outcome.
+  void withhold_own_reply(LogPosition position, const Envelope& envelope);
+  // Ends all commands whose replies the leader has sent. Returns the last of their entries.
+  [[nodiscard]] Index give_leaders_replies() { return forwards_.give_leaders_replies(node.completions()); }
   // A snapshot replaces the state. Only forwarded commands can still get their replies: see Forwards::end_up_to.
   void state_replaced(Index snapshot, const Error& unknown, bool spares_unconfirmed);
   // Ends the commands that are in no log with `unsent`, and all others with `unknown`.

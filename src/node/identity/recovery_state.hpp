@@ -21,7 +21,7 @@ struct RecoveryState {
   // The node has stopped because a peer contradicted it, so it may have the last copy of some writes. It gives up none
   // of its log, until a leader has committed an entry after it.
   bool was_contradicted = false;
-  // The database may get results that differ from the leader's, so the next start must compare first: see StateProof.
+  // The database may hold a provisional state, so the next start must compare first: see EraWatch.
   bool may_differ = false;
   bool operator==(const RecoveryState&) const = default;
 };

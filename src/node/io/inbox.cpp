@@ -50,7 +50,7 @@ void Inbox::receive_checked(PeerMessage&& message, ReplyPath&& path) {
   // The sender has restarted. A follower is told by the leader's heartbeats, unless it was the leader that has.
   const auto* introduction = std::get_if<Introduction>(&message.body);
   const bool asks = introduction != nullptr && introduction->wants_answer;
-  if (asks) leader_choice.peer_restarted(from);
+  if (asks) hand_over.peer_restarted(from);
   // No heartbeat would go to a removed node, and one that cannot learn of its removal may ask forever.
   if (raft.is_asleep() && asks &&
       (raft.role() == RoleName::leader ? raft.cluster().is_member(from) : from == raft.leader())) {

@@ -19,10 +19,6 @@ bool has_report(const Entry& entry, ResultReport::Kind kind) {
          entry.payload.bytes().front() == std::byte{std::to_underlying(kind)};
 }
 
-bool needs_digest(const Entry& check) {
-  return check.payload.empty() || has_report(check, ResultReport::Kind::comparison);
-}
-
 }  // namespace
 
 MachineFeed::MachineFeed(const MachineFeedNeeds& needs) : MachineFeedNeeds(needs) {
@@ -97,16 +93,21 @@ void MachineFeed::truncated(IndexRange range) {
   tell_machine("truncated", range.first, [&] { machine.truncated(range); });
 }
 
+bool MachineFeed::is_own_comparison(const Entry& entry) const {
+  return has_report(entry, ResultReport::Kind::comparison) && proof.takes_part_in(entry.index);
+}
+
 // A comparison begins a batch, like a regular check. Records of results do not, because a replay has very many.
 bool MachineFeed::is_ready(const Entry& entry) {
-  const bool follows_record = entry.kind == EntryKind::split && machine.stack().records_results;
-  if ((follows_record || has_report(entry, ResultReport::Kind::comparison)) && entry.index != applier.position().next())
+  if (state.waits_for_state(entry.index)) return false;
+  const bool is_comparison = is_own_comparison(entry);
+  if (is_comparison && entry.index != applier.position().next()) return false;
+  if (entry.kind == EntryKind::check && (entry.payload.empty() || is_comparison) && checker.waits_for_snapshot())
     return false;
-  if (entry.kind == EntryKind::check && needs_digest(entry) && checker.waits_for_snapshot()) return false;
   if (!versions.may_apply(entry)) return false;
   if (versions.skips(entry.index)) return true;
   if (stops_for_sessions(entry)) return false;
-  if (gate.may_apply(entry)) return true;
+  if (gate.may_apply(entry)) return eras.admits(entry);
   if (entry.index == applier.position().next()) restorer.install_instead_of(entry.index);
   return false;
 }
@@ -200,7 +201,7 @@ void MachineFeed::skipped(const Entry& entry) {
 void MachineFeed::check_state(Index index, std::uint32_t format_level) { checker.check_state(index, format_level); }
 
 void MachineFeed::check_report(const Entry& entry) {
-  if (needs_digest(entry)) checker.compare_state(entry.index);
+  if (is_own_comparison(entry)) checker.compare_state(entry.index);
 }
 
 // The machine's pending tasks could store the failed batch. A snapshot that needs them would never end.

@@ -37,6 +37,8 @@ struct MachineFeedNeeds {
   MetadataStore& metadata;
   const SnapshotSet& snapshot_set;
   Restorer& restorer;
+  EraWatch& eras;
+  const StateProof& proof;
   ResultCheck& results;
   const Raft& raft = node.raft();
   const NodeOptions& options = node.options();
@@ -60,6 +62,7 @@ class MachineFeed final : private MachineFeedNeeds, private ApplySink {
   void tell_machine(std::string_view function, Index first, Call call);
   void learn(const Entry& entry, const Envelope* envelope);
   void record_stack();
+  [[nodiscard]] bool is_own_comparison(const Entry& entry) const;
   bool stops_for_sessions(const Entry& entry);
   void warn_of_missing_sessions();
   void warn_of_wrong_skip();

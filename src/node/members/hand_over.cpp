@@ -98,7 +98,14 @@ void HandOver::transfer(NodeId target, Completion<void> done) {
 // Chooses the target if that is `nobody`.
 Result<void> HandOver::begin_transfer(NodeId& target) {
   if (raft.role() != RoleName::leader) return raft.transfer_leadership(target);
-  if (target == nobody) target = succession::choose(TransferReason::asked, facts(), by_seniority());
+  const auto pauses_less = [this](NodeId one, NodeId other) { return one != other && other == pausing_peer_; };
+  if (target == nobody) {
+    target = choose(TransferReason::asked, {.is_better = pauses_less});
+  } else if (releases.would_give_way(target) && releases.find(target)->name != options.release) {
+    return fail(ErrorCode::invalid, fmt::format("node {} runs another release of the program, which leads only once "
+                                                "most voters run it (docs/guide/releases.md)",
+                                                target.value()));
+  }
   if (target == nobody) return fail(ErrorCode::no_quorum, "no other member can lead now");
   const auto report = peer_fitness_.find(target);
   if (report == peer_fitness_.end() || report->second != Fitness::broken) return raft.transfer_leadership(target);
@@ -107,33 +114,16 @@ Result<void> HandOver::begin_transfer(NodeId& target) {
                                               target.value()));
 }
 
-std::optional<Index> HandOver::agrees_since(NodeId peer) const {
-  const auto found = agrees_since_.find(peer);
-  return found == agrees_since_.end() ? std::nullopt : std::optional(found->second);
-}
-
-bool HandOver::runs_other_release(NodeId peer) const {
-  const Index since = agrees_since(peer).value_or(Index());
-  return since >= rank_of_other_release && since < unknown_end.index;
-}
-
-bool HandOver::has_only_other_releases() const {
-  bool has_other = false;
-  for (const auto& [peer, since] : agrees_since_) {
-    if (!raft.cluster().can_lead(peer)) continue;
-    if (since < rank_of_other_release) return false;
-    has_other = has_other || runs_other_release(peer);
-  }
-  return has_other;
-}
-
-succession::Preference HandOver::by_seniority(std::function<bool(NodeId)> accepts) const {
-  const auto rank = [this](NodeId id) {
-    const Index since = agrees_since(id).value_or(unknown_end.index);
-    return std::tuple(since >= rank_of_other_release, id == pausing_peer_, since);
-  };
-  return {.accepts = std::move(accepts),
-          .is_better = [rank](NodeId one, NodeId other) { return rank(one) < rank(other); }};
+// Another release than the era's comes last, and only if this leader must go.
+NodeId HandOver::choose(TransferReason reason, const succession::Preference& preference) const {
+  if (!releases.any_needs_take_over()) return succession::choose(reason, facts(), preference);
+  succession::Preference current = preference;
+  current.accepts = [&](NodeId id) { return !needs_take_over(id) && (!preference.accepts || preference.accepts(id)); };
+  const NodeId best = succession::choose(reason, facts(), current);
+  const bool must_go = reason == TransferReason::asked || reason == TransferReason::refused ||
+                       (reason == TransferReason::unfit && own_fitness_ == Fitness::broken) ||
+                       (reason == TransferReason::drain && releases.has_only_other_releases());
+  return best == nobody && must_go ? succession::choose(reason, facts(), preference) : best;
 }
 
 void HandOver::run() {
@@ -150,7 +140,7 @@ std::optional<Instant> HandOver::next_deadline() const {
 
 void HandOver::became_leader() {
   peer_fitness_.clear();  // reported to an earlier leadership
-  agrees_since_.clear();
+  releases.clear();
   pausing_peer_ = nobody;
   asked_for_fitness_ = false;
   leading_since_ = raft.now();
@@ -184,7 +174,7 @@ NodeId HandOver::request(TransferReason reason, const succession::Preference& pr
   if (raft.is_asleep()) raft.advance(node.now());  // only moves its time, by which pauses end
   if (!may_begin(reason)) return nobody;
   NodeId target = nobody;
-  if (succession::choose(reason, facts(), preference) != nobody) {
+  if (choose(reason, preference) != nobody) {
     node.feed([&] { target = begin_for(reason, preference); });  // chooses again, because timers may fire first
   } else if (reason == TransferReason::drain && may_ask_for_reports()) {
     node.feed([this] { ask_for_reports(); });
@@ -193,7 +183,7 @@ NodeId HandOver::request(TransferReason reason, const succession::Preference& pr
 }
 
 NodeId HandOver::begin_for(TransferReason reason, const succession::Preference& preference) {
-  const NodeId target = may_begin(reason) ? succession::choose(reason, facts(), preference) : nobody;
+  const NodeId target = may_begin(reason) ? choose(reason, preference) : nobody;
   if (target == nobody) return nobody;
   pauses_[reason] = succession::next_pause(reason, facts(), pause_of(reason));
   const bool has_begun = raft.transfer_with_reason(target, reason).has_value();

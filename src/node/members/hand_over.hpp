@@ -10,6 +10,7 @@
 #include "node/identity/messenger.hpp"
 #include "node/members/change_forwarder.hpp"
 #include "node/members/health.hpp"
+#include "node/members/peer_releases.hpp"
 #include "node/state/completion_queue.hpp"
 #include "node/state/outbox.hpp"
 #include "node/state/runtime.hpp"
@@ -56,6 +57,7 @@ struct HandOverNeeds {
   const DataGate& gate;
   Health& health;
   ChangeForwarder& change_forwarder;
+  PeerReleases& releases;
   Raft& raft = node.raft();
   const NodeOptions& options = node.options();
 };
@@ -64,9 +66,6 @@ struct HandOverNeeds {
 // keeps what those rules need: the pauses, and the Fitness that each peer reports with its heartbeat replies.
 class HandOver : private HandOverNeeds {
  public:
-  // A member adds this to `agrees_since` while it runs another release than the one that gave the last results.
-  static constexpr Index rank_of_other_release{std::uint64_t{1} << 62};
-
   explicit HandOver(const HandOverNeeds& needs) : HandOverNeeds(needs) {}
 
   // For Node::transfer_leadership.
@@ -89,24 +88,20 @@ class HandOver : private HandOverNeeds {
   void peer_reported(NodeId peer, Fitness fitness) { peer_fitness_[peer] = fitness; }
   void forget_peer(NodeId peer) {
     peer_fitness_.erase(peer);
-    agrees_since_.erase(peer);
+    releases.forget(peer);
   }
-  // See Seniority. Only members whose state machines record their results report this.
-  void peer_agrees_since(NodeId peer, Index index) { agrees_since_[peer] = index; }
-  [[nodiscard]] std::optional<Index> agrees_since(NodeId peer) const;
-  [[nodiscard]] bool runs_other_release(NodeId peer) const;
-  // Among the possible successors, as they last reported to this node.
-  [[nodiscard]] bool has_only_other_releases() const;
+  void peer_restarted(NodeId peer) { releases.forget(peer); }
+  [[nodiscard]] bool needs_take_over(NodeId peer) const { return releases.needs_take_over(peer); }
   // See SaveTurns.
   void peer_pauses(NodeId peer, bool pauses) {
     if (pauses || pausing_peer_ == peer) pausing_peer_ = pauses ? peer : nobody;
   }
-  [[nodiscard]] succession::Preference by_seniority(std::function<bool(NodeId)> accepts = {}) const;
   // What the current members have reported since this node became leader.
   [[nodiscard]] const std::map<NodeId, Fitness>& peer_fitness() const { return peer_fitness_; }
 
  private:
   [[nodiscard]] Result<void> begin_transfer(NodeId& target);
+  [[nodiscard]] NodeId choose(TransferReason reason, const succession::Preference& preference) const;
   void hand_over_if_unfit();
   [[nodiscard]] bool may_ask_for_reports() const { return peer_fitness_.empty() && !asked_for_fitness_; }
   void ask_for_reports();
@@ -117,7 +112,6 @@ class HandOver : private HandOverNeeds {
 
   Transfers transfers_{2 * options.raft.election_timeout};
   std::map<NodeId, Fitness> peer_fitness_;
-  std::map<NodeId, Index> agrees_since_;
   NodeId pausing_peer_ = nobody;
   Fitness own_fitness_ = Fitness::loading;  // when this node last looked as the leader
   bool asked_for_fitness_ = false;          // whether a heartbeat was sent early to get these reports

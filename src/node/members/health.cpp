@@ -47,8 +47,9 @@ std::string_view describe(Readiness readiness) {
     case Readiness::receiving_snapshot: return "receiving a snapshot";
     case Readiness::catching_up: return "catching up with the leader";
     case Readiness::unknown_to_leader: return "the leader has not met this node since its start";
-    case Readiness::results_changed: return "this node's release changes past results (docs/guide/upgrades.md)";
-    case Readiness::comparing_state: return "comparing this node's state with what callers were given";
+    case Readiness::results_changed: return "this node's release changes past results (docs/guide/releases.md)";
+    case Readiness::comparing_state:
+      return "comparing this node's state with what callers were given, or waiting for its release to take over";
   }
   return "unknown";
 }
@@ -64,11 +65,11 @@ Fitness Health::fitness() {
   if (progress.is_hung()) return leads ? Fitness::loading : Fitness::broken;
   if (!leads && progress.is_nearly_hung()) return Fitness::loading;
   // A node that serves while it reloads counts towards the failures tolerated, or a rollout would wait for it forever.
-  if (state.holds_callers() && state.has_other_release()) return Fitness::damaged;
+  if (state.fetch() == StateFetch::state && state.may_serve()) return Fitness::damaged;
   if (!restorer.has_state() || !clock.known() ||
       applier.position() < std::min(node.last_index_at_start(), raft.commit()) || gate.lacks_data(applier.position()))
     return Fitness::loading;
-  if (is_unproven_replica() || !state.is_proven()) return Fitness::loading;
+  if (is_unproven_replica() || (!leads && !state.may_serve())) return Fitness::loading;  // LeaderChoice judges a leader
   space.check_free_bytes();
   const bool has_space = raft.role() == RoleName::leader ? !space.is_full() : space.has_space_to_lead();
   if (!has_space) return Fitness::full;
@@ -112,7 +113,7 @@ std::optional<Error> Health::why_not_ready() {
   const Readiness why = readiness();
   if (why == Readiness::ready) return std::nullopt;
   Error error{why == Readiness::log_full ? ErrorCode::overloaded : ErrorCode::no_leader, std::string(describe(why))};
-  if (why == Readiness::results_changed) error.message = state.why_changed().message;
+  if (why == Readiness::results_changed) error.message = state.why_refused().message;
   return why == Readiness::no_leader ? node.with_cause(std::move(error)) : std::move(error);
 }
 
@@ -120,7 +121,8 @@ Readiness Health::readiness() {
   if (!node.runs()) return Readiness::not_running;
   if (const Readiness why = readiness_to_apply(); why != Readiness::ready) return why;
   if (state.is_lost() && raft.leader() == options.raft.id) return Readiness::state_lost;
-  if (!restorer.has_state() && !state.holds_callers()) return Readiness::restoring;
+  const bool reloads = state.fetch() == StateFetch::state;
+  if (!restorer.has_state() && !reloads) return Readiness::restoring;
   if (raft.leader() == nobody) return Readiness::no_leader;
   if (outbox.is_paused()) return Readiness::waiting_for_disk;
   if (const auto* leader = std::get_if<Leader>(&raft.role_state())) {
@@ -129,16 +131,17 @@ Readiness Health::readiness() {
     if (leader->is_cut_off) return Readiness::cut_off;
     if (gate.gated_voter() != nobody) return Readiness::no_gate;
     if (space.is_full() && !space.fits(SpaceUse::command)) return Readiness::log_full;
-    return state.is_proven() ? Readiness::ready : Readiness::comparing_state;
+    if (!state.trust().is_trusted()) return Readiness::comparing_state;
+    return state.awaits_era() ? Readiness::taking_over : Readiness::ready;
   }
   if (metadata.notes().joining) return Readiness::joining;
   if (!raft.is_member()) return Readiness::not_member;
   if (options.asks_to_join && awaits_promotion(raft)) return Readiness::joining;
-  if (state.holds_callers()) return Readiness::ready;
-  if (snapshot_set.is_receiving()) return Readiness::receiving_snapshot;
+  if (reloads && state.may_serve()) return Readiness::ready;
+  if (snapshot_set.is_receiving() && state.fetch() == StateFetch::none) return Readiness::receiving_snapshot;
   if (!catch_up.is_caught_up()) return Readiness::catching_up;
   if (!identity.is_known_to(raft.leader())) return Readiness::unknown_to_leader;
-  return state.is_proven() ? Readiness::ready : Readiness::comparing_state;
+  return state.may_serve() ? Readiness::ready : Readiness::comparing_state;
 }
 
 }  // namespace keel

@@ -3,121 +3,159 @@
 #include <algorithm>
 #include <utility>
 
+#include <fmt/format.h>
+
 namespace keel {
 namespace {
 
-// Replicas that all differ from each other must not pass the lead around forever.
-constexpr int most_hand_overs_to_a_fix = 3;
+// After a power cut, the members with the era's release may need this many election timeouts more to start.
+constexpr int patience_with_silent_members = 10;
 
 }  // namespace
 
-void LeaderChoice::run_between_batches() {
-  if (!proof.is_on() || raft.role() != RoleName::leader || std::exchange(checked_term_, raft.term()) == raft.term())
-    return;
-  if (state.trust() != StateTrust::proven || seniority.agrees_since() == Index()) return;
-  if (raft.configurations().current()->format_level < format_with_host_facts) return;
-  waits_until_ = node.now() + (raft.options().election_timeout / 2);
-  has_given_way_ = false;
-  state.set_trust(StateTrust::suspended);
-}
-
 void LeaderChoice::run() {
+  if (!eras.is_guarded()) return;
   if (request_) take_over_if_safe(Request(*request_));
-  if (!waits_until_ || must_wait(*waits_until_)) return warn_successor();
-  waits_until_.reset();
-  if (state.trust() == StateTrust::suspended) state.set_trust(StateTrust::proven);
-  node.wake();
+  step_ = LeadershipStep::serve;
+  const auto* const leader = std::get_if<Leader>(&raft.role_state());
+  if (leader == nullptr || state.is_broken()) return;
+  if (std::exchange(led_term_, raft.term()) != raft.term()) leads_since_ = node.now();
+  if (eras.has_applied_term() && (state.trust().is_current() || state.awaits_era())) lead(*leader);
 }
 
-// The successor would otherwise wait for this leader's results and digest.
-void LeaderChoice::warn_successor() {
-  const auto* const leader = std::get_if<Leader>(&raft.role_state());
-  if (!proof.is_on() || leader == nullptr || !leader->transfer || (state.is_proven() && !state.is_broken())) return;
-  if (raft.configurations().current()->format_level < format_with_host_facts) return;
-  if (std::exchange(unvouched_, raft.log().last()) == raft.log().last()) return;
-  messenger.send(leader->transfer->target,
-                 message_of({.kind = ResultReport::Kind::vouches_for_nothing, .index = unvouched_.index}));
+void LeaderChoice::lead(const Leader& leader) {
+  using enum LeadershipStep;
+  const LeadershipFacts facts = facts_for(leader);
+  step_ = plan_leadership(facts);
+  admission.leader_awaits_operator(step_ == await_operator);
+  if (raft.is_asleep() && !is_idle()) raft.wake();
+  if (leader.transfer) return;
+  if (step_ == pass_to_majority) {
+    hand_over_to_majority();
+  } else if (step_ == give_way) {
+    const auto is_best = [&](NodeId id) { return claim_of(id) == facts.best_peer; };
+    hand_over.request(TransferReason::asked, {.accepts = is_best});
+  } else if (step_ == begin_era || step_ == force_era) {
+    state.trust().is_trusted() ? (void)eras.name_era(EraMark::begins) : begin_forced_era();
+  }
 }
 
 std::optional<Instant> LeaderChoice::next_deadline() const {
-  if (request_) return node.if_ahead(comparing_ends(*request_)).value_or(expiry_of(*request_));
-  return waits_until_ ? node.if_ahead(*waits_until_) : std::nullopt;
+  if (request_) {
+    const Instant end = node.if_ahead(comparing_ends(*request_)).value_or(expiry_of(*request_));
+    return std::min(end, node.now() + raft.options().heartbeat_interval);
+  }
+  if (is_steady() || raft.is_asleep()) return std::nullopt;
+  return node.now() + raft.options().heartbeat_interval;
 }
 
-// One voter may stay silent, because an election usually follows a leader's death.
-bool LeaderChoice::must_wait(Instant deadline) {
-  const auto* const leader = std::get_if<Leader>(&raft.role_state());
-  if (leader == nullptr || state.trust() != StateTrust::suspended || state.is_broken()) return false;
-  if (leader->transfer || !proof.has_applied_term()) return true;
-  if (has_given_way_ || !proof.has_uncompared_commands()) return false;
-  const auto is_senior = [this](NodeId peer) {
-    return raft.cluster().can_lead(peer) &&
-           hand_over.agrees_since(peer).value_or(Seniority::never) < seniority.agrees_since();
-  };
-  const auto is_silent = [this](NodeId peer) { return raft.cluster().can_lead(peer) && !hand_over.agrees_since(peer); };
-  const bool has_time = node.now() < deadline;
-  if (has_time && std::ranges::count_if(leader->peers, is_silent, &Progress::id) > 1) return true;
-  if (std::ranges::none_of(leader->peers, is_senior, &Progress::id)) return false;
-  has_given_way_ = hand_over.request(TransferReason::asked, hand_over.by_seniority(is_senior)) != nobody;
-  return has_given_way_ || has_time;
+// A successor that has skipped its comparison stands in for the trusted leader before it.
+Claim LeaderChoice::own_claim() const {
+  StateRank rank = state.release().is_held ? StateRank::unfit : state.trust().rank();
+  if (rank == StateRank::matching && succession_.term == raft.term()) rank = StateRank::trusted;
+  return {.ends_era = rank == StateRank::trusted && peers.has_majority(node.options().release),
+          .rank = rank,
+          .trusted_until = rank == StateRank::matching ? state.trust().trusted_until() : Index()};
+}
+
+// A leader that has handed over does not want the lead back.
+Claim LeaderChoice::claim_of(NodeId peer) const {
+  const MemberRelease* const report = peers.find_alive(peer);
+  if (report == nullptr || !raft.cluster().can_still_lead(peer)) return {};
+  if (succession_.term == raft.term() && succession_.predecessor == peer) return {};
+  const auto fitness = hand_over.peer_fitness().find(peer);
+  const bool is_known = fitness != hand_over.peer_fitness().end();
+  if (is_known ? fitness->second == Fitness::broken : !report->serves && report->is_of_older_keel)
+    return {.rank = is_known ? StateRank::unfit : StateRank::replaying};
+  return {report->rank == StateRank::trusted && peers.has_majority(report->name), report->rank, report->trusted_until};
+}
+
+bool LeaderChoice::succeeds(NodeId peer) const {
+  const MemberRelease* const report = peers.find(peer);
+  return report != nullptr && report->serves && raft.cluster().can_lead(peer) && peers.succeeds_own(report->name);
+}
+
+LeadershipFacts LeaderChoice::facts_for(const Leader& leader) const {
+  LeadershipFacts facts{.own = own_claim(), .best_peer = {}};
+  const Duration timeout = raft.options().election_timeout;
+  // Where no era is known, as in a new cluster, no silent member could continue one.
+  const bool may_continue = state.trust().era() || !state.trust().is_trusted();
+  const bool may_be_starting = may_continue && node.now() < started_at_ + (patience_with_silent_members * timeout);
+  for (const Progress& peer : leader.peers) {
+    facts.other_has_majority = facts.other_has_majority || succeeds(peer.id);
+    if (facts.own.rank == StateRank::current || !raft.cluster().can_still_lead(peer.id)) continue;
+    const Claim claim = claim_of(peer.id);
+    const bool is_silent = peers.find_alive(peer.id) == nullptr;
+    if (claim.rank != StateRank::replaying) facts.best_peer = std::max(facts.best_peer, claim);
+    facts.awaits_reports = facts.awaits_reports || (is_silent && node.now() < leads_since_ + (timeout / 2));
+    facts.awaits_members = facts.awaits_members || claim.rank == StateRank::replaying || (is_silent && may_be_starting);
+  }
+  return facts;
+}
+
+// Each attempt holds up all callers, so failed ones become rarer. The successor waits for an open comparison anyway.
+void LeaderChoice::hand_over_to_majority() {
+  if (node.now() < pause_.until || proof.is_comparing()) return;
+  const auto has_better_state = [this](NodeId one, NodeId other) { return claim_of(one) > claim_of(other); };
+  const succession::Preference successors{[this](NodeId id) { return succeeds(id); }, has_better_state};
+  if (hand_over.request(TransferReason::asked, successors) == nobody) return;
+  pause_ = succession::pause_after(TransferReason::balance, node.now(), raft.options().election_timeout, pause_);
+}
+
+void LeaderChoice::begin_forced_era() {
+  const Index trusted = state.trust().trusted_until();
+  if (!eras.name_era(EraMark::forced)) return;
+  node.record(OptionsWarning{fmt::format(
+      "this node's release now leads from its own replay of the entries after {}, because {}. Recorded results are "
+      "unchanged unless you have accepted that, but other effects of those commands may differ "
+      "(docs/guide/releases.md)",
+      trusted.value(),
+      succession_.term == raft.term() ? "its digest is too slow for a comparison with the last leader"
+                                      : "no member that can lead has the earlier release's state")});
 }
 
 bool LeaderChoice::delays(const Message& message) {
   const auto* const asked = std::get_if<TimeoutNow>(&message.body);
-  if (asked == nullptr || !proof.is_on() || message.term != raft.term() || message.from != raft.leader()) return false;
-  const bool is_in_doubt = !seniority.are_both_founders() || seniority.runs_other_release() ||
-                           state.has_other_release() || state.holds_callers();
-  if (!is_in_doubt || raft.configurations().current()->format_level < format_with_host_facts) {
-    checked_term_ = raft.term().next();
-    return false;
-  }
+  if (asked == nullptr || message.term != raft.term() || message.from != raft.leader()) return false;
+  if (!eras.is_guarded() || state.trust().is_current()) return false;
   const Duration timeout = raft.options().election_timeout;
   if (!request_ || request_->term != message.term || request_->last != asked->last)
     request_ = Request{message.from, message.term, asked->last, node.now() + (timeout / 2), applier.position()};
   return true;
 }
 
-// A node that cannot finish the comparison in time takes over as if it were elected. One that is known to differ does
-// not take over, because its state could not be replaced once the leader is gone. Nor does one whose machine is stuck.
+// A node that cannot finish the comparison in time takes over as if it were elected. One that is known to differ, or
+// whose machine is stuck, lets the transfer fail.
 void LeaderChoice::take_over_if_safe(const Request& request) {
-  if (request.term != raft.term() || node.now() >= expiry_of(request)) return request_.reset();
-  if (state.trust() == StateTrust::changed) {
-    reload.hurry();
-    return proof.keep_leader_waiting(request.last.index);
-  }
+  if (request.term != raft.term() || node.now() >= expiry_of(request) || state.release().is_held)
+    return request_.reset();
   if (applier.is_applying() && applier.position() == request.applied) return;
-  const bool has_applied = applier.position() >= request.last.index;
-  const bool can_compare = unvouched_ != request.last;
-  const bool is_current = has_applied && (!can_compare || state.is_confirmed(request.last.index));
-  using enum StateProof::TakeOver;
-  const StateProof::TakeOver compared = is_current && can_compare ? proof.compare_for_take_over() : pending;
-  if (compared == later) return request_.reset();
-  const bool is_safe = compared == ready;
-  const bool is_done = is_safe || (is_current && !can_compare);
-  if (is_current && !is_done) proof.keep_leader_waiting(request.last.index);
-  if (!is_done && (node.now() < comparing_ends(request) || (!is_current && state.has_other_release()))) return;
-  if (is_safe) checked_term_ = raft.term().next();
+  const auto& leader = admission.leader();
+  if (unvouched_ == request.last || (leader && !leader->is_trusted)) return campaign(request, false);
+  const bool has_applied = eras.has_applied_term() && applier.position() >= request.last.index;
+  if (has_applied && state.trust().is_trusted()) return campaign(request, true);
+  const bool reloads = reload.is_wanted() || state.fetch() == StateFetch::state;
+  if (reloads) reload.hurry();
+  if (has_applied && !reloads && !state.trust().differs()) {
+    const StateProof::TakeOver compared = proof.compare_for_take_over();
+    if (compared == StateProof::TakeOver::later) return request_.reset();
+    if (compared == StateProof::TakeOver::skipped && state.is_confirmed(request.last.index))
+      return campaign(request, true);
+    if (compared == StateProof::TakeOver::pending) proof.keep_leader_waiting(request.last.index);
+  }
+  if (reloads) return proof.keep_leader_waiting(request.last.index);
+  if (node.now() >= comparing_ends(request) && !state.trust().differs()) campaign(request, false);
+}
+
+void LeaderChoice::campaign(const Request& request, bool succeeds_leader) {
+  if (succeeds_leader) succession_ = {raft.term().next(), request.leader};
   request_.reset();
+  node.wake();
   raft.receive({.group = raft.options().group,
                 .from = request.leader,
                 .to = raft.options().id,
                 .term = request.term,
                 .body = TimeoutNow{request.last}});
-}
-
-void LeaderChoice::peer_runs_fix(NodeId peer) {
-  if (!proof.decides() || !raft.cluster().is_voter(peer) || hand_overs_ == most_hand_overs_to_a_fix) return;
-  if (std::exchange(term_of_fixes_, raft.term()) != raft.term()) peers_with_fix_.clear();
-  peers_with_fix_.insert(peer);
-  const auto has_fix = [this](NodeId id) { return peers_with_fix_.contains(id); };
-  const auto needs_no_old_release = [&](NodeId id) { return has_fix(id) || !raft.cluster().can_lead(id); };
-  if (!raft.cluster().is_quorum(needs_no_old_release)) return;
-  if (hand_over.request(TransferReason::asked, {.accepts = has_fix}) != nobody) ++hand_overs_;
-}
-
-void LeaderChoice::peer_restarted(NodeId peer) {
-  peers_with_fix_.erase(peer);
-  if (hand_over.agrees_since(peer)) hand_over.peer_agrees_since(peer, Seniority::never);
 }
 
 }  // namespace keel

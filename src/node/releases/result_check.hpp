@@ -5,7 +5,6 @@
 
 #include "node/releases/leader_choice.hpp"
 #include "node/releases/result_report.hpp"
-#include "node/releases/state_proof.hpp"
 #include "runtime/machine/timer_machine.hpp"
 
 namespace keel {
@@ -16,13 +15,13 @@ struct ResultCheckNeeds {
   Messenger& messenger;
   Applier& applier;
   MachineState& state;
-  const SnapshotSet& snapshot_set;
+  const PeerReleases& peers;
   Submitter& submitter;
   const Reader& reader;
-  Seniority& seniority;
+  EraWatch& eras;
+  ReleaseAdmission& admission;
   StateProof& proof;
   LeaderChoice& choice;
-  Proposer& proposer;
   const Raft& raft = node.raft();
 };
 
@@ -30,11 +29,11 @@ struct ResultCheckNeeds {
 //
 //   20  command  book(7, "Ann")   the leader answers "error"
 //   21  command  book(7, "Bob")   the leader answers "booked"
-//   22  check    hashes of both   a replica that has answered "booked" at entry 20 stops here: see StateProof
+//   22  check    hashes of both   a replica that has answered "booked" at entry 20 notices that here
 //
 // The record is in the log and not in each node's own files, so one comparison covers a replay, catching up, a join, a
-// recovery and releases that run side by side. The leader's replies do not wait for it. A follower's replies wait for
-// the leader's hashes, which it also gets in a message, so that they need no second commit. So do its linearizable
+// recovery and releases that run side by side. No reply of a trusted state waits for it. Those of a provisional state
+// wait for the leader's hashes and replies, which also come in a message, so that they need no second commit. So do its
 // reads, for which it pauses at the entry where the message ends.
 class ResultCheck : private ResultCheckNeeds {
  public:
@@ -54,15 +53,17 @@ class ResultCheck : private ResultCheckNeeds {
   void applied(const Entry& entry, const Envelope* envelope, Reply* reply) {
     if (!is_on_) return submitter.applied({entry.term, entry.index}, envelope, reply);
     note_result(entry, envelope, reply);
-    pass_on({entry.term, entry.index}, envelope, reply);
   }
 
  private:
   struct HeldReply {
+    enum class Verdict : std::uint8_t { open, right, wrong };
     LogPosition position;
-    std::optional<Envelope> envelope;
-    Reply reply;
-    Index needs;  // the last entry with a result, up to this one
+    std::optional<Envelope> envelope = {};
+    Reply reply = {};
+    std::uint32_t hash = 0;
+    Index needs = {};  // the last entry with a result, up to this one
+    Verdict verdict = Verdict::right;
   };
 
   struct WaitingPeer {
@@ -73,25 +74,26 @@ class ResultCheck : private ResultCheckNeeds {
 
   void follow_restore();
   void note_result(const Entry& entry, const Envelope* envelope, Reply* reply);
+  void take_report(const Entry& entry);
+  void keep_for_origin(const Entry& entry, const Envelope& envelope, const Reply& reply);
+  void hold(LogPosition position, const Envelope* envelope, Reply* reply, std::uint32_t hash);
   WaitingPeer& waiting_peer(NodeId id);
   void take_results(ResultReport report);
   void pause_for_reads();
-  void pass_on(LogPosition position, const Envelope* envelope, Reply* reply);
-  void compare(const ResultReport& theirs, Index after);
+  void compare(const ResultReport& theirs, bool is_record);
   void exchange_results();
   void tell_followers();
   void record_if_due();
   void ask_leader();
   void release_replies();
 
-  const bool is_on_ = proof.is_on();
+  const bool is_on_ = eras.is_on();
   OwnResults own_;
   std::uint64_t restores_ = 0;  // MachineState::restores when `own_` began
   Index last_result_;
-  Index confirmed_;                     // the results up to here are the leader's
+  Index confirmed_;                     // the leader has judged the results up to here
   std::vector<ResultReport> messages_;  // from a leader that was ahead of this node
   std::vector<HeldReply> held_;
-  Term unrecorded_term_;  // whose leader records nothing
   std::optional<Instant> due_;
   bool has_asked_ = false;  // for the reads that wait
   // A leader's part.

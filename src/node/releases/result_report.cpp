@@ -60,6 +60,18 @@ std::optional<ResultReport> decode_result_report(ByteView bytes) {
   return report;
 }
 
+std::optional<EraName> era_name_in(const Entry& entry) {
+  using Kind = ResultReport::Kind;
+  if (entry.kind != EntryKind::check || entry.payload.size() < result_report_head) return std::nullopt;
+  ByteReader in(entry.payload.bytes());
+  const auto kind = static_cast<Kind>(in.take<std::uint8_t>());
+  (void)in.id<Index>();
+  const auto method = std::min<std::uint32_t>(in.take<std::uint32_t>(), std::to_underlying(EraMark::forced));
+  const auto release = in.take<std::uint64_t>();
+  if (kind == Kind::results) return EraName{release, static_cast<EraMark>(method)};
+  return kind == Kind::comparison ? std::optional(EraName{release, EraMark::running}) : std::nullopt;
+}
+
 void OwnResults::add(Index index, std::uint32_t hash) {
   if (index != last_.next()) hashes_.clear();
   if (hashes_.size() == max_hashes) forget_up_to(Index(last_.value() - (max_hashes / 2)));
@@ -81,19 +93,16 @@ ResultReport OwnResults::report(std::size_t max_bytes, Index after) const {
   return {.index = last_, .hashes = {newest.begin(), newest.end()}};
 }
 
-OwnResults::Compared OwnResults::compare(const ResultReport& theirs, Index after, Index counted) const {
-  std::size_t equal = 0;
+std::optional<OwnResults::Difference> OwnResults::first_difference(const ResultReport& theirs, Index after) const {
   const std::uint64_t before_own = last_.value() - hashes_.size();
   const std::uint64_t before_theirs = theirs.index.value() - theirs.hashes.size();
   const std::uint64_t end = std::min(last_, theirs.index).value();
   for (std::uint64_t before = std::max({before_own, before_theirs, after.value()}); before < end; ++before) {
     const std::uint32_t own = hashes_[before - before_own];
     const std::uint32_t other = theirs.hashes[before - before_theirs];
-    if (own == 0 || other == 0) continue;
-    if (own != other) return {equal, Index(before + 1), own, other};
-    if (before >= counted.value()) ++equal;
+    if (own != other && own != 0 && other != 0) return Difference{Index(before + 1), own};
   }
-  return {.equal = equal};
+  return std::nullopt;
 }
 
 }  // namespace keel

@@ -4,7 +4,8 @@
 //
 //   kind (1 byte), index (8), the digest's method (4) and value (8), and a hash (4) for each entry up to the index
 //
-// In the entries `results` and `comparison`, the digest's value is the leader's NodeOptions::release.
+// In the entries `results` and `comparison`, the digest's value is the leader's NodeOptions::release. The method of the
+// entry `results` is an EraMark.
 // If the kind has the bit 0x80, the hashes follow a count (4) of replies, each as tag (8), position (16), size (4), bytes.
 #pragma once
 
@@ -14,6 +15,7 @@
 #include <vector>
 
 #include "keel/wire/peer_message.hpp"
+#include "node/releases/release_rules.hpp"
 
 namespace keel {
 
@@ -22,15 +24,15 @@ inline constexpr std::uint64_t result_report_tag = 0x31534552'4c45454bULL;  // "
 struct ResultReport {
   enum class Kind : std::uint8_t {
     results = 1,          // entry or message: the leader's hashes up to `index`, apart from those of earlier entries
-    comparison,           // entry: each member digests its state here; see Seniority::comparison
+    comparison,           // entry: the leader digests its state here, and so do the members that have asked
     digest,               // entry or message: the leader's digest for the comparison at `index`
     ask_results,          // message to the leader
-    ask_comparison,       // message to the leader, for a comparison after `index`
+    ask_comparison,       // message to the leader, for a comparison after `index`; with method 1, a name is enough
     records_nothing,      // message: the answer of a leader whose state machine records no results
-    runs_fix,             // message to the leader: the sender's results differ like those of a bug fix
-    age,                  // message: the follower has agreed since `index`, and the sender has started at `digest`
+    runs_fix,             // message to a leader with Keel 0.5: the sender runs another release
+    age,                  // message: a follower's MemberRelease, or the leader's answer; see admission.cpp
     ask_digest,           // message to a leader that hands over at `index`, and is to wait for `digest` microseconds
-    vouches_for_nothing,  // message from such a leader whose own state is not proven
+    vouches_for_nothing,  // message from such a leader which has nothing to compare with
     compares_later,       // message: the answer of a leader that must rest, save or digest first
   };
   // The leader's reply to a command that the receiver has forwarded.
@@ -49,8 +51,19 @@ struct ResultReport {
   std::vector<std::uint32_t> hashes = {};  // the last is that of `index`; 0: the entry has no result
   std::vector<Reply> replies = {};         // only in messages
 
+  // 0 if the report has no result of this entry.
+  [[nodiscard]] std::uint32_t hash_at(Index entry) const {
+    return entry <= index && index - entry < hashes.size() ? hashes[hashes.size() - 1 - (index - entry)] : 0;
+  }
   bool operator==(const ResultReport&) const = default;
 };
+
+struct EraName {
+  std::uint64_t release;
+  EraMark mark;
+};
+// Empty unless the entry names an era. Takes any entry.
+[[nodiscard]] std::optional<EraName> era_name_in(const Entry& entry);
 
 [[nodiscard]] Payload encode(const ResultReport& report);
 [[nodiscard]] inline DataPart message_of(const ResultReport& report) {
@@ -71,14 +84,12 @@ class OwnResults {
   [[nodiscard]] std::size_t size() const { return hashes_.size(); }
   // The newest hashes after `after` that fit `max_bytes`.
   [[nodiscard]] ResultReport report(std::size_t max_bytes, Index after = {}) const;
-  struct Compared {
-    std::size_t equal = 0;  // before the first difference
-    std::optional<Index> first_difference = {};
-    std::uint32_t own = 0;  // the hashes there
-    std::uint32_t theirs = 0;
+  struct Difference {
+    Index index;
+    std::uint32_t own;
   };
-  // Looks at the entries after `after` for which both sides have a result. Only those after `counted` count as equal.
-  [[nodiscard]] Compared compare(const ResultReport& theirs, Index after, Index counted = {}) const;
+  // Looks at the entries after `after` for which both sides have a result.
+  [[nodiscard]] std::optional<Difference> first_difference(const ResultReport& theirs, Index after) const;
 
  private:
   Index last_;

@@ -3,82 +3,81 @@
 #include <algorithm>
 #include <utility>
 
-#include <fmt/format.h>
-
-#include "keel/base/assert.hpp"
-
 namespace keel {
 namespace {
 
-// In election timeouts. The pauses count in reloads instead, if those take longer.
-constexpr int longest_reload_pause = 64;
-constexpr int longest_pause_while_ready = 2;
-constexpr int longest_hold_of_callers = 5;
+constexpr int rest_per_reload = 10;
+constexpr int longest_reload_pause = 64;  // election timeouts
 
 }  // namespace
 
-// The pauses between reloads double while changes keep appearing soon, because each costs the leader a snapshot. After
-// a reload, finding the next change may take a save and two digests.
-void StateReload::begin(const Error& why, bool holds_callers) {
-  const Duration timeout = raft.options().election_timeout;
-  const bool is_frequent = node.now() < finished_at_ + pause_ + (2 * timeout) + (3 * took_);
-  const Duration unit = std::max(timeout, took_);
-  const int longest = holds_callers ? longest_pause_while_ready : longest_reload_pause;
-  pause_ = is_frequent ? std::clamp(2 * pause_, unit / 4, longest * unit) : Duration();
-  changed_at_ = node.now();
-  state.set_changed(why, holds_callers);
-  snapshotter.abandon_save();
-  snapshotter.end_all(why);
-  node.wake();
-  if (!holds_callers) return end_calls();
-  if (node.now() < next_warning_) return;
-  next_warning_ = node.now() + (longest_reload_pause * timeout);
-  node.record(OptionsWarning{
-      fmt::format("this node's results differ from those of its leader, node {}, so it keeps reloading the leader's "
-                  "state, and serves slowly until both run the same release (docs/guide/upgrades.md)",
-                  raft.leader().value())});
+bool StateReload::is_possible() const {
+  const auto& leader = admission.leader();
+  return snapshot_set.is_supported() && raft.role() == RoleName::follower && raft.leader() != nobody && leader &&
+         leader->is_trusted && leader->has_snapshots;
 }
 
-void StateReload::end_calls() {
-  const Error why = state.why_changed();
-  node.record(OptionsWarning{why.message});
-  reader.end_all(why);
-  const Error unknown{ErrorCode::leadership_lost, why.message + "; the command may have been applied"};
-  submitter.end_all(unknown, unknown);
+// A held release serves nobody, so it needs no right state.
+StateFetch StateReload::needed() const {
+  if (state.trust().is_trusted() || state.is_broken() || !is_possible()) return StateFetch::none;
+  if (is_wanted() && !state.release().is_held) return StateFetch::state;
+  return state.release().needs_snapshot ? StateFetch::copy : StateFetch::none;
+}
+
+void StateReload::run() {
+  if (!eras.is_guarded()) return;
+  if (has_copy_ && restorer.has_state() && snapshot_set.newest() <= state.reported()) {
+    has_copy_ = false;
+    snapshot_set.drop_old();
+  }
+  if (restorer.is_installing()) return;
+  if (begun_ != StateFetch::none && state.fetch() == StateFetch::none) finish(std::exchange(begun_, StateFetch::none));
+  const bool is_new_term = std::exchange(term_, raft.term()) != term_;
+  const bool is_new_era = eras.has_applied_term() && std::exchange(ran_era_, state.trust().runs_era()) != ran_era_;
+  if (is_new_term || is_new_era) hurry();
+  if (state.trust().is_trusted()) is_requested_ = state.release().needs_snapshot = false;
+  const StateFetch fetch = needed();
+  if (fetch == begun_) return;
+  const bool may_begin = begun_ != StateFetch::none || (eras.has_applied_term() && node.now() >= due_at());
+  if (fetch == StateFetch::none || may_begin) begin(fetch);
+}
+
+void StateReload::begin(StateFetch fetch) {
+  if (fetch == StateFetch::state && !snapshot_set.unloadable().empty()) {
+    return state.stop_as_failed(
+        applier.position(),
+        {ErrorCode::failed, "this release differs from the leader's, and cannot load its snapshots; run the same one"});
+  }
+  begun_ = fetch;
+  asked_at_ = node.now();
+  state.begin_fetch(fetch, std::max(raft.commit(), applier.applied()));
+  node.wake();
+}
+
+// Each snapshot costs the leader time, and its consumers some of the log. So the pauses double while differences keep
+// appearing soon, unless somebody waits.
+void StateReload::finish(StateFetch fetch) {
+  const Instant now = node.now();
+  const Duration timeout = raft.options().election_timeout;
+  const bool is_frequent = asked_at_ < std::max(rests_until_, finished_at_ + pause_) + (2 * timeout);
+  pause_ = is_frequent ? std::clamp(2 * pause_, timeout / 4, longest_reload_pause * timeout) : Duration();
+  finished_at_ = now;
+  rests_until_ = now + std::max(rest_per_reload * (now - asked_at_), raft.options().heartbeat_interval);
+  has_copy_ = true;
+  state.release().needs_snapshot = false;
+  if (fetch != StateFetch::state) return;
+  is_requested_ = false;
+  state.release().is_compared = true;
+  node.wake();
 }
 
 Instant StateReload::due_at() const {
-  const bool is_awaited = state.holds_callers() && (submitter.waiting() > 0 || reader.waiting() > 0);
-  return is_awaited ? rests_until_ : std::max(rests_until_, changed_at_ + pause_);
+  const bool is_awaited = reader.waiting() > 0 || state.release().needs_snapshot || !state.release().is_admitted;
+  return is_awaited ? rests_until_ : std::max(rests_until_, finished_at_ + pause_);
 }
 
-// This node's own newest snapshot may have the change already, so the leader's must be newer.
-bool StateReload::ask_for_snapshot() {
-  KEEL_ASSERT(!restorer.has_state(), "a changed state is neither read nor saved");
-  const bool is_late = node.now() >= changed_at_ + (longest_hold_of_callers * raft.options().election_timeout);
-  if (state.holds_callers() && (is_late || raft.role() == RoleName::leader)) {
-    state.release_callers();
-    end_calls();
-  }
-  if (!snapshot_set.unloadable().empty()) {
-    state.stop_as_failed(applier.position(), state.why_changed());
-    return true;
-  }
-  if (raft.leader() == nobody || raft.role() == RoleName::leader) asked_at_.reset();  // no leader pays for this time
-  if (node.now() < due_at() || state.wanted_snapshot() || restorer.is_installing()) return true;
-  if (raft.commit() <= snapshot_set.newest()) return false;
-  // A node that only ever reloads saves no snapshot of its own, which would remove the old ones.
-  if (snapshot_set.stored().size() > 2 && snapshot_set.newest() <= state.reported()) snapshot_set.drop_old();
-  state.want_snapshot(raft.commit());
-  asked_at_ = node.now();
-  return true;
-}
-
-// However many callers wait, the leader gets a rest in proportion to the size of the state.
-void StateReload::finished() {
-  finished_at_ = node.now();
-  took_ = node.now() - std::exchange(asked_at_, std::nullopt).value_or(node.now());
-  rests_until_ = node.now() + std::min(took_ / 2, longest_hold_of_callers * raft.options().election_timeout);
+std::optional<Instant> StateReload::next_deadline() const {
+  return begun_ == StateFetch::none && needed() != StateFetch::none ? node.if_ahead(due_at()) : std::nullopt;
 }
 
 }  // namespace keel

@@ -1,51 +1,62 @@
 #pragma once
 
+#include <cstdint>
 #include <optional>
 
-#include "node/commands/reader.hpp"
-#include "node/commands/submitter.hpp"
-#include "node/snapshots/snapshotter.hpp"
+#include "node/releases/admission.hpp"
 
 namespace keel {
 
 struct StateReloadNeeds {
   Runtime& node;
-  const Applier& applier;
+  Applier& applier;
   MachineState& state;
   SnapshotSet& snapshot_set;
   const Restorer& restorer;
-  Submitter& submitter;
-  Reader& reader;
-  Snapshotter& snapshotter;
+  const Reader& reader;
+  const EraWatch& eras;
+  const ReleaseAdmission& admission;
   const Raft& raft = node.raft();
 };
 
-// Replaces a state that differs from the leader's by a new snapshot of the leader, at a bounded rate.
+// Fetches a new snapshot of the leader for a provisional state, at a bounded rate. The snapshot replaces a state that
+// differs. Otherwise it only takes the place of the one that this node may not save.
 //
-// A node may hold its callers meanwhile, and stay ready. Its commands then get the leader's replies, and its reads get
-// the leader's state right after it was loaded. So it serves, though slowly, even if it differs again at once.
+// The state stays until the snapshot is durable here, and the node goes on with it if the leader is lost.
 class StateReload : private StateReloadNeeds {
  public:
   explicit StateReload(const StateReloadNeeds& needs) : StateReloadNeeds(needs) {}
 
-  void begin(const Error& why, bool holds_callers);
-  // Call this in each turn until the state was loaded. False: the log needs another entry first.
-  [[nodiscard]] bool ask_for_snapshot();
-  void finished();
-  // The next reload needs no pause, because it may be the last one.
-  void hurry() { pause_ = {}; }
-  [[nodiscard]] Instant due_at() const;
+  void run();
+  [[nodiscard]] bool is_steady() const { return state.fetch() == StateFetch::none && !has_copy_; }
+  [[nodiscard]] bool is_idle() const { return needed() == StateFetch::none; }
+  [[nodiscard]] std::optional<Instant> next_deadline() const;
+
+  // The state is not known to differ, but its digest cannot show that it is equal.
+  void request() { is_requested_ = true; }
+  [[nodiscard]] bool is_wanted() const { return is_possible() && (is_requested_ || state.trust().differs()); }
+  [[nodiscard]] bool is_possible() const;
+  // The next reload needs no rest, because it may be the last one.
+  void hurry() {
+    pause_ = {};
+    rests_until_ = {};
+  }
 
  private:
-  void end_calls();
+  [[nodiscard]] StateFetch needed() const;
+  [[nodiscard]] Instant due_at() const;
+  void begin(StateFetch fetch);
+  void finish(StateFetch fetch);
 
-  Instant changed_at_ = Instant::min();
+  StateFetch begun_ = StateFetch::none;
+  bool is_requested_ = false;
+  bool has_copy_ = false;  // the older snapshots have yet to go
+  bool ran_era_ = false;
+  Term term_;
+  Instant asked_at_{};
   Instant finished_at_ = Instant::min();
-  Duration took_{};  // the last reload
-  Duration pause_{};
-  std::optional<Instant> asked_at_;
   Instant rests_until_{};
-  Instant next_warning_{};
+  Duration pause_{};  // while nobody waits
 };
 
 }  // namespace keel

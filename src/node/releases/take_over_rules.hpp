@@ -12,15 +12,13 @@ struct TakeOverFacts {
   Duration election_timeout{};
   Duration digest_time{};
   bool digest_blocks = false;  // the event loop, so callers wait for it at any time
-  bool is_other_release = false;
-  bool has_differed = false;  // from this leader
+  bool has_differed = false;   // from a leader, since this node's start
 };
 
 enum class TakeOverComparison : std::uint8_t {
-  none,
   in_transfer,
-  beforehand,  // while the leader serves. The commands of that time stay uncompared.
-  too_slow,    // a closing leader cannot stay for so long
+  beforehand,  // while the leader serves. The commands of that time stay uncompared, so the era is forced.
+  too_slow,    // a closing leader cannot stay for so long, so the era is forced
 };
 
 // In election timeouts.
@@ -31,7 +29,6 @@ inline constexpr int slowest_digest_before_transfer = 60;
 [[nodiscard]] constexpr TakeOverComparison plan_take_over(const TakeOverFacts& facts) {
   using enum TakeOverComparison;
   const Duration timeout = facts.election_timeout;
-  if (!facts.is_other_release) return facts.digest_time > timeout / 4 ? none : in_transfer;
   if (facts.digest_time <= slowest_digest_in_transfer * timeout) return in_transfer;
   if (facts.digest_time > slowest_digest_before_transfer * timeout) return too_slow;
   return facts.digest_blocks || facts.has_differed ? in_transfer : beforehand;

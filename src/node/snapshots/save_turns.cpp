@@ -127,15 +127,15 @@ NodeId SaveTurns::next_in_turn() const {
   return whose_turn(voters(), raft.cluster(), is_known ? patience() / 2 : Duration());
 }
 
-// Whether waiting may bring a successor. A peer that is busy reports its fitness again afterwards. A release that is
-// on trial does not get the lead merely for a save.
+// Whether waiting may bring a successor. A peer that is busy reports its fitness again afterwards. Another release
+// does not get the lead merely for a save.
 bool SaveTurns::has_successor() const {
   const std::vector<TurnTaker> all = voters();
   const auto may_lead = [this](const TurnTaker& voter) {
     const auto report = hand_over.peer_fitness().find(voter.id);
     const bool is_fit = report == hand_over.peer_fitness().end() || report->second == Fitness::fit;
     return voter.id != raft.options().id && raft.cluster().can_still_lead(voter.id) &&
-           !hand_over.runs_other_release(voter.id) &&
+           !hand_over.needs_take_over(voter.id) &&
            (voter.state == TurnTaker::State::busy || (is_fit && voter.state != TurnTaker::State::down));
   };
   return can_spare(raft.options().id, all, raft.cluster()) && std::ranges::any_of(all, may_lead);
@@ -146,8 +146,7 @@ bool SaveTurns::begin_hand_over() {
     return std::pair(raft.configurations().current()->find(id)->priority, peer(id).saved_at);
   };
   const auto is_better = [&](NodeId one, NodeId other) { return merit(one) > merit(other); };
-  const auto accepts = [this](NodeId id) { return !hand_over.runs_other_release(id); };
-  return hand_over.request(TransferReason::saving, {.accepts = accepts, .is_better = is_better}) != nobody;
+  return hand_over.request(TransferReason::saving, {.is_better = is_better}) != nobody;
 }
 
 void SaveTurns::grant(NodeId id) {

@@ -141,17 +141,17 @@ void SnapshotReceiver::receipt_failed(const SnapshotTransfer& transfer, const Er
   node.record(SnapshotFailed{why});
 }
 
-// The snapshot is durable here. It replaces a log that ends before it, or the state that this node has lost. Otherwise
+// The snapshot is durable here. It replaces a log that ends before it, or a state that is lost or differs. Otherwise
 // the log has come that far by itself meanwhile, and the snapshot is only kept.
 void SnapshotReceiver::snapshot_arrived(const SnapshotInfo& info) {
   relief.arrived(info.base.position);
   const bool replaces_log = raft.install(info.base);
-  const bool replaces_state = state.is_lost() && raft.log().has(info.base.position);
+  const bool replaces_state = raft.log().has(info.base.position) && state.take_fetched(info.base);
   if (!replaces_log && !replaces_state) return;
   const Error unknown{ErrorCode::leadership_lost,
                       "this node took over a snapshot from the leader; the command may have been applied"};
   // The snapshot may contain the waiting commands.
-  submitter.state_replaced(info.base.position.index, unknown, state.holds_callers());
+  submitter.state_replaced(info.base.position.index, unknown, state.fetch() == StateFetch::state);
   member_changes.end_all(
       {ErrorCode::timed_out,
        "this node took over a snapshot from the leader; the change may have been completed: look at the "
@@ -180,7 +180,7 @@ void SnapshotReceiver::continue_transfer() {
   const std::shared_ptr<SnapshotTransfer> transfer = arriving_;
   if (transfer == nullptr || transfer->given_up) return;
   const Index index = transfer->offer.id.position.index;
-  if (raft.commit() >= index && !state.is_lost() && !relief.wants(index)) {
+  if (raft.commit() >= index && !state.wanted_snapshot() && !relief.wants(index)) {
     transfer->overtaken = true;
     return end_transfer({ErrorCode::stopping, "the log has come further than this snapshot"});
   }

@@ -49,7 +49,7 @@ struct SnapshotReceiverNeeds {
   LogClock& clock;
   Applier& applier;
   const SnapshotSpace& room;
-  const MachineState& state;
+  MachineState& state;
   SnapshotSet& snapshot_set;
   SnapshotDigests& digests;
   Restorer& restorer;

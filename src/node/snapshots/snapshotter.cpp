@@ -88,6 +88,10 @@ Instant Snapshotter::rests_until() const {
 void Snapshotter::save_if_due() {
   if (!snapshot_set.is_supported()) warn_of_growth();
   if (!needs_snapshot()) return;
+  if (!state.trust().is_trusted()) {
+    if (!std::exchange(state.release().needs_snapshot, true)) node.wake();
+    return;
+  }
   node.steady().end();
   ask_policy_again_ = {};
   // A snapshot does not contain the founding. A cluster that is restored from an earlier one would stay at level 1.
@@ -137,7 +141,7 @@ void Snapshotter::warn_of_growth() {
 
 bool Snapshotter::needs_snapshot() {
   if (snapshot_set.is_saving() || snapshot_set.is_receiving() || !restorer.has_state() ||
-      !snapshot_set.is_supported() || state.is_broken() || !state.is_proven())
+      !snapshot_set.is_supported() || state.is_broken())
     return false;
   if (digester.holds_snapshot() || node.now() < leader_first_until_) return false;
   if (applier.is_applying() || applier.position() != applier.applied() || applier.position() <= snapshot_set.newest())
@@ -247,8 +251,7 @@ void Snapshotter::save_snapshot() {
     return snapshot_failed(source.error());
   }
   const auto abandoned = std::make_shared<bool>(false);
-  auto reading = std::make_shared<Reading>(std::move(*source), base.position.index,
-                                           node.now() + (timeouts_for_a_leader * raft.options().election_timeout));
+  auto reading = std::make_shared<Reading>(std::move(*source));
   if (why == SaveCause::policy && !options.shares_space && !has_given_way_) reading->pace.emplace(state.log_bytes());
   reading_ = reading;
   auto read = [this, reading = std::move(reading), abandoned](std::size_t max_bytes, Completion<Bytes> done) {
@@ -276,12 +279,9 @@ void Snapshotter::save_snapshot() {
                     });
 }
 
-// A follower's last results may still turn out to differ from the leader's. Its save then ends before the first byte.
-// The wait is bounded, because a full disk takes no record of results until a snapshot has made room.
 void Snapshotter::read_when_due() {
   Reading* const reading = reading_.lock().get();  // the store owns it, and may destroy it inside the read
   if (reading == nullptr || !reading->waiting || reading->wanted_bytes == 0) return;
-  if (!state.is_confirmed(reading->index) && raft.leader() != nobody && node.now() < reading->patience_ends) return;
   const Instant now = node.executor().now();
   if (now < reading->rests_until) return;
   reading->blocks_since = now;
@@ -375,8 +375,8 @@ void Snapshotter::take(Completion<Index> done) {
     refused = node.failed_error();
   } else if (state.is_broken()) {
     refused = state.why_stopped();
-  } else if (state.trust() == StateTrust::changed) {
-    refused = state.why_changed();
+  } else if (state.refuses_callers()) {
+    refused = state.why_refused();
   } else if (!snapshot_set.is_supported()) {
     refused = Error{ErrorCode::unsupported, "this node has no snapshot store, or its state machine has no snapshots"};
   }
@@ -403,7 +403,7 @@ void Snapshotter::fail_stuck_calls() {
   // damaged entry.
   const bool awaits_copy = applier.position() < applier.applied() && repair.seeks_copies();
   const bool needs_leader = applier.position() == Index() || state.is_lost() || applier.applied() > raft.commit() ||
-                            awaits_copy || !state.is_proven();
+                            awaits_copy || !state.trust().is_trusted();
   if (!callers_.empty() && needs_leader && raft.leader() == nobody && !state.is_broken()) {
     if (!patience_ends_) patience_ends_ = node.now() + (timeouts_for_a_leader * raft.options().election_timeout);
     if (node.now() < *patience_ends_) return;

@@ -73,7 +73,7 @@ class Snapshotter : private SnapshotterNeeds {
   bool end_rests();
   // Commands wait for that digest too. A save that has rested is abandoned, unless it is needed now.
   void give_way();
-  // A peer needs a snapshot at this entry or later.
+  // A peer, or the next start, needs a snapshot at this entry or later.
   void want(Index index) { wanted_ = index; }
   // A skipped command is dropped from the log as soon as possible: a member that got it before the decision to skip it
   // would crash.
@@ -93,8 +93,6 @@ class Snapshotter : private SnapshotterNeeds {
   // The machine's source, and the store's read that waits for it. Ends when the store lets go of the source.
   struct Reading {
     std::unique_ptr<SnapshotSource> source;
-    Index index;
-    Instant patience_ends;              // with results that the leader has not confirmed
     std::optional<SavePace> pace = {};  // only for a save that the policy has asked for
     Instant rests_until{};
     std::optional<Instant> blocks_since = {};  // set inside the source's `read`

@@ -78,7 +78,8 @@ void Forwards::applied(std::uint64_t tag, LogPosition position, Reply&& reply, C
   const auto at = waiting_.find(tag);
   if (at == waiting_.end() || at->second.term != position.term) return;
   if (at->second.appended) completions.add(std::exchange(at->second.appended, nullptr), position);
-  complete(at, Applied{std::move(reply), position, std::move(at->second.context)}, completions);
+  Reply& given = at->second.leaders_reply ? *at->second.leaders_reply : reply;
+  complete(at, Applied{std::move(given), position, std::move(at->second.context)}, completions);
 }
 
 void Forwards::term_applied(LogPosition position, CompletionQueue& completions) {
@@ -132,13 +133,31 @@ void Forwards::leader_replied(std::uint64_t tag, LogPosition position, Reply rep
   at->second.leaders_reply = std::move(reply);
 }
 
+void Forwards::end_without_own_reply(std::uint64_t tag, LogPosition position, const Error& why,
+                                     CompletionQueue& completions) {
+  const auto at = waiting_.find(tag);
+  if (at == waiting_.end() || at->second.term != position.term) return;
+  at->second.leaders_reply ? applied(tag, position, {}, completions) : complete(at, std::unexpected(why), completions);
+}
+
+Index Forwards::give_leaders_replies(CompletionQueue& completions) {
+  Index last;
+  for (auto next = waiting_.begin(); next != waiting_.end();) {
+    const auto& [tag, command] = *next++;
+    if (!command.leaders_reply) continue;
+    last = std::max(last, command.index);
+    applied(tag, {command.term, command.index}, {}, completions);
+  }
+  return last;
+}
+
 void Forwards::end_up_to(Index last, const Error& why, CompletionQueue& completions, bool spares_unconfirmed) {
   for (auto next = waiting_.begin(); next != waiting_.end();) {
     const auto at = next++;
     Waiting& command = at->second;
     if (command.index > last) continue;
     if (command.leaders_reply) {
-      applied(at->first, {command.term, command.index}, std::move(*command.leaders_reply), completions);
+      applied(at->first, {command.term, command.index}, {}, completions);
     } else if (spares_unconfirmed && command.index == Index()) {
       command.may_be_in_snapshot = true;
     } else {

@@ -96,8 +96,11 @@ class Forwards {
 
   void expire(Instant now, CompletionQueue& completions);
   [[nodiscard]] std::optional<Instant> next_deadline(const DeadlineHold& hold = {}) const;
-  // The leader has applied the command. Its reply is used if a snapshot passes over the entry.
+  // The leader has applied the command. Its reply is used in place of this node's.
   void leader_replied(std::uint64_t tag, LogPosition position, Reply reply);
+  void end_without_own_reply(std::uint64_t tag, LogPosition position, const Error& why, CompletionQueue& completions);
+  // Returns the last index among those commands.
+  Index give_leaders_replies(CompletionQueue& completions);
   // Ends the commands that may be at or before this index. `spares_unconfirmed`: those whose index is not known go on,
   // because they are most likely still on their way.
   void end_up_to(Index last, const Error& why, CompletionQueue& completions, bool spares_unconfirmed = false);

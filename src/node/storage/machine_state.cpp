@@ -52,31 +52,40 @@ void MachineState::stop_applying() {
   node.wake();
 }
 
-bool MachineState::needs_proof() const {
-  const bool has_past = last_command_ != Index() || restores_ > 0 || node.last_index_at_start() > Index(1);
-  return trust_ == StateTrust::changed ||
-         (has_past && raft.configurations().current()->format_level >= format_with_host_facts);
-}
-
-void MachineState::set_changed(const Error& why, bool holds_callers) {
-  holds_callers_ = holds_callers;
-  has_other_release_ = true;
-  trust_ = StateTrust::changed;
-  why_changed_ = why.message;
-  is_lost_ = true;
-  wanted_.reset();
-  applier.hold();
+// The level counts from the moment at which its entry is appended, which may be in the middle of a turn.
+bool MachineState::awaits_era() const {
+  if (release_.awaits_level) return raft.configurations().current()->format_level >= format_with_host_facts;
+  const LogPosition begun = release_.era_entry;
+  return !trust_.is_current() && !(begun.term == raft.term() && begun.index > applier.position());
 }
 
 // This log must have the entries after the snapshot.
 std::optional<Index> MachineState::wanted_snapshot() const {
-  if (!is_lost_ || (trust_ == StateTrust::changed && (!wanted_ || is_broken_))) return std::nullopt;
-  return std::max(raft.log().base().index, wanted_.value_or(Index()));
+  if (is_lost_) return raft.log().base().index;
+  if (fetch_ == StateFetch::none || is_broken_) return std::nullopt;
+  return std::max(raft.log().base().index, fetched_from_);
+}
+
+void MachineState::begin_fetch(StateFetch fetch, Index entry) {
+  fetch_ = fetch;
+  fetched_from_ = entry;
+  applier.data_arrived();
+}
+
+bool MachineState::take_fetched(const LogBase& snapshot) {
+  const Index index = snapshot.position.index;
+  if (is_lost_) return true;
+  if (fetch_ != StateFetch::copy || index < fetched_from_) return fetch_ == StateFetch::state && index >= fetched_from_;
+  fetch_ = StateFetch::none;
+  if (index <= applier.position()) reached(snapshot);
+  return false;
 }
 
 void MachineState::restored(const LogBase& base) {
   ++restores_;
   is_lost_ = false;
+  fetch_ = StateFetch::none;
+  trust_.loaded();
   applier.restored(base);
   restored_at_ = base.position.index;
   reached(base);

@@ -7,14 +7,29 @@
 #include <string>
 
 #include "node/identity/metadata_store.hpp"
+#include "node/releases/release_rules.hpp"
 #include "node/state/applier.hpp"
 #include "node/state/digester.hpp"
 #include "node/state/runtime.hpp"
 
 namespace keel {
 
-// Whether a state is the one that callers were told of: see StateProof.
-enum class StateTrust : std::uint8_t { proven, suspended, unproven, changed };
+// What the jobs in releases/ have decided, for the jobs that they are built on.
+struct ReleaseCondition {
+  bool awaits_level = false;    // the machine records its results, and the cluster's format level does not yet
+  bool is_compared = false;     // a provisional state may be read, unless it is known to differ
+  bool is_admitted = false;     // the node may be ready with another release than the era's
+  bool is_held = false;         // until an operator accepts the release
+  bool is_stuck = false;        // the state differs, and no member can replace it
+  bool differs = false;         // from the era's release
+  bool needs_snapshot = false;  // which a provisional state may not save
+  LogPosition era_entry;        // the last one with which this node has begun an era
+  Index wants_check_after;
+  std::string difference;  // NodeStatus::release_difference
+};
+
+// Why a node that has a state asks for the leader's snapshot: see StateReload.
+enum class StateFetch : std::uint8_t { none, copy, state };
 
 struct MachineStateNeeds {
   Runtime& node;
@@ -53,25 +68,18 @@ class MachineState : private MachineStateNeeds {
   [[nodiscard]] bool is_damaged() const { return is_damaged_; }
   void set_damaged(bool is_damaged) { is_damaged_ = is_damaged; }
 
-  [[nodiscard]] StateTrust trust() const { return trust_; }
-  void set_trust(StateTrust trust) { trust_ = trust; }
-  // Also true while there is nothing to prove.
-  [[nodiscard]] bool is_proven() const { return trust_ == StateTrust::proven || !needs_proof(); }
-  // The state counts as lost, but no snapshot is asked for until `want_snapshot`.
-  void set_changed(const Error& why, bool holds_callers);
-  // Whether callers wait while a changed state is replaced, or are refused: see StateReload.
-  [[nodiscard]] bool holds_callers() const { return trust_ == StateTrust::changed && holds_callers_; }
-  [[nodiscard]] bool refuses_callers() const {
-    return is_barred_ || (trust_ == StateTrust::changed && !holds_callers_);
+  [[nodiscard]] const Trust& trust() const { return trust_; }
+  [[nodiscard]] Trust& trust() { return trust_; }
+  [[nodiscard]] const ReleaseCondition& release() const { return release_; }
+  [[nodiscard]] ReleaseCondition& release() { return release_; }
+  // Whether a follower's release lets it be ready.
+  [[nodiscard]] bool may_serve() const {
+    return trust_.is_current() || (release_.is_admitted && (release_.is_compared || trust_.is_trusted()));
   }
-  // This release has crashed on a command that an older leader has answered, so no reload makes the node ready.
-  [[nodiscard]] bool is_barred() const { return is_barred_; }
-  void set_barred(bool is_barred) { is_barred_ = is_barred; }
-  void release_callers() { holds_callers_ = false; }
-  // Whether the state has differed from that of the present leader, and so is likely to do so again.
-  [[nodiscard]] bool has_other_release() const { return has_other_release_; }
-  void leader_changed() { has_other_release_ = false; }
-  [[nodiscard]] Error why_changed() const { return {ErrorCode::failed, why_changed_}; }
+  [[nodiscard]] bool refuses_callers() const { return release_.is_held || release_.is_stuck; }
+  [[nodiscard]] Error why_refused() const { return {ErrorCode::failed, release_.difference}; }
+  // Whether a leader must begin an era, or give way, before it may append a command.
+  [[nodiscard]] bool awaits_era() const;
   // Whether the leader had the same results up to this entry: see ResultCheck.
   [[nodiscard]] bool is_confirmed(Index index) const { return index <= unconfirmed_after_.value_or(index); }
   void set_unconfirmed_after(std::optional<Index> index) { unconfirmed_after_ = index; }
@@ -79,9 +87,17 @@ class MachineState : private MachineStateNeeds {
   // No snapshot here is intact, so the leader's is needed.
   [[nodiscard]] bool is_lost() const { return is_lost_; }
   void lose() { is_lost_ = true; }
-  // The entry that a snapshot must contain to replace the lost state; empty if none is wanted now.
+  // The entry that the leader's snapshot must contain; empty if none is wanted now.
   [[nodiscard]] std::optional<Index> wanted_snapshot() const;
-  void want_snapshot(Index entry) { wanted_ = entry; }
+  [[nodiscard]] StateFetch fetch() const { return fetch_; }
+  // Nothing after `entry` is applied until a state has come, or the fetch is given up with StateFetch::none.
+  void begin_fetch(StateFetch fetch, Index entry);
+  [[nodiscard]] bool waits_for_state(Index entry) const { return fetch_ == StateFetch::state && entry > fetched_from_; }
+  // A snapshot of the leader is durable here. Returns whether it is to replace the state.
+  [[nodiscard]] bool take_fetched(const LogBase& snapshot);
+  // Callers have got the leader's replies up to this entry, so no read may show an earlier state.
+  void note_answered(Index entry) { answered_ = std::max(answered_, entry); }
+  [[nodiscard]] Index answered() const { return answered_; }
   void restored(const LogBase& base);
   [[nodiscard]] std::uint64_t restores() const { return restores_; }
   // The entry up to which the state was built without computing digests: from disk, from a snapshot or by a replay.
@@ -107,7 +123,6 @@ class MachineState : private MachineStateNeeds {
 
  private:
   void stop_applying();
-  [[nodiscard]] bool needs_proof() const;
 
   Stopped stopped_;
   std::optional<Error> failure_;
@@ -115,13 +130,12 @@ class MachineState : private MachineStateNeeds {
   bool is_suspect_ = false;
   bool is_damaged_ = false;
   bool is_lost_ = false;
-  bool holds_callers_ = false;
-  bool is_barred_ = false;
-  bool has_other_release_ = false;
-  StateTrust trust_ = StateTrust::proven;
-  std::string why_changed_;
+  StateFetch fetch_ = StateFetch::none;
+  Trust trust_;
+  ReleaseCondition release_;
   std::optional<Index> unconfirmed_after_;
-  std::optional<Index> wanted_;
+  Index fetched_from_;
+  Index answered_;
   std::uint64_t restores_ = 0;
   Index applied_at_start_;
   Index restored_at_;

@@ -45,6 +45,8 @@ class Restorer : private RestorerNeeds {
   // Whether the state machine has a state that commands can be applied to.
   [[nodiscard]] bool has_state() const { return !installing_ && !state.is_lost(); }
   [[nodiscard]] bool is_installing() const { return installing_ != nullptr; }
+  // The index of the snapshot that is being installed; 0: none.
+  [[nodiscard]] Index installing() const { return installing_ ? installing_->base.position.index : Index(); }
   // The number of pieces that the state machine has read, over all restores.
   [[nodiscard]] std::uint64_t pieces_read() const { return pieces_read_; }
 

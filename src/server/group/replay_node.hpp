@@ -9,6 +9,7 @@ namespace keel {
 // Turns off all that the node would do by itself.
 [[nodiscard]] inline NodeOptions options_for_replay(NodeOptions options) {
   options.snapshot_policy = [](const SnapshotSituation&) { return false; };
+  options.hold_differing_release = false;
   options.check_interval = Duration();
   options.max_machine_stall = Duration();  // no other node could do this work
   return options;

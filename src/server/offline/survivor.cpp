@@ -51,6 +51,7 @@ std::vector<std::byte> with_distrust_of(ByteView survivors_notes, ByteView new_n
   const RecoveryState old = decode_notes(survivors_notes).value_or(Notes()).recovery_state;
   Notes notes = decode_notes(new_notes).value();
   notes.recovery_state.distrusts_machine = old.distrusts_machine;
+  notes.recovery_state.may_differ = old.may_differ;
   notes.recovery_state.distrusted_index = old.distrusted_index;
   return encode(notes);
 }

@@ -8,6 +8,7 @@
 #include "core/base/byte_text.hpp"
 #include "core/base/try.hpp"
 #include "keel/base/json.hpp"
+#include "node/shared_node.hpp"
 #include "server/admin/backup_offer.hpp"
 #include "server/admin/configuration_text.hpp"
 #include "server/admin/group_copies.hpp"
@@ -194,6 +195,7 @@ void Admin::handle(const AdminRequest& request, Answer answer) {
       {.path = "/transfer", .command = &Admin::transfer},
       {.path = "/members", .command = &Admin::members},
       {.path = "/verify", .command = &Admin::verify},
+      {.path = "/accept-release", .command = &Admin::accept_release},
       {.path = "/backup", .command = &Admin::backup},
       {.path = "/backup/part", .command = &Admin::backup_part},
       {.path = "/groups/create", .command = &Admin::change_groups},
@@ -447,6 +449,13 @@ void Admin::verify(const AdminRequest& request, Answer answer) {
   };
   body.has("group") ? parts_.groups->verify(group, timeout, std::move(report))
                     : node_.verify(timeout, std::move(report));
+}
+
+void Admin::accept_release(const AdminRequest& request, Answer answer) {
+  const CommandBody body(request.body, {});
+  if (!body.status()) return answer(answer_to(body.status().error()));
+  const bool was_held = parts_.groups == nullptr ? SharedNode::accept_release(node_) : parts_.groups->accept_release();
+  answer_with_changed(std::move(answer))(was_held);
 }
 
 // {"local": false, "without_gate_data": false, "timeout_ms": 10000}

@@ -76,6 +76,7 @@ class Admin {
   void copy_groups(const AdminRequest& request, Answer answer);
   void transfer(const AdminRequest& request, Answer answer);
   void members(const AdminRequest& request, Answer answer);
+  void accept_release(const AdminRequest& request, Answer answer);
   void verify(const AdminRequest& request, Answer answer);
   void backup(const AdminRequest& request, Answer answer);
   void backup_part(const AdminRequest& request, Answer answer);

@@ -101,8 +101,7 @@ NodeReport report_of(const NodeView& view) {
   if (status.check) report.check_index = status.check->index.value();
   if (status.check) report.check_outcome = to_string(status.check->outcome);
   if (status.differs_at != Index()) report.differs_at = status.differs_at.value();
-  if (status.readiness == Readiness::results_changed && status.not_ready)
-    report.results_changed = status.not_ready->message;
+  if (!status.release_difference.empty()) report.results_changed = status.release_difference;
   if (view.certificate_expires) {
     report.tls = view.requires_tls ? "required" : "optional";
     report.certificate_expires_ms = static_cast<std::uint64_t>(view.certificate_expires->time_since_epoch().count());
@@ -187,6 +186,9 @@ void add_machine(const NodeStatus& status, MetricsText& out) {
   out.gauge("keel_states_differ", "1 if the latest check has found members with different states.", differ ? 1 : 0);
   out.gauge("keel_own_state_differs", "1 if this node serves no more because its state differs.",
             status.differs_at != Index() ? 1 : 0);
+  out.gauge("keel_release_differs",
+            "1 if this node's release has given other results or another state than the leader's.",
+            status.release_difference.empty() ? 0 : 1);
   out.gauge("keel_check_index", "The entry of the latest check; 0: none since this node started.",
             number(status.check ? status.check->index.value() : 0));
   out.gauge("keel_machine_version", "The version of this node's state machine.", status.machine_version);

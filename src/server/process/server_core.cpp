@@ -3,10 +3,10 @@
 #include <utility>
 
 #include "core/base/try.hpp"
+#include "runtime/machine/release_hash.hpp"
 #include "runtime/machine/stack.hpp"
 #include "server/access/guard.hpp"
 #include "server/group/first_start.hpp"
-#include "server/group/release_hash.hpp"
 #include "server/group/replay.hpp"
 #include "server/process/correction.hpp"
 #include "stores/storage/wal/wal_recovery.hpp"
@@ -83,6 +83,7 @@ ReplicaSettings ServerCore::settings_for(const ReplicaOptions& options) {
   node.raft.heartbeat_interval = options.heartbeat_interval;
   node.check_interval = options.check_interval;
   node.release = hash_of_release(options.release);
+  node.hold_differing_release = options.hold_differing_release;
   node.max_machine_stall = options.max_machine_stall;
   node.skip_entry = options.skip_entry;
   node.why_unreachable = [this] {

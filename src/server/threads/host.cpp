@@ -3,7 +3,6 @@
 #include "core/base/try.hpp"
 #include "keel/base/assert.hpp"
 #include "keel/port/future.hpp"
-#include "runtime/machine/default_release.hpp"
 #include "server/multi/multi_host.hpp"
 #include "server/threads/accept_variable.hpp"
 #include "server/threads/default_log.hpp"
@@ -246,9 +245,6 @@ Result<Host> Host::open(HostOptions options) {
   KEEL_TRY(multi::MultiHost::check(options));
   KEEL_ASSIGN(const auto accepted, accept_variable());
   if (accepted != 0) options.accept_results = accepted;
-  // Only a machine from `make_machine` shows where its code is, so then each group's node takes its own default.
-  if (options.release.empty() && options.ranges && !options.make_machine)
-    options.release = release_of_code({code_of(options.ranges->execute)});
   try {
     auto thread = std::make_shared<HostThread>(std::move(options));
     KEEL_TRY(thread->open());

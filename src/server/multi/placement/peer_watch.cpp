@@ -13,7 +13,7 @@ void PeerWatch::look(HostedGroup& leader, Instant now) {
   const Raft& raft = *leader.raft();
   const SharedNode& node = *leader.shared_node();
   const auto& state = std::get<Leader>(raft.role_state());
-  if (!state.ready || raft.is_asleep() || node.machine_fault() != MachineFault::none || !node.is_proven()) return;
+  if (!state.ready || raft.is_asleep() || node.machine_fault() != MachineFault::none || !node.is_trusted()) return;
   for (const Progress& peer : state.peers) {
     const bool is_silent =
         now >= peer.last_heard + (2 * raft.options().election_timeout) && raft.cluster().is_voter(peer.id);

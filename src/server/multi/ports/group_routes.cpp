@@ -116,6 +116,8 @@ void GroupRoutes::add_metrics(MetricsText& out) const {
                                      {"degraded", troubles.degraded}})
     out.gauge("keel_group_replicas", "Replicas on this host.", number(count), {{"state", state}});
   out.gauge("keel_groups_placement_problem", "1 while placement cannot do its work.", list.placement.problem ? 1 : 0);
+  out.gauge("keel_groups_release_differs", "Replicas whose results or states have differed from their leaders'.",
+            number(host_->loops.totals().release.differing));
   out.gauge("keel_groups_log_bytes", "Size of the log that the groups share.", number(log.bytes));
   out.gauge("keel_groups_log_free_bytes", "Bytes that the shared log can still take.", number(log.free_bytes));
   out.histogram("keel_groups_sync_seconds", "Time for a write of the shared log to become durable.", log.sync_times);
@@ -131,9 +133,9 @@ void GroupRoutes::add_to(NodeReport& report) const {
   report.groups = host_ == nullptr ? 0 : host_->catalogue.state().groups.size();
   report.space.clear();
   if (host_ == nullptr) return;
-  if (const ReleaseFindings found = host_->loops.totals().release; found.changed > 0) {
-    const std::string others = found.changed == 1 ? "" : fmt::format("{} groups differ, such as ", found.changed);
-    report.results_changed = others + found.first_change;
+  if (const ReleaseFindings found = host_->loops.totals().release; found.differing > 0) {
+    const std::string others = found.differing == 1 ? "" : fmt::format("{} groups differ, such as ", found.differing);
+    report.results_changed = others + found.first_difference;
   }
   const SpaceLedger& ledger = host_->log.ledger();
   for (std::size_t row = 0; row < space_uses; ++row) {
@@ -156,9 +158,9 @@ std::string GroupRoutes::why_not_ready() const {
   if (host_->is_full()) return "this host's disk is full";
   if (host_->status_view.awaits_lost_replicas()) return "this host's replicas are being rebuilt: see keelctl groups";
   if (const ReleaseFindings found = host_->loops.totals().release; found.is_in_doubt) {
-    return found.changed > 0
-               ? "this host's release changes past results of its groups (docs/guide/upgrades.md)"
-               : "some groups have not shown yet that this host's release keeps their past: see keelctl groups";
+    return found.refuses_callers ? "this host's release changes past results of its groups (docs/guide/releases.md)"
+                                 : "some groups have yet to compare their states, or to hand over to this host's "
+                                   "release: see keelctl groups";
   }
   return host_->management.is_draining() ? "this host is drained" : "";
 }
@@ -226,6 +228,12 @@ void GroupRoutes::send_inventory(InventoryQuery query, Completion<std::string> d
     });
   };
   is_local ? send(ReadPoint()) : host_->catalogue_calls.read({}, std::move(send));
+}
+
+bool GroupRoutes::accept_release() {
+  if (host_ == nullptr || !host_->loops.totals().release.is_held) return false;
+  host_->loops.tell_all([](GroupLoop& loop) { loop.accept_release(); });
+  return true;
 }
 
 void GroupRoutes::verify(GroupId group, Duration timeout, Completion<StateCheck> done) {

@@ -7,7 +7,7 @@
 #include <fmt/format.h>
 
 #include "runtime/events/event_text.hpp"
-#include "server/group/release_hash.hpp"
+#include "runtime/machine/release_hash.hpp"
 #include "server/multi/space/memory_budget.hpp"
 
 namespace keel::multi {
@@ -267,16 +267,22 @@ void GroupLoop::publish() {
 }
 
 GroupLoop::Totals GroupLoop::totals() const {
-  const bool is_busy = unstarted_.size() > Quiescence::max_settling || backlog_.is_busy(shared_.executor.now()) ||
-                       release_watch_.findings().avoids_leading;
+  const bool is_busy = unstarted_.size() > Quiescence::max_settling || backlog_.is_busy(shared_.executor.now());
   return {quiescence_.awake().size(), balancer_.is_drained(),     is_busy || !ledger_.fits(SpaceUse::leadership),
           rebuilder_.has_given_up(),  rebuilder_.has_last_copy(), release_watch_.findings()};
 }
 
 GroupLoop::Unfit GroupLoop::unfit() const {
   Unfit found{{}, peer_watch_.found()};
-  std::ranges::set_union(rebuilder_.unfit(), release_watch_.changed(), std::back_inserter(found.own));
+  std::ranges::set_union(rebuilder_.unfit(), release_watch_.stuck(), std::back_inserter(found.own));
   return found;
+}
+
+void GroupLoop::accept_release() {
+  has_accepted_release_ = true;
+  for (const auto& [id, group] : groups_) {
+    if (group->records_results() && group->raft() != nullptr) SharedNode::accept_release(*group->node(), true);
+  }
 }
 
 GroupRecipeMetrics GroupLoop::recipes() const {
@@ -383,7 +389,7 @@ void GroupLoop::deliver(GroupId parent, const Origin& child, const Birth& birth,
   if (auto* const source = state ? std::get_if<std::unique_ptr<SnapshotSource>>(&*state) : nullptr)
     *source = make_bridged_source(bridge_, deliveries_.at(parent)->state = std::move(*source));
   AppliedSplit split{groups_.at(parent)->label().since, child, birth, std::move(state),
-                     groups_.at(parent)->is_proven()};
+                     groups_.at(parent)->is_trusted()};
   bridge_.to_host.send([&owner = owner_, split = std::move(split), resume = std::move(resume)]() mutable {
     owner.on_split(std::move(split), std::move(resume));
   });
@@ -429,6 +435,7 @@ NodeOptions GroupLoop::node_options() {
   node.founding_format = format_.level();
   node.shares_space = true;
   node.release = hash_of_release(options_.release);
+  node.hold_differing_release = options_.hold_differing_release && !has_accepted_release_;
   if (shared_.acceptance.is_given()) node.accept_results_up_to = Index(std::numeric_limits<std::uint64_t>::max());
   return node;
 }

@@ -36,7 +36,7 @@ struct AppliedSplit {
   Origin child;
   Birth birth;
   Result<InitialState> state;  // or the machine's refusal
-  bool is_proven = true;       // the parent's state
+  bool is_trusted = true;      // the parent's state
 };
 
 // The replicas that run on one executor, with their sleep and their leaderships. Lives on that executor, and reaches
@@ -126,6 +126,7 @@ class GroupLoop final : private HostedGroup::Listener {
   void publish();
   [[nodiscard]] LoopVersions& versions() { return versions_; }
   [[nodiscard]] Totals totals() const;
+  void accept_release();
   [[nodiscard]] GroupRecipeMetrics recipes() const;
   [[nodiscard]] Unfit unfit() const;
   // `stop` and `release` apply to every replica, with the rules of HostedGroup::stop and HostedGroup::retire.
@@ -218,6 +219,7 @@ class GroupLoop final : private HostedGroup::Listener {
   std::vector<std::unique_ptr<CopyReplay>> ended_replays_;
   bool starts_between_ticks_ = false;  // set only while the disk has space and time for many starts
   std::size_t lines_ = 0;              // log lines since the last tick
+  bool has_accepted_release_ = false;
 };
 
 }  // namespace keel::multi

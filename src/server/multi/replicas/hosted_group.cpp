@@ -257,20 +257,21 @@ void HostedGroup::stop(Error why) {
   consumers().stop();
 }
 
-bool HostedGroup::has_proven_majority() const {
+bool HostedGroup::has_trusted_majority() const {
   const std::map<NodeId, Fitness> reports = node_->status().peer_fitness;
   return raft_->cluster().is_quorum([&](NodeId id) {
-    return id == raft_->options().id || (reports.contains(id) && reports.at(id) > Fitness::loading);
+    if (id == raft_->options().id) return true;
+    return !shared_node_->needs_take_over(id) && (reports.contains(id) && reports.at(id) > Fitness::loading);
   });
 }
 
-// Replicas that are still comparing their states would refuse the split, so it waits for their reports.
+// Replicas with provisional states would refuse the split, so it waits for a majority that has none.
 Result<void> HostedGroup::propose_split(const Origin& child) {
   if (!leads() || machine_->last_split() >= child.created || proposed_split_ == child.created) return {};
   const auto why = node_->status().not_ready;
   const bool is_full_range = why && why->code == ErrorCode::overloaded && is_range();  // its split needs no space
   if (why && !is_full_range) return std::unexpected(*why);
-  if (records_results_ && !has_proven_majority()) {
+  if (records_results_ && !has_trusted_majority()) {
     node_->wake();
     node_->expire(Timer::heartbeat);
     return {};

@@ -122,8 +122,8 @@ class HostedGroup final : private Observer {
   [[nodiscard]] std::optional<Error> problem() const;
   // False until `start` has made the state machine.
   [[nodiscard]] bool records_results() const { return records_results_; }
-  // Whether the replica runs, and its state is the one that callers were told of: see StateProof.
-  [[nodiscard]] bool is_proven() const { return raft() != nullptr && shared_node()->is_proven(); }
+  // Whether the replica runs, and its state is the one that callers were told of: see release_rules.hpp.
+  [[nodiscard]] bool is_trusted() const { return raft() != nullptr && shared_node()->is_trusted(); }
   // Whether the node has stopped because its peers contradict what it knows to be committed.
   [[nodiscard]] bool may_be_last_copy() const { return may_be_last_copy_; }
   // Whether a second machine for this group cannot get at the state of the first.
@@ -168,7 +168,7 @@ class HostedGroup final : private Observer {
       : shared_(shared), label_(std::move(label)), stores_(std::move(stores)) {}
   void release();
   void close_leader_work();
-  [[nodiscard]] bool has_proven_majority() const;
+  [[nodiscard]] bool has_trusted_majority() const;
   [[nodiscard]] client::Service& service();
   [[nodiscard]] client::NodeSource::JudgeSplit judge_of_splits();
   Result<void> start_node();

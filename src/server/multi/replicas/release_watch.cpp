@@ -1,17 +1,24 @@
 #include "server/multi/replicas/release_watch.hpp"
 
 #include <algorithm>
-#include <utility>
 
 #include <fmt/format.h>
 
+#include "node/storage/machine_state.hpp"
+
 namespace keel::multi {
+namespace {
+
+constexpr int patience_with_failed_groups = 60;  // election timeouts
+
+}  // namespace
 
 void ReleaseFindings::add(const ReleaseFindings& other) {
   is_in_doubt = is_in_doubt || other.is_in_doubt;
-  avoids_leading = avoids_leading || other.avoids_leading;
-  changed += other.changed;
-  if (first_change.empty()) first_change = other.first_change;
+  refuses_callers = refuses_callers || other.refuses_callers;
+  is_held = is_held || other.is_held;
+  differing += other.differing;
+  if (first_difference.empty()) first_difference = other.first_difference;
 }
 
 void ReleaseWatch::add(const HostedGroup& group) {
@@ -20,7 +27,7 @@ void ReleaseWatch::add(const HostedGroup& group) {
 
 void ReleaseWatch::remove(GroupId group) {
   unstarted_.erase(group);
-  unproven_.erase(group);
+  starting_.erase(group);
 }
 
 void ReleaseWatch::look(const HostedGroup& group) {
@@ -28,10 +35,8 @@ void ReleaseWatch::look(const HostedGroup& group) {
   has_seen_machine_ = has_seen_machine_ || has_past;
   if (!group.records_results()) return;
   has_seen_records_ = true;
-  const bool has_changed = group.raft() != nullptr && group.shared_node()->why_changed();
-  has_yielded_ = has_yielded_ || (group.raft() != nullptr && group.shared_node()->has_yielded_to_fix());
-  has_new_change_ = has_new_change_ || has_changed;
-  if (has_past || has_changed) unproven_.insert(group.id());
+  if (has_past) starting_.insert(group.id());
+  if (group.raft() != nullptr && !group.shared_node()->release().difference.empty()) differing_.insert(group.id());
 }
 
 // Such a group can prove nothing, and the hosts that it lacks may be waiting for this one to become ready.
@@ -41,32 +46,44 @@ bool ReleaseWatch::lacks_majority(const HostedGroup& group) const {
          !raft->cluster().is_quorum([this](NodeId id) { return links_.is_up(id); });
 }
 
+const SharedNode* ReleaseWatch::node_of(GroupId id) const {
+  const HostedGroup* const group = find_in(groups_, id);
+  return group == nullptr || group->raft() == nullptr ? nullptr : group->shared_node();
+}
+
 // A replica that is being rebuilt is absent for a moment, and its doubt stays.
 // A group that has failed on all its hosts must not keep them all unready for good.
 void ReleaseWatch::tick(Instant now) {
   first_tick_ = std::min(first_tick_, now);
-  std::erase_if(unproven_, [&](GroupId id) {
-    const HostedGroup* const group = find_in(groups_, id);
-    if (group == nullptr || group->raft() == nullptr) return false;
-    const SharedNode& node = *group->shared_node();
-    return node.may_serve_release() || (now >= first_tick_ + trial_ && node.has_failed_everywhere());
+  const bool gives_up = now >= first_tick_ + (patience_with_failed_groups * timeout_);
+  std::erase_if(starting_, [&](GroupId id) {
+    const SharedNode* const node = node_of(id);
+    return node != nullptr && (node->may_serve_release() || (gives_up && node->has_failed_everywhere()));
   });
-  findings_ = {.avoids_leading = has_yielded_};
-  changed_.clear();
+  note_differences();
   const bool knows_who_is_up = now >= first_tick_ + (2 * timeout_);
-  bool has_doubt = !unstarted_.empty() && (has_seen_records_ || !has_seen_machine_);
-  for (const GroupId id : unproven_) {
+  const auto raises_doubt = [&](GroupId id) {
     const HostedGroup* const group = find_in(groups_, id);
-    const auto why = group != nullptr && group->raft() != nullptr ? group->shared_node()->why_changed() : std::nullopt;
-    has_doubt = has_doubt || why || group == nullptr || !knows_who_is_up || !lacks_majority(*group);
-    if (why) changed_.push_back(id);
-    if (why && ++findings_.changed == 1) findings_.first_change = fmt::format("group {}: {}", id.value(), why->message);
+    return group == nullptr || !knows_who_is_up || !lacks_majority(*group) || std::ranges::binary_search(stuck_, id);
+  };
+  const bool may_start_more = !unstarted_.empty() && (has_seen_records_ || !has_seen_machine_);
+  findings_.is_in_doubt = findings_.is_held || may_start_more || std::ranges::any_of(starting_, raises_doubt);
+}
+
+void ReleaseWatch::note_differences() {
+  std::erase_if(differing_,
+                [this](GroupId id) { return node_of(id) == nullptr || node_of(id)->release().difference.empty(); });
+  findings_ = {.differing = differing_.size()};
+  stuck_.clear();
+  for (const GroupId id : differing_) {
+    const ReleaseCondition& release = node_of(id)->release();
+    const bool refuses = release.is_stuck || release.is_held;
+    if (findings_.first_difference.empty() || (refuses && !findings_.refuses_callers))
+      findings_.first_difference = fmt::format("group {}: {}", id.value(), release.difference);
+    findings_.refuses_callers = findings_.refuses_callers || refuses;
+    findings_.is_held = findings_.is_held || release.is_held;
+    if (release.is_stuck) stuck_.push_back(id);
   }
-  if (now >= trial_ends_) return;
-  if (std::exchange(has_new_change_, false)) avoids_leading_until_ = now + trial_;
-  if (!unproven_.empty() || !unstarted_.empty() || now == first_tick_) trial_ends_ = now + trial_;
-  findings_.is_in_doubt = has_doubt;
-  findings_.avoids_leading = has_yielded_ || (has_doubt && has_seen_records_) || now < avoids_leading_until_;
 }
 
 }  // namespace keel::multi

@@ -12,23 +12,19 @@ namespace keel::multi {
 
 // What the replicas that record results have found out about the program's release.
 struct ReleaseFindings {
-  bool is_in_doubt = false;       // the host is not ready, so that a rolling update waits
-  bool avoids_leading = false;    // because a leader's results count
-  std::uint64_t changed = 0;      // replicas whose results differ now
-  std::string first_change = {};  // the message of one of them
+  bool is_in_doubt = false;           // the host is not ready, so that a rolling update waits
+  bool refuses_callers = false;       // some replica does, because of its release
+  bool is_held = false;               // until an operator accepts the release
+  std::uint64_t differing = 0;        // replicas whose results or states have differed
+  std::string first_difference = {};  // the message of one of them
 
   void add(const ReleaseFindings& other);
 };
 
-// Each start of a host may bring a new release, which is on trial until the loop's replicas have raised no doubt for a
-// while. A replica raises doubt from the start of the host, and from each changed result, until its state is proven.
-//
-// After the trial, a changed result points to the release of the group's leader. It is logged, but the host stays
-// ready: otherwise one bad host would take all the others out of service.
+// Each start of a host may bring a new release. The host is ready once each of the loop's replicas may serve with it, and
+// while none holds it. Whatever else happens to one group later leaves the host ready.
 class ReleaseWatch {
  public:
-  static constexpr int timeouts_of_trial = 60;
-
   ReleaseWatch(const HostedGroups& groups, const LoopLinks& links, Duration election_timeout)
       : groups_(groups), links_(links), timeout_(election_timeout) {}
 
@@ -39,27 +35,25 @@ class ReleaseWatch {
   void look(const HostedGroup& group);
   void tick(Instant now);
   [[nodiscard]] const ReleaseFindings& findings() const { return findings_; }
-  // The replicas whose results differed at the last tick, ascending.
-  [[nodiscard]] const std::vector<GroupId>& changed() const { return changed_; }
+  // The replicas that differ and cannot get another state, at the last tick, ascending.
+  [[nodiscard]] const std::vector<GroupId>& stuck() const { return stuck_; }
 
  private:
   [[nodiscard]] bool lacks_majority(const HostedGroup& group) const;
+  [[nodiscard]] const SharedNode* node_of(GroupId id) const;
+  void note_differences();
 
   const HostedGroups& groups_;
   const LoopLinks& links_;
   const Duration timeout_;
-  const Duration trial_ = timeouts_of_trial * timeout_;
   std::set<GroupId> unstarted_;  // nobody knows yet whether their machines record results
-  std::set<GroupId> unproven_;
+  std::set<GroupId> starting_;
+  std::set<GroupId> differing_;
   bool has_seen_machine_ = false;
   bool has_seen_records_ = false;
-  bool has_new_change_ = false;
-  bool has_yielded_ = false;  // to a majority with another release; the balancer must not undo that
   Instant first_tick_ = Instant::max();
-  Instant trial_ends_ = Instant::max();
-  Instant avoids_leading_until_ = Instant::min();
   ReleaseFindings findings_;
-  std::vector<GroupId> changed_;
+  std::vector<GroupId> stuck_;
 };
 
 }  // namespace keel::multi

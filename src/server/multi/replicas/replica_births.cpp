@@ -96,12 +96,12 @@ void ReplicaReconciler::deliver(AppliedSplit split, Completion<SplitOutcome> don
   const bool is_founder = std::ranges::binary_search(child.founders, needs_.self) && split.parent_since < child.created;
   // A new release may have replayed the parent wrongly, and the child has no records that would show it. If a majority
   // makes the child, this host gets the state from there.
-  if (is_founder && !split.is_proven && !birth_of(child) && !was_made(child)) {
-    return await(
-        fail(ErrorCode::no_quorum,
-             "too many replicas have restarted and not compared their states yet, so nothing was split: try again"));
+  if (is_founder && !split.is_trusted && !birth_of(child) && !was_made(child)) {
+    return await(fail(ErrorCode::no_quorum,
+                      "too many replicas run another release, or have not compared their states yet, so nothing was "
+                      "split: try again"));
   }
-  if (!is_founder || !split.is_proven) return await({});
+  if (!is_founder || !split.is_trusted) return await({});
   save_initial_state(child, split.birth, std::move(*split.state), std::move(await));
 }
 

@@ -1,0 +1,58 @@
+#pragma once
+
+#include <cstdint>
+
+#include "keel/raft/raft.hpp"
+#include "node/releases/release_rules.hpp"
+#include "node/state/small_map.hpp"
+
+namespace keel {
+
+// What a follower tells its leader about its release.
+struct MemberRelease {
+  std::uint64_t name = 0;
+  StateRank rank = StateRank::replaying;
+  Index trusted_until = {};  // only for a matching state
+  bool serves = false;       // it has compared its state, or needs no comparison
+  bool is_held = false;
+  bool is_accepted = false;
+  bool is_of_older_keel = false;  // 0.5, which needs the leader's results whatever its rank
+
+  bool operator==(const MemberRelease&) const = default;
+};
+
+// The reports that this node has got since it last became the leader. A peer whose machine records no results sends
+// none, and counts like one of the same release.
+class PeerReleases {
+ public:
+  PeerReleases(const Raft& raft, std::uint64_t own_release) : raft_(raft), own_(own_release) {}
+
+  void set(NodeId peer, const MemberRelease& report) { reports_[peer] = report; }
+  void forget(NodeId peer) { reports_.erase(peer); }
+  void clear() { reports_.clear(); }
+  // Null if the peer has not reported.
+  [[nodiscard]] const MemberRelease* find(NodeId peer) const;
+  // The same, and also null if this leader does not hear the peer.
+  [[nodiscard]] const MemberRelease* find_alive(NodeId peer) const;
+
+  // Whether the peer would have to compare its state, or begin an era, before it could lead.
+  [[nodiscard]] bool needs_take_over(NodeId peer) const;
+  [[nodiscard]] bool any_needs_take_over() const;
+  // Whether the peer, once elected, would pass the lead to a third member that runs the era's release.
+  [[nodiscard]] bool would_give_way(NodeId peer) const;
+  // Whether no peer that can lead is known to continue the era, and one is known not to.
+  [[nodiscard]] bool has_only_other_releases() const;
+  // Whether a majority of the voters, this node included, runs this release. Held members do not count.
+  [[nodiscard]] bool has_majority(std::uint64_t release) const;
+  // Whether a majority of the voters serves with this release, which is not this node's.
+  [[nodiscard]] bool succeeds_own(std::uint64_t release) const;
+
+ private:
+  [[nodiscard]] bool has_current_peer() const;
+
+  const Raft& raft_;
+  std::uint64_t own_;
+  SmallMap<NodeId, MemberRelease> reports_;
+};
+
+}  // namespace keel
