@@ -176,6 +176,11 @@ foreach(folder IN LISTS unit_folders)
       list(FILTER sources EXCLUDE REGEX "[/_]stores_test")
     endif()
   endif()
+  if(name STREQUAL "rollouts" AND KEEL_WITH_SQLITE)  # whole replicas on simulated machines, also with real databases
+    set(links keel_sim keel_sqlite)
+  elseif(name STREQUAL "rollouts")
+    set(links NOTFOUND)
+  endif()
   if(name STREQUAL "lite")  # a program of its own, so that no neighbour includes Asio
     set(links keel_replica)
   endif()

@@ -1,0 +1,103 @@
+// Whole replicas of an OrderProgram on virtual time, under a steady load of commands and reads on all nodes.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <memory>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "order_book.hpp"
+#include "runtime/port/scoped_timer.hpp"
+#include "sim/operator/sim_server_core.hpp"
+#include "temporary_directory.hpp"
+
+namespace keel::test {
+
+struct OrderClusterShape {
+  std::uint64_t size = 3;
+  bool is_in_sqlite = false;
+  bool has_machine_thread = false;
+  bool has_varying_replies = false;
+  OrderProgram program = {};
+  Duration gap = std::chrono::milliseconds(30);  // between two calls, at most
+  std::uint64_t snapshot_log_bytes = 1u << 30;
+};
+
+// Each method that finds a broken rule throws std::runtime_error.
+class OrderCluster final : public sim::SimCluster {
+ public:
+  OrderCluster(const OrderClusterShape& shape, std::uint64_t seed);
+  ~OrderCluster();
+  OrderCluster(const OrderCluster&) = delete;
+  OrderCluster& operator=(const OrderCluster&) = delete;
+
+  void start(std::uint64_t id);
+  void install(std::uint64_t id, Release release) { server(id).release = release; }
+  void kill(std::uint64_t id, bool cuts_power);
+  void close(const std::vector<std::uint64_t>& ids);
+  void set_isolated(std::uint64_t id, bool is_isolated);
+  // Runs the faulty query on one node.
+  void damage(std::uint64_t id);
+  [[nodiscard]] Node& node(std::uint64_t id) { return server(id).process->core.group().node(); }
+  [[nodiscard]] std::vector<std::uint64_t> ids() const;
+
+  // Callers may get the replies of exactly these releases from now on.
+  void allow_replies_of(std::set<Release> releases) { allowed_ = std::move(releases); }
+  void await_ready(const std::vector<std::uint64_t>& ids);
+  // Ends the load, and checks that the cluster serves and has what callers were told.
+  void finish();
+
+  // States that a leader's snapshot has replaced although the log would have sufficed.
+  [[nodiscard]] int reloads() const { return reloads_; }
+  [[nodiscard]] std::size_t acknowledged() const { return stored_.size(); }
+  [[nodiscard]] const std::string& log() const { return log_; }
+  void note(std::string_view what);
+
+ private:
+  struct Process final : Observer {
+    Process(OrderCluster& owner, sim::Computer& computer) : cluster(owner), platform(computer) {}
+    void on_event(const Event& event) override;
+    [[nodiscard]] std::string orders() const;
+
+    OrderCluster& cluster;
+    int expected_restores = 0;
+    sim::SimPlatform platform;
+    std::unique_ptr<OrdersInMemory> memory;
+    std::unique_ptr<SqliteStore> database;
+    sim::SimServerCore core{platform};
+  };
+  struct Server {
+    sim::Computer computer;
+    Release release = Release::first;
+    bool is_new = true;
+    std::unique_ptr<Process> process = {};
+  };
+
+  Server& server(std::uint64_t id) { return servers_.at(id - 1); }
+  [[nodiscard]] ReplicaOptions options_of(std::uint64_t id);
+  void call();
+  void submit(std::uint64_t id);
+  void read(std::uint64_t id);
+  void check(const std::string& orders, std::size_t stored, std::string_view where);
+  void violate(const std::string& what);
+  void throw_if_violated() const;
+
+  const OrderClusterShape shape_;
+  sim::Random random_;
+  TemporaryDirectory directory_;
+  std::string log_;
+  std::string violation_;
+  std::set<Release> allowed_{Release::first};
+  std::vector<std::string> stored_;  // in the order of the replies
+  std::set<std::string> refused_;
+  std::uint64_t sent_ = 0;
+  std::uint64_t damaged_ = 0;
+  bool may_have_spread_ = false;  // the damage, because a node has needed a snapshot since
+  int reloads_ = 0;
+  ScopedTimer next_call_{wires_};
+  std::deque<Server> servers_;
+};
+
+}  // namespace keel::test
