@@ -23,6 +23,7 @@ using ScriptLog = std::function<void(int level, std::string_view text)>;
 // Version 3 is final, because release 0.4 has it.
 inline constexpr std::uint32_t first_version_with_scripts = 3;
 // From this version on, all members take breaks in scripts, which may therefore have higher limits.
+// Version 4 is final, because release 0.5 has it.
 inline constexpr std::uint32_t first_version_with_long_scripts = 4;
 
 // What a ScriptHandler gets from the log entry that is being applied. All of it is the same on every replica, except
