@@ -36,8 +36,7 @@ class Check(NamedTuple):
 def listed_files(paths: list[str]) -> list[Path]:
     command = ["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard", "--", *paths]
     names = subprocess.check_output(command, text=True)
-    released = re.compile(r"tests/releases/[^/]+/(examples|include|python|tests)/")  # unchanged copies
-    return sorted({Path(name) for name in names.split("\0") if os.path.isfile(name) and not released.match(name)})
+    return sorted({Path(name) for name in names.split("\0") if os.path.isfile(name)})
 
 
 def exempt_files() -> set[Path]:

@@ -10,7 +10,7 @@
 # tests/package/wheel_test.py -> python_wheel     the wheel, made from this build tree
 # tests/install/              -> other_project    Keel as a part of another project; what each build compiles; ./dev
 # tests/no_rtti/              -> no_rtti          a program that is compiled with -fno-rtti
-# tests/releases/<version>/   -> release_<version>_<name>  programs of earlier releases, built from an install tree
+# tests/releases/             -> release_<version>_<name>  programs of earlier releases, from git, built from an install tree
 # tiers.cmake says which of these are the quick tier.
 # tests/lint/ and tests/upgrade/ are run by ./dev lint and ./dev upgrade-check.
 option(KEEL_FUZZ "Link fuzz targets with libFuzzer, which needs Clang, instead of the corpus replayer" OFF)

@@ -1,8 +1,8 @@
 """abi.py LIBRARY [--print]: keel.h and the library have the ABI in abi.txt, and the Python package agrees with them.
 
 To add to the ABI, write the output of --print into abi.txt. Lines may be added there, and the size of a struct other
-than keel_member may grow. Any other change breaks programs that were built before, which the copy of
-abi.txt from each release shows.
+than keel_member may grow. Any other change breaks programs that were built before, which
+tests/releases/abi_test.py shows with the abi.txt of each release.
 """
 import ctypes
 import difflib
@@ -61,20 +61,6 @@ def check_python(lines, functions):
         assert _abi.library().keel_code_name(int(number)).decode() == name.lower() and name.lower() in classes, name
 
 
-def check_releases(lines):
-    def sizes(abi):
-        return {name: int(size) for name, size in re.findall(r"^(\w+) has (\d+) bytes$", "\n".join(abi), re.M)}
-
-    copies = sorted(HERE.parent.glob("releases/*/tests/c/abi.txt"))
-    assert copies, "no release has an abi.txt"
-    for copy in copies:
-        released = copy.read_text().splitlines()
-        grown = {f"{name} has {size} bytes" for name, size in sizes(released).items()
-                 if name != "keel_member" and sizes(lines).get(name, 0) > size}
-        lost = [line for line in released if line not in lines and line not in grown]
-        assert not lost, f"{copy} has what is gone or has changed: {lost}"
-
-
 def main(library):
     declarations = re.findall(r"^(?:typedef \w+ \(\*keel_\w+\)|[\w *]+ keel_\w+)\(.*?\);", HEADER, re.DOTALL | re.M)
     functions = {re.search(r"(\w+)\(", each)[1]: each for each in declarations if not each.startswith("typedef")}
@@ -84,7 +70,6 @@ def main(library):
         return
     pinned = (HERE / "abi.txt").read_text().splitlines()
     assert lines == pinned, "the ABI differs:\n" + "\n".join(difflib.unified_diff(pinned, lines, lineterm="", n=0))
-    check_releases(lines)
 
     symbols = subprocess.check_output(["nm", "--dynamic", "--defined-only", library], text=True).splitlines()
     exported = {line.split()[2] for line in symbols if line.split()[1] != "A"}  # "A" is the version's own name
