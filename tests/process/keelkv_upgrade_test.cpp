@@ -41,6 +41,16 @@ class KeelkvUpgrade : public testing::Test {
     for (const std::size_t node : {0, 1, 2})
       expect_answers(node);
   }
+  void restore_and_expect_answers() {
+    std::filesystem::remove_all(cluster_.data(0));
+    cluster_.found_with(1);
+    ASSERT_TRUE(keelctl_says({"restore", file("backup"), cluster_.data(0), "--id", "1", "--name", "keelkv", "--cluster",
+                              "1=" + cluster_.peer_address(0)},
+                             0, ""));
+    ASSERT_TRUE(start(0));
+    ASSERT_TRUE(cluster_.await_leader());
+    expect_answers(0, "backup-answers");
+  }
 
   KeelkvCluster cluster_{3, {"--election-timeout", "500ms", "--heartbeat", "50ms", "--command-timeout", "60s"}};
   std::vector<ReservedPort> admin_ = std::vector<ReservedPort>(3);
@@ -104,11 +114,22 @@ TEST_F(KeelkvUpgrade, KeepsTheWayBackOpenUntilAClientUsesAnotherDatabase) {
   EXPECT_EQ(again->call({"GET", "new"}).value().text, "one");
 }
 
+TEST_F(KeelkvUpgrade, ContinuesWithSeveralDatabases) {
+  unpack_golden("0.5.0", "databases", file(""));
+  start_and_expect_answers();
+}
+
+TEST_F(KeelkvUpgrade, RestoresSeveralDatabasesFromTheirBackup) {
+  unpack_golden("0.5.0", "databases", file(""));
+  restore_and_expect_answers();
+}
+
 // The parameter is the folder and the archive.
 class KeelkvScriptsData : public KeelkvUpgrade,
                           public testing::WithParamInterface<std::pair<std::string, std::string>> {};
 INSTANTIATE_TEST_SUITE_P(Keelkv, KeelkvScriptsData,
-                         testing::Values(std::pair("keelkv", "version-3"), std::pair("0.4.0", "scripts")));
+                         testing::Values(std::pair("keelkv", "version-3"), std::pair("0.4.0", "scripts"),
+                                         std::pair("0.5.0", "scripts")));
 
 // Node 3 withdraws its old subscribers when it starts.
 TEST_P(KeelkvScriptsData, ContinuesWithStreamsScriptsAndSubscribers) {
@@ -130,14 +151,7 @@ TEST_P(KeelkvReleasedData, ContinuesFromSnapshotsAndLogs) {
 
 TEST_P(KeelkvReleasedData, IsRestoredFromItsBackup) {
   unpack_golden(GetParam(), "keelkv", file(""));
-  std::filesystem::remove_all(cluster_.data(0));
-  cluster_.found_with(1);
-  ASSERT_TRUE(keelctl_says({"restore", file("backup"), cluster_.data(0), "--id", "1", "--name", "keelkv", "--cluster",
-                            "1=" + cluster_.peer_address(0)},
-                           0, ""));
-  ASSERT_TRUE(start(0));
-  ASSERT_TRUE(cluster_.await_leader());
-  expect_answers(0, "backup-answers");
+  restore_and_expect_answers();
 }
 
 INSTANTIATE_TEST_SUITE_P(Keelkv, KeelkvReleasedData, testing::ValuesIn(releases));

@@ -1,4 +1,4 @@
-// Recipes that 0.4.0 has stored (tests/golden/writers/recipes.cpp), opened by this build.
+// Recipes that releases have stored (tests/golden/writers/recipes.cpp), opened by this build.
 #include <gtest/gtest.h>
 
 #include "../../golden/writers/golden_replica.hpp"
@@ -11,9 +11,9 @@
 namespace keel::test {
 namespace {
 
-class ReleasedRecipes : public testing::Test {
+class ReleasedRecipes : public testing::TestWithParam<std::string_view> {
  protected:
-  // The numbers that 0.4.0 gave the writer. Programs keep such numbers, so replaying the log must give the same.
+  // The numbers that each release gave the writer. Programs keep such numbers, so replaying the log must give the same.
   struct Given {
     const char* name;
     std::array<std::uint64_t, 5> versions;
@@ -24,7 +24,7 @@ class ReleasedRecipes : public testing::Test {
   static constexpr Given logged{"logged", {28, 29, 31, 32, 33}, {35, 40}, 48};
   static constexpr CallOptions patient{.timeout = std::chrono::minutes(2)};
 
-  ReleasedRecipes() { unpack_golden("0.4.0", "recipes", folder_.path()); }
+  ReleasedRecipes() { unpack_golden(GetParam(), "recipes", folder_.path()); }
 
   static WaitOptions at_once() { return {.wait = {}, .timeout = patient.timeout}; }
   static std::vector<MapItem> changes_after_first(const Given& given) {
@@ -54,8 +54,9 @@ class ReleasedRecipes : public testing::Test {
   Counters own_;
   RecipeMachine machine_{own_};
 };
+INSTANTIATE_TEST_SUITE_P(Releases, ReleasedRecipes, testing::Values("0.4.0", "0.5.0"));
 
-TEST_F(ReleasedRecipes, OpenWithTheirSnapshotAndTheirLog) {
+TEST_P(ReleasedRecipes, OpenWithTheirSnapshotAndTheirLog) {
   Result<Replica> replica = Replica::open(golden_options(folder_.path(), port_), machine_);
   ASSERT_TRUE(replica) << replica.error().message;
   const Recipes all(*replica, machine_);
@@ -69,7 +70,7 @@ TEST_F(ReleasedRecipes, OpenWithTheirSnapshotAndTheirLog) {
   EXPECT_EQ(replica->submit("own", patient).get().value().reply, "3");
 }
 
-TEST_F(ReleasedRecipes, AreRestoredFromTheirBackup) {
+TEST_P(ReleasedRecipes, AreRestoredFromTheirBackup) {
   const ReplicaOptions options = golden_options(folder_.path(), port_, "new");
   ASSERT_TRUE(restore_replica(options, SnapshotFile::open(folder_.path() / "backup").value()));
   Result<Replica> replica = Replica::open(options, machine_);

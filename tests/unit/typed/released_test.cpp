@@ -1,4 +1,4 @@
-// Typed commands and snapshots that 0.4.0 has stored (tests/golden/writers/typed_depot.cpp), opened by this build.
+// Typed commands and snapshots that releases have stored (tests/golden/writers/typed_depot.cpp), opened by this build.
 #include <gtest/gtest.h>
 
 #include "../../golden/writers/golden_replica.hpp"
@@ -11,9 +11,9 @@
 namespace keel::test {
 namespace {
 
-class ReleasedTypedData : public testing::Test {
+class ReleasedTypedData : public testing::TestWithParam<std::string_view> {
  protected:
-  ReleasedTypedData() { unpack_golden("0.4.0", "typed", folder_.path()); }
+  ReleasedTypedData() { unpack_golden(GetParam(), "typed", folder_.path()); }
 
   static void expect_whole(const ReplicaOptions& options, const std::vector<std::string>& names) {
     constexpr std::chrono::minutes patience(2);
@@ -34,12 +34,13 @@ class ReleasedTypedData : public testing::Test {
   TemporaryDirectory folder_;
   ReservedPort port_;
 };
+INSTANTIATE_TEST_SUITE_P(Releases, ReleasedTypedData, testing::Values("0.4.0", "0.5.0"));
 
-TEST_F(ReleasedTypedData, OpensWithItsSnapshotAndItsLog) {
+TEST_P(ReleasedTypedData, OpensWithItsSnapshotAndItsLog) {
   expect_whole(golden_options(folder_.path(), port_), {"saved", "logged"});
 }
 
-TEST_F(ReleasedTypedData, IsRestoredFromItsBackup) {
+TEST_P(ReleasedTypedData, IsRestoredFromItsBackup) {
   const ReplicaOptions options = golden_options(folder_.path(), port_, "new");
   ASSERT_TRUE(restore_replica(options, SnapshotFile::open(folder_.path() / "backup").value()));
   expect_whole(options, {"saved"});

@@ -84,8 +84,14 @@ class ReleasedHostOfLevel3 : public ReleasedHost {
   ReleasedHostOfLevel3() : ReleasedHost("0.4.0") {}
 };
 
+class ReleasedHostOfLevel4 : public ReleasedHost {
+ protected:
+  ReleasedHostOfLevel4() : ReleasedHost("0.5.0") {}
+};
+
 TEST_F(ReleasedHost, KeepsItsFormatLevelInOldAndNewGroups) { expect_whole_at(format_with_directories); }
 TEST_F(ReleasedHostOfLevel3, KeepsItsFormatLevelInOldAndNewGroups) { expect_whole_at(format_with_histories); }
+TEST_F(ReleasedHostOfLevel4, KeepsItsFormatLevelInOldAndNewGroups) { expect_whole_at(4); }
 
 TEST_F(ReleasedHostOfLevel3, TakesAFloorForAGroupOnceItIsRaised) {
   Host host = open();
