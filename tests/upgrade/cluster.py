@@ -217,20 +217,28 @@ class Cluster:
         self.command(node.version, node, "transfer", "--to", node.id)
 
 
+def passes(check_class, old, new, *arguments):
+    """Runs the check on a cluster of its own."""
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))  # so that the nodes are ended
+    folder = Path(tempfile.mkdtemp(prefix="keel-upgrade-"))
+    cluster = Cluster(folder, check_class.node_class)
+    check = check_class(old, new, cluster, *arguments)
+    try:
+        check.run()
+    except (Failure, Refused, OSError) as failure:
+        print(f"FAILED: {failure}\nThe nodes' logs and directories are in {folder}", file=sys.stderr, flush=True)
+        return False
+    finally:
+        cluster.close()
+    shutil.rmtree(folder)
+    print(f"passed: all {check.writers.count()} acknowledged writes are on every member", flush=True)
+    return True
+
+
 def run_check(check_class, usage):
     """The command line names the folders with the old and the new programs."""
     if len(sys.argv) != 3:
         sys.exit(usage)
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))  # so that the nodes are ended
-    folder = Path(tempfile.mkdtemp(prefix="keel-upgrade-"))
-    cluster = Cluster(folder, check_class.node_class)
     old, new = (Version(name, Path(programs).resolve()) for name, programs in zip(("old", "new"), sys.argv[1:]))
-    check = check_class(old, new, cluster)
-    try:
-        check.run()
-    except (Failure, Refused, OSError) as failure:
-        sys.exit(f"FAILED: {failure}\nThe nodes' logs and directories are in {folder}")
-    finally:
-        cluster.close()
-    shutil.rmtree(folder)
-    print(f"passed: all {check.writers.count()} acknowledged writes are on every member")
+    if not passes(check_class, old, new):
+        sys.exit(1)

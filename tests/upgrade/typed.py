@@ -1,0 +1,206 @@
+#!/usr/bin/python3
+"""Upgrades three replicas of a typed machine (shop.py) one at a time under writes, and takes them back to the old Keel.
+
+Usage: typed.py OLD NEW [WORD...]. OLD and NEW are the folders `bin` of an installation or a build tree, with libkeel-c.
+OLD is 0.5.0 or later, and runs with its own Python package from git. NEW runs with the package of this checkout.
+
+A run has one word of each line. The WORDs select runs, and a line without any keeps all its words.
+    same named fix change     the program stays, with the default name of its release or with one of its own;
+                              or it changes together with Keel, in some results or in all. The way back keeps it.
+    memory sqlite             where the state is
+    stop kill                 how each node ends
+    leader-last leader-first  the order of the nodes
+"""
+import collections
+import itertools
+import json
+import os
+import subprocess
+import sys
+import tempfile
+import threading
+from dataclasses import dataclass
+from pathlib import Path
+
+from cluster import Refused, Version, expect, passes, wait_for
+from hosts import Host
+
+HERE = Path(__file__).resolve().parent
+CHOICES = (("same", "named", "fix", "change"), ("memory", "sqlite"), ("stop", "kill"), ("leader-last", "leader-first"))
+CHANGED_PRICE = 9  # only the changed programs give it
+
+
+@dataclass(frozen=True)
+class Keel(Version):
+    package: Path  # the folder that has the Python package
+
+    def environment(self):
+        above = self.programs.parent
+        libraries = [*above.glob("libkeel-c.so.1"), *above.glob("lib*/**/libkeel-c.so.1")]
+        expect(libraries, f"{above} has no libkeel-c.so.1")
+        return os.environ | {"KEEL_LIBRARY": str(libraries[0]), "PYTHONPATH": str(self.package)}
+
+
+class Shop(Host):
+    def __str__(self):
+        return f"node {self.id} ({self.version.name} Keel, program {self.flags[0]})"
+
+    def start(self, version):
+        self.version = version
+        with self._asking, self.log.open("a") as log:
+            print(f"== starting {self}", file=log, flush=True)
+            self._process = subprocess.Popen([sys.executable, "-B", HERE / "shop.py", *self.flags], bufsize=0,
+                                             env=version.environment(), stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                                             stderr=log)
+
+    def orders(self):
+        return json.loads(wait_for(f"{self} to answer a read", lambda: self.call("orders")))
+
+
+class Customers:
+    """One thread for each node orders through that node. No key is used twice."""
+
+    def __init__(self, nodes):
+        self._stopping = threading.Event()
+        self._keys = itertools.count()
+        self._told = {node: [] for node in nodes}  # the key and the price of each acknowledged order
+        self._threads = [threading.Thread(target=self._order, args=(node,), daemon=True) for node in nodes]
+        for thread in self._threads:
+            thread.start()
+
+    def _order(self, node):
+        while not self._stopping.wait(0.005):
+            key = next(self._keys)
+            try:
+                self._told[node].append((key, int(node.call("order", key))))
+            except (OSError, ValueError, Refused):
+                pass  # the outcome is unknown
+
+    def stop(self):
+        self._stopping.set()
+        for thread in self._threads:
+            thread.join()
+
+    def told(self):
+        return dict(itertools.chain.from_iterable(list(orders) for orders in self._told.values()))
+
+    def count(self):
+        return len(self.told())
+
+    def wait_for_more(self, nodes, count=25):
+        for node, wanted in {node: len(self._told[node]) + count for node in nodes}.items():
+            wait_for(f"{count} more acknowledged writes through {node}", lambda: len(self._told[node]) >= wanted)
+
+
+class TypedCheck:
+    node_class = Shop
+
+    def __init__(self, old, new, cluster, words):
+        self.old, self.new, self.cluster = old, new, cluster
+        self.program, self.store, self.ending, self.order = words
+        self.changes = self.program in ("fix", "change")
+        self.writers = None
+
+    def run(self):
+        nodes = self.cluster.members = [self.cluster.new_node() for _ in range(3)]
+        for node in nodes:
+            self.start(node, self.old, "first", start="new_cluster")
+        self.writers = Customers(nodes)
+        try:
+            self.passed("the old Keel founds a cluster")
+            program = self.program if self.changes else "first"
+            self.roll(self.new, program)
+            self.passed("all nodes run the new Keel")
+            if self.changes:
+                wait_for("a result of the changed program", lambda: CHANGED_PRICE in self.writers.told().values())
+            self.roll(self.old, program)
+            self.passed("all nodes run the old Keel again")
+        finally:
+            self.writers.stop()
+
+    def start(self, node, version, program, start="existing"):
+        options = {"cluster": "shop", "id": node.id, "directory": str(node.data), "start": start,
+                   "members": {each.id: each.address for each in self.cluster.members}, "admin_listen": node.admin,
+                   "release": "shop 1.0" if self.program == "named" else None,
+                   "snapshot_log_bytes": 64 << 10}  # so that there are snapshots
+        if self.store == "memory":
+            options["tuning"] = {"segment_bytes": 64 << 10}
+        node.flags = [program, self.store, json.dumps(options)]
+        node.start(version)
+
+    def leader(self):
+        nodes = self.cluster.members
+        return wait_for("a leader", lambda: next((node for node in nodes if node.status()["role"] == "leader"), None))
+
+    def roll(self, version, program):
+        waiting = list(self.cluster.members)
+        while waiting:
+            leader = self.leader()
+            waiting.sort(key=lambda each: each is leader, reverse=self.order == "leader-first")
+            node = waiting.pop(0)
+            node.kill() if self.ending == "kill" else node.stop()
+            self.writers.wait_for_more([each for each in self.cluster.members if each is not node])
+            self.start(node, version, program)
+            self.cluster.settle()
+            self.writers.wait_for_more(self.cluster.members)
+
+    def passed(self, what):
+        self.cluster.settle()
+        self.writers.wait_for_more(self.cluster.members)
+        told = self.writers.told()
+        changed = max(self.check_orders(node, told) for node in self.cluster.members)
+        wait_for("keelctl verify to find that all members agree", self.all_agree)
+        print(f"ok  {what}; {len(told)} writes" + (f", of which {changed} have other results now" if changed else ""),
+              flush=True)
+
+    def check_orders(self, node, told):
+        """Returns how many stored prices differ from what the callers were told."""
+        orders = node.orders()
+        prices = dict(orders)
+        lost = sorted(told.keys() - prices.keys())
+        expect(not lost, f"{node} lacks {len(lost)} acknowledged writes: {lost[:10]}")
+        repeated = [key for key, count in collections.Counter(key for key, _ in orders).items() if count > 1]
+        expect(not repeated, f"{node} has applied writes twice: {repeated[:10]}")
+        changed = [key for key, price in told.items() if prices[key] != price]
+        # A leader that is killed has not recorded its last results, so a changed program may give others.
+        expect(not changed or (self.changes and self.ending == "kill"),
+               f"{node} has other results than the callers were told, for {len(changed)} writes: {changed[:10]}")
+        return len(changed)
+
+    def all_agree(self):
+        leader = self.leader()
+        ended = leader.version.try_keelctl("verify", "--admin", leader.admin)
+        verdicts = ended.stdout.split()
+        expect("differs" not in verdicts, f"keelctl verify says:\n{ended.stdout}{ended.stderr}")
+        return ended.returncode == 0 and verdicts.count("agrees") == len(self.cluster.members)
+
+
+def extract_package(programs, folder):
+    """Returns the folder that has the Python package of the release which these programs belong to."""
+    version = Version("old", programs).keelctl("--version").split()[1]
+    releases = HERE.parent / "releases"
+    commit = subprocess.check_output([releases / "commit-of", version], text=True).strip()
+    subprocess.run([releases / "from-git", version, commit, folder, "python/keel", "--", "true"], check=True)
+    return folder / "python"
+
+
+def main():
+    words = set(sys.argv[3:])
+    if len(sys.argv) < 3 or words.difference(*CHOICES):
+        sys.exit(__doc__)
+    old_programs, new_programs = (Path(each).resolve() for each in sys.argv[1:3])
+    runs = list(itertools.product(*([word for word in line if word in words] or line for line in CHOICES)))
+    failed = []
+    with tempfile.TemporaryDirectory() as scratch:
+        old = Keel("old", old_programs, extract_package(old_programs, Path(scratch, "old")))
+        new = Keel("new", new_programs, HERE.parents[1] / "python")
+        for run in runs:
+            print("--", *run, flush=True)
+            if not passes(TypedCheck, old, new, run):
+                failed.append(" ".join(run))
+    if failed:
+        sys.exit(f"FAILED: {len(failed)} of {len(runs)} runs: {'; '.join(failed)}")
+
+
+if __name__ == "__main__":
+    main()
