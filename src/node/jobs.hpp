@@ -134,6 +134,7 @@ struct Jobs {
   Membership membership{{node, metadata, outbox, identity, founding, versions}};
   ChangeForwarder change_forwarder{{node, metadata, messenger}};
   PeerReleases peer_releases{node.raft(), node.options().release};
+  ReleaseReports release_reports{{node, messenger}};
   HandOver hand_over{{node, outbox, messenger, gate, health, change_forwarder, peer_releases}};
   MemberChanges member_changes{{node, formats, membership, change_forwarder, space}};
   ClockWatch clock_watch{{node, clock}};
@@ -163,16 +164,17 @@ struct Jobs {
   SnapshotReceiver receiver{{node, pilot.snapshots, metadata, messenger, clock, applier, room, state, snapshot_set,
                              digests, restorer, pruner, snapshotter, member_changes, submitter, holds, progress,
                              relief}};
+  StateReload reload{{node, applier, state, snapshot_set, restorer, reader, release_reports}};
 
   // releases/: a new release of the user's program does not change the past.
   EraWatch eras{
       {node, pilot.log, metadata, applier, state, snapshot_set, space, restorer, proposer, snapshotter, timed.stack()}};
-  ReleaseAdmission admission{{node, messenger, applier, catch_up, state, snapshot_set, restorer, peer_releases,
+  ReleaseAdmission admission{{node, applier, catch_up, state, snapshot_set, restorer, peer_releases, release_reports,
                               submitter, reader, snapshotter, eras}};
-  StateReload reload{{node, applier, state, snapshot_set, restorer, reader, eras, admission}};
   StateProof proof{{node, messenger, applier, digester, catch_up, state, snapshot_set, digests, space, restorer,
-                    peer_releases, snapshotter, timed.stack(), turns, eras, admission, reload}};
-  LeaderChoice leader_choice{{node, applier, state, peer_releases, hand_over, eras, admission, reload, proof}};
+                    peer_releases, release_reports, snapshotter, timed.stack(), turns, eras, admission, reload}};
+  LeaderChoice leader_choice{
+      {node, applier, state, peer_releases, release_reports, hand_over, eras, admission, reload, proof}};
   ResultCheck results{{node, timed, messenger, applier, state, peer_releases, submitter, reader, eras, admission, proof,
                        leader_choice}};
 

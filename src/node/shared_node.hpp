@@ -65,7 +65,7 @@ class SharedNode {
   // Whether a consumer waits for entries here, or has asked for some since the last call.
   [[nodiscard]] bool take_consumer_activity();
 
-  // As Trust::is_trusted.
+  // As StateTrust::is_trusted.
   [[nodiscard]] bool is_trusted() const;
   // Whether the node has caught up, and its release lets it serve.
   [[nodiscard]] bool may_serve_release() const;

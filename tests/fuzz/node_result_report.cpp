@@ -9,8 +9,9 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   keel::OwnResults own;
   for (std::uint32_t index = 3; index < 9; ++index)
     own.add(keel::Index(index), index);
-  KEEL_ASSERT(own.compare(*report, {}).first_difference <= report->index, "a difference lies inside the report");
+  const auto found = own.first_difference(*report, {});
+  KEEL_ASSERT(!found || report->hash_at(found->index) != 0, "a difference lies inside the report");
   own.forget_up_to(report->index);
-  KEEL_ASSERT(!own.compare(*report, {}).first_difference, "forgotten results differ from nothing");
+  KEEL_ASSERT(!own.first_difference(*report, {}), "forgotten results differ from nothing");
   return 0;
 }

@@ -3,29 +3,28 @@
 #include <cstdint>
 #include <optional>
 #include <string>
-#include <string_view>
 
 #include "node/commands/reader.hpp"
 #include "node/commands/submitter.hpp"
-#include "node/members/peer_releases.hpp"
+#include "node/members/release_reports.hpp"
 #include "node/releases/era_watch.hpp"
 
 namespace keel {
 
 struct ReleaseAdmissionNeeds {
   Runtime& node;
-  Messenger& messenger;
   const Applier& applier;
   const CatchUp& catch_up;
   MachineState& state;
   const SnapshotSet& snapshot_set;
   const Restorer& restorer;
   PeerReleases& peers;
+  ReleaseReports& reports;
   Submitter& submitter;
   Reader& reader;
   Snapshotter& snapshotter;
   EraWatch& eras;
-  Raft& raft = node.raft();
+  const Raft& raft = node.raft();
   const NodeOptions& options = node.options();
 };
 
@@ -36,35 +35,25 @@ struct ReleaseAdmissionNeeds {
 // leader has answered, or if NodeOptions::hold_differing_release asks for that.
 class ReleaseAdmission : private ReleaseAdmissionNeeds {
  public:
-  // What the leader has last answered in this term.
-  struct Answer {
-    bool is_trusted = true;
-    bool decides = true;
-    bool has_snapshots = true;
-    bool hands_over = false;  // to this node's release
-    bool awaits_operator = false;
-    bool accepts = false;  // this node's release
-    bool is_of_older_keel = false;
-  };
   enum class Difference : std::uint8_t { result, crash, state, timer };
 
   explicit ReleaseAdmission(const ReleaseAdmissionNeeds& needs) : ReleaseAdmissionNeeds(needs) {}
 
   void run();
-  [[nodiscard]] bool is_steady() const { return !eras.is_on() || (state.release().is_admitted && !report_at_); }
-  [[nodiscard]] std::optional<Instant> next_deadline() const { return raft.is_asleep() ? std::nullopt : report_at_; }
+  [[nodiscard]] bool is_steady() const { return !eras.is_on() || (state.release().is_admitted && !next_deadline()); }
+  [[nodiscard]] std::optional<Instant> next_deadline() const {
+    return raft.is_asleep() ? std::nullopt : reports.next_deadline();
+  }
   [[nodiscard]] bool is_idle() const {
-    const bool is_settled = state.may_serve() || state.refuses_callers() || raft.role() == RoleName::leader;
-    return is_settled && (!report_at_ || (told_ && repeats_left_ == 0));
+    return reports.is_delivered() && (state.may_serve() || state.refuses_callers() || raft.role() == RoleName::leader);
   }
 
-  [[nodiscard]] const std::optional<Answer>& leader() const { return answer_; }
   [[nodiscard]] bool has_differed() const { return !finding_.empty(); }
   void handle_report(NodeId from, const ResultReport& age);
   void found(Difference difference, Index index);
   // A trusted state has given another result than its leader, which runs the same release.
   void raise_alarm(Index index);
-  void leader_awaits_operator(bool awaits) { leads_in_vain_ = awaits; }
+  void leader_awaits_operator(bool awaits) { waits_in_ = awaits ? raft.term() : Term(); }
   // A host has one value of KEEL_ACCEPT_RESULTS for all its groups, which messages name in place of an index.
   void advise_accepting_with(std::uint64_t number) { advised_number_ = number; }
   // Accepts this node's release if it is held, or with `always`. A leader also accepts those of its held peers. Returns
@@ -72,14 +61,10 @@ class ReleaseAdmission : private ReleaseAdmissionNeeds {
   bool accept(bool always);
 
  private:
-  void follow_term();
   void admit();
   void judge();
   [[nodiscard]] std::string describe_difference() const;
-  [[nodiscard]] MemberRelease own_report();
-  void report();
-  void answer(NodeId peer, const MemberRelease& report, Index echo);
-  void take_answer(const ResultReport& age);
+  [[nodiscard]] std::optional<MemberRelease> own_report();
 
   std::string finding_;  // the first difference from the era's release
   std::string alarm_;
@@ -89,17 +74,9 @@ class ReleaseAdmission : private ReleaseAdmissionNeeds {
   bool is_accepted_ = options.accept_results_up_to != Index();
   bool has_offended_ = false;
   bool has_run_era_ = false;  // then this release is the old one, which is never held
-  bool leads_in_vain_ = false;
-  bool is_answered_ = false;  // the last report
-  bool has_told_serving_ = false;
-  int repeats_left_ = 0;
-  Term term_;
-  Index seen_position_;
-  Instant moved_at_{};  // the replay
-  Instant told_at_{};   // that this node serves
-  std::optional<MemberRelease> told_;
-  std::optional<Answer> answer_;
-  std::optional<Instant> report_at_;
+  Term waits_in_;             // this node leads that term, and waits for an operator
+  LogPosition seen_;          // the term, and how far the replay had come
+  Instant moved_at_{};
 };
 
 }  // namespace keel

@@ -1,19 +1,9 @@
 #include "node/releases/era_watch.hpp"
 
 #include <algorithm>
-#include <tuple>
 #include <utility>
-#include <vector>
 
 namespace keel {
-namespace {
-
-// In a quiet cluster, one of the last entries has the name.
-constexpr std::uint64_t first_search_entries = 4;
-constexpr std::uint64_t most_search_entries = 8 * EraWatch::entries_per_name;
-constexpr std::size_t search_bytes = 1u << 20;  // per read
-
-}  // namespace
 
 EraWatch::EraWatch(const EraWatchNeeds& needs) : EraWatchNeeds(needs) {
   follow_format_level();
@@ -28,10 +18,10 @@ void EraWatch::follow_format_level() {
   const bool has_level = is_on_ && raft.configurations().current()->format_level >= format_with_host_facts;
   state.release().awaits_level = is_on_ && !has_level;
   if (std::exchange(is_guarded_, has_level) == has_level) return;
-  state.trust() = has_level ? Trust(options.release) : Trust();
+  state.trust() = has_level ? StateTrust(options.release) : StateTrust();
   has_searched_ = false;
   searched_snapshot_ = {};
-  search_.reset();
+  search_.cancel();
   applier.data_arrived();
 }
 
@@ -40,7 +30,6 @@ void EraWatch::run() {
   follow_format_level();
   if (!is_guarded_) return;
   follow_restore();
-  continue_search();
   if (state.trust().is_trusted() && restorer.has_state() && !state.is_broken()) make_trust_durable();
 }
 
@@ -58,60 +47,26 @@ void EraWatch::make_trust_durable() {
 
 // The search runs while the snapshot is being loaded, so that a leader need not hold commands for that long.
 void EraWatch::follow_restore() {
-  const bool was_restored = std::exchange(restores_, state.restores()) != restores_;
+  const bool was_restored = std::exchange(restores_, state.restores()) != state.restores();
   if (was_restored && is_mark_durable_) is_mark_awaited_ = false;
   const Index loading = restorer.installing();
   const Index searched = std::exchange(searched_snapshot_, loading);
-  if (loading != Index() && loading != searched) return begin_search(loading);
-  if (loading == Index() && (!has_searched_ || (was_restored && searched != applier.applied())))
-    begin_search(applier.applied());
-}
-
-void EraWatch::begin_search(Index start) {
-  has_searched_ = true;
-  state.trust().forget_era();
-  search_ = std::make_shared<Search>(Search{.start = start, .piece = {}, .next = {}});
-  search_before(start, first_search_entries);
-}
-
-void EraWatch::search_before(Index last, std::uint64_t count) {
-  const Index first = std::max(raft.log().first(), last - std::min(last.value(), count - 1));
-  if (last < first || last > raft.log().last().index || search_->start - last > most_search_entries)
-    return end_search();
-  search_->piece = {first, last};
-  search_->next = first;
-}
-
-void EraWatch::continue_search() {
-  if (search_ == nullptr || std::exchange(search_->is_reading, true)) return;
-  auto take = [this, search = search_](const Result<std::vector<Entry>>& found) {
-    if (search != search_) return;
-    node.wake();
-    search->is_reading = false;
-    if (!found || found->empty()) {
-      search->name.reset();
-      return end_search();
-    }
-    for (const Entry& entry : *found) {
-      const std::optional<EraName> name = era_name_in(entry);
-      if (name) std::tie(search->name, last_name_) = std::pair(name->release, entry.index);
-    }
-    const IndexRange piece = search->piece;
-    search->next = found->back().index.next();
-    if (search->next <= piece.last) return;
-    search->name ? end_search() : search_before(piece.first.previous(), 4 * (search->next - piece.first));
-  };
-  log.read({search_->next, search_->piece.last}, search_bytes, node.completion(std::move(take)));
-}
-
-void EraWatch::end_search() {
-  const auto name = std::exchange(search_, nullptr)->name;
-  if (name) state.trust().found_era(*name);
+  const Index start = loading != Index() ? loading : applier.applied();
+  if (start != searched && (loading != Index() || was_restored)) has_searched_ = false;
+  if (!std::exchange(has_searched_, true)) {
+    state.trust().forget_era();
+    search_.begin(start);
+  }
+  const auto outcome = search_.run();
+  if (!outcome) return;
   applier.data_arrived();
+  if (!outcome->found) return;
+  last_name_ = outcome->found->index;
+  state.trust().found_era(era_name_in(*outcome->found).value_or(EraName()).release);
 }
 
 bool EraWatch::admits_with_care(const Entry& entry) {
-  if (search_ != nullptr) return false;
+  if (search_.is_busy()) return false;
   if (const auto name = era_name_in(entry)) return admits_name(entry.index, *name);
   if (!reaches_machine(entry.kind) || state.trust().runs_era()) return true;
   if (raft.configurations().at(std::max(entry.index, state.reported()))->format_level < format_with_host_facts)
@@ -123,7 +78,7 @@ bool EraWatch::admits_with_care(const Entry& entry) {
 
 // A new name begins a batch, so that the results before it are judged by the era in which they were given.
 bool EraWatch::admits_name(Index index, const EraName& name) {
-  Trust& trust = state.trust();
+  StateTrust& trust = state.trust();
   last_name_ = index;
   if (name.mark == EraMark::running && trust.era() == name.release) return true;
   if (index != applier.position().next()) return false;

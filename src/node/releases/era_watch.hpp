@@ -2,12 +2,12 @@
 
 #include <algorithm>
 #include <cstdint>
-#include <memory>
 #include <optional>
 
 #include "node/commands/proposer.hpp"
 #include "node/releases/result_report.hpp"
 #include "node/snapshots/snapshotter.hpp"
+#include "node/storage/log_search.hpp"
 
 namespace keel {
 
@@ -27,7 +27,7 @@ struct EraWatchNeeds {
   const NodeOptions& options = node.options();
 };
 
-// Follows the eras in the log, and keeps this node's Trust up to date: see release_rules.hpp.
+// Follows the eras in the log, and keeps this node's StateTrust up to date: see release_rules.hpp.
 //
 // A snapshot does not name its era, so the node looks for the last name in the entries before it. A database cannot keep
 // a provisional state off its disk, so RecoveryState::may_differ marks it for as long as it has one.
@@ -42,7 +42,7 @@ class EraWatch : private EraWatchNeeds {
   [[nodiscard]] bool is_guarded() const { return is_guarded_; }
   // Until then, even a leader does not know what was committed.
   [[nodiscard]] bool has_applied_term() const {
-    return restorer.has_state() && search_ == nullptr && raft.log().has({raft.term(), applier.position()});
+    return restorer.has_state() && !search_.is_busy() && raft.log().has({raft.term(), applier.position()});
   }
   // Whether this node leads, and its results are those that callers get.
   [[nodiscard]] bool decides() const {
@@ -72,24 +72,11 @@ class EraWatch : private EraWatchNeeds {
   void leader_records_nothing();
 
  private:
-  // Reads the log backwards, in growing pieces.
-  struct Search {
-    Index start;
-    IndexRange piece;
-    Index next;
-    bool is_reading = false;
-    std::optional<std::uint64_t> name = {};  // the last one in this piece so far
-  };
-
   [[nodiscard]] bool admits_with_care(const Entry& entry);
   [[nodiscard]] bool admits_name(Index index, const EraName& name);
   [[nodiscard]] bool is_marked();
   void follow_format_level();
   void follow_restore();
-  void begin_search(Index start);
-  void search_before(Index last, std::uint64_t count);
-  void continue_search();
-  void end_search();
   void make_trust_durable();
 
   const bool is_on_ = stack.records_results && (stack.is_in_memory || !options.shares_space);
@@ -97,7 +84,7 @@ class EraWatch : private EraWatchNeeds {
   bool has_searched_ = false;
   bool is_mark_durable_ = true;
   bool is_mark_awaited_ = false;  // by the next entry
-  std::shared_ptr<Search> search_;
+  LogSearch search_{node, log, [](const Entry& each) { return era_name_in(each).has_value(); }, 8 * entries_per_name};
   Index searched_snapshot_;  // which is being loaded
   std::uint64_t restores_ = 0;
   Index last_name_;    // the last entry that is known to name the era

@@ -130,7 +130,7 @@ void LeaderChoice::take_over_if_safe(const Request& request) {
   if (request.term != raft.term() || node.now() >= expiry_of(request) || state.release().is_held)
     return request_.reset();
   if (applier.is_applying() && applier.position() == request.applied) return;
-  const auto& leader = admission.leader();
+  const auto leader = reports.leader();
   if (unvouched_ == request.last || (leader && !leader->is_trusted)) return campaign(request, false);
   const bool has_applied = eras.has_applied_term() && applier.position() >= request.last.index;
   if (has_applied && state.trust().is_trusted()) return campaign(request, true);

@@ -13,6 +13,7 @@ struct LeaderChoiceNeeds {
   const Applier& applier;
   const MachineState& state;
   const PeerReleases& peers;
+  const ReleaseReports& reports;
   HandOver& hand_over;
   EraWatch& eras;
   ReleaseAdmission& admission;

@@ -23,7 +23,7 @@ bool needs_results(const MemberRelease* peer) {
 
 // Whoever has installed the snapshot has ended the calls before it.
 void ResultCheck::follow_restore() {
-  if (std::exchange(restores_, state.restores()) == restores_) return;
+  if (std::exchange(restores_, state.restores()) == state.restores()) return;
   own_ = {};
   last_result_ = confirmed_ = {};
   held_.clear();
@@ -79,14 +79,14 @@ void ResultCheck::keep_for_origin(const Entry& entry, const Envelope& envelope, 
 // A state that lacks only the name of its era may turn out to be trusted, so only the record judges it. A message leaves
 // out what earlier entries have recorded, and perhaps its oldest results.
 void ResultCheck::compare(const ResultReport& theirs, bool is_record) {
-  const Trust& trust = state.trust();
+  const StateTrust& trust = state.trust();
   if (!is_record && (trust.is_current() || trust.lacks_only_name())) return;
   const auto found = own_.first_difference(theirs, std::max(eras.accepted(), is_record ? Index() : confirmed_));
   if (found && trust.is_trusted() && found->index > trust.last_foreign()) {
     admission.raise_alarm(found->index);
-  } else if (found && !trust.differs()) {
-    using enum ReleaseAdmission::Difference;
-    admission.found(BatchResults::is_crash(found->own) ? crash : result, found->index);
+  } else if (found) {
+    using enum ReleaseAdmission::Difference;  // a crash may merely follow from an earlier difference
+    admission.found(BatchResults::is_crash(found->own) && !trust.differs() ? crash : result, found->index);
   }
   confirmed_ = std::max(confirmed_, theirs.index);
   for (HeldReply& each : held_) {
@@ -112,7 +112,7 @@ void ResultCheck::hold(LogPosition position, const Envelope* envelope, Reply* re
 // A reply without a recorded result, such as that of a repeated command, is right unless the state is known to differ.
 void ResultCheck::release_replies() {
   using enum HeldReply::Verdict;
-  const Trust& trust = state.trust();
+  const StateTrust& trust = state.trust();
   auto each = held_.begin();
   for (; each != held_.end(); ++each) {
     if (each->verdict == open && trust.is_current()) each->verdict = right;
@@ -174,7 +174,7 @@ void ResultCheck::exchange_results() {
     return report.index <= applier.position();
   });
   if (!held_.empty()) release_replies();
-  const Trust& trust = state.trust();
+  const StateTrust& trust = state.trust();
   if (trust.is_current()) confirmed_ = applier.position();
   const std::optional<Index> at_batch = applier.is_applying() ? std::optional(applier.position()) : std::nullopt;
   const std::optional<Index> unconfirmed = last_result_ > confirmed_ ? std::optional(confirmed_) : at_batch;

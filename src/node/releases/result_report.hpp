@@ -30,7 +30,7 @@ struct ResultReport {
     ask_comparison,       // message to the leader, for a comparison after `index`; with method 1, a name is enough
     records_nothing,      // message: the answer of a leader whose state machine records no results
     runs_fix,             // message to a leader with Keel 0.5: the sender runs another release
-    age,                  // message: a follower's MemberRelease, or the leader's answer; see admission.cpp
+    age,                  // message: a follower's MemberRelease, or the leader's answer; see ReleaseReports
     ask_digest,           // message to a leader that hands over at `index`, and is to wait for `digest` microseconds
     vouches_for_nothing,  // message from such a leader which has nothing to compare with
     compares_later,       // message: the answer of a leader that must rest, save or digest first
@@ -59,8 +59,8 @@ struct ResultReport {
 };
 
 struct EraName {
-  std::uint64_t release;
-  EraMark mark;
+  std::uint64_t release = 0;
+  EraMark mark = EraMark::running;
 };
 // Empty unless the entry names an era. Takes any entry.
 [[nodiscard]] std::optional<EraName> era_name_in(const Entry& entry);

@@ -37,14 +37,15 @@ void StateProof::run() {
 
 // A new leader finishes no comparison of the last one, and a snapshot may have passed over a comparison.
 void StateProof::follow_leader_and_state() {
-  const bool was_restored = std::exchange(restores_, state.restores()) != restores_;
-  const bool is_new_term = std::exchange(term_, raft.term()) != term_;
+  const bool was_restored = std::exchange(restores_, state.restores()) != state.restores();
+  const bool is_new_term = std::exchange(term_, raft.term()) != raft.term();
   if (was_restored || (is_new_term && comparison_ && !comparison_->theirs)) comparison_.reset();
   if (was_restored || is_new_term) asked_after_.reset();
   if (was_restored && state.release().is_compared) is_wanted_ = false;
   if (eras.has_applied_term()) {
-    const bool begins_own_era = !std::exchange(ran_era_, state.trust().runs_era()) && ran_era_;
-    is_wanted_ = (is_wanted_ || begins_own_era) && !state.trust().is_current();
+    // A new era is worth a comparison, except to the release that it has replaced.
+    const auto before = std::exchange(era_, state.trust().era());
+    is_wanted_ = (is_wanted_ || (before && before != era_ && before != options.release)) && !state.trust().is_current();
   }
   if (!is_new_term) return;
   is_asked_ = false;
@@ -57,7 +58,7 @@ void StateProof::follow_leader_and_state() {
 }
 
 bool StateProof::is_due() const {
-  const Trust& trust = state.trust();
+  const StateTrust& trust = state.trust();
   if (!eras.is_guarded() || state.is_broken() || raft.role() != RoleName::follower || raft.leader() == nobody)
     return false;
   if (!eras.has_applied_term() || state.refuses_callers()) return false;
@@ -83,7 +84,7 @@ std::optional<Instant> StateProof::next_deadline() const {
 // A digest may take hours, so a leader says when it is still at work.
 void StateProof::ask_for_comparison() {
   const Instant now = node.now();
-  const auto& leader = admission.leader();
+  const auto leader = reports.leader();
   const bool may_ask = catch_up.is_caught_up() && !digester.is_busy() && (!leader || leader->decides);
   if (!may_ask || snapshot_set.is_receiving()) waiting_since_ = now;
   if (now >= waiting_since_ + (patience_with_comparisons * raft.options().election_timeout)) serve_uncompared();

@@ -3,9 +3,10 @@
 #include <cstdint>
 #include <optional>
 
-#include "node/releases/state_reload.hpp"
+#include "node/releases/admission.hpp"
 #include "node/releases/take_over_rules.hpp"
 #include "node/snapshots/save_turns.hpp"
+#include "node/snapshots/state_reload.hpp"
 
 namespace keel {
 
@@ -21,6 +22,7 @@ struct StateProofNeeds {
   LogSpace& space;
   const Restorer& restorer;
   const PeerReleases& peers;
+  const ReleaseReports& reports;
   Snapshotter& snapshotter;
   const MachineStack& stack;
   SaveTurns& turns;
@@ -113,7 +115,7 @@ class StateProof : private StateProofNeeds {
   bool is_digesting_ = false;
   bool is_wanted_ = true;    // a comparison, whatever it costs
   bool can_compare_ = true;  // false once this leader's digest has had another method, or none
-  bool ran_era_ = false;
+  std::optional<std::uint64_t> era_;
   std::optional<Comparison> comparison_;
   std::uint64_t restores_ = 0;
   Term term_;

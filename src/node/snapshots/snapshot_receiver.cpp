@@ -40,7 +40,8 @@ void SnapshotReceiver::ask_for_snapshot() {
   if (!wanted && !restorer.is_installing()) wanted = state.wanted_snapshot();
   if (!wanted || arriving_ || now < next_question_) return;
   if (leader == nobody || leader == options.raft.id || (state.is_lost() && raft.is_asleep())) return;
-  next_question_ = now + raft.options().heartbeat_interval;
+  // The leader saves first, and offers only when it is asked again. Callers wait for a state that is being replaced.
+  next_question_ = now + (raft.options().heartbeat_interval / (state.fetch() == StateFetch::state ? 10 : 1));
   const LogPosition first = wanted == raft.log().base().index ? raft.log().base() : LogPosition{raft.term(), *wanted};
   messenger.send(leader, SnapshotRequest{.id = {.position = first, .checksum = 0}});
 }

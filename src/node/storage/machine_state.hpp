@@ -7,10 +7,10 @@
 #include <string>
 
 #include "node/identity/metadata_store.hpp"
-#include "node/releases/release_rules.hpp"
 #include "node/state/applier.hpp"
 #include "node/state/digester.hpp"
 #include "node/state/runtime.hpp"
+#include "node/storage/state_trust.hpp"
 
 namespace keel {
 
@@ -68,8 +68,8 @@ class MachineState : private MachineStateNeeds {
   [[nodiscard]] bool is_damaged() const { return is_damaged_; }
   void set_damaged(bool is_damaged) { is_damaged_ = is_damaged; }
 
-  [[nodiscard]] const Trust& trust() const { return trust_; }
-  [[nodiscard]] Trust& trust() { return trust_; }
+  [[nodiscard]] const StateTrust& trust() const { return trust_; }
+  [[nodiscard]] StateTrust& trust() { return trust_; }
   [[nodiscard]] const ReleaseCondition& release() const { return release_; }
   [[nodiscard]] ReleaseCondition& release() { return release_; }
   // Whether a follower's release lets it be ready.
@@ -131,7 +131,7 @@ class MachineState : private MachineStateNeeds {
   bool is_damaged_ = false;
   bool is_lost_ = false;
   StateFetch fetch_ = StateFetch::none;
-  Trust trust_;
+  StateTrust trust_;
   ReleaseCondition release_;
   std::optional<Index> unconfirmed_after_;
   Index fetched_from_;

@@ -1,12 +1,7 @@
 // A new release of the user's program does not change what callers were told.
-#include <random>
-
-#include "node/releases/comparison_rules.hpp"
-#include "node/releases/release_verdict.hpp"
-#include "node/releases/result_report.hpp"
+#include "node/shared_node.hpp"
 #include "programs.hpp"
 #include "runtime/machine/batch_results.hpp"
-#include "seeds.hpp"
 
 namespace keel::test {
 namespace {
@@ -47,6 +42,7 @@ class OrderBook final : public SimpleMachine {
     digest_ = std::move(done);
   }
   [[nodiscard]] const std::string& orders() const { return orders_; }
+  void spoil() { orders_.clear(); }
   // The next digest never ends.
   void slow_down() { is_slow_ = true; }
 
@@ -70,14 +66,16 @@ class Releases : private OrderBooks, public Programs {
     ASSERT_EQ(order(1, "a"), "stored");
     ASSERT_EQ(order(1, "x"), "refused");
   }
-  void name_releases(bool names) { names_releases_ = names; }
+  void hold_differing_releases() { holds_ = true; }
+  // From now on, all releases start under this name.
+  void misname(Release name) { name_ = name; }
   // Kills the node, and starts it with this release.
   void run(std::uint64_t id, Release release, Index accepted = {}) {
     auto book = std::make_unique<OrderBook>(release);
-    const auto adjust = [accepted,
-                         name = names_releases_ ? 1u + std::to_underlying(release) : 0u](NodeOptions& options) {
+    const auto adjust = [&](NodeOptions& options) {
       options.accept_results_up_to = accepted;
-      options.release = name;
+      options.release = 1u + std::to_underlying(name_.value_or(release));
+      options.hold_differing_release = holds_;
     };
     start(id, {.adjust = adjust, .instead = book.get()});
     books[id] = std::move(book);
@@ -93,6 +91,7 @@ class Releases : private OrderBooks, public Programs {
   }
   bool is_ready(std::uint64_t id) { return status(id).readiness == Readiness::ready; }
   const std::string& books_of(std::uint64_t id) { return books.at(id)->orders(); }
+  void spoil(std::uint64_t id) { books.at(id)->spoil(); }
   void slow_down(std::uint64_t id) { books.at(id)->slow_down(); }
   // What a local read sees; "-" if the node serves none within 10 ms.
   std::string read(std::uint64_t id) {
@@ -111,7 +110,8 @@ class Releases : private OrderBooks, public Programs {
   }
 
  private:
-  bool names_releases_ = true;
+  bool holds_ = false;
+  std::optional<Release> name_;
 };
 
 TEST_F(Releases, TheSameReleaseRestartsWithoutASnapshot) {
@@ -177,25 +177,161 @@ TEST_F(Releases, TheOperatorAcceptsNewResultsOnOneNodeAndOnce) {
   expect_everywhere("ax");
 }
 
-TEST_F(Releases, ABadReleaseUnderLoadStaysUnreadyAndReloadsSeldom) {
+TEST_F(Releases, ACanaryServesTheLeadersResultsAndReloadsSeldom) {
   for (const Release bad : {Release::typo, Release::forgetful}) {
     run(3, bad);
+    wait(2s);
     for (int count = 0; count < 300; ++count) {
-      ASSERT_EQ(order(1, "b"), "stored");
-      ASSERT_FALSE(is_ready(3)) << count;
+      ASSERT_EQ(order(3, "b"), "stored");
+      ASSERT_TRUE(is_ready(3)) << count;
     }
+    EXPECT_EQ(leader(), 1u);
+    EXPECT_THAT(status(3).release_difference, HasSubstr("runs another release"));
+    EXPECT_EQ(status(1).release_difference, "");
     EXPECT_LE(observer(3).count("SnapshotRestored"), 11u);
+    EXPECT_EQ(observer(3).count("SnapshotSaved"), 0u);
     EXPECT_LE(node(3).snapshots().size(), 3u);
   }
 }
 
-TEST_F(Releases, AFollowerGivesNoReplyThatDiffersFromTheLeaders) {
+TEST_F(Releases, ACanaryThatIsElectedAfterAPowerCutGivesWay) {
+  run(3, Release::forgetful);
+  wait(2s);
+  ASSERT_EQ(order(1, "b"), "stored");
+  crash(1);
+  crash(2);
+  run(3, Release::forgetful);
+  wait(900ms);
+  run(2, Release::first);
+  wait(5s);
+  EXPECT_GE(observer(3).count("TransferStarted"), 1u);
+  EXPECT_EQ(leader(), 2u);
+  run(1, Release::first);
+  wait(2s);
+  expect_everywhere("ab");
+}
+
+TEST_F(Releases, ACanaryIsRefusedAsTheTargetOfATransfer) {
+  run(3, Release::fixed);
+  wait(2s);
+  const auto ended = std::make_shared<Ended<void>>();
+  node(1).transfer_leadership(NodeId(3), record(ended));
+  wait(1s);
+  EXPECT_EQ(ended->code(), ErrorCode::invalid);
+  EXPECT_EQ(leader(), 1u);
+}
+
+TEST_F(Releases, AProvisionalStateFetchesTheSnapshotThatItMayNotSave) {
+  run(3, Release::fixed);
+  wait(2s);
+  const std::size_t restores = observer(3).count("SnapshotRestored");
+  slow_down(1);
+  ASSERT_EQ(order(1, "b"), "stored");
+  const auto ended = std::make_shared<Ended<Index>>();
+  node(3).take_snapshot(record(ended));
+  wait(1s);
+  EXPECT_TRUE(ended->ok()) << ended->text();
+  EXPECT_EQ(observer(3).count("SnapshotSaved"), 0u);
+  EXPECT_EQ(observer(3).count("SnapshotRestored"), restores);
+}
+
+TEST_F(Releases, WithinOneReleaseADifferingResultIsOnlyAnAlarm) {
+  misname(Release::first);
   run(3, Release::fixed);
   wait(5s);
-  EXPECT_EQ(order(3, "b"), "stored");
-  EXPECT_EQ(submit(3, "x")->code(), ErrorCode::leadership_lost);
+  EXPECT_EQ(order(3, "x"), "stored");
+  EXPECT_THAT(status(3).release_difference, HasSubstr("not deterministic"));
+  EXPECT_EQ(status(1).check.value().outcome, CheckOutcome::differ);
+  EXPECT_EQ(observer(3).count("SnapshotRestored"), 0u);
+  EXPECT_EQ(observer(3).count("OptionsWarning"), 1u);
+}
+
+TEST_F(Releases, ARestartDoesNotSpreadTheLeadersDamage) {
+  spoil(1);
+  run(2, Release::first);
   wait(5s);
-  expect_everywhere("ab");
+  EXPECT_EQ(verify(2), "differ: differs agrees agrees");
+  EXPECT_EQ(read(2), "a");
+}
+
+// The name is before the snapshots, and no record follows the last command.
+TEST_F(Releases, APowerCutWithinOneReleaseForcesNoEra) {
+  for (const std::uint64_t id : {1, 2, 3})
+    node(id).take_snapshot({});
+  wait(1s);
+  node(1).submit(bytes_of("b"), {}, {});
+  for (int steps = 0; steps < 1000 && books_of(1) != "ab"; ++steps)
+    wait(10us);
+  for (const std::uint64_t id : {1, 2, 3})
+    crash(id);
+  run(2, Release::first);
+  run(3, Release::first);
+  wait(3s);
+  EXPECT_EQ(order(2, "c"), "stored");
+  EXPECT_EQ(observer(2).count("OptionsWarning") + observer(3).count("OptionsWarning"), 0u);
+}
+
+TEST_F(Releases, MatchingReplaysForceAnEraOnceTheOldReleaseHasHadTimeToStart) {
+  crash(1);
+  run(2, Release::new_format);
+  run(3, Release::new_format);
+  wait(8s);
+  EXPECT_FALSE(is_ready(2) || is_ready(3));
+  wait(4s);
+  EXPECT_EQ(order(2, "b"), "stored");
+  EXPECT_EQ(observer(leader()).count("OptionsWarning"), 1u);
+}
+
+// Node 1 is trusted when it starts, but the forced era has begun from another state.
+TEST_F(Releases, AForcedEraReplacesTheStateOfAMemberThatReturns) {
+  node(1).take_snapshot({});
+  wait(1s);
+  crash(1);
+  run(2, Release::forgetful);
+  run(3, Release::forgetful);
+  wait(15s);
+  run(1, Release::forgetful);
+  wait(5s);
+  expect_everywhere("");
+}
+
+TEST_F(Releases, AReleaseThatCrashesOnANewCommandIsHeldUntilItIsAccepted) {
+  run(3, Release::crashing);
+  wait(5s);
+  ASSERT_TRUE(is_ready(3)) << "it has crashed only in the replay";
+  ASSERT_EQ(order(1, "x"), "refused");
+  run(2, Release::crashing);
+  wait(5s);
+  EXPECT_EQ(status(3).readiness, Readiness::results_changed);
+  EXPECT_THAT(order(3, "b"), HasSubstr("changes past results"));
+  EXPECT_EQ(leader(), 1u);
+  EXPECT_TRUE(SharedNode::accept_release(node(3)));
+  wait(5s);
+  EXPECT_NE(leader(), 1u);
+  expect_everywhere("a");
+}
+
+TEST_F(Releases, TheOptionHoldsADifferingReleaseUntilOneAcceptance) {
+  hold_differing_releases();
+  run_everywhere(Release::first);
+  lead(1);
+  EXPECT_FALSE(SharedNode::accept_release(node(1)));
+  run(3, Release::fixed);
+  wait(20s);
+  EXPECT_THAT(status(3).not_ready.value_or(Error{}).message, HasSubstr("keelctl accept-release"));
+  EXPECT_TRUE(SharedNode::accept_release(node(1)));
+  wait(2s);
+  ASSERT_TRUE(is_ready(3));
+  run(2, Release::fixed);
+  wait(5s);
+  EXPECT_EQ(order(1, "x2"), "stored");
+  wait(1s);
+  expect_everywhere("ax2");  // the old release differs now, and is not held
+}
+
+TEST_F(Releases, TheOptionIsRefusedForAMachineThatRecordsNothing) {
+  const auto adjust = [](NodeOptions& options) { options.hold_differing_release = true; };
+  EXPECT_EQ(try_start(3, {.adjust = adjust}).error().code, ErrorCode::invalid);
 }
 
 TEST_F(Releases, AFollowersReplyDoesNotWaitForTheNextRecord) {
@@ -207,21 +343,7 @@ TEST_F(Releases, AFollowersReplyDoesNotWaitForTheNextRecord) {
   }
 }
 
-TEST_F(Releases, AReleaseThatHasCrashedStaysUnreadyUntilANewerNodeLeads) {
-  run(3, Release::crashing);
-  wait(20s);
-  lead(2);
-  wait(5s);
-  EXPECT_EQ(status(3).readiness, Readiness::results_changed);
-  EXPECT_THAT(order(3, "b"), HasSubstr("changes past results"));
-  run(1, Release::first);
-  wait(2s);
-  lead(1);
-  wait(2s);
-  expect_everywhere("a");
-}
-
-TEST_F(Releases, AReleaseOnTrialKeepsComparingWhileThereAreCommands) {
+TEST_F(Releases, AProvisionalStateKeepsComparingWhileThereAreCommands) {
   run(2, Release::forgetful);
   wait(5s);
   ASSERT_EQ(order(1, "b"), "stored");
@@ -232,13 +354,15 @@ TEST_F(Releases, AReleaseOnTrialKeepsComparingWhileThereAreCommands) {
   EXPECT_EQ(status(1).raft.last, last);
 }
 
-TEST_F(Releases, TheDeadLeadersReleaseOutranksANodeThatHasRunLonger) {
+TEST_F(Releases, TheDeadLeadersReleaseKeepsTheLead) {
   run(2, Release::forgetful);
   wait(5s);
   run(3, Release::first);
   for (int look = 0; look < 500 && !is_ready(3); ++look)
     wait(10ms);
   const auto ended = std::make_shared<Ended<Applied>>();
+  node(1).submit(bytes_of(""), {}, {});  // uses up the comparison
+  wait(50ms);
   node(1).submit(bytes_of("b"), {}, record(ended));
   wait(50ms);
   ASSERT_TRUE(ended->ok());
@@ -250,41 +374,32 @@ TEST_F(Releases, TheDeadLeadersReleaseOutranksANodeThatHasRunLonger) {
   expect_everywhere("ab");
 }
 
-// Node 2 has become ready, and has then forgotten an order without any result or the release's name showing it.
+// Node 2 has become ready, and has then forgotten an order without any result showing it.
 class UnnoticedChange : public Releases {
  protected:
-  UnnoticedChange() { name_releases(false); }
   void SetUp() override {
     Releases::SetUp();
     run(2, Release::forgetful);
     wait(5s);
-    ASSERT_EQ(order(1, "b"), "stored");
-    wait(1s);
+    for (const std::string_view text : {"", "b"}) {  // the first uses up the comparison
+      node(1).submit(bytes_of(text), {}, {});
+      wait(50ms);
+    }
     ASSERT_EQ(read(2), "a");
   }
 };
 
-TEST_F(UnnoticedChange, MakesTheLeaderPreferTheNodeThatKeptRunning) {
+TEST_F(UnnoticedChange, MakesTheLeaderPreferItsOwnRelease) {
   node(1).transfer_leadership(nobody, {});
   wait(2s);
   EXPECT_EQ(leader(), 3u);
 }
 
-TEST_F(UnnoticedChange, IsRepairedBeforeATransfer) {
-  node(1).transfer_leadership(NodeId(2), {});
+TEST_F(UnnoticedChange, IsRepairedBeforeTheMajorityTakesOver) {
+  run(3, Release::forgetful);
   wait(2s);
-  EXPECT_EQ(leader(), 2u);
+  EXPECT_NE(leader(), 1u);
   expect_everywhere("ab");
-}
-
-TEST_F(UnnoticedChange, IsRepairedBeforeATransferFromALeaderThatStartedLater) {
-  run(3, Release::first);
-  wait(5s);
-  lead(3);
-  ASSERT_EQ(order(3, "c"), "stored");
-  lead(2);
-  wait(2s);
-  expect_everywhere("abc");
 }
 
 TEST_F(UnnoticedChange, DoesNotSpreadFromTheWinnerOfAnElection) {
@@ -312,22 +427,9 @@ class UnrecordedResult : public Releases {
   }
 };
 
-TEST_F(UnrecordedResult, StaysOutOfAFollowersSnapshot) {
-  node(3).take_snapshot({});
-  wait(5s);
-  EXPECT_EQ(observer(3).count("SnapshotSaved"), 0u);
-  expect_everywhere("ab");
-}
-
 TEST_F(UnrecordedResult, StaysOutOfAFollowersReads) {
   ASSERT_EQ(books_of(3), "abx");
-  EXPECT_EQ(read(3), "-");
-}
-
-TEST_F(UnrecordedResult, ReachesTheSuccessorInATransfer) {
-  node(1).transfer_leadership(NodeId(3), {});
-  wait(10s);
-  expect_everywhere("ab");
+  EXPECT_NE(read(3), "abx");
 }
 
 // After the second start, the leader's digest is that for the first.
@@ -435,12 +537,13 @@ TEST_F(ReleasesUnderLoad, AFixRollsOutAndBackWithKills) {
   expect_one_past();
 }
 
-TEST_F(ReleasesUnderLoad, ABadReleaseOnTwoNodesDoesNotGetTheLead) {
-  run(2, Release::typo);
-  run(3, Release::typo);
-  work_for(5s);
-  EXPECT_EQ(leader(), 1u);
-  EXPECT_FALSE(is_ready(2) || is_ready(3));
+TEST_F(ReleasesUnderLoad, TheNodeThatCompletesAMajorityIsReadyOnlyAfterTheHandOver) {
+  run(3, Release::fixed);
+  work_until_ready(3);
+  run(2, Release::fixed);
+  for (int looks = 0; looks < 10'000 && !is_ready(2); ++looks)
+    wait(200us);
+  EXPECT_NE(leader(), 1u);
   expect_one_past();
 }
 
@@ -453,128 +556,6 @@ TEST_F(ReleasesUnderLoad, FollowersWithTheSameReleaseReadWithoutWaitingForARecor
     wait(4ms);
     ASSERT_TRUE(ended->ok()) << look;
   }
-}
-
-class RandomRollouts : public ReleasesUnderLoad, public testing::WithParamInterface<std::uint64_t> {
- protected:
-  RandomRollouts() { name_releases(GetParam() % 2 == 0); }
-};
-INSTANTIATE_TEST_SUITE_P(Seeds, RandomRollouts,
-                         testing::Range<std::uint64_t>(0, number_in_environment("KEEL_RELEASE_SEEDS", 2)));
-
-// Followers are killed at any moment, and a bad release is rolled back. A leader is asked to hand over instead.
-TEST_P(RandomRollouts, RepliesAndReadsShowOnePast) {
-  std::mt19937_64 random(GetParam());
-  for (int step = 0; step < 8; ++step) {
-    work_for(20ms * (random() % 40));
-    const std::uint64_t id = 1 + (random() % 3);
-    if (leader() == id || leader() == 0 || !is_ready(leader())) {
-      node(id).transfer_leadership(nobody, {});
-      continue;
-    }
-    if (random() % 3 == 0) {
-      run(id, random() % 2 == 0 ? Release::typo : Release::forgetful);
-      work_for(20ms * (random() % 60));
-    }
-    run(id, random() % 2 == 0 ? Release::first : Release::fixed);
-    work_until_ready(id);
-  }
-  expect_one_past();
-}
-
-class RandomReleases : public Releases, public testing::WithParamInterface<std::uint64_t> {
- protected:
-  RandomReleases() { name_releases(GetParam() % 2 == 0); }
-};
-INSTANTIATE_TEST_SUITE_P(Seeds, RandomReleases,
-                         testing::Range<std::uint64_t>(0, number_in_environment("KEEL_RELEASE_SEEDS", 3)));
-
-// Like a rolling update, the run replaces one node at a time, and only while the other two serve. Each result has time
-// to reach the log before the next kill: docs/guide/upgrades.md names that limit.
-TEST_P(RandomReleases, AcknowledgedResultsStay) {
-  std::mt19937_64 random(GetParam());
-  constexpr std::array releases = {Release::first, Release::fixed, Release::typo, Release::new_format};
-  std::map<std::string, Command1> calls;
-  for (int step = 0; step < 200; ++step) {
-    const std::uint64_t id = 1 + (random() % 3);
-    const auto action = random() % 10;
-    if (action == 0 && is_ready(1 + (id % 3)) && is_ready(1 + ((id + 1) % 3))) {
-      run(id, releases.at(random() % releases.size()));
-    } else if (action == 1) {
-      node(id).take_snapshot({});
-    } else if (action == 2 && leader() != 0) {
-      node(leader()).transfer_leadership(NodeId(id), {});
-    } else if (action < 6) {
-      wait(3s);
-    } else {
-      const std::string text = (random() % 4 == 0 ? "x" : "o") + std::to_string(step) + ";";
-      calls[text] = submit(id, text);
-    }
-  }
-  wait(80s);
-  const std::string orders = read(1);
-  expect_everywhere(orders);
-  std::erase_if(calls, [](const auto& call) { return !call.second->ok(); });
-  EXPECT_GT(calls.size(), 10u);
-  for (const auto& [text, ended] : calls)
-    EXPECT_EQ((*ended->result)->reply, orders.contains(text) ? "stored" : "refused") << text;
-}
-
-// = an equal result, d another one, c this node's crash, l the leader's crash
-TEST(ReleaseVerdict, TellsAFixFromABadRelease) {
-  using enum ReleaseVerdict::Difference;
-  const std::map<std::string, std::string> rows = {
-      {"d", "bad"},         {"=d=d=d=d=d=d", "bad"}, {"=====d", "fix"}, {"==d==d==d==d", "fix"},
-      {"=====dddd", "fix"}, {"=====ddddd", "bad"},   {"l", "fix"},      {"llllll", "fix"},
-      {"========c", "bad"}, {"c========l", "bad"}};
-  const std::map<char, ReleaseVerdict::Difference> kinds = {
-      {'d', other_result}, {'c', own_crash}, {'l', leaders_crash}};
-  for (const auto& [events, expected] : rows) {
-    ReleaseVerdict verdict;
-    for (const char event : events) {
-      if (event == '=') verdict.agreed(1);
-      if (kinds.contains(event)) verdict.differed(kinds.at(event));
-    }
-    EXPECT_EQ(verdict.is_fix(), expected == "fix") << events;
-  }
-}
-
-// A row has the verdict for a state in memory under any leader, and then those for a database whose leader has kept
-// running, has restarted, or is not known yet.
-TEST(ComparisonRules, GiveTheVerdictsOfThisTable) {
-  using enum ComparisonVerdict;
-  using enum ComparisonFacts::Digests;
-  using Row = std::array<ComparisonVerdict, 4>;
-  const auto row_for = [](ComparisonFacts::Digests digests, bool can_compare, bool is_certain) {
-    if (digests == missing) return Row{repeat, repeat, repeat, repeat};
-    if (digests == differ && can_compare) return Row{reload, reload, dispute, wait};
-    if (digests == other_methods && !is_certain) return Row{reload, reload, accept, wait};
-    return Row{accept, accept, accept, accept};
-  };
-  for (const ComparisonFacts::Digests digests : {equal, differ, other_methods, missing}) {
-    for (std::size_t each = 0; each < 24; ++each) {
-      const std::size_t leader = each / 8;
-      const ComparisonFacts facts{.digests = digests,
-                                  .leader = static_cast<ComparisonFacts::Leader>(leader),
-                                  .is_in_memory = (each & 1) != 0,
-                                  .can_compare = (each & 2) != 0,
-                                  .is_certain = (each & 4) != 0};
-      const Row row = row_for(digests, facts.can_compare, facts.is_certain);
-      EXPECT_EQ(judge_comparison(facts), row.at(facts.is_in_memory ? 0 : 1 + leader))
-          << static_cast<int>(digests) << " " << each;
-    }
-  }
-}
-
-TEST(OwnResults, AreComparedOnlyWhereBothSidesHaveOne) {
-  OwnResults own;
-  for (const auto& [index, hash] : {std::pair(4u, 0u), {5u, 50u}, {6u, 0u}, {7u, 70u}, {8u, 80u}})
-    own.add(Index(index), hash);
-  EXPECT_EQ(own.compare({.index = Index(9), .hashes = {1, 50, 1, 0, 80, 1}}, {}).first_difference, std::nullopt);
-  EXPECT_EQ(own.compare({.index = Index(8), .hashes = {71, 81}}, {}).first_difference, Index(7));
-  EXPECT_EQ(own.compare({.index = Index(8), .hashes = {71, 81}}, Index(7)).first_difference, Index(8));
-  own.forget_up_to(Index(5));
-  EXPECT_EQ(own.report(100), (ResultReport{.index = Index(8), .hashes = {70, 80}}));
 }
 
 }  // namespace

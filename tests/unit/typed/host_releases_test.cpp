@@ -33,7 +33,8 @@ class HostReleases : public testing::Test {
                        .make_machine = make,
                        .log_levels = LogLevel::off,
                        .threads = 2,
-                       .closing_snapshot_time = closing_time});
+                       .closing_snapshot_time = closing_time,
+                       .release = has_hat ? "second" : "first"});
   }
   void run_first_release(std::optional<Duration> closing_time) {
     Host host = open(false, closing_time).value();

@@ -372,20 +372,25 @@ struct Expiring {
 TEST_F(TypedReleases, TakeTheStateOfAMemberThatCanReadATimer) {
   using Old = Putter<int, Expiring<false>>;
   using New = Putter<int, Expiring<true>, TypedCommand<"clear", Clear>>;
-  roll<Old>();
-  start(1, release<New>());
-  int fired = 0;
-  for (const std::uint64_t firing_leader : {1u, 2u}) {
-    lead(1);
-    ASSERT_TRUE(submit(1, Old::Calls::encode(20))->ok());
-    const Program old = release<Old>();
-    start(2, old);  // at its comparison, both old members get the timer
-    wait(5s);
-    lead(firing_leader);
-    wait(30s);
-    EXPECT_EQ(verify(1), "equal: agrees agrees agrees");
-    EXPECT_EQ(dynamic_cast<Old&>(*old.instead).state().cleared, ++fired);
-  }
+  const auto named = [](Program program, std::uint64_t name) {
+    program.adjust = [name](NodeOptions& options) { options.release = name; };
+    return program;
+  };
+  const auto start_one = [this](std::uint64_t id, const Program& program) {
+    start(id, program);
+    wait(3s);
+  };
+  for (const std::uint64_t id : {1u, 2u, 3u})
+    start_one(id, named(release<Old>(), 1));
+  for (const std::uint64_t id : {1u, 2u})
+    start_one(id, named(release<New>(), 2));
+  ASSERT_TRUE(submit(1, Old::Calls::encode(20))->ok());
+  const Program old = named(release<Old>(), 1);
+  start_one(2, old);  // the old release leads again, with the timer
+  ASSERT_NE(leader(), 1u);
+  wait(30s);
+  EXPECT_EQ(verify(1), "equal: agrees agrees agrees");
+  EXPECT_EQ(dynamic_cast<Old&>(*old.instead).state().cleared, 1);
 }
 
 TEST_F(TypedReleases, UseUnmarkedPartsOfTheStateWithAnyCommand) {

@@ -274,7 +274,7 @@ GroupLoop::Totals GroupLoop::totals() const {
 
 GroupLoop::Unfit GroupLoop::unfit() const {
   Unfit found{{}, peer_watch_.found()};
-  std::ranges::set_union(rebuilder_.unfit(), release_watch_.stuck(), std::back_inserter(found.own));
+  std::ranges::set_union(rebuilder_.unfit(), release_watch_.changed(), std::back_inserter(found.own));
   return found;
 }
 

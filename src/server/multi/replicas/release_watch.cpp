@@ -64,7 +64,7 @@ void ReleaseWatch::tick(Instant now) {
   const bool knows_who_is_up = now >= first_tick_ + (2 * timeout_);
   const auto raises_doubt = [&](GroupId id) {
     const HostedGroup* const group = find_in(groups_, id);
-    return group == nullptr || !knows_who_is_up || !lacks_majority(*group) || std::ranges::binary_search(stuck_, id);
+    return group == nullptr || !knows_who_is_up || !lacks_majority(*group);
   };
   const bool may_start_more = !unstarted_.empty() && (has_seen_records_ || !has_seen_machine_);
   findings_.is_in_doubt = findings_.is_held || may_start_more || std::ranges::any_of(starting_, raises_doubt);
@@ -74,7 +74,7 @@ void ReleaseWatch::note_differences() {
   std::erase_if(differing_,
                 [this](GroupId id) { return node_of(id) == nullptr || node_of(id)->release().difference.empty(); });
   findings_ = {.differing = differing_.size()};
-  stuck_.clear();
+  changed_.clear();
   for (const GroupId id : differing_) {
     const ReleaseCondition& release = node_of(id)->release();
     const bool refuses = release.is_stuck || release.is_held;
@@ -82,7 +82,7 @@ void ReleaseWatch::note_differences() {
       findings_.first_difference = fmt::format("group {}: {}", id.value(), release.difference);
     findings_.refuses_callers = findings_.refuses_callers || refuses;
     findings_.is_held = findings_.is_held || release.is_held;
-    if (release.is_stuck) stuck_.push_back(id);
+    if (!node_of(id)->is_trusted()) changed_.push_back(id);
   }
 }
 

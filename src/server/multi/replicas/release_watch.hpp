@@ -35,8 +35,8 @@ class ReleaseWatch {
   void look(const HostedGroup& group);
   void tick(Instant now);
   [[nodiscard]] const ReleaseFindings& findings() const { return findings_; }
-  // The replicas that differ and cannot get another state, at the last tick, ascending.
-  [[nodiscard]] const std::vector<GroupId>& stuck() const { return stuck_; }
+  // The replicas whose states differed at the last tick, ascending.
+  [[nodiscard]] const std::vector<GroupId>& changed() const { return changed_; }
 
  private:
   [[nodiscard]] bool lacks_majority(const HostedGroup& group) const;
@@ -53,7 +53,7 @@ class ReleaseWatch {
   bool has_seen_records_ = false;
   Instant first_tick_ = Instant::max();
   ReleaseFindings findings_;
-  std::vector<GroupId> stuck_;
+  std::vector<GroupId> changed_;
 };
 
 }  // namespace keel::multi

@@ -47,6 +47,7 @@ class RecordingCounters final : public SimpleMachine, public Splittable {
 class GroupReleases : public BackupTest {
  protected:
   static void install(HostOptions& options, Program program) {
+    options.release = std::to_string(std::to_underlying(program));
     options.make_machine = [program](const GroupInfo&) { return std::make_unique<RecordingCounters>(program); };
   }
   // Each group has counted "a" once.
@@ -200,30 +201,55 @@ TEST_P(GroupReleases, OneNumberAcceptsAllGroupsForOneStartOfOneHost) {
   EXPECT_EQ(state_of(1, 2), "~ a 2");
 }
 
-TEST_P(GroupReleases, ABadReleaseUnderLoadStaysUnreadyAndLeadsNothing) {
+TEST_P(GroupReleases, ACanaryIsReadyAndReportedAndLeadsNothing) {
   begin(12);
   close(3);
   restart(3, Program::doubling);
   for (int count = 2; count < 50; ++count) {
-    ASSERT_EQ(add(1, 1, "a"), std::to_string(count));
+    ASSERT_EQ(add(3, 1, "a"), std::to_string(count));
     run_for(300ms);
-    ASSERT_TRUE(count < 5 || ask(3, "/ready").starts_with("503")) << count;
+    ASSERT_TRUE(count < 5 || ask(3, "/ready").starts_with("200")) << count;
   }
   EXPECT_EQ(list(3).led_here, 0u);
-  EXPECT_THAT(ask(1, "/ready"), StartsWith("200"));
+  EXPECT_THAT(ask(3, "/status"), HasSubstr("group 1: this node runs another release"));
+  EXPECT_THAT(ask(3, "/metrics"), HasSubstr("keel_groups_release_differs 1"));
+  run_for(70s);
+  settle();
 }
 
-TEST_P(GroupReleases, ABadLeaderLeavesTheOlderHostsReady) {
+TEST_P(GroupReleases, TheHostThatCompletesAMajorityIsReadyOnceItsReleaseLeadsAllGroups) {
+  begin(12);
+  for (const std::uint64_t id : {3, 2}) {
+    restart(id, Program::doubling);
+    ASSERT_TRUE(gets_ready(id));
+  }
+  EXPECT_EQ(list(1).led_here, 0u);
+  EXPECT_EQ(add(1, 1, "a"), "3");
+  EXPECT_THAT(ask(1, "/ready"), StartsWith("200"));
+  restart(1, Program::doubling);
+  EXPECT_TRUE(poll_until([&] { return list(1).led_here > 0; }, 5min));
+}
+
+TEST_P(GroupReleases, TheOptionHoldsAHostUntilItsReleaseIsAccepted) {
+  begin(4);
+  server(3).options.hold_differing_release = true;
+  restart(3, Program::doubling);
+  EXPECT_FALSE(gets_ready(3));
+  EXPECT_THAT(ask(3, "/status"), HasSubstr("keelctl accept-release"));
+  EXPECT_THAT(ask(3, "/accept-release", "{}"), HasSubstr("\"changed\":true"));
+  EXPECT_TRUE(gets_ready(3));
+  expect_everywhere(4, "~ a 1");
+}
+
+TEST_P(GroupReleases, ACanaryGivesItsStateToNoChild) {
   begin(1);
-  run_for(1min);
+  ASSERT_EQ(add(1, 1, "x"), "1");
   close(3);
   restart(3, Program::doubling);
-  settle();
-  ASSERT_TRUE(wait<void>([&](auto done) { replica(1, 1)->node()->transfer_leadership(NodeId(3), std::move(done)); }));
-  ASSERT_EQ(add(3, 1, "a"), "3");
-  run_for(300ms);
-  EXPECT_THAT(ask(1, "/ready"), StartsWith("200"));
-  expect_everywhere(1, "~ a 3");
+  ASSERT_TRUE(gets_ready(3));
+  ASSERT_EQ(add(1, 1, "x"), "2");
+  ASSERT_TRUE(split(1, {2, "m"}));
+  expect_everywhere(2, "~ x 2");
 }
 
 TEST_P(GroupReleases, RebuildsWithAReleaseThatThrowsLoseNothing) {
@@ -286,29 +312,6 @@ TEST_P(GroupReleases, AChildRecordsItsFirstCommandAlthoughAHostIsDown) {
   run_for(3s);
   expect_everywhere(3, "~ x 3");
 }
-
-TEST_P(GroupReleases, ASplitUnderLoadFollowsTheRecordOfAllResults) {
-  begin(1);
-  const auto leader = replica(leader_of(1), 1);
-  const Index before = leader->raft()->log().last().index;
-  const auto made = std::make_shared<bool>(false);
-  on(1).split(GroupId(1), {2, "m"}, 30s, [made](const Result<void>& result) { *made = result.has_value(); });
-  std::map<Index, EntryKind> kinds;
-  for (int step = 0; step < 5000 && !*made; ++step) {
-    leader->node()->submit(std::as_bytes(std::span("a", 1)), {}, {});
-    const Log& entries = leader->raft()->log();
-    for (const Entry& entry :
-         entries.cached({std::max(before, entries.cache_first()), entries.last().index}, SIZE_MAX, SIZE_MAX))
-      kinds[entry.index] = entry.kind;
-    run_for(1ms);
-  }
-  ASSERT_TRUE(*made);
-  const auto entry = std::ranges::find_if(kinds, [](const auto& each) { return each.second == EntryKind::split; });
-  ASSERT_TRUE(entry != kinds.end());
-  EXPECT_EQ(kinds[entry->first.previous()], EntryKind::check);
-}
-
-TEST_P(GroupReleases, AReplicaThatHasNotComparedItsStateGivesNoneToAChild) { expect_split_refused(Program::first); }
 
 TEST_P(GroupReleases, ASplitDoesNotWaitLongForAReplicaThatDiffers) { expect_split_refused(Program::doubling); }
 

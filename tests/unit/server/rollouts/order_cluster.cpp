@@ -1,6 +1,7 @@
 #include "order_cluster.hpp"
 
 #include <algorithm>
+#include <numeric>
 #include <ranges>
 #include <stdexcept>
 #include <unordered_set>
@@ -39,8 +40,9 @@ OrderCluster::OrderCluster(const OrderClusterShape& shape, std::uint64_t seed)
 OrderCluster::~OrderCluster() = default;
 
 std::vector<std::uint64_t> OrderCluster::ids() const {
-  const auto all = std::views::iota(std::uint64_t{1}, shape_.size + 1);
-  return {all.begin(), all.end()};
+  std::vector<std::uint64_t> all(shape_.size);
+  std::iota(all.begin(), all.end(), 1);
+  return all;
 }
 
 void OrderCluster::note(std::string_view what) {
@@ -54,7 +56,6 @@ ReplicaOptions OrderCluster::options_of(std::uint64_t id) {
   options.start = std::exchange(server(id).is_new, false) ? Start::new_cluster : Start::existing;
   options.release = release_names.at(std::to_underlying(server(id).release));
   options.closing_snapshot_time = shape_.is_in_sqlite ? 0s : 10s;
-  options.machine_thread = shape_.has_machine_thread;
   options.log = [this, id](const LogLine& line) { note(fmt::format("node {}: {}", id, line.text)); };
   options.tune = [this](ReplicaSettings& settings) {
     settings.log.segment_bytes = settings.log.first_segment_bytes = 64u << 10;
@@ -80,6 +81,7 @@ void OrderCluster::start(std::uint64_t id) {
   } else {
     machine = (process.memory = std::make_unique<OrdersInMemory>(program)).get();
   }
+  if (shape_.has_machine_thread) machine = &process.threaded.emplace(*machine, *process.thread);
   const Result<void> opened = process.core.open(options, *machine);
   if (!opened) throw std::runtime_error(opened.error().message);
   process.expected_restores += node(id).status().restoring ? 1 : 0;
@@ -172,11 +174,12 @@ void OrderCluster::check(const std::string& orders, std::size_t stored, std::str
   }
 }
 
-// A check may stop the damaged node, or any node that has got its state.
+// A check of the digests may stop the damaged node, or any node that has got its state.
 void OrderCluster::await_ready(const std::vector<std::uint64_t>& ids) {
   const auto is_ready = [this](std::uint64_t id) {
     const NodeStatus status = node(id).status();
-    return !status.not_ready || (status.differs_at != Index() && (id == damaged_ || may_have_spread_));
+    return !status.not_ready ||
+           ((status.differs_at != Index() || status.failure) && (id == damaged_ || may_have_spread_));
   };
   for (int looks = 0; !std::ranges::all_of(ids, is_ready); ++looks) {
     const std::uint64_t id = *std::ranges::find_if_not(ids, is_ready);

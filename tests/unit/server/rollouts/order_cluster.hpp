@@ -4,10 +4,12 @@
 #include <cstdint>
 #include <deque>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
 
+#include "keel/port/threaded_machine.hpp"
 #include "order_book.hpp"
 #include "runtime/port/scoped_timer.hpp"
 #include "sim/operator/sim_server_core.hpp"
@@ -66,6 +68,8 @@ class OrderCluster final : public sim::SimCluster {
     sim::SimPlatform platform;
     std::unique_ptr<OrdersInMemory> memory;
     std::unique_ptr<SqliteStore> database;
+    std::unique_ptr<Executor> thread = platform.make_thread();
+    std::optional<ThreadedMachine> threaded;
     sim::SimServerCore core{platform};
   };
   struct Server {

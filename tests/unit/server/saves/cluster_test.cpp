@@ -45,7 +45,7 @@ class SlowSaver final : public SimpleMachine {
       : platform_(platform), saves_(saves), release_(std::move(release)) {}
 
   Reply execute(const Command& command) override {
-    if (release_ != forgetful_release) bytes_ += command.bytes.size();
+    if (!release_.starts_with(forgetful_release)) bytes_ += command.bytes.size();
     if (!release_.empty()) command.record_result("stored");
     return "stored";
   }
@@ -194,9 +194,11 @@ class SlowSaves : public testing::Test, public sim::SimCluster, private Observer
     save_everywhere(3s);
     settle();
   }
+  // Each has a build of its own, so no release has a majority, and the leader stays.
   void start_followers_with(std::string_view release) {
     for (Server* const server : {&follower(0), &follower(1)}) {
-      server->options.release = release;
+      if (release != server->options.release)
+        server->options.release = fmt::format("{} {}", release, server->options.id);
       start(*server);
       run_for(30s);
     }
@@ -367,6 +369,20 @@ TEST_F(SlowSaves, AnotherReleaseComparesASlowStateBeforeItTakesOver) {
   close_leader_and_expect_its_state();
 }
 
+TEST_F(SlowSaves, AMajorityTakesOverWithTheLeadersSlowState) {
+  found(3, newest_format, "first");
+  const std::array followers{&follower(0), &follower(1)};
+  Server& old = leader();
+  for (Server* const server : followers) {
+    work_for(3s);
+    server->options.release = forgetful_release;
+    start(*server);
+    run_for(30s);
+  }
+  EXPECT_NE(&leader(), &old);
+  EXPECT_EQ(leader().process->machine.bytes(), old.process->machine.bytes()) << log();
+}
+
 TEST_F(SlowSaves, AnotherReleaseComparesAfterTheSavesInProgress) {
   found(3, newest_format, "first");
   start_followers_with(forgetful_release);
@@ -404,6 +420,8 @@ class SlowDigests : public SlowSaves {
       server.node().take_snapshot({});
     run_for(5s);
     start_followers_with(release);
+    work_for(20s, 1s);  // for the first comparisons
+    settle();
   }
 };
 
@@ -450,7 +468,7 @@ TEST_F(SlowDigests, AGoodReleaseAgreesInACheck) {
   EXPECT_EQ(check.value().outcome, CheckOutcome::equal);
 }
 
-TEST_F(SlowSaves, AFollowerWithABadReleaseStaysUnreadyAndSeldomBlocksItsLeader) {
+TEST_F(SlowSaves, AFollowerWithABadReleaseSeldomBlocksItsLeader) {
   found(3, newest_format, "first");
   Server& bad = follower();
   bad.options.release = forgetful_release;
@@ -532,7 +550,11 @@ TEST_F(SlowSaves, ASlowSaveThatFailsTakesTurnsTheNextTime) {
 TEST_F(SlowSaves, AnotherReleaseDoesNotGetTheLeadForASave) {
   found(3, newest_format, "first");
   start_followers_with("second");
-  save_everywhere(15s);
+  work_for(10s);  // for the first comparisons
+  settle();
+  leader().saves = {.is_due = true};
+  work_for(15s);
+  EXPECT_EQ(leader().saves.count, 1);
   expect(0, 2500ms);
 }
 

@@ -88,14 +88,10 @@ TEST(TakeOverRules, AnotherReleaseSkipsItsComparisonOnlyAboveAMinute) {
   using enum TakeOverComparison;
   for (const bool blocks : {false, true}) {
     for (const bool has_differed : {false, true}) {
-      const auto plan = [&](Duration time, bool is_other) {
-        return plan_take_over({1s, time, blocks, is_other, has_differed});
-      };
-      EXPECT_EQ(plan(250ms, false), in_transfer);
-      EXPECT_EQ(plan(251ms, false), none);
-      EXPECT_EQ(plan(3s, true), in_transfer);
-      EXPECT_EQ(plan(60s, true), blocks || has_differed ? in_transfer : beforehand);
-      EXPECT_EQ(plan(61s, true), too_slow);
+      const auto plan = [&](Duration time) { return plan_take_over({1s, time, blocks, has_differed}); };
+      EXPECT_EQ(plan(3s), in_transfer);
+      EXPECT_EQ(plan(60s), blocks || has_differed ? in_transfer : beforehand);
+      EXPECT_EQ(plan(61s), too_slow);
     }
   }
 }

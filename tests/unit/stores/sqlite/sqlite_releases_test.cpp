@@ -24,7 +24,7 @@ class SqliteReleases : private BankStores, public Programs {
     ASSERT_TRUE(submit(1, "1 2 1")->ok());
   }
   // Kills the node, and starts it with this release.
-  void run(std::uint64_t id, Release release, Duration election_timeout = 1s) {
+  void run(std::uint64_t id, Release release, Index accepted = {}) {
     if (stores.contains(id)) crash(id);
     const auto execute = [release](sqlite3* db, const Command& command) -> Result<Reply> {
       const bool fails = release == Release::typo && !command.text().starts_with("SELECT");
@@ -39,7 +39,7 @@ class SqliteReleases : private BankStores, public Programs {
     SqliteStore& store = *stores[id];
     const auto adjust = [=](NodeOptions& options) {
       options.release = 1u + std::to_underlying(release);
-      options.raft.election_timeout = election_timeout;
+      options.accept_results_up_to = accepted;
     };
     start(id, {.adjust = adjust, .instead = &store, .make_log = [&store, id](Executor& executor) {
                  return store.log_on(executor)(executor, {.cluster = {}, .group = {}, .node = NodeId(id)});
@@ -96,16 +96,6 @@ TEST_F(SqliteReleases, ABadReleaseThatIsKilledBeforeItNoticesLeavesNoWrongRead) 
   EXPECT_EQ(read(3), "98 102 100");
 }
 
-TEST_F(SqliteReleases, TheOldReleaseUnderANewLeaderLeavesNoWrongReadEither) {
-  run(1, Release::typo);
-  wait(5s);
-  lead(1);
-  wait(5s);
-  ASSERT_NO_FATAL_FAILURE(differ_unnoticed());
-  run_with_slow_comparison(3, Release::typo);
-  EXPECT_EQ(read(3), "99 101 100");
-}
-
 TEST_F(SqliteReleases, ABadReleaseYieldsAfterARollingRestartOfTheOthers) {
   run(3, Release::typo);
   wait(5s);
@@ -119,88 +109,43 @@ TEST_F(SqliteReleases, ABadReleaseYieldsAfterARollingRestartOfTheOthers) {
   EXPECT_EQ(read(3), "98 102 100");
 }
 
-TEST_F(SqliteReleases, DatabasesAtRiskDoNotWaitForeverForALeaderThatCannotCompare) {
-  lose(ResultReport::Kind::ask_comparison, 1h);
-  for (const std::uint64_t id : {2, 2, 3, 3}) {
-    run(id, Release::first);
-    wait(100ms);
+TEST_F(SqliteReleases, TheOldReleaseUnderANewLeaderLeavesNoWrongReadEither) {
+  for (const std::uint64_t id : {1, 2}) {
+    run(id, Release::typo);
+    wait(5s);
   }
-  wait(5s);
-  ASSERT_EQ(status(3).readiness, Readiness::comparing_state);
+  lead(1);
+  ASSERT_NO_FATAL_FAILURE(differ_unnoticed());
+  run_with_slow_comparison(3, Release::typo);
   EXPECT_EQ(read(3), "99 101 100");
-  EXPECT_EQ(observer(3).count("OptionsWarning"), 1u);
 }
 
-TEST_F(SqliteReleases, ADisputedDatabaseReplacesNoOther) {
+TEST_F(SqliteReleases, WithinOneReleaseNoDatabaseIsReplaced) {
   spoil(3);
-  for (const std::uint64_t id : {1, 2})
-    run(id, Release::first);
-  lead(1);
   run(3, Release::first);
-  wait(5s);
-  EXPECT_EQ(observer(3).count("OptionsWarning"), 1u);
+  lead(3);
   run(2, Release::first);
   wait(5s);
-  lead(2);
-  run(1, Release::first);  // so node 3 differs from a leader that has started after it too
-  wait(5s);
-  crash(1);
-  ASSERT_TRUE(submit(2, "1 2 1")->ok());
-  crash(2);
-  run(1, Release::first);
-  wait(20s);
-  EXPECT_EQ(balances(1), "98 102 100");
-}
-
-TEST_F(SqliteReleases, AMajorityEndsADispute) {
-  crash(1);
-  spoil(3);
-  run(2, Release::first, 5s);
-  run(3, Release::first);
-  wait(20s);
-  ASSERT_EQ(leader(), 3u);
-  run(1, Release::first);
-  wait(5s);
-  ASSERT_EQ(verify(1), "differ: agrees agrees differs");
-  lead(1);
-  ASSERT_TRUE(submit(1, "1 2 1")->ok());
-  spoil(2);
-  run(2, Release::first);
-  wait(10s);
-  EXPECT_EQ(balances(2), "98 102 100");
-}
-
-// Both nodes are at risk, and node 2 is right.
-TEST_F(SqliteReleases, ADatabaseIsNotReplacedByThatOfALeaderWhichHasRestartedToo) {
-  crash(1);
-  spoil(3);
-  for (const std::uint64_t id : {2, 3}) {
-    run(id, Release::first);
-    wait(100ms);
-    crash(id);
-  }
-  run(2, Release::first, 5s);
-  run(3, Release::first);
-  wait(20s);
-  ASSERT_EQ(leader(), 3u);
+  EXPECT_EQ(verify(1), "differ: agrees agrees differs");
   EXPECT_EQ(balances(2), "99 101 100");
 }
 
-TEST_F(SqliteReleases, AChangedDatabaseIsReplacedAlthoughTheLeadersAgeComesLate) {
-  spoil(3);
-  lose(ResultReport::Kind::age, 1s);
-  run(3, Release::first);
-  wait(5s);
-  EXPECT_EQ(read(3), "99 101 100");
-}
-
-TEST_F(SqliteReleases, AChangedDatabaseIsReplacedAlthoughNoCommandFollowsItsSnapshot) {
-  for (int changes = 0; changes < 2; ++changes) {  // the first repair leaves such a snapshot
-    spoil(3);
-    run(3, Release::first);
-    wait(5s);
-    EXPECT_EQ(read(3), "99 101 100") << changes;
+TEST_F(SqliteReleases, AMarkedDatabaseLeadsOnlyOnceItIsAccepted) {
+  for (const std::uint64_t id : {2, 3}) {
+    lose(ResultReport::Kind::age, 1h);  // so the leader neither hands over nor supplies its state
+    run(id, Release::typo);
   }
+  wait(1s);
+  ASSERT_TRUE(submit(1, "1 2 1")->ok());
+  crash(1);
+  lose(ResultReport::Kind::age, 0s);
+  for (const std::uint64_t id : {2, 3})
+    run(id, Release::first);
+  wait(20s);
+  EXPECT_THAT(status(3).not_ready.value_or(Error{}).message, testing::HasSubstr("KEEL_ACCEPT_RESULTS="));
+  run(3, Release::first, status(3).raft.last);
+  wait(15s);
+  EXPECT_EQ(read(2), "99 101 100");
 }
 
 TEST_F(SqliteReleases, TheLeadersReleaseServesWithoutWaitingForAComparison) {

@@ -1,4 +1,4 @@
-#include "node/releases/state_reload.hpp"
+#include "node/snapshots/state_reload.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -12,7 +12,7 @@ constexpr int longest_reload_pause = 64;  // election timeouts
 }  // namespace
 
 bool StateReload::is_possible() const {
-  const auto& leader = admission.leader();
+  const auto leader = reports.leader();
   return snapshot_set.is_supported() && raft.role() == RoleName::follower && raft.leader() != nobody && leader &&
          leader->is_trusted && leader->has_snapshots;
 }
@@ -25,20 +25,21 @@ StateFetch StateReload::needed() const {
 }
 
 void StateReload::run() {
-  if (!eras.is_guarded()) return;
   if (has_copy_ && restorer.has_state() && snapshot_set.newest() <= state.reported()) {
     has_copy_ = false;
     snapshot_set.drop_old();
   }
   if (restorer.is_installing()) return;
   if (begun_ != StateFetch::none && state.fetch() == StateFetch::none) finish(std::exchange(begun_, StateFetch::none));
-  const bool is_new_term = std::exchange(term_, raft.term()) != term_;
-  const bool is_new_era = eras.has_applied_term() && std::exchange(ran_era_, state.trust().runs_era()) != ran_era_;
+  const bool is_new_term = std::exchange(term_, raft.term()) != raft.term();
+  const bool runs_era = state.trust().runs_era();
+  const bool is_new_era = state.trust().era() && std::exchange(ran_era_, runs_era) != runs_era;
   if (is_new_term || is_new_era) hurry();
   if (state.trust().is_trusted()) is_requested_ = state.release().needs_snapshot = false;
   const StateFetch fetch = needed();
   if (fetch == begun_) return;
-  const bool may_begin = begun_ != StateFetch::none || (eras.has_applied_term() && node.now() >= due_at());
+  const bool may_begin =
+      begun_ != StateFetch::none || (raft.log().has({raft.term(), applier.position()}) && node.now() >= due_at());
   if (fetch == StateFetch::none || may_begin) begin(fetch);
 }
 

@@ -3,19 +3,20 @@
 #include <cstdint>
 #include <optional>
 
-#include "node/releases/admission.hpp"
+#include "node/commands/reader.hpp"
+#include "node/members/release_reports.hpp"
+#include "node/storage/restorer.hpp"
 
 namespace keel {
 
 struct StateReloadNeeds {
   Runtime& node;
-  Applier& applier;
+  const Applier& applier;
   MachineState& state;
   SnapshotSet& snapshot_set;
   const Restorer& restorer;
   const Reader& reader;
-  const EraWatch& eras;
-  const ReleaseAdmission& admission;
+  const ReleaseReports& reports;
   const Raft& raft = node.raft();
 };
 
