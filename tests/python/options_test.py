@@ -87,6 +87,9 @@ class Effects(Sole):
             with self.open() as replica:
                 self.assertEqual(replica.status().snapshot > 0, has_saved)
 
+    def test__hold_differing_release(self):
+        self.assertRaisesRegex(keel.InvalidError, "records no results", self.open, hold_differing_release=True)
+
     def test__release(self):
         class Recording(Text):
             records_results = True

@@ -45,6 +45,7 @@ void HostSite::complete(HostOptions& options) {
   hosts_.push_back(id);
   replace_machine_files(id);
   options.log = [this, id](const LogLine& line) { on_line(id, line); };
+  options.release = "old";
   options.threads = shape_.loops;
   options.heartbeat_interval = 250ms;  // idle hosts cost most of a run's time
   options.max_machine_stall = 2s;
@@ -233,6 +234,10 @@ void HostSite::revive(std::uint64_t id) {
   tell(id, "starts");
   started_at_[id] = now();
   if (random_.chance(0.1)) server(id).options.threads = random_.between(1, 3);
+  if (shape_.has_new_release) {
+    server(id).options.release = random_.chance(0.7) ? "new" : "old";
+    tell(id, fmt::format("runs the {} release", server(id).options.release));
+  }
   const Result<void> started = try_start(id);
   if (!started && started.error().message.contains("cannot join the cluster")) return tell(id, started.error().message);
   require("recovery", fmt::format("the start of host {}", id), started);

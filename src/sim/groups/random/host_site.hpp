@@ -22,6 +22,7 @@ struct HostsShape {
   bool has_ranges = false;  // and machines on disk
   std::uint64_t split_bytes = 0;
   bool has_placement = false;
+  bool has_new_release = false;  // a harmless one, which each restart may bring or take back
   // The remaining hardships outlast HostSite::heal.
   bool is_far_apart = false;
   std::uint64_t disk_bytes = 0;     // for all but the catalogue; 0: ample

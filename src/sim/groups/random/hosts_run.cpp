@@ -98,6 +98,7 @@ struct HostsPlan {
     if (shape.has_ranges) shape.split_bytes = random.pick(std::array<std::uint64_t, 4>{0, 6000, 10'000, 16'000});
     shape.has_placement =
         random.chance(shape.has_ranges ? 0.6 : 0.2) || has(remove_any_host) || has(lose_host_for_good);
+    shape.has_new_release = random.fork(1).chance(0.4);
     if (!shape.has_ranges || std::ranges::any_of(drawn_incidents, is_staged)) return;
     shape.is_far_apart = random.chance(0.15);
     if (random.chance(0.4)) {
@@ -162,6 +163,7 @@ class HostsRun {
     if (shape.is_crowded) announce(0, "seeds", "with crowded loops");
     if (shape.has_ranges) announce(0, "seeds", "with ranges");
     if (shape.has_placement) announce(0, "seeds", "with placement");
+    if (shape.has_new_release) announce(0, "seeds", "with a new release");
     if (shape.is_far_apart) announce(0, "seeds", "with distant hosts");
     if (shape.disk_bytes > 0) announce(0, "seeds", "with small disks");
     if (shape.sluggish_host != 0) announce(shape.sluggish_host, "seeds", "with a sluggish host");
