@@ -22,16 +22,16 @@ def release_of(machine: object) -> str:
     """A hash that changes with the program, and is equal on all nodes that run it. It never fails. It covers:
 
     * The interpreter's major and minor version, and which class the machine has.
-    * The source, and so every literal, of `__main__`, of the modules of the machine and of the code that its commands
-      use, and of all that these import. An import counts whether or not this process has executed it. Python's own
-      modules and Keel never count, and another installed package only if it has the machine or a command names it.
+    * The source, and so every literal, of the machine's modules, of the modules that its commands use, and of all that
+      the latter import. An import counts whether or not this process has executed it. Python's own modules and Keel
+      never count, and another installed package only if it has the machine or a command names it.
     * The loaded code of the machine's methods, and of the functions that its commands use. That is all that is known
       of a module without a file.
     * The values of the upper-case constants that commands use, directly or through those functions, such as
       `LIMIT = int(os.environ["LIMIT"])`. Mutable values, absolute paths and names that commands assign are left out.
 
-    So `NODE_ID = int(sys.argv[1])` counts only if a command uses it. Set the option `release` if it does, if each node
-    has a file of its own, or if behaviour depends on anything else, such as a data file or the arguments of `__init__`.
+    So `NODE_ID = int(sys.argv[1])` counts only if a command uses it, and so does a node's own settings module. Set the
+    option `release` then, or if behaviour depends on anything else, such as a data file or the arguments of `__init__`.
     """
     parts: set[str] = set()
     if machine is not None:  # the recipes alone run none of the user's code
@@ -55,7 +55,7 @@ def _parts_of(kind: type) -> Iterator[str]:
                 yield f"{place} {name} {text}"
     reach = _Reach(classes)
     yield from reach.parts()
-    yield from digests_from([module_named("__main__"), *classes.values(), *reach.modules], reach.packages, reach.names)
+    yield from digests_from(list(classes.values()), reach.modules, reach.packages, reach.names)
 
 
 def _own_classes_of(kind: type) -> Iterator[tuple[type, Module]]:

@@ -85,9 +85,12 @@ def digest_of(content: bytes | None) -> str:
     return hashlib.sha256(_SHEBANG.sub(b"", content or b"")).hexdigest()
 
 
-def digests_from(first: Iterable[Module], own_packages: Collection[str], used_names: set[str]) -> Iterator[str]:
-    """Of these modules, and of all that they import. Another installed package must be imported under a used name."""
-    waiting, seen = list(first), set()
+def digests_from(of_machine: list[Module], used: Iterable[Module], own_packages: Collection[str],
+                 used_names: set[str]) -> Iterator[str]:
+    """Of these modules, and of all that they import. The import of another installed package must have a used name.
+    So must each import in the machine's modules and in `__main__`, which often read the settings of one node."""
+    waiting, seen = [*of_machine, *used], set()
+    entries = {"__main__", *(each.name for each in of_machine)}
     specs: dict[str, ModuleSpec | None] = {}
     while waiting:
         module = waiting.pop()
@@ -99,7 +102,8 @@ def digests_from(first: Iterable[Module], own_packages: Collection[str], used_na
         yield digest_of(content)
         for name, words in _imports_in(content, module.package):
             for found in _modules_along(name, specs):
-                if not found.is_installed or found.top in (module.top, *own_packages) or words & used_names:
+                is_own = not found.is_installed or found.top in (module.top, *own_packages)
+                if words & used_names or is_own and (module.name not in entries or words == {""}):
                     waiting.append(found)
 
 

@@ -92,8 +92,6 @@ bool SharedNode::may_serve_release() const {
 
 const ReleaseCondition& SharedNode::release() const { return impl_.jobs().state.release(); }
 
-bool SharedNode::needs_take_over(NodeId peer) const { return impl_.jobs().peer_releases.needs_take_over(peer); }
-
 bool SharedNode::accept_release(Node& node, bool always) {
   return node.impl_->runs() && node.impl_->jobs().admission.accept(always);
 }

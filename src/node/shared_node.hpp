@@ -70,8 +70,6 @@ class SharedNode {
   // Whether the node has caught up, and its release lets it serve.
   [[nodiscard]] bool may_serve_release() const;
   [[nodiscard]] const ReleaseCondition& release() const;
-  // As PeerReleases::needs_take_over.
-  [[nodiscard]] bool needs_take_over(NodeId peer) const;
   // As ReleaseAdmission::accept, also for a node that shares nothing.
   static bool accept_release(Node& node, bool always = false);
   // Whether this node's state machine has failed, and no member reports one that works.

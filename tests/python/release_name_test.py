@@ -16,6 +16,7 @@ MAIN = """#!/usr/bin/python3
 import os, sys, time
 import keel
 from keel._release import release_of
+import settings
 from shop import app
 
 NODE_ID, PID, STARTED = int(sys.argv[1]), os.getpid(), time.time()
@@ -62,7 +63,7 @@ TAXES, ROUNDING = frozenset(os.environ.get("TAXES", "a b c").split()), os.enviro
 @functools.cache
 def taxed(price): return price + len(TAXES)
 """
-FILES = {"main.py": MAIN, "shop/__init__.py": "", "shop/app.py": APP, "shop/rules.py": RULES,
+FILES = {"main.py": MAIN, "settings.py": "PORT = 1", "shop/__init__.py": "", "shop/app.py": APP, "shop/rules.py": RULES,
          "shop/tables.py": "SIZES = [1]", "shop/late.py": "EXTRA = 1", "shop/debug.py": "", "shop/unrelated.py": "",
          "plugin.py": "from shop import app\napp.handlers['x'] = lambda: 1",
          "site-packages/pricing.py": "PRICES = {'tea': 1}", "site-packages/tracer.py": "LEVEL = 1"}
@@ -115,6 +116,9 @@ class ReleaseName(unittest.TestCase):
                              *((how, "shop/tables.py", "1", "2") for how in ("installed", "zipped", "compiled"))]:
             with self.subTest(how=how, change=change):
                 self.assertNotEqual(name(*change, how=how), name(how=how))
+
+    def test_settings_that_no_command_uses_may_differ_between_nodes(self):
+        self.assertEqual(name("settings.py", "1", "2"), name())
 
     def test_an_installed_package_counts_only_if_commands_use_it(self):
         first = name()

@@ -101,7 +101,7 @@ Result<void> HandOver::begin_transfer(NodeId& target) {
   const auto pauses_less = [this](NodeId one, NodeId other) { return one != other && other == pausing_peer_; };
   if (target == nobody) {
     target = choose(TransferReason::asked, {.is_better = pauses_less});
-  } else if (releases.would_give_way(target) && releases.find(target)->name != options.release) {
+  } else if (releases.is_canary(target)) {
     return fail(ErrorCode::invalid, fmt::format("node {} runs another release of the program, which leads only once "
                                                 "most voters run it (docs/guide/releases.md)",
                                                 target.value()));

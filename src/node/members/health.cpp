@@ -141,7 +141,7 @@ Readiness Health::readiness() {
   if (snapshot_set.is_receiving() && state.fetch() == StateFetch::none) return Readiness::receiving_snapshot;
   if (!catch_up.is_caught_up()) return Readiness::catching_up;
   if (!identity.is_known_to(raft.leader())) return Readiness::unknown_to_leader;
-  return state.may_serve() ? Readiness::ready : Readiness::comparing_state;
+  return state.may_serve() && !state.release().awaits_operator ? Readiness::ready : Readiness::comparing_state;
 }
 
 }  // namespace keel

@@ -9,11 +9,11 @@ const MemberRelease* PeerReleases::find(NodeId peer) const {
   return found == reports_.end() ? nullptr : &found->second;
 }
 
-const MemberRelease* PeerReleases::find_alive(NodeId peer) const {
+const MemberRelease* PeerReleases::find_alive(NodeId peer, int timeouts) const {
   const auto* const leader = std::get_if<Leader>(&raft_.role_state());
   if (leader == nullptr || raft_.is_asleep()) return find(peer);
   const auto progress = std::ranges::find(leader->peers, peer, &Progress::id);
-  const Duration timeout = raft_.options().election_timeout;
+  const Duration timeout = timeouts * raft_.options().election_timeout;
   return progress != leader->peers.end() && raft_.now() < progress->last_heard + timeout ? find(peer) : nullptr;
 }
 
@@ -21,6 +21,10 @@ bool PeerReleases::needs_take_over(NodeId peer) const {
   const MemberRelease* const report = find(peer);
   if (report == nullptr) return false;
   return report->rank == StateRank::replaying ? report->name != own_ : report->rank != StateRank::current;
+}
+
+bool PeerReleases::is_canary(NodeId peer) const {
+  return needs_take_over(peer) && find(peer)->name != own_ && (would_give_way(peer) || !is_outnumbered(own_));
 }
 
 bool PeerReleases::any_needs_take_over() const {
@@ -49,9 +53,18 @@ bool PeerReleases::has_majority(std::uint64_t release) const {
   });
 }
 
-bool PeerReleases::succeeds_own(std::uint64_t release) const {
-  return release != own_ && raft_.cluster().is_quorum([&](NodeId id) {
+bool PeerReleases::is_outnumbered(std::uint64_t release) const {
+  return raft_.cluster().is_quorum([&](NodeId id) {
     const MemberRelease* const report = find(id);
+    return id == raft_.options().id ? release != own_ : report != nullptr && report->name != release;
+  });
+}
+
+// A peer that merely pauses still counts, or the node that completes the majority would get ready too early.
+bool PeerReleases::succeeds_own(std::uint64_t release) const {
+  constexpr int longest_pause = 10;  // election timeouts
+  return release != own_ && raft_.cluster().is_quorum([&](NodeId id) {
+    const MemberRelease* const report = find_alive(id, longest_pause);
     return report != nullptr && report->name == release && report->serves;
   });
 }

@@ -33,18 +33,22 @@ class PeerReleases {
   void clear() { reports_.clear(); }
   // Null if the peer has not reported.
   [[nodiscard]] const MemberRelease* find(NodeId peer) const;
-  // The same, and also null if this leader does not hear the peer.
-  [[nodiscard]] const MemberRelease* find_alive(NodeId peer) const;
+  // The same, and also null if this leader has not heard the peer for so many election timeouts.
+  [[nodiscard]] const MemberRelease* find_alive(NodeId peer, int timeouts = 1) const;
 
   // Whether the peer would have to compare its state, or begin an era, before it could lead.
   [[nodiscard]] bool needs_take_over(NodeId peer) const;
+  // Whether the peer runs another release, which may not lead while this node can.
+  [[nodiscard]] bool is_canary(NodeId peer) const;
   [[nodiscard]] bool any_needs_take_over() const;
-  // Whether the peer, once elected, would pass the lead to a third member that runs the era's release.
+  // Whether the peer, once elected, would pass the lead to a member that runs the era's release.
   [[nodiscard]] bool would_give_way(NodeId peer) const;
   // Whether no peer that can lead is known to continue the era, and one is known not to.
   [[nodiscard]] bool has_only_other_releases() const;
   // Whether a majority of the voters, this node included, runs this release. Held members do not count.
   [[nodiscard]] bool has_majority(std::uint64_t release) const;
+  // Whether a majority of the voters, this node included, is known to run releases other than this one.
+  [[nodiscard]] bool is_outnumbered(std::uint64_t release) const;
   // Whether a majority of the voters serves with this release, which is not this node's.
   [[nodiscard]] bool succeeds_own(std::uint64_t release) const;
 

@@ -24,6 +24,7 @@ void ReleaseAdmission::run() {
 
 // A rolling update stops the next node once this one is ready. That may be the leader, with the last trusted state.
 void ReleaseAdmission::admit() {
+  if (!caught_up_at_) catch_up.update(raft);  // a host may put the group to sleep right after this turn
   if (!catch_up.is_caught_up() && raft.role() != RoleName::leader) return;
   caught_up_at_ = caught_up_at_.value_or(raft.commit());
   ReleaseCondition& release = state.release();
@@ -46,6 +47,7 @@ void ReleaseAdmission::judge() {
   const bool is_reported = is_stuck || (!finding_.empty() && !trust.runs_era());
 
   ReleaseCondition& release = state.release();
+  release.awaits_operator = awaits_operator;
   if (is_stuck == release.is_stuck && is_held == release.is_held && is_reported == release.differs) return;
   release.is_stuck = is_stuck;
   release.is_held = is_held;
@@ -100,11 +102,11 @@ void ReleaseAdmission::raise_alarm(Index index) {
   if (!alarm_.empty()) return;
   alarm_ = fmt::format(
       "the result at entry {} differs from the leader's, although both run one release: either the command is not "
-      "deterministic, or the states differ. The members compare them now; see `keelctl verify` "
+      "deterministic, or the states differ. `keelctl verify` shows which "
       "(docs/guide/releases.md)",
       index.value());
   if (!state.release().differs) state.release().difference = alarm_;
-  state.release().wants_check_after = raft.commit();
+  if (options.check_interval > Duration()) state.release().wants_check_after = raft.commit();
   node.record(OptionsWarning{alarm_});
   node.wake();
 }

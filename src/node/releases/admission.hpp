@@ -14,7 +14,7 @@ namespace keel {
 struct ReleaseAdmissionNeeds {
   Runtime& node;
   const Applier& applier;
-  const CatchUp& catch_up;
+  CatchUp& catch_up;
   MachineState& state;
   const SnapshotSet& snapshot_set;
   const Restorer& restorer;

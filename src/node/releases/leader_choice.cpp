@@ -10,6 +10,8 @@ namespace {
 
 // After a power cut, the members with the era's release may need this many election timeouts more to start.
 constexpr int patience_with_silent_members = 10;
+// A leader that hands over in order to close is gone after this many.
+constexpr int time_for_predecessor_to_leave = 3;
 
 }  // namespace
 
@@ -28,12 +30,15 @@ void LeaderChoice::lead(const Leader& leader) {
   const LeadershipFacts facts = facts_for(leader);
   step_ = plan_leadership(facts);
   admission.leader_awaits_operator(step_ == await_operator);
+  reload.use_source(step_ == load_state ? facts.source : nobody);
   if (raft.is_asleep() && !is_idle()) raft.wake();
   if (leader.transfer) return;
   if (step_ == pass_to_majority) {
     hand_over_to_majority();
   } else if (step_ == give_way) {
-    const auto is_best = [&](NodeId id) { return claim_of(id) == facts.best_peer; };
+    const auto is_best = [&](NodeId id) {
+      return raft.cluster().can_still_lead(id) && claim_of(id) == facts.best_peer;
+    };
     hand_over.request(TransferReason::asked, {.accepts = is_best});
   } else if (step_ == begin_era || step_ == force_era) {
     state.trust().is_trusted() ? (void)eras.name_era(EraMark::begins) : begin_forced_era();
@@ -58,11 +63,16 @@ Claim LeaderChoice::own_claim() const {
           .trusted_until = rank == StateRank::matching ? state.trust().trusted_until() : Index()};
 }
 
-// A leader that has handed over does not want the lead back.
+// A leader that has just handed over does not want the lead back, so it counts as silent.
+const MemberRelease* LeaderChoice::report_of(NodeId peer) const {
+  const bool is_leaving = succession_.term == raft.term() && succession_.predecessor == peer &&
+                          node.now() < leads_since_ + (time_for_predecessor_to_leave * raft.options().election_timeout);
+  return is_leaving ? nullptr : peers.find_alive(peer);
+}
+
 Claim LeaderChoice::claim_of(NodeId peer) const {
-  const MemberRelease* const report = peers.find_alive(peer);
-  if (report == nullptr || !raft.cluster().can_still_lead(peer)) return {};
-  if (succession_.term == raft.term() && succession_.predecessor == peer) return {};
+  const MemberRelease* const report = report_of(peer);
+  if (report == nullptr) return {};
   const auto fitness = hand_over.peer_fitness().find(peer);
   const bool is_known = fitness != hand_over.peer_fitness().end();
   if (is_known ? fitness->second == Fitness::broken : !report->serves && report->is_of_older_keel)
@@ -78,19 +88,34 @@ bool LeaderChoice::succeeds(NodeId peer) const {
 LeadershipFacts LeaderChoice::facts_for(const Leader& leader) const {
   LeadershipFacts facts{.own = own_claim(), .best_peer = {}};
   const Duration timeout = raft.options().election_timeout;
-  // Where no era is known, as in a new cluster, no silent member could continue one.
-  const bool may_continue = state.trust().era() || !state.trust().is_trusted();
-  const bool may_be_starting = may_continue && node.now() < started_at_ + (patience_with_silent_members * timeout);
+  // While most voters may run the era's release, a restart of its only possible leader must not end the era. Where no
+  // era is known, as in a new cluster, no silent member could continue one.
+  const std::optional<std::uint64_t> era = state.trust().era();
+  const bool may_end = !era || peers.is_outnumbered(*era);
+  const Instant waits_until = (may_end ? started_at_ : leads_since_) + (patience_with_silent_members * timeout);
+  const bool may_return = (era || !state.trust().is_trusted()) && node.now() < waits_until;
   for (const Progress& peer : leader.peers) {
     facts.other_has_majority = facts.other_has_majority || succeeds(peer.id);
-    if (facts.own.rank == StateRank::current || !raft.cluster().can_still_lead(peer.id)) continue;
+    if (facts.own.rank == StateRank::current) continue;
     const Claim claim = claim_of(peer.id);
-    const bool is_silent = peers.find_alive(peer.id) == nullptr;
+    const bool is_silent = report_of(peer.id) == nullptr;
+    const bool is_leaving = is_silent && peers.find_alive(peer.id) != nullptr;
+    facts.awaits_reports =
+        facts.awaits_reports || (is_silent && !is_leaving && node.now() < leads_since_ + (timeout / 2));
+    facts.awaits_members = facts.awaits_members || claim.rank == StateRank::replaying;
+    if (!raft.cluster().can_still_lead(peer.id)) {
+      if (claim.rank >= StateRank::trusted && may_load()) facts.source = peer.id;
+      continue;
+    }
     if (claim.rank != StateRank::replaying) facts.best_peer = std::max(facts.best_peer, claim);
-    facts.awaits_reports = facts.awaits_reports || (is_silent && node.now() < leads_since_ + (timeout / 2));
-    facts.awaits_members = facts.awaits_members || claim.rank == StateRank::replaying || (is_silent && may_be_starting);
+    facts.awaits_members = facts.awaits_members || (is_silent && may_return && !(is_leaving && may_end));
   }
   return facts;
+}
+
+// The member may be unable to save a snapshot.
+bool LeaderChoice::may_load() const {
+  return !state.trust().is_trusted() && (node.now() < leads_since_ + proof.take_over_time() || reload.is_receiving());
 }
 
 // Each attempt holds up all callers, so failed ones become rarer. The successor waits for an open comparison anyway.

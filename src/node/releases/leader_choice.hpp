@@ -58,6 +58,8 @@ class LeaderChoice : private LeaderChoiceNeeds {
     return comparing_ends(request) + (raft.options().election_timeout / 2);
   }
   [[nodiscard]] Claim own_claim() const;
+  [[nodiscard]] const MemberRelease* report_of(NodeId peer) const;
+  [[nodiscard]] bool may_load() const;
   [[nodiscard]] Claim claim_of(NodeId peer) const;
   [[nodiscard]] bool succeeds(NodeId peer) const;
   [[nodiscard]] LeadershipFacts facts_for(const Leader& leader) const;

@@ -63,13 +63,15 @@ struct LeadershipFacts {
   Claim best_peer;                  // among those that can lead and have replayed their logs
   bool other_has_majority = false;  // a majority of the voters serves with one other release
   bool awaits_reports = false;      // of voters that may only be slow to answer the election
-  bool awaits_members = false;      // that replay, or are silent while the cluster may still be starting
+  bool awaits_members = false;      // that replay, or are silent and may be restarting
+  NodeId source = nobody;           // a witness or a learner with a trusted state, if this node has none
 };
 
 enum class LeadershipStep : std::uint8_t {
   serve,
   pass_to_majority,
   give_way,
+  load_state,
   wait,
   begin_era,
   force_era,
@@ -82,6 +84,7 @@ enum class LeadershipStep : std::uint8_t {
   if (own == StateRank::current) return facts.other_has_majority ? pass_to_majority : serve;
   if (facts.own.ends_era) return begin_era;
   if (own == StateRank::trusted && facts.awaits_reports) return wait;
+  if (facts.source != nobody && facts.best_peer.rank < StateRank::trusted) return load_state;
   if (facts.best_peer > facts.own) return give_way;
   if (facts.awaits_reports || facts.awaits_members) return wait;
   if (own == StateRank::trusted) return begin_era;

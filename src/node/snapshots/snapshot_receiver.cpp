@@ -34,7 +34,7 @@ std::optional<Instant> SnapshotReceiver::next_deadline() const {
 
 // A node that has lost its state asks the leader for an offer, and so does one whose machine is stuck.
 void SnapshotReceiver::ask_for_snapshot() {
-  const NodeId leader = raft.leader();
+  const NodeId leader = state.snapshot_source();
   const Instant now = node.now();
   std::optional<Index> wanted = relief.wanted();
   if (!wanted && !restorer.is_installing()) wanted = state.wanted_snapshot();
@@ -56,7 +56,7 @@ bool SnapshotReceiver::waits_for_restore(Index offered) const {
 void SnapshotReceiver::handle_offer(NodeId from, const SnapshotOffer& offer) {
   const Index index = offer.id.position.index;
   const bool is_new = index > raft.commit() || index >= state.wanted_snapshot().value_or(index.next());
-  const bool is_needed = from == raft.leader() && (is_new || relief.wants(index));
+  const bool is_needed = from == state.snapshot_source() && (is_new || relief.wants(index));
   if (store == nullptr || !is_needed || waits_for_restore(index)) return;
   if (metadata.notes().recovery_state.was_contradicted && !raft.log().has(offer.id.position)) {
     const ProtocolViolation violation{

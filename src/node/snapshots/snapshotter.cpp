@@ -407,7 +407,11 @@ void Snapshotter::fail_stuck_calls() {
   if (!callers_.empty() && needs_leader && raft.leader() == nobody && !state.is_broken()) {
     if (!patience_ends_) patience_ends_ = node.now() + (timeouts_for_a_leader * raft.options().election_timeout);
     if (node.now() < *patience_ends_) return;
-    end_all({ErrorCode::no_leader, "no leader known, and this node has applied nothing since its start"});
+    end_all(
+        {ErrorCode::no_leader,
+         state.trust().is_trusted()
+             ? "no leader known, and this node has applied nothing since its start"
+             : "no leader known, and this node's state may differ because it runs another release; use another node"});
   }
   const std::optional<Error> hung = callers_.empty() ? std::nullopt : health.why_hung();
   if (!hung) patience_ends_.reset();

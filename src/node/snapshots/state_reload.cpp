@@ -12,6 +12,7 @@ constexpr int longest_reload_pause = 64;  // election timeouts
 }  // namespace
 
 bool StateReload::is_possible() const {
+  if (is_leader()) return snapshot_set.is_supported() && source_ != nobody && term_ == raft.term();
   const auto leader = reports.leader();
   return snapshot_set.is_supported() && raft.role() == RoleName::follower && raft.leader() != nobody && leader &&
          leader->is_trusted && leader->has_snapshots;
@@ -34,7 +35,8 @@ void StateReload::run() {
   const bool is_new_term = std::exchange(term_, raft.term()) != raft.term();
   const bool runs_era = state.trust().runs_era();
   const bool is_new_era = state.trust().era() && std::exchange(ran_era_, runs_era) != runs_era;
-  if (is_new_term || is_new_era) hurry();
+  if (is_new_term) source_ = nobody;
+  if (is_new_term || is_new_era || is_leader()) hurry();
   if (state.trust().is_trusted()) is_requested_ = state.release().needs_snapshot = false;
   const StateFetch fetch = needed();
   if (fetch == begun_) return;
@@ -51,7 +53,7 @@ void StateReload::begin(StateFetch fetch) {
   }
   begun_ = fetch;
   asked_at_ = node.now();
-  state.begin_fetch(fetch, std::max(raft.commit(), applier.applied()));
+  state.begin_fetch(fetch, std::max(raft.commit(), applier.applied()), is_leader() ? source_ : nobody);
   node.wake();
 }
 

@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <utility>
 
 #include "node/commands/reader.hpp"
 #include "node/members/release_reports.hpp"
@@ -35,8 +36,15 @@ class StateReload : private StateReloadNeeds {
 
   // The state is not known to differ, but its digest cannot show that it is equal.
   void request() { is_requested_ = true; }
-  [[nodiscard]] bool is_wanted() const { return is_possible() && (is_requested_ || state.trust().differs()); }
+  [[nodiscard]] bool is_wanted() const {
+    return is_possible() && (is_requested_ || state.trust().differs() || is_leader());
+  }
   [[nodiscard]] bool is_possible() const;
+  // A leader fetches the state of this member; `nobody`: of none.
+  void use_source(NodeId member) {
+    if (std::exchange(source_, member) != member) node.wake();
+  }
+  [[nodiscard]] bool is_receiving() const { return snapshot_set.is_receiving(); }
   // The next reload needs no rest, because it may be the last one.
   void hurry() {
     pause_ = {};
@@ -44,6 +52,7 @@ class StateReload : private StateReloadNeeds {
   }
 
  private:
+  [[nodiscard]] bool is_leader() const { return raft.role() == RoleName::leader; }
   [[nodiscard]] StateFetch needed() const;
   [[nodiscard]] Instant due_at() const;
   void begin(StateFetch fetch);
@@ -53,6 +62,7 @@ class StateReload : private StateReloadNeeds {
   bool is_requested_ = false;
   bool has_copy_ = false;  // the older snapshots have yet to go
   bool ran_era_ = false;
+  NodeId source_ = nobody;
   Term term_;
   Instant asked_at_{};
   Instant finished_at_ = Instant::min();

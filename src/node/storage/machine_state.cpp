@@ -66,7 +66,8 @@ std::optional<Index> MachineState::wanted_snapshot() const {
   return std::max(raft.log().base().index, fetched_from_);
 }
 
-void MachineState::begin_fetch(StateFetch fetch, Index entry) {
+void MachineState::begin_fetch(StateFetch fetch, Index entry, NodeId source) {
+  fetch_source_ = source;
   fetch_ = fetch;
   fetched_from_ = entry;
   applier.data_arrived();

@@ -16,14 +16,15 @@ namespace keel {
 
 // What the jobs in releases/ have decided, for the jobs that they are built on.
 struct ReleaseCondition {
-  bool awaits_level = false;    // the machine records its results, and the cluster's format level does not yet
-  bool is_compared = false;     // a provisional state may be read, unless it is known to differ
-  bool is_admitted = false;     // the node may be ready with another release than the era's
-  bool is_held = false;         // until an operator accepts the release
-  bool is_stuck = false;        // the state differs, and no member can replace it
-  bool differs = false;         // from the era's release
-  bool needs_snapshot = false;  // which a provisional state may not save
-  LogPosition era_entry;        // the last one with which this node has begun an era
+  bool awaits_level = false;     // the machine records its results, and the cluster's format level does not yet
+  bool is_compared = false;      // a provisional state may be read, unless it is known to differ
+  bool is_admitted = false;      // the node may be ready with another release than the era's
+  bool is_held = false;          // until an operator accepts the release
+  bool is_stuck = false;         // the state differs, and no member can replace it
+  bool awaits_operator = false;  // the leader does
+  bool differs = false;          // from the era's release
+  bool needs_snapshot = false;   // which a provisional state may not save
+  LogPosition era_entry;         // the last one with which this node has begun an era
   Index wants_check_after;
   std::string difference;  // NodeStatus::release_difference
 };
@@ -91,7 +92,11 @@ class MachineState : private MachineStateNeeds {
   [[nodiscard]] std::optional<Index> wanted_snapshot() const;
   [[nodiscard]] StateFetch fetch() const { return fetch_; }
   // Nothing after `entry` is applied until a state has come, or the fetch is given up with StateFetch::none.
-  void begin_fetch(StateFetch fetch, Index entry);
+  void begin_fetch(StateFetch fetch, Index entry, NodeId source);
+  // The member that is asked for snapshots: the leader, unless a fetch has named another.
+  [[nodiscard]] NodeId snapshot_source() const {
+    return fetch_ != StateFetch::none && fetch_source_ != nobody ? fetch_source_ : raft.leader();
+  }
   [[nodiscard]] bool waits_for_state(Index entry) const { return fetch_ == StateFetch::state && entry > fetched_from_; }
   // A snapshot of the leader is durable here. Returns whether it is to replace the state.
   [[nodiscard]] bool take_fetched(const LogBase& snapshot);
@@ -135,6 +140,7 @@ class MachineState : private MachineStateNeeds {
   ReleaseCondition release_;
   std::optional<Index> unconfirmed_after_;
   Index fetched_from_;
+  NodeId fetch_source_ = nobody;
   Index answered_;
   std::uint64_t restores_ = 0;
   Index applied_at_start_;

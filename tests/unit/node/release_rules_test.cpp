@@ -54,7 +54,9 @@ void expect_safe(const LeadershipFacts& facts) {
   using enum LeadershipStep;
   const LeadershipStep step = plan_leadership(facts);
   const bool is_current = facts.own.rank == StateRank::current;
-  const bool may_get_better = facts.best_peer > facts.own || facts.awaits_reports || facts.awaits_members;
+  const bool may_get_better =
+      facts.best_peer > facts.own || facts.awaits_reports || facts.awaits_members || facts.source != nobody;
+  EXPECT_EQ(step == load_state, facts.source != nobody && facts.best_peer.rank < StateRank::trusted);
   EXPECT_EQ(step == serve, is_current && !facts.other_has_majority);
   EXPECT_EQ(step == pass_to_majority, is_current && facts.other_has_majority);
   EXPECT_EQ(step == begin_era, facts.own.rank == StateRank::trusted && (facts.own.ends_era || !may_get_better));
@@ -74,8 +76,8 @@ TEST(LeadershipRules, HoldForAllFacts) {
   EXPECT_TRUE(std::ranges::is_sorted(claims));
   for (const Claim& own : claims) {
     for (const Claim& peer : claims) {
-      for (unsigned bits = 0; bits < 8; ++bits)
-        expect_safe({own, peer, (bits & 1) != 0, (bits & 2) != 0, (bits & 4) != 0});
+      for (unsigned bits = 0; bits < (own.rank < StateRank::trusted ? 16u : 8u); ++bits)
+        expect_safe({own, peer, (bits & 1) != 0, (bits & 2) != 0, (bits & 4) != 0, NodeId(bits / 8)});
     }
   }
 }

@@ -246,6 +246,19 @@ TEST_F(Releases, WithinOneReleaseADifferingResultIsOnlyAnAlarm) {
   EXPECT_EQ(observer(3).count("OptionsWarning"), 1u);
 }
 
+TEST_F(Releases, TheAlarmAsksForNoCheckIfChecksAreOff) {
+  auto book = std::make_unique<OrderBook>(Release::fixed);
+  const auto adjust = [](NodeOptions& options) {
+    options.release = 1u + std::to_underlying(Release::first);
+    options.check_interval = {};
+  };
+  start(3, {.adjust = adjust, .instead = book.get()});
+  wait(5s);
+  EXPECT_NE(status(3).release_difference, "");
+  EXPECT_FALSE(status(1).check);
+  crash(3);
+}
+
 TEST_F(Releases, ARestartDoesNotSpreadTheLeadersDamage) {
   spoil(1);
   run(2, Release::first);
@@ -372,6 +385,40 @@ TEST_F(Releases, TheDeadLeadersReleaseKeepsTheLead) {
   run(1, Release::first);
   wait(5s);
   expect_everywhere("ab");
+}
+
+// Node 1 leads, node 2 is the canary, and node 3 cannot lead.
+class CanaryBesideAWitness : public Releases {
+ protected:
+  void SetUp() override {
+    Releases::SetUp();
+    const auto ended = std::make_shared<Ended<Index>>();
+    node(1).change_members({{.id = NodeId(3), .role = MemberRole::witness}}, {}, record(ended));
+    wait(1s);
+    ASSERT_TRUE(ended->ok()) << ended->text();
+    run(2, Release::typo);
+    wait(15s);
+    ASSERT_EQ(order(1, "b"), "stored");
+  }
+};
+
+TEST_F(CanaryBesideAWitness, GivesNoResultsWhileTheLeaderRestarts) {
+  node(1).transfer_leadership(nobody, {});
+  wait(2s);
+  ASSERT_EQ(leader(), 2u);
+  EXPECT_NE(order(2, "c"), "refused");
+  crash(1);
+  wait(3s);
+  run(1, Release::first);
+  wait(3s);
+  EXPECT_EQ(order(2, "d"), "stored");
+}
+
+TEST_F(CanaryBesideAWitness, ContinuesFromItsStateWhenTheLeaderIsLost) {
+  crash(1);
+  wait(15s);
+  EXPECT_EQ(order(2, "c"), "refused");
+  EXPECT_EQ(read(2), "ab");
 }
 
 // Node 2 has become ready, and has then forgotten an order without any result showing it.

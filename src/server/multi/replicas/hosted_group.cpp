@@ -260,12 +260,11 @@ void HostedGroup::stop(Error why) {
 bool HostedGroup::has_trusted_majority() const {
   const std::map<NodeId, Fitness> reports = node_->status().peer_fitness;
   return raft_->cluster().is_quorum([&](NodeId id) {
-    if (id == raft_->options().id) return true;
-    return !shared_node_->needs_take_over(id) && (reports.contains(id) && reports.at(id) > Fitness::loading);
+    return id == raft_->options().id || (reports.contains(id) && reports.at(id) > Fitness::loading);
   });
 }
 
-// Replicas with provisional states would refuse the split, so it waits for a majority that has none.
+// Replicas that are still comparing their states would refuse the split, so it waits for their reports.
 Result<void> HostedGroup::propose_split(const Origin& child) {
   if (!leads() || machine_->last_split() >= child.created || proposed_split_ == child.created) return {};
   const auto why = node_->status().not_ready;
