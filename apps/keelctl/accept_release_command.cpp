@@ -13,6 +13,8 @@
 namespace keelctl {
 namespace {
 
+using Reports = std::vector<keel::Result<keel::NodeReport>>;
+
 // A node that accepts its release tells its leader, which tells all others with that release.
 int accept_release(const AdminFlags& flags) {
   const auto nodes = AdminNodes::of(flags);
@@ -25,11 +27,16 @@ int accept_release(const AdminFlags& flags) {
     was_held = was_held || is_true_in(answer.fields, "changed");
   }
   if (!was_held && failure) return print_error(*failure);
+  for (const auto& node : was_held ? Reports() : nodes->reports()) {
+    if (!node || !node->not_ready || !node->results_changed) continue;
+    return print_error({keel::ErrorCode::conflict,
+                        fmt::format("node {} needs more than an acceptance: {}", node->id, *node->results_changed)});
+  }
   if (flags.json) {
     say_line(keel::JsonObject().add("changed", was_held).text());
   } else {
     say_line(was_held ? "the release is accepted, and will lead once most voters run it"
-                      : "none of these nodes holds a release; --admin must name the node that is unready");
+                      : "none of these nodes holds a release; if another node does, name it in --admin");
   }
   return 0;
 }

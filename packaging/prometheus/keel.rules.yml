@@ -61,7 +61,7 @@ groups:
           summary: Members of {{ $labels.job }} have different states. Run keelctl verify.
 
       - alert: KeelReleaseDiffers
-        expr: max by (job, instance) (keel_release_differs > 0 or keel_groups_release_differs > 0)
+        expr: keel_release_differs == 1
         labels: {severity: warning}
         annotations:
           summary: >-

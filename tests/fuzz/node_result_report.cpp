@@ -1,6 +1,6 @@
 // Decodes a peer's report of results from arbitrary bytes, and compares it with a node's own.
 #include "keel/base/assert.hpp"
-#include "node/releases/result_report.hpp"
+#include "node/releases/own_results.hpp"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   const auto report = keel::decode_result_report({reinterpret_cast<const std::byte*>(data), size});

@@ -135,7 +135,6 @@ tests:
       - {series: 'keel_states_differ{job="keelkv",instance="b"}', values: 0x19 1x10}
       - {series: 'keel_release_differs{job="keelkv",instance="a"}', values: 0x19 1x10}
       - {series: 'keel_release_differs{job="keelkv",instance="b"}', values: 0x30}
-      - {series: 'keel_groups_release_differs{job="keelkv",instance="b"}', values: 0x19 3x10}
       - {series: 'keel_leader_changes_total{job="keelkv",instance="a"}', values: 1x20 2+1x9}
       - {series: 'keel_peer_lag_entries{job="keelkv",instance="a",peer="3"}', values: 0x19 200000x2 stale}
       - {series: 'keel_peer_lag_entries{job="keelkv",instance="b",peer="3"}', values: _x23 200000x7}  # the next leader
@@ -153,7 +152,6 @@ tests:
         exp_samples:
           - {labels: '{alertname="KeelStatesDiffer",job="keelkv"}', value: 1}
           - {labels: '{alertname="KeelReleaseDiffers",job="keelkv",instance="a"}', value: 1}
-          - {labels: '{alertname="KeelReleaseDiffers",job="keelkv",instance="b"}', value: 1}
           - {labels: '{alertname="KeelElectionsRepeat",job="keelkv"}', value: 1}
           - {labels: '{alertname="KeelFollowerLags",job="keelkv",peer="3"}', value: 1}
           - {labels: '{alertname="KeelLogAlmostFull",job="keelkv",instance="a"}', value: 1}

@@ -149,6 +149,13 @@ const tests = {
     assert.equal(await text('#worst tbody'), '90071992547409931, 2–<b>no</b>');
   },
 
+  async 'shows a difference of the release as text, and nothing without one'() {
+    const shown = (difference) => browser.value(`(showState({ready: true, results_changed: ${difference}}, {summary: 'x'}),
+      document.querySelector('#release').hidden || document.querySelector('#release').textContent)`);
+    assert.equal(await shown('"the <b>result</b> differs"'), 'The <b>result</b> differs.');
+    assert.equal(await shown('undefined'), true);
+  },
+
   async 'says on the leader and on the follower that no further failure is tolerated'() {
     nodes[2].node.kill('SIGKILL');
     for (const node of [nodes[1], nodes[0]]) {

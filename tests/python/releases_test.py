@@ -92,6 +92,10 @@ class Releases(Sole):
         with self.open(Fixed(), admin_listen="127.0.0.1:0") as replica:
             self.assertRaisesRegex(keel.FailedError, "changes the past", First.on(replica, timeout=LONG).all)
             advice = json.loads(admin_page(replica, "/status"))["results_changed"]
+            keelctl = Path(os.environ["KEEL_LIBRARY"]).parent / "bin/keelctl"
+            refusal = subprocess.run([keelctl, "accept-release", "--admin", replica.status().admin_address],
+                                     capture_output=True, text=True)
+            self.assertEqual((refusal.returncode, advice in refusal.stderr), (2, True))
         with self.open(First(), **AS_IF_KILLED) as replica:
             self.assert_seat_of("Baker", replica)
         with mock.patch.dict(os.environ, KEEL_ACCEPT_RESULTS="yes"):

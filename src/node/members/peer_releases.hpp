@@ -3,8 +3,8 @@
 #include <cstdint>
 
 #include "keel/raft/raft.hpp"
-#include "node/releases/release_rules.hpp"
 #include "node/state/small_map.hpp"
+#include "node/storage/state_trust.hpp"
 
 namespace keel {
 

@@ -4,7 +4,7 @@
 
 #include "node/identity/messenger.hpp"
 #include "node/members/peer_releases.hpp"
-#include "node/releases/result_report.hpp"
+#include "node/state/result_report.hpp"
 
 namespace keel {
 

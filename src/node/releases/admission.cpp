@@ -44,9 +44,9 @@ void ReleaseAdmission::judge() {
   const bool can_reload = snapshot_set.is_supported() && leader.has_snapshots;
   const bool is_stuck = trust.rank() == StateRank::unfit && (awaits_operator || !can_reload);
   const bool is_held = has_offended_ && !is_accepted_ && !has_run_era_;
-  const bool is_reported = is_stuck || (!finding_.empty() && !trust.runs_era());
-
   ReleaseCondition& release = state.release();
+  const bool has_other_leader = release.differs || is_held || (reports.leader() && leader.decides);
+  const bool is_reported = is_stuck || (!finding_.empty() && !trust.runs_era() && has_other_leader);
   release.awaits_operator = awaits_operator;
   if (is_stuck == release.is_stuck && is_held == release.is_held && is_reported == release.differs) return;
   release.is_stuck = is_stuck;
@@ -68,7 +68,7 @@ std::string ReleaseAdmission::describe_difference() const {
   if (state.release().is_stuck) {
     return fmt::format(
         "this release changes the past: {} from what callers were given, and no member can supply their state. Start "
-        "the earlier release on one node, or accept the new results with KEEL_ACCEPT_RESULTS={} "
+        "the earlier release on one node, or accept the new results: start one node with KEEL_ACCEPT_RESULTS={} "
         "(docs/guide/releases.md)",
         what, advised_number_.value_or(raft.log().last().index.value()));
   }
@@ -120,7 +120,7 @@ bool ReleaseAdmission::accept(bool always) {
     was_held = was_held || (report != nullptr && report->is_held);
   }
   node.wake();
-  return was_held;
+  return was_held && !state.release().awaits_operator;
 }
 
 // After an election, a node that has all else needs only the new leader's first entry, so it reports after that.

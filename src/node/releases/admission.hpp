@@ -57,7 +57,7 @@ class ReleaseAdmission : private ReleaseAdmissionNeeds {
   // A host has one value of KEEL_ACCEPT_RESULTS for all its groups, which messages name in place of an index.
   void advise_accepting_with(std::uint64_t number) { advised_number_ = number; }
   // Accepts this node's release if it is held, or with `always`. A leader also accepts those of its held peers. Returns
-  // whether any was held.
+  // whether any was held, and has needed only that.
   bool accept(bool always);
 
  private:

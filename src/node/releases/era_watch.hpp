@@ -5,8 +5,8 @@
 #include <optional>
 
 #include "node/commands/proposer.hpp"
-#include "node/releases/result_report.hpp"
 #include "node/snapshots/snapshotter.hpp"
+#include "node/state/result_report.hpp"
 #include "node/storage/log_search.hpp"
 
 namespace keel {

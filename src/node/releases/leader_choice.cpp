@@ -130,13 +130,15 @@ void LeaderChoice::hand_over_to_majority() {
 void LeaderChoice::begin_forced_era() {
   const Index trusted = state.trust().trusted_until();
   if (!eras.name_era(EraMark::forced)) return;
-  node.record(OptionsWarning{fmt::format(
-      "this node's release now leads from its own replay of the entries after {}, because {}. Recorded results are "
-      "unchanged unless you have accepted that, but other effects of those commands may differ "
-      "(docs/guide/releases.md)",
-      trusted.value(),
-      succession_.term == raft.term() ? "its digest is too slow for a comparison with the last leader"
-                                      : "no member that can lead has the earlier release's state")});
+  const bool is_accepted = eras.accepted() > trusted;
+  node.record(OptionsWarning{
+      fmt::format("this node's release now leads from its own replay of the entries after {}, because {}. {} "
+                  "(docs/guide/releases.md)",
+                  trusted.value(),
+                  succession_.term == raft.term() ? "its digest is too slow for a comparison with the last leader"
+                                                  : "no member has the earlier release's state",
+                  is_accepted ? "KEEL_ACCEPT_RESULTS lets it change their results"
+                              : "Their recorded results are unchanged, but other effects may differ")});
 }
 
 bool LeaderChoice::delays(const Message& message) {

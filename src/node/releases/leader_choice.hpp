@@ -4,6 +4,7 @@
 #include <optional>
 
 #include "node/members/hand_over.hpp"
+#include "node/releases/release_rules.hpp"
 #include "node/releases/state_proof.hpp"
 
 namespace keel {

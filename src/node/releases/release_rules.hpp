@@ -28,25 +28,9 @@
 
 #include <cstdint>
 
-#include "keel/base/ids.hpp"
+#include "node/storage/state_trust.hpp"
 
 namespace keel {
-
-// What an entry says about the era. These values are in the log.
-enum class EraMark : std::uint8_t {
-  running,  // the earlier commands belong to this era too
-  begins,
-  forced,  // the era begins from a provisional state
-};
-
-// What a state is worth to a cluster that needs a leader, the least first. These values are sent.
-enum class StateRank : std::uint8_t {
-  unfit,      // it differs, or its release is held
-  replaying,  // not known yet
-  matching,   // provisional, with no known difference
-  trusted,
-  current,  // trusted, on a node that runs the era's release
-};
 
 // A member's claim to the lead. A trusted state whose release has a majority ends the era, so it comes first.
 struct Claim {

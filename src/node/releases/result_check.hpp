@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "node/releases/leader_choice.hpp"
-#include "node/releases/result_report.hpp"
+#include "node/releases/own_results.hpp"
 #include "runtime/machine/timer_machine.hpp"
 
 namespace keel {

@@ -4,9 +4,18 @@
 #include <cstdint>
 #include <optional>
 
-#include "node/releases/release_rules.hpp"
+#include "node/state/result_report.hpp"
 
 namespace keel {
+
+// What a state is worth to a cluster that needs a leader, the least first. These values are sent.
+enum class StateRank : std::uint8_t {
+  unfit,      // it differs, or its release is held
+  replaying,  // not known yet
+  matching,   // provisional, with no known difference
+  trusted,
+  current,  // trusted, on a node that runs the era's release
+};
 
 // Whether this node's state is the one that callers were told of. Without a guard it always is. EraWatch says what
 // the log does to it, by the rules in release_rules.hpp.

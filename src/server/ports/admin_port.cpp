@@ -517,6 +517,7 @@ NodeView Admin::view() {
   view.requires_tls = parts_.guard.requires_tls();
   if (const auto keys = parts_.guard.context()) view.certificate_expires = keys->own()->expires;
   view.not_ready = why_not_ready(view.status);
+  if (parts_.groups != nullptr) view.status.release_difference = parts_.groups->release_difference();
   if (parts_.groups != nullptr && view.status.redundancy) parts_.groups->limit(*view.status.redundancy);
   return view;
 }

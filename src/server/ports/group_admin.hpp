@@ -35,6 +35,8 @@ class GroupAdmin {
   virtual void change(const AdminRequest& request, Completion<void> done) = 0;
   // A POST to one of the paths in group_copies.hpp. Gives the JSON of the answer.
   virtual void copy(const AdminRequest& request, Completion<std::string> done) = 0;
+  // As NodeStatus::release_difference, for all replicas on this host.
+  [[nodiscard]] virtual std::string release_difference() const = 0;
   // Accepts this host's release for all its groups, if any of them holds it. Returns whether one did.
   virtual bool accept_release() = 0;
   virtual void verify(GroupId group, Duration timeout, Completion<StateCheck> done) = 0;

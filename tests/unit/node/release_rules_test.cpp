@@ -6,7 +6,7 @@
 
 #include <gtest/gtest.h>
 
-#include "node/releases/result_report.hpp"
+#include "node/releases/own_results.hpp"
 #include "node/storage/state_trust.hpp"
 
 namespace keel::test {

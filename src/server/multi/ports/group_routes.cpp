@@ -116,8 +116,6 @@ void GroupRoutes::add_metrics(MetricsText& out) const {
                                      {"degraded", troubles.degraded}})
     out.gauge("keel_group_replicas", "Replicas on this host.", number(count), {{"state", state}});
   out.gauge("keel_groups_placement_problem", "1 while placement cannot do its work.", list.placement.problem ? 1 : 0);
-  out.gauge("keel_groups_release_differs", "Replicas whose results or states have differed from their leaders'.",
-            number(host_->loops.totals().release.differing));
   out.gauge("keel_groups_log_bytes", "Size of the log that the groups share.", number(log.bytes));
   out.gauge("keel_groups_log_free_bytes", "Bytes that the shared log can still take.", number(log.free_bytes));
   out.histogram("keel_groups_sync_seconds", "Time for a write of the shared log to become durable.", log.sync_times);
@@ -133,10 +131,6 @@ void GroupRoutes::add_to(NodeReport& report) const {
   report.groups = host_ == nullptr ? 0 : host_->catalogue.state().groups.size();
   report.space.clear();
   if (host_ == nullptr) return;
-  if (const ReleaseFindings found = host_->loops.totals().release; found.differing > 0) {
-    const std::string others = found.differing == 1 ? "" : fmt::format("{} groups differ, such as ", found.differing);
-    report.results_changed = others + found.first_difference;
-  }
   const SpaceLedger& ledger = host_->log.ledger();
   for (std::size_t row = 0; row < space_uses; ++row) {
     const auto use = static_cast<SpaceUse>(row);
@@ -228,6 +222,12 @@ void GroupRoutes::send_inventory(InventoryQuery query, Completion<std::string> d
     });
   };
   is_local ? send(ReadPoint()) : host_->catalogue_calls.read({}, std::move(send));
+}
+
+std::string GroupRoutes::release_difference() const {
+  const ReleaseFindings found = host_ == nullptr ? ReleaseFindings() : host_->loops.totals().release;
+  if (found.differing <= 1) return found.first_difference;
+  return fmt::format("{} groups differ, such as {}", found.differing, found.first_difference);
 }
 
 bool GroupRoutes::accept_release() {

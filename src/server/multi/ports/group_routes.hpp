@@ -20,6 +20,7 @@ class GroupRoutes final : public GroupAdmin {
   void prepare_removal(std::vector<NodeId> hosts, Duration timeout, Completion<std::vector<NodeId>> done) override;
   void change(const AdminRequest& request, Completion<void> done) override;
   void copy(const AdminRequest& request, Completion<std::string> done) override;
+  [[nodiscard]] std::string release_difference() const override;
   bool accept_release() override;
   void verify(GroupId group, Duration timeout, Completion<StateCheck> done) override;
   void list_recipes(GroupId group, Completion<std::string> done) override;

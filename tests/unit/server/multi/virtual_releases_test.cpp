@@ -212,7 +212,7 @@ TEST_P(GroupReleases, ACanaryIsReadyAndReportedAndLeadsNothing) {
   }
   EXPECT_EQ(list(3).led_here, 0u);
   EXPECT_THAT(ask(3, "/status"), HasSubstr("group 1: this node runs another release"));
-  EXPECT_THAT(ask(3, "/metrics"), HasSubstr("keel_groups_release_differs 1"));
+  EXPECT_THAT(ask(3, "/metrics"), HasSubstr("\nkeel_release_differs 1"));
   run_for(70s);
   settle();
 }

@@ -1,6 +1,8 @@
 // A program with the slips that real ones have, in several releases, in memory or in SQLite.
 #pragma once
 
+#include <sqlite3.h>
+
 #include <algorithm>
 #include <array>
 #include <cstdint>
@@ -8,14 +10,15 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <stdexcept>
 #include <string>
 #include <string_view>
 #include <utility>
 
 #include <fmt/format.h>
 
-#include "../../stores/sqlite/bank.hpp"
 #include "keel/port/simple_machine.hpp"
+#include "keel/sqlite/sqlite_store.hpp"
 
 namespace keel::test {
 
@@ -75,6 +78,17 @@ class OrdersInMemory final : public SimpleMachine {
   OrderProgram program_;
   std::string orders_;
 };
+
+// Returns the first value that the statement finds.
+inline std::string query(sqlite3* db, const std::string& sql) {
+  std::string found;
+  const auto keep = [](void* into, int /*count*/, char** values, char** /*names*/) {
+    *static_cast<std::string*>(into) = values[0];
+    return 0;
+  };
+  if (sqlite3_exec(db, sql.c_str(), keep, &found, nullptr) != SQLITE_OK) throw std::runtime_error(sqlite3_errmsg(db));
+  return found;
+}
 
 inline std::unique_ptr<SqliteStore> make_orders_in_sqlite(const OrderProgram& program,
                                                           const std::filesystem::path& file) {

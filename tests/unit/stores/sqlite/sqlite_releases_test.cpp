@@ -1,7 +1,7 @@
 // A database keeps what a release has done to it, so a restart must not serve results that the leader did not have.
 #include "../../node/programs.hpp"
 #include "bank.hpp"
-#include "node/releases/result_report.hpp"
+#include "node/state/result_report.hpp"
 #include "temporary_directory.hpp"
 
 namespace keel::test {

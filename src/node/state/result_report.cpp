@@ -1,4 +1,4 @@
-#include "node/releases/result_report.hpp"
+#include "node/state/result_report.hpp"
 
 #include <algorithm>
 #include <span>
@@ -11,15 +11,13 @@
 namespace keel {
 namespace {
 
-constexpr std::size_t result_report_head = 1 + 8 + 4 + 8;
-constexpr std::size_t result_hash_bytes = sizeof(std::uint32_t);
 constexpr unsigned has_replies_bit = 0x80;
 
 }  // namespace
 
 Payload encode(const ResultReport& report) {
   std::vector<std::byte> bytes;
-  bytes.reserve(result_report_head + (report.hashes.size() * result_hash_bytes));
+  bytes.reserve(ResultReport::head_bytes + (report.hashes.size() * ResultReport::hash_bytes));
   ByteWriter out(bytes);
   out.put(static_cast<std::uint8_t>(std::to_underlying(report.kind) | (report.replies.empty() ? 0 : has_replies_bit)));
   out.put(report.index);
@@ -49,9 +47,9 @@ std::optional<ResultReport> decode_result_report(ByteView bytes) {
     const LogPosition position = in.position();
     report.replies.push_back({tag, position, std::string(as_text(in.bytes(in.take<std::uint32_t>())))});
   }
-  const std::size_t count = in.left() / result_hash_bytes;
+  const std::size_t count = in.left() / ResultReport::hash_bytes;
   if (!in.ok() || report.kind < Kind::results || report.kind > Kind::compares_later) return std::nullopt;
-  if (in.left() % result_hash_bytes != 0 || count > OwnResults::max_hashes || count > report.index.value())
+  if (in.left() % ResultReport::hash_bytes != 0 || count > ResultReport::max_hashes || count > report.index.value())
     return std::nullopt;
   report.hashes.resize(count);
   std::ranges::copy(in.bytes(in.left()), std::as_writable_bytes(std::span(report.hashes)).begin());
@@ -62,7 +60,7 @@ std::optional<ResultReport> decode_result_report(ByteView bytes) {
 
 std::optional<EraName> era_name_in(const Entry& entry) {
   using Kind = ResultReport::Kind;
-  if (entry.kind != EntryKind::check || entry.payload.size() < result_report_head) return std::nullopt;
+  if (entry.kind != EntryKind::check || entry.payload.size() < ResultReport::head_bytes) return std::nullopt;
   ByteReader in(entry.payload.bytes());
   const auto kind = static_cast<Kind>(in.take<std::uint8_t>());
   (void)in.id<Index>();
@@ -70,39 +68,6 @@ std::optional<EraName> era_name_in(const Entry& entry) {
   const auto release = in.take<std::uint64_t>();
   if (kind == Kind::results) return EraName{release, static_cast<EraMark>(method)};
   return kind == Kind::comparison ? std::optional(EraName{release, EraMark::running}) : std::nullopt;
-}
-
-void OwnResults::add(Index index, std::uint32_t hash) {
-  if (index != last_.next()) hashes_.clear();
-  if (hashes_.size() == max_hashes) forget_up_to(Index(last_.value() - (max_hashes / 2)));
-  last_ = index;
-  if (hash != 0 || !hashes_.empty()) hashes_.push_back(hash);
-}
-
-void OwnResults::forget_up_to(Index index) {
-  const std::size_t later = std::min<std::size_t>(hashes_.size(), last_ - std::min(index, last_));
-  const auto kept = std::find_if(hashes_.end() - static_cast<std::ptrdiff_t>(later), hashes_.end(),
-                                 [](std::uint32_t hash) { return hash != 0; });
-  hashes_.erase(hashes_.begin(), kept);
-}
-
-ResultReport OwnResults::report(std::size_t max_bytes, Index after) const {
-  const std::size_t most = (max_bytes - std::min(max_bytes, result_report_head)) / result_hash_bytes;
-  const auto newest =
-      std::span(hashes_).last(std::min<std::size_t>({hashes_.size(), most, last_ - std::min(after, last_)}));
-  return {.index = last_, .hashes = {newest.begin(), newest.end()}};
-}
-
-std::optional<OwnResults::Difference> OwnResults::first_difference(const ResultReport& theirs, Index after) const {
-  const std::uint64_t before_own = last_.value() - hashes_.size();
-  const std::uint64_t before_theirs = theirs.index.value() - theirs.hashes.size();
-  const std::uint64_t end = std::min(last_, theirs.index).value();
-  for (std::uint64_t before = std::max({before_own, before_theirs, after.value()}); before < end; ++before) {
-    const std::uint32_t own = hashes_[before - before_own];
-    const std::uint32_t other = theirs.hashes[before - before_theirs];
-    if (own != other && own != 0 && other != 0) return Difference{Index(before + 1), own};
-  }
-  return std::nullopt;
 }
 
 }  // namespace keel

@@ -15,13 +15,16 @@
 #include <vector>
 
 #include "keel/wire/peer_message.hpp"
-#include "node/releases/release_rules.hpp"
 
 namespace keel {
 
 inline constexpr std::uint64_t result_report_tag = 0x31534552'4c45454bULL;  // "KEELRES1"
 
 struct ResultReport {
+  static constexpr std::size_t head_bytes = 1 + 8 + 4 + 8;
+  static constexpr std::size_t hash_bytes = sizeof(std::uint32_t);
+  static constexpr std::size_t max_hashes = 1u << 17;
+
   enum class Kind : std::uint8_t {
     results = 1,          // entry or message: the leader's hashes up to `index`, apart from those of earlier entries
     comparison,           // entry: the leader digests its state here, and so do the members that have asked
@@ -58,6 +61,13 @@ struct ResultReport {
   bool operator==(const ResultReport&) const = default;
 };
 
+// What an entry says about the era. These values are in the log.
+enum class EraMark : std::uint8_t {
+  running,  // the earlier commands belong to this era too
+  begins,
+  forced,  // the era begins from a provisional state
+};
+
 struct EraName {
   std::uint64_t release = 0;
   EraMark mark = EraMark::running;
@@ -71,29 +81,5 @@ struct EraName {
 }
 // Takes any bytes.
 [[nodiscard]] std::optional<ResultReport> decode_result_report(ByteView bytes);
-
-// The hashes of this node's results that the log has not recorded yet.
-class OwnResults {
- public:
-  // Older hashes are dropped. That happens only with entries from before the program recorded its results.
-  static constexpr std::size_t max_hashes = 1u << 17;
-
-  // Call this for each applied entry, in order.
-  void add(Index index, std::uint32_t hash);
-  void forget_up_to(Index index);
-  [[nodiscard]] std::size_t size() const { return hashes_.size(); }
-  // The newest hashes after `after` that fit `max_bytes`.
-  [[nodiscard]] ResultReport report(std::size_t max_bytes, Index after = {}) const;
-  struct Difference {
-    Index index;
-    std::uint32_t own;
-  };
-  // Looks at the entries after `after` for which both sides have a result.
-  [[nodiscard]] std::optional<Difference> first_difference(const ResultReport& theirs, Index after) const;
-
- private:
-  Index last_;
-  std::vector<std::uint32_t> hashes_;  // of the entries up to `last_`; the first is not 0
-};
 
 }  // namespace keel
