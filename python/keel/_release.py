@@ -23,8 +23,8 @@ def release_of(machine: object) -> str:
 
     * The interpreter's major and minor version, and which class the machine has.
     * The source, and so every literal, of the machine's modules, of the modules that its commands use, and of all that
-      the latter import. An import counts whether or not this process has executed it. Python's own modules and Keel
-      never count, and another installed package only if it has the machine or a command names it.
+      these import. An import counts whether or not this process has executed it. Python's own modules and Keel never
+      count. Another installed package, or a module of mere settings, counts only if a command or `__init__` names it.
     * The loaded code of the machine's methods, and of the functions that its commands use. That is all that is known
       of a module without a file.
     * The values of the upper-case constants that commands use, directly or through those functions, such as
@@ -55,7 +55,9 @@ def _parts_of(kind: type) -> Iterator[str]:
                 yield f"{place} {name} {text}"
     reach = _Reach(classes)
     yield from reach.parts()
-    yield from digests_from(list(classes.values()), reach.modules, reach.packages, reach.names)
+    first_values = {name for each in classes for function in _functions_in(vars(each).get("__init__"))
+                    for name in function.__code__.co_names}
+    yield from digests_from([*classes.values(), *reach.modules], reach.packages, reach.names | first_values)
 
 
 def _own_classes_of(kind: type) -> Iterator[tuple[type, Module]]:

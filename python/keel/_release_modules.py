@@ -13,6 +13,7 @@ _STANDARD_LIBRARY = os.path.dirname(getattr(os, "__file__", "frozen/")) + os.sep
 # A parser would take a hundred times as long. A false match is harmless, because it is the same on all nodes.
 _IMPORT = re.compile(r"[\n;:][ \t]*(?:from[ \t]+([\w.]+)[ \t]*)?import\b[ \t]*(\((?:#.*\n|[^)#])*|[\w., \t]*)")
 _IMPORT_CALL = re.compile(r"""(?:import_module|__import__)\(["']([\w.]+)["']""")
+_CODE = re.compile(rb"^[ \t]*(?:async[ \t]+)?(?:def|class)[ \t]|\blambda\b|\0", re.MULTILINE)
 _SHEBANG = re.compile(rb"\A#!.*\n(?:'''exec'.*\n)?")  # pip writes the interpreter's path there
 _PLAIN = (str, bytes, float, complex, bool, type(None))
 
@@ -85,26 +86,30 @@ def digest_of(content: bytes | None) -> str:
     return hashlib.sha256(_SHEBANG.sub(b"", content or b"")).hexdigest()
 
 
-def digests_from(of_machine: list[Module], used: Iterable[Module], own_packages: Collection[str],
-                 used_names: set[str]) -> Iterator[str]:
-    """Of these modules, and of all that they import. The import of another installed package must have a used name.
-    So must each import in the machine's modules and in `__main__`, which often read the settings of one node."""
-    waiting, seen = [*of_machine, *used], set()
-    entries = {"__main__", *(each.name for each in of_machine)}
+def digests_from(first: Iterable[Module], own_packages: Collection[str], used_names: set[str]) -> Iterator[str]:
+    """Of these modules, and of all that they import, with two exceptions that need an import under a used name.
+
+    One is another installed package. The other is a module without code that only these first ones import, because
+    that is where a node keeps its own settings.
+    """
+    starts = list(first)
+    waiting, seen = [(module, True) for module in starts], set()
     specs: dict[str, ModuleSpec | None] = {}
     while waiting:
-        module = waiting.pop()
-        if module[:3] in seen or module.is_provided:
+        module, is_used = waiting.pop()
+        if (module[:3], is_used) in seen or module.is_provided:
             continue
-        seen.add(module[:3])
+        seen.add((module[:3], is_used))
         if (content := module.content()) is None:
             continue
-        yield digest_of(content)
+        if is_used or module.file.endswith(".pyc") or _CODE.search(content):
+            yield digest_of(content)
+        is_start = any(module[:3] == each[:3] for each in starts)
         for name, words in _imports_in(content, module.package):
+            is_named = bool(words & used_names)
             for found in _modules_along(name, specs):
-                is_own = not found.is_installed or found.top in (module.top, *own_packages)
-                if words & used_names or is_own and (module.name not in entries or words == {""}):
-                    waiting.append(found)
+                if is_named or not found.is_installed or found.top in (module.top, *own_packages):
+                    waiting.append((found, is_named or words == {""} or is_used and not is_start))
 
 
 def _command_line_program() -> bytes | None:

@@ -42,12 +42,16 @@ import os, keel
 from . import (rules,  # a comment
                tables as numbers)
 from pricing import PRICES
+from ledger import Book
+from limits import FIRST
+import settings
 
 LIMIT, HOME = int(os.environ.get("LIMIT", 5)), os.path.dirname(__file__)
 CALLS, SEEN, verbose, handlers = 0, {}, 0, {}
 
 class Base(keel.TypedMachine):
     FEE = os.environ.get("FEE")
+    def __init__(self): self.total_so_far = FIRST
     @keel.command
     def buy(self, item: str) -> int:
         global CALLS
@@ -63,7 +67,9 @@ TAXES, ROUNDING = frozenset(os.environ.get("TAXES", "a b c").split()), os.enviro
 @functools.cache
 def taxed(price): return price + len(TAXES)
 """
-FILES = {"main.py": MAIN, "settings.py": "PORT = 1", "shop/__init__.py": "", "shop/app.py": APP, "shop/rules.py": RULES,
+FILES = {"main.py": MAIN, "settings.py": "import os\nPORT = 1", "limits.py": "FIRST = 1",
+         "ledger/__init__.py": "from .book import Book", "ledger/book.py": "class Book:\n  def add(self): return 1",
+         "shop/__init__.py": "", "shop/app.py": APP, "shop/rules.py": RULES,
          "shop/tables.py": "SIZES = [1]", "shop/late.py": "EXTRA = 1", "shop/debug.py": "", "shop/unrelated.py": "",
          "plugin.py": "from shop import app\napp.handlers['x'] = lambda: 1",
          "site-packages/pricing.py": "PRICES = {'tea': 1}", "site-packages/tracer.py": "LEVEL = 1"}
@@ -112,7 +118,8 @@ class ReleaseName(unittest.TestCase):
     def test_each_module_of_the_program_counts(self):
         for how, *change in [("script", "main.py", "BONUS = 1", "BONUS = 2"), ("script", "plugin.py", "1", "2"),
                              ("command", "main.py", "BONUS = 1", "BONUS = 2"), ("script", "shop/late.py", "1", "2"),
-                             ("script", "shop/rules.py", "price +", "price -"),
+                             ("script", "shop/rules.py", "price +", "price -"), ("script", "limits.py", "1", "2"),
+                             ("script", "ledger/book.py", "1", "2"),
                              *((how, "shop/tables.py", "1", "2") for how in ("installed", "zipped", "compiled"))]:
             with self.subTest(how=how, change=change):
                 self.assertNotEqual(name(*change, how=how), name(how=how))

@@ -128,6 +128,9 @@ void Inbox::receive_raft_message(Message&& message, const Route* route) {
   }
   if (!space.admits(message)) return;
   record_peer_report(message);
+  if (auto* answer = std::get_if<HeartbeatReply>(&message.body);
+      answer != nullptr && hand_over.must_pass_over(message.from))
+    answer->fitness = std::min(answer->fitness, Fitness::damaged);  // Raft prefers only a fit peer
   // A promise begins now, even if this process was suspended during the turn.
   if (raft.options().lease > Duration()) raft.advance(node.now());
   if (route == nullptr) return raft.receive(std::move(message));

@@ -126,6 +126,14 @@ NodeId HandOver::choose(TransferReason reason, const succession::Preference& pre
   return best == nobody && must_go ? succession::choose(reason, facts(), preference) : best;
 }
 
+bool HandOver::must_pass_over(NodeId peer) const {
+  if (raft.role() != RoleName::leader || !needs_take_over(peer)) return false;
+  const Configuration& members = *raft.configurations().current();
+  const Member* const own = members.find(options.raft.id);
+  const Member* const other = members.find(peer);
+  return own != nullptr && other != nullptr && other->priority > own->priority;
+}
+
 void HandOver::run() {
   hand_over_if_unfit();
   transfers_.expire(node.now(), node.completions());

@@ -92,6 +92,8 @@ class HandOver : private HandOverNeeds {
   }
   void peer_restarted(NodeId peer) { releases.forget(peer); }
   [[nodiscard]] bool needs_take_over(NodeId peer) const { return releases.needs_take_over(peer); }
+  // Whether Raft would hand over to this peer for its priority, although it runs another release.
+  [[nodiscard]] bool must_pass_over(NodeId peer) const;
   // See SaveTurns.
   void peer_pauses(NodeId peer, bool pauses) {
     if (pauses || pausing_peer_ == peer) pausing_peer_ = pauses ? peer : nobody;

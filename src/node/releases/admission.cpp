@@ -154,7 +154,7 @@ void ReleaseAdmission::handle_report(NodeId from, const ResultReport& age) {
   reports.answer(from, age,
                  {.is_trusted = state.trust().is_trusted() && eras.has_applied_term(),
                   .decides = eras.decides(),
-                  .has_snapshots = snapshot_set.is_supported(),
+                  .has_snapshots = snapshotter.can_save(),
                   .hands_over = peers.succeeds_own(report->name),
                   .awaits_operator = waits_in_ == raft.term(),
                   .accepts = accepted_release_ == report->name});

@@ -61,6 +61,9 @@ class Snapshotter : private SnapshotterNeeds {
   // Whether the node waits to try again, after its own snapshot did not fit.
   [[nodiscard]] bool lacks_space() const { return node.now() < lacks_space_until_; }
 
+  // Whether a peer that asks for a new snapshot can expect one.
+  [[nodiscard]] bool can_save() const { return snapshot_set.is_supported() && node.now() >= next_try_; }
+
   // Whether a working machine would take a snapshot after so many bytes of entries.
   [[nodiscard]] bool would_be_due(std::uint64_t log_bytes) const;
 

@@ -38,6 +38,7 @@ void StateReload::run() {
   if (is_new_term) source_ = nobody;
   if (is_new_term || is_new_era || is_leader()) hurry();
   if (state.trust().is_trusted()) is_requested_ = state.release().needs_snapshot = false;
+  if (!reports.leader().value_or(LeaderRelease()).has_snapshots) is_requested_ = false;
   const StateFetch fetch = needed();
   if (fetch == begun_) return;
   const bool may_begin =

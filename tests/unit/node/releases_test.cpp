@@ -1,4 +1,6 @@
 // A new release of the user's program does not change what callers were told.
+#include <stdexcept>
+
 #include "node/shared_node.hpp"
 #include "programs.hpp"
 #include "runtime/machine/batch_results.hpp"
@@ -16,6 +18,7 @@ enum class Release : std::uint8_t {
   new_format,  // is the first, and saves other bytes
   unrecorded,  // is the first, and records no results
   crashing,    // is the first, and crashes where that refuses
+  unsaving,    // is the first, and fails to save
 };
 
 class OrderBook final : public SimpleMachine {
@@ -30,6 +33,7 @@ class OrderBook final : public SimpleMachine {
     return reply;
   }
   [[nodiscard]] std::optional<std::string> save() const override {
+    if (release_ == Release::unsaving) throw std::runtime_error("cannot encode a value");
     return (release_ == Release::new_format ? "2" : "1") + orders_;
   }
   bool load(std::string_view state) override {
@@ -219,6 +223,32 @@ TEST_F(Releases, ACanaryIsRefusedAsTheTargetOfATransfer) {
   wait(1s);
   EXPECT_EQ(ended->code(), ErrorCode::invalid);
   EXPECT_EQ(leader(), 1u);
+}
+
+TEST_F(Releases, ACanarysPriorityMovesNoLeadership) {
+  run(3, Release::fixed);
+  wait(2s);
+  const Term term = status(1).raft.term;
+  node(1).change_members({{.id = NodeId(3), .priority = 200}}, {}, {});
+  wait(1min);
+  EXPECT_EQ(status(1).raft.term, term);
+  run(3, Release::first);
+  wait(1min);
+  EXPECT_EQ(leader(), 3u);
+}
+
+TEST_F(Releases, TheFixForAReleaseThatCannotSaveRollsOut) {
+  for (const std::uint64_t id : {1, 2, 3}) {
+    run(id, Release::unsaving);
+    wait(3s);
+  }
+  ASSERT_EQ(order(1, "b"), "stored");
+  for (const std::uint64_t id : {1, 2, 3}) {
+    run(id, Release::first);
+    wait(15s);
+    ASSERT_TRUE(is_ready(id)) << id;
+  }
+  expect_everywhere("ab");
 }
 
 TEST_F(Releases, AProvisionalStateFetchesTheSnapshotThatItMayNotSave) {
