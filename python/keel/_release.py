@@ -24,14 +24,15 @@ def release_of(machine: object) -> str:
     * The interpreter's major and minor version, and which class the machine has.
     * The source, and so every literal, of the machine's modules, of the modules that its commands use, and of all that
       these import. An import counts whether or not this process has executed it. Python's own modules and Keel never
-      count. Another installed package, or a module of mere settings, counts only if a command or `__init__` names it.
+      count, and another installed package only if it has the machine or a command names it.
     * The loaded code of the machine's methods, and of the functions that its commands use. That is all that is known
       of a module without a file.
     * The values of the upper-case constants that commands use, directly or through those functions, such as
       `LIMIT = int(os.environ["LIMIT"])`. Mutable values, absolute paths and names that commands assign are left out.
 
-    So `NODE_ID = int(sys.argv[1])` counts only if a command uses it, and so does a node's own settings module. Set the
-    option `release` then, or if behaviour depends on anything else, such as a data file or the arguments of `__init__`.
+    So `NODE_ID = int(sys.argv[1])` counts only if a command uses it. Set the option `release` if it does, if those
+    modules import a file that differs between nodes, or if behaviour depends on anything else, such as a data file or
+    the arguments of `__init__`.
     """
     parts: set[str] = set()
     if machine is not None:  # the recipes alone run none of the user's code
@@ -55,9 +56,7 @@ def _parts_of(kind: type) -> Iterator[str]:
                 yield f"{place} {name} {text}"
     reach = _Reach(classes)
     yield from reach.parts()
-    first_values = {name for each in classes for function in _functions_in(vars(each).get("__init__"))
-                    for name in function.__code__.co_names}
-    yield from digests_from([*classes.values(), *reach.modules], reach.packages, reach.names | first_values)
+    yield from digests_from([*classes.values(), *reach.modules], reach.packages, reach.names)
 
 
 def _own_classes_of(kind: type) -> Iterator[tuple[type, Module]]:

@@ -13,7 +13,6 @@ _STANDARD_LIBRARY = os.path.dirname(getattr(os, "__file__", "frozen/")) + os.sep
 # A parser would take a hundred times as long. A false match is harmless, because it is the same on all nodes.
 _IMPORT = re.compile(r"[\n;:][ \t]*(?:from[ \t]+([\w.]+)[ \t]*)?import\b[ \t]*(\((?:#.*\n|[^)#])*|[\w., \t]*)")
 _IMPORT_CALL = re.compile(r"""(?:import_module|__import__)\(["']([\w.]+)["']""")
-_CODE = re.compile(rb"^[ \t]*(?:async[ \t]+)?(?:def|class)[ \t]|\blambda\b|\0", re.MULTILINE)
 _SHEBANG = re.compile(rb"\A#!.*\n(?:'''exec'.*\n)?")  # pip writes the interpreter's path there
 _PLAIN = (str, bytes, float, complex, bool, type(None))
 
@@ -87,29 +86,21 @@ def digest_of(content: bytes | None) -> str:
 
 
 def digests_from(first: Iterable[Module], own_packages: Collection[str], used_names: set[str]) -> Iterator[str]:
-    """Of these modules, and of all that they import, with two exceptions that need an import under a used name.
-
-    One is another installed package. The other is a module without code that only these first ones import, because
-    that is where a node keeps its own settings.
-    """
-    starts = list(first)
-    waiting, seen = [(module, True) for module in starts], set()
+    """Of these modules, and of all that they import. Another installed package must be imported under a used name."""
+    waiting, seen = list(first), set()
     specs: dict[str, ModuleSpec | None] = {}
     while waiting:
-        module, is_used = waiting.pop()
-        if (module[:3], is_used) in seen or module.is_provided:
+        module = waiting.pop()
+        if module[:3] in seen or module.is_provided:
             continue
-        seen.add((module[:3], is_used))
+        seen.add(module[:3])
         if (content := module.content()) is None:
             continue
-        if is_used or module.file.endswith(".pyc") or _CODE.search(content):
-            yield digest_of(content)
-        is_start = any(module[:3] == each[:3] for each in starts)
+        yield digest_of(content)
         for name, words in _imports_in(content, module.package):
-            is_named = bool(words & used_names)
             for found in _modules_along(name, specs):
-                if is_named or not found.is_installed or found.top in (module.top, *own_packages):
-                    waiting.append((found, is_named or words == {""} or is_used and not is_start))
+                if not found.is_installed or found.top in (module.top, *own_packages) or words & used_names:
+                    waiting.append(found)
 
 
 def _command_line_program() -> bytes | None:
@@ -122,7 +113,7 @@ def _command_line_program() -> bytes | None:
 
 def _imports_in(content: bytes, package: str) -> Iterator[tuple[str, set[str]]]:
     """The full name of all that may be a module, with the names under which the importer can use it."""
-    source = "\n" + content.decode(errors="replace").replace("\\\n", " ")
+    source = "\n" + content.decode("utf-8-sig", errors="replace").replace("\\\n", " ")
     for origin, items in _IMPORT.findall(source) + [("", name) for name in _IMPORT_CALL.findall(source)]:
         with contextlib.suppress(ImportError):
             prefix = importlib.util.resolve_name(origin, package) + "." if origin else ""

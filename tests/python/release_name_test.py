@@ -16,7 +16,6 @@ MAIN = """#!/usr/bin/python3
 import os, sys, time
 import keel
 from keel._release import release_of
-import settings
 from shop import app
 
 NODE_ID, PID, STARTED = int(sys.argv[1]), os.getpid(), time.time()
@@ -44,7 +43,6 @@ from . import (rules,  # a comment
 from pricing import PRICES
 from ledger import Book
 from limits import FIRST
-import settings
 
 LIMIT, HOME = int(os.environ.get("LIMIT", 5)), os.path.dirname(__file__)
 CALLS, SEEN, verbose, handlers = 0, {}, 0, {}
@@ -76,12 +74,12 @@ FILES = {"main.py": MAIN, "settings.py": "import os\nPORT = 1", "limits.py": "FI
 
 
 def name(*change, node=1, how="script", **variables):
-    """Runs the program in a new folder. `change` is a file, a text in it, and the replacement."""
+    """Runs the program in a new folder. Each change is a file, a text in it, and the replacement."""
     with tempfile.TemporaryDirectory() as folder:
         files, root = dict(FILES), Path(folder)
-        if change:
-            assert change[1] in files[change[0]]
-            files[change[0]] = files[change[0]].replace(*change[1:])
+        for file, text, replacement in zip(change[::3], change[1::3], change[2::3]):
+            assert text in files[file]
+            files[file] = files[file].replace(text, replacement)
         for file, text in files.items():
             path = root / ("site-packages" if how == "installed" and file.startswith("shop/") else "") / file
             path.parent.mkdir(parents=True, exist_ok=True)
@@ -124,8 +122,11 @@ class ReleaseName(unittest.TestCase):
             with self.subTest(how=how, change=change):
                 self.assertNotEqual(name(*change, how=how), name(how=how))
 
-    def test_settings_that_no_command_uses_may_differ_between_nodes(self):
-        self.assertEqual(name("settings.py", "1", "2"), name())
+    def test_a_main_program_without_the_machine_may_differ_between_nodes(self):
+        def with_port(port):
+            main = f"import settings, shop.app, keel._release as r\nPORT = {port}\nprint(r.release_of(shop.app.Base()))"
+            return name("main.py", MAIN, main, "settings.py", "1", port)
+        self.assertEqual(with_port("1"), with_port("2"))
 
     def test_an_installed_package_counts_only_if_commands_use_it(self):
         first = name()

@@ -60,6 +60,16 @@ bool PeerReleases::is_outnumbered(std::uint64_t release) const {
   });
 }
 
+bool PeerReleases::are_all_different() const {
+  SmallSet<std::uint64_t> names;
+  for (const NodeId id : raft_.cluster().incoming()) {
+    const MemberRelease* const report = find(id);
+    if (id != raft_.options().id && (report == nullptr || report->is_of_older_keel)) return false;
+    if (!names.insert(report == nullptr ? own_ : report->name).second) return false;
+  }
+  return names.size() > 2;
+}
+
 // A peer that merely pauses still counts, or the node that completes the majority would get ready too early.
 bool PeerReleases::succeeds_own(std::uint64_t release) const {
   constexpr int longest_pause = 10;  // election timeouts

@@ -51,6 +51,8 @@ class PeerReleases {
   [[nodiscard]] bool is_outnumbered(std::uint64_t release) const;
   // Whether a majority of the voters serves with this release, which is not this node's.
   [[nodiscard]] bool succeeds_own(std::uint64_t release) const;
+  // Whether there are three voters or more, and each is known to run a release of its own.
+  [[nodiscard]] bool are_all_different() const;
 
  private:
   [[nodiscard]] bool has_current_peer() const;

@@ -65,6 +65,13 @@ void ReleaseAdmission::judge() {
 
 std::string ReleaseAdmission::describe_difference() const {
   const std::string what = finding_.empty() ? "its database may differ" : finding_ + " differs";
+  if (state.release().is_stuck && !state.release().awaits_operator) {
+    return fmt::format(
+        "this release changes the past: {} from what callers were given, and this node cannot get a snapshot of the "
+        "leader's state. Roll out a release that can save snapshots, and changes nothing else, first "
+        "(docs/guide/releases.md)",
+        what);
+  }
   if (state.release().is_stuck) {
     return fmt::format(
         "this release changes the past: {} from what callers were given, and no member can supply their state. Start "
@@ -150,6 +157,11 @@ void ReleaseAdmission::handle_report(NodeId from, const ResultReport& age) {
   const auto report = reports.receive(from, age, state.trust().era().value_or(0));
   if (!report) return;
   peers.set(from, *report);
+  if (peers.are_all_different() && !std::exchange(has_warned_of_names_, true)) {
+    node.record(OptionsWarning{
+        "each voter runs a release with another name, so the loss of the leader may change results or stop the "
+        "cluster. If their code is equal, give them the same option `release` (docs/guide/releases.md)"});
+  }
   if (report->is_accepted) accepted_release_ = report->name;
   reports.answer(from, age,
                  {.is_trusted = state.trust().is_trusted() && eras.has_applied_term(),

@@ -72,6 +72,7 @@ class ReleaseAdmission : private ReleaseAdmissionNeeds {
   std::optional<std::uint64_t> accepted_release_;  // of a peer
   std::optional<Index> caught_up_at_;
   bool is_accepted_ = options.accept_results_up_to != Index();
+  bool has_warned_of_names_ = false;
   bool has_offended_ = false;
   bool has_run_era_ = false;  // then this release is the old one, which is never held
   Term waits_in_;             // this node leads that term, and waits for an operator

@@ -135,7 +135,7 @@ void LeaderChoice::begin_forced_era() {
       fmt::format("this node's release now leads from its own replay of the entries after {}, because {}. {} "
                   "(docs/guide/releases.md)",
                   trusted.value(),
-                  succession_.term == raft.term() ? "its digest is too slow for a comparison with the last leader"
+                  succession_.term == raft.term() ? "a comparison with the last leader was too slow or impossible"
                                                   : "no member has the earlier release's state",
                   is_accepted ? "KEEL_ACCEPT_RESULTS lets it change their results"
                               : "Their recorded results are unchanged, but other effects may differ")});

@@ -166,7 +166,19 @@ void ResultCheck::take_results(ResultReport report) {
   has_asked_ = false;
 }
 
+// A steady node has a trusted state.
 void ResultCheck::exchange_results() {
+  if (node.steady().holds() && held_.empty() && messages_.empty()) {
+    confirmed_ = applier.position();
+  } else {
+    judge_own_results();
+  }
+  if (!eras.decides()) return ask_leader();
+  tell_followers();
+  record_if_due();
+}
+
+void ResultCheck::judge_own_results() {
   follow_restore();
   // A message leaves out what earlier entries have recorded, so it counts only after those were applied.
   std::erase_if(messages_, [this](const ResultReport& report) {
@@ -180,9 +192,6 @@ void ResultCheck::exchange_results() {
   const std::optional<Index> unconfirmed = last_result_ > confirmed_ ? std::optional(confirmed_) : at_batch;
   state.set_unconfirmed_after(trust.is_trusted() ? std::nullopt : unconfirmed);
   pause_for_reads();
-  if (!eras.decides()) return ask_leader();
-  tell_followers();
-  record_if_due();
 }
 
 // Under load this node would otherwise always be ahead of what the leader has confirmed.

@@ -82,6 +82,7 @@ class ResultCheck : private ResultCheckNeeds {
   void pause_for_reads();
   void compare(const ResultReport& theirs, bool is_record);
   void exchange_results();
+  void judge_own_results();
   void tell_followers();
   void record_if_due();
   void ask_leader();

@@ -225,6 +225,15 @@ TEST_F(Releases, ACanaryIsRefusedAsTheTargetOfATransfer) {
   EXPECT_EQ(leader(), 1u);
 }
 
+TEST_F(Releases, TheLeaderWarnsIfEachVoterHasAnotherName) {
+  run(2, Release::new_format);
+  wait(2s);
+  EXPECT_EQ(observer(1).count("OptionsWarning"), 0u);
+  run(3, Release::fixed);
+  wait(2s);
+  EXPECT_EQ(observer(1).count("OptionsWarning"), 1u);
+}
+
 TEST_F(Releases, ACanarysPriorityMovesNoLeadership) {
   run(3, Release::fixed);
   wait(2s);
