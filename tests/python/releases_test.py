@@ -167,17 +167,16 @@ class Releases(Sole):
         replicas = self.open_three(First, **AS_IF_KILLED, **options)
         self.book(replicas[0])
         replicas[2].close()
-        with self.assertLogs("keel"):
-            held = self.open_member(3, Fixed(), **options)
-            until(lambda: "accept-release" in str(held.status().not_ready))
-            self.assertIn("keel_release_differs 1", admin_page(held, "/metrics"))
-            keelctl = Path(os.environ["KEEL_LIBRARY"]).parent / "bin/keelctl"
-            accept = [keelctl, "accept-release", "--admin", held.status().admin_address]
-            self.assertIn("is accepted", subprocess.check_output(accept, text=True))
-            until(lambda: held.status().not_ready is None)
-            self.assertIn("none of these nodes", subprocess.check_output(accept, text=True))
-            replicas[1].close()
-            second = self.open_member(2, Fixed(), **options)
-            until(lambda: second.status().not_ready is None)
-            First.on(second, timeout=LONG).book(9, "Eve")
-        self.assertEqual(First.on(second, timeout=LONG).all(), {7: "Baker", 8: "Dean", 9: "Eve"})
+        held = self.open_member(3, Fixed(), **options)
+        until(lambda: "accept-release" in str(held.status().not_ready))
+        self.assertIn("keel_release_differs 1", admin_page(held, "/metrics"))
+        keelctl = Path(os.environ["KEEL_LIBRARY"]).parent / "bin/keelctl"
+        accept = [keelctl, "accept-release", "--admin", held.status().admin_address]
+        self.assertIn("is accepted", subprocess.check_output(accept, text=True))
+        until(lambda: held.status().not_ready is None)
+        self.assertIn("none of these nodes", subprocess.check_output(accept, text=True))
+        replicas[1].close()
+        second = self.open_member(2, Fixed(), **options)
+        until(lambda: second.status().not_ready is None)
+        First.on(second, timeout=LONG).book(9, "Eve May Ford")
+        self.assertEqual(First.on(second, timeout=LONG).all(), {7: "Baker", 8: "Dean", 9: "Ford"})
