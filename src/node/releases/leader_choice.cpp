@@ -92,7 +92,9 @@ LeadershipFacts LeaderChoice::facts_for(const Leader& leader) const {
   // era is known, as in a new cluster, no silent member could continue one.
   const std::optional<std::uint64_t> era = state.trust().era();
   const bool may_end = !era || peers.is_outnumbered(*era);
-  const Instant waits_until = (may_end ? started_at_ : leads_since_) + (patience_with_silent_members * timeout);
+  // Unfit nodes end no era, and pass the lead around. If each waited anew, none would ever ask for the operator.
+  const bool waits_anew = !may_end && facts.own.rank != StateRank::unfit;
+  const Instant waits_until = (waits_anew ? leads_since_ : started_at_) + (patience_with_silent_members * timeout);
   const bool may_return = (era || !state.trust().is_trusted()) && node.now() < waits_until;
   for (const Progress& peer : leader.peers) {
     facts.other_has_majority = facts.other_has_majority || succeeds(peer.id);
