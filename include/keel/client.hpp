@@ -44,6 +44,7 @@ struct ClientOptions {
   // Signs in with the password in `password_file`; without one, with this user's certificate. If there is neither a
   // user nor a token, the only user's certificate in the directory is shown.
   std::string user = {};
+  // A file with the password of `user`.
   std::string password_file = {};
 };
 

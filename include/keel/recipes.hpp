@@ -74,11 +74,13 @@ class Object {
 
 // Options of a call that waits for something to happen. Such a call follows the log, and does not poll.
 struct WaitOptions {
-  Duration wait = Duration::max();  // then the call ends with an empty result. 0 looks once
+  // How long to wait before the call ends with an empty result. 0: check once, without waiting.
+  Duration wait = Duration::max();
   // How much longer the call may take, to get an answer from the cluster. Until `wait` has passed, it outlasts any
   // outage.
   Duration timeout = std::chrono::seconds(10);
-  std::stop_token stop = {};  // ends the call with `stopping`, and gives back what it gets afterwards
+  // Cancels the call, which ends with `stopping`. A lock or an item that the call gets afterwards is given back.
+  std::stop_token stop = {};
 };
 
 // ---- Maps
@@ -103,8 +105,11 @@ struct MapPage {
 // Options of Map::put and Map::erase. All conditions must hold, or the call changes nothing.
 struct MapWriteOptions {
   Duration ttl = {};  // the item is removed this long after the call, not counting outages. 0: never
+  // The call takes effect only if the item has this value.
   std::optional<std::string> if_value = {};
-  std::optional<std::uint64_t> if_version = {};  // 0: there is no such item
+  // The call takes effect only if the item has this version. 0: only if there is no such item.
+  std::optional<std::uint64_t> if_version = {};
+  // How long to wait for the result.
   Duration timeout = std::chrono::seconds(10);
 };
 

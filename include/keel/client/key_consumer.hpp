@@ -43,8 +43,11 @@ struct KeyFollowOptions {
   bool loads_state = false;
   // As in FollowOptions, for each range. The child of a split gets the name when the consumer reaches that split.
   std::string name = {};
+  // How long `next` waits for a new command before it returns an empty batch.
   Duration wait = std::chrono::seconds(10);
+  // How much longer than `wait` a call may take, for example to find a server.
   Duration timeout = std::chrono::seconds(30);
+  // The maximum size of a batch, as in FollowOptions.
   std::size_t max_bytes = 1u << 20;
 };
 

@@ -23,18 +23,21 @@ namespace keel {
 
 // Options of one submitted command.
 struct SubmitOptions {
-  EntryKind kind = EntryKind::command;     // or a kind of the application's own
+  // The kind of the log entry: a command, or a kind of the application's own.
+  EntryKind kind = EntryKind::command;
   Context context = nullptr;               // passed to `apply` on this node only, while the caller waits
   std::optional<Term> expected_term = {};  // fail with `wrong_term` in any other term
   // How long to wait for the result. After that the command ends with `timed_out`, but it may still apply. Give a
   // duration or a time on this node's clock; if both are set, the earlier one counts. If it has already expired, the
   // command ends with `invalid` and nothing is appended.
   std::optional<Duration> timeout = {};
+  // The same limit as `timeout`, as a time on this node's clock.
   std::optional<Instant> deadline = {};
   bool forward = true;  // on a follower: forward to the leader; otherwise fail with `not_leader`
   // Stored with the command and passed to every state machine. With a SessionMachine a command that is submitted again
   // is applied once: `keel/port/session_machine.hpp` says what to set. 0: no session.
   std::uint64_t session = 0;
+  // The command's number in its session, made by `session_sequence`.
   std::uint64_t sequence = 0;
   // Called with the command's log position once it is appended, before it is committed.
   std::move_only_function<void(LogPosition)> appended = {};
@@ -129,6 +132,7 @@ struct SnapshotSituation {
 
 // The protocol's options, and the limits of the node around it.
 struct NodeOptions {
+  // The options of the Raft protocol: see RaftOptions.
   RaftOptions raft;
   // Peers whose data directory is accepted at their next contact even if it is not the recorded one. Set this after
   // replacing a peer's disk, and remove it afterwards: as long as it is set, another loss of that peer's data can go
@@ -137,19 +141,24 @@ struct NodeOptions {
   // Members to connect to, besides those in the log, until this node is a member. A joining node needs them if the
   // first members have moved or are gone.
   std::vector<Member> contacts = {};
-  std::size_t max_waiting_commands = 1u << 16;  // above this: `overloaded`
+  // How many commands may wait for their results. Further ones fail with `overloaded`.
+  std::size_t max_waiting_commands = 1u << 16;
   // Bytes of commands that were forwarded to a leader and have no result yet; above this: `overloaded`. A single
   // command is always accepted. Keep this below the transport's queue limit for one peer, because a full queue is
   // dropped as a whole.
   std::size_t max_forwarded_bytes = 32u << 20;
+  // How many reads may wait. Further ones fail with `overloaded`.
   std::size_t max_waiting_reads = 1u << 16;
-  std::size_t max_apply_bytes = 1u << 20;  // per batch for the state machine
+  // The maximum size of one batch of entries for the state machine.
+  std::size_t max_apply_bytes = 1u << 20;
+  // The maximum number of entries in one batch for the state machine.
   std::size_t max_apply_entries = 4096;
   // A snapshot is taken when this many bytes of entries were applied since the last one, or as many as its state has if
   // that is more; earlier if the log store is half full, whether its own limit or the disk's free space is the reason;
   // and if commands were applied after the last one, when `snapshot_interval` has passed (0: never). See also
   // `snapshot_log_ratio`.
   std::uint64_t snapshot_log_bytes = 64u << 20;
+  // A snapshot is also taken this long after the last one, if commands were applied since. 0: never.
   Duration snapshot_interval = std::chrono::hours(24);
   // Replaces these three rules: true if a snapshot is worth taking. The node still takes one if a peer may need it or
   // `take_snapshot` asks for it, and waits after a failure.

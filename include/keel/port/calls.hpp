@@ -32,9 +32,13 @@ enum class ReadLevel : std::uint8_t {
 
 // Options of one read.
 struct ReadOptions {
+  // How fresh the state must be: `linearizable`, `lease`, `bounded` or `local`.
   ReadLevel level = ReadLevel::linearizable;
-  Duration max_age = std::chrono::seconds(1);  // for `bounded`
-  std::optional<Duration> timeout = {};  // as in SubmitOptions; the read then ends with `timed_out`. Replica: 10 s
+  // With the level `bounded`, the read sees every write that was acknowledged at least this long ago.
+  Duration max_age = std::chrono::seconds(1);
+  // How long to wait before the read ends with `timed_out`. Unset: 10 s for a Replica.
+  std::optional<Duration> timeout = {};
+  // The same limit as a time on this node's clock. If `timeout` is set too, the earlier one counts.
   std::optional<Instant> deadline = {};
 };
 

@@ -15,7 +15,9 @@ namespace keel {
 
 // Timeouts and limits of the protocol. `validate` checks them.
 struct RaftOptions {
+  // This node's id. A Replica sets it.
   NodeId id{};
+  // The id of the Raft group, which every message carries. A Host sets it; a single group leaves it at 0.
   GroupId group{};
   // Seeds all randomness in the protocol, mainly the election timeouts. The node id is mixed in, so nodes that are
   // given the same seed by mistake still get different timeouts. Set it to repeat a test exactly.
@@ -23,7 +25,8 @@ struct RaftOptions {
 
   // A follower campaigns if it hears no leader for a random time in [election_timeout, 2 × election_timeout).
   Duration election_timeout = std::chrono::milliseconds(1000);
-  Duration heartbeat_interval = std::chrono::milliseconds(100);  // at most a third of the election timeout
+  // How often a leader sends heartbeats: at most a third of the election timeout.
+  Duration heartbeat_interval = std::chrono::milliseconds(100);
   // A leader steps down if one of its own writes takes this long, and no node campaigns while its disk hangs like this.
   // 0 disables the check; at most one hour.
   Duration write_stall_timeout = std::chrono::milliseconds(4000);
@@ -40,6 +43,7 @@ struct RaftOptions {
   bool pre_vote = true;
   bool check_quorum = true;  // the leader steps down if it does not hear from a quorum (thesis 6.2)
   bool stickiness = true;    // ignore vote requests while a leader is heard (thesis 4.2.3); needs check_quorum
+  // A candidate that sees that nobody can win the election retries before its election timeout.
   bool split_vote_detection = true;
   bool eager_commit = true;  // send the new commit index at once, or within 2 ms from a busy Replica
   // A command that is proposed while the leader writes to its disk must wait for the next write, and on followers with
@@ -48,8 +52,11 @@ struct RaftOptions {
   // commits only where the followers' disks are faster than the leader's. 0: commands are sent at once; at most 100 ms.
   Duration max_append_delay{};
 
+  // The size of the largest command, at most 64 MiB. A larger command fails with `too_large`.
   std::size_t max_entry_bytes = 8u << 20;
-  std::size_t max_append_bytes = 1u << 20;  // entries per message; a single entry always fits
+  // The maximum size of the entries in one append message. A single entry always fits.
+  std::size_t max_append_bytes = 1u << 20;
+  // The maximum number of entries in one append message.
   std::size_t max_append_entries = 4096;
   std::size_t max_inflight_messages = 64;  // unacknowledged messages per peer
   // Keep this, plus what a node may forward, below the transport's queue limit per peer: when that queue overflows, the
@@ -59,8 +66,10 @@ struct RaftOptions {
   // `propose` fails with `overloaded`.
   std::size_t max_uncommitted_bytes = 128u << 20;
   std::size_t log_cache_bytes = 64u << 20;  // memory for entries that are already committed and durable
+  // How many reads may wait for the leader's confirmation. Further ones fail with `overloaded`.
   std::size_t max_pending_reads = 65536;
 
+  // Which events are reported: one bit for each alternative of RaftEvent.
   EventMask events = all_events;
 
   // A log that ends in an interrupted write (LogEnd::torn) may instead be damaged, and lack acknowledged entries. If an

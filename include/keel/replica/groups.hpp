@@ -73,10 +73,12 @@ struct PlacementOptions {
   // Hosts that can fail together have the same zone: up to 64 ASCII characters, without spaces and commas. Empty: this
   // host is a zone of its own.
   std::string zone = {};
-  std::uint64_t replicas = 3;  // of a group that is created without voters; 1 to 64
-  Duration dead_after =
-      std::chrono::minutes(10);  // a replica that is down or unfit this long is rebuilt elsewhere; 1 s or more
-  std::uint64_t max_moves = 4;   // in progress in the whole cluster; 1 to 1,024
+  // The number of replicas of a group that is created without a list of voters: 1 to 64.
+  std::uint64_t replicas = 3;
+  // A replica that is down or unfit for this long is rebuilt on another host. At least 1 s.
+  Duration dead_after = std::chrono::minutes(10);
+  // How many replicas may move at the same time in the whole cluster: 1 to 1,024.
+  std::uint64_t max_moves = 4;
 
   bool operator==(const PlacementOptions&) const = default;
 };
@@ -84,10 +86,15 @@ struct PlacementOptions {
 // What `Host::open` needs. `cluster`, `id`, `hosts` and `directory` are required, and `make_machine` or `ranges`.
 // Members that ReplicaOptions has too mean the same, with a host in place of a member.
 struct HostOptions {
+  // The cluster's name. Hosts of clusters with different names refuse each other.
   std::string cluster;
+  // This host's id: one of `hosts`, unless the host joins with `join_through`.
   std::uint64_t id = 0;
-  std::map<std::uint64_t, std::string> hosts;  // as ReplicaOptions::members; at most 64
+  // The first hosts, at most 64: each id with the address "host:port" at which the others reach that host.
+  std::map<std::uint64_t, std::string> hosts;
+  // Where this host keeps the log and the snapshots of all its groups. No other process may use it.
   std::filesystem::path directory;
+  // Encrypts all ports, and makes peers and callers prove who they are: `{.directory = "certs"}`. Off by default.
   TlsOptions tls = {};
   // Makes an empty state machine for a replica on this host: when a group is created, split off, moved or rebuilt here,
   // and after each restart. See also GroupInfo::is_copy. Called on the group's thread. If it throws, or returns null, a
@@ -98,15 +105,23 @@ struct HostOptions {
   // beginning. A host that differs from the majority in having it stops; if it has run correctly before, `Host::open`
   // fails with `invalid`.
   std::optional<SessionLimits> sessions = {};
+  // Joins an existing cluster: the admin ports ("host:port") of some of its hosts. See ReplicaOptions::join_through.
   std::vector<std::string> join_through = {};
+  // Where to listen for the other hosts, if not at this host's own address: "0.0.0.0:7101".
   std::string listen = {};
+  // A group's followers start an election after one to two of these without a sign of life from its leader.
   Duration election_timeout = std::chrono::seconds(1);
+  // How often a leader shows that it is alive: at most a third of the election timeout.
   Duration heartbeat_interval = std::chrono::milliseconds(100);
+  // Whether an empty directory may bootstrap a new cluster. See ReplicaOptions::start.
   Start start = Start::automatic;
-  AdminOptions admin = {};  // for joining, keelctl, health checks and metrics
+  // The HTTP port for joining, keelctl, health checks and metrics. Off by default.
+  AdminOptions admin = {};
+  // Receives the host's log, line by line, and must not block. Without it, warnings and errors go to standard error.
   LogSink log = {};
+  // The lowest level that is logged, for each subject.
   LogLevels log_levels = LogLevel::info;
-  // Of the whole cluster. This host refuses to create or split a group beyond it.
+  // The maximum number of groups in the whole cluster. This host refuses to create or split a group beyond it.
   std::uint64_t max_groups = 100'000;
   // A group takes a snapshot when its log has grown by its share of this, but by 16 KiB and the size of its state at
   // least. Ranges and Flushable machines together keep between half of this and all of it, for replicas that lag.
@@ -124,16 +139,18 @@ struct HostOptions {
   // group's fixed cost come on top, and so does up to a quarter for entries that are read ahead while groups replay or
   // catch up.
   std::uint64_t memory_bytes = 1u << 30;
-  // For Client::group. Leave its `answer` empty, and set the next member.
+  // The port for Client::group. Leave its `answer` empty, and set HostOptions::answer.
   ClientPortOptions clients = {};
   // As ClientPortOptions::answer. `machine` is the one that `make_machine` has returned for this group.
   std::function<std::string(const GroupInfo& group, const StateMachine& machine, std::string_view query)> answer = {};
-  // AccessRequest::group names the group.
+  // Can refuse a request, as ReplicaOptions::authorize does. AccessRequest::group names the group.
   std::function<bool(const AccessRequest&)> authorize = {};
   // How long a group's state machine may make no progress before it counts as hung: see NodeOptions::max_machine_stall.
   Duration max_machine_stall = std::chrono::seconds(10);
-  std::optional<PlacementOptions> placement = {};  // set it on every host, or on none
-  std::optional<RangeOptions> ranges = {};         // likewise
+  // Lets Keel choose the hosts of each group's replicas, and replace lost ones. Set it on every host, or on none.
+  std::optional<PlacementOptions> placement = {};
+  // Enables groups that each store a range of keys. Set it on every host, or on none.
+  std::optional<RangeOptions> ranges = {};
   // Deletes the files of a machine from `make_machine`, once its replica was removed or moved away and the machine
   // destroyed. Called on a thread of its own, so it may block, and again after a crash or an exception. The group gets
   // no new replica on this host until it has returned.
@@ -144,13 +161,17 @@ struct HostOptions {
   // A state machine that counts as hung may only be slow. After this much more time without progress, the host gives it
   // up: it rebuilds the replica if the state is in memory, and closes without waiting. Keep it above your longest call.
   Duration max_machine_hang = std::chrono::minutes(10);
-  std::optional<Duration> closing_snapshot_time = {};  // for all groups in memory together
+  // How long closing may wait for the last snapshots of all in-memory groups together.
+  std::optional<Duration> closing_snapshot_time = {};
   // Lets this release change the past results of all groups on this host. The message "this release changes the past"
   // names the number, which holds only for the host's next start. The environment variable KEEL_ACCEPT_RESULTS sets it.
   std::uint64_t accept_results = 0;
-  std::string release = {};             // as in ReplicaOptions
-  std::string own_address = {};         // of a host that is not in `hosts`
-  bool hold_differing_release = false;  // as in ReplicaOptions, for the groups that record their results
+  // Names this build of your program. See ReplicaOptions::release.
+  std::string release = {};
+  // The address "host:port" at which the others reach this host, if it is not in `hosts`.
+  std::string own_address = {};
+  // As ReplicaOptions::hold_differing_release, for the groups that record their results.
+  bool hold_differing_release = false;
 };
 
 // For Host::create_group and Host::import_group.

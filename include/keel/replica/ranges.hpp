@@ -25,10 +25,13 @@ inline constexpr std::size_t max_written_bytes = 16u << 20;
 
 // For RangeReader::scan_page.
 struct ScanOptions {
-  KeyRange keys = {};  // must lie within the range. An empty `begin` or `end` means that of the range
+  // The keys to scan, which must lie within the range. An empty `begin` or `end` means that of the range.
+  KeyRange keys = {};
+  // The maximum number of keys in one page.
   std::size_t max_keys = 1000;
-  std::size_t max_bytes = 1u << 20;  // of keys and values. A larger pair comes alone
-  bool reverse = false;              // begins with the last key
+  // The maximum size of one page's keys and values. A larger pair gets a page of its own.
+  std::size_t max_bytes = 1u << 20;
+  bool reverse = false;  // begins with the last key
 };
 
 // The result of RangeReader::scan_page.
@@ -99,6 +102,7 @@ struct RangeOptions {
   std::uint64_t memory_bytes = 128u << 20;
   // As StateMachine::frees_space. Called on the group's thread.
   std::function<bool(ByteView command)> frees_space = {};
+  // The version of your commands that this program has, and the version that each command needs.
   StoreVersions versions = {};
   // Returns how many bytes at the beginning of a key name what belongs together, such as "ann/" in "ann/balance".
   // Splits never part keys with the same such prefix, so one command can use them all: a bound that you choose inside a

@@ -29,6 +29,7 @@ struct SurvivorInfo {
 
 // Options of `recover_replica`.
 struct RecoveryOptions {
+  // Where the recovered cluster's indexes and terms begin: see FencingOptions.
   FencingOptions fencing = {};
   // Accepts a survivor that lacks its log, and with that the loss of all writes after its snapshot.
   bool snapshot_only = false;

@@ -22,7 +22,8 @@ struct UpgradeOptions {
   // May change the envelope of a command of 0.1, so that your state machine can apply it by the rules that it was
   // acknowledged with. Called more than once for a command; the result must depend only on the arguments.
   std::function<void(ByteView command, Envelope& envelope)> mark_command = {};
-  std::function<void(std::uint64_t done, std::uint64_t total)> progress = {};  // in bytes
+  // Reports the progress of the conversion, in bytes.
+  std::function<void(std::uint64_t done, std::uint64_t total)> progress = {};
 };
 
 // What upgrade_directory has done.

@@ -61,11 +61,13 @@ struct RocksdbOptions {
   // `keel` are taken. From format level 2 on, commands can also use families that are not listed, so replicas with
   // different lists stay equal. At level 1 such a command fails, and the list must be the same on every replica.
   std::vector<std::string> column_families;
+  // Runs one committed command on a write batch, and returns its reply: see RocksdbCommand.
   RocksdbCommand execute;
   // Changes RocksDB's options before the database is opened: memory, compression, filters, threads. Replicas may differ
   // in all but the comparator. Options that would change results or durability are ignored: docs/reference/stores.md
   // lists them.
   std::function<void(rocksdb::Options&)> configure = {};
+  // The version of your commands that this program has, and the version that each command needs.
   StoreVersions versions = {};
 };
 

@@ -41,7 +41,9 @@ struct SqliteOptions {
   // SQL that creates the first tables. It must be the same on every replica, and stay as it is: change tables by
   // command.
   std::string schema = {};
+  // Runs one committed command on the database, and returns its reply: see SqliteCommand.
   SqliteCommand execute;
+  // The version of your commands that this program has, and the version that each command needs.
   StoreVersions versions = {};
   // Called for the connection of the commands and for that of `reader`, whenever the log is opened, before `schema`:
   // add functions, collations and modules, and set pragmas and limits. It cannot write, and must do the same on every

@@ -42,8 +42,10 @@ struct ContentOptions {
   std::filesystem::path directory;
   // The contents that a command refers to; none if it refers to none. Must depend on the command alone.
   std::function<std::vector<ContentId>(std::string_view command)> references;
-  std::uint64_t max_bytes = 64ull << 30;      // of all contents; above this `put` fails with `overloaded`
-  std::size_t max_content_bytes = 64u << 20;  // of one: at most 1 GiB; it must fit into memory a few times
+  // The maximum size of all contents together. Above it, `put` fails with `overloaded`.
+  std::uint64_t max_bytes = 64ull << 30;
+  // The maximum size of one content, at most 1 GiB. A content must fit into memory a few times.
+  std::size_t max_content_bytes = 64u << 20;
   std::uint64_t reserve_bytes = 64u << 20;  // `put` also fails if it would leave less free disk space: the log needs it
   // Gets a missing content in your own way, such as from a file server, instead of from the other members. Its bytes
   // are checked.

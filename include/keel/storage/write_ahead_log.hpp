@@ -20,7 +20,8 @@ struct LogIdentity {
 
 // The log's size, and that of its files.
 struct WriteAheadLogOptions {
-  std::uint64_t segment_bytes = 64u << 20;  // 4 KiB to 1 GiB, a multiple of 4 KiB
+  // The size of one file of the log: 4 KiB to 1 GiB, a multiple of 4 KiB.
+  std::uint64_t segment_bytes = 64u << 20;
   // At this size `stats().free_bytes` is 0. The log still accepts writes, so that a vote never fails for lack of a few
   // hundred bytes.
   std::uint64_t max_log_bytes = ~std::uint64_t{0};

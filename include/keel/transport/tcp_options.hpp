@@ -53,6 +53,7 @@ struct TcpOptions {
   // Limits for the messages waiting on each of the two connections to a peer; as much again may be in the write in
   // progress. When a limit is exceeded, all messages waiting on that connection are dropped.
   std::size_t max_queued_messages = 1u << 16;
+  // The same limit as `max_queued_messages`, in bytes.
   std::size_t max_queued_bytes = 64u << 20;
 
   std::size_t max_connections = 256;  // accepted connections at a time: two per peer, plus those of unidentified nodes
