@@ -62,8 +62,7 @@ TEST_F(LineWriterTest, NeverWaitsForAReaderAndCountsWhatItDrops) {
   }
   const std::string text = read_all();  // reading unblocks the writer's thread
   EXPECT_TRUE(text.starts_with(line + "\n"));
-  EXPECT_TRUE(text.ends_with(" dropped\n"));
-  std::uint64_t told = 0;  // in one gap or more: the writer may have got on for a moment
+  std::uint64_t told = 0;  // in one gap or more, anywhere: the writer's thread may make space at any time
   std::istringstream lines(text);
   for (std::string each; std::getline(lines, each);)
     told += each == line ? 0 : std::stoull(each);
