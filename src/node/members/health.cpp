@@ -60,8 +60,9 @@ std::string_view describe(Readiness readiness) {
 // Likewise a leader whose machine hangs ranks as loading, and other nodes do so earlier and for longer. A command that
 // is slow everywhere then moves no leadership, although the members begin and end it at different times.
 Fitness Health::fitness() {
-  if (state.is_broken() || raft.is_stalled() || state.refuses_callers()) return Fitness::broken;
   const bool leads = raft.role() == RoleName::leader;
+  // A leader that refuses callers stays until LeaderChoice finds a better state, or such nodes would lead in turns.
+  if (state.is_broken() || raft.is_stalled() || (state.refuses_callers() && !leads)) return Fitness::broken;
   if (progress.is_hung()) return leads ? Fitness::loading : Fitness::broken;
   if (!leads && progress.is_nearly_hung()) return Fitness::loading;
   // A node that serves while it reloads counts towards the failures tolerated, or a rollout would wait for it forever.

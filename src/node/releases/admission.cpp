@@ -141,7 +141,7 @@ std::optional<MemberRelease> ReleaseAdmission::own_report() {
     return std::nullopt;
   const bool is_stalled = node.now() >= moved_at_ + (timeouts_for_a_stalled_replay * raft.options().election_timeout);
   StateRank rank = is_stalled ? StateRank::unfit : StateRank::replaying;
-  if (eras.has_applied_term()) rank = trust.rank();
+  if (eras.has_applied_term()) rank = trust.claim();
   if (state.release().is_held || state.is_broken()) rank = StateRank::unfit;
   return MemberRelease{
       .name = options.release,

@@ -48,6 +48,7 @@ void EraWatch::make_trust_durable() {
 // The search runs while the snapshot is being loaded, so that a leader need not hold commands for that long.
 void EraWatch::follow_restore() {
   const bool was_restored = std::exchange(restores_, state.restores()) != state.restores();
+  if (was_restored) loaded_ = applier.applied();
   if (was_restored && is_mark_durable_) is_mark_awaited_ = false;
   const Index loading = restorer.installing();
   const Index searched = std::exchange(searched_snapshot_, loading);
@@ -85,7 +86,7 @@ bool EraWatch::admits_name(Index index, const EraName& name) {
   const bool is_forced = trust.is_forced_by(name.release, name.mark);
   const bool is_own = named_.index == index && raft.log().has(named_);
   if (is_forced && !is_own && !is_marked()) return false;
-  trust.era_named(index, name.release, name.mark);
+  trust.era_named(index, name.release, name.mark, stack.is_in_memory && name.base == EraName::base_of(loaded_));
   if (is_forced && is_own) trust.matched(index);
   if (is_forced && stack.is_in_memory) state.release().is_compared = false;
   node.steady().end();
@@ -110,7 +111,8 @@ bool EraWatch::append(const ResultReport& report) {
 }
 
 bool EraWatch::name_era(EraMark mark) {
-  if (!append({.method = std::to_underlying(mark), .digest = options.release})) return false;
+  const std::uint32_t base = mark == EraMark::running ? 0 : EraName::base_of(std::max(snapshot_set.newest(), loaded_));
+  if (!append(report_of({options.release, mark, base}))) return false;
   named_ = raft.log().last();
   if (mark != EraMark::running) state.release().era_entry = named_;
   return true;

@@ -87,6 +87,7 @@ class EraWatch : private EraWatchNeeds {
   LogSearch search_{node, log, [](const Entry& each) { return era_name_in(each).has_value(); }, 8 * entries_per_name};
   Index searched_snapshot_;  // which is being loaded
   std::uint64_t restores_ = 0;
+  Index loaded_;       // the snapshot from which the state has begun
   Index last_name_;    // the last entry that is known to name the era
   LogPosition named_;  // the last entry that this node has appended only to name the era
   Index saved_after_;  // a snapshot with this entry was requested

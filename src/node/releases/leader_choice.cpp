@@ -56,7 +56,7 @@ std::optional<Instant> LeaderChoice::next_deadline() const {
 
 // A successor that has skipped its comparison stands in for the trusted leader before it.
 Claim LeaderChoice::own_claim() const {
-  StateRank rank = state.release().is_held ? StateRank::unfit : state.trust().rank();
+  StateRank rank = state.release().is_held ? StateRank::unfit : state.trust().claim();
   if (rank == StateRank::matching && succession_.term == raft.term()) rank = StateRank::trusted;
   return {.ends_era = rank == StateRank::trusted && peers.has_majority(node.options().release),
           .rank = rank,
@@ -92,9 +92,7 @@ LeadershipFacts LeaderChoice::facts_for(const Leader& leader) const {
   // era is known, as in a new cluster, no silent member could continue one.
   const std::optional<std::uint64_t> era = state.trust().era();
   const bool may_end = !era || peers.is_outnumbered(*era);
-  // Unfit nodes end no era, and pass the lead around. If each waited anew, none would ever ask for the operator.
-  const bool waits_anew = !may_end && facts.own.rank != StateRank::unfit;
-  const Instant waits_until = (waits_anew ? leads_since_ : started_at_) + (patience_with_silent_members * timeout);
+  const Instant waits_until = (may_end ? started_at_ : leads_since_) + (patience_with_silent_members * timeout);
   const bool may_return = (era || !state.trust().is_trusted()) && node.now() < waits_until;
   for (const Progress& peer : leader.peers) {
     facts.other_has_majority = facts.other_has_majority || succeeds(peer.id);

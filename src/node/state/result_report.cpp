@@ -58,15 +58,20 @@ std::optional<ResultReport> decode_result_report(ByteView bytes) {
   return report;
 }
 
+ResultReport report_of(const EraName& name) {
+  return {.method = (name.base << 2) | std::to_underlying(name.mark), .digest = name.release};
+}
+
 std::optional<EraName> era_name_in(const Entry& entry) {
   using Kind = ResultReport::Kind;
   if (entry.kind != EntryKind::check || entry.payload.size() < ResultReport::head_bytes) return std::nullopt;
   ByteReader in(entry.payload.bytes());
   const auto kind = static_cast<Kind>(in.take<std::uint8_t>());
   (void)in.id<Index>();
-  const auto method = std::min<std::uint32_t>(in.take<std::uint32_t>(), std::to_underlying(EraMark::forced));
+  const auto method = in.take<std::uint32_t>();
+  const auto mark = std::min(static_cast<EraMark>(method & 3), EraMark::forced);
   const auto release = in.take<std::uint64_t>();
-  if (kind == Kind::results) return EraName{release, static_cast<EraMark>(method)};
+  if (kind == Kind::results) return EraName{release, mark, method >> 2};
   return kind == Kind::comparison ? std::optional(EraName{release, EraMark::running}) : std::nullopt;
 }
 

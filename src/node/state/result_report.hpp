@@ -5,7 +5,7 @@
 //   kind (1 byte), index (8), the digest's method (4) and value (8), and a hash (4) for each entry up to the index
 //
 // In the entries `results` and `comparison`, the digest's value is the leader's NodeOptions::release. The method of the
-// entry `results` is an EraMark.
+// entry `results` has an EraMark in its two lowest bits, and EraName::base in the others.
 // If the kind has the bit 0x80, the hashes follow a count (4) of replies, each as tag (8), position (16), size (4), bytes.
 #pragma once
 
@@ -71,7 +71,14 @@ enum class EraMark : std::uint8_t {
 struct EraName {
   std::uint64_t release = 0;
   EraMark mark = EraMark::running;
+  // For an era that begins: `base_of` its leader's newest snapshot. From there, the release has reached the era's state.
+  std::uint32_t base = 0;
+
+  [[nodiscard]] static std::uint32_t base_of(Index snapshot) {
+    return static_cast<std::uint32_t>(snapshot.value() % (1u << 30));
+  }
 };
+[[nodiscard]] ResultReport report_of(const EraName& name);
 // Empty unless the entry names an era. Takes any entry.
 [[nodiscard]] std::optional<EraName> era_name_in(const Entry& entry);
 

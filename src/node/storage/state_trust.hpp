@@ -32,6 +32,9 @@ class StateTrust {
     if (is_trusted()) return runs_era() ? StateRank::current : StateRank::trusted;
     return std::max(differs_, unchecked_) > matched_ ? StateRank::unfit : StateRank::matching;
   }
+  // The rank in the choice of a leader. A replay that repeats the one from which the era began has the era's state, so
+  // a difference in it comes from replies that vary. It may force the era again, if no state is trusted.
+  [[nodiscard]] StateRank claim() const { return repeats_era_ ? std::max(rank(), StateRank::matching) : rank(); }
   [[nodiscard]] std::optional<std::uint64_t> era() const { return era_; }
   // Whether the state would be trusted if an entry named the era as this release's.
   [[nodiscard]] bool lacks_only_name() const { return !era_ && foreign_ <= matched_; }
@@ -48,14 +51,20 @@ class StateTrust {
   [[nodiscard]] bool is_forced_by(std::uint64_t release, EraMark mark) const {
     return mark == EraMark::forced || (mark == EraMark::running && era_.value_or(release) != release);
   }
-  void era_named(Index entry, std::uint64_t release, EraMark mark) {
+  // `has_same_base`: this state and the leader's that names the era have begun from the same snapshot.
+  void era_named(Index entry, std::uint64_t release, EraMark mark, bool has_same_base = false) {
+    if (mark != EraMark::running || era_ != release)
+      repeats_era_ = has_same_base && mark != EraMark::running && release == own_;
     if (is_forced_by(release, mark)) distrust(foreign_, entry);
     if (mark != EraMark::running || release != own_) foreign_ = std::max(foreign_, unnamed_);
     unnamed_ = {};
     era_ = release;
   }
   // For a state that has begun anew, at the start or from a snapshot.
-  void forget_era() { era_.reset(); }
+  void forget_era() {
+    era_.reset();
+    repeats_era_ = false;
+  }
   void found_era(std::uint64_t release) { era_ = release; }
   // The state may have changes up to this entry that no recorded result shows.
   void doubt(Index entry, bool is_accepted = false) {
@@ -88,6 +97,7 @@ class StateTrust {
   Index differs_;
   Index unchecked_;  // the results up to here cannot be compared any more
   Index trusted_until_;
+  bool repeats_era_ = false;
 };
 
 }  // namespace keel

@@ -36,6 +36,21 @@ TEST(StateTrust, EndsAtANewNameThatNoEntryHasBegun) {
   EXPECT_EQ(trust.trusted_until(), Index(5));
 }
 
+TEST(StateTrust, MayForceAnEraThatItsOwnReleaseHasBegunFromTheSameSnapshot) {
+  for (const std::uint64_t name : {own_release, other_release}) {
+    for (const bool has_same_base : {false, true}) {
+      StateTrust trust(own_release);
+      trust.executes(Index(4));
+      trust.found_difference(Index(4));
+      trust.era_named(Index(6), name, EraMark::begins, has_same_base);
+      trust.era_named(Index(7), name, EraMark::running);
+      EXPECT_EQ(trust.claim(), has_same_base && name == own_release ? StateRank::matching : StateRank::unfit);
+      trust.era_named(Index(8), own_release, EraMark::forced);
+      EXPECT_EQ(trust.claim(), StateRank::unfit);
+    }
+  }
+}
+
 TEST(StateTrust, IsNotRestoredByAComparisonFromBeforeTheLastForeignCommand) {
   StateTrust trust(own_release);
   trust.era_named(Index(3), other_release, EraMark::begins);
