@@ -172,13 +172,16 @@ def passes(check: Check) -> bool:
     return ended.returncode == 0
 
 
-def mutants_apply(files: list[Path]) -> bool:
-    """A patch that no longer fits the code tests nothing."""
-    stale = [file for file in files
-             if file.match("tests/mutants/*.patch") and not passes(Check("git", ["apply", "--check", str(file)]))]
+def mutants_are_sound(files: list[Path]) -> bool:
+    """A patch that no longer fits the code tests nothing. Keeping one up is worth it only for a hazard or scenario."""
+    patches = [file for file in files if file.match("tests/mutants/*.patch")]
+    unnamed = [file for file in patches if not re.search(r"^Ids: [A-Z]+-?[0-9]", file.read_text(), re.MULTILINE)]
+    for file in unnamed:
+        print(f"lint: {file} names no hazard or scenario; add a line such as 'Ids: H12, D-03', or delete the patch")
+    stale = [file for file in patches if not passes(Check("git", ["apply", "--check", str(file)]))]
     for file in stale:
         print(f"lint: {file} does not apply; make the same fault in today's code")
-    return not stale
+    return not unnamed and not stale
 
 
 def main(paths: list[str]) -> int:
@@ -197,7 +200,7 @@ def main(paths: list[str]) -> int:
         failed = {check.tool for check, passed in zip(checks, pool.map(passes, checks)) if not passed}
     for unit in BUILD.glob(f"lint_{os.getpid()}_*.cpp"):
         unit.unlink()
-    if not mutants_apply(named):
+    if not mutants_are_sound(named):
         failed.add("mutants")
     if failed:
         print(f"lint: {', '.join(sorted(failed))} failed")
