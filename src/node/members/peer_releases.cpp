@@ -3,6 +3,11 @@
 #include <algorithm>
 
 namespace keel {
+namespace {
+
+constexpr int longest_peer_pause = 10;  // election timeouts
+
+}  // namespace
 
 const MemberRelease* PeerReleases::find(NodeId peer) const {
   const auto found = reports_.find(peer);
@@ -71,11 +76,19 @@ bool PeerReleases::are_all_different() const {
 }
 
 // A peer that merely pauses still counts, or the node that completes the majority would get ready too early.
+bool PeerReleases::serves_with(NodeId peer, std::uint64_t release) const {
+  const MemberRelease* const report = find_alive(peer, longest_peer_pause);
+  return report != nullptr && report->name == release && report->serves;
+}
+
 bool PeerReleases::succeeds_own(std::uint64_t release) const {
-  constexpr int longest_pause = 10;  // election timeouts
+  return release != own_ && raft_.cluster().is_quorum([&](NodeId id) { return serves_with(id, release); });
+}
+
+bool PeerReleases::may_succeed_own(std::uint64_t release) const {
+  const bool is_new = raft_.now() < cleared_at_ + (longest_peer_pause * raft_.options().election_timeout);
   return release != own_ && raft_.cluster().is_quorum([&](NodeId id) {
-    const MemberRelease* const report = find_alive(id, longest_pause);
-    return report != nullptr && report->name == release && report->serves;
+    return serves_with(id, release) || (is_new && id != raft_.options().id && find(id) == nullptr);
   });
 }
 

@@ -30,7 +30,10 @@ class PeerReleases {
 
   void set(NodeId peer, const MemberRelease& report) { reports_[peer] = report; }
   void forget(NodeId peer) { reports_.erase(peer); }
-  void clear() { reports_.clear(); }
+  void clear() {
+    reports_.clear();
+    cleared_at_ = raft_.now();
+  }
   // Null if the peer has not reported.
   [[nodiscard]] const MemberRelease* find(NodeId peer) const;
   // The same, and also null if this leader has not heard the peer for so many election timeouts.
@@ -51,15 +54,19 @@ class PeerReleases {
   [[nodiscard]] bool is_outnumbered(std::uint64_t release) const;
   // Whether a majority of the voters serves with this release, which is not this node's.
   [[nodiscard]] bool succeeds_own(std::uint64_t release) const;
+  // The same, if the voters that have yet to report to this new leader may all run that release.
+  [[nodiscard]] bool may_succeed_own(std::uint64_t release) const;
   // Whether there are three voters or more, and each is known to run a release of its own.
   [[nodiscard]] bool are_all_different() const;
 
  private:
   [[nodiscard]] bool has_current_peer() const;
+  [[nodiscard]] bool serves_with(NodeId peer, std::uint64_t release) const;
 
   const Raft& raft_;
   std::uint64_t own_;
   SmallMap<NodeId, MemberRelease> reports_;
+  Instant cleared_at_{};
 };
 
 }  // namespace keel

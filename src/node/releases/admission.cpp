@@ -167,7 +167,7 @@ void ReleaseAdmission::handle_report(NodeId from, const ResultReport& age) {
                  {.is_trusted = state.trust().is_trusted() && eras.has_applied_term(),
                   .decides = eras.decides(),
                   .has_snapshots = snapshotter.can_save(),
-                  .hands_over = peers.succeeds_own(report->name),
+                  .hands_over = peers.may_succeed_own(report->name),
                   .awaits_operator = waits_in_ == raft.term(),
                   .accepts = accepted_release_ == report->name});
 }

@@ -34,7 +34,9 @@ class StateTrust {
   }
   // The rank in the choice of a leader. A replay that repeats the one from which the era began has the era's state, so
   // a difference in it comes from replies that vary. It may force the era again, if no state is trusted.
-  [[nodiscard]] StateRank claim() const { return repeats_era_ ? std::max(rank(), StateRank::matching) : rank(); }
+  [[nodiscard]] StateRank claim() const {
+    return repeats_era_ && unchecked_ <= matched_ ? std::max(rank(), StateRank::matching) : rank();
+  }
   [[nodiscard]] std::optional<std::uint64_t> era() const { return era_; }
   // Whether the state would be trusted if an entry named the era as this release's.
   [[nodiscard]] bool lacks_only_name() const { return !era_ && foreign_ <= matched_; }

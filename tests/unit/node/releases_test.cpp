@@ -236,6 +236,20 @@ TEST_F(Releases, APowerCutBeforeAnErasFirstSnapshotNeedsNoOperator) {
   expect_everywhere("ab");
 }
 
+// Node 1 may be back at any moment, and a rolling update would then stop the last node with the old release.
+TEST_F(Releases, ANewLeaderAwaitsASilentVoterThatMayCompleteAMajority) {
+  lead(3);
+  run(1, Release::forgetful);
+  wait(3s);
+  crash(1);
+  lead(2);
+  run(3, Release::forgetful);
+  wait(5s);
+  EXPECT_FALSE(is_ready(3));
+  wait(10s);
+  EXPECT_TRUE(is_ready(3));
+}
+
 TEST_F(Releases, ALeaderThatAwaitsTheOperatorStays) {
   crash(3);
   run(1, Release::typo);
