@@ -25,12 +25,11 @@
 
 #include <cereal/cereal.hpp>
 
+#include "keel/typed/cereal_shape.hpp"
 #include "keel/typed/schema.hpp"
 
 namespace keel::detail {
 
-template <class T>
-struct LaterField;
 template <class T>
 std::string encode_default(const LaterField<T>& later);
 
@@ -42,10 +41,6 @@ template <class T>
 inline constexpr bool is_std_array = false;
 template <class T, std::size_t Size>
 inline constexpr bool is_std_array<std::array<T, Size>> = true;
-
-// Its address stands for the type within this process.
-template <class T>
-inline char tag_of_type = 0;
 
 template <class Variant>
 std::string sign_of_alternative(std::size_t index) {
@@ -59,6 +54,16 @@ const char* function_name_with() {
 
 // How far a description has come.
 struct SchemaWalk {
+  // A `serialize` function that runs on a made-up value. A base class has one of its own.
+  struct Function {
+    const SerializeShape& shape;
+    std::size_t end;  // Open::bytes_archived once it has archived all bytes of its class
+    std::set<const void*> calls_made = {};
+  };
+  // Ends such a function after its last call of the archive.
+  struct FunctionEnds : cereal::Exception {
+    FunctionEnds() : Exception("the data ends too early") {}
+  };
   // A value whose members are being visited.
   struct Open {
     const void* type;
@@ -68,6 +73,7 @@ struct SchemaWalk {
     bool may_leave = false;          // its `serialize`, through an exception
     bool needs_input = false;        // `serialize` has asked for a value that is no member, such as a local count
     std::size_t bytes_archived = 0;  // of its members
+    Function* function = nullptr;
   };
 
   std::vector<Open> open;  // from the outermost value to the one that is being described
@@ -87,9 +93,14 @@ template <class Archive, bool Loads>
 using ArchiveBase = std::conditional_t<Loads, cereal::InputArchive<Archive, cereal::AllowEmptyClassElision>,
                                        cereal::OutputArchive<Archive, cereal::AllowEmptyClassElision>>;
 
-// An archive without bytes. A `serialize` function must cope with saving a real value, and with loading into a default
-// one, but not with the reverse. So the first state is saved, and the values that Keel makes up are loaded: commands,
-// results, and one element for each container.
+// An archive without bytes. The first state is real, so it is saved. Commands, results, and one element for each
+// container are made up, and the user's code may rely on rules that such a value breaks. Their `serialize` begins as
+// every load does, and ends with an exception, as for short input, before it could look at what it has "loaded":
+//
+//   archive(samples);                                      // the last call: the function ends here
+//   if (Archive::is_loading::value) last = samples.back();
+//
+// Only a function that does the same for a save and for a load runs on from one call of the archive to the next.
 template <bool Loads>
 class ArchiveDescriber;
 // Describes the first state.
@@ -135,7 +146,7 @@ class ArchiveDescriber : public ArchiveBase<ArchiveDescriber<Loads>, Loads> {
   template <class... Fields>
   ArchiveDescriber& operator()(const Fields&... fields) {
     (add_field(fields, 1), ...);
-    if constexpr (Loads) leave_if_done();
+    if constexpr (Loads) leave_if_done(tag_of_call<Fields...>);
     return *this;
   }
   ArchiveDescriber& operator&(const auto& field) { return (*this)(field); }
@@ -160,11 +171,28 @@ class ArchiveDescriber : public ArchiveBase<ArchiveDescriber<Loads>, Loads> {
     }
   }
 
-  // The rest of `serialize` may rely on values that were not loaded, so this ends it as short input would.
-  void leave_if_done() {
+  // A call may be made again with other members, if the class has that many bytes left.
+  void leave_if_done(const void* call) {
     const SchemaWalk::Open& open = walk_.open.back();
-    if (!open.may_leave || (!open.needs_input && open.bytes_archived != open.size)) return;
-    if (open.needs_input) open.value->set_incomplete();
+    if (!open.may_leave) return;
+    SchemaWalk::Function& function = *open.function;
+    function.calls_made.insert(call);
+    const bool has_more = std::ranges::any_of(function.shape.calls, [&](const auto& each) {
+      return !function.calls_made.contains(each.first) || open.bytes_archived + each.second.bytes <= function.end;
+    });
+    if (open.needs_input) {
+      open.value->set_incomplete();
+    } else if (open.bytes_archived != open.size) {
+      if (has_more && !function.shape.asks_direction) return;
+      if (!has_more) {
+        // A call with one field may yet be repeated for a value that is no member.
+        const auto has_one_field = [](const auto& each) { return each.second.fields == 1; };
+        if (function.shape.calls.empty() || std::ranges::any_of(function.shape.calls, has_one_field))
+          open.value->set_open();
+        throw SchemaWalk::FunctionEnds();
+      }
+      open.value->set_incomplete();
+    }
     throw cereal::Exception("the data ends too early");
   }
 
@@ -184,7 +212,24 @@ class ArchiveDescriber : public ArchiveBase<ArchiveDescriber<Loads>, Loads> {
   void add_fields_of(const T& value) {
     T& fields = const_cast<T&>(value);  // as cereal does, because `serialize` is never const
     if constexpr (HasNoexceptSerialize<T, ArchiveDescriber>) walk_.open.back().may_leave = false;
-    Base::operator()(fields);
+    if constexpr (Loads) {
+      load_fields_of(fields);
+    } else {
+      Base::operator()(fields);
+    }
+  }
+
+  template <class T>
+  void load_fields_of(T& fields) {
+    const SchemaWalk::Open& open = walk_.open.back();
+    SchemaWalk::Function function{ShapeProbe<T>::shape(), open.bytes_archived + sizeof(T)};
+    if (!open.may_leave && function.shape.asks_direction) return open.value->set_incomplete();
+    SchemaWalk::Function* const derived = std::exchange(walk_.open.back().function, &function);
+    try {
+      Base::operator()(fields);
+    } catch (const SchemaWalk::FunctionEnds&) {  // NOLINT(bugprone-empty-catch)
+    }
+    walk_.open.back().function = derived;
   }
 
   // Null beyond the limit, and for a base class, whose fields count as those of the derived one.

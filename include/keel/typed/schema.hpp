@@ -27,8 +27,10 @@ class SchemaValue {
   SchemaValue& add_alternative(std::string sign);
 
   void set_type(std::string type) { type_ = std::move(type); }
-  // More fields may follow those that were added.
-  void set_incomplete() { is_incomplete_ = true; }
+  // The cluster may have recorded more fields than were added.
+  void set_open() { is_open_ = true; }
+  // More fields may follow those that were added, of any version.
+  void set_incomplete() { is_open_ = is_incomplete_ = true; }
   void set_label(std::string_view label);
   void set_default(std::string_view bytes);
   // `function` is the compiler's name of a function whose only template argument is the enumerator.
@@ -55,6 +57,7 @@ class SchemaValue {
   std::string label_;    // from CEREAL_NVP
   std::string sign_;     // only of an alternative
   std::string enumerators_;
+  bool is_open_ = false;
   bool is_incomplete_ = false;
   const void* place_ = nullptr;
   std::list<SchemaValue> parts_;

@@ -17,8 +17,8 @@
 namespace keel {
 namespace {
 
-constexpr std::array<std::string_view, 6> schema_kinds = {"part",  "required", "attribute",
-                                                          "spare", "sees",     "exception"};
+constexpr std::array<std::string_view, 7> schema_kinds = {"part", "required",  "attribute", "spare",
+                                                          "sees", "exception", "open"};
 constexpr std::size_t max_problems_shown = 10;
 
 std::vector<std::string_view> split_at(char separator, std::string_view text) {
@@ -67,6 +67,7 @@ SchemaComparison::SchemaComparison(std::string_view own, std::string_view record
                     std::string(words[2]), number_or_zero<std::uint32_t>(words[3]), std::string(words[4]),
                     std::string(words[5]), std::string(words[6])});
     if (own_.back().kind == SchemaLine::Kind::exception) exceptions_.emplace_back(words[1]);
+    if (own_.back().kind == SchemaLine::Kind::open) open_.emplace_back(words[1]);
   }
   std::ranges::sort(own_, {}, &SchemaLine::name);
   for (const std::string_view line : split_at('\n', recorded)) {
@@ -99,6 +100,15 @@ bool SchemaComparison::is_excepted(std::string_view name) const {
   return std::ranges::any_of(exceptions_, [name](const std::string& exception) {
     return name == exception ||
            (name.starts_with(exception) && std::string_view("(.[|:").contains(name[exception.size()]));
+  });
+}
+
+// Whether the part is a field that an open struct has not described, or is within such a field.
+bool SchemaComparison::is_out_of_sight(std::string_view name) const {
+  return std::ranges::any_of(open_, [&](const std::string& owner) {
+    if (!name.starts_with(owner + '.')) return false;
+    const std::string_view field = name.substr(0, name.find_first_of(".[|:", owner.size() + 1));
+    return !std::ranges::binary_search(own_, field, std::less<>(), &SchemaLine::name);
   });
 }
 
@@ -135,7 +145,7 @@ std::string SchemaComparison::problem_with(const std::string& name, const Part& 
     const bool may_go = std::ranges::any_of(own_, [&](const SchemaLine& line) {
       return line.kind == SchemaLine::Kind::spare && pattern_covers(line.name, name);
     });
-    return may_go ? "" : name + " is gone";
+    return may_go || is_out_of_sight(name) ? "" : name + " is gone";
   }
   std::vector<std::string_view> lost;
   for (const auto& type : part.types) {

@@ -17,7 +17,7 @@ namespace keel {
 
 // One line of MachineSchema::describe.
 struct SchemaLine {
-  enum class Kind : std::uint8_t { part, required, attribute, spare, sees, exception };
+  enum class Kind : std::uint8_t { part, required, attribute, spare, sees, exception, open };
 
   Kind kind = Kind::part;
   std::string name;
@@ -70,12 +70,14 @@ class SchemaComparison {
   using Parts = std::map<std::string, Part, std::less<>>;
 
   [[nodiscard]] bool is_excepted(std::string_view name) const;
+  [[nodiscard]] bool is_out_of_sight(std::string_view name) const;
   [[nodiscard]] bool is_new(const SchemaLine& line) const;
   [[nodiscard]] bool is_missing_in_old_data(const SchemaLine& line) const;
   [[nodiscard]] std::string problem_with(const std::string& name, const Part& part) const;
 
   std::vector<SchemaLine> own_;  // sorted by name
   std::vector<std::string> exceptions_;
+  std::vector<std::string> open_;  // the structs that may have more fields than the release has described
   Parts recorded_;
   std::uint32_t used_;
 };

@@ -170,6 +170,77 @@ TEST(TypedSchema, LoadsTheValuesThatItMakesUp) {
   EXPECT_GT((keel::detail::schema_of_type<CerealCodec, Counted>("put", 1).newest_version()), 1u);
 }
 
+// The program makes no empty series, and its code relies on that.
+enum class Check : std::uint8_t { after_load, always, between_calls, never_throws };
+template <Check When>
+struct Series {
+  std::vector<Plain> samples;
+  int cached = 0;
+  std::string unit;
+  template <class Archive>
+  void serialize(Archive& archive) noexcept(When == Check::never_throws) {
+    if constexpr (When == Check::between_calls) {
+      archive(samples);
+      EXPECT_FALSE(Archive::is_loading::value && samples.empty());
+      archive(unit);
+    } else {
+      archive(samples, unit);
+    }
+    if constexpr (When == Check::always) {
+      EXPECT_FALSE(samples.empty());
+    } else {
+      EXPECT_FALSE(Archive::is_loading::value && samples.empty());
+    }
+  }
+};
+struct SeriesWithName : Series<Check::after_load> {
+  std::string name;
+  bool is_cached = false;
+  void serialize(auto& archive) {
+    archive(cereal::base_class<Series<Check::after_load>>(this), name);
+    EXPECT_FALSE(name.empty());
+  }
+};
+template <class Sample, class Unit = std::string>
+struct Unchecked {
+  std::vector<Sample> samples;
+  Unit unit;
+  bool is_cached = false;
+  void serialize(auto& archive) {
+    archive(samples);
+    archive(unit);
+  }
+};
+struct Coloured {
+  std::string name;
+  Colour colour = Colour::red;
+  void serialize(auto& archive) {
+    std::string word = "red";
+    archive(name);
+    archive(word);
+  }
+};
+
+TEST(TypedSchema, ShowsNoMadeUpValueToTheCodeThatFollowsALoad) {
+  for (const std::string& text : {schema_of<Series<Check::after_load>>(), schema_of<Series<Check::always>>()}) {
+    EXPECT_THAT(text, HasSubstr("required\tput.2\tstring"));
+    EXPECT_THAT(text, testing::Not(HasSubstr("open\t")));
+  }
+  EXPECT_THAT(schema_of<Nested<Series<Check::between_calls>>>(), HasSubstr("put.2[][].1[].2\tstring"));
+  EXPECT_THAT(schema_of<Series<Check::never_throws>>(), HasSubstr("part\tput\tstruct"));
+  EXPECT_THAT(schema_of<SeriesWithName>(), HasSubstr("required\tput.3\tstring"));
+}
+
+// Keel 0.5 has recorded these types with all their fields.
+TEST(TypedSchema, FitsARecordWithFieldsThatItCannotSee) {
+  EXPECT_EQ((refusal<Unchecked<Plain, Plain>, Series<Check::between_calls>>()), "");
+  EXPECT_EQ((refusal<Unchecked<Plain>, Series<Check::never_throws>>()), "");
+  EXPECT_EQ((refusal<Plain, Coloured>()), "");
+  EXPECT_THAT((refusal<Unchecked<Pay<Form::unmarked>>, Series<Check::between_calls>>()),
+              HasSubstr("put.1[].3 is gone"));
+  EXPECT_THAT((refusal<Unchecked<Plain, int>, Unchecked<Plain>>()), HasSubstr("put.2 was 'int32'"));
+}
+
 template <std::size_t Size>
 struct Grid {
   static inline int visits = 0;

@@ -1,0 +1,92 @@
+// A part of keel/typed/cereal.hpp, which learns what a `serialize` function contains without running it.
+#pragma once
+
+#include <cstddef>
+#include <map>
+#include <type_traits>
+
+#include <cereal/cereal.hpp>
+
+namespace keel::detail {
+
+template <class T>
+struct LaterField;
+
+// Its address stands for the type within this process.
+template <class T>
+inline char tag_of_type = 0;
+
+template <class... Fields>
+inline constexpr const void* tag_of_call = &tag_of_type<void(Fields*...)>;
+
+template <class T>
+inline constexpr std::size_t bytes_of_field = std::is_empty_v<T> ? 0 : sizeof(T);
+template <class T>
+inline constexpr std::size_t bytes_of_field<cereal::NameValuePair<T>> = bytes_of_field<std::remove_cvref_t<T>>;
+template <class T>
+inline constexpr std::size_t bytes_of_field<LaterField<T>> = bytes_of_field<T>;
+
+struct SerializeShape {
+  struct Call {
+    std::size_t fields;
+    std::size_t bytes;
+  };
+
+  std::map<const void*, Call> calls;  // of the archive, by tag_of_call: calls with equal types count once
+  bool asks_direction = false;        // the function names `is_loading` or `is_saving`
+};
+
+// An archive that is only compiled, and never runs. Each part of it that the `serialize` of T uses instantiates a
+// variable, whose initializer adds to the shape when the program starts.
+template <class T>
+class ShapeProbe : public cereal::InputArchive<ShapeProbe<T>, cereal::AllowEmptyClassElision> {
+  using Base = cereal::InputArchive<ShapeProbe, cereal::AllowEmptyClassElision>;
+
+  static SerializeShape& collected() {
+    static auto* const shape = new SerializeShape();  // never destroyed, because a replica may outlive `main`
+    return *shape;
+  }
+  static void compile(ShapeProbe& probe, T& value) { static_cast<Base&>(probe)(value); }
+
+  // NOLINTBEGIN(bugprone-throwing-static-initialization,bugprone-dynamic-static-initializers)
+  template <class... Fields>
+  static inline const bool has_call =
+      collected()
+          .calls
+          .emplace(tag_of_call<Fields...>, SerializeShape::Call{sizeof...(Fields), (bytes_of_field<Fields> + ... + 0)})
+          .second;
+  template <bool Loads>
+  static inline const bool has_question = (collected().asks_direction = true);
+  // NOLINTEND(bugprone-throwing-static-initialization,bugprone-dynamic-static-initializers)
+
+  template <bool Loads>
+  struct Direction : std::bool_constant<Loads> {
+    using MustExist = std::integral_constant<const bool*, &has_question<Loads>>;
+  };
+
+ public:
+  using is_loading = Direction<true>;  // NOLINT(readability-identifier-naming)
+  using is_saving = Direction<false>;  // NOLINT(readability-identifier-naming)
+
+  static const SerializeShape& shape() {
+    [[maybe_unused]] const auto must_compile = &compile;
+    return collected();
+  }
+
+  // These replace cereal's operators.
+  // NOLINTBEGIN(bugprone-derived-method-shadowing-base-method)
+  template <class... Fields>
+  ShapeProbe& operator()(const Fields&... /*fields*/) {
+    [[maybe_unused]] const bool* const must_exist = &has_call<Fields...>;
+    return *this;
+  }
+  ShapeProbe& operator&(const auto& field) { return (*this)(field); }
+  ShapeProbe& operator<<(const auto& field) { return (*this)(field); }
+  ShapeProbe& operator>>(const auto& field) { return (*this)(field); }
+  // NOLINTEND(bugprone-derived-method-shadowing-base-method)
+
+ private:
+  ShapeProbe() : Base(this) {}
+};
+
+}  // namespace keel::detail
