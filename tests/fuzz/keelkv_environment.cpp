@@ -19,7 +19,9 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   KEEL_ASSERT(values || values.error().message.contains("KEELKV_"), "a refusal names the variable");
   if (!values) return 0;
   keelkv::KvSettings settings;
-  for (const auto& [name, value] : *values) {
+  for (const auto& unknown : values->unknown)
+    KEEL_ASSERT(unknown.message.contains("KEELKV_"), "a warning names the variable");
+  for (const auto& [name, value] : values->values) {
     if (name != "config" && !keelkv::apply_setting(*keelkv::find_setting(name), settings, value)) return 0;
   }
   keel::fuzz::was_accepted = id || (keelkv::resolve_id(settings) && keelkv::validate(settings));

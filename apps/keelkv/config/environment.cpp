@@ -1,8 +1,10 @@
 #include "keelkv/config/environment.hpp"
 
+#include <algorithm>
 #include <cctype>
 #include <cstddef>
 #include <cstdint>
+#include <initializer_list>
 #include <vector>
 
 #include <fmt/format.h>
@@ -48,6 +50,24 @@ std::string advice_for_variable(std::string_view key) {
   return advice.insert(advice.find('\'') + 1, variable_prefix);
 }
 
+// Only a typo counts as near, because names such as KEELKV_DIR are parts of these names too.
+UnknownVariable::Protection protection_asked_by(std::string_view key, std::string_view value) {
+  using enum UnknownVariable::Protection;
+  const auto is_near = [key](std::initializer_list<std::string_view> names) {
+    return std::ranges::any_of(names, [key](const std::string_view& name) {
+      return key.size() + 2 >= name.size() && key.size() <= name.size() + 2 &&
+             !typed::suggestion(key, {&name, 1}).empty();
+    });
+  };
+  if (typed::parse_boolean(value) == false) return none;
+  if (is_near({"requirepass", "requirepass-file", "require-password", "pass", "passwd", "password", "password-file",
+               "auth", "aclfile"}))
+    return password;
+  if (is_near({"admin-token", "admin-token-file", "admin-password", "token", "token-file"})) return admin_token;
+  const std::string start = typed::plain_name(key.substr(0, 3));
+  return start == "tls" || start == "tsl" || start == "ssl" ? tls : none;
+}
+
 // `docker run --env-file` passes quotes on, whereas a shell, Compose and systemd remove them.
 std::string_view without_quotes(std::string_view value) {
   const bool is_quoted = value.size() >= 2 && value.front() == value.back() && (value[0] == '"' || value[0] == '\'');
@@ -70,9 +90,13 @@ std::string_view problem_in_variable(const Setting* setting, std::string_view va
 }
 
 // Shows a name only as far as it is one, because a line such as "KEELKV_REQUIREPASS: c2VjcmV0=" has its '=' too late.
+std::string about_variable(std::string_view name, std::string_view problem) {
+  return fmt::format("the environment variable {} {}", excerpt(name.substr(0, name.find_first_of(": \t\r\n"))),
+                     problem);
+}
+
 std::unexpected<Error> refuse_variable(std::string_view name, std::string_view problem) {
-  return fail(ErrorCode::invalid, fmt::format("the environment variable {} {}",
-                                              excerpt(name.substr(0, name.find_first_of(": \t\r\n"))), problem));
+  return fail(ErrorCode::invalid, about_variable(name, problem));
 }
 
 }  // namespace
@@ -84,25 +108,35 @@ std::string variable_for(std::string_view flag) {
   return name;
 }
 
-Result<EnvironmentValues> parse_environment(std::span<const std::string_view> entries) {
-  EnvironmentValues values;
+Result<Environment> parse_environment(std::span<const std::string_view> entries,
+                                      std::span<const std::string_view> overridden) {
+  Environment found;
   for (std::string_view entry : entries) {
     const std::string_view name = take_until(entry, '=');
     const std::string_view value = typed::trimmed(entry);
     // By convention, an image records the version of its program in such a variable.
     if (!name.starts_with(variable_prefix) || name == "KEELKV_VERSION" || is_service_link(name, value)) continue;
     const std::string_view key = name.substr(variable_prefix.size());
-    if (key.find_first_of(": \t") != std::string_view::npos)
-      return refuse_variable(name, "is malformed: expected NAME=VALUE");
+    if (const std::size_t end = key.find_first_of(": \t"); end != std::string_view::npos) {
+      found.unknown.push_back(
+          {about_variable(name, "is malformed: expected NAME=VALUE"), protection_asked_by(key.substr(0, end), {})});
+      continue;
+    }
     const Setting* const setting = find_setting(key);
-    if (setting == nullptr && !typed::same_name(key, "config"))
-      return refuse_variable(name, "is not a setting" + advice_for_variable(key));
+    if (setting == nullptr && !typed::same_name(key, "config")) {
+      if (without_quotes(value).empty()) continue;
+      found.unknown.push_back({about_variable(name, "is not a setting" + advice_for_variable(key)),
+                               protection_asked_by(key, without_quotes(value))});
+      continue;
+    }
+    const std::string_view setting_name = setting == nullptr ? "config" : setting->name;
+    if (std::ranges::count(overridden, setting_name) > 0) continue;
     if (const auto problem = problem_in_variable(setting, value); !problem.empty())
       return refuse_variable(name, problem);
-    if (!values.emplace(setting == nullptr ? "config" : setting->name, without_quotes(value)).second)
+    if (!found.values.emplace(setting_name, without_quotes(value)).second)
       return refuse_variable(name, "is set twice, perhaps in another spelling: leave out one of the two");
   }
-  return values;
+  return found;
 }
 
 }  // namespace keelkv

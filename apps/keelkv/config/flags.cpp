@@ -26,6 +26,7 @@ namespace {
 struct CommandLine {
   std::map<std::string_view, std::vector<std::string>> given;  // by setting; empty if the flag was not given
   EnvironmentValues variables;                                 // without the empty ones
+  std::vector<UnknownVariable> unknown_variables;
   bool has_empty_password_variable = false;
   std::string config;
   bool is_config_from_variable = false;
@@ -83,11 +84,18 @@ std::expected<CommandLine, EarlyExit> read_command_line(int argc, const char* co
 }
 
 Result<void> add_environment(CommandLine& line, std::span<const std::string_view> environment) {
-  KEEL_ASSIGN(line.variables, parse_environment(environment));
+  std::vector<std::string_view> flags;
+  for (const auto& [name, values] : line.given) {
+    if (!values.empty()) flags.push_back(name);
+  }
+  if (!line.config.empty()) flags.emplace_back("config");
+  KEEL_ASSIGN(auto found, parse_environment(environment, flags));
+  line.variables = std::move(found.values);
+  line.unknown_variables = std::move(found.unknown);
   line.has_empty_password_variable = line.variables.contains("requirepass") && line.variables.at("requirepass").empty();
   // Templates leave a variable empty when they have no value for it.
   std::erase_if(line.variables, [](const auto& variable) { return variable.second.empty(); });
-  if (!line.config.empty() || !line.variables.contains("config")) return {};
+  if (!line.variables.contains("config")) return {};
   auto path = apps::parse_path(line.variables.at("config"));
   if (!path) return fail(ErrorCode::invalid, "KEELKV_CONFIG: " + path.error().message);
   line.config = std::move(*path);
@@ -196,7 +204,8 @@ Result<void> check_required(const CommandLine& line, const Origins& origins) {
         line.config.empty()
             ? fmt::format("--{} is required, as a flag or in a configuration file (--config)", setting.name)
             : fmt::format("{}: {} is required, in this file or as a flag", line.config, setting.name);
-    return fail(ErrorCode::invalid, fmt::format("{}, or as {}", problem, variable_for(setting.name)));
+    const std::string hint = line.unknown_variables.empty() ? "" : "; " + line.unknown_variables.front().message;
+    return fail(ErrorCode::invalid, fmt::format("{}, or as {}{}", problem, variable_for(setting.name), hint));
   }
   return {};
 }
@@ -238,6 +247,19 @@ void warn_of_idle_token(KvSettings& settings, const Origins& origins) {
                               "requirepass");
 }
 
+// The start is refused only if the node would be less protected than such a variable seems to ask.
+Result<void> check_unknown_variables(const CommandLine& line, KvSettings& settings) {
+  using enum UnknownVariable::Protection;
+  for (const auto& [message, asks_for] : line.unknown_variables) {
+    const bool is_unprotected = (asks_for == password && settings.password.empty()) ||
+                                (asks_for == tls && settings.tls_dir.empty()) ||
+                                (asks_for == admin_token && settings.admin && settings.admin_token_file.empty());
+    if (is_unprotected) return fail(ErrorCode::invalid, message);
+    settings.warnings.push_back(message);
+  }
+  return {};
+}
+
 Result<KvSettings> settings_of(const CommandLine& line) {
   KvSettings settings;
   Origins origins;
@@ -247,6 +269,7 @@ Result<KvSettings> settings_of(const CommandLine& line) {
   KEEL_TRY(check_required(line, origins));
   KEEL_TRY(blame("id", origins, resolve_id(settings)));
   KEEL_TRY(choose_password(settings, origins));
+  KEEL_TRY(check_unknown_variables(line, settings));
   KEEL_TRY(check_consistent(settings, origins));
   KEEL_TRY(check_members(line, settings, origins));
   warn_of_idle_token(settings, origins);

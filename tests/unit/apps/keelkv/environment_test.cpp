@@ -18,6 +18,7 @@ namespace keelkv {
 namespace {
 
 using testing::AllOf;
+using testing::ElementsAre;
 using testing::HasSubstr;
 using testing::Not;
 
@@ -64,7 +65,7 @@ TEST_F(ContainerSettings, AFlagOverridesAVariableWhichOverridesTheFile) {
 TEST_F(ContainerSettings, EverySettingHasAVariable) {
   for (const Setting& setting : settings_table()) {
     const std::string entry = variable_for(setting.name) + "=x";
-    EXPECT_EQ(parse_environment(std::vector<std::string_view>{entry}).value(),
+    EXPECT_EQ(parse_environment(std::vector<std::string_view>{entry}).value().values,
               (EnvironmentValues{{setting.name, "x"}}));
   }
 }
@@ -88,10 +89,31 @@ TEST_F(ContainerSettings, WhatKubernetesSaysOfServicesIsIgnored) {
   EXPECT_EQ(shown("id", {"KEELKV_VERSION=1", "KEELKV=/bin/keelkv", "PATH=/bin", ""}), "2");
 }
 
+TEST_F(ContainerSettings, AnUnknownVariableGetsAWarning) {
+  const auto warnings = [](const std::string& entry) { return parsed({entry}).value().warnings; };
+  EXPECT_THAT(warnings("KEELKV_HARTBEAT=1s"),
+              ElementsAre(HasSubstr("KEELKV_HARTBEAT is not a setting; did you mean 'KEELKV_HEARTBEAT'?")));
+  EXPECT_THAT(warnings("KEELKV_PORT=6379"), ElementsAre(HasSubstr("did you mean 'KEELKV_LISTEN'?")));
+  for (const std::string key :
+       {"OPTS", "HOME", "DIR", "TMP_DIR", "MODE", "FILE", "PATH", "USER", "BACKUP_PASSWORD", "TOKEN"})
+    EXPECT_THAT(warnings("KEELKV_" + key + "=--id ${x}"), ElementsAre(HasSubstr("KEELKV_" + key)));
+  EXPECT_THAT(warnings("KEELKV_TLS=no"), ElementsAre(HasSubstr("KEELKV_TLS")));
+  EXPECT_THAT(warnings("KEELKV_PASSWORD="), testing::IsEmpty());
+}
+
+TEST_F(ContainerSettings, AnUnknownVariableIsRefusedIfItsProtectionIsMissing) {
+  for (const std::string key :
+       {"PASSWORD", "REQUIRE_PASS", "REQIUREPASS", "PASSWORD_FILE", "TLS", "TLS_DRI", "SSL_CERT"})
+    EXPECT_THAT(shown("id", {"KEELKV_" + key + "=x"}), HasSubstr("KEELKV_" + key + " is not a setting"));
+  EXPECT_THAT(shown("id", {"KEELKV_ADMIN_TOKEN=x"}, {"--admin=127.0.0.1:9101"}), HasSubstr("is not a setting"));
+  EXPECT_EQ(shown("requirepass", {"KEELKV_PASSWORD=x"}, {"--requirepass=x"}), "x");
+}
+
+TEST_F(ContainerSettings, AVariableThatAFlagOverridesMayHaveAnyValue) {
+  EXPECT_EQ(shown("max-clients", {"KEELKV_MAX_CLIENTS=--max-clients ${N}"}, {"--max-clients=3"}), "3");
+}
+
 TEST_F(ContainerSettings, ARefusalNamesTheVariable) {
-  EXPECT_THAT(shown("id", {"KEELKV_HARTBEAT=1s"}),
-              HasSubstr("KEELKV_HARTBEAT is not a setting; did you mean 'KEELKV_HEARTBEAT'?"));
-  EXPECT_THAT(shown("id", {"KEELKV_PORT=6379"}), HasSubstr("did you mean 'KEELKV_LISTEN'?"));
   EXPECT_THAT(shown("id", {"KEELKV_HEARTBEAT=soon"}), HasSubstr("KEELKV_HEARTBEAT 'soon': expected a time"));
   EXPECT_THAT(shown("id", {"KEELKV_HEARTBEAT=1s"}), HasSubstr("KEELKV_HEARTBEAT 1000ms is too long"));
   EXPECT_THAT(shown("id", {"KEELKV_TLS_MODE=required", "KEELKV_TLS_DIR="}),
