@@ -113,7 +113,7 @@ struct Jobs {
   Holds holds{{node, metadata}};
   LogSpace space{{node, pilot.log, pilot.machine, room}};
   Retention retention{{node, pilot.log, space, holds, applier, timed.stack()}, found->last_known(), found->log_time};
-  SnapshotSet snapshot_set{{node, pilot.snapshots, state, retention, holds},
+  SnapshotSet snapshot_set{{node, pilot.snapshots, state, retention, holds, timed.stack()},
                            std::move(found->snapshots),
                            [this](Index index, const Error& why) { return snapshotter.removal_failed(index, why); }};
   Versions versions{{node, pilot.machine, applier, reports, catch_up, founding, state, timed.stack()},

@@ -183,6 +183,14 @@ SaveCause Snapshotter::cause() const {
   return due_after_ == snapshot_set.newest() ? SaveCause::policy : SaveCause::urgent;
 }
 
+SnapshotSet::Purpose Snapshotter::purpose() const {
+  using enum SnapshotSet::Purpose;
+  if (due_after_ == snapshot_set.newest() || room.wants_snapshot() || snapshot_set.is_on_demand()) return routine;
+  if (is_closing_) return release;
+  if (!callers_.empty()) return caller;
+  return wanted_ > snapshot_set.newest() && snapshot_set.saves_for_releases() ? release : routine;
+}
+
 bool Snapshotter::admit_for_peer() {
   const bool has_one = snapshot_set.has_readable() && snapshot_set.newest() >= wanted_;
   return !has_one && applier.position() >= wanted_ && trimmer.is_needed_by_peer() && trimmer.admit_snapshot();
@@ -234,6 +242,7 @@ void Snapshotter::save_snapshot() {
   const SaveCause why = cause();
   if (!turns.may_save(why)) return;
   turns.withdraw();
+  const SnapshotSet::Purpose saved_for = purpose();
   due_after_.reset();
   const Instant began = node.executor().now();
   LogBase base = raft.base_at(applier.position());
@@ -265,10 +274,10 @@ void Snapshotter::save_snapshot() {
   pruner.prepare_save();
   pruner.set_space_aside();
   snapshot_set.save(SnapshotSet::Origin::machine, std::move(base), std::move(read),
-                    [this, abandoned, covered = state.log_bytes()](Result<SnapshotInfo> saved) {
+                    [this, abandoned, saved_for, covered = state.log_bytes()](Result<SnapshotInfo> saved) {
                       if (saved) {
                         state.snapshot_covers(covered);
-                        node.guard([&] { snapshot_saved(*saved); });
+                        node.guard([&] { snapshot_saved(*saved, saved_for); });
                       } else if (saved.error().code == ErrorCode::overloaded) {
                         lacks_space_until_ = next_try_ = did_not_fit(saved.error(), true);
                       } else if (*abandoned) {
@@ -332,8 +341,8 @@ void Snapshotter::abandon_save() {
   if (auto waiting = take_waiting(reading_)) waiting(abandoned_for_leader());
 }
 
-void Snapshotter::snapshot_saved(const SnapshotInfo& saved) {
-  snapshot_set.add(saved);
+void Snapshotter::snapshot_saved(const SnapshotInfo& saved, SnapshotSet::Purpose saved_for) {
+  snapshot_set.add(saved, saved_for);
   has_given_way_ = false;
   applier.stop_timing();
   pruner.saved();

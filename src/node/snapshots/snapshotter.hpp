@@ -109,6 +109,7 @@ class Snapshotter : private SnapshotterNeeds {
   void save_if_due();
   bool needs_snapshot();
   [[nodiscard]] SaveCause cause() const;
+  [[nodiscard]] SnapshotSet::Purpose purpose() const;
   bool admit_for_peer();
   bool ask_policy();
   bool lets_log_grow(const SnapshotSituation& now);
@@ -117,7 +118,7 @@ class Snapshotter : private SnapshotterNeeds {
   void read_when_due();
   void plan_rest(Reading& reading, std::size_t piece_bytes);
   static Completion<Bytes> take_waiting(const std::weak_ptr<Reading>& weak);
-  void snapshot_saved(const SnapshotInfo& saved);
+  void snapshot_saved(const SnapshotInfo& saved, SnapshotSet::Purpose saved_for);
   void snapshot_failed(const Error& why);
   void answer_callers();
   void fail_stuck_calls();

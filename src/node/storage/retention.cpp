@@ -126,11 +126,12 @@ Receivers::Facts Retention::facts_for_receivers() const {
   return facts;
 }
 
-CompactionPoint Retention::find_point(Index recoverable) {
+CompactionPoint Retention::find_point(Index recoverable, const ForProgram& kept) {
   if (recoverable < marks_.front().index || recoverable > last_.index) return {recoverable};
   const std::uint64_t bound = options.max_held_log_bytes;
   const Receivers::Needs peers = receivers_.needs(recoverable, facts_for_receivers());
   const std::array pins = {
+      pin(LogHolder::program, kept.first, recoverable, kept.max_bytes),
       pin(LogHolder::consumer, holds.first_needed(), recoverable, bound),
       pin_of_machine(recoverable),
       pin(LogHolder::receiver, peers.catching_up, recoverable, ~std::uint64_t{0}),
@@ -143,13 +144,13 @@ std::string Retention::holder() const {
   if (point_.base != raft.log().base().index) return {};
   if (point_.holder == LogHolder::machine) return "the state machine";
   if (point_.holder == LogHolder::receiver) return "a node that catches up after a snapshot";
-  if (point_.holder == LogHolder::none || holds.table().empty()) return {};
+  if (point_.holder != LogHolder::consumer || holds.table().empty()) return {};
   return "the consumer " + std::ranges::min_element(holds.table(), {}, &HoldTable::value_type::second)->first;
 }
 
-bool Retention::compact(const LogBase& recoverable) {
+bool Retention::compact(const LogBase& recoverable, const ForProgram& kept) {
   const Index wanted = recoverable.position.index;
-  point_ = find_point(wanted);
+  point_ = find_point(wanted, kept);
   const Index index = point_.base;
   KEEL_ASSERT(index <= wanted, "the log keeps the entries that the node needs to get its state back");
   KEEL_ASSERT((index < wanted) == (point_.holder != LogHolder::none), "all other entries stay only for a holder");
@@ -161,7 +162,7 @@ bool Retention::compact(const LogBase& recoverable) {
                   .genesis = recoverable.genesis,
                   .configuration = configurations_.at(index)});
   }
-  return index >= wanted;
+  return index >= wanted || point_.holder == LogHolder::program;
 }
 
 }  // namespace keel

@@ -36,6 +36,8 @@ struct RetentionNeeds {
 //   a machine on disk    1/32 of that                   it has applied another batch
 //   a peer that has got  all that it lacks; as much as  it has caught up, has stored nothing for 5 to 30 election
 //   a snapshot           a consumer if it falls behind  timeouts, or this node stops leading: see Receivers
+//   the program          twice what is due for a        it takes snapshots of its own: see SnapshotSet::Purpose
+//                        snapshot
 //   an older snapshot    all after its index            no peer has read it for 4 election timeouts, no caller for 30 s
 //
 // All holds end under Pressure::high: when the log store is half full, or a host's disk is filling up. For a group in
@@ -46,7 +48,7 @@ struct RetentionNeeds {
 // The machine is a holder because a snapshot may end in entries that the machine does not see. The log must still
 // continue the machine's state then, or the next start would have to replace that. An older snapshot needs no pin,
 // because `recoverable` never passes a stored snapshot.
-enum class LogHolder : std::uint8_t { none, consumer, machine, receiver };
+enum class LogHolder : std::uint8_t { none, consumer, machine, receiver, program };
 struct LogPin {
   LogHolder holder = LogHolder::none;
   std::optional<Index> first = {};  // the first entry that the holder needs
@@ -79,8 +81,13 @@ class Retention : private RetentionNeeds {
   [[nodiscard]] bool has_receiver_behind() const { return receivers_.is_any_behind(facts_for_receivers()); }
 
   // The node needs no entry up to `recoverable` to get its state back. Compacts those that nobody holds, and returns
-  // whether that was all of them. If not, call this again in later turns.
-  bool compact(const LogBase& recoverable);
+  // whether that was all of them. If not, call this again in later turns. What is kept for the program needs no further
+  // call: those are the entries from `kept.first` on, unless they exceed `kept.max_bytes`.
+  struct ForProgram {
+    std::optional<Index> first;
+    std::uint64_t max_bytes;
+  };
+  bool compact(const LogBase& recoverable, const ForProgram& kept = {});
   // Compacts whoever holds the entries: they cannot be read or applied, or the disk is full.
   void give_up(const LogBase& base) { raft.compact(base); }
   [[nodiscard]] bool keeps_for_others() const { return space.pressure() == Pressure::low; }
@@ -103,7 +110,7 @@ class Retention : private RetentionNeeds {
   [[nodiscard]] LogPin pin(LogHolder holder, std::optional<Index> first, Index recoverable,
                            std::uint64_t max_bytes) const;
   [[nodiscard]] Receivers::Facts facts_for_receivers() const;
-  [[nodiscard]] CompactionPoint find_point(Index recoverable);
+  [[nodiscard]] CompactionPoint find_point(Index recoverable, const ForProgram& kept);
 
   Configurations configurations_;  // from the first mark to `last_`
   std::vector<Mark> marks_;        // never empty

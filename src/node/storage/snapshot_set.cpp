@@ -1,6 +1,7 @@
 #include "node/storage/snapshot_set.hpp"
 
 #include <algorithm>
+#include <limits>
 
 #include <fmt/format.h>
 
@@ -61,7 +62,13 @@ void SnapshotSet::save(Origin origin, LogBase base, FunctionSource::Read source,
               }));
 }
 
-void SnapshotSet::add(const SnapshotInfo& info) {
+void SnapshotSet::add(const SnapshotInfo& info, Purpose purpose) {
+  switch (purpose) {
+    case Purpose::routine: kept_from_.reset(); break;
+    case Purpose::caller: kept_from_ = asked_for_.next(); break;
+    case Purpose::release: kept_from_ = raft.log().base().index.next(); break;
+  }
+  if (purpose != Purpose::release) asked_for_ = info.base.position.index;
   const auto index_of = [](const SnapshotInfo& each) { return each.base.position.index; };
   stored_.insert(std::ranges::upper_bound(stored_, index_of(info), {}, index_of), info);
 }
@@ -150,7 +157,18 @@ void SnapshotSet::drop_old() {
 }
 
 // Also with snapshots on demand: the LogTrimmer waits while one is being saved, so a row of backups must compact the log.
-void SnapshotSet::compact_unheld() { has_held_entries_ = !retention.compact(stored_.front().base); }
+void SnapshotSet::compact_unheld() {
+  has_held_entries_ = !retention.compact(stored_.front().base, {kept_from_, most_kept_for_program()});
+}
+
+// A node that restarts often may never be due for a routine snapshot. Its log then keeps what the default policy would
+// have kept at most. A user's policy sees the size of the log, and decides for itself.
+std::uint64_t SnapshotSet::most_kept_for_program() const {
+  constexpr std::uint64_t unlimited = std::numeric_limits<std::uint64_t>::max();
+  const NodeOptions& options = node.options();
+  if (options.snapshot_policy && !options.shares_space) return unlimited;
+  return 2 * std::min(std::max(options.snapshot_log_bytes, stored_.back().bytes), unlimited / 2);
+}
 
 std::string SnapshotSet::log_holder() const {
   std::string holder = retention.holder();

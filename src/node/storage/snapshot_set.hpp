@@ -25,6 +25,7 @@ struct SnapshotSetNeeds {
   const MachineState& state;
   Retention& retention;
   Holds& holds;
+  const MachineStack& stack;
   Raft& raft = node.raft();
 };
 
@@ -64,7 +65,15 @@ class SnapshotSet : private SnapshotSetNeeds {
   // The store saves one snapshot at a time. The caller adds the result if it is of use.
   enum class Origin : std::uint8_t { machine, peer };
   void save(Origin origin, LogBase base, FunctionSource::Read source, Completion<SnapshotInfo> done);
-  void add(const SnapshotInfo& info);
+  // The snapshots that Keel takes for its own sake must not cost a program the entries that it reads back.
+  enum class Purpose : std::uint8_t {
+    routine,  // for the policy, for space or for a repair: compacts up to the snapshot before it
+    caller,   // compacts up to the last routine or caller's snapshot
+    release,  // at a close, or for a new release: compacts nothing
+  };
+  void add(const SnapshotInfo& info, Purpose purpose = Purpose::routine);
+  // Whether the node takes snapshots for releases without an option that asks for them.
+  [[nodiscard]] bool saves_for_releases() const { return stack.records_results && stack.is_in_memory; }
   void note_received(Index index) { received_ = index; }
   // Whether a stored snapshot may have a state that differs from the majority's. One from the leader has not.
   [[nodiscard]] bool may_differ() const { return state.differs() && (stored_.size() != 1 || newest() != received_); }
@@ -116,6 +125,7 @@ class SnapshotSet : private SnapshotSetNeeds {
   };
 
   void compact_unheld();
+  [[nodiscard]] std::uint64_t most_kept_for_program() const;
   void piece_was_read(Index index, bool is_last);
   void read_failed(Index index, const Error& why);
   [[nodiscard]] bool is_in_use(Index index) const;
@@ -125,6 +135,9 @@ class SnapshotSet : private SnapshotSetNeeds {
   std::vector<SnapshotInfo> stored_;
   SmallMap<Index, Instant> served_;  // when each snapshot was last read, by a peer or a caller
   SmallMap<Index, Awaited> awaited_;
+  // Snapshots do not record their purpose, so those from before the start may all be for releases.
+  Index asked_for_ = saves_for_releases() ? Index() : newest();  // the last routine or caller's snapshot
+  std::optional<Index> kept_from_ = saves_for_releases() ? std::optional(Index(1)) : std::nullopt;  // for the program
   Index newest_sent_;
   Index received_;                                     // the last snapshot that has come from a leader since the start
   bool has_held_entries_ = retention.has_ever_held();  // the log may begin before the oldest snapshot

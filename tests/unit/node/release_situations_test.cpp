@@ -1,4 +1,5 @@
 // Releases of the user's program beside a witness, with changes that no result shows, and under load.
+#include "node/shared_node.hpp"
 #include "releases.hpp"
 
 namespace keel::test {
@@ -123,6 +124,53 @@ TEST_F(Releases, FollowersServeUnderALeaderThatRecordsNothing) {
   wait(1s);
   EXPECT_EQ(order(2, "b"), "stored");
   expect_everywhere("ab");
+}
+
+// The program reads its log from the beginning.
+class KeptHistory : public Releases {
+ protected:
+  void close_and_run(std::uint64_t id, Release release) {
+    order(id, std::string(1000, 'x'));
+    SharedNode::take_closing_snapshot(node(id), {});
+    wait(1s);
+    run(id, release);
+    wait(3s);
+  }
+  Index take_snapshot(std::uint64_t id) {
+    EXPECT_EQ(order(id, "c"), "stored");
+    node(id).take_snapshot({});
+    wait(1s);
+    return status(id).snapshot;
+  }
+  Index base(std::uint64_t id) { return node(id).raft().log().base().index; }
+};
+
+TEST_F(KeptHistory, SurvivesClosingSnapshotsAndNewReleases) {
+  for (const Release release : {Release::first, Release::first, Release::fixed, Release::first}) {
+    for (const std::uint64_t id : {1, 2, 3})
+      close_and_run(id, release);
+  }
+  for (const std::uint64_t id : {1, 2, 3}) {
+    EXPECT_GT(status(id).snapshot, Index());
+    EXPECT_EQ(base(id), Index()) << id;
+  }
+}
+
+TEST_F(KeptHistory, EndsAtTheSnapshotBeforeTheLastThatTheProgramHasTaken) {
+  close_and_run(2, Release::first);
+  const Index first = take_snapshot(2);
+  EXPECT_EQ(base(2), Index());
+  take_snapshot(2);
+  EXPECT_EQ(base(2), first);
+}
+
+TEST_F(KeptHistory, IsBoundedIfRestartsComeBeforeEachRoutineSnapshot) {
+  save_after(4000);
+  for (int start = 0; start < 30; ++start)
+    close_and_run(2, Release::first);
+  const Index last = status(2).raft.last;
+  EXPECT_GT(base(2).value(), last.value() / 2);
+  EXPECT_GT(last - base(2), last.value() / 6);
 }
 
 // Every ready node gets an order and a linearizable read each 20 ms. The fix changes one order in seven.

@@ -46,7 +46,7 @@ void ClosingSnapshots::save_next() {
   if (saving_ == max_saving || executor_.now() >= deadline_) return;
   if (Node* const node = take_next()) {
     ++saving_;
-    node->take_snapshot([this](const Result<Index>&) {
+    SharedNode::take_closing_snapshot(*node, [this](const Result<Index>&) {
       --saving_;
       save_next_soon();
     });
