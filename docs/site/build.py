@@ -93,6 +93,57 @@ def with_meanings(page: str) -> str:
                   r"(?P<rows>(?:\|.*\n)+)", explain, page)
 
 
+def drawing_of(diagram: str) -> str:
+    """Draws the part of Mermaid's sequence diagrams that the scenarios use. Mermaid itself would need the network."""
+    row, letter = 26, 6.4  # in pixels; the font is set in site.css
+    names = dict(re.findall(r"(?m)^participant (\w+) as (.*)", diagram))
+    lane = min(290, 680 // max(1, len(names) - 1))
+    x_of = {node: 110 + lane * number for number, node in enumerate(names)}
+    shades: list[str] = []
+    shapes: list[str] = []
+    y, width = row, max(x_of.values()) + 110
+
+    def label(x: float, text: str, kind: str, is_centred: bool = True) -> None:
+        nonlocal width
+        text = re.sub(r"#(\d+);", lambda code: chr(int(code[1])), text)
+        size = round(len(text) * letter) + 12
+        left = max(1, round(x - size / 2 if is_centred else x))
+        width = max(width, left + size + 1)
+        shapes.append(f'<rect class="{kind}" x="{left}" y="{y - 14}" width="{size}" height="18"/>'
+                      f'<text x="{left + 6}" y="{y - 1}">{escape(text)}</text>')
+
+    for node, name in names.items():
+        label(x_of[node], name, "node")
+    shade_tops = []
+    for line in diagram.splitlines():
+        if note := re.fullmatch(r"Note (over|right of) ([\w,]+): (.*)", line):
+            y += row
+            places = [x_of[node] for node in note[2].split(",")]
+            is_over = note[1] == "over"
+            label(sum(places) / len(places) + (0 if is_over else 8), note[3], "note", is_over)
+        elif message := re.fullmatch(r"(\w+)(->>|--x|--\))(\w+): (.*)", line):
+            y += row
+            start, end = x_of[message[1]], x_of[message[3]]
+            back = 8 if end < start else -8
+            label((start + end) / 2, message[4], "message")
+            kind, head = {"->>": ("arrives", f"m{back} -4L{end} {y + 6}l{back} 4z"),
+                          "--)": ("held", f"m{back} -4L{end} {y + 6}l{back} 4"),
+                          "--x": ("lost", f"m{back / 2} -4l{back} 8m0 -8l{-back} 8")}[message[2]]
+            shapes.append(f'<path class="line {kind}" d="M{start} {y + 6}H{end}"/>'
+                          f'<path class="{kind}" d="M{end} {y + 6}{head}"/>')
+            y += 4
+        elif line.startswith("rect "):
+            shade_tops.append(y + 9)
+        elif line == "end":
+            top = shade_tops.pop()
+            shades.append(f'<rect class="shade" y="{top}" width="100%" height="{y + 9 - top}"/>')
+        elif line != "sequenceDiagram" and not line.startswith("participant "):
+            sys.exit(f"the site cannot draw this line of a diagram: {line}")
+    y += row
+    lanes = [f'<path class="lane" d="M{x} {row}V{y}"/>' for x in x_of.values()]
+    return f'<div class="diagram"><svg width="{width}" height="{y}">{"".join(shades + lanes + shapes)}</svg></div>'
+
+
 def write_pages(site: Path) -> None:
     """Copies the pages, and makes a page of each file in the repository that they link to."""
     waiting = sorted(DOCS.rglob("*.md"))
@@ -159,6 +210,8 @@ def sections_of(site: Path, name: str) -> list[dict[str, str]]:
 
 
 def write_html(site: Path, work: Path, api: list[dict[str, str]]) -> None:
+    for page in (work / "pages/scenarios").glob("*.md"):
+        page.write_text(re.sub(r"(?ms)^```mermaid\n(.*?)^```$", lambda block: drawing_of(block[1]), page.read_text()))
     settings = {"INHERIT": str(HERE / "mkdocs.yml"), "docs_dir": str(work / "pages"), "site_dir": str(work / "html"),
                 "theme": {"name": None, "custom_dir": str(HERE / "theme")},
                 "nav": sidebar((site / "README.md").read_text()), "extra": {"version": version(), "has_api": bool(api)}}

@@ -36,12 +36,19 @@ const tests = {
     assert.ok(widths.length > 0 && widths.every((width) => width > 0), `${widths}`);
   },
 
+  async 'draws the diagrams of the scenarios'() {
+    await open('scenarios/partition.html');
+    assert.ok((await texts('.diagram text')).includes('node 1'));
+    assert.ok(!(await texts('article'))[0].includes('sequenceDiagram'));
+  },
+
   async 'finds an option, and explains it with the comment from its header'() {
     await open('index.html');
     assert.ok((await search('max_log_bytes')).includes('Options and limits › WriteAheadLogOptions'));
     await save('search');
     await open('reference/options-and-limits.html');
     assert.ok((await texts('tr')).some((row) => /heartbeat_interval\s+100 ms\s+How often/.test(row)));
+    assert.deepEqual(await texts('tr:has(td:first-child code):has(td:empty)'), [], 'options without a meaning');
   },
 
   async 'finds a class of the API reference'() {
