@@ -97,12 +97,12 @@ TEST(Docs, EverySnippetIsPartOfAnExample) {
   EXPECT_GT(count, 10u);
 }
 
-TEST(Docs, EveryOutputIsThatOfTheGuidesExample) {
-  const std::string output = "\n" + text_of("examples/guide/output.txt");
+TEST(Docs, EveryOutputIsThatOfAnExample) {
+  const std::string output = "\n" + text_of("examples/guide/output.txt") + text_of("examples/disk/output.txt");
   std::size_t count = 0;
   for (const Path& document : documents()) {
     for (const std::string& block : matches(text_of(document), std::regex("```text(\n[^`]*)```"))) {
-      EXPECT_TRUE(output.contains(block)) << document << " has output that the example does not print:" << block;
+      EXPECT_TRUE(output.contains(block)) << document << " has output that no example prints:" << block;
       ++count;
     }
   }
