@@ -26,7 +26,9 @@ inline constexpr std::size_t bytes_of_field<cereal::NameValuePair<T>> = bytes_of
 template <class T>
 inline constexpr std::size_t bytes_of_field<LaterField<T>> = bytes_of_field<T>;
 
+// What the compiler has found in a `serialize` function.
 struct SerializeShape {
+  // The number of a call's arguments, and the sum of their sizes.
   struct Call {
     std::size_t fields;
     std::size_t bytes;

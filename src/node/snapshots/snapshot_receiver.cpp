@@ -120,7 +120,8 @@ void SnapshotReceiver::snapshot_received(const SnapshotTransfer& transfer, const
     snapshot_set.remove_from_store(saved.base.position.index);  // the saved bytes are not a copy of any state
     return receipt_failed(transfer, {ErrorCode::corrupt, "a snapshot was changed on its way from the leader"});
   }
-  snapshot_set.add(saved);
+  using enum SnapshotSet::Purpose;
+  snapshot_set.add(saved, state.fetch() == StateFetch::state ? release : routine);
   pruner.saved();
   metadata.note_format_level(saved.base.configuration->format_level);
   snapshot_set.note_received(saved.base.position.index);

@@ -58,8 +58,8 @@ void StateReload::begin(StateFetch fetch) {
   node.wake();
 }
 
-// Each snapshot costs the leader time, and its consumers some of the log. So the pauses double while differences keep
-// appearing soon, unless somebody waits.
+// Each snapshot costs the leader time. So the pauses double while differences keep appearing soon, unless somebody
+// waits.
 void StateReload::finish(StateFetch fetch) {
   const Instant now = node.now();
   const Duration timeout = raft.options().election_timeout;
