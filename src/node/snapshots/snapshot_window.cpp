@@ -46,15 +46,16 @@ std::vector<SnapshotWindow::Request> SnapshotWindow::take_requests(Instant now) 
 void SnapshotWindow::receive(std::uint64_t offset, ByteView bytes, Instant now) {
   auto at = pieces_.find(offset);
   if (at == pieces_.end() || at->second.state == State::arrived) return;
-  // An answer that is too large or too early for a repeated request belongs to the request before, and measures
-  // nothing.
+  // An answer that is too large belongs to the request before, and measures nothing. One that is too early for a
+  // repeated request may belong there too, so it sets no standard and shows no loss. But it counts as prompt, because a
+  // small piece after a break does arrive sooner than the large ones before it.
   const Piece& first = at->second;
   const Duration round_trip = now - first.requested_at;
-  const bool is_too_early = first.is_repeated && round_trip < shortest_round_trip_.value_or(Duration());
-  if (first.state == State::requested && bytes.size() <= first.size && !is_too_early) {
-    adapt(round_trip, bytes.size());
+  const bool is_too_early = first.is_repeated && shortest_round_trip_ && round_trip < *shortest_round_trip_;
+  if (first.state == State::requested && bytes.size() <= first.size) {
+    adapt(is_too_early ? *shortest_round_trip_ : round_trip, bytes.size());
     safe_piece_ = now - timeout_from_ < limits_.timeout / 4 ? 2 * bytes.size() : 0;
-    repeat_before(first.number);
+    if (!is_too_early) repeat_before(first.number);
   }
   for (; at != pieces_.end() && !bytes.empty(); ++at) {
     Piece& piece = at->second;

@@ -47,6 +47,10 @@ class SnapshotWindowTest : public testing::Test {
     answers_.emplace(now_ + after, request);
     sent_bytes_ += request.bytes;
   }
+  void restart_clock() {
+    now_ = {};
+    answers_.clear();
+  }
   [[nodiscard]] Duration elapsed() const { return now_ - Instant(); }
   [[nodiscard]] std::uint64_t sent_bytes() const { return sent_bytes_; }
 
@@ -72,6 +76,27 @@ TEST_F(SnapshotWindowTest, RecoversItsSizeAfterABreak) {
       answer(request, 150ms);
   });
   EXPECT_LT(time, 12s + 150ms);
+}
+
+// The small pieces that probe a link cross it sooner than any piece did before the break.
+TEST_F(SnapshotWindowTest, RegainsTheSpeedOfALimitedLinkAfterABreakOfAnyLength) {
+  for (const std::uint64_t bytes_per_second : {100'000u, 500'000u, 2'000'000u}) {
+    for (const Duration outage : {1500ms, 3000ms, 5000ms, 20'000ms}) {
+      for (const auto& [delay_before, delay_after] : {std::pair(20ms, 20ms), {140ms, 140ms}, {300ms, 40ms}}) {
+        restart_clock();
+        Duration busy_until{};
+        const Duration time = transfer(8 * bytes_per_second, [&](const std::vector<Request>& requests) {
+          if (elapsed() > 3s && elapsed() < 3s + outage) return;
+          for (const Request& request : requests) {
+            busy_until = std::max(busy_until, elapsed()) + Duration(1s) * request.bytes / bytes_per_second;
+            answer(request, busy_until - elapsed() + (elapsed() <= 3s ? delay_before : delay_after));
+          }
+        });
+        EXPECT_LT((time - outage) / 1ms, 10'500) << bytes_per_second << " bytes per second, a break of " << outage / 1ms
+                                                 << " ms, then a delay of " << delay_after / 1ms << " ms";
+      }
+    }
+  }
 }
 
 TEST_F(SnapshotWindowTest, DoesNotFloodASlowLink) {
