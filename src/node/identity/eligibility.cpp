@@ -50,6 +50,7 @@ bool Eligibility::is_steady() const {
 void Eligibility::run() {
   while (auto warning = raft.take_warning())
     node.record(OptionsWarning{std::move(*warning)});
+  report_wait();
   RecoveryState& recorded = metadata.edit().recovery_state;
   RecoveryState due = recovery_state_of(raft, recorded, !metadata.notes().peers.empty());
   // A durable state machine that is ahead of the log is accepted at the next start only if the notes say why.
@@ -67,6 +68,18 @@ void Eligibility::run() {
     metadata.edit().joining = false;
     metadata.write();
   }
+}
+
+// A voter that is running gets a heartbeat interval to answer, so that a restart of all nodes causes no warning.
+void Eligibility::report_wait() {
+  if (raft.leader() != nobody) has_reported_wait_ = false;
+  std::string why = has_reported_wait_ ? std::string() : node.why_election_waits();
+  if (why.empty()) return report_wait_at_.reset();
+  if (!report_wait_at_) report_wait_at_ = node.now() + raft.options().heartbeat_interval;
+  if (node.now() < *report_wait_at_) return;
+  report_wait_at_.reset();
+  has_reported_wait_ = true;
+  node.record(OptionsWarning{std::move(why)});
 }
 
 // The node has heard how far it must catch up. The notes are written before the leader gets an answer.

@@ -34,6 +34,7 @@ class Eligibility : private EligibilityNeeds {
   // Runs once per turn, after Raft's writes were handed to the store.
   void run();
   [[nodiscard]] bool is_steady() const;
+  [[nodiscard]] std::optional<Instant> next_deadline() const { return report_wait_at_; }
   void joined_log(const JoinedLog& event);
   // As in Raft. The caller writes the notes.
   void wait_to_be_added();
@@ -48,11 +49,14 @@ class Eligibility : private EligibilityNeeds {
 
  private:
   void choose_start();
+  void report_wait();
   void fail_after_writing_notes(const Error& why);
 
   SmallSet<NodeId> refusing_;   // peers that refuse this node
   bool began_joining_ = false;  // this start has found the node waiting to be added
   bool is_failing_ = false;
+  bool has_reported_wait_ = false;         // since this node last knew a leader
+  std::optional<Instant> report_wait_at_;  // set while an election waits for absent voters, until that is reported
 };
 
 }  // namespace keel

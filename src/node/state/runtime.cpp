@@ -1,5 +1,6 @@
 #include "node/state/runtime.hpp"
 
+#include <algorithm>
 #include <utility>
 
 #include <fmt/format.h>
@@ -60,7 +61,28 @@ std::string Runtime::why_no_leader() const {
             ? "this node has no data, and waits for a leader to send it"
             : "this node lacks entries that it may have acknowledged, and cannot lead");
   }
+  add(why_election_waits());
   return causes;
+}
+
+std::string Runtime::why_election_waits() const {
+  const auto* const candidate = std::get_if<Candidate>(&raft_.role_state());
+  if (candidate == nullptr) return {};
+  const auto has_answered = [&](NodeId id) { return std::ranges::count(candidate->ballots, id, &Ballot::voter) > 0; };
+  const auto doubtful = std::ranges::find_if(candidate->ballots, [this](const Ballot& ballot) {
+    return (ballot.voter == options_.raft.id ? raft_.doubt().end : ballot.voters_log) != LogEnd::certain;
+  });
+  if (doubtful == candidate->ballots.end() || !raft_.cluster().is_quorum(has_answered)) return {};
+  std::string absent;
+  for (const NodeId id : raft_.cluster().members()) {
+    if (raft_.cluster().is_voter(id) && !has_answered(id))
+      absent += fmt::format("{}node {}", absent.empty() ? "" : " or ", id.value());
+  }
+  if (absent.empty()) return {};
+  return fmt::format(
+      "the election waits for {}, because the log of node {} may have lost its last entries in a crash: start all "
+      "voters. Unless that log is known to be damaged, the wait ends after absent_member_wait",
+      absent, doubtful->voter.value());
 }
 
 Error Runtime::failed_error() const {

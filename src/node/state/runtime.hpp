@@ -12,6 +12,7 @@
 #include "node/state/completion_queue.hpp"
 #include "node/state/deadline_hold.hpp"
 #include "node/state/events.hpp"
+#include "node/state/node_policy.hpp"
 #include "node/state/once.hpp"
 #include "node/state/steady_state.hpp"
 #include "node/state/turn_queue.hpp"
@@ -51,6 +52,7 @@ class Runtime : public std::enable_shared_from_this<Runtime> {
   virtual ~Runtime() = default;
 
   [[nodiscard]] const NodeOptions& options() const { return options_; }
+  [[nodiscard]] const NodePolicy& policy() const { return policy_; }
   [[nodiscard]] Executor& executor() const { return executor_; }
   // The jobs of a turn share one reading of the clock. Elsewhere this reads the clock.
   [[nodiscard]] Instant now() const { return time_of_jobs_ ? *time_of_jobs_ : executor_.now(); }
@@ -85,6 +87,8 @@ class Runtime : public std::enable_shared_from_this<Runtime> {
   [[nodiscard]] Error failed_error() const;
   // As NodeStatus::why_no_leader.
   [[nodiscard]] std::string why_no_leader() const;
+  // Names the absent voters that this node's campaign waits for, because a log is in doubt. Empty if there are none.
+  [[nodiscard]] std::string why_election_waits() const;
   // Adds that text to a `no_leader` error.
   [[nodiscard]] Error with_cause(Error error) const;
   // Records the latest refusal of or by a peer. `with_cause` reports it until that peer is accepted.
@@ -211,6 +215,7 @@ class Runtime : public std::enable_shared_from_this<Runtime> {
   std::optional<Error> failure_;
   std::pair<NodeId, std::string> refusal_;
   const NodeOptions options_;
+  const NodePolicy policy_ = policy_of(options_);
 };
 
 template <class Input>

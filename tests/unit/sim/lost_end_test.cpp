@@ -175,6 +175,8 @@ TEST(TornLogs, DelayNoElectionWhenAllVotersAreBack) {
     ASSERT_EQ(world.raft(id).doubt().end, LogEnd::torn);
   }
   world.run_until(somebody_leads(), 3s);
+  for (const NodeId id : world.all())
+    EXPECT_TRUE(world.events_of<OptionsWarning>(id).empty());
 }
 
 TEST(TornLogs, WaitForAbsentVotersFromWhenAMajorityIsThere) {
@@ -191,7 +193,32 @@ TEST(TornLogs, WaitForAbsentVotersFromWhenAMajorityIsThere) {
   world.restart(3);
   world.run_while(!somebody_leads(), 30s);
   world.run_until(somebody_leads(), 6s);
-  EXPECT_THAT(world.events_of<OptionsWarning>(2).at(0).what, testing::HasSubstr("absent_member_wait"));
+  EXPECT_THAT(world.events_of<OptionsWarning>(2).back().what, testing::HasSubstr("within absent_member_wait"));
+}
+
+TEST(DoubtedLog, MakesEachWaitingNodeSayOnceWhomItWaitsFor) {
+  for (const bool is_torn : {true, false}) {
+    World world;
+    world.elect(1);
+    write_keys(world, 20);
+    world.settle();
+    world.crash(1);
+    world.crash(3);
+    is_torn ? crash_with_torn_write(world, 2) : crash_with_damage(world, 2, EndDamage::shortened);
+    world.restart(2);
+    world.restart(3);
+    const auto warns = testing::ElementsAre(testing::Field(
+        &OptionsWarning::what,
+        testing::AllOf(testing::HasSubstr("waits for node 1"), testing::HasSubstr("the log of node 2"))));
+    world.run_for(2200ms);
+    EXPECT_THAT(world.events_of<OptionsWarning>(3), warns);
+    world.run_while(!somebody_leads(), 10s);
+    EXPECT_THAT(world.events_of<OptionsWarning>(3), warns);
+    if (is_torn) {
+      EXPECT_THAT(world.events_of<OptionsWarning>(2), warns);
+    }
+    EXPECT_THAT(world.node(3).status().why_no_leader, testing::HasSubstr("waits for node 1"));
+  }
 }
 
 TEST(TornLogs, DoNotDelayASingleNode) {
