@@ -109,7 +109,7 @@ Result<StartPlan> inspect_and_plan(NodeFacts facts, NodeOptions& options, const 
   facts.machine =
       inspect_machine(machine, executor, facts.genesis != nullptr && notes.joining && facts.has_snapshot_store);
   if (facts.machine && options.hold_differing_release && !facts.machine->stack.records_results &&
-      !options.shares_space) {
+      policy_of(options).refuses_idle_options) {
     return fail(ErrorCode::invalid,
                 "`hold_differing_release` has no effect, because the state machine records no results: use a typed "
                 "machine, or set MachineTraits::records_results");

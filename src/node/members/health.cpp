@@ -85,7 +85,7 @@ Fitness Health::fitness() {
 // A new replica on a host, until its machine has applied all that came before it joined. The move that brings it waits
 // for that. While the replica is joining, its configuration may be about an earlier replica on the same host.
 bool Health::is_unproven_replica() const {
-  if (!options.shares_space || space.drops_entries()) return false;
+  if (node.policy().trusts_new_learners || space.drops_entries()) return false;
   if (metadata.notes().joining) return true;
   if (raft.cluster().is_voter(options.raft.id)) return false;
   return !raft.is_member() || applier.position() < raft.configurations().changed_at();

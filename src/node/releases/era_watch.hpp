@@ -79,7 +79,7 @@ class EraWatch : private EraWatchNeeds {
   void follow_restore();
   void make_trust_durable();
 
-  const bool is_on_ = stack.records_results && (stack.is_in_memory || !options.shares_space);
+  const bool is_on_ = stack.records_results && (stack.is_in_memory || node.policy().guards_state_on_disk);
   bool is_guarded_ = false;
   bool has_searched_ = false;
   bool is_mark_durable_ = true;

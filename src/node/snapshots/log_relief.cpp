@@ -27,11 +27,10 @@ void LogRelief::run() {
   if (!stuck_->wanted && next <= raft.commit() && is_due()) stuck_->wanted = next;
 }
 
-// The other groups of a host cannot wait for `max_machine_stall` while this log takes their space. States on disk leave
-// them space by themselves: see Shortage::machine_behind.
+// States on disk leave a host's other groups space by themselves: see Shortage::machine_behind.
 bool LogRelief::is_stuck() const {
   if (state.is_broken() || progress.is_hung()) return true;
-  return options.shares_space && !snapshot_set.is_on_demand() &&
+  return !node.policy().waits_for_stuck_machine && !snapshot_set.is_on_demand() &&
          progress.stalled_for() >= raft.options().election_timeout && space.pressure() >= Pressure::high;
 }
 

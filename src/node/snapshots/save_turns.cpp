@@ -35,7 +35,7 @@ Duration SaveTurns::patience() const {
 
 // A node without a leader waits only for the election of a hand-over, which may need its vote.
 bool SaveTurns::takes_part() const {
-  return raft.configurations().current()->format_level >= format_with_host_facts && !node.options().shares_space &&
+  return raft.configurations().current()->format_level >= format_with_host_facts && node.policy().coordinates_saves &&
          raft.cluster().is_voter(raft.options().id) && raft.cluster().members().size() > 1 &&
          (leader_ != nobody || node.now() < leader_since_ + timeout());
 }
@@ -185,7 +185,7 @@ void SaveTurns::end_pause(Instant began, bool has_saved) {
   const Duration saved_in = has_saved ? std::max<Duration>(pause, std::chrono::microseconds(1)) : Duration();
   if (has_saved) cost_.measured(pause, state_bytes());
   const bool was_announced = std::exchange(announcement_, Announcement::none) != Announcement::none;
-  if (!is_slow(pause) || node.options().shares_space) {
+  if (!is_slow(pause) || !node.policy().coordinates_saves) {
     if (was_announced) tell_voters(SaveNotice::resumed, saved_in);
     return;
   }
@@ -206,7 +206,7 @@ bool SaveTurns::may_pause_for_peer() const {
 }
 
 void SaveTurns::paused_for_peer(Duration pause) {
-  if (is_slow(pause) && !node.options().shares_space) budget_.spend(node.now(), pause);
+  if (is_slow(pause) && node.policy().coordinates_saves) budget_.spend(node.now(), pause);
 }
 
 // The leader sees how much of the log a peer has, but not how much of it the peer has applied.

@@ -50,8 +50,6 @@ struct SaveTurnsNeeds {
 //
 // Some pauses cannot wait for a turn, and some come as a surprise. A voter therefore also announces a pause, so that
 // its silence is excused.
-//
-// The groups of a Host take no part: a save blocks all groups of its thread, so moving one leadership would not help.
 class SaveTurns : private SaveTurnsNeeds {
  public:
   explicit SaveTurns(const SaveTurnsNeeds& needs) : SaveTurnsNeeds(needs) {}

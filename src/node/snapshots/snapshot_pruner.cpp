@@ -9,7 +9,7 @@ namespace keel {
 void SnapshotPruner::make_room_if_needed(bool may_save) {
   if (!may_make_room()) return;
   if (!space.has_reserve()) room.log_refused(node.now());
-  const bool has_more_to_save = applier.position() > snapshot_set.newest() && may_save && !options.shares_space;
+  const bool has_more_to_save = applier.position() > snapshot_set.newest() && may_save && node.policy().owns_disk;
   if (room.is_log_full() && !has_more_to_save) room.want_room();
   if (room.wants_room()) make_room();
 }
@@ -74,7 +74,7 @@ void SnapshotPruner::prepare_save() {
 // operator adds space.
 void SnapshotPruner::set_space_aside() {
   const LogStats stats = log.stats();
-  if (!stats.disk_limits || options.shares_space) return;
+  if (!stats.disk_limits || !node.policy().owns_disk) return;
   const std::uint64_t newest = snapshot_set.stored().empty() ? 0 : snapshot_set.stored().back().bytes;
   std::uint64_t older = 0;
   for (std::size_t i = 0; i + 1 < snapshot_set.stored().size(); ++i)

@@ -150,7 +150,7 @@ bool Snapshotter::needs_snapshot() {
   if (snapshot_set.is_being_removed(applier.position()) || room.delays_saving(node.now())) return false;
   if (!callers_.empty()) return true;
   if (node.now() < next_try_) return false;
-  if (room.wants_snapshot() && !options.shares_space) return true;
+  if (room.wants_snapshot() && node.policy().owns_disk) return true;
   if (repair.unreadable_from() && applier.position() >= *repair.unreadable_from()) return true;
   if (skipped_in_log_ && applier.position() >= *skipped_in_log_) return true;
   if (snapshot_set.is_on_demand()) return admit_for_peer();
@@ -234,7 +234,8 @@ bool Snapshotter::would_be_due(std::uint64_t log_bytes) const {
                               .snapshot_bytes = snapshot_set.stored().empty() ? 0 : snapshot_set.stored().back().bytes,
                               .age = {},
                               .log = stats_of(log)};
-  const bool asks_host = options.shares_space && options.snapshot_policy && !snapshot_set.is_on_demand();
+  const bool asks_host =
+      !node.policy().has_users_snapshot_policy && options.snapshot_policy && !snapshot_set.is_on_demand();
   return is_worth_a_snapshot(now, 0, options) || (asks_host && options.snapshot_policy(now));
 }
 
@@ -261,7 +262,8 @@ void Snapshotter::save_snapshot() {
   }
   const auto abandoned = std::make_shared<bool>(false);
   auto reading = std::make_shared<Reading>(std::move(*source));
-  if (why == SaveCause::policy && !options.shares_space && !has_given_way_) reading->pace.emplace(state.log_bytes());
+  if (why == SaveCause::policy && node.policy().paces_saves && !has_given_way_)
+    reading->pace.emplace(state.log_bytes());
   reading_ = reading;
   auto read = [this, reading = std::move(reading), abandoned](std::size_t max_bytes, Completion<Bytes> done) {
     if (*abandoned) return done(abandoned_for_leader());
@@ -362,7 +364,7 @@ void Snapshotter::snapshot_failed(const Error& why) {
 Instant Snapshotter::did_not_fit(const Error& why, bool is_own) {
   const Instant now = node.now();
   node.wake();
-  if (!room.did_not_fit(is_own && !options.shares_space)) return now;
+  if (!room.did_not_fit(is_own && node.policy().owns_disk)) return now;
   const Duration timeout = raft.options().election_timeout;
   if (now >= next_space_report_) {
     next_space_report_ = now + 10 * timeout;

@@ -83,7 +83,7 @@ class LogSpace : private LogSpaceNeeds {
   void set_full(bool now_full);
 
   // Other stores are not cast, because a program's own store may have been compiled with -fno-rtti.
-  SharedSpace* const shared_ = options.shares_space ? dynamic_cast<SharedSpace*>(&log) : nullptr;
+  SharedSpace* const shared_ = policy_of(options).owns_disk ? nullptr : dynamic_cast<SharedSpace*>(&log);
   std::optional<std::uint64_t> free_bytes_left_;  // in this turn
   std::optional<Demand> dropped_;            // the last dropped append request; no request is answered before it fits
   std::pair<Term, LogPosition> refused_at_;  // this node's term and last entry when it dropped a request
