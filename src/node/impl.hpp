@@ -55,6 +55,7 @@ struct Node::Impl final : Runtime, private TurnQueue::Member {
   bool pump_posted_ = false;
   bool sleeps_with_state_ = true;  // the leader must hear when that changes
   bool in_turn_ = false;
+  bool checks_invariants_ = false;
   TurnInput input_ = TurnInput::other;
   Instant jobs_rest_until_ = Instant::min();  // see Jobs::rest_until; no later than the timer
   TimerId timer_;

@@ -129,6 +129,14 @@ void Jobs::end_turn() {
   applier.end_turn();
 }
 
+void Jobs::check_invariants() const {
+  state.check_invariants();
+  retention.check_invariants();
+  snapshot_set.check_invariants();
+  hand_over.check_invariants();
+  proof.check_invariants();
+}
+
 void Jobs::halt() {
   outbox.close();
   applier.stop();

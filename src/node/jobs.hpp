@@ -68,6 +68,8 @@ struct Jobs {
   // Whether no job waits for a peer, or has to tell the leader of a problem.
   [[nodiscard]] bool are_idle() const;
   void end_turn();
+  // What holds after every turn. Only simulated nodes spend the time to check it.
+  [[gnu::cold]] void check_invariants() const;
 
   // Stops all sending and applying, permanently.
   void halt();

@@ -2,6 +2,7 @@
 #include "keel/base/assert.hpp"
 #include "node/impl.hpp"
 #include "node/prefetch.hpp"
+#include "runtime/port/simulated_thread.hpp"
 
 namespace keel {
 
@@ -101,6 +102,8 @@ Node::Impl::Work Node::Impl::run_turn() {
   Work work = Work::jobs;
   in_turn_ = true;
   guard_routine([&] { work = do_work(); });
+  if (checks_invariants_) [[unlikely]]
+    guard_routine([this] { jobs_.check_invariants(); });
   set_time_of_jobs(std::nullopt);
   in_turn_ = false;
   if (work != Work::jobs) return work;
@@ -108,7 +111,10 @@ Node::Impl::Work Node::Impl::run_turn() {
   jobs_.end_turn();
   events().deliver();
   completions().run();
-  if (!steady().holds()) guard_routine([this] { jobs_.restorer.restore_if_due(); });
+  if (!steady().holds()) {
+    guard_routine([this] { jobs_.restorer.restore_if_due(); });
+    checks_invariants_ = checks_invariants_ || is_thread_simulated;
+  }
   return work;
 }
 

@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "runtime/port/simulated_thread.hpp"
+
 namespace keel::sim {
 
 TimerId Timeline::post(Owner owner, SimTime when, Task task, std::optional<Instant> local) {
@@ -65,7 +67,9 @@ bool Timeline::step() {
   Task task = std::move(slots_[slot].task);
   release(slot);
   ++steps_;
+  const bool was_simulated = std::exchange(is_thread_simulated, true);
   task();
+  is_thread_simulated = was_simulated;
   return true;
 }
 

@@ -80,6 +80,10 @@ void Transfers::end_all(const Error& why, CompletionQueue& completions) {
   waiting_.clear();
 }
 
+bool Transfers::awaits_raft() const {
+  return std::ranges::any_of(waiting_, [](const Waiting& transfer) { return !transfer.deadline; });
+}
+
 void HandOver::transfer(NodeId target, Completion<void> done) {
   if (change_forwarder.can_forward()) {
     return change_forwarder.forward({.timeout = 2 * raft.options().election_timeout, .successor = target},
@@ -230,6 +234,14 @@ void HandOver::hand_over_at_once() {
     if (std::holds_alternative<TimeoutNow>(message.body)) messenger.send(to, std::move(message));
   }
   outbox.flush_transport();
+}
+
+void HandOver::check_invariants() const {
+  const auto* const leader = std::get_if<Leader>(&raft.role_state());
+  const bool may_end_one = (leader != nullptr && leader->transfer) || raft.has_output();
+  KEEL_ASSERT(!transfers_.awaits_raft() || may_end_one, "each caller's transfer is in progress, or has a deadline");
+  KEEL_ASSERT(!loading_since_ || own_fitness_ == Fitness::loading, "the time of a replay counts only while it lasts");
+  KEEL_ASSERT(!peer_fitness_.contains(options.raft.id), "only peers report their fitness");
 }
 
 }  // namespace keel

@@ -38,6 +38,8 @@ class Transfers {
   void expire(Instant now, CompletionQueue& completions);
   [[nodiscard]] std::optional<Instant> next_deadline() const;
   void end_all(const Error& why, CompletionQueue& completions);
+  // Whether a caller waits for a transfer that Raft has not ended.
+  [[nodiscard]] bool awaits_raft() const;
 
  private:
   struct Waiting {
@@ -78,6 +80,7 @@ class HandOver : private HandOverNeeds {
   [[nodiscard]] bool is_steady() const { return raft.role() != RoleName::leader || own_fitness_ == Fitness::fit; }
   [[nodiscard]] std::optional<Instant> next_deadline() const;
   void end_all(const Error& why) { transfers_.end_all(why, node.completions()); }
+  void check_invariants() const;
   void follow_settings() { transfers_.set_patience(2 * raft.options().election_timeout); }
 
   // Raft's events.

@@ -4,6 +4,8 @@
 #include <chrono>
 #include <utility>
 
+#include "keel/base/assert.hpp"
+
 namespace keel {
 namespace {
 
@@ -68,9 +70,10 @@ bool StateProof::is_due() const {
   return is_needed || node.now() >= next_comparison().value_or(Instant::max());
 }
 
-// These find a change that no result shows while the old release still runs. A host has too many groups for them.
+// These find a change that no result shows while the old release still runs.
 std::optional<Instant> StateProof::next_comparison() const {
-  if (state.trust().rank() != StateRank::matching || !can_compare_ || options.shares_space) return std::nullopt;
+  if (state.trust().rank() != StateRank::matching || !can_compare_ || !node.policy().repeats_comparisons)
+    return std::nullopt;
   if (turns.is_slow(digest_cost().blocking)) return std::nullopt;
   return concluded_at_ + std::max(raft.options().election_timeout / 2, time_per_comparison * digest_cost().total);
 }
@@ -321,6 +324,16 @@ void StateProof::tell_successor() {
   const DigestAt& own = given_answer_;
   if (const auto& transfer = std::get<Leader>(raft.role_state()).transfer)
     messenger.send(transfer->target, message_of({ResultReport::Kind::digest, own.index, own.method, own.value}));
+}
+
+void StateProof::check_invariants() const {
+  KEEL_ASSERT(!is_digesting_ || digester.is_busy(), "this job waits only for a digest that is being computed");
+  KEEL_ASSERT(concluded_ <= raft.commit(), "states are compared at committed entries");
+  if (!comparison_) return;
+  for (const std::optional<DigestAt>& digest : {comparison_->own, comparison_->theirs})
+    KEEL_ASSERT(!digest || digest->index == comparison_->index, "both digests of a comparison are of one entry");
+  KEEL_ASSERT(comparison_->own || is_digesting_, "an open comparison gets this node's digest");
+  KEEL_ASSERT(comparison_->with != Comparison::With::record || comparison_->theirs, "a record needs no answer");
 }
 
 }  // namespace keel

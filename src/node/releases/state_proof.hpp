@@ -80,6 +80,7 @@ class StateProof : private StateProofNeeds {
   void keep_leader_waiting(Index last);
   [[nodiscard]] Instant leader_waits_until() const { return leader_waits_until_; }
   void successor_asks(NodeId peer, const ResultReport& request);
+  void check_invariants() const;
 
  private:
   struct Comparison {

@@ -88,6 +88,7 @@ class Applier {
   // Passes over the next entry, which was to be recalled but cannot be read.
   void pass_unreadable();
   void stop() { stopped_ = true; }
+  [[nodiscard]] bool is_stopped() const { return stopped_; }
   // Stops applying and tells the sink. The outstanding batch does not count, whatever the machine answers later.
   void fail_machine(Error error);
   void release_memory() {

@@ -4,6 +4,8 @@
 
 #include <fmt/format.h>
 
+#include "keel/base/assert.hpp"
+
 namespace keel {
 
 MachineState::MachineState(const MachineStateNeeds& needs, Index applied, WallTime log_time, Stopped stopped)
@@ -29,7 +31,7 @@ Error MachineState::why_stopped() const {
 }
 
 void MachineState::stop_as_failed(Index first, Error error) {
-  if (!node.runs() || is_broken_) return;
+  if (!node.runs() || is_broken()) return;
   failure_ = error;
   node.record(MachineFailed{first, std::move(error)});
   stop_applying();
@@ -45,7 +47,6 @@ void MachineState::stop_as_different(Index index) {
 
 // The node still votes and keeps its log, which the others may need, but it must not lead.
 void MachineState::stop_applying() {
-  is_broken_ = true;
   applier.stop();
   digester.abandon();
   stopped_(why_stopped());
@@ -62,7 +63,7 @@ bool MachineState::awaits_era() const {
 // This log must have the entries after the snapshot.
 std::optional<Index> MachineState::wanted_snapshot() const {
   if (is_lost_) return raft.log().base().index;
-  if (fetch_ == StateFetch::none || is_broken_) return std::nullopt;
+  if (fetch_ == StateFetch::none || is_broken()) return std::nullopt;
   return std::max(raft.log().base().index, fetched_from_);
 }
 
@@ -106,6 +107,17 @@ void MachineState::applied(const Entry& entry, const Envelope* envelope) {
 
 void MachineState::report_to_raft() {
   if (applier.position() > reported_) raft.applied(reported_ = applier.position());
+}
+
+void MachineState::check_invariants() const {
+  KEEL_ASSERT(is_broken() == applier.is_stopped(),
+              "a running node stops applying if, and only if, its state is broken");
+  KEEL_ASSERT(!is_lost_ || !applier.is_applying(), "nothing is applied to a lost state");
+  KEEL_ASSERT(reported_ <= raft.commit(), "only committed entries are reported as applied");
+  KEEL_ASSERT(!release_.awaits_level || trust_.is_current(), "every state is trusted until the format level guards it");
+  KEEL_ASSERT(!refuses_callers() || release_.differs, "a node that refuses its callers reports the difference");
+  KEEL_ASSERT(!release_.differs || !release_.difference.empty(), "a difference has a text");
+  KEEL_ASSERT(!release_.is_held || !release_.is_admitted, "a held release is not admitted");
 }
 
 }  // namespace keel

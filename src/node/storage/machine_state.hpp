@@ -42,6 +42,16 @@ struct MachineStateNeeds {
 };
 
 // What the node knows about its state machine: how far the state has come, and whether it can still be trusted.
+//
+//   condition    set by           ends                     occurs together with
+//   -----------  ---------------  -----------------------  ---------------------------------------------------------
+//   failed       any job          at a restart             anything; `is_broken` is this or `differs`
+//   differs      Checker          when the node is rebuilt anything
+//   suspect      Checker          at the next check        anything
+//   damaged      a host           with the damage          anything
+//   lost         Restorer         with a snapshot          no applying
+//   provisional  EraWatch         see StateTrust           a guarded format level only
+//   held, stuck  ReleaseAdmission see release_rules.hpp    a reported difference; a held node is not admitted
 class MachineState : private MachineStateNeeds {
  public:
   // Is called once, when applying stops for good. No caller can be answered from then on.
@@ -53,7 +63,7 @@ class MachineState : private MachineStateNeeds {
   void start();
 
   // Whether the state machine has failed, or its state differs from the majority's. Then nothing is applied any more.
-  [[nodiscard]] bool is_broken() const { return is_broken_; }
+  [[nodiscard]] bool is_broken() const { return failure_ || differs(); }
   [[nodiscard]] bool differs() const { return metadata.notes().differs_at != Index(); }
   [[nodiscard]] const std::optional<Error>& failure() const { return failure_; }
   // Requires `is_broken`.
@@ -125,13 +135,13 @@ class MachineState : private MachineStateNeeds {
   // The last entry that Raft knows to be applied.
   [[nodiscard]] Index reported() const { return reported_; }
   void report_to_raft();
+  void check_invariants() const;
 
  private:
   void stop_applying();
 
   Stopped stopped_;
   std::optional<Error> failure_;
-  bool is_broken_ = false;
   bool is_suspect_ = false;
   bool is_damaged_ = false;
   bool is_lost_ = false;

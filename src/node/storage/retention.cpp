@@ -54,9 +54,18 @@ void Retention::begin_at(Index index, WallTime time) {
   marks_ = {{index, 0, time}};
 }
 
+// A snapshot has replaced the state. If the log stays, and no configuration was passed over, its holders stay too.
+void Retention::skip_to(Index index) {
+  const Index base = raft.log().base().index;
+  if (base > last_.index || raft.configurations().current_index() > last_.index)
+    return begin_at(index, marks_.back().time);
+  last_.bytes += share_of(stats_of(log).bytes, index - last_.index, raft.log().last().index - base);
+  last_.index = index;
+}
+
 void Retention::applied(const Entry& entry) {
   if (entry.index <= last_.index) return;
-  if (entry.index != last_.index.next()) begin_at(entry.index.previous(), marks_.back().time);  // after a snapshot
+  if (entry.index != last_.index.next()) skip_to(entry.index.previous());
   if (entry.kind == EntryKind::genesis || entry.kind == EntryKind::configuration) keep_configuration(entry);
   last_.index = entry.index;
   last_.bytes += wire::frame_size(entry);
@@ -163,6 +172,16 @@ bool Retention::compact(const LogBase& recoverable, const ForProgram& kept) {
                   .configuration = configurations_.at(index)});
   }
   return index >= wanted || point_.holder == LogHolder::program;
+}
+
+void Retention::check_invariants() const {
+  KEEL_ASSERT(!marks_.empty() && marks_.size() <= max_marks, "the marks are bounded, and one is always kept");
+  const auto is_disordered = [](const Mark& one, const Mark& next) {
+    return one.index >= next.index || one.bytes > next.bytes || one.time > next.time;
+  };
+  KEEL_ASSERT(std::ranges::adjacent_find(marks_, is_disordered) == marks_.end(), "index, bytes and time rise together");
+  KEEL_ASSERT(marks_.back().index <= last_.index && marks_.back().bytes <= last_.bytes,
+              "only applied entries have marks");
 }
 
 }  // namespace keel

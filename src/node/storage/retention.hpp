@@ -93,6 +93,7 @@ class Retention : private RetentionNeeds {
   [[nodiscard]] bool keeps_for_others() const { return space.pressure() == Pressure::low; }
   // Who has kept the log's first entry from the last compaction; empty if nobody has.
   [[nodiscard]] std::string holder() const;
+  void check_invariants() const;
 
  private:
   struct Mark {
@@ -104,6 +105,7 @@ class Retention : private RetentionNeeds {
   [[gnu::cold]] void keep_configuration(const Entry& entry);
   [[gnu::cold]] void add_mark(const Entry& entry);
   void begin_at(Index index, WallTime time);
+  [[gnu::cold]] void skip_to(Index index);
   void forget_compacted();
   [[nodiscard]] LogPin pin_of_machine(Index recoverable) const;
   [[nodiscard]] Index earliest_base_within(Index last, std::uint64_t max_bytes) const;

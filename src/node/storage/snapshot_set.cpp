@@ -5,6 +5,8 @@
 
 #include <fmt/format.h>
 
+#include "keel/base/assert.hpp"
+
 namespace keel {
 namespace {
 
@@ -166,7 +168,7 @@ void SnapshotSet::compact_unheld() {
 std::uint64_t SnapshotSet::most_kept_for_program() const {
   constexpr std::uint64_t unlimited = std::numeric_limits<std::uint64_t>::max();
   const NodeOptions& options = node.options();
-  if (options.snapshot_policy && !options.shares_space) return unlimited;
+  if (options.snapshot_policy && node.policy().has_users_snapshot_policy) return unlimited;
   return 2 * std::min(std::max(options.snapshot_log_bytes, stored_.back().bytes), unlimited / 2);
 }
 
@@ -275,6 +277,19 @@ std::optional<Instant> SnapshotSet::next_removal() const {
     if (due != Instant::max()) next = earliest(next, due);
   }
   return next;
+}
+
+void SnapshotSet::check_invariants() const {
+  Index before;
+  for (const SnapshotInfo& each : stored_) {
+    const Index index = each.base.position.index;
+    KEEL_ASSERT(std::exchange(before, index) < index, "the snapshots are in order, with one for each index");
+    KEEL_ASSERT(!obsolete_.contains(index) && !dropping_.contains(index), "a snapshot in use is not removed");
+  }
+  for (const Index index : unreadable_)
+    KEEL_ASSERT(has(index), "`has_readable` counts only stored snapshots");
+  for (const Index index : unloadable_)
+    KEEL_ASSERT(has(index), "a snapshot that cannot be loaded is kept, because it is not known to be damaged");
 }
 
 }  // namespace keel

@@ -117,6 +117,7 @@ class SnapshotSet : private SnapshotSetNeeds {
   [[nodiscard]] bool is_steady() const;
   void retry_removal();
   [[nodiscard]] std::optional<Instant> next_removal() const;
+  void check_invariants() const;
 
  private:
   struct Awaited {

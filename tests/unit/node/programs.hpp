@@ -7,6 +7,7 @@
 #include "keel/port/simple_machine.hpp"
 #include "keel/storage/memory_log_store.hpp"
 #include "keel/storage/memory_snapshot_store.hpp"
+#include "runtime/port/simulated_thread.hpp"
 
 // A cluster whose members may run different programs.
 namespace keel::test {
@@ -74,6 +75,9 @@ class ProgrammedMachine final : public SimpleMachine {
 
 class Programs : public testing::Test {
  protected:
+  Programs() { is_thread_simulated = true; }
+  ~Programs() override { is_thread_simulated = false; }
+
   struct Server {
     std::shared_ptr<LogImage> log_image = std::make_shared<LogImage>();
     std::shared_ptr<SnapshotImage> snapshot_image = std::make_shared<SnapshotImage>();

@@ -131,7 +131,7 @@ class KeptHistory : public Releases {
  protected:
   void close_and_run(std::uint64_t id, Release release) {
     order(id, std::string(1000, 'x'));
-    SharedNode::take_closing_snapshot(node(id), {});
+    if (SharedNode::closing_snapshot_time(node(id), {}) > Duration()) SharedNode::take_closing_snapshot(node(id), {});
     wait(1s);
     run(id, release);
     wait(3s);
