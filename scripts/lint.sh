@@ -1,0 +1,78 @@
+# A part of ./dev. The linters, and the generated pages that they check.
+# shellcheck shell=bash disable=SC2154  # ./dev sets the variables
+
+# With --check, generates the pages in build/quick and compares them with the committed ones.
+scenarios() {
+  local folder=docs/scenarios
+  case ${1:-} in
+    --check) folder=build/quick/scenarios ;;
+    "") ;;
+    *) die "unexpected argument '$1'. Usage: ./dev scenarios [--check]" ;;
+  esac
+  command -v node >/dev/null || need node
+  build quick scenario
+  node tests/scenario/pages.mjs build/quick/bin/scenario tests/scenario "$folder"
+  [[ $folder == docs/scenarios ]] || diff -r docs/scenarios "$folder" >&2 ||
+    die "docs/scenarios is outdated: run ./dev scenarios, review the changes, and commit them"
+}
+
+# Every type must have a comment. Functions and members need one only where the name does not say enough.
+docs() {
+  need docs
+  mkdir -p build
+  rm -rf build/site build/api.log
+  docs/site/build.py build/site build/api.log || die "docs: see the error above"
+  [[ -e build/site/api/index.html ]] || die "docs: the site needs these packages: $(packages docs | xargs)"
+  # The helpers that the reference leaves out need their comments too.
+  printf '%s\n' '@INCLUDE = docs/Doxyfile' 'EXCLUDE =' 'HTML_OUTPUT = api-all' 'WARN_LOGFILE = build/api-all.log' | doxygen -
+  ! sort -u build/api.log build/api-all.log | grep -E 'warning|error' |
+    grep -vE 'Internal inconsistency|\((variable|function|friend|macro definition)\) of|\(typedef\) of (class|struct)' >&2 ||
+    die "docs: see the warnings above"
+  say "build/site/index.html"
+}
+
+# Texts about the past are exempt. Each line of the list is "pattern => what to write instead".
+phrases() {
+  ! sed -n '/^#/d; s/ => .*//p' tests/phrases.txt |
+    git grep -nIEi -f - -- ':!CHANGELOG.md' ':!tests/phrases.txt' ':!tests/fuzz/corpus' >&2 ||
+    die "tests/phrases.txt says what to write instead"
+  ! git grep -nE '^[^/]*"[^"]*( --[a-z]|keelkv)' -- 'src/*pp' ':!src/sim' >&2 ||
+    die "the library's messages name its options, and apps/common/option_names.cpp their flags"
+}
+
+lint() {
+  need_tests clang lint
+  local sources failed=()
+  mapfile -t sources < <(git ls-files --cached --others --exclude-standard -- "${@:-.}" | grep -E '\.(hpp|cpp|h|c)$')
+  [[ $(git ls-files --cached --others --exclude-standard -- "${@:-.}") ]] ||
+    die "lint: git lists no such files. Is this a git checkout that belongs to you?"
+
+  say "clang-format"
+  ((${#sources[@]} == 0)) || clang-format-19 --dry-run -Werror "${sources[@]}" || failed+=(clang-format)
+
+  say "phrases"
+  (phrases) || failed+=(phrases)
+
+  say "every public type has a comment"
+  (docs) || failed+=(docs)
+
+  say "public headers are self-contained"
+  tests/install/headers || failed+=(headers)
+
+  say "clang-tidy, flake8, mypy, shellcheck"
+  "${huge_pages[@]}" .ci/lint.py "$@" || failed+=(linters)
+  (($#)) || tests/lint/check || failed+=(tests/lint/check)
+
+  say "actionlint"
+  (from_conda_forge "$PWD/build/actionlint" "$(packages workflows)" && build/actionlint/bin/actionlint) || failed+=(actionlint)
+
+  say "layers"
+  build quick unit_layers
+  build/quick/bin/unit_layers --gtest_brief=1 || failed+=(layers)
+
+  say "docs/scenarios is up to date"
+  (scenarios --check) || failed+=(scenarios)
+
+  ((${#failed[@]} == 0)) || die "lint: ${failed[*]} failed"
+  say "lint: all clean"
+}
