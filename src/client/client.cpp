@@ -99,8 +99,9 @@ class Client::Core final : public std::enable_shared_from_this<Core> {
   }
   void submit(Address&& to, std::string&& command, Duration timeout, Completion<Applied>&& done);
   [[nodiscard]] Consumer follow(GroupId group, Index from, FollowOptions options) {
-    return consumers_->follow(from, std::move(options),
-                              [this, group] { return std::make_unique<client::RemoteSource>(connector_, group); });
+    return consumers_->follow_group(group, from, std::move(options), [this, group] {
+      return std::make_unique<client::RemoteSource>(connector_, group);
+    });
   }
   [[nodiscard]] KeyConsumer follow(KeyRange keys, KeyFollowOptions options) {
     const auto log_of = [this](GroupId group) { return std::make_unique<client::RemoteSource>(connector_, group); };

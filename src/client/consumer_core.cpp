@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "client/range_protocol.hpp"
 #include "core/base/text.hpp"
 #include "core/base/timeout.hpp"
 #include "core/wire/checksum.hpp"
@@ -17,11 +18,25 @@ namespace keel::client {
 
 Consumer ConsumerHub::follow(Index from, FollowOptions options, MakeSource make_source,
                              std::shared_ptr<const Index> still_needed) {
+  return Consumer(make(from, std::move(options), std::move(make_source), std::move(still_needed)));
+}
+
+// A consumer that takes splits learns from them where the keys of a merged range continue.
+Consumer ConsumerHub::follow_group(GroupId group, Index from, FollowOptions options, MakeSource make_source) {
+  const bool needs_range = group.value() > first_automatic_id && !options.delivers_splits;
+  auto consumer = make(from, std::move(options), std::move(make_source), nullptr);
+  Task announce = [consumer] { consumer->keep_announcing(); };
+  if (needs_range) (void)post(announce);
+  return Consumer(std::move(consumer));
+}
+
+std::shared_ptr<ConsumerCore> ConsumerHub::make(Index from, FollowOptions options, MakeSource make_source,
+                                                std::shared_ptr<const Index> still_needed) {
   if (!make_source) make_source = make_source_;
   auto consumer = std::make_shared<ConsumerCore>(shared_from_this(), from, std::move(options), std::move(make_source),
                                                  std::move(still_needed));
   add(consumer);
-  return Consumer(std::move(consumer));
+  return consumer;
 }
 
 void ConsumerHub::add(const std::shared_ptr<Member>& consumer) {
@@ -180,6 +195,7 @@ void ConsumerCore::end() {
     is_closed_ = true;
   }
   Call call = finish();
+  hub_->executor().cancel(next_announcement_);
   source_.reset();
   hub_->remove(shared_from_this());
   try {
@@ -212,13 +228,24 @@ Completion<T> ConsumerCore::later(Then then) {
   };
 }
 
+void ConsumerCore::open_source() {
+  if (source_ != nullptr) return;
+  source_ = make_source_();
+  source_->remember(history_);
+}
+
+void ConsumerCore::keep_announcing() {
+  if (has_ended_) return;
+  next_announcement_ =
+      hub_->executor().at(now() + announce_interval, [self = shared_from_this()] { self->keep_announcing(); });
+  open_source();
+  source_->announce();
+}
+
 void ConsumerCore::begin(Wanted wanted) {
   if (has_ended_) return;
   if (auto valid = check_options(options_, wanted == Wanted::release); !valid) return failed(valid.error(), false);
-  if (source_ == nullptr) {
-    source_ = make_source_();
-    source_->remember(history_);
-  }
+  open_source();
   wanted_ = wanted;
   wait_ends_ = now() + (wanted == Wanted::batch ? options_.wait : Duration());
   deadline_ = wait_ends_ + options_.timeout;

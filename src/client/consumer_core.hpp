@@ -19,7 +19,7 @@ namespace keel::client {
 // of the hub, and so may outlive the replica or client.
 class ConsumerHub : public std::enable_shared_from_this<ConsumerHub> {
  public:
-  // Called on the executor, at a consumer's first call.
+  // Called on the executor, when a consumer first needs its source.
   using MakeSource = std::function<std::unique_ptr<LogSource>()>;
   // A consumer of either kind.
   class Member {
@@ -37,6 +37,8 @@ class ConsumerHub : public std::enable_shared_from_this<ConsumerHub> {
   // even if the consumer has come further. Only the executor may change that index.
   [[nodiscard]] Consumer follow(Index from, FollowOptions options = {}, MakeSource make_source = {},
                                 std::shared_ptr<const Index> still_needed = {});
+  // Likewise, for a program's consumer of one group. That consumer keeps a range from being merged.
+  [[nodiscard]] Consumer follow_group(GroupId group, Index from, FollowOptions options, MakeSource make_source = {});
   // From any thread.
   void add(const std::shared_ptr<Member>& consumer);
   // From any thread. False if the hub has stopped; `task` is then left as it is.
@@ -51,6 +53,9 @@ class ConsumerHub : public std::enable_shared_from_this<ConsumerHub> {
 
  private:
   using Consumers = std::list<std::shared_ptr<Member>>;
+
+  [[nodiscard]] std::shared_ptr<ConsumerCore> make(Index from, FollowOptions options, MakeSource make_source,
+                                                   std::shared_ptr<const Index> still_needed);
 
   Executor& executor_;
   const MakeSource make_source_;
@@ -101,6 +106,7 @@ class ConsumerCore final : public ConsumerHub::Member, public std::enable_shared
   static constexpr Duration hold_interval = std::chrono::seconds(2);
   // The longest wait of one read. A client notices after this time that its server is cut off.
   static constexpr Duration longest_poll = std::chrono::seconds(1);
+  static constexpr Duration announce_interval = std::chrono::seconds(15);
 
   // A call's completion. The alternative identifies the call: `next`, `read_snapshot` or `release`.
   using Call = std::variant<Completion<FollowedBatch>, Completion<SnapshotPiece>, Completion<void>>;
@@ -114,11 +120,14 @@ class ConsumerCore final : public ConsumerHub::Member, public std::enable_shared
   [[nodiscard]] Index position() const { return position_; }
   [[nodiscard]] HistoryId history() const;
 
+  // On the executor. Calls LogSource::announce now, and regularly until the end, whether calls are made or not.
+  void keep_announcing();
   void end() override;
 
  private:
   enum class Wanted : std::uint8_t { batch, piece, release };  // in the order of `Call`
 
+  void open_source();
   void begin(Wanted wanted);
   void step();
   void hold(Index from);
@@ -159,6 +168,7 @@ class ConsumerCore final : public ConsumerHub::Member, public std::enable_shared
   Instant deadline_;
   TimerId pause_;
   TimerId watchdog_;
+  TimerId next_announcement_;
 
   Instant read_at_ = Instant::min();  // the next read waits for this time, so that commands gather
   Index needed_;                      // the index after the last command delivered to the caller

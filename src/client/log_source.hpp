@@ -50,6 +50,8 @@ class LogSource {
   [[nodiscard]] virtual HistoryRecord history() const = 0;
   // The consumer has seen this history before. A source that can ask elsewhere then avoids older ones.
   virtual void remember(HistoryId /*history*/) {}
+  // Tells a range that it has a consumer which could not follow it into a merge. May be called during any other call.
+  virtual void announce() {}
 };
 
 }  // namespace keel::client

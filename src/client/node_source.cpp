@@ -156,8 +156,13 @@ class NodeSource::SnapshotRead : public std::enable_shared_from_this<SnapshotRea
   Bytes head_;
 };
 
-NodeSource::NodeSource(Node& node, bool has_sessions, std::size_t host_bytes, JudgeSplit judge)
-    : node_(node), has_sessions_(has_sessions), host_bytes_(host_bytes), judge_(std::move(judge)) {}
+NodeSource::NodeSource(Node& node, bool has_sessions, std::size_t host_bytes, JudgeSplit judge,
+                       std::function<void()> announced)
+    : node_(node),
+      has_sessions_(has_sessions),
+      host_bytes_(host_bytes),
+      judge_(std::move(judge)),
+      announced_(std::move(announced)) {}
 
 void NodeSource::read(Index from, std::size_t max_bytes, Duration wait, Duration /*timeout*/,
                       Completion<LogPart> done) {

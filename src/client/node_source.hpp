@@ -23,8 +23,9 @@ class NodeSource final : public LogSource {
   using JudgeSplit = std::function<void(ByteView entry, Verdict done)>;
 
   // `has_sessions`: the state machine is a SessionMachine. `host_bytes`: what a keel::Host puts before the sessions in
-  // a snapshot.
-  NodeSource(Node& node, bool has_sessions, std::size_t host_bytes = 0, JudgeSplit judge = {});
+  // a snapshot. `announced` is called for LogSource::announce.
+  NodeSource(Node& node, bool has_sessions, std::size_t host_bytes = 0, JudgeSplit judge = {},
+             std::function<void()> announced = {});
 
   void read(Index from, std::size_t max_bytes, Duration wait, Duration timeout, Completion<LogPart> done) override;
   // Likewise, but leaves out the splits.
@@ -33,6 +34,9 @@ class NodeSource final : public LogSource {
   void read_snapshot(SnapshotPlace place, Index needed, std::size_t max_bytes, Duration timeout,
                      Completion<SnapshotBytes> done) override;
   [[nodiscard]] HistoryRecord history() const override;
+  void announce() override {
+    if (announced_) announced_();
+  }
 
  private:
   // Where the state machine's own bytes begin in the snapshot that was read last.
@@ -47,6 +51,7 @@ class NodeSource final : public LogSource {
   const bool has_sessions_;
   const std::size_t host_bytes_;
   const JudgeSplit judge_;
+  const std::function<void()> announced_;
   const std::shared_ptr<OwnBytes> own_bytes_ = std::make_shared<OwnBytes>();
 };
 

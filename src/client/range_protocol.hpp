@@ -10,6 +10,10 @@
 
 namespace keel::client {
 
+// Automatic splits and recoveries choose higher ids than this, which users are unlikely to choose. No range with a
+// lower id is ever merged.
+inline constexpr std::uint64_t first_automatic_id = 1'000'000'000;
+
 inline constexpr GroupId range_directory{~std::uint64_t{0} - 1};
 [[nodiscard]] inline bool asks_for_range(const Request& request) {
   return request.group == range_directory && request.kind == RequestKind::read;

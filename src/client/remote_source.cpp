@@ -35,6 +35,13 @@ void RemoteSource::read(Index from, std::size_t max_bytes, Duration wait, Durati
   ask(RequestKind::follow, {from, bounded(max_bytes), wait}, timeout, decode, std::move(done));
 }
 
+// A request that does not ask for splits is all that a client of 0.4 sends, so the hosts take that as the sign.
+void RemoteSource::announce() {
+  constexpr Index after_the_log{std::uint64_t{1} << 62};
+  connector_->call({.kind = RequestKind::follow, .body = encode_body(FollowRequest{after_the_log, 1}), .group = group_},
+                   std::chrono::seconds(10), [](const Result<Answer>&) {});
+}
+
 void RemoteSource::hold(const std::string& name, Index from, Duration timeout, Completion<void> done) {
   ask(
       RequestKind::hold, {.from = from, .name = name}, timeout, [](const Answer&) { return Result<void>(); },

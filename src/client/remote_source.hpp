@@ -25,6 +25,7 @@ class RemoteSource final : public LogSource {
                      Completion<SnapshotBytes> done) override;
   [[nodiscard]] HistoryRecord history() const override { return connector_->history().current(); }
   void remember(HistoryId history) override { connector_->history().remember(history); }
+  void announce() override;
 
  private:
   template <class T, class Decode>

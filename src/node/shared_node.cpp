@@ -81,6 +81,12 @@ void SharedNode::take_closing_snapshot(Node& node, Completion<Index> done) {
 
 bool SharedNode::take_consumer_activity() { return impl_.jobs().applied_reader.take_activity(); }
 
+Index SharedNode::follow_mark() const {
+  const Holds& holds = impl_.jobs().holds;
+  const bool is_full = holds.table().size() == max_consumer_names;
+  return is_full || holds.table().contains(std::string(follow_mark_name)) ? holds.applied_entry() : Index();
+}
+
 bool SharedNode::is_trusted() const { return impl_.jobs().state.trust().is_trusted(); }
 
 // A restarted replica does not know yet which era the rest of its log belongs to.

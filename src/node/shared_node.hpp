@@ -64,6 +64,8 @@ class SharedNode {
   static void take_closing_snapshot(Node& node, Completion<Index> done);
   // Whether a consumer waits for entries here, or has asked for some since the last call.
   [[nodiscard]] bool take_consumer_activity();
+  // The entry with the latest table of named consumers, if that has `follow_mark_name` or no room for it; otherwise 0.
+  [[nodiscard]] Index follow_mark() const;
 
   // As StateTrust::is_trusted.
   [[nodiscard]] bool is_trusted() const;

@@ -68,6 +68,7 @@ NodeStatus Node::Impl::status() {
   status.is_joining = notes.joining;
   status.differs_at = notes.differs_at;
   status.consumers = jobs_.holds.table();
+  status.consumers.erase(std::string(follow_mark_name));
   status.history = jobs_.founding.history();
   status.check = jobs_.checker.latest();
   status.machine_version = jobs_.versions.own();

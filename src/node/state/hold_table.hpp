@@ -17,6 +17,9 @@ namespace keel {
 // name.
 using HoldTable = std::map<std::string, Index>;
 
+// A host records this name for itself: see multi::FollowMark. Users do not see it, and it gives way to their names.
+inline constexpr std::string_view follow_mark_name = "keel:followed-by-id";
+
 inline constexpr std::size_t max_consumer_names = 64;
 inline constexpr std::size_t max_consumer_name_bytes = 64;
 inline constexpr std::size_t max_hold_table_bytes = 1 + (max_consumer_names * (1 + max_consumer_name_bytes + 8));

@@ -24,6 +24,7 @@ Result<HoldTable> Holds::table_after(ByteView request) const {
   for (const auto& [name, from] : *changes)
     next[name] = from;
   std::erase_if(next, [](const auto& hold) { return hold.second == Index(); });
+  if (next.size() > max_consumer_names) next.erase(std::string(follow_mark_name));
   if (next.size() > max_consumer_names) return fail(ErrorCode::too_large, "too many named consumers");
   return next;
 }

@@ -43,7 +43,7 @@ struct GroupClient {
     };
   }
   Consumer follow(std::uint64_t group, Index from, FollowOptions options) {
-    return consumers->follow(from, std::move(options), [this, group] {
+    return consumers->follow_group(GroupId(group), from, std::move(options), [this, group] {
       return std::make_unique<client::RemoteSource>(connector, GroupId(group));
     });
   }

@@ -305,7 +305,8 @@ void ChangeDriver::append_split(GroupId parent, const Origin& child) {
       parent, [child](HostedGroup& leader, Completion<void> done) { done(leader.propose_split(child)); },
       [this, goal, child](const Result<void>& proposed) {
         const bool is_full = !proposed && proposed.error().code == ErrorCode::overloaded;
-        if (!is_full || !may_abandon_splits(needs_.format)) return end(goal, false);
+        const bool is_followed = !proposed && proposed.error().code == ErrorCode::conflict;
+        if (!(is_full || is_followed) || !may_abandon_splits(needs_.format)) return end(goal, false);
         report(goal, Catalogue::refusal(child, proposed.error()));
       });
 }

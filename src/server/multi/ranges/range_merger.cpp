@@ -71,6 +71,7 @@ void RangeMerger::probe(HostedGroup& leader, Usage usage, Duration patience, Com
   const bool was_written = std::exchange(usage.written, progress.bytes) != progress.bytes;
   if (was_written) usage = {.written = progress.bytes, .written_at = now};
   if (!leader.leads()) return done(fail(ErrorCode::no_leader, "the range has another leader"));
+  if (leader.is_followed()) return done(Usage{.written = usage.written, .written_at = usage.written_at});
   usage.on_all = Index(std::numeric_limits<std::uint64_t>::max());
   const RaftStatus status = leader.raft()->status();
   for (const PeerStatus& peer : status.peers)

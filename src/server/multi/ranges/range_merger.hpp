@@ -21,6 +21,8 @@ namespace keel::multi {
 //   3. With a majority of both parents, the merge is made: the parents refuse all keys, and each founder creates the
 //      child. A single key or timer, or a timeout, refuses the merge, and the parents go on as they were.
 //   4. The parents stay for a while, to answer repeated commands and to send consumers on. Then they are removed.
+//
+// The leader of a range that somebody follows by its id takes no part in steps 1 and 2: see FollowMark.
 class RangeMerger {
  public:
   static constexpr std::size_t looks_per_tick = 64;

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "client/node_source.hpp"
+#include "client/range_protocol.hpp"
 #include "client/span_protocol.hpp"
 #include "core/base/try.hpp"
 #include "keel/base/assert.hpp"
@@ -43,7 +44,8 @@ client::ConsumerHub& HostedGroup::consumers() {
   const std::scoped_lock lock(mutex_);
   if (consumers_ != nullptr) return *consumers_;
   consumers_ = std::make_shared<client::ConsumerHub>(shared_.executor, [this] {
-    return std::make_unique<client::NodeSource>(*node_, calls_.has_sessions(), split_head_bytes, judge_of_splits());
+    return std::make_unique<client::NodeSource>(*node_, calls_.has_sessions(), split_head_bytes, judge_of_splits(),
+                                                [this] { follow_mark_.renew(*node_); });
   });
   return *consumers_;
 }
@@ -51,6 +53,11 @@ client::ConsumerHub& HostedGroup::consumers() {
 client::NodeSource::JudgeSplit HostedGroup::judge_of_splits() {
   if (!is_range()) return {};
   return [this](ByteView entry, SplitJudge::Verdict done) { judge_.judge(entry, std::move(done)); };
+}
+
+Duration HostedGroup::merge_after() const {
+  const bool may_be_merged = is_range() && shared_.options.ranges && id().value() > client::first_automatic_id;
+  return may_be_merged ? shared_.options.ranges->merge_after : Duration();
 }
 
 Result<CallQueue*> HostedGroup::calls() {
@@ -62,7 +69,7 @@ Result<CallQueue*> HostedGroup::calls() {
 
 Consumer HostedGroup::follow(Index from, FollowOptions options) {
   if (is_waiting()) shared_.executor.post([this] { start(); });
-  return consumers().follow(from, std::move(options));
+  return consumers().follow_group(id(), from, std::move(options));
 }
 
 std::shared_ptr<LeaderWork> HostedGroup::leader_work() {
@@ -111,6 +118,7 @@ client::Service& HostedGroup::service() {
 void HostedGroup::handle(client::Request request, Completion<client::Answer> done) {
   if (const auto too_few = log_ ? log_->check_voters() : std::nullopt)
     return done(client::Answer{request.id, nobody, {}, too_few->code, too_few->message});
+  if (request.kind == client::RequestKind::follow && !client::is_extended(request)) follow_mark_.renew(*node_);
   if (request.kind == client::RequestKind::read && client::is_extended(request))
     return serve_span(service(), is_range() ? &*shared_.options.ranges : nullptr, std::move(request), std::move(done));
   if (!is_range() || request.kind != client::RequestKind::command)
@@ -253,6 +261,7 @@ void HostedGroup::stop(Error why) {
   has_open_batch_ = shared_node_ && shared_node_->is_applying() && !shared_.listener.is_paused(id());
   was_hung_ = shared_node_ && shared_node_->machine_fault() == MachineFault::hung;
   judge_.stop();
+  follow_mark_.stop();
   if (node_ != nullptr) node_->stop();
   consumers().stop();
 }
@@ -270,6 +279,7 @@ Result<void> HostedGroup::propose_split(const Origin& child) {
   const auto why = node_->status().not_ready;
   const bool is_full_range = why && why->code == ErrorCode::overloaded && is_range();  // its split needs no space
   if (why && !is_full_range) return std::unexpected(*why);
+  if (child.is_merge() && is_followed()) return fail(ErrorCode::conflict, "a consumer follows one of the ranges");
   if (records_results_ && !has_trusted_majority()) {
     node_->wake();
     node_->expire(Timer::heartbeat);

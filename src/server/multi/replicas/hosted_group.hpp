@@ -11,6 +11,7 @@
 #include "server/group/call_queue.hpp"
 #include "server/group/leader_work.hpp"
 #include "server/multi/links/commit_notices.hpp"
+#include "server/multi/ranges/follow_mark.hpp"
 #include "server/multi/ranges/split_judge.hpp"
 #include "server/multi/replicas/acceptance.hpp"
 #include "server/multi/replicas/bridged_stores.hpp"
@@ -155,9 +156,11 @@ class HostedGroup final : private Observer {
   // Lets the node find this damage, so that it gets a copy from a peer or saves its state again.
   void repair(const shared::SharedLog::Loss& loss);
   // A leader appends the entry for this split, unless it has done so. Errors: as NodeStatus::not_ready; `overloaded`
-  // only for lack of disk space.
+  // only for lack of disk space; `conflict` only for the merge of a range that is followed.
   [[nodiscard]] Result<void> propose_split(const Origin& child);
   void on_split_outcome(Index created, const SplitFacts& facts) { judge_.on_outcome(created, facts); }
+  // As FollowMark::is_in_force. Requires that this replica leads.
+  [[nodiscard]] bool is_followed() { return follow_mark_.is_in_force(*node_, *shared_node()); }
   // Answers a client. Requires that `node()` is not null.
   void handle(client::Request request, Completion<client::Answer> done);
 
@@ -171,6 +174,7 @@ class HostedGroup final : private Observer {
   [[nodiscard]] bool has_trusted_majority() const;
   [[nodiscard]] client::Service& service();
   [[nodiscard]] client::NodeSource::JudgeSplit judge_of_splits();
+  [[nodiscard]] Duration merge_after() const;
   Result<void> start_node();
   [[nodiscard]] bool is_worth_a_snapshot(const SnapshotSituation& now);
   [[nodiscard]] client::ConsumerHub& consumers();
@@ -214,6 +218,7 @@ class HostedGroup final : private Observer {
   std::unique_ptr<BridgedSnapshots> bridged_snapshots_;
   std::optional<BudgetedLog> log_;
   SplitJudge judge_{[this](const Origin& child) { shared_.listener.look_up_split(id(), child); }};
+  FollowMark follow_mark_{shared_.executor, merge_after()};
   std::unique_ptr<client::Service> service_;  // null until a client comes
   std::unique_ptr<Node> node_;
 };

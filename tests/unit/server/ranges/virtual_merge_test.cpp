@@ -173,6 +173,95 @@ TEST_P(RangeMerges, AreGivenUpWhenOneRangeLosesItsMajorityOrIsRemoved) {
   EXPECT_EQ(first_keys(), "- b");
 }
 
+// With a `merge_after` of 2 s, a consumer without a name may be away for four minutes, and is forgotten after five.
+class FollowedRanges : public RangeMerges {
+ protected:
+  static constexpr std::uint64_t followed = automatic_id(1);
+
+  std::uint64_t follower() {
+    EXPECT_TRUE(poll_until([&] { return leader_of(followed) != 0; }));
+    return (leader_of(followed) % 3) + 1;
+  }
+  std::string next_command(Consumer& consumer) {
+    const auto batch = wait<FollowedBatch>([&](auto done) { consumer.next(std::move(done)); });
+    return !batch ? batch.error().message : batch->empty() ? "" : std::string(batch->back().text());
+  }
+  Index end_of_log() { return replica(follower(), followed)->raft()->log().last().index.next(); }
+};
+INSTANTIATE_TEST_SUITE_P(Threads, FollowedRanges, testing::Values(std::size_t{3}));
+
+TEST_P(FollowedRanges, StayForAnIdleConsumerOfAClientAndAreMergedLongAfterItsEnd) {
+  begin("bcd");
+  erase("b");
+  run_for(5s);  // the catalogue now has the range as empty
+  Consumer consumer = client().follow(followed, end_of_log(), {});
+  erase("cd");
+  run_for(330s);
+  EXPECT_EQ(first_keys(), "- b c");
+  EXPECT_THAT(replica(1, followed)->node()->status().consumers, testing::IsEmpty());
+  ASSERT_EQ(call("add", "b"), "1");
+  EXPECT_EQ(next_command(consumer), "add b");
+  erase("b");
+  consumer.close();
+  run_for(310s);
+  EXPECT_EQ(first_keys(), "- b");
+}
+
+TEST_P(FollowedRanges, StayAcrossARestartForAConsumerThatWasOnAFollower) {
+  begin("bc");
+  Consumer consumer = replica(follower(), followed)->follow(end_of_log(), {});
+  erase("bc");
+  run_for(5s);
+  restart_all();
+  run_for(30s);
+  EXPECT_EQ(first_keys(), "- b c");
+  consumer = client().follow(followed, end_of_log(), {});
+  ASSERT_EQ(call("add", "b"), "1");
+  EXPECT_EQ(next_command(consumer), "add b");
+}
+
+TEST_P(FollowedRanges, StayForAConsumerThatComesBeforeTheFirstLeader) {
+  begin("bc");
+  ASSERT_EQ(leader_of(followed), 0u);
+  const Consumer consumer = replica(1, followed)->follow(Index(1), {});
+  erase("bc");
+  run_for(12s);
+  EXPECT_EQ(first_keys(), "- b c");
+}
+
+TEST_P(FollowedRanges, StayForANameWhileItsConsumerIsAway) {
+  begin("bc");
+  Consumer consumer = client().follow(followed, end_of_log(), {.name = "jobs"});
+  erase("bc");
+  EXPECT_EQ(next_command(consumer), "del b");
+  consumer.close();
+  run_for(330s);
+  EXPECT_EQ(first_keys(), "- b c");
+}
+
+TEST_P(FollowedRanges, StayIfANameTakesThePlaceOfTheMark) {
+  begin("bc");
+  const Consumer consumer = client().follow(followed, end_of_log(), {});
+  run_for(1s);
+  for (int count = 0; count < 64; ++count) {
+    ASSERT_TRUE(wait<void>([&](auto done) {
+      replica(1, followed)->node()->hold_log(std::to_string(count), end_of_log(), 5s, std::move(done));
+    }));
+  }
+  erase("bc");
+  run_for(15s);
+  EXPECT_EQ(first_keys(), "- b c");
+}
+
+TEST_P(FollowedRanges, AreMergedIfTheConsumerTakesSplits) {
+  begin("bc");
+  Consumer consumer = client().follow(followed, end_of_log(), {.name = "jobs", .delivers_splits = true});
+  erase("bc");
+  EXPECT_EQ(next_command(consumer), "del b");
+  run_for(15s);
+  EXPECT_EQ(first_keys(), "- b");
+}
+
 // Each key gets a range of its own. The merged groups count too, until they are removed.
 TEST(RangesWithRetention, LevelOffAlthoughTheirKeysAscend) {
   VirtualHosts hosts(1, 1);
