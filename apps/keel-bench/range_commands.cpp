@@ -96,7 +96,10 @@ keel::RangeOptions range_options() {
     if (command.text().front() == takes_first_pair) batch.erase(batch.scan(batch.range().begin, "", 1).at(0).first);
     return reply;
   };
-  return {.database = keel::rocksdb_ranges(allow_slow_reads), .execute = execute, .split_bytes = 0};
+  return {.database = keel::rocksdb_ranges(allow_slow_reads),
+          .execute = execute,
+          .split_bytes = 0,
+          .overlapping_calls = true};
 }
 
 keel::Reply KeysInMemory::execute(const keel::Command& command) { return run(command.text()); }

@@ -145,6 +145,7 @@ void run_groups(const std::filesystem::path& directory) {
   keel::HostOptions options{.cluster = "banks", .id = 1, .hosts = {{1, "127.0.0.1:26744"}}, .directory = directory};
   options.start = keel::Start::new_cluster;
   options.make_machine = [](const keel::GroupInfo& /*group*/) { return std::make_unique<BankMachine>(); };
+  options.max_machine_hang = std::chrono::minutes(10);  // each machine owns all that it uses, so it can be given up
   keel::Host host = keel::Host::open(options).value();
 
   for (const std::uint32_t id : {7U, 8U}) {

@@ -40,7 +40,8 @@ keel::Result<keel::Host> open_host(std::uint64_t id, const std::string& director
   options.ranges = keel::RangeOptions{.database = keel::rocksdb_ranges(),
                                       .execute = execute,
                                       .answer = answer,
-                                      .split_bytes = 8 << 10};  // tiny, so that you can watch; the default is 128 MiB
+                                      .split_bytes = 8 << 10,  // tiny, so that you can watch; the default is 128 MiB
+                                      .overlapping_calls = true};  // the two functions share no variables
   options.placement =
       keel::PlacementOptions{.zone = "rack" + std::to_string(id), .dead_after = std::chrono::seconds(5)};
   if (id > 3) {

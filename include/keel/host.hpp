@@ -205,7 +205,8 @@ class Host {
                                                      CallOptions options = management_call);
   // Deletes the group and its data on all hosts; on those that are down, when they return. Errors: `not_found` (there
   // never was such a group), `conflict` (it is the child of a split in progress, or below format level 3 the parent).
-  // Removing the parent of such a split removes the child too.
+  // Removing the parent of such a split removes the child too. Like a move away from this host, the call also waits
+  // until this host's machine is destroyed, unless HostOptions::max_machine_hang has a limit.
   [[nodiscard]] std::future<Result<void>> remove_group(std::uint64_t id, CallOptions options = management_call);
 
   // Stops or resumes the moves of placement and the automatic splits of ranges in the whole cluster, also across
@@ -227,8 +228,9 @@ class Host {
   // pending calls are answered, the state machines are destroyed, and the tasks of `while_leading` have returned. On
   // one of the host's own threads it neither drains, saves nor waits, and inside a ThreadedMachine or a range's command
   // or query it only begins to close.
-  // The hung state machine of a replica that was removed, moved away or rebuilt is left behind, and destroyed if it
-  // returns. So is one that hung before this call, and makes no progress for HostOptions::max_machine_hang.
+  // Only if HostOptions::max_machine_hang has a limit, the hung state machine of a replica that was removed, moved away
+  // or rebuilt is left behind, and destroyed if it returns. So is one that hung before this call, and makes no progress
+  // for that long.
   void close();
 
   // As Replica::change_user. Users and their roles count for all groups.

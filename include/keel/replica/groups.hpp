@@ -160,7 +160,12 @@ struct HostOptions {
   std::uint32_t machine_version = 0;
   // A state machine that counts as hung may only be slow. After this much more time without progress, the host gives it
   // up: it rebuilds the replica if the state is in memory, and closes without waiting. Keep it above your longest call.
-  Duration max_machine_hang = std::chrono::minutes(10);
+  //
+  // With a limit, each machine and the functions of `ranges` must own all that they use. The host then does not wait
+  // for the machine of a replica that has left: that machine may run beside its successor, and outlive Host::close. If
+  // it has threads, it is destroyed on a thread of its own. Without a limit, the host waits for every call to return,
+  // and destroys each machine on its group's thread.
+  Duration max_machine_hang = Duration::max();
   // How long closing may wait for the last snapshots of all in-memory groups together.
   std::optional<Duration> closing_snapshot_time = {};
   // Lets this release change the past results of all groups on this host. The message "this release changes the past"

@@ -76,14 +76,9 @@ class RangeBatch : public RangeReader {
 
 // For HostOptions::ranges. `database` and `execute` are required.
 //
-// `execute`, `answer` and the queries of Group::read run beside the groups' threads, and may wait for the disk. For
-// each of HostOptions::threads, their code runs for one call at a time, though not always on the same thread:
-// - While a query is inside `get` or `scan`, other calls may run, also commands of its range. The query still sees the
-//   state with which it began. It must not expect your own variables to be unchanged after such a read. Up to 32
-//   queries read at once, and up to 16 of one range. A command is never interrupted in this way.
-// - Slow code of your own delays other ranges. After HostOptions::max_machine_stall, those continue beside that call.
-// - If your code blocks for ten heartbeat intervals while a query waits to go on, that query may hold its mutex. Keel
-//   then lets the query go on beside it, and interrupts no query for a while. Set `concurrent_queries` to avoid this.
+// `execute`, `answer` and the queries of Group::read run beside the groups' threads, and may wait for the disk. Each of
+// HostOptions::threads has one such thread, which runs one call at a time. So a slow call delays other ranges, unless
+// you set `overlapping_calls`.
 struct RangeOptions {
   // `keel::rocksdb_ranges()`, from keel/rocksdb/rocksdb_ranges.hpp. The database is the folder `ranges` in
   // HostOptions::directory. A sim::GroupWorld uses one of its own.
@@ -110,13 +105,26 @@ struct RangeOptions {
   std::function<std::size_t(std::string_view key)> prefix_bytes = {};
   // Lets your code of queries run beside that of other queries and of commands, also for one range, so that a query
   // that computes or blocks for long delays nobody. They must then share no variable without a lock. Each query costs
-  // more.
+  // more. Implies `overlapping_calls`.
   bool concurrent_queries = false;
   // How fast the host reads all files of the database in turn, to find damage in keys that nobody uses. 0 for never.
   std::uint64_t scrub_bytes_per_second = 2u << 20;
   // Neighbouring ranges that have no keys and no timers, and to which nothing was written for this long, are replaced
-  // by one new range. A range whose id you have chosen always stays. Needs format level 4. 0 for never.
+  // by one new range. Needs format level 4. 0 for never.
+  //
+  // A range whose id you have chosen always stays. Another one stays while a Consumer of it exists that lacks
+  // FollowOptions::delivers_splits, even an idle one. It then stays while it has named consumers, and for 120 times
+  // this duration, which is an hour by default and a minute at least.
   Duration merge_after = std::chrono::seconds(30);
+  // Lets other calls run while one waits for the disk or hangs. For each of HostOptions::threads, your code still runs
+  // for one call at a time, though not always on the same thread, and with these exceptions:
+  // - While a query is inside `get` or `scan`, other calls may run, also commands of its range. The query still sees
+  //   the state with which it began. It must not expect your own variables to be unchanged after such a read. Up to 32
+  //   queries read at once, and up to 16 of one range. A command is never interrupted in this way.
+  // - Once a call has taken HostOptions::max_machine_stall, other ranges continue beside that call.
+  // - If your code blocks for ten heartbeat intervals while a query waits to go on, that query may hold its mutex. Keel
+  //   then lets the query go on beside it, and interrupts no query for a while. Set `concurrent_queries` to avoid this.
+  bool overlapping_calls = false;
 };
 
 // Keel overrides these two. They serve the classes that your own tests derive.

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "client/range_protocol.hpp"
 #include "core/base/text.hpp"
 #include "core/base/timeout.hpp"
 #include "core/base/try.hpp"
@@ -14,8 +15,7 @@
 namespace keel::multi {
 namespace {
 
-// Automatic splits and recoveries choose higher ids than this, which users are unlikely to choose.
-constexpr std::uint64_t first_automatic_id = 1'000'000'000;
+using client::first_automatic_id;
 
 // A removal may be part of a change that waits for a new voter.
 Duration time_for_removal() { return ChangeOptions().timeout + 2 * CallOptions().timeout; }
@@ -411,6 +411,12 @@ std::optional<Result<void>> Management::outcome_of(const Request& request) const
   return listing->is_unborn || listing->changed_at != Index() ? std::nullopt : std::optional(Result<void>());
 }
 
+// The caller of a removal or a move may go on to free what the machine has used.
+bool Management::awaits_machine(GroupId group) const {
+  return !gives_up_machines(needs_.options) && needs_.reconciler.awaits_machine(group) &&
+         !needs_.loops.is_stalled(group);
+}
+
 // A finished change also waits until the other hosts have followed it, because the caller's next step may be on one of
 // them. The wait is limited, so that a host that is up but lags does not hold up every call.
 std::optional<Result<void>> Management::result_of(Call& call) const {
@@ -423,7 +429,8 @@ std::optional<Result<void>> Management::result_of(Call& call) const {
     if (outcome) call.finished_at = needs_.catalogue.state().index;
     call.patience_ends = now + 2 * needs_.options.election_timeout;
   }
-  if (call.finished_at != Index() && needs_.reconciler.followed() >= call.finished_at) {
+  const bool is_held = call.request && call.finished_at != Index() && awaits_machine(call.request->group);
+  if (call.finished_at != Index() && !is_held && needs_.reconciler.followed() >= call.finished_at) {
     const auto lags = [&](const auto& peer) {
       return peer.second.is_up && peer.second.last.followed < call.finished_at;
     };
@@ -431,6 +438,10 @@ std::optional<Result<void>> Management::result_of(Call& call) const {
   }
   if (now < call.deadline) return std::nullopt;
   if (!call.request) return fail(ErrorCode::timed_out, "some groups have no other voter that can lead now");
+  if (is_held) {
+    return fail(ErrorCode::timed_out,
+                "the change is made, but this host's former state machine of the group is still inside a call");
+  }
   const std::string hint =
       about_removed_holder(needs_.catalogue.find(call.request->group), needs_.catalogue_raft.cluster());
   return fail(ErrorCode::timed_out, why_unfinished(*call.request, needs_.catalogue) + hint);

@@ -82,6 +82,7 @@ class Management {
   [[nodiscard]] Result<void> check_zones(const Request& request) const;
   [[nodiscard]] bool may_have_new_log(NodeId host, bool is_patient) const;
   [[nodiscard]] bool awaits_founders(const Call& call) const;
+  [[nodiscard]] bool awaits_machine(GroupId group) const;
   void retire(const Hosts& hosts, Completion<Hosts> done);
   void submit_postponed();
   void check_and_submit(Call call);

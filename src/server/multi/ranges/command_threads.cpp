@@ -26,8 +26,8 @@ CommandThreads::Running::Code CommandThreads::Running::set(Code code) {
   return before;
 }
 
-CommandThreads::CommandThreads(Platform& platform, Executor& loop, std::int64_t patience)
-    : platform_(platform), loop_(loop), patience_(patience) {
+CommandThreads::CommandThreads(Platform& platform, Executor& loop, Overlap overlap)
+    : platform_(platform), loop_(loop), overlap_(overlap) {
   workers_.emplace_back(platform.make_thread());
 }
 
@@ -195,7 +195,7 @@ void CommandThreads::tick(const std::function<std::uint64_t(GroupId)>& steps_of)
   if (std::exchange(seen_steps_, steps) != steps) stalled_ticks_ = 0;
   const std::uint64_t phase = turn_->phase.load(std::memory_order_relaxed);
   if (std::exchange(seen_phase_, phase) != phase || phase % 2 == 0) blocked_ticks_ = 0;
-  const bool is_hung = ++stalled_ticks_ > patience_ && patience_ != 0;
+  const bool is_hung = ++stalled_ticks_ > overlap_.patience && overlap_.patience != 0;
   const bool may_be_locked = ++blocked_ticks_ > patience_with_locks &&
                              std::ranges::any_of(queue_, [](const Job& job) { return job.returning != nullptr; });
   if (may_be_locked) become_cautious();

@@ -18,14 +18,15 @@ namespace keel::multi {
 // Runs the commands and queries of one loop's ranges, and all that must be in order with them. Only the thread that has
 // the turn takes tasks, so the application's code needs no locks. Tasks and answers travel in batches, as in a Channel.
 //
-// A thread keeps its task, and loses the turn to another, in three cases:
+// Unless calls may overlap, one thread does all. Otherwise a thread keeps its task, and loses the turn to another, in
+// three cases:
 //
 //   a query steps aside to wait for the disk    it queues for the turn again before its own code goes on
 //   a task hangs                                only the later tasks of the same range wait
 //   the application's code blocks such a query  queries do not step aside for a while: see `tick`
 //
-// A plain pool would run the application's code on several threads at once, which programs of 0.4 do not expect. With
-// turns, a query for a cached key also needs no view.
+// A plain pool would run the application's code on several threads at once, and so make it need locks. With turns, a
+// query for a cached key also needs no view.
 class CommandThreads {
   struct Worker;
 
@@ -39,7 +40,7 @@ class CommandThreads {
   class Turn {
    public:
     // Whether the query should step aside at all.
-    [[nodiscard]] bool may_step_aside() const { return !threads_.is_cautious_; }
+    [[nodiscard]] bool may_step_aside() const { return threads_.overlap_.is_allowed && !threads_.is_cautious_; }
     // Later tasks of the query's range may run from now on, so take a view first.
     void step_aside() const { threads_.step_aside(worker_); }
     // Waits for the turn. A query may also end without it.
@@ -68,8 +69,13 @@ class CommandThreads {
     const Code before_;
   };
 
-  // A task hangs after `patience` ticks without progress; 0: never. Throws std::system_error if no thread can start.
-  CommandThreads(Platform& platform, Executor& loop, std::int64_t patience);
+  struct Overlap {
+    bool is_allowed = false;    // see RangeOptions::overlapping_calls
+    std::int64_t patience = 0;  // a task hangs after so many ticks without progress; 0: never
+  };
+
+  // Throws std::system_error if no thread can start.
+  CommandThreads(Platform& platform, Executor& loop, Overlap overlap);
 
   // Call these three on the loop. A query begins after the earlier tasks of its range, and perhaps after later ones.
   // `steps_of` changes whenever a range makes progress within a task.
@@ -125,7 +131,7 @@ class CommandThreads {
 
   Platform& platform_;
   Executor& loop_;
-  const std::int64_t patience_;
+  const Overlap overlap_;
   std::vector<Job> batch_;
   std::uint64_t seen_steps_ = 0;
   std::uint64_t seen_phase_ = 0;

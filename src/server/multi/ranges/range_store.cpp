@@ -34,6 +34,12 @@ Result<std::shared_ptr<RangeDatabase>> call_opener(const OpenRangeDatabase& open
   }
 }
 
+CommandThreads::Overlap overlap_for(const HostOptions& options, const RangeOptions& ranges) {
+  if (!ranges.overlapping_calls && !ranges.concurrent_queries) return {};
+  const Duration stall = options.max_machine_stall;
+  return {true, stall > Duration() ? std::max<std::int64_t>(stall / options.heartbeat_interval, 1) : 0};
+}
+
 }  // namespace
 
 Result<void> check_ranges(const RangeOptions& options) {
@@ -77,10 +83,8 @@ RangeStore::RangeStore(Platform& platform, const HostOptions& options, std::span
       scanner_(platform.make_thread()),
       flusher_(platform.make_thread()),
       sweeper_(platform.make_thread()) {
-  const Duration stall = options.max_machine_stall;
-  const std::int64_t patience = stall > Duration() ? std::max<std::int64_t>(stall / options.heartbeat_interval, 1) : 0;
   for (Executor* const loop : loops)
-    lanes_.emplace_back(*this, *loop, platform, patience, scanner_, flusher_);
+    lanes_.emplace_back(*this, *loop, platform, overlap_for(options, this->options()), scanner_, flusher_);
 }
 
 RangeLane& RangeStore::lane_of(const Executor& loop) {

@@ -73,13 +73,9 @@ class RangeStore;
 
 // What the ranges of one loop use of their host's database.
 struct RangeLane {
-  RangeLane(RangeStore& owner, Executor& own_loop, Platform& platform, std::int64_t patience, Executor& scanner,
-            Executor& flusher)
-      : store(owner),
-        loop(own_loop),
-        commands(platform, loop, patience),
-        scans(loop, scanner),
-        flushes(loop, flusher) {}
+  RangeLane(RangeStore& owner, Executor& own_loop, Platform& platform, CommandThreads::Overlap overlap,
+            Executor& scanner, Executor& flusher)
+      : store(owner), loop(own_loop), commands(platform, loop, overlap), scans(loop, scanner), flushes(loop, flusher) {}
 
   RangeStore& store;
   Executor& loop;

@@ -90,6 +90,8 @@ class ReplicaReconciler {
   // The catalogue entry up to which this host's replicas agree with the catalogue, even after a crash. The replicas
   // removed up to that entry have stopped, unless their loop is stalled.
   [[nodiscard]] Index followed() const { return followed_; }
+  // As StateDeleter::awaits_machine.
+  [[nodiscard]] bool awaits_machine(GroupId group) const { return deleter_.awaits_machine(group); }
 
   // `ask_to_split` and `deliver` are the host's side of SplitMachine::SplitListener.
   void ask_to_split(const Origin& child, Completion<SplitOutcome> done);

@@ -11,6 +11,8 @@
 
 namespace keel::multi {
 
+bool gives_up_machines(const HostOptions& options) { return options.max_machine_hang != Duration::max(); }
+
 void RetiredMachines::add(Retiree retiree) {
   const SplitMachine* const machine = retiree.machine.get();
   if (machine == nullptr) return retiree.release();
@@ -18,9 +20,10 @@ void RetiredMachines::add(Retiree retiree) {
   ++group.machines;
   ++group.holding;
   const auto entry = busy_.insert(busy_.end(), Entry{std::move(retiree), loop_.now()});
-  if (is_closing_) entry->awaited_for = entry->retiree.was_hung ? max_hang_ : Duration::max();
+  if (is_closing_ || !gives_up_) entry->awaited_for = entry->retiree.was_hung ? max_hang_ : Duration::max();
   entry->is_range = machine->range() != nullptr;
-  entry->may_overlap = call_machine<bool>([machine] { return machine->own().state_is_in_memory(); }).value_or(false);
+  entry->may_overlap =
+      gives_up_ && call_machine<bool>([machine] { return machine->own().state_is_in_memory(); }).value_or(false);
   look_at_busy(entry);
   if (std::exchange(pause_, std::chrono::milliseconds(1)) > std::chrono::milliseconds(1)) next_look_.cancel();
   proceed();
@@ -54,7 +57,7 @@ void RetiredMachines::look_at_busy(Entries::iterator entry) {
   SplitMachine& machine = *entry->retiree.machine;
   if (machine.try_detach()) {
     const bool may_block = !entry->is_range && (machine.has_threads() || entry->retiree.has_open_batch);
-    if (!may_block || kind_ == net::Worker::Kind::at_once) return finish(busy_, entry);
+    if (!may_block || !gives_up_ || kind_ == net::Worker::Kind::at_once) return finish(busy_, entry);
     return queued_.splice(queued_.end(), busy_, entry);
   }
   const auto steps = call_machine<std::uint64_t>([&machine] { return machine.steps_finished(); }).value_or(0);

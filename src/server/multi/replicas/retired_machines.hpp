@@ -18,9 +18,15 @@ namespace keel::multi {
 // What is left of the machines of a host that closes. The highest value of its loops counts.
 enum class Remains : std::uint8_t { nothing, hung_machines, hung_range, working_machines };
 
-// Destroys the machines of stopped replicas, and never lets their loop wait. A machine that is inside a call on another
-// thread is kept until the call returns, together with all that the call may use. Lives on that loop, which must run
-// until nothing remains.
+// Whether the application has said that a machine may outlive its replica: see HostOptions::max_machine_hang.
+[[nodiscard]] bool gives_up_machines(const HostOptions& options);
+
+// Destroys the machines of stopped replicas, and never lets their loop wait for a call. A machine that is inside a call
+// on another thread is kept until the call returns, together with all that the call may use. Lives on that loop, which
+// must run until nothing remains.
+//
+// Only if the host gives up machines may one be destroyed on another thread, overlap with its successor, or be left
+// behind by a closing host.
 class RetiredMachines {
  public:
   // Destructors run one at a time, and a group has one machine at a time, unless that takes longer than this.
@@ -41,6 +47,7 @@ class RetiredMachines {
         kind_(kind),
         max_stall_(options.max_machine_stall),
         max_hang_(options.max_machine_hang),
+        gives_up_(gives_up_machines(options)),
         log_(log) {}
 
   // Must not be called from a callback of the machine's node.
@@ -93,6 +100,7 @@ class RetiredMachines {
   const net::Worker::Kind kind_;
   const Duration max_stall_;
   const Duration max_hang_;
+  const bool gives_up_;
   const EventLog& log_;
   Entries busy_;    // inside a call
   Entries queued_;  // for a thread that runs the destructor

@@ -23,9 +23,9 @@ void StateDeleter::add(const Label& removed) {
   });
 }
 
-// The tasks of a range run in order, so its successor needs no waiting here.
+// The tasks of a range run in order, so its successor needs no waiting here. Only the caller of a removal does.
 void StateDeleter::await_machine(const Label& removed, Task then) {
-  if (removed.origin.range) return;
+  if (removed.origin.range && gives_up_machines(needs_.options)) return;
   const GroupId id = removed.origin.group;
   is_asking_ = true;
   needs_.loops.after(id, [this, place = awaited_.insert(id), then = std::move(then)]() mutable {

@@ -60,6 +60,7 @@ void HostSite::complete(HostOptions& options) {
   options.ranges = counting_ranges(std::bind_front(&HostSite::hooks_for, this, id));
   options.ranges->split_bytes = shape_.split_bytes;
   options.ranges->merge_after = 2s;
+  options.ranges->overlapping_calls = id % 2 == 1;
   server(id).ranges_take_space = true;
 }
 

@@ -66,6 +66,34 @@ TEST_F(GuardedTasks, AWatchThatThrowsEndsTheBackupThatWaitsForIt) {
   EXPECT_THAT(replica.backup(folder_.path() / "backup").get().error().message, testing::HasSubstr("bad luck"));
 }
 
+using GroupMachines = RealReplica;
+
+TEST_F(GroupMachines, WithThreadsAreDestroyedOnTheirGroupsThreadByDefault) {
+  struct Parts {
+    Scroll scroll;
+    ThreadedMachine threaded{scroll};
+  };
+  struct Wrapper final : Parts, ForwardingMachine {
+    explicit Wrapper(int& count) : ForwardingMachine(threaded), destroyed(count) {}
+    ~Wrapper() override { destroyed += made_on == std::this_thread::get_id() ? 1 : 0; }
+    const std::thread::id made_on = std::this_thread::get_id();
+    int& destroyed;
+  };
+  int destroyed = 0;
+  HostOptions options{.cluster = "shop", .id = 1, .hosts = options_.members, .directory = options_.directory};
+  options.log_levels = LogLevel::off;
+  options.segment_bytes = 1u << 20;
+  options.make_machine = [&](const GroupInfo&) { return std::make_unique<Wrapper>(destroyed); };
+  Host host = Host::open(options).value();
+  for (const std::uint64_t id : {1, 2}) {
+    host.create_group({.id = id, .voters = {1}}, patient).get().value();
+    host.group(id)->submit("a", patient).get().value();
+  }
+  host.remove_group(1, patient).get().value();
+  host.close();
+  EXPECT_EQ(destroyed, 2);
+}
+
 // Group 1 hangs in the call that the parameter names.
 class HungGroup : public RealReplica, public testing::WithParamInterface<std::tuple<std::string, std::size_t>> {
  protected:
@@ -108,6 +136,7 @@ class HungGroup : public RealReplica, public testing::WithParamInterface<std::tu
       return machine;
     };
     options.ranges.emplace().database = database_;
+    options.ranges->overlapping_calls = true;
     options.ranges->execute = [trap = trap_](auto&, const Command& command) {
       if (command.text() == "command") trap->pass("range");
       return Reply(command.text());

@@ -52,7 +52,7 @@ class MachineLife : public HostsTest {
     found(4, [this, delete_state](HostOptions& options) {
       options.make_machine = [this, id = options.id](const GroupInfo&) { return std::make_unique<Machine>(*this, id); };
       options.delete_state = delete_state;
-      options.max_machine_hang = 50s;
+      options.max_machine_hang = max_hang_;
     });
     create_many(1);
   }
@@ -81,6 +81,7 @@ class MachineLife : public HostsTest {
   static void throw_bad_luck() { throw std::runtime_error("bad luck"); }
   const Machine& machine_on(std::uint64_t id) { return dynamic_cast<const Machine&>(replica(id, 1)->machine().own()); }
 
+  Duration max_hang_ = 50s;
   bool is_released_ = false;
   bool is_left_behind_ = false;
   bool has_thread_ = true;
@@ -179,6 +180,44 @@ TEST_P(MachineLife, AClosingHostGivesUpAMachineThatHungBefore) {
     EXPECT_TRUE(is_left_behind_);
   });
   EXPECT_TRUE(is_released_);
+}
+
+TEST_P(MachineLife, ByDefaultAClosingHostWaitsForTheMachineOfAFormerReplica) {
+  max_hang_ = HostOptions().max_machine_hang;
+  begin();
+  hang([&] {
+    ASSERT_TRUE(move(1, {.from = 3, .to = 4}));
+    close_third_host();
+    run_for(30s);
+    EXPECT_FALSE(is_released_ || is_left_behind_);
+  });
+  EXPECT_TRUE(is_released_);
+}
+
+TEST_P(MachineLife, ByDefaultARemovalWaitsForTheMachineOfItsOwnHost) {
+  max_hang_ = HostOptions().max_machine_hang;
+  begin();
+  std::optional<int> machines_at_return;
+  hang([&] {
+    EXPECT_EQ(code_of(wait<void>([&](auto done) { on(3).remove(GroupId(1), 15s, std::move(done)); })),
+              ErrorCode::timed_out);
+    on(3).remove(GroupId(1), 1min, [&](const Result<void>& removed) {
+      if (removed) machines_at_return = machines_[3];
+    });
+    run_for(3s);
+  });
+  EXPECT_EQ(machines_at_return, 0);
+}
+
+TEST_P(MachineLife, ByDefaultNoMachineGetsASuccessorWhileItRuns) {
+  max_hang_ = HostOptions().max_machine_hang;
+  begin();
+  hang([&] {
+    ASSERT_TRUE(move(1, {.from = 3, .to = 4}));
+    EXPECT_FALSE(move(1, {.from = 4, .to = 3}, 5s));
+    EXPECT_EQ(machines_[3], 1);
+  });
+  EXPECT_EQ(add(3, 1, "a"), "1");
 }
 
 TEST_P(MachineLife, AMachineOnDiskGetsNoSuccessorWhileItRuns) {

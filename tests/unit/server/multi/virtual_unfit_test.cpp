@@ -100,8 +100,8 @@ TEST_P(UnfitReplicas, AFailedLeaderAndAHungFollowerOfAnIdleGroupAreRebuiltInPlac
   EXPECT_EQ(add(hung, 1, "a"), "3");
 }
 
-TEST_P(UnfitReplicas, AMachineThatMayOnlyBeSlowIsKeptForTenMinutes) {
-  max_hang_ = HostOptions().max_machine_hang;
+TEST_P(UnfitReplicas, AMachineThatMayOnlyBeSlowIsKeptForMaxMachineHang) {
+  max_hang_ = 10min;
   begin(3, 1);
   const std::uint64_t slow = (leader_of(1) % 3) + 1;
   ailment(slow).hangs = 1;
@@ -109,6 +109,16 @@ TEST_P(UnfitReplicas, AMachineThatMayOnlyBeSlowIsKeptForTenMinutes) {
   run_for(10min);
   EXPECT_EQ(ailment(slow).machines, 1);
   EXPECT_TRUE(is_rebuilt(slow));
+}
+
+TEST_P(UnfitReplicas, AMachineThatMayOnlyBeSlowIsNotReplacedByDefault) {
+  max_hang_ = HostOptions().max_machine_hang;
+  begin(3, 1);
+  const std::uint64_t slow = (leader_of(1) % 3) + 1;
+  ailment(slow).hangs = 1;
+  write(1);
+  run_for(12min);
+  EXPECT_EQ(ailment(slow).machines, 1);
 }
 
 TEST_P(UnfitReplicas, AHungOneUsesASnapshotThatHasArrivedWhileACallerWaited) {

@@ -17,6 +17,7 @@ void scan_until(const RangeReader& range, const std::atomic<bool>& is_over) {
 
 TEST_P(RealRanges, CommandsGoOnBesideALongScanThatKeepsItsState) {
   options_.max_machine_stall = {};
+  options_.ranges->overlapping_calls = true;
   found(1);
   ASSERT_EQ(run(group(1, 1), "add a"), "1");
   std::promise<void> has_begun;
@@ -38,6 +39,7 @@ TEST_P(RealRanges, RunTheApplicationsCodeForOneCallAtATime) {
   options_.heartbeat_interval =
       std::chrono::milliseconds(200);  // so that a preempted call does not seem to wait for a lock
   options_.election_timeout = std::chrono::seconds(1);
+  options_.ranges->overlapping_calls = true;
   std::atomic<int> inside = 0;
   int calls = 0;  // without a lock
   const auto work_alone = [&] {
@@ -71,6 +73,7 @@ TEST_P(RealRanges, RunTheApplicationsCodeForOneCallAtATime) {
 
 TEST_P(RealRanges, AQueryMayHoldAMutexThatACommandNeeds) {
   options_.max_machine_stall = {};
+  options_.ranges->overlapping_calls = true;
   std::mutex mutex;
   std::atomic<bool> is_waiting = false;
   options_.ranges->execute = [&](RangeBatch& batch, const Command& command) {
@@ -93,6 +96,7 @@ TEST_P(RealRanges, AQueryMayHoldAMutexThatACommandNeeds) {
 }
 
 TEST_P(RealRanges, ClosingWaitsForAQueryThatReads) {
+  options_.ranges->overlapping_calls = true;  // for the watcher's reads
   found(1);
   const Group range = group(1, 1);
   std::promise<void> has_begun;

@@ -42,8 +42,12 @@ class RangeQueriesAside : public RangesTest {
     EXPECT_TRUE(run_until([&] { return !result->empty(); }));
     return *result;
   }
-  void found_with_two_keys(std::uint64_t hosts = 3) {
-    found_range(hosts);
+  void found_with_two_keys(std::uint64_t hosts = 3, bool overlapping_calls = true) {
+    found(hosts, [=](HostOptions& options) {
+      with_ranges()(options);
+      options.ranges->overlapping_calls = overlapping_calls;
+    });
+    ASSERT_TRUE(create(new_range(1)));
     ASSERT_EQ(run(1, 1, "set a 1 set x 2"), "");
     run_for(1s);
   }
@@ -51,6 +55,21 @@ class RangeQueriesAside : public RangesTest {
   std::shared_ptr<std::string> outer_;
 };
 INSTANTIATE_TEST_SUITE_P(Threads, RangeQueriesAside, one_thread_and_three);
+
+TEST_P(RangeQueriesAside, LetNoOtherCallRunWithoutTheOption) {
+  found_with_two_keys(3, false);
+  bool has_written = false;
+  std::shared_ptr<std::string> second;
+  const auto meanwhile = [&] {
+    second = begin_read(1, 1, {"a"});
+    replica(1, 1)->calls().value()->submit("add x", 1min, [&](const Result<Applied>&) { has_written = true; });
+    run_for(5s);
+    EXPECT_EQ(*second, "");
+    EXPECT_FALSE(has_written);
+  };
+  EXPECT_EQ(read_around(1, meanwhile), "12");
+  EXPECT_TRUE(run_until([&] { return has_written && *second == "1"; }));
+}
 
 TEST_P(RangeQueriesAside, KeepTheirStateWhileCommandsAndASplitGoOn) {
   found_with_two_keys();
@@ -83,12 +102,15 @@ TEST_P(RangeQueriesAside, KeepTheirStateWhileTheReplicaLoadsASnapshot) {
 
 TEST_P(RangeQueriesAside, EndWithAnErrorIfTheirReplicaIsRemoved) {
   found_with_two_keys();
+  std::optional<Result<void>> removed;
   EXPECT_EQ(read_around(1,
                         [&] {
-                          ASSERT_TRUE(remove(1));
-                          run_for(1s);
+                          on(1).remove(GroupId(1), 1min, [&](Result<void> result) { removed = std::move(result); });
+                          run_for(5s);
+                          EXPECT_FALSE(removed) << "the caller may free what the query uses";
                         }),
             "stopping");
+  EXPECT_TRUE(run_until([&] { return removed && *removed; }));
   EXPECT_TRUE(comes_to_store(1, 0));
 }
 

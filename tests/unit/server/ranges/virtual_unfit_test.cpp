@@ -10,6 +10,7 @@ class UnfitRanges : public RangesTest {
     found(hosts, [this](HostOptions& options) {
       with_ranges()(options);
       options.max_machine_stall = 2s;
+      options.ranges->overlapping_calls = overlapping_calls_;
       options.ranges->execute = [this, id = options.id](RangeBatch& batch, const Command& command) {
         if (next_[id]) std::exchange(next_[id], nullptr)();
         return execute_range_command(batch, command);
@@ -28,11 +29,34 @@ class UnfitRanges : public RangesTest {
     }
   }
 
+  bool overlapping_calls_ = false;
   std::map<std::uint64_t, std::function<void()>> next_;  // by host: runs inside its next command
 };
 INSTANTIATE_TEST_SUITE_P(Threads, UnfitRanges, one_thread_and_three);
 
+TEST_P(UnfitRanges, ASlowCommandRunsAloneOnItsThread) {
+  begin(1);
+  ASSERT_TRUE(create(new_range(1, {"", "m"}, {1})));
+  std::uint64_t other = 2;
+  for (;; ++other) {  // its id decides the thread
+    ASSERT_TRUE(create(new_range(other, {"m", ""}, {1})));
+    if (&replica(1, other)->executor() == &replica(1, 1)->executor()) break;
+    ASSERT_TRUE(remove(other));
+  }
+  ASSERT_EQ(run(1, other, "add x"), "1");
+  bool has_written = false;
+  next_[1] = [&] {  // time passes inside the command
+    replica(1, other)->calls().value()->submit("add x", 1min, [&](const Result<Applied>&) { has_written = true; });
+    run_for(8s);
+    EXPECT_FALSE(has_written);
+  };
+  EXPECT_EQ(run(1, 1, "add a"), "1");
+  run_for(1s);
+  EXPECT_EQ(read(1, other, "x"), "2");
+}
+
 TEST_P(UnfitRanges, OnlyTheRangeThatHangsWaits) {
+  overlapping_calls_ = true;
   begin(1);
   for (std::uint64_t id = 1; id <= 6; ++id)
     ASSERT_TRUE(create(new_range(id, {std::to_string(id), std::to_string(id + 1)}, {1})));
