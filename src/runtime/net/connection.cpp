@@ -75,6 +75,7 @@ void Connection::write_all(std::span<const ByteView> pieces, Task then) {
   KEEL_ASSERT(!after_write_ && !pieces.empty(), "one write at a time, of at least one byte");
   pieces_ = pieces;
   after_write_ = std::move(then);
+  was_write_blocked_ = false;
   write();
 }
 
@@ -89,7 +90,10 @@ void Connection::write() {
     rest[0] = rest[0].subspan(offset_);
     written_ = stream_->write(std::span(rest).first(count));
   }
-  if (written_ && *written_ == 0) return stream_->when_writable([this] { write(); });
+  if (written_ && *written_ == 0) {
+    was_write_blocked_ = true;
+    return stream_->when_writable([this] { write(); });
+  }
   executor_.post([weak = weak_from_this()] {
     if (const auto self = weak.lock(); self && !self->is_closed()) self->finish_write();
   });

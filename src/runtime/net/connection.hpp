@@ -28,6 +28,8 @@ class Connection : public std::enable_shared_from_this<Connection> {
   [[nodiscard]] Proof proof() const { return stream_->proof(); }
   // As Stream::needs_more_time.
   [[nodiscard]] bool needs_more_time() const { return !is_closed() && stream_->needs_more_time(); }
+  // Whether the latest `write_all` has found the stream full.
+  [[nodiscard]] bool was_write_blocked() const { return was_write_blocked_; }
 
  protected:
   Connection(Executor& executor, std::unique_ptr<Stream> stream) : executor_(executor), stream_(std::move(stream)) {}
@@ -75,6 +77,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
   std::span<const ByteView> pieces_;  // the pieces that are not completely written
   std::size_t offset_ = 0;            // how much of the first piece is written
   Result<std::size_t> written_;       // the result of the last Stream::write, for `finish_write`
+  bool was_write_blocked_ = false;
   Task after_write_;
 };
 

@@ -179,7 +179,12 @@ void MultiHost::tick() {
     return stop();
   }
   next_tick_.after(options_.heartbeat_interval, [this] { tick(); });
+  const bool was_link_slow = links_.slow_links().hears_any_slowly();
   links_.tick(core_.group().node().raft().configurations().current()->members, options_.election_timeout);
+  if (!was_link_slow && links_.slow_links().hears_any_slowly()) {
+    on_line(LogSubject::transport, LogLevel::warn,
+            "the link to this host is too slow for its traffic: handing over all leaderships; check its network");
+  }
   if (ranges_ != nullptr) {
     log_->set_needs_of_ranges(ranges_->flush_space(), ranges_->working_space());
     if (ranges_->take_growth()) log_->look_at_disk();  // small commands may write much
@@ -270,7 +275,8 @@ Capacity MultiHost::capacity() const {
   const SpaceLedger& ledger = log_->ledger();
   if (!ledger.fits(SpaceUse::command))
     return ledger.fits(SpaceUse::deletion) ? Capacity::only_deletions : Capacity::none;
-  return parts_->loops.totals().is_busy ? Capacity::only_commands : Capacity::all;
+  const bool has_slow_link = links_.slow_links().sends_slowly() || links_.slow_links().hears_any_slowly();
+  return has_slow_link || parts_->loops.totals().is_busy ? Capacity::only_commands : Capacity::all;
 }
 
 void MultiHost::beat() {

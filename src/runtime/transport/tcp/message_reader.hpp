@@ -35,6 +35,9 @@ class MessageReader {
   // wire::decode.
   [[nodiscard]] Result<PeerMessage*> next();
 
+  // Whether only a part of the next message has arrived. Call it once `next` has returned null.
+  [[nodiscard]] bool is_inside_message() const { return taken_ != filled_; }
+
   [[nodiscard]] bool decodes_only_heads() const { return only_heads_; }
   // If so, these two functions give the bytes of the message that `next` has returned, and decode its rest.
   [[nodiscard]] const MessageBytes& bytes() const { return bytes_; }

@@ -162,9 +162,9 @@ TcpPeer* TcpHub::peer_for(NodeId to, std::size_t messages) {
   return nullptr;
 }
 
-std::size_t TcpHub::bulk_backlog(NodeId peer) const {
+std::size_t TcpHub::bulk_room(NodeId peer) const {
   const auto found = peers_.find(peer);
-  return found == peers_.end() ? 0 : found->second->bulk_backlog();
+  return found == peers_.end() ? TcpLink::most_room : found->second->bulk_room();
 }
 
 void TcpHub::flush() {

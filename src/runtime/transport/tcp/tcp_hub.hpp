@@ -34,6 +34,15 @@ struct UndecodedMessage {
   InboundId connection;
 };
 
+// What shows the speed of the links to and from a peer.
+struct PeerTraffic {
+  Duration waited{};              // for the rest of messages that had begun to arrive
+  std::size_t awaited_bytes = 0;  // that have arrived in that time
+  std::size_t sent_bytes = 0;     // on the bulk connection
+  bool was_send_slow = false;     // a write on it has waited long for the link
+};
+using TrafficByPeer = std::map<NodeId, PeerTraffic>;
+
 // Receives the messages of many groups, which are not moved on their way: see TcpHub::attach_others.
 class GroupsReceiver : public TransportReceiver {
  public:
@@ -82,10 +91,13 @@ class TcpHub final : public Transport, public std::enable_shared_from_this<TcpHu
     return is_attached(group) || sender.cluster == options_.self.cluster;
   }
   [[nodiscard]] bool is_attached(GroupId group) const { return other_groups_ == nullptr || receivers_.contains(group); }
-  // For a sender with queues of its own. `bulk_backlog` returns the bytes that wait for the next write on the bulk
-  // connection to `peer`. `call` runs whenever a write on any bulk connection has ended, and must not call this object.
-  [[nodiscard]] std::size_t bulk_backlog(NodeId peer) const;
+  // For a sender with queues of its own. `bulk_room` returns how many more bytes keep the bulk connection to `peer`
+  // busy, without making later messages wait for long. The last message may exceed that. `call` runs whenever a write
+  // on any bulk connection has ended, and must not call this object.
+  [[nodiscard]] std::size_t bulk_room(NodeId peer) const;
   void when_bulk_is_written(std::function<void()> call) { bulk_written_ = std::move(call); }
+  // The traffic since the last call. It is recorded only after `attach_others`.
+  [[nodiscard]] TrafficByPeer take_traffic() { return std::exchange(traffic_, {}); }
   void detach(GroupId group) override;
   void send(PeerMessage message) override { enqueue(message); }
   void enqueue(const PeerMessage& message);
@@ -129,6 +141,7 @@ class TcpHub final : public Transport, public std::enable_shared_from_this<TcpHu
                                           const std::string& claimed) const;
   // The counters of a peer. All nodes that no configuration names share one set.
   [[nodiscard]] TcpPeerStats& counters(NodeId peer);
+  [[nodiscard]] PeerTraffic& traffic(NodeId peer) { return traffic_[peer]; }
   // Receivers are notified later, not from inside this call.
   void report_unreachable(NodeId peer);
   void bulk_written() const {
@@ -187,6 +200,7 @@ class TcpHub final : public Transport, public std::enable_shared_from_this<TcpHu
   GroupsReceiver* other_groups_ = nullptr;
   bool offers_undecoded_ = false;
   std::function<void()> bulk_written_;
+  TrafficByPeer traffic_;
   std::map<GroupId, std::map<NodeId, Member>> members_;  // without this node
   std::map<NodeId, std::string> guests_;                 // connected nodes that no group names, but that are answered
   std::string own_address_;                              // as a group has named it

@@ -104,6 +104,11 @@ void TcpInbound::on_bytes(std::size_t count) {
   heard();
   reader_.commit(count);
   hub_.counters(peer_).received_bytes += count;
+  if (const auto since = std::exchange(waiting_since_, std::nullopt)) {
+    PeerTraffic& traffic = hub_.traffic(peer_);
+    traffic.waited += executor().now() - *since;
+    traffic.awaited_bytes += count;
+  }
   for (;;) {
     auto next = reader_.next();
     if (!next) return malformed(next.error());
@@ -119,6 +124,7 @@ void TcpInbound::on_bytes(std::size_t count) {
       reader_.decodes_only_heads() ? offer(message) : hub_.deliver(std::move(message));
     if (is_closed()) return;
   }
+  if (hub_.has_other_groups() && reader_.is_inside_message()) waiting_since_ = executor().now();
   receive();
 }
 

@@ -66,6 +66,7 @@ class TcpInbound final : public TcpConnection {
   bool bulk_ = false;     // the connection's purpose, from the peer's Hello
   bool writing_ = false;  // a keepalive is being written
   MessageReader reader_;
+  std::optional<Instant> waiting_since_;  // for the rest of a message; only with other groups
 };
 
 }  // namespace keel

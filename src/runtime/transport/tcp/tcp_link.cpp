@@ -221,7 +221,31 @@ void TcpLink::flush() {
   writing_ = true;
   writing_messages_ = std::exchange(queued_messages_, 0);
   writing_bytes_ = queue_.size();
+  writing_since_ = hub_.executor().now();
   connection_->send(queue_);
+}
+
+std::size_t TcpLink::room() const {
+  const std::size_t limit = std::min(most_room, window_ - std::min(window_, writing_bytes_));
+  return limit - std::min(limit, queue_.size());
+}
+
+// The window is about what the link carries in a sixteenth of the silence timeout. If that is 62 ms, and a write of
+// 256 kB has taken 500 ms, the window becomes 32 kB. A write that never found the stream full was only slow because the
+// event loop is busy, and smaller writes would then cost throughput.
+void TcpLink::adapt_window() {
+  constexpr std::size_t least_window = 4u << 10;
+  const Duration allowed = hub_.options().silence_timeout / 16;
+  const Duration taken = hub_.executor().now() - writing_since_;
+  PeerTraffic& traffic = hub_.traffic(peer_.id());
+  traffic.sent_bytes += writing_bytes_;
+  if (taken > allowed && connection_->was_write_blocked()) {
+    traffic.was_send_slow = true;
+    const double share = std::chrono::duration<double>(allowed) / taken;
+    window_ = std::max(least_window, static_cast<std::size_t>(share * static_cast<double>(writing_bytes_)));
+  } else {
+    window_ = std::max(window_, 2 * writing_bytes_);
+  }
 }
 
 void TcpLink::up() {
@@ -248,6 +272,7 @@ bool TcpLink::begin_writing() { return !std::exchange(writing_, true); }
 
 void TcpLink::written() {
   writing_ = false;
+  if (bulk_ && writing_bytes_ > 0 && hub_.has_other_groups()) adapt_window();
   peer_.counters().sent_messages += std::exchange(writing_messages_, 0);
   peer_.counters().sent_bytes += std::exchange(writing_bytes_, 0);
   if (bulk_) hub_.bulk_written();

@@ -21,6 +21,8 @@ class TcpTrial;
 // One of the two connections to a peer, with its send queue. The connection is redialled whenever it breaks.
 class TcpLink {
  public:
+  static constexpr std::size_t most_room = 256u << 10;
+
   TcpLink(TcpHub& hub, TcpPeer& peer, bool bulk);
   ~TcpLink();
   TcpLink(const TcpLink&) = delete;
@@ -44,8 +46,8 @@ class TcpLink {
   void send_encoded(ByteView messages, std::size_t count);
   void flush();
   [[nodiscard]] bool is_up() const { return up_; }
-  // The bytes that wait for the next write.
-  [[nodiscard]] std::size_t backlog() const { return queue_.size(); }
+  // As TcpHub::bulk_room.
+  [[nodiscard]] std::size_t room() const;
   void add_queued(TcpPeerStats& stats) const;
 
   // Called by the connection.
@@ -70,6 +72,7 @@ class TcpLink {
   [[nodiscard]] bool has_room() const;
   template <class... Parts>
   void enqueue(const Parts&... message);
+  void adapt_window();
   [[nodiscard]] bool is_outdated() const;
   void begin_trial(CertificateChoice choice);
   void end_trial();
@@ -107,6 +110,8 @@ class TcpLink {
   std::size_t queued_messages_ = 0;
   std::size_t writing_messages_ = 0;
   std::size_t writing_bytes_ = 0;
+  Instant writing_since_{};
+  std::size_t window_ = 4 * most_room;  // limits `room`, for the queue and the write in progress together
   ScopedTimer dial_timer_;
   std::size_t failures_ = 0;  // failed attempts to connect; selects the peer's address for the next attempt
   Duration backoff_;

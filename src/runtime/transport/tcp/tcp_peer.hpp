@@ -53,7 +53,7 @@ class TcpPeer {
   }
   void flush();
   void redial();
-  [[nodiscard]] std::size_t bulk_backlog() const { return bulk_.backlog(); }
+  [[nodiscard]] std::size_t bulk_room() const { return bulk_.room(); }
   void restart_keepalives();
   void recheck();
 

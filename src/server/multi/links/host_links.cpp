@@ -107,7 +107,7 @@ void HostLinks::start(TcpHub& connections, NodeId self, ClusterId cluster, Incar
   sender_.cluster = cluster;
   sender_.incarnation = directory;
   run_ = run;
-  started_at_ = ticked_at_ = heard_any_at_ = executor_.now();
+  started_at_ = ticked_at_ = speed_watched_at_ = heard_any_at_ = executor_.now();
 }
 
 bool HostLinks::is_up(NodeId host) const {
@@ -145,6 +145,19 @@ void HostLinks::tick(std::span<const Member> hosts, Duration timeout) {
   std::erase_if(peers_, [&](const auto& peer) {
     return !peer.second.is_up && std::ranges::find(hosts, peer.first, &Member::id) == hosts.end();
   });
+  watch_speed(timeout);
+}
+
+// The operator wants a host with the highest priority to lead, whatever its link is like.
+void HostLinks::watch_speed(Duration timeout) {
+  const Instant now = executor_.now();
+  if (connections_ == nullptr || now < speed_watched_at_ + timeout) return;
+  TrafficByPeer traffic = connections_->take_traffic();
+  if (std::ranges::all_of(peers_, [](const auto& peer) { return peer.second.rank < 0; })) traffic.clear();
+  for (auto& [id, each] : traffic) {
+    if (!peers_.contains(id) || peers_.at(id).last.capacity() != Capacity::all) each.waited = {};
+  }
+  slow_links_.end_period(traffic, now - std::exchange(speed_watched_at_, now));
 }
 
 void HostLinks::beat(const Beat& own, std::uint64_t free_bytes) {
@@ -225,7 +238,7 @@ void HostLinks::send(const EncodedMessages& messages) {
   const auto& [to, bulk, bytes, parts] = messages;
   sent_messages_ += parts.size();
   std::size_t room = bytes.size();
-  if (bulk) room = is_window_full(to) ? 0 : window_bytes - connections_->bulk_backlog(to);
+  if (bulk) room = is_window_full(to) ? 0 : connections_->bulk_room(to);
   std::size_t count = 0;
   std::size_t size = 0;
   while (count < parts.size() && size < room)
@@ -238,8 +251,9 @@ void HostLinks::send(const EncodedMessages& messages) {
   }
 }
 
+// What a connection has no room for waits here, where a quiet group can pass a busy one.
 bool HostLinks::is_window_full(NodeId host) const {
-  return queues_.contains(host) || connections_->bulk_backlog(host) >= window_bytes;
+  return queues_.contains(host) || connections_->bulk_room(host) == 0;
 }
 
 void HostLinks::enqueue(PeerMessage message) {
@@ -266,7 +280,7 @@ void HostLinks::enqueue(NodeId to, GroupId from, FairQueue::Item message) {
 void HostLinks::fill_windows() {
   for (auto each = queues_.begin(); each != queues_.end();) {
     auto& [host, queue] = *each;
-    while (!queue.empty() && connections_->bulk_backlog(host) < window_bytes) {
+    while (!queue.empty() && connections_->bulk_room(host) > 0) {
       const FairQueue::Item next = queue.pop();
       const auto* encoded = std::get_if<std::vector<std::byte>>(&next);
       encoded != nullptr ? connections_->enqueue_encoded(host, true, *encoded, 1)

@@ -16,6 +16,7 @@
 #include "server/multi/links/host_clock.hpp"
 #include "server/multi/links/host_report.hpp"
 #include "server/multi/links/removal_note.hpp"
+#include "server/multi/links/slow_link_watch.hpp"
 
 namespace keel::multi {
 
@@ -129,9 +130,6 @@ struct PeerHost {
 // The beats stand in for the heartbeats of all sleeping groups. Lives on the host's executor.
 class HostLinks final : public GroupsReceiver {
  public:
-  // A connection gets no more than this at a time. The rest waits here, where a quiet group can pass a busy one.
-  static constexpr std::size_t window_bytes = 256u << 10;
-
   class Listener {
    public:
     virtual ~Listener() = default;
@@ -196,6 +194,7 @@ class HostLinks final : public GroupsReceiver {
   // Records that a leadership transfer to `host` has begun.
   void count_transfer(NodeId host) { peers_[host].handed_at.push_back(executor_.now()); }
   [[nodiscard]] bool is_on_probation(const PeerHost& peer) const { return !peer.probation.is_over(executor_.now()); }
+  [[nodiscard]] const SlowLinkWatch& slow_links() const { return slow_links_; }
 
   void send(PeerMessage&& message);
   void send(Message&& message, const Sender& sender);
@@ -215,6 +214,7 @@ class HostLinks final : public GroupsReceiver {
  private:
   void take_beat(NodeId host, Beat beat);
   void notice_absence();
+  void watch_speed(Duration timeout);
   void lapse_both_ways();
   [[nodiscard]] bool is_window_full(NodeId host) const;
   void enqueue(PeerMessage message);
@@ -231,6 +231,8 @@ class HostLinks final : public GroupsReceiver {
   Sender sender_;
   std::uint64_t run_ = 0;
   HostClock clock_{executor_};
+  SlowLinkWatch slow_links_;
+  Instant speed_watched_at_{};
   std::map<NodeId, PeerHost> peers_;
   std::map<NodeId, FairQueue> queues_;  // none is empty
   std::uint64_t sent_messages_ = 0;

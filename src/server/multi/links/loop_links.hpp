@@ -20,6 +20,7 @@ struct PeerState {
   bool is_on_probation = false;
   Capacity capacity = Capacity::all;
   std::uint64_t free_bytes = ~std::uint64_t{0};  // as in PeerHost
+  bool is_heard_slowly = false;                  // see SlowLinkWatch
 };
 using PeerStates = std::map<NodeId, PeerState>;
 

@@ -32,6 +32,8 @@ bool Balancer::accepts_leadership(NodeId host, std::uint64_t own) const {
   if (!peer.is_up || peer.is_draining) return false;
   if (is_draining_) return true;
   if (peer.is_on_probation || (pauses_.contains(host) && now_ < pauses_.at(host).until)) return false;
+  // If only one peer is heard slowly, then its own link may be the slow one after all.
+  if (slow_senders_ > 0) return peer.rank >= 0 && (slow_senders_ > 1 || !peer.is_heard_slowly);
   return peer.rank > 0 || (peer.rank == 0 && expected_leads(peer) + std::max(tolerance, own / 20) < own);
 }
 
@@ -68,6 +70,7 @@ std::size_t Balancer::follow_transfers() {
 void Balancer::tick(std::uint64_t on_other_loops, bool is_draining, Instant now) {
   is_draining_ = is_draining;
   now_ = now;
+  slow_senders_ = std::ranges::count_if(links_.peers(), [](const auto& peer) { return peer.second.is_heard_slowly; });
   std::uint64_t own = led_.size() - std::min(led_.size(), follow_transfers()) + on_other_loops;
   if (std::ranges::none_of(links_.peers(), [&](const auto& peer) { return accepts_leadership(peer.first, own); }))
     return;

@@ -52,8 +52,8 @@ class BacklogWatch {
 };
 
 // Transfers the leaderships of one loop, a few per tick, to hosts that have a higher priority, or the same priority and
-// fewer leaderships. A draining host transfers all its leaderships. A leader that has no space for the snapshot that a
-// peer needs transfers its leadership to a host with more space.
+// fewer leaderships. A draining host transfers all its leaderships, and so does one behind a slow link. A leader that
+// has no space for the snapshot that a peer needs transfers its leadership to a host with more space.
 class Balancer {
  public:
   // A host may lead this many more groups than another host, or 5% more. A lower tolerance would pass a leadership back
@@ -90,6 +90,7 @@ class Balancer {
   std::atomic<std::size_t> leads_ = 0;
   GroupId scan_cursor_;
   bool is_draining_ = false;
+  std::ptrdiff_t slow_senders_ = 0;  // peers that were heard slowly at the last tick
 };
 
 }  // namespace keel::multi

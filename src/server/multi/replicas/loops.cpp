@@ -79,7 +79,8 @@ void Loops::tick(bool is_draining) {
                       .arriving = peer.handed_at.size(),
                       .is_on_probation = links_.is_on_probation(peer) || peer.last.capacity() != Capacity::all,
                       .capacity = peer.last.capacity(),
-                      .free_bytes = peer.free_bytes};
+                      .free_bytes = peer.free_bytes,
+                      .is_heard_slowly = links_.slow_links().hears_slowly(id)};
   const Lane& balancing = lanes_[ticks_++ % lanes_.size()];
   for (Lane& lane : lanes_) {
     if (lane.open_ticks == patience_) {

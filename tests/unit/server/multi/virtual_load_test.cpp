@@ -44,7 +44,8 @@ TEST(FairQueue, DropsOnlyTheLargestQueue) {
 // Two hosts, 10 ms apart, whose connections carry 25 MB per second. The first leads all groups.
 class GroupLoad : public HostsTest {
  protected:
-  GroupLoad() : HostsTest({.delay = 5ms}) {}
+  explicit GroupLoad(std::size_t bytes_per_round_trip = 256u << 10)
+      : HostsTest({.delay = 5ms, .window = bytes_per_round_trip}) {}
 
   void begin(std::uint64_t groups) {
     found(2, [](HostOptions& options) {
@@ -125,6 +126,93 @@ TEST_P(GroupLoad, AnEntryThatIsDamagedOnItsWayClosesTheConnection) {
 }
 
 INSTANTIATE_TEST_SUITE_P(Threads, GroupLoad, one_thread_and_three);
+
+// The connections carry 400 kB per second, so an append with two of the large commands takes half a second.
+class SlowLink : public GroupLoad {
+ protected:
+  SlowLink() : GroupLoad(4000) {}
+};
+
+TEST_P(SlowLink, AQuietGroupWaitsForOneAppendOfEachBusyOneAndTheLinkStaysFull) {
+  begin(3);
+  const sim::SimTime began = now();
+  flood(3);
+  run_for(2s);
+  Duration longest{};
+  for (int count = 0; count < 8; ++count) {
+    longest = std::max(longest, latency());
+    run_for(70ms);
+  }
+  EXPECT_LT(longest / 1ms, 1100);
+  EXPECT_GT(open_, 0);
+  EXPECT_TRUE(run_until([&] { return open_ == 0; }));
+  EXPECT_LT((now() - began) / 1ms, 11'000);
+}
+
+INSTANTIATE_TEST_SUITE_P(Threads, SlowLink, one_thread_and_three);
+
+// Three hosts lead five groups each. A slow route is open only for a moment now and then, and passes 16 kB each time.
+class OneSlowHost : public HostsTest {
+ protected:
+  using Routes = std::vector<std::pair<std::uint64_t, std::uint64_t>>;
+
+  OneSlowHost() : HostsTest({.window = 16'000}) {}
+  void begin() {
+    found(3, [](HostOptions& options) {
+      options.log_bytes = 1u << 30;
+      options.segment_bytes = 8u << 20;
+    });
+    create_many(15);
+    run_for(10s);
+  }
+  std::uint64_t leads(std::uint64_t id) { return host(id).parts().loops.leads(); }
+  std::uint64_t group_led_by(std::uint64_t id) {
+    return *std::ranges::find(std::views::iota(std::uint64_t{1}, std::uint64_t{16}), id,
+                              [this](std::uint64_t group) { return leader_of(group); });
+  }
+  // Each busy group gets 30 kB whenever the routes open.
+  void run_load(const std::vector<std::uint64_t>& busy, const Routes& slow, Duration interval, Duration time) {
+    for (const sim::SimTime end = now() + time; now() < end;) {
+      for (const auto& [from, to] : slow)
+        set_cut(from, to, true);
+      for (const std::uint64_t group : busy) {
+        if (const std::uint64_t leader = leader_of(group))
+          begin_add(leader, group, "a" + std::string(30'000, ' '), 5s, [](const Result<std::string>&) {});
+      }
+      run_for(interval);
+      for (const auto& [from, to] : slow)
+        set_cut(from, to, false);
+    }
+  }
+};
+
+TEST_P(OneSlowHost, LeadsNothingWhileItsLinkIsFullAndGetsItsShareBackLater) {
+  begin();
+  for (const auto& [senders, interval] : {std::pair(2, 20ms), {1, 20ms}, {2, 150ms}}) {
+    SCOPED_TRACE(fmt::format("{} senders, every {} ms", senders, interval.count()));
+    ASSERT_GE(leads(3), 3u);
+    std::vector busy{group_led_by(1)};
+    if (senders == 2) busy.push_back(group_led_by(2));
+    run_load(busy, {{1, 3}, {2, 3}}, interval, 6s);
+    for (int second = 0; second < 5; ++second) {
+      EXPECT_EQ(leads(3), 0u);
+      run_load(busy, {{1, 3}, {2, 3}}, interval, 1s);
+    }
+    run_for(45s);
+  }
+  EXPECT_GE(leads(3), 3u);
+  EXPECT_THAT(log, testing::HasSubstr("host 3: the link to this host is too slow"));
+}
+
+TEST_P(OneSlowHost, GetsNoLeadershipsBecauseItSendsSlowly) {
+  begin();
+  const std::uint64_t before = leads(3);
+  run_load({group_led_by(3)}, {{3, 1}, {3, 2}}, 50ms, 10s);
+  EXPECT_LE(leads(3), before);
+  EXPECT_THAT(log, testing::Not(testing::HasSubstr("too slow")));
+}
+
+INSTANTIATE_TEST_SUITE_P(Threads, OneSlowHost, one_thread_and_three);
 
 TEST(GroupMemory, TheCachesOfBusyGroupsShareTheirBudget) {
   constexpr std::uint64_t groups = 48;
