@@ -104,13 +104,17 @@ def units_for(files: set[Path]) -> list[Unit]:
 
 
 def changed_lately() -> set[Path]:
-    """What is not committed, or was committed within a day of the last commit. Without history, that is every file."""
+    """What is not committed, or was committed within a day of the last commit. Without history, that is every file.
+
+    A file that has only moved, or changed its includes, waits for its turn.
+    """
     def git(*arguments: str) -> list[str]:
         return subprocess.run(["git", *arguments], text=True, capture_output=True).stdout.splitlines()
     times = git("log", "-1", "--format=%ct")
     if not times:
         return set(listed_files([]))
-    committed = git("log", f"--max-age={int(times[0]) - 24 * 3600}", "--name-only", "--format=")
+    committed = git("log", f"--max-age={int(times[0]) - 24 * 3600}", "--name-only", "--format=",
+                    "--find-renames", "-G^ *([^# ]|#[^i]|#if)")
     edited = git("diff", "--name-only", "HEAD") + git("ls-files", "--others", "--exclude-standard")
     return {Path(name) for name in committed + edited}
 
