@@ -12,7 +12,7 @@ void add_c_bench(CLI::App& app);
 void add_python_bench(CLI::App& app);
 inline constexpr const char* python_load = "apps/keel-bench/python_load.py";  // in a checkout; that benchmark runs it
 void add_groups_bench(CLI::App& app);
-void add_group_server(CLI::App& app);  // a process of that one
 void add_counts_bench(CLI::App& app);
 void add_sim_bench(CLI::App& app);
 void add_peer_benches(CLI::App& app);
+void add_server_commands(CLI::App& app);  // hidden: the processes of a Cluster

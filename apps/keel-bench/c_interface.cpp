@@ -1,13 +1,13 @@
 // Measures the C interface relative to Replica. Two clusters of three durable replicas run in this process, and take
 // turns under the same load: callbacks for one thread that keeps a number of commands in flight on the leader.
-#include <array>
+#include <map>
 #include <memory>
 
 #include <fmt/format.h>
 
 #include "keel-bench/bench.hpp"
-#include "keel-bench/c_cluster.hpp"
 #include "keel-bench/interrupt.hpp"
+#include "keel-bench/replicas.hpp"
 #include "keel-bench/stats.hpp"
 #include "keel/base/json.hpp"
 #include "keel/replica.hpp"
@@ -24,42 +24,6 @@ struct Options {
   bool json = false;
 };
 
-// Its machine is like that of CCluster.
-class CppCluster {
- public:
-  explicit CppCluster(const std::string& folder) : site_(folder) {
-    for (const auto& [id, address] : site_.members()) {
-      keel::ReplicaOptions options{
-          .cluster = "bench", .id = id, .members = site_.members(), .directory = site_.directory(id)};
-      options.start = keel::Start::new_cluster;
-      options.log_levels = keel::LogLevel::error;
-      replicas_.push_back(value_of(keel::Replica::open(options, machines_.at(id - 1))));
-    }
-  }
-  void find_leader() {
-    value_of(replicas_.at(leader_).submit("").get());
-    leader_ = value_of(replicas_.at(leader_).status().get()).raft.leader.value() - 1;
-  }
-  void submit(std::string_view command) {
-    replicas_.at(leader_).submit(
-        command, {}, [this](const keel::Result<keel::Applied>& result) { answers_.add(result.has_value()); });
-  }
-  std::size_t wait() { return answers_.wait(); }
-
- private:
-  struct Stateless final : keel::SimpleMachine {
-    keel::Reply execute(const keel::Command&) override { return {}; }
-    std::optional<std::string> save() const override { return ""; }
-    bool load(std::string_view) override { return true; }
-  };
-
-  Site site_;
-  Answers answers_;
-  std::array<Stateless, 3> machines_;
-  std::vector<keel::Replica> replicas_;
-  std::size_t leader_ = 0;
-};
-
 struct Rates {
   std::vector<double> cpp;
   std::vector<double> c;
@@ -70,20 +34,28 @@ struct Rates {
 void run_round(const Options& options, std::map<std::size_t, Rates>& all) {
   constexpr int slices = 10;
   const std::string command(options.payload, 'x');
-  CppCluster cpp(options.folder);
-  CCluster c(options.folder);
-  rate_of(cpp, 256, options.seconds, command);  // fills the caches of the logs
-  rate_of(c, 256, options.seconds, command);
+  const Cluster cpp_cluster({.folder = options.folder, .local = 3});
+  const Cluster c_cluster({.folder = options.folder, .local = 3});
+  LocalReplicas cpp_replicas(cpp_cluster.local_seats());
+  CReplicas c_replicas(c_cluster.local_seats());
+  const auto cpp = [&]() -> Submit {
+    return [&command, leader = &cpp_replicas.find_leader("")](Window& window) {
+      leader->submit(command, {}, window.completion());
+    };
+  };
+  const auto c = [&] { return c_replicas.to_leader(command); };
+  rate_of(cpp(), 256, options.seconds);  // fills the caches of the logs
+  rate_of(c(), 256, options.seconds);
   for (const std::size_t in_flight : options.in_flight) {
-    const auto share = [&](auto& cluster) {
-      return rate_of(cluster, in_flight, options.seconds / slices, command) / slices;
+    const auto share = [&](const Submit& submit) {
+      return rate_of(submit, in_flight, options.seconds / slices) / slices;
     };
     double cpp_rate = 0;
     double c_rate = 0;
     for (int slice = 0; slice < slices; ++slice) {
-      if (slice % 2 == 0) cpp_rate += share(cpp);
-      c_rate += share(c);
-      if (slice % 2 == 1) cpp_rate += share(cpp);
+      if (slice % 2 == 0) cpp_rate += share(cpp());
+      c_rate += share(c());
+      if (slice % 2 == 1) cpp_rate += share(cpp());
     }
     all[in_flight].cpp.push_back(cpp_rate);
     all[in_flight].c.push_back(c_rate);

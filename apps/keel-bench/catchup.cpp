@@ -47,18 +47,18 @@ double seconds_until_applied(ThreeMembers& members, int id, std::uint64_t index)
       throw std::runtime_error("the follower did not catch up within 5 minutes");
     poll(nullptr, 0, 5);
   }
-  return std::chrono::duration<double>(Clock::now() - began).count();
+  return bench::seconds_since(began);
 }
 
 // The time from the follower's start, including its recovery, until it has applied the entries that the leader had at
 // that moment.
 CatchUp run_once(const CatchUpOptions& options) {
-  ThreeMembers members(options.folder);
+  ThreeMembers members({.folder = options.folder});
   const int away = members.leader() % 3 + 1;
   members.run(in_flight, 0.5, options.payload);  // warm up
-  const Figures usual = members.run(in_flight, 2, options.payload);
+  const bench::Sample usual = members.run(in_flight, 2, options.payload);
   members.stop(away);
-  const Figures without = members.run(in_flight, 2, options.payload);
+  const bench::Sample without = members.run(in_flight, 2, options.payload);
   const std::uint64_t before = members.applied(members.leader());
   std::uint64_t now = before;
   while (now - before < options.entries) {
@@ -67,7 +67,7 @@ CatchUp run_once(const CatchUpOptions& options) {
     now = members.applied(members.leader());
   }
   double seconds = 0;
-  const Figures meanwhile = members.run_during(in_flight, options.payload, [&] {
+  const bench::Sample meanwhile = members.run_during(in_flight, options.payload, [&] {
     members.start(away);
     seconds = seconds_until_applied(members, away, now);
   });

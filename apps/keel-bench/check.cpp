@@ -33,18 +33,14 @@ struct CheckCost {
 
 CheckCost measure_checks(const CheckBenchOptions& options, const std::string& store) {
   constexpr std::size_t payload = 256;
-  ThreeMembers members(options.folder, 0, store);
+  ThreeMembers members({.folder = options.folder, .store = store});
   members.grow(options.mebibytes);
   members.warm_up(payload, 5);
   std::vector<double> seconds;
   std::vector<double> during;
   std::vector<double> without;
   for (int run = 0; run < options.runs; ++run) {
-    const auto check = [&] {
-      const auto begun = std::chrono::steady_clock::now();
-      members.verify();
-      seconds.push_back(std::chrono::duration<double>(std::chrono::steady_clock::now() - begun).count());
-    };
+    const auto check = [&] { seconds.push_back(bench::seconds_of([&] { members.verify(); })); };
     during.push_back(members.run_during(options.in_flight, payload, check).per_second);
     without.push_back(members.run(options.in_flight, std::max(1.0, seconds.back()), payload).per_second);
   }

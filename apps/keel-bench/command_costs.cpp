@@ -2,11 +2,15 @@
 // counts do not. All three servers run in this process.
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
+#include <condition_variable>
 #include <cstdlib>
 #include <deque>
 #include <fstream>
+#include <iterator>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <sstream>
 #include <thread>
@@ -20,6 +24,8 @@
 #include "keel-bench/interrupt.hpp"
 #include "keel-bench/kernel_counters.hpp"
 #include "keel-bench/range_commands.hpp"
+#include "keel-bench/replicas.hpp"
+#include "keel-demo/child.hpp"
 #include "keel/replica/admin_client.hpp"
 #include "keel/typed/cereal.hpp"
 #include "keel/typed/machine.hpp"
@@ -96,40 +102,46 @@ struct CountOptions {
   bool is_in_callgrind = false;
 };
 
-class ThreeServers {
+class CountedServers {
  public:
-  ThreeServers(const Workload& workload, const CountOptions& options)
-      : workload_(workload), folder_(value_or_throw(Folder::make(data_folder(options.folder)))) {
-    const std::vector<int> ports = value_or_throw(held_.take(3));
-    for (std::uint64_t id = 1; id <= 3; ++id) {
-      const Seat seat{id,
-                      ports,
-                      folder_.path(),
-                      1,
-                      admin_ports_.at(id - 1),
-                      workload.are_ranges ? ServerKind::range_host : ServerKind::host};
-      if (workload.groups == 0) {
-        replicas_.push_back(seat.open_replica(*machines_.emplace_back(make_machine())));
-      } else {
-        hosts_.push_back(seat.open_host());
-      }
-    }
-    workload.groups == 0 ? find_leader() : create_groups();
+  CountedServers(const Workload& workload, const CountOptions& options)
+      : workload_(workload),
+        cluster_({.folder = options.folder,
+                  .server = workload.are_ranges ? Server::range_host : Server::host,
+                  .local = 3,
+                  .has_admin = true}) {
+    workload.groups == 0 ? open_replicas() : open_hosts();
   }
 
-  void run(std::size_t commands) {
-    run_while([commands](std::size_t sent) { return sent < commands; });
-  }
-  void run_for(keel::Duration time) {
-    run_while([end = std::chrono::steady_clock::now() + time](std::size_t) {
-      return std::chrono::steady_clock::now() < end;
-    });
+  // Not a Window, because the counts include this loop and must stay comparable between builds. For example, its
+  // callback takes one allocation per command, and that of a Window takes none.
+  void run(const GoesOn& goes_on) {
+    std::mutex mutex;
+    std::condition_variable changed;
+    std::size_t answered = 0;
+    std::optional<keel::Error> failure;
+    const auto count = [&](const keel::Result<keel::Applied>& result) {
+      const std::scoped_lock lock(mutex);
+      ++answered;
+      if (!result) failure = result.error();
+      changed.notify_one();
+    };
+    for (std::size_t sent = 0, seen = 0; seen < sent || goes_on(sent);) {
+      for (; sent < seen + workload_.in_flight && goes_on(sent); ++sent)
+        submit(count);
+      std::unique_lock lock(mutex);
+      changed.wait(lock, [&] { return answered > seen || answered == sent; });
+      seen = answered;
+    }
+    if (failure) throw std::runtime_error(failure->message);
+    value_or_throw(check_interrupt());
   }
 
   [[nodiscard]] double sent_messages() const {
     double sum = 0;
-    for (const int port : admin_ports_) {
-      std::istringstream lines(value_or_throw(keel::ask_admin({"127.0.0.1", std::to_string(port)}, "/metrics")).body);
+    for (const Seat& seat : cluster_.local_seats()) {
+      std::istringstream lines(
+          value_or_throw(keel::ask_admin({"127.0.0.1", std::to_string(seat.admin_port)}, "/metrics")).body);
       for (std::string line; std::getline(lines, line);) {
         if (line.starts_with("keel_peer_sent_messages_total")) sum += std::stod(line.substr(line.rfind(' ')));
       }
@@ -143,30 +155,23 @@ class ThreeServers {
     return std::make_unique<Stateless>();
   }
 
-  void run_while(const std::function<bool(std::size_t sent)>& goes_on) {
-    const auto submit = [this](keel::Completion<keel::Applied> done) {
-      if (leader_ != nullptr) return leader_->submit(command_, patient, std::move(done));
-      const keel::Group& group = groups_[next_++ % groups_.size()];
-      if (!workload_.are_ranges) return group.submit(command_, patient, std::move(done));
-      group.submit(maker_.write(key_of(group.info().id, maker_.number_below(100'000))), patient, std::move(done));
-    };
-    keep_in_flight(submit, workload_.in_flight, goes_on);
+  void submit(keel::Completion<keel::Applied> done) {
+    if (leader_ != nullptr) return leader_->submit(command_, patient, std::move(done));
+    const keel::Group& group = groups_[next_++ % groups_.size()];
+    if (!workload_.are_ranges) return group.submit(command_, patient, std::move(done));
+    group.submit(maker_.write(key_of(group.info().id, maker_.number_below(100'000))), patient, std::move(done));
   }
 
-  void find_leader() {
-    value_or_throw(replicas_.front().submit(command_, patient).get());
-    leader_ = &replicas_.at(value_or_throw(replicas_.front().status().get()).raft.leader.value() - 1);
+  void open_replicas() {
+    replicas_.emplace(cluster_.local_seats(), [this] { return make_machine(); });
+    leader_ = &replicas_->find_leader(command_);
   }
 
   // Each group gets its commands on the host that leads it.
-  void create_groups() {
-    std::vector<std::future<keel::Result<void>>> created;
-    for (std::uint64_t id = 1; id <= workload_.groups; ++id) {
-      const auto range = workload_.are_ranges ? std::optional(keys_of(id)) : std::nullopt;
-      created.push_back(hosts_.front().create_group({.id = id, .voters = {1, 2, 3}, .range = range}, patient));
-    }
-    for (auto& each : created)
-      value_or_throw(each.get());
+  void open_hosts() {
+    for (const Seat& seat : cluster_.local_seats())
+      hosts_.push_back(open_host(seat));
+    create_groups(hosts_.front(), 1, workload_.groups, workload_.are_ranges);
     while (!find_leaders()) {
       value_or_throw(check_interrupt());
       std::this_thread::sleep_for(100ms);
@@ -178,9 +183,7 @@ class ThreeServers {
     groups_.clear();
     for (const keel::Host& host : hosts_) {
       if (value_or_throw(host.groups({.limit = 0}).get()).awake > 0) return false;
-      const keel::GroupQuery led_here{.only = keel::GroupFilter::led_here, .limit = workload_.groups};
-      for (const keel::GroupStatus& each : value_or_throw(host.groups(led_here).get()).groups)
-        groups_.push_back(value_or_throw(host.group(each.info.id)));
+      std::ranges::move(groups_led_by(host, workload_.groups), std::back_inserter(groups_));
     }
     return groups_.size() == workload_.groups;
   }
@@ -190,11 +193,8 @@ class ThreeServers {
   const std::string command_ =
       workload_.is_typed ? LengthApi::encode(AddText{std::string(241, 'x')}) : std::string(256, 'x');
   CommandMaker maker_;
-  Folder folder_;
-  demo::HeldPorts held_;
-  const std::vector<int> admin_ports_ = value_or_throw(held_.take(3));
-  std::vector<std::unique_ptr<keel::StateMachine>> machines_;
-  std::deque<keel::Replica> replicas_;
+  Cluster cluster_;
+  std::optional<LocalReplicas> replicas_;
   std::deque<keel::Host> hosts_;
   keel::Replica* leader_ = nullptr;
   std::vector<keel::Group> groups_;
@@ -204,13 +204,13 @@ class ThreeServers {
 // Callgrind translates the code anew when it begins to count, so the warm-up follows that.
 [[noreturn]] void run_in_callgrind(const CountOptions& options) {
   slow_down_clocks(slowness_before_counting);
-  ThreeServers servers(options.own, options);
-  servers.run_for(500ms);
+  CountedServers servers(options.own, options);
+  servers.run(for_seconds(0.5));
   slow_down_clocks(slowness_while_counting);
   CALLGRIND_START_INSTRUMENTATION;
-  servers.run(options.own.commands / 4);
+  servers.run(for_commands(options.own.commands / 4));
   CALLGRIND_ZERO_STATS;
-  servers.run(options.own.commands);
+  servers.run(for_commands(options.own.commands));
   CALLGRIND_DUMP_STATS;
   std::_Exit(0);  // closing would take long, and the parent removes the directories
 }
@@ -253,13 +253,13 @@ struct Costs {
 };
 
 Costs count_natively(const Workload& workload, const CountOptions& options) {
-  ThreeServers servers(workload, options);
-  servers.run_for(1s);
+  CountedServers servers(workload, options);
+  servers.run(for_seconds(1));
   const double messages = servers.sent_messages();
   const auto kernel = KernelCounters::attach({getpid()});
   const std::uint64_t allocated = allocations();
   const std::uint64_t read = clock_readings();
-  servers.run(workload.commands);
+  servers.run(for_commands(workload.commands));
   Costs costs{
       static_cast<double>(allocations() - allocated), static_cast<double>(clock_readings() - read), 0,
       kernel ? keel::Result<double>(static_cast<double>(kernel->read().calls)) : std::unexpected(kernel.error())};

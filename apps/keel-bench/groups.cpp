@@ -3,6 +3,7 @@
 #include <array>
 #include <atomic>
 #include <functional>
+#include <iterator>
 #include <thread>
 
 #include <fmt/format.h>
@@ -11,6 +12,7 @@
 #include "keel-bench/group_hosts.hpp"
 #include "keel-bench/interrupt.hpp"
 #include "keel-bench/ranges.hpp"
+#include "keel-bench/replicas.hpp"
 #include "keel-bench/stats.hpp"
 
 namespace bench::groups {
@@ -32,15 +34,15 @@ class GroupBench {
   void run() {
     create_up_to(3);
     compare_with_replica();
-    const Usage few = others_.usage_of(2);
+    const Usage few = usage_of(cluster_, 2);
     const std::uint64_t tenth = options_.groups / 10;
     const double creating_tenth = create_up_to(tenth);
     const double restarting_tenth = restart();
-    const Usage some = others_.usage_of(2);
+    const Usage some = usage_of(cluster_, 2);
     const double creating_all = creating_tenth + create_up_to(options_.groups);
     measure_idle(few, some, options_.groups - tenth);
     measure_first_write();
-    others_.kill(3);
+    cluster_.kill(3);
     const double failover = seconds_of([&] { write_to_each(); });
     fmt::print("a host is killed: all groups have accepted a write after {:.1f} election timeouts; aim: at most 3\n",
                failover);
@@ -58,27 +60,22 @@ class GroupBench {
     create_up_to(options_.groups / 10);
     const std::size_t commands = options_.commands * all_.size();
     fmt::print(stderr, "submitting {} commands\n", commands);
-    keep_in_flight(to_each_of(all_), all_.size(), [&](std::size_t sent) { return sent < commands; });
+    keep_in_flight(to_each_of(all_), all_.size(), for_commands(commands));
     settle(host_);
     const auto log_bytes = static_cast<double>(value_or_throw(host_.groups({.limit = 0}).get()).log_bytes);
     const double seconds = restart();
     fmt::print("restarting a host after {} commands in {} groups: {:.2f} s ({:.2f} s of processor time); aim: 5 s\n",
                commands, all_.size(), seconds, restarted_.cpu_seconds);
     fmt::print("bytes that this restart reads / its log: {:.1f} ({:.0f} MB of log); aim: at most 3\n",
-               others_.usage_of(3).read_bytes / log_bytes, log_bytes / 1e6);
+               usage_of(cluster_, 3).read_bytes / log_bytes, log_bytes / 1e6);
   }
 
   // The microseconds of processor time that a command takes on the main loops of its leader and of a follower.
   std::array<double, 2> time_main_loops() {
     if (all_.empty()) create_up_to(3 * (options_.groups / 10));
     const Groups many = led_here(options_.groups / 10);
-    const auto load = [&] {
-      const auto end = std::chrono::steady_clock::now() + std::chrono::duration<double>(options_.seconds);
-      return keep_in_flight(to_each_of(many), 256, [&](std::size_t sent) {
-        return sent < many.size() || std::chrono::steady_clock::now() < end;
-      });
-    };
-    const auto used = [&](std::uint64_t id) { return 1e6 * others_.usage_of(id).main_loop_seconds; };
+    const auto load = [&] { return keep_in_flight(to_each_of(many), 256, for_seconds(options_.seconds, many.size())); };
+    const auto used = [&](std::uint64_t id) { return 1e6 * usage_of(cluster_, id).main_loop_seconds; };
     load();  // wakes the groups
     const std::array before{used(1), used(2)};
     const auto commands = static_cast<double>(load());
@@ -92,14 +89,8 @@ class GroupBench {
   double create_up_to(std::uint64_t count) {
     fmt::print(stderr, "creating {} groups\n", count);
     const double seconds = seconds_of([&] {
-      std::vector<std::future<keel::Result<void>>> created;
-      for (std::uint64_t id = all_.size() + 1; id <= count; ++id)
-        created.push_back(host_.create_group({.id = id, .voters = {1, 2, 3}}, patient));
       const std::size_t first = all_.size();
-      for (auto& each : created) {
-        value_or_throw(each.get());
-        all_.push_back(value_or_throw(host_.group(all_.size() + 1)));
-      }
+      std::ranges::move(create_groups(host_, first + 1, count), std::back_inserter(all_));
       write_to_each(first);
     });
     settle(host_);
@@ -107,48 +98,39 @@ class GroupBench {
   }
 
   void write_to_each(std::size_t first = 0) {
-    keep_in_flight(to_each_of(all_, first), 1024, [&](std::size_t sent) { return first + sent < all_.size(); });
+    keep_in_flight(to_each_of(all_, first), 1024, for_commands(all_.size() - first));
   }
 
   double restart() {
     fmt::print(stderr, "restarting a host\n");
-    others_.kill(3);
+    cluster_.kill(3);
     settle(host_);
-    const double seconds = seconds_of([&] { others_.start(3); });
-    restarted_ = others_.usage_of(3);
+    const double seconds = seconds_of([&] { cluster_.start(3); });
+    restarted_ = usage_of(cluster_, 3);
     settle(host_);
     return seconds;
   }
 
   Groups led_here(std::size_t most) {
-    Groups groups;
-    for (const keel::GroupStatus& each :
-         value_or_throw(host_.groups({.only = keel::GroupFilter::led_here, .limit = most}).get()).groups)
-      groups.push_back(all_.at(each.info.id - 1));
+    Groups groups = groups_led_by(host_, most);
     if (groups.empty()) throw std::runtime_error("this host leads no group");
     return groups;
   }
 
   [[nodiscard]] Submit to_each_of(const Groups& groups, std::size_t next = 0) const {
-    return [this, &groups, next](keel::Completion<keel::Applied> done) mutable {
-      groups.at(next++ % groups.size()).submit(command_, patient, std::move(done));
+    return [this, &groups, next](Window& window) mutable {
+      groups.at(next++ % groups.size()).submit(command_, patient, window.completion());
     };
   }
 
   void compare_with_replica() {
-    const OtherServers replicas(options_.folder, ServerKind::replica);
-    Stateless machine;
-    keel::Replica replica = replicas.own_seat().open_replica(machine);
-    value_or_throw(replica.submit(command_, patient).get());
-    while (value_or_throw(replica.status().get()).raft.role != keel::RoleName::leader) {
-      auto [done, transferred] = keel::make_future<void>();
-      replica.post([&] { replica.node().transfer_leadership(keel::NodeId(1), std::move(done)); });
-      transferred.wait();
-    }
+    const Cluster cluster({.folder = options_.folder, .server = Server::replica, .local = 1});
+    LocalReplicas replicas(cluster.local_seats());
+    keel::Replica& replica = replicas.find_leader(command_);
     const Groups one = led_here(1);
     compare(
         options_, "a host with one group / Replica", to_each_of(one),
-        [&](keel::Completion<keel::Applied> done) { replica.submit(command_, patient, std::move(done)); }, "0.95");
+        [&](Window& window) { replica.submit(command_, patient, window.completion()); }, "0.95");
     settle(host_);
   }
 
@@ -162,12 +144,12 @@ class GroupBench {
   }
 
   void measure_idle(const Usage& few, const Usage& some, std::uint64_t added) {
-    const Usage before = others_.usage_of(2);
+    const Usage before = usage_of(cluster_, 2);
     const double seconds = seconds_of([] { std::this_thread::sleep_for(3s); });
-    const Usage after = others_.usage_of(2);
+    const Usage after = usage_of(cluster_, 2);
     fmt::print("{} idle groups: {:.2f} % of a core, {:.1f} KiB per group; aim: under 1 %, 20 KiB\n", all_.size(),
                100 * (after.cpu_seconds - before.cpu_seconds) / seconds,
-               (after.resident_bytes - some.resident_bytes) / 1024 / static_cast<double>(added));
+               (after.memory.now - some.memory.now) * 1024 / static_cast<double>(added));
     fmt::print("with 3 and {} groups: {} and {} threads, {} and {} descriptors; aim: none per group\n", all_.size(),
                few.threads, after.threads, few.descriptors, after.descriptors);
   }
@@ -215,8 +197,8 @@ class GroupBench {
 
   const GroupOptions options_;
   const std::string command_ = std::string(256, 'x');
-  OtherServers others_{options_.folder, ServerKind::host, options_.threads};
-  keel::Host host_ = others_.own_seat().open_host();
+  Cluster cluster_{{.folder = options_.folder, .server = Server::host, .local = 1, .threads = options_.threads}};
+  keel::Host host_ = open_host(cluster_.seat(1));
   Groups all_;
   Usage restarted_;  // of host 3, when its last restart had ended
 };

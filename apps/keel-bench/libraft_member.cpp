@@ -50,18 +50,18 @@ void set_version(auto& transport) {
 // Lives until the process ends, so it closes nothing.
 class LibraftMember {
  public:
-  explicit LibraftMember(const MemberOptions& options) {
-    const auto address_of = [&](raft_id id) { return fmt::format("127.0.0.1:{}", options.ports.at(id - 1)); };
-    std::filesystem::create_directories(options.data);
+  explicit LibraftMember(const Seat& seat) {
+    const auto address_of = [&](raft_id id) { return loopback_address(seat.ports.at(id - 1)); };
+    std::filesystem::create_directories(seat.data);
     define_machine();
     set_version(transport_);
     require(raft_uv_tcp_init(&transport_, loop_));
-    require(raft_uv_init(&io_, loop_, options.data.c_str(), &transport_));
+    require(raft_uv_init(&io_, loop_, seat.data.c_str(), &transport_));
     raft_uv_set_connect_retry_delay(&io_, 50);  // so that all members are there when the load begins
-    require(raft_init(&raft_, &io_, &machine_, options.id, address_of(options.id).c_str()));
+    require(raft_init(&raft_, &io_, &machine_, seat.id, address_of(seat.id).c_str()));
     raft_configuration members{};
     raft_configuration_init(&members);
-    for (raft_id id = 1; id <= options.ports.size(); ++id)
+    for (raft_id id = 1; id <= seat.ports.size(); ++id)
       require(raft_configuration_add(&members, id, address_of(id).c_str(), RAFT_VOTER));
     require(raft_bootstrap(&raft_, &members));
     raft_configuration_close(&members);
@@ -196,9 +196,9 @@ class LibraftMember {
 
 bool built_with_libraft() { return true; }
 
-void run_libraft_member(const MemberOptions& options) {
+void run_libraft_member(const Seat& seat) {
   std::signal(SIGPIPE, SIG_IGN);  // libuv would get it when a peer ends
-  LibraftMember(options).serve();
+  LibraftMember(seat).serve();
   std::_Exit(0);
 }
 
@@ -208,7 +208,7 @@ namespace bench::sustained {
 
 bool built_with_libraft() { return false; }
 
-void run_libraft_member(const MemberOptions& /*options*/) { throw std::runtime_error("built without libraft"); }
+void run_libraft_member(const Seat& /*seat*/) { throw std::runtime_error("built without libraft"); }
 
 }  // namespace bench::sustained
 #endif

@@ -19,14 +19,15 @@ std::vector<LoadMeter::Ticket> LoadMeter::take_due(Time now) {
 
 void LoadMeter::succeed(const Ticket& ticket, Time now) {
   --in_flight_;
-  latencies_.add(std::chrono::nanoseconds(now - ticket.due).count());
+  ++result_.answered;
+  result_.latency.add(std::chrono::nanoseconds(now - ticket.due).count());
   longest_pause_ = std::max(longest_pause_, now - last_success_);
   last_success_ = now;
 }
 
 void LoadMeter::fail(const Ticket& ticket, std::string_view error) {
   --in_flight_;
-  if (failures_++ == 0) first_failure_ = error;
+  if (result_.failures++ == 0) result_.first_failure = error;
   failed_.push_back(ticket);
 }
 
@@ -34,20 +35,17 @@ bool LoadMeter::is_over(Time now) const {
   return in_flight_ == 0 && (now >= end_ || (failed_.empty() && !is_planned(next_)));
 }
 
-LoadFigures LoadMeter::figures(Time now) const {
-  Histogram all = latencies_;
+Sample LoadMeter::figures(Time now) const {
+  LoadResult all = result_;
+  all.seconds = std::chrono::duration<double>(now - began_).count();
   for (const Ticket& ticket : failed_)
-    all.add(std::chrono::nanoseconds(now - ticket.due).count());
+    all.latency.add(std::chrono::nanoseconds(now - ticket.due).count());
   for (std::uint64_t unsent = next_; plan_.rate > 0 && is_planned(unsent) && due_at_rate(unsent) < end_; ++unsent)
-    all.add(std::chrono::nanoseconds(now - due_at_rate(unsent)).count());
-  const std::chrono::duration<double, std::milli> pause = std::max(longest_pause_, now - last_success_);
-  return {.answered = latencies_.count(),
-          .seconds = std::chrono::duration<double>(now - began_).count(),
-          .p50_us = all.quantile(0.5) / 1000,
-          .p99_us = all.quantile(0.99) / 1000,
-          .longest_pause_ms = pause.count(),
-          .failures = failures_,
-          .first_failure = first_failure_};
+    all.latency.add(std::chrono::nanoseconds(now - due_at_rate(unsent)).count());
+  Sample sample = all.sample();
+  sample.longest_pause_ms =
+      std::chrono::duration<double, std::milli>(std::max(longest_pause_, now - last_success_)).count();
+  return sample;
 }
 
 LoadMeter::Time LoadMeter::after(double seconds) const {

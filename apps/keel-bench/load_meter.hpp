@@ -3,11 +3,10 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
-#include <string>
 #include <string_view>
 #include <vector>
 
-#include "keel-bench/stats.hpp"
+#include "keel-bench/row.hpp"
 
 namespace bench::sustained {
 
@@ -19,16 +18,6 @@ struct LoadPlan {
   std::uint64_t commands = 0;  // ends the load before its time; 0: no limit
   std::uint64_t keys = 1;
   std::size_t command_bytes = 256;
-};
-
-struct LoadFigures {
-  std::uint64_t answered = 0;
-  double seconds = 0;
-  double p50_us = 0;
-  double p99_us = 0;
-  double longest_pause_ms = 0;  // without a successful answer
-  std::uint64_t failures = 0;
-  std::string first_failure = {};
 };
 
 // Decides when the commands of a load are due, and measures their answers. It has no clock or thread.
@@ -54,7 +43,7 @@ class LoadMeter {
 
   [[nodiscard]] bool is_over(Time now) const;
   // Once it is over. A command that was due and got no answer counts with the time that it has waited.
-  [[nodiscard]] LoadFigures figures(Time now) const;
+  [[nodiscard]] Sample figures(Time now) const;
 
  private:
   [[nodiscard]] Time after(double seconds) const;
@@ -69,9 +58,7 @@ class LoadMeter {
   std::uint64_t next_ = 0;
   std::size_t in_flight_ = 0;
   std::vector<Ticket> failed_;
-  Histogram latencies_;
-  std::uint64_t failures_ = 0;
-  std::string first_failure_;
+  LoadResult result_;
 };
 
 }  // namespace bench::sustained

@@ -17,6 +17,7 @@
 #include <boost/asio/streambuf.hpp>
 #include <fmt/format.h>
 
+#include "keel-bench/machine.hpp"
 #include "keel-bench/member_load.hpp"
 #include "keel/asio/run.hpp"
 #include "keel/lmdb/lmdb_log_store.hpp"
@@ -99,15 +100,6 @@ RocksdbOptions counter_database_in(const std::string& folder) {
           }};
 }
 
-double cpu_seconds() {
-  rusage usage{};
-  getrusage(RUSAGE_SELF, &usage);
-  const auto seconds = [](const timeval& t) {
-    return static_cast<double>(t.tv_sec) + static_cast<double>(t.tv_usec) * 1e-6;
-  };
-  return seconds(usage.ru_utime) + seconds(usage.ru_stime);
-}
-
 long peak_memory() {
   rusage usage{};
   getrusage(RUSAGE_SELF, &usage);
@@ -120,23 +112,18 @@ class Announcer final : public Observer {
   void on_event(const Event& event) override {
     const auto* raft = std::get_if<RaftEvent>(&event.what);
     if (raft == nullptr || !std::holds_alternative<LeaderReady>(*raft)) return;
-    fmt::print("leader\n");
-    std::fflush(stdout);
+    bench::tell_parent("leader\n");
   }
 };
 
 class BenchMember {
  public:
-  explicit BenchMember(const MemberOptions& options) : options_(options) {}
+  explicit BenchMember(bench::Seat seat) : seat_(std::move(seat)) {}
 
   Result<void> start() {
-    ReplicaOptions options{.cluster = "bench", .id = options_.id, .members = {}, .directory = options_.data};
-    for (const int port : options_.ports)
-      options.members[options.members.size() + 1] = "127.0.0.1:" + std::to_string(port);
-    options.tls.directory = options_.tls_directory;
+    ReplicaOptions options = seat_.replica_options();
     options.observer = &announcer_;
     options.clients.listen = "127.0.0.1:0";
-    options.log_levels = LogLevel::error;  // the machine takes no snapshots on purpose
     StateMachine& machine = choose_store(options);
     auto replica = Replica::open(std::move(options), machine, loop_);
     if (!replica) return std::unexpected(replica.error());
@@ -146,21 +133,21 @@ class BenchMember {
 
   void serve() {
     listen();
-    keel::run(loop_, std::chrono::microseconds(options_.spin_us));
+    keel::run(loop_, std::chrono::microseconds(seat_.plan.spin_us));
     if (run_ && !run_->is_over()) std::_Exit(0);  // interrupted: its threads wait for this loop
     replica_.reset();
   }
 
  private:
   StateMachine& choose_store(ReplicaOptions& options) {
-    if (options_.store == "lmdb") {
+    if (seat_.plan.store == "lmdb") {
       options.make_log = [this](Executor& executor, const LogIdentity& owner) {
-        return std::make_unique<LmdbLogStore>(LmdbOptions{.file = options_.data + "/log.mdb"}, executor, owner);
+        return std::make_unique<LmdbLogStore>(LmdbOptions{.file = seat_.data + "/log.mdb"}, executor, owner);
       };
     }
-    if (options_.store == "sessions") return sessions_;
-    if (options_.store != "sqlite" && options_.store != "rocksdb") return nothing_;
-    DatabaseStore& store = options_.store == "sqlite" ? static_cast<DatabaseStore&>(sqlite_) : rocksdb_;
+    if (seat_.plan.store == "sessions") return sessions_;
+    if (seat_.plan.store != "sqlite" && seat_.plan.store != "rocksdb") return nothing_;
+    DatabaseStore& store = seat_.plan.store == "sqlite" ? static_cast<DatabaseStore&>(sqlite_) : rocksdb_;
     options.make_log = store.log();
     return store;
   }
@@ -196,32 +183,30 @@ class BenchMember {
         report("verify", check && check->outcome == CheckOutcome::equal);
       });
     }
-    if (verb == "cpu") fmt::print("cpu {:.6f}\n", cpu_seconds());
+    if (verb == "cpu") fmt::print("cpu {:.6f}\n", bench::own_cpu());
     if (verb == "applied") fmt::print("applied {}\n", replica_->node().status().raft.applied.value());
     if (verb == "memory") fmt::print("memory {}\n", peak_memory());
     std::fflush(stdout);
   }
   static void report(std::string_view verb, bool has_succeeded) {
-    fmt::print("{} {:d}\n", verb, has_succeeded);
-    std::fflush(stdout);
+    bench::tell_parent(fmt::format("{} {:d}\n", verb, has_succeeded));
   }
   void finish() {
     executor_.at(executor_.now() + std::chrono::milliseconds(50), [this] {
       if (!run_->is_over()) return finish();
-      fmt::print("{}\n", run_->figures());
-      std::fflush(stdout);
+      bench::tell_parent(run_->figures() + "\n");
     });
   }
 
-  MemberOptions options_;
+  bench::Seat seat_;
   asio::io_context loop_{1};
   asio::executor_work_guard<asio::io_context::executor_type> busy_{
       loop_.get_executor()};  // the disk thread posts completions to the event loop
   AsioExecutor executor_{loop_};
   Nothing nothing_;
   SessionMachine sessions_{nothing_};
-  SqliteStore sqlite_{counter_in(options_.data)};
-  RocksdbStore rocksdb_{counter_database_in(options_.data)};
+  SqliteStore sqlite_{counter_in(seat_.data)};
+  RocksdbStore rocksdb_{counter_database_in(seat_.data)};
   Announcer announcer_;
   std::optional<Replica> replica_;
   std::unique_ptr<bench::MemberLoad> run_;
@@ -231,8 +216,8 @@ class BenchMember {
 
 }  // namespace
 
-int run_member(const MemberOptions& options) {
-  BenchMember member(options);
+int run_member(const bench::Seat& seat) {
+  BenchMember member(seat);
   if (auto started = member.start(); !started) {
     fmt::print(stderr, "keel-bench: {}\n", started.error().message);
     return 1;

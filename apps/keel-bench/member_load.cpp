@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <atomic>
 #include <chrono>
-#include <condition_variable>
 #include <deque>
 #include <fstream>
 #include <optional>
@@ -12,6 +11,7 @@
 
 #include <fmt/format.h>
 
+#include "keel-bench/load.hpp"
 #include "keel/client.hpp"
 #include "keel/replica.hpp"
 
@@ -110,7 +110,8 @@ bool MemberLoad::record(Clock::time_point sent, bool has_succeeded) {
   ended_ = Clock::now();
   if (has_succeeded) latencies_.push_back(ended_ - sent);
   if (!has_succeeded) ++failures_;
-  return has_succeeded && ended_ < until_ && !is_ending_;
+  if (ended_ >= until_) is_ending_ = true;
+  return has_succeeded && !is_ending_;
 }
 
 void MemberLoad::submit_to_node() {
@@ -132,30 +133,16 @@ void MemberLoad::call(Way way) {
   call_with_callbacks(replica_);
 }
 
-// Each callback makes room for one more command.
 template <class Target>
 void MemberLoad::call_with_callbacks(Target& target) {
-  struct Window {
-    std::mutex mutex;
-    std::condition_variable changed;
-    std::size_t room = 0;
-    std::size_t ended = 0;
+  const auto submit = [&](Window& window) {
+    target.submit(command_, {}, [this, &window, sent = Clock::now()](const Result<Applied>& result) {
+      record(sent, result.has_value());
+      window.answer(result ? nullptr : &result.error());
+    });
   };
-  const auto window = std::make_shared<Window>();
-  for (std::size_t count = in_flight_; count > 0;) {
-    for (; count > 0; --count) {
-      target.submit(command_, {}, [this, window, sent = Clock::now()](const Result<Applied>& result) {
-        const bool goes_on = record(sent, result.has_value());
-        std::unique_lock lock(window->mutex);
-        ++(goes_on ? window->room : window->ended);
-        lock.unlock();
-        window->changed.notify_one();
-      });
-    }
-    std::unique_lock lock(window->mutex);
-    window->changed.wait(lock, [&] { return window->room > 0 || window->ended == in_flight_; });
-    count = std::exchange(window->room, 0);
-  }
+  const auto goes_on = [this](std::size_t sent) { return sent < in_flight_ || !is_ending_; };
+  (void)Window(in_flight_).keep_full(submit, goes_on);  // `record` has counted the failures
 }
 
 void MemberLoad::call_while_followed(bool use_client) {

@@ -22,7 +22,7 @@ class MemberLoad {
 
   [[nodiscard]] bool is_over() const { return callers_ == 0; }
   void end_early() { is_ending_ = true; }
-  // The line that ThreeMembers reads.
+  // The line that ThreeMembers reads. With --against, builds read each other's, so it must stay as it is.
   [[nodiscard]] std::string figures();
 
  private:

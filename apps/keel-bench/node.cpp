@@ -7,11 +7,8 @@
 
 #include "keel-bench/bench.hpp"
 #include "keel-bench/interrupt.hpp"
-#include "keel-bench/libraft_member.hpp"
 #include "keel-bench/limits.hpp"
-#include "keel-bench/member.hpp"
 #include "keel-bench/members.hpp"
-#include "keel-bench/sustained_member.hpp"
 #include "keel/base/json.hpp"
 
 namespace {
@@ -54,12 +51,12 @@ void measure_restart(const NodeBenchOptions& options, ThreeMembers& members, std
 
 void measure_way(const NodeBenchOptions& options, ThreeMembers& members, const std::string& who, bench::Way way) {
   for (const std::size_t in_flight : options.in_flight) {
-    std::vector<Figures> all;
+    std::vector<bench::Sample> all;
     all.reserve(static_cast<std::size_t>(options.runs));
     for (int run = 0; run < options.runs; ++run)
       all.push_back(members.run(in_flight, options.seconds, options.payload, way));
-    std::ranges::sort(all, {}, &Figures::per_second);
-    const Figures& median = all[all.size() / 2];
+    std::ranges::sort(all, {}, &bench::Sample::per_second);
+    const bench::Sample& median = all[all.size() / 2];
     if (options.json) {
       fmt::print("{}\n", keel::JsonObject()
                              .add("bench", who)
@@ -68,11 +65,11 @@ void measure_way(const NodeBenchOptions& options, ThreeMembers& members, const s
                              .add("per_second", median.per_second)
                              .add("min", all.front().per_second)
                              .add("max", all.back().per_second)
-                             .add("median_us", median.median_us)
-                             .add("p99_us", median.p99_us)
-                             .add("syncs_each", median.syncs)
-                             .add("bytes_each", median.bytes)
-                             .add("cpu_us_each", median.cpu_us)
+                             .add("median_us", *median.p50_us)
+                             .add("p99_us", *median.p99_us)
+                             .add("syncs_each", *median.syncs)
+                             .add("bytes_each", median.leader_bytes)
+                             .add("cpu_us_each", *median.cpu_us)
                              .add("failures", median.failures)
                              .text());
     } else {
@@ -82,7 +79,7 @@ void measure_way(const NodeBenchOptions& options, ThreeMembers& members, const s
           "on all three nodes; "
           "{} failures; bare durable writes: {:.0f} commands/s\n",
           who, in_flight, options.spin_us, median.per_second, all.front().per_second, all.back().per_second,
-          median.median_us, median.p99_us, median.syncs, median.bytes, median.cpu_us, median.failures,
+          *median.p50_us, *median.p99_us, *median.syncs, median.leader_bytes, *median.cpu_us, median.failures,
           bench::bare_writes(bench::data_folder(options.folder), in_flight, options.payload, options.seconds / 4));
     }
     std::fflush(stdout);
@@ -90,7 +87,7 @@ void measure_way(const NodeBenchOptions& options, ThreeMembers& members, const s
 }
 
 void measure(const NodeBenchOptions& options, const std::string& store) {
-  ThreeMembers members(options.folder, options.spin_us, store);
+  ThreeMembers members({.folder = options.folder, .store = store, .spin_us = options.spin_us});
   const std::string with = store == "wal" ? "" : " with " + store;
   if (options.restart_after > 0) measure_restart(options, members, "node" + with);
   const bool is_warm = members.warm_up(options.payload, 5 * options.seconds);
@@ -137,19 +134,5 @@ void add_node_bench(CLI::App& app) {
     bench::end_on_signals();
     for (const std::string& store : options->stores)
       measure(*options, store);
-  });
-
-  auto member = std::make_shared<MemberOptions>();
-  CLI::App* one = app.add_subcommand("member", "One member, started by `node` and `catchup`")->group("");
-  one->add_option("--id", member->id)->required();
-  one->add_option("--ports", member->ports)->delimiter(',')->required();
-  one->add_option("--data", member->data)->required();
-  one->add_option("--spin", member->spin_us);
-  one->add_option("--store", member->store);
-  one->add_option("--tls-dir", member->tls_directory);
-  one->callback([member] {
-    if (member->store == "map" || member->store == "snapshot-map") bench::sustained::run_map_member(*member);
-    if (member->store == "libraft") bench::sustained::run_libraft_member(*member);
-    std::exit(run_member(*member));
   });
 }

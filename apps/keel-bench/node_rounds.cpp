@@ -47,7 +47,7 @@ class NodeRounds {
   }
 
   void nodes(const std::string& who, const std::string& program, const std::filesystem::path& folder) {
-    ThreeMembers members(folder, 0, "wal", program);
+    ThreeMembers members({.folder = folder, .program = program});
     const bool on_disk = !in_memory(folder);
     const double seconds = on_disk ? load_.seconds : load_.seconds / 2;  // these logs are never compacted
     if (on_disk) add(who, "64 in flight, fresh", members.run(64, seconds, load_.value));
@@ -64,8 +64,8 @@ class NodeRounds {
       add(who, fmt::format("{} in flight", in_flight),
           members.run(in_flight, load_.seconds / slices, load_.value, way));
     };
-    ThreeMembers plain(folder);
-    ThreeMembers with_sessions(folder, 0, "sessions");
+    ThreeMembers plain({.folder = folder});
+    ThreeMembers with_sessions({.folder = folder, .store = "sessions"});
     plain.warm_up(load_.value, 5 * load_.seconds);
     with_sessions.warm_up(load_.value, 5 * load_.seconds);
     for (int slice = 0; slice < slices; ++slice) {
@@ -79,8 +79,8 @@ class NodeRounds {
   // Both clusters run all the time, and take turns in short slices.
   void with_and_without_tls(const std::filesystem::path& folder) {
     constexpr int slices = 10;
-    ThreeMembers plain(folder);
-    ThreeMembers encrypted(folder, 0, "wal", built_program("keel-bench"), true);
+    ThreeMembers plain({.folder = folder});
+    ThreeMembers encrypted({.folder = folder, .has_tls = true});
     plain.warm_up(load_.value, 5 * load_.seconds);
     encrypted.warm_up(load_.value, 5 * load_.seconds);
     for (int slice = 0; slice < slices; ++slice) {
@@ -114,17 +114,6 @@ class NodeRounds {
   }
 
  private:
-  void add(const std::string& who, const std::string& load, const Figures& figures) {
-    Sample sample;
-    sample.per_second = figures.per_second;
-    sample.p50_us = figures.median_us;
-    sample.p99_us = figures.p99_us;
-    sample.cpu_us = figures.cpu_us;
-    sample.syncs = figures.syncs;
-    sample.failures = figures.failures;
-    add(who, load, sample);
-  }
-
   void add(const std::string& who, const std::string& load, const Sample& sample) {
     add_run(report_, who, load, sample);
   }

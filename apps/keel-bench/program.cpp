@@ -21,10 +21,10 @@ int run_program(int argc, char** argv) {
   add_c_bench(app);
   add_python_bench(app);
   add_groups_bench(app);
-  add_group_server(app);
   add_counts_bench(app);
   add_sim_bench(app);
   add_peer_benches(app);
+  add_server_commands(app);
   try {
     keel::apps::parse_command_line(app, argc, argv);
     return 0;

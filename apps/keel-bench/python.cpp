@@ -1,20 +1,18 @@
 // Measures the Python package beside the C interface. Two clusters of three durable replicas take turns. Each replica
 // has a process of its own, as in production: within one process, those in Python would share a GIL.
 #include <dlfcn.h>
-#include <spawn.h>
-#include <sys/socket.h>
-#include <sys/wait.h>
-#include <unistd.h>
 
-#include <array>
-#include <cstdlib>
+#include <algorithm>
+#include <chrono>
 #include <filesystem>
 #include <sstream>
 
 #include <fmt/format.h>
 
 #include "keel-bench/bench.hpp"
-#include "keel-bench/c_cluster.hpp"
+#include "keel-bench/interrupt.hpp"
+#include "keel-bench/replicas.hpp"
+#include "keel-bench/row.hpp"
 #include "keel-bench/stats.hpp"
 #include "keel/base/json.hpp"
 
@@ -31,15 +29,24 @@ struct Options {
   bool json = false;
 };
 
-struct Slice {
-  double per_second = 0;
-  double median_us = 0;
-};
-
-// Runs python_load.py, and talks to it over its standard input and output.
-class PythonCluster {
+// Runs python_load.py as member 1, which starts the other two.
+class PythonLoad {
  public:
-  explicit PythonCluster(const Options& options) : site_(options.folder) {
+  PythonLoad(const Options& options, const Cluster& cluster) : process_(command_of(options, cluster)) {}
+  ~PythonLoad() { process_.finish(); }  // so that the other two have ended as well
+  PythonLoad(const PythonLoad&) = delete;
+  PythonLoad& operator=(const PythonLoad&) = delete;
+
+  Sample run(std::string_view way, std::size_t in_flight, double seconds) {
+    process_.say(fmt::format("{} {} {}\n", way, in_flight, seconds));
+    Sample sample;
+    if (!(std::istringstream(process_.hear("", seconds + 120)) >> sample.per_second >> sample.p50_us.emplace()))
+      throw std::runtime_error("the load in Python has failed; see its output above");
+    return sample;
+  }
+
+ private:
+  static std::vector<std::string> command_of(const Options& options, const Cluster& cluster) {
     Dl_info library{};
     ::dladdr(keel_version(), &library);  // the text is a constant in the library
     std::vector<std::string> words{"env",
@@ -50,112 +57,62 @@ class PythonCluster {
                                    options.checkout / python_load,
                                    std::to_string(options.payload),
                                    "1"};
-    for (const auto& [id, address] : site_.members())
-      words.insert(words.end(), {address, site_.directory(id)});
-    start(words);
-  }
-  ~PythonCluster() {
-    ::close(socket_);
-    ::waitpid(process_, nullptr, 0);
-  }
-  PythonCluster(const PythonCluster&) = delete;
-  PythonCluster& operator=(const PythonCluster&) = delete;
-
-  [[nodiscard]] Slice run(std::string_view way, std::size_t in_flight, double seconds) const {
-    c_interface::value_of(check_interrupt());
-    const std::string request = fmt::format("{} {} {}\n", way, in_flight, seconds);
-    ::send(socket_, request.data(), request.size(), MSG_NOSIGNAL);
-    std::string line;
-    for (char next = 0; ::read(socket_, &next, 1) == 1 && next != '\n';)
-      line += next;
-    Slice slice;
-    if (!(std::istringstream(line) >> slice.per_second >> slice.median_us))
-      throw std::runtime_error("the load in Python has failed; see its output above");
-    return slice;
+    for (const Seat& seat : cluster.local_seats())
+      words.insert(words.end(), {seat.addresses().at(seat.id), seat.data});
+    return words;
   }
 
- private:
-  void start(std::vector<std::string>& words) {
-    std::vector<char*> arguments;
-    arguments.reserve(words.size() + 1);
-    for (std::string& word : words)
-      arguments.push_back(word.data());
-    arguments.push_back(nullptr);
-    std::array<int, 2> ends{};
-    if (::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends.data()) != 0)
-      throw std::runtime_error("cannot open a pair of sockets");
-    posix_spawn_file_actions_t actions;
-    ::posix_spawn_file_actions_init(&actions);
-    ::posix_spawn_file_actions_adddup2(&actions, ends[1], STDIN_FILENO);
-    ::posix_spawn_file_actions_adddup2(&actions, ends[1], STDOUT_FILENO);
-    const int error = ::posix_spawnp(&process_, arguments[0], &actions, nullptr, arguments.data(), environ);
-    ::posix_spawn_file_actions_destroy(&actions);
-    ::close(ends[1]);
-    socket_ = ends[0];
-    if (error == 0) return;
-    ::close(socket_);
-    throw std::runtime_error("cannot start a process for Python");
-  }
-
-  c_interface::Site site_;
-  int socket_ = -1;
-  pid_t process_ = 0;
+  Process process_;
 };
 
 // One blocking call after the other.
-Slice lone_commands(c_interface::CCluster& cluster, double seconds, std::string_view command) {
-  using Clock = std::chrono::steady_clock;
-  const auto seconds_since = [](Clock::time_point then) {
-    return std::chrono::duration<double>(Clock::now() - then).count();
-  };
-  cluster.find_leader();
-  std::vector<double> times;
-  const auto began = Clock::now();
-  do {
-    const auto sent = Clock::now();
-    cluster.submit_and_wait(command);
-    times.push_back(seconds_since(sent) * 1e6);
-  } while (seconds_since(began) < seconds);
-  return {static_cast<double>(times.size()) / seconds_since(began), median(times).value_or(0)};
+Sample lone_commands(const std::function<void()>& call, double seconds) {
+  LoadResult result;
+  for (const auto began = std::chrono::steady_clock::now(); result.seconds < seconds; ++result.answered) {
+    result.latency.add(static_cast<std::int64_t>(seconds_of(call) * 1e9));
+    result.seconds = seconds_since(began);
+  }
+  return result.sample();
 }
 
 struct Series {
   std::string_view who;
   std::size_t in_flight;
   std::string_view way;  // of python_load.py; empty for C
-  std::vector<double> rates = {};
-  std::vector<double> latencies = {};
+  Row slices = {};
 };
 
 // Short slices in turn, so that all see the same machine.
 void run_round(const Options& options, std::vector<Series>& all) {
   constexpr int slices = 5;
   const std::string command(options.payload, 'x');
-  c_interface::CCluster c(options.folder, c_interface::Processes::three);
-  const PythonCluster python(options);
-  const auto run = [&](const Series& series, double seconds) -> Slice {
+  const Cluster c_cluster({.folder = options.folder, .server = Server::c_replica, .local = 1});
+  const Cluster python_cluster({.folder = options.folder, .local = 3});
+  CReplicas c(c_cluster.local_seats());
+  PythonLoad python(options, python_cluster);
+  const auto run = [&](const Series& series, double seconds) {
     if (!series.way.empty()) return python.run(series.way, series.in_flight, seconds);
-    if (series.in_flight == 1) return lone_commands(c, seconds, command);
-    return {c_interface::rate_of(c, series.in_flight, seconds, command)};
+    if (series.in_flight == 1) return lone_commands(c.blocking_to_leader(command), seconds);
+    Sample sample;
+    sample.per_second = rate_of(c.to_leader(command), series.in_flight, seconds);
+    return sample;
   };
   for (const Series& series : all) {
     if (series.in_flight > 1) run(series, options.seconds);  // fills the caches of the logs
   }
   for (int slice = 0; slice < slices; ++slice) {
-    for (Series& series : all) {
-      const Slice measured = run(series, options.seconds / slices);
-      series.rates.push_back(measured.per_second);
-      series.latencies.push_back(measured.median_us);
-    }
+    for (Series& series : all)
+      series.slices.add(run(series, options.seconds / slices));
   }
 }
 
 void print(const Series& series, const Series& lone_c, bool json) {
-  const double rate = median(series.rates).value_or(0);
-  const double latency = median(series.latencies).value_or(0);
-  const auto [least, most] = std::ranges::minmax(series.rates);
-  std::vector<double> ratios(series.latencies.size());
-  std::ranges::transform(series.latencies, lone_c.latencies, ratios.begin(), std::divides());
+  const Row& row = series.slices;
+  const double rate = row.median.per_second;
+  const double latency = row.median.p50_us.value_or(0);
+  std::vector<double> ratios(row.runs.size());
+  std::ranges::transform(row.runs, lone_c.slices.runs, ratios.begin(),
+                         [](const Sample& own, const Sample& c) { return own.p50_us.value_or(0) / *c.p50_us; });
   const double ratio = median(ratios).value_or(0);
   const bool is_python = !series.way.empty();
   if (json) {
@@ -163,13 +120,13 @@ void print(const Series& series, const Series& lone_c, bool json) {
     line.add("bench", series.who).add("in_flight", series.in_flight).add("per_second", rate);
     if (latency > 0) line.add("median_us", latency);
     if (is_python && series.in_flight == 1) line.add("latency_ratio", ratio);
-    return fmt::print("{}\n", line.add("min", least).add("max", most).text());
+    return fmt::print("{}\n", line.add("min", row.least).add("max", row.most).text());
   }
   std::string more = is_python ? "; aim: at least 20000" : "";
   if (series.in_flight == 1) more = fmt::format("; median {:.0f} µs", latency);
   if (series.in_flight == 1 && is_python) more += fmt::format(", {:.2f} times that of C; aim: at most 1.5", ratio);
   fmt::print("{:<16} {:>3} in flight: {:>6.0f} commands/s (min {:.0f}, max {:.0f}){}\n", series.who, series.in_flight,
-             rate, least, most, more);
+             rate, row.least, row.most, more);
 }
 
 void measure(const Options& options) {

@@ -24,13 +24,13 @@ using AgingClock = std::chrono::steady_clock;
 
 // Each command adds a job and takes the oldest. Returns the processor time of host 2 per job, in microseconds.
 double run_jobs(RangeHosts& hosts, std::uint64_t& next, std::uint64_t count) {
-  const double before = hosts.others().usage_of(2).cpu_seconds;
-  const auto submit = [&](keel::Completion<keel::Applied> done) {
-    hosts.submit_to(1, hosts.maker().add_and_take(key_of(1, next++)), std::move(done));
+  const double before = usage_of(hosts.cluster(), 2).cpu_seconds;
+  const auto submit = [&](Window& window) {
+    hosts.submit_to(1, hosts.maker().add_and_take(key_of(1, next++)), window);
   };
-  keep_in_flight(submit, 64, [&](std::size_t sent) { return sent < count && check_interrupt(); });
+  keep_in_flight(submit, 64, for_commands(count));
   settle(hosts.host());
-  return (hosts.others().usage_of(2).cpu_seconds - before) * 1e6 / static_cast<double>(count);
+  return (usage_of(hosts.cluster(), 2).cpu_seconds - before) * 1e6 / static_cast<double>(count);
 }
 
 // The database deletes files meanwhile.
@@ -82,10 +82,10 @@ void measure_range_erase(const RunOptions& options, const RangeSizes& sizes) {
   hosts.create(1, true);
   const std::uint64_t keys = sizes.move_mib * keys_per_mib;
   hosts.fill(1, 0, keys);
-  const std::filesystem::path database = std::filesystem::path(hosts.others().own_seat().folder) / "2" / "ranges";
+  const std::filesystem::path database = std::filesystem::path(hosts.cluster().seat(2).data) / "ranges";
   std::uint64_t next = 0;
-  const auto submit = [&](keel::Completion<keel::Applied> done) {
-    hosts.submit_to(1, CommandMaker::erase(1, std::exchange(next, next + 256), 256), std::move(done));
+  const auto submit = [&](Window& window) {
+    hosts.submit_to(1, CommandMaker::erase(1, std::exchange(next, next + 256), 256), window);
   };
   keep_in_flight(submit, 16, [&](std::size_t) { return next < keys; });
   const AgingClock::time_point erased = AgingClock::now();
@@ -100,7 +100,7 @@ void measure_range_erase(const RunOptions& options, const RangeSizes& sizes) {
 // Each range has one replica. All hosts begin with the same number of ranges, but those of host 1 have all the data.
 void measure_range_balance(const RunOptions& options, const RangeSizes& sizes) {
   constexpr std::uint64_t per_host = 12;
-  RangeHosts hosts(options, ServerKind::placing_host);
+  RangeHosts hosts(options, Server::placing_host);
   value_or_throw(hosts.host().pause_placement(true, patient).get());
   hosts.create(per_host, true, {3});
   hosts.create(per_host, true, {2});
@@ -122,15 +122,12 @@ void measure_range_cold_reads(const RunOptions& options, const RangeSizes& sizes
   const std::uint64_t keys = sizes.move_mib * keys_per_mib;
   hosts.fill(1, 0, 2 * keys);
   CommandMaker chooser;  // the writer's thread uses the other one
-  const auto read = [&](keel::Completion<keel::Applied> done) {
+  const auto read = [&](Window& window) {
     const auto query = [key = key_of(cold.info().id, chooser.number_below(keys))](const keel::RangeReader& reader) {
       const SlowReads slow;
       return reader.get(key).has_value();
     };
-    cold.read<keel::RangeReader>(query, {.timeout = patient.timeout},
-                                 [done = std::move(done)](const keel::Result<bool>& found) mutable {
-                                   done(found ? keel::Result<keel::Applied>() : std::unexpected(found.error()));
-                                 });
+    cold.read<keel::RangeReader>(query, {.timeout = patient.timeout}, window.completion<bool>());
   };
   const Submit writes = hosts.writes_to(written);
   Histogram usual;
@@ -138,10 +135,7 @@ void measure_range_cold_reads(const RunOptions& options, const RangeSizes& sizes
   double seconds = 0;
   for (int round = 0; round < options.rounds; ++round) {
     time_writes(writes, usual, [&] { sleep_for_a_round(options); });
-    seconds += time_writes(writes, beside, [&] {
-      const auto end = AgingClock::now() + std::chrono::duration<double>(options.seconds);
-      keep_in_flight(read, 16, [&](std::size_t) { return AgingClock::now() < end; });
-    });
+    seconds += time_writes(writes, beside, [&] { keep_in_flight(read, 16, for_seconds(options.seconds)); });
   }
   fmt::print(
       "writes' p99 beside reads of another range that take {} ms / usual: {:.1f} ({:.1f} and {:.1f} ms, {:.0f} reads "

@@ -19,51 +19,43 @@ constexpr std::uint64_t written_keys = 100'000;  // in all groups of a load toge
 }  // namespace
 
 Groups RangeHosts::create(std::uint64_t count, bool are_ranges, const std::vector<std::uint64_t>& voters) {
-  std::vector<std::future<keel::Result<void>>> created;
-  for (std::uint64_t id = last_id_ + 1; id <= last_id_ + count; ++id) {
-    const auto range = are_ranges ? std::optional(keys_of(id)) : std::nullopt;
-    created.push_back(host_.create_group({.id = id, .voters = voters, .range = range}, patient));
-  }
-  Groups groups;
-  for (auto& each : created) {
-    value_or_throw(each.get());
-    ++last_id_;
-    if (voters.front() == 1) groups.push_back(value_or_throw(host_.group(last_id_)));
-  }
+  Groups groups = create_groups(host_, last_id_ + 1, last_id_ + count, are_ranges, voters);
+  last_id_ += count;
   settle(host_);
   return groups;
 }
 
-void RangeHosts::submit_to(std::uint64_t id, const std::string& command, keel::Completion<keel::Applied> done) {
-  if (const auto here = host_.group(id)) return here->submit(command, patient, std::move(done));
+void RangeHosts::submit_to(std::uint64_t id, const std::string& command, Window& window) {
+  if (const auto here = host_.group(id)) return here->submit(command, patient, window.completion());
   if (!client_)
-    client_.emplace(value_or_throw(keel::Client::open({.servers = {others_.client_address()}, .cluster = "bench"})));
-  client_->group(id).submit(command, patient, std::move(done));
+    client_.emplace(value_or_throw(
+        keel::Client::open({.servers = {loopback_address(cluster_.seat(3).client_port)}, .cluster = "bench"})));
+  client_->group(id).submit(command, patient, window.completion());
 }
 
 void RangeHosts::fill(std::uint64_t ranges, std::uint64_t first, std::uint64_t end) {
   fmt::print(stderr, "writing {} MiB\n", ranges * (end - first) / keys_per_mib);
   const std::uint64_t per_range = (end - first + keys_per_fill - 1) / keys_per_fill;
   std::uint64_t next = 0;
-  const auto submit = [&](keel::Completion<keel::Applied> done) {
+  const auto submit = [&](Window& window) {
     const std::uint64_t id = last_id_ - ranges + 1 + (next / per_range);
     const std::uint64_t key = first + (next++ % per_range * keys_per_fill);
-    submit_to(id, maker_.fill(id, key, std::min(keys_per_fill, end - key)), std::move(done));
+    submit_to(id, maker_.fill(id, key, std::min(keys_per_fill, end - key)), window);
   };
-  keep_in_flight(submit, 16, [&](std::size_t sent) { return sent < per_range * ranges && check_interrupt(); });
+  keep_in_flight(submit, 16, for_commands(per_range * ranges));
 }
 
 Submit RangeHosts::writes_to(const Groups& groups) {
-  return [this, &groups, next = std::size_t{0}](keel::Completion<keel::Applied> done) mutable {
+  return [this, &groups, next = std::size_t{0}](Window& window) mutable {
     const keel::Group& group = groups.at(next++ % groups.size());
     const std::uint64_t number = maker_.number_below((written_keys / groups.size()) + 1);
-    group.submit(maker_.write(key_of(group.info().id, number)), patient, std::move(done));
+    group.submit(maker_.write(key_of(group.info().id, number)), patient, window.completion());
   };
 }
 
 void RangeHosts::kill_third() {
   client_.reset();
-  others_.kill(3);
+  cluster_.kill(3);
 }
 
 Groups led_here(const Groups& groups) {
@@ -75,7 +67,7 @@ Groups led_here(const Groups& groups) {
 }
 
 double time_writes(const Submit& write, Histogram& times, const std::function<void()>& meanwhile) {
-  LoneWriter writer([&write] { keep_in_flight(write, 1, [](std::size_t sent) { return sent == 0; }); });
+  LoneWriter writer([&write] { keep_in_flight(write, 1, for_commands(1)); });
   const double seconds = seconds_of(meanwhile);
   for (const double time : writer.end())
     times.add(static_cast<std::int64_t>(time * 1e9));

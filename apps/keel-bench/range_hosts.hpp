@@ -22,27 +22,27 @@ inline constexpr std::uint64_t keys_per_mib = (1u << 20) / CommandMaker::filled_
 // Three hosts with ranges.
 class RangeHosts {
  public:
-  explicit RangeHosts(const RunOptions& options, ServerKind kind = ServerKind::range_host)
-      : others_(options.folder, kind, options.threads) {}
+  explicit RangeHosts(const RunOptions& options, Server server = Server::range_host)
+      : cluster_({.folder = options.folder, .server = server, .local = 1, .threads = options.threads}) {}
 
   // Ids count up from 1. Returns this host's replicas.
   Groups create(std::uint64_t count, bool are_ranges, const std::vector<std::uint64_t>& voters = {1, 2, 3});
   [[nodiscard]] std::uint64_t take_id() { return ++last_id_; }
   // A range without a replica here is on host 3.
-  void submit_to(std::uint64_t id, const std::string& command, keel::Completion<keel::Applied> done);
+  void submit_to(std::uint64_t id, const std::string& command, Window& window);
   // Gives each of the newest `ranges` the keys from `first` on and before `end`, one range after the other.
   void fill(std::uint64_t ranges, std::uint64_t first, std::uint64_t end);
   // The groups take turns, and each command writes a random key.
   [[nodiscard]] Submit writes_to(const Groups& groups);
   void kill_third();
 
-  [[nodiscard]] OtherServers& others() { return others_; }
+  [[nodiscard]] Cluster& cluster() { return cluster_; }
   [[nodiscard]] keel::Host& host() { return host_; }
   [[nodiscard]] CommandMaker& maker() { return maker_; }
 
  private:
-  OtherServers others_;
-  keel::Host host_ = others_.own_seat().open_host();
+  Cluster cluster_;
+  keel::Host host_ = open_host(cluster_.seat(1));
   std::optional<keel::Client> client_;
   CommandMaker maker_;
   std::uint64_t last_id_ = 0;

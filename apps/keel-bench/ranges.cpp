@@ -14,24 +14,23 @@ namespace {
 
 // Commands that read fill the database's cache. The host is killed right after the last of them.
 void measure_host_with(RangeHosts& hosts, std::uint64_t ranges, std::uint64_t keys_per_range) {
-  const auto exchange = [&](keel::Completion<keel::Applied> done) {
+  const auto exchange = [&](Window& window) {
     const std::uint64_t id = 1 + hosts.maker().number_below(ranges);
-    hosts.submit_to(id, hosts.maker().exchange(key_of(id, hosts.maker().number_below(keys_per_range))),
-                    std::move(done));
+    hosts.submit_to(id, hosts.maker().exchange(key_of(id, hosts.maker().number_below(keys_per_range))), window);
   };
-  keep_in_flight(exchange, 256, [&](std::size_t sent) { return sent < 20 * ranges; });
-  const Usage loaded = hosts.others().usage_of(3);
+  keep_in_flight(exchange, 256, for_commands(20 * ranges));
+  const Usage loaded = usage_of(hosts.cluster(), 3);
   hosts.kill_third();
   settle(hosts.host());
-  const double seconds = seconds_of([&] { hosts.others().start(3); });
-  const Usage restarted = hosts.others().usage_of(3);
+  const double seconds = seconds_of([&] { hosts.cluster().start(3); });
+  const Usage restarted = usage_of(hosts.cluster(), 3);
   const std::string what = fmt::format("{} MiB in {} ranges", ranges * keys_per_range / keys_per_mib, ranges);
   fmt::print("memory of a host with {}: {:.0f} MiB, at most {:.0f} MiB so far; aim: under 512 MiB\n", what,
-             loaded.resident_bytes / mebibyte, loaded.peak_bytes / mebibyte);
+             loaded.memory.now, loaded.memory.peak);
   fmt::print(
       "its restart after kill -9, until it has answered a linearizable read of each range: {:.2f} s ({:.2f} s of "
       "processor time, {:.0f} MiB read, at most {:.0f} MiB of memory); aim: under 5 s\n",
-      seconds, restarted.cpu_seconds, restarted.read_bytes / mebibyte, restarted.peak_bytes / mebibyte);
+      seconds, restarted.cpu_seconds, restarted.read_bytes / mebibyte, restarted.memory.peak);
   settle(hosts.host());
 }
 

@@ -5,7 +5,7 @@
 #include <functional>
 #include <string>
 
-#include "keel-bench/stats.hpp"
+#include "keel-bench/row.hpp"
 #include "keel/base/error.hpp"
 #include "runtime/tls/context.hpp"
 
@@ -32,14 +32,6 @@ struct Load {
 using Edge = std::function<void()>;
 // Called often during the measurement, with the number of successful commands so far; true ends it early.
 using Over = std::function<bool(std::uint64_t answered)>;
-
-struct LoadResult {
-  double seconds = 0;          // measured time
-  std::uint64_t answered = 0;  // successful commands within that time
-  std::uint64_t failures = 0;  // error replies, including those of the warm-up
-  std::string first_failure;
-  Histogram latency;  // of the successful commands
-};
 
 // Pseudo-random key numbers from a fixed seed, so that every run writes the same sequence; or 0, 1, 2, ... in order.
 class Keys {

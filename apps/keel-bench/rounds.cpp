@@ -37,15 +37,11 @@ keel::Result<Sample> measure(Servers& servers, const Load& load) {
   const double client = after.client - before.client;
   const double others = after.machine - before.machine - all_servers - client;
 
-  Sample sample;
-  sample.per_second = answered / result->seconds;
-  sample.p50_us = result->latency.quantile(0.5) / 1000;
-  sample.p99_us = result->latency.quantile(0.99) / 1000;
+  Sample sample = result->sample();
   sample.cpu_us = each(all_servers);
   sample.kernel_us = each(after.servers.kernel - before.servers.kernel);
   sample.client_cpu_us = each(client);
   sample.other_load = std::max(0.0, others) / (result->seconds * cores());
-  sample.add_failures(result->failures, result->first_failure);
   return sample;
 }
 

@@ -31,6 +31,17 @@ void Sample::add_failures(std::uint64_t number, const std::string& first) {
   failures += number;
 }
 
+Sample LoadResult::sample() const {
+  Sample sample;
+  sample.commands = answered;
+  sample.seconds = seconds;
+  sample.per_second = static_cast<double>(answered) / seconds;
+  sample.p50_us = latency.quantile(0.5) / 1000;
+  sample.p99_us = latency.quantile(0.99) / 1000;
+  sample.add_failures(failures, first_failure);
+  return sample;
+}
+
 void Row::add(const Sample& run) {
   runs.push_back(run);
   const auto all = rates(runs);

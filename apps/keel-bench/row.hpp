@@ -5,6 +5,8 @@
 #include <string>
 #include <vector>
 
+#include "keel-bench/stats.hpp"
+
 namespace bench {
 
 // The results of one run. Values that a benchmark does not measure stay empty. "Per command" refers to successful
@@ -28,8 +30,23 @@ struct Sample {
   std::optional<double> snapshots;  // per member
   std::optional<double> hand_overs;
   std::optional<double> unplanned_elections;
+  // A Row does not report these.
+  std::uint64_t commands = 0;
+  double seconds = 0;
+  double leader_bytes = 0;  // that the leader writes to its disk, per command
 
   void add_failures(std::uint64_t number, const std::string& first);
+};
+
+// What a load counts while it runs.
+struct LoadResult {
+  double seconds = 0;          // measured time
+  std::uint64_t answered = 0;  // successful commands within that time
+  std::uint64_t failures = 0;  // error replies, including those of the warm-up
+  std::string first_failure;
+  Histogram latency;  // of the successful commands
+
+  [[nodiscard]] Sample sample() const;
 };
 
 // The results of one server or part under one load, over all runs.

@@ -29,17 +29,6 @@ constexpr double no_limit = 3600;  // seconds
 constexpr auto longest_step = 10min;
 constexpr int write_attempts = 10;
 
-double seconds_since(Clock::time_point began) { return std::chrono::duration<double>(Clock::now() - began).count(); }
-
-Sample sample_of(const LoadResult& result) {
-  Sample sample;
-  sample.per_second = static_cast<double>(result.answered) / result.seconds;
-  sample.p50_us = result.latency.quantile(0.5) / 1000;
-  sample.p99_us = result.latency.quantile(0.99) / 1000;
-  sample.add_failures(result.failures, result.first_failure);
-  return sample;
-}
-
 // Three nodes with a state that was written once; a load then changes a small part of it.
 class LoadedServers {
  public:
@@ -58,7 +47,7 @@ class LoadedServers {
     const Load load{.value = value_, .keys = changed_keys, .seconds = seconds};
     const auto result = servers_.load(load, begin, [] {}, over);
     if (!result) return std::unexpected(result.error());
-    return sample_of(*result);
+    return result->sample();
   }
 
   Result<void> find_leader() {

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <array>
+#include <chrono>
 #include <cstdint>
 #include <optional>
 #include <vector>
@@ -9,6 +10,15 @@ namespace bench {
 
 // The median. For an even number of values, the mean of the two in the middle. Empty if there are no values.
 [[nodiscard]] std::optional<double> median(std::vector<double> values);
+
+[[nodiscard]] inline double seconds_since(std::chrono::steady_clock::time_point began) {
+  return std::chrono::duration<double>(std::chrono::steady_clock::now() - began).count();
+}
+double seconds_of(const auto& work) {
+  const auto began = std::chrono::steady_clock::now();
+  work();
+  return seconds_since(began);
+}
 
 // A histogram of times in nanoseconds. Each slot is at most 1/64 as wide as its values. Memory does not depend on the
 // number of values, and adding one takes a few instructions.

@@ -47,7 +47,7 @@ struct SustainedOptions {
 struct Variant {
   std::string_view flag;
   const char* name;
-  const char* store;  // see MemberOptions
+  const char* store;  // see ClusterPlan
   bool is_keel = true;
   bool is_large = false;
   const char* pause_aim = "";
@@ -75,33 +75,28 @@ enum class Caller : std::uint8_t { leader, client };
 // The members of one variant in one round.
 class LoadedCluster {
  public:
-  LoadedCluster(const Variant& variant, const std::string& folder) : members_(folder, 0, variant.store) {}
+  LoadedCluster(const Variant& variant, const std::string& folder)
+      : members_({.folder = folder, .store = variant.store}) {}
 
   // The load stays in the process that leads at its beginning, as an application's callers would.
   Sample run(const LoadPlan& plan, Caller caller) {
     const int leader = wait_for_leader();
     const Statuses before = statuses();
     const double others_before = busy_cpu() - own_cpu();
-    const LoadFigures figures =
+    Sample sample =
         caller == Caller::client
             ? load_through_client({before[0].client_address, before[1].client_address, before[2].client_address}, plan)
-            : parse_line<LoadFigures>(members_.ask(leader, line_of("load", plan), plan.seconds + 60));
-    if (figures.answered < std::max<std::uint64_t>(plan.commands, 1)) {
-      throw std::runtime_error(fmt::format("only {} commands succeeded in {:.0f} s. {}", figures.answered,
-                                           figures.seconds, figures.first_failure));
+            : parse_line<Sample>(members_.process(leader).ask(line_of("load", plan), plan.seconds + 60));
+    if (sample.commands < std::max<std::uint64_t>(plan.commands, 1)) {
+      throw std::runtime_error(fmt::format("only {} commands succeeded in {:.0f} s. {}", sample.commands,
+                                           sample.seconds, sample.first_failure));
     }
     const Statuses after = statuses();
     const auto added = [&](double MemberStatus::* count) { return sum(after, count) - sum(before, count); };
-    const auto commands = static_cast<double>(figures.answered);
+    const auto commands = static_cast<double>(sample.commands);
     const double cpu = added(&MemberStatus::cpu_seconds);
-    Sample sample;
-    sample.per_second = commands / figures.seconds;
-    sample.p50_us = figures.p50_us;
-    sample.p99_us = figures.p99_us;
     sample.cpu_us = cpu * 1e6 / commands;
-    sample.other_load = std::max(0.0, busy_cpu() - own_cpu() - others_before - cpu) / (figures.seconds * cores());
-    sample.add_failures(figures.failures, figures.first_failure);
-    sample.longest_pause_ms = figures.longest_pause_ms;
+    sample.other_load = std::max(0.0, busy_cpu() - own_cpu() - others_before - cpu) / (sample.seconds * cores());
     sample.written_per_byte =
         added(&MemberStatus::written_bytes) / (3 * commands * static_cast<double>(plan.command_bytes));
     sample.snapshots = added(&MemberStatus::snapshots) / 3;
@@ -122,7 +117,7 @@ class LoadedCluster {
   static double sum(const Statuses& all, double MemberStatus::* count) {
     return all[0].*count + all[1].*count + all[2].*count;
   }
-  MemberStatus status_of(int id) { return parse_line<MemberStatus>(members_.ask(id, "status\n", 30)); }
+  MemberStatus status_of(int id) { return parse_line<MemberStatus>(members_.process(id).ask("status\n")); }
   Statuses statuses() { return {status_of(1), status_of(2), status_of(3)}; }
 
   int wait_for_leader() {

@@ -1,10 +1,10 @@
 // The lines between the sustained benchmark and its members. A member prints "leader" when it begins to lead. It
-// answers "status" with a MemberStatus, and "load" and a LoadPlan with LoadFigures, each after the same word.
+// answers "status" with a MemberStatus, and "load" and a LoadPlan with a Sample, each after the same word.
 #pragma once
 
 #include <cstdint>
-#include <cstdio>
 #include <iomanip>
+#include <optional>
 #include <sstream>
 #include <stdexcept>
 #include <string>
@@ -13,6 +13,7 @@
 #include <type_traits>
 
 #include "keel-bench/load_meter.hpp"
+#include "keel-bench/process.hpp"
 
 namespace bench::sustained {
 
@@ -34,14 +35,17 @@ inline auto fields_of(MemberStatus& s) {
 inline auto fields_of(LoadPlan& p) {
   return std::tie(p.in_flight, p.rate, p.seconds, p.commands, p.keys, p.command_bytes);
 }
-inline auto fields_of(LoadFigures& f) {
-  return std::tie(f.answered, f.seconds, f.p50_us, f.p99_us, f.longest_pause_ms, f.failures, f.first_failure);
+inline auto fields_of(Sample& s) {
+  return std::tie(s.commands, s.seconds, s.per_second, s.p50_us, s.p99_us, s.longest_pause_ms, s.failures,
+                  s.first_failure);
 }
 
 template <class T>
 decltype(auto) as_word(T& field) {
   if constexpr (std::is_same_v<T, std::string>) {
     return std::quoted(field);
+  } else if constexpr (std::is_same_v<T, std::optional<double>>) {
+    return field ? *field : field.emplace();
   } else {
     return field;
   }
@@ -62,11 +66,6 @@ template <class T>
   std::apply([&](auto&... field) { ((words >> as_word(field)), ...); }, fields_of(value));
   if (!words) throw std::runtime_error("malformed line between keel-bench and a member: " + line);
   return value;
-}
-
-inline void tell_parent(const std::string& line) {
-  std::fputs(line.c_str(), stdout);
-  std::fflush(stdout);
 }
 
 }  // namespace bench::sustained

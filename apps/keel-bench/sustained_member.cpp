@@ -1,8 +1,5 @@
 #include "keel-bench/sustained_member.hpp"
 
-#include <poll.h>
-#include <unistd.h>
-
 #include <chrono>
 #include <cmath>
 #include <condition_variable>
@@ -11,16 +8,15 @@
 #include <map>
 #include <memory>
 #include <mutex>
-#include <thread>
 #include <utility>
 #include <variant>
 
 #include <fmt/format.h>
 
-#include "keel-bench/group_hosts.hpp"
 #include "keel-bench/interrupt.hpp"
 #include "keel-bench/machine.hpp"
 #include "keel-bench/member_load.hpp"
+#include "keel-bench/or_throw.hpp"
 #include "keel-bench/sustained_lines.hpp"
 #include "keel/client.hpp"
 #include "keel/raft/random.hpp"
@@ -31,8 +27,6 @@
 
 namespace bench::sustained {
 namespace {
-
-using groups::value_or_throw;
 
 struct Put {
   std::string key;
@@ -73,7 +67,7 @@ struct SharedMeter {
 };
 
 template <class Target>
-LoadFigures put_load(Target& target, const LoadPlan& plan) {
+Sample put_load(Target& target, const LoadPlan& plan) {
   const auto now = [] { return std::chrono::steady_clock::now(); };
   Put put = put_of_size(plan.command_bytes);
   keel::Random random(1);
@@ -132,23 +126,11 @@ class StatusKeeper final : public keel::Observer {
   bool was_asked_ = false;  // to begin its latest campaign
 };
 
-// The parent removes the data, so it should wait neither for the end of a load nor for a closing snapshot.
-void exit_when_input_closes() {
-  pollfd input{.fd = STDIN_FILENO, .events = 0, .revents = 0};
-  while (poll(&input, 1, -1) <= 0) {
-  }
-  std::_Exit(0);
-}
-
-[[noreturn]] void serve_parent(const MemberOptions& member, keel::StateMachine& machine) {
-  std::thread(exit_when_input_closes).detach();
+[[noreturn]] void serve_parent(const Seat& seat, keel::StateMachine& machine) {
   StatusKeeper keeper;
-  keel::ReplicaOptions options{.cluster = "bench", .id = member.id, .members = {}, .directory = member.data};
-  for (const int port : member.ports)
-    options.members.emplace(options.members.size() + 1, fmt::format("127.0.0.1:{}", port));
+  keel::ReplicaOptions options = seat.replica_options();
   options.clients.listen = "127.0.0.1:0";
   options.observer = &keeper;
-  options.log_levels = keel::LogLevel::error;
   keel::Replica replica = value_or_throw(keel::Replica::open(std::move(options), machine));
   const std::string client_address = replica.client_address();
   for (std::string line; std::getline(std::cin, line);) {
@@ -167,16 +149,16 @@ void exit_when_input_closes() {
 
 }  // namespace
 
-void run_map_member(const MemberOptions& options) {
-  if (options.store == "snapshot-map") {
+void run_map_member(const Seat& seat) {
+  if (seat.plan.store == "snapshot-map") {
     keel::TypedMachine<PutApi, Table<keel::SnapshotMap<std::string, std::string>>> machine;
-    serve_parent(options, machine);
+    serve_parent(seat, machine);
   }
   keel::TypedMachine<PutApi, Table<std::map<std::string, std::string>>> machine;
-  serve_parent(options, machine);
+  serve_parent(seat, machine);
 }
 
-LoadFigures load_through_client(const std::vector<std::string>& servers, const LoadPlan& plan) {
+Sample load_through_client(const std::vector<std::string>& servers, const LoadPlan& plan) {
   keel::Client client = value_or_throw(keel::Client::open({.servers = servers, .cluster = "bench"}));
   // The first search for the leader is no pause of the cluster. If it fails, the load will show that.
   (void)client.submit(PutApi::encode(put_of_size(plan.command_bytes))).get();

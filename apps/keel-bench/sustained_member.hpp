@@ -6,16 +6,16 @@
 #include <string>
 #include <vector>
 
+#include "keel-bench/cluster.hpp"
 #include "keel-bench/load_meter.hpp"
-#include "keel-bench/member.hpp"
 
 namespace bench::sustained {
 
 // Runs a member that speaks the lines of sustained_lines.hpp, and ends the process at the end of its input.
-[[noreturn]] void run_map_member(const MemberOptions& options);
+[[noreturn]] void run_map_member(const Seat& seat);
 
 // Runs a load on such members through a new Client. Throws std::runtime_error after a signal.
-[[nodiscard]] LoadFigures load_through_client(const std::vector<std::string>& servers, const LoadPlan& plan);
+[[nodiscard]] Sample load_through_client(const std::vector<std::string>& servers, const LoadPlan& plan);
 
 // How many keys, with the values of such commands, make a state of this size.
 [[nodiscard]] std::uint64_t keys_in(double megabytes, std::size_t command_bytes);

@@ -10,7 +10,7 @@ namespace {
 LoadMeter::Time at_ms(int ms) { return LoadMeter::Time(std::chrono::milliseconds(ms)); }
 
 // Answers each command at once, except from `stop` to `resume`.
-LoadFigures run_with_pause(int stop, int resume) {
+Sample run_with_pause(int stop, int resume) {
   LoadMeter meter({.in_flight = 1, .rate = 1000, .seconds = 1}, at_ms(0));
   int now = 0;
   while (!meter.is_over(at_ms(now))) {
@@ -24,16 +24,16 @@ LoadFigures run_with_pause(int stop, int resume) {
 }
 
 TEST(LoadMeter, APauseDelaysEveryCommandThatBecomesDue) {
-  const LoadFigures figures = run_with_pause(100, 300);
-  EXPECT_EQ(figures.answered, 1000u);
-  EXPECT_NEAR(figures.p99_us, 190'000, 3000);
+  const Sample figures = run_with_pause(100, 300);
+  EXPECT_EQ(figures.commands, 1000u);
+  EXPECT_NEAR(*figures.p99_us, 190'000, 3000);
   EXPECT_EQ(figures.longest_pause_ms, 201);
 }
 
 TEST(LoadMeter, CommandsThatWereNeverSentCountWithTheirWait) {
-  const LoadFigures figures = run_with_pause(900, 1100);
-  EXPECT_EQ(figures.answered, 901u);
-  EXPECT_NEAR(figures.p99_us, 190'000, 3000);
+  const Sample figures = run_with_pause(900, 1100);
+  EXPECT_EQ(figures.commands, 901u);
+  EXPECT_NEAR(*figures.p99_us, 190'000, 3000);
 }
 
 TEST(LoadMeter, AFailedCommandIsSentAgainAndKeepsItsTime) {
@@ -42,8 +42,8 @@ TEST(LoadMeter, AFailedCommandIsSentAgainAndKeepsItsTime) {
   EXPECT_FALSE(meter.is_over(at_ms(40)));
   meter.succeed(meter.take_due(at_ms(40)).at(0), at_ms(50));
   EXPECT_TRUE(meter.is_over(at_ms(50)));
-  const LoadFigures figures = meter.figures(at_ms(50));
-  EXPECT_NEAR(figures.p50_us, 50'000, 1000);
+  const Sample figures = meter.figures(at_ms(50));
+  EXPECT_NEAR(*figures.p50_us, 50'000, 1000);
   EXPECT_EQ(figures.longest_pause_ms, 50);
   EXPECT_EQ(figures.failures, 1u);
 }
