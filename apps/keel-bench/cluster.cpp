@@ -29,7 +29,7 @@ keel::ReplicaOptions Seat::replica_options() const {
 
 Cluster::Cluster(ClusterPlan plan)
     : plan_(std::move(plan)),
-      folder_(value_or_throw(Folder::make(data_folder(plan_.folder)))),
+      folder_(plan_.folder),
       ports_(value_or_throw(held_.take(3))),
       admin_ports_(value_or_throw(held_.take(3))),
       client_port_(value_or_throw(held_.take(1)).front()) {

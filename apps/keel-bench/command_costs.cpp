@@ -219,7 +219,7 @@ class CountedServers {
 keel::Result<double> count_instructions(const Workload& workload, const CountOptions& options) {
   if (KEEL_BENCH_HAS_CALLGRIND == 0)
     return keel::fail(keel::ErrorCode::unsupported, "install Valgrind, and build keel-bench again");
-  const Folder folder = value_or_throw(Folder::make(data_folder(options.folder)));
+  const Folder folder(options.folder);
   const std::string profile = folder.path() / "profile";
   const std::string log = folder.path() / "log";
   demo::Child child;

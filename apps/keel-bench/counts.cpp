@@ -23,22 +23,20 @@ struct Counted {
   }
 };
 
-Result<void> count_under(Servers& servers, const Result<KernelCounters>& kernel, const Load& load, Sample& sample) {
+void count_under(Servers& servers, const Result<KernelCounters>& kernel, const Load& load, Sample& sample) {
   Counted before;
   Counted after;
   const auto result = servers.load(
       load, [&] { before = Counted::now(kernel, servers); }, [&] { after = Counted::now(kernel, servers); });
-  if (!result) return std::unexpected(result.error());
   const auto each = [&](std::uint64_t from, std::uint64_t to) {
-    return static_cast<double>(to - from) / static_cast<double>(std::max<std::uint64_t>(1, result->answered));
+    return static_cast<double>(to - from) / static_cast<double>(std::max<std::uint64_t>(1, result.answered));
   };
   if (kernel) {
     sample.syscalls = each(before.kernel.calls, after.kernel.calls);
     sample.syncs = each(before.kernel.syncs, after.kernel.syncs);
   }
-  sample.add_failures(result->failures, result->first_failure);
+  sample.add_failures(result.failures, result.first_failure);
   if (servers.allocations()) sample.allocations = each(before.allocations, after.allocations);
-  return {};
 }
 
 void add_once(std::vector<std::string>& notes, const std::string& note) {
@@ -47,25 +45,20 @@ void add_once(std::vector<std::string>& notes, const std::string& note) {
 
 }  // namespace
 
-Result<void> run_counted(const std::vector<Plan>& plans, const std::filesystem::path& parent, Report& report) {
+void run_counted(const std::vector<Plan>& plans, const std::filesystem::path& parent, Report& report) {
   for (const Plan& plan : plans) {
-    const auto folder = Folder::make(parent);
-    if (!folder) return std::unexpected(folder.error());
-    const auto servers = plan.contender.make(folder->path(), true);
-    if (auto started = servers->start(); !started) {
-      return keel::fail(started.error().code, plan.contender.name + ": " + started.error().message);
-    }
-    const auto kernel = KernelCounters::attach(servers->processes());
-    if (!kernel) add_once(report.notes, "cannot count system calls: " + kernel.error().message);
-    for (const NamedLoad& load : plan.loads) {
-      const auto row = std::ranges::find_if(
-          report.rows, [&](const Row& r) { return r.who == plan.contender.name && r.load == load.name; });
-      if (row == report.rows.end()) continue;
-      fmt::print(stderr, "counting: {}, {}\n", row->who, row->load);
-      if (auto counted = count_under(*servers, kernel, load.load, row->median); !counted) return counted;
-    }
+    plan.contender.run(parent, true, [&](Servers& servers) {
+      const auto kernel = KernelCounters::attach(servers.processes());
+      if (!kernel) add_once(report.notes, "cannot count system calls: " + kernel.error().message);
+      for (const NamedLoad& load : plan.loads) {
+        const auto row = std::ranges::find_if(
+            report.rows, [&](const Row& r) { return r.who == plan.contender.name && r.load == load.name; });
+        if (row == report.rows.end()) continue;
+        fmt::print(stderr, "counting: {}, {}\n", row->who, row->load);
+        count_under(servers, kernel, load.load, row->median);
+      }
+    });
   }
-  return {};
 }
 
 }  // namespace bench

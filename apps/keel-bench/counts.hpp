@@ -8,8 +8,7 @@ namespace bench {
 
 // Runs one more round that counts system calls and keelkv's allocations, and adds both to the medians of the rows. The
 // timings of this round are ignored, because counting slows it down. Adds a note if something cannot be counted.
-// Returns the first error of a contender.
-[[nodiscard]] keel::Result<void> run_counted(const std::vector<Plan>& plans, const std::filesystem::path& parent,
-                                             Report& report);
+// Throws std::runtime_error on failure.
+void run_counted(const std::vector<Plan>& plans, const std::filesystem::path& parent, Report& report);
 
 }  // namespace bench

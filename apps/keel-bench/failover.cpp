@@ -9,13 +9,12 @@
 #include <fmt/format.h>
 
 #include "keel-bench/interrupt.hpp"
+#include "keel-bench/or_throw.hpp"
 
 namespace bench {
 
 using namespace std::chrono_literals;
 using Clock = std::chrono::steady_clock;
-using keel::ErrorCode;
-using keel::Result;
 
 namespace {
 
@@ -40,8 +39,8 @@ class Writers {
   }
 
   // Waits until a command sent after this call is acknowledged. Returns the longest time between two acknowledgements
-  // until then. Errors: `timed_out` after 30 s.
-  Result<Clock::duration> pause_from_now() {
+  // until then. Throws after 30 s.
+  Clock::duration pause_from_now() {
     const auto now = Clock::now();
     {
       const std::lock_guard lock(mutex_);
@@ -51,11 +50,11 @@ class Writers {
     }
     while (Clock::now() < now + 30s) {
       std::this_thread::sleep_for(5ms);
-      if (auto on = check_interrupt(); !on) return std::unexpected(on.error());
+      value_or_throw(check_interrupt());
       const std::lock_guard lock(mutex_);
       if (over_) return longest_;
     }
-    return keel::fail(ErrorCode::timed_out, "no write was acknowledged within 30 s");
+    throw std::runtime_error("no write was acknowledged within 30 s");
   }
 
  private:
@@ -88,27 +87,27 @@ class Writers {
 
 }  // namespace
 
-Result<Failover> measure_failover(Replicas& servers, int rounds) {
+Failover measure_failover(const Contender& contender, const std::filesystem::path& folder, int rounds) {
   Failover failover{
-      .who = servers.name(),
+      .who = contender.name,
       .ms = {},
       .note =
           fmt::format("leader killed with SIGKILL; time from the last acknowledgement before to the first after, over "
                       "{} clients on all nodes; election timeout 1 s, heartbeat 100 ms",
                       writers_each * Replicas::count)};
-  if (auto started = servers.start(); !started) return std::unexpected(started.error());
-  Writers writers(servers);
-  for (int round = 1; round <= rounds; ++round) {
-    std::this_thread::sleep_for(1s);  // lets the restarted node catch up under load
-    const auto leader = servers.find_leader();
-    if (!leader) return std::unexpected(leader.error());
-    servers.kill(*leader);
-    const auto pause = writers.pause_from_now();
-    if (!pause) return std::unexpected(pause.error());
-    failover.ms.push_back(std::chrono::duration<double, std::milli>(*pause).count());
-    fmt::print(stderr, "failover {} of {}: {}, {:.0f} ms\n", round, rounds, failover.who, failover.ms.back());
-    if (auto again = servers.start_again(*leader); !again) return std::unexpected(again.error());
-  }
+  contender.run(folder, false, [&](Servers& started) {
+    auto& servers = dynamic_cast<Replicas&>(started);
+    Writers writers(servers);
+    for (int round = 1; round <= rounds; ++round) {
+      std::this_thread::sleep_for(1s);  // lets the restarted node catch up under load
+      const auto leader = servers.find_leader();
+      servers.kill(leader);
+      const auto pause = writers.pause_from_now();
+      failover.ms.push_back(std::chrono::duration<double, std::milli>(pause).count());
+      fmt::print(stderr, "failover {} of {}: {}, {:.0f} ms\n", round, rounds, failover.who, failover.ms.back());
+      servers.start_again(leader);
+    }
+  });
   return failover;
 }
 

@@ -6,7 +6,7 @@
 namespace bench {
 
 // In each round, kills the leader of three servers under load and restarts it. Measures how long no client got an
-// acknowledgement from any node. Errors: those of the servers, and `timed_out`.
-[[nodiscard]] keel::Result<Failover> measure_failover(Replicas& servers, int rounds);
+// acknowledgement from any node. The contender's servers must be Replicas. Throws std::runtime_error on failure.
+[[nodiscard]] Failover measure_failover(const Contender& contender, const std::filesystem::path& folder, int rounds);
 
 }  // namespace bench

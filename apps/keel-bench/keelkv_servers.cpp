@@ -9,8 +9,6 @@
 namespace bench {
 
 using namespace std::chrono_literals;
-using keel::ErrorCode;
-using keel::Result;
 
 namespace {
 
@@ -32,41 +30,36 @@ class KeelkvWriter final : public Writer {
 
 }  // namespace
 
-Result<void> KeelkvServers::start() {
-  auto ports = ports_.take(2 * count);
-  if (!ports) return std::unexpected(ports.error());
+KeelkvServers::KeelkvServers(const std::filesystem::path& parent, const KeelkvSetup& setup, bool counted)
+    : Replicas(parent) {
   std::vector<std::string> program;
-  if (counted_) {
+  if (counted) {
     // If the preload library was not built, allocations are not counted.
-    if (auto allocations = AllocationFile::make(folder_ / "allocations")) {
+    if (auto allocations = AllocationFile::make(folder() / "allocations")) {
       program = allocations->prefix();
       allocations_.emplace(std::move(*allocations));
     }
   }
-  program.push_back(program_);
-  program.insert(program.end(), flags_.begin(), flags_.end());
-  if (leases_) program.insert(program.end(), {"--admin", "127.0.0.1:0"});
-  if (has_tls_) {
-    auto made = make_certificates(folder_ / "certs", "demo");
-    if (!made) return std::unexpected(made.error());
-    tls_ = std::move(*made);
-    program.insert(program.end(), {"--tls-dir", folder_ / "certs"});
+  program.push_back(setup.program);
+  program.insert(program.end(), setup.flags.begin(), setup.flags.end());
+  if (setup.has_lease) program.insert(program.end(), {"--admin", "127.0.0.1:0"});
+  if (setup.has_tls) {
+    tls_ = value_or_throw(make_certificates(folder() / "certs", "demo"));
+    program.insert(program.end(), {"--tls-dir", folder() / "certs"});
   }
-  nodes_.emplace(program, folder_.string(), *ports, election_timeout);
-  for (std::size_t node = 0; node < count; ++node) {
-    if (auto started = nodes_->start(node); !started) return started;
-  }
-  if (const auto leader = find_leader(); !leader) return std::unexpected(leader.error());
-  return leases_ ? switch_leases_on() : Result<void>();
+  nodes_.emplace(program, folder().string(), ports(), election_timeout);
+  for (std::size_t node = 0; node < count; ++node)
+    start_again(node);
+  find_leader();
+  if (setup.has_lease) switch_leases_on();
 }
 
-Result<void> KeelkvServers::switch_leases_on() {
+void KeelkvServers::switch_leases_on() {
   const std::string& admin = nodes_->admin(leader_);
   const std::size_t colon = admin.rfind(':');
-  const auto reply = keel::ask_admin({.host = admin.substr(0, colon), .port = admin.substr(colon + 1)}, "/members",
-                                     R"({"settings": "lease=1s"})", 10s);
-  if (!reply) return std::unexpected(reply.error());
-  return reply->status == 200 ? Result<void>() : keel::fail(ErrorCode::failed, "cannot set a lease: " + reply->body);
+  const auto reply = value_or_throw(keel::ask_admin({.host = admin.substr(0, colon), .port = admin.substr(colon + 1)},
+                                                    "/members", R"({"settings": "lease=1s"})", 10s));
+  if (reply.status != 200) throw std::runtime_error("cannot set a lease: " + reply.body);
 }
 
 std::vector<pid_t> KeelkvServers::processes() const {
@@ -77,14 +70,14 @@ std::vector<pid_t> KeelkvServers::processes() const {
   return all;
 }
 
-Result<std::size_t> KeelkvServers::find_leader() {
+std::size_t KeelkvServers::find_leader() {
   for (const auto deadline = std::chrono::steady_clock::now() + 30s; std::chrono::steady_clock::now() < deadline;) {
-    if (auto on = check_interrupt(); !on) return std::unexpected(on.error());
-    if (const auto leader = has_tls_ ? leader_through_tls() : demo::Nodes::leader_of(nodes_->look()))
+    value_or_throw(check_interrupt());
+    if (const auto leader = tls_ ? leader_through_tls() : demo::Nodes::leader_of(nodes_->look()))
       return leader_ = *leader;
     std::this_thread::sleep_for(20ms);
   }
-  return keel::fail(ErrorCode::timed_out, "no leader within 30 s");
+  throw std::runtime_error("no leader within 30 s");
 }
 
 std::optional<std::size_t> KeelkvServers::leader_through_tls() const {
@@ -101,30 +94,10 @@ std::unique_ptr<Writer> KeelkvServers::writer_to(std::size_t node) {
   return std::make_unique<KeelkvWriter>(port(node));
 }
 
-Contender keelkv_with_leases() {
-  return {"keelkv", [](const std::filesystem::path& folder, bool counted) {
-            return std::make_unique<KeelkvServers>(folder, counted, std::vector<std::string>(), true);
+Contender keelkv_contender(std::string name, KeelkvSetup setup) {
+  return {std::move(name), [setup = std::move(setup)](const std::filesystem::path& folder, bool counted) {
+            return std::make_unique<KeelkvServers>(folder, setup, counted);
           }};
-}
-
-Contender keelkv_with_tls() {
-  return {"keelkv with TLS", [](const std::filesystem::path& folder, bool counted) {
-            auto servers = std::make_unique<KeelkvServers>(folder, counted);
-            servers->use_tls();
-            return servers;
-          }};
-}
-
-Contender keelkv_contender(std::string name, std::string program) {
-  return {std::move(name), [program = std::move(program)](const std::filesystem::path& folder, bool counted) {
-            auto servers = std::make_unique<KeelkvServers>(folder, counted);
-            servers->use_program(program);
-            return servers;
-          }};
-}
-
-std::unique_ptr<Replicas> keelkv_replicas(const std::filesystem::path& folder) {
-  return std::make_unique<KeelkvServers>(folder);
 }
 
 }  // namespace bench

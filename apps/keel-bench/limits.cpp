@@ -68,11 +68,10 @@ class BareFile {
 }  // namespace
 
 double bare_writes(const std::filesystem::path& parent, std::size_t in_flight, std::size_t payload, double seconds) {
-  const auto folder = Folder::make(parent);
-  if (!folder) throw std::system_error(std::make_error_code(std::errc::io_error), folder.error().message);
+  const Folder folder(parent);
   const std::size_t bytes = in_flight * (keel::wire::frame_header_min + payload + keel::wire::frame_checksum_size);
-  std::array<BareFile, 3> files{BareFile(folder->path() / "1"), BareFile(folder->path() / "2"),
-                                BareFile(folder->path() / "3")};
+  std::array<BareFile, 3> files{BareFile(folder.path() / "1"), BareFile(folder.path() / "2"),
+                                BareFile(folder.path() / "3")};
   const auto write = [&](std::size_t i) { return steps_per_second(seconds, [&] { files[i].append(bytes); }); };
   auto second = std::async(std::launch::async, write, 1);
   auto third = std::async(std::launch::async, write, 2);

@@ -1,7 +1,6 @@
 #include "keel-bench/node_rounds.hpp"
 
 #include <array>
-#include <stdexcept>
 
 #include <fmt/format.h>
 
@@ -40,9 +39,7 @@ class NodeRounds {
   NodeRounds(const Load& load, Report& report) : load_(load), report_(report) {}
 
   void core(const std::string& who, const std::string& program) {
-    const auto rows = run_part("core", 1, program);
-    if (!rows) throw std::runtime_error(rows.error().message);
-    for (const Row& row : *rows)
+    for (const Row& row : run_part("core", 1, program))
       add(who, row.load, row.median);
   }
 

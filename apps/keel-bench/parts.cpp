@@ -7,6 +7,8 @@
 #include <boost/json.hpp>
 #include <fmt/format.h>
 
+#include "keel-bench/or_throw.hpp"
+
 namespace bench {
 
 using keel::ErrorCode;
@@ -46,20 +48,17 @@ Result<Row> row_of(const std::string& json_line) {
   return row;
 }
 
-Result<std::vector<Row>> run_part(const std::string& bench, int runs, const std::string& program) {
+std::vector<Row> run_part(const std::string& bench, int runs, const std::string& program) {
   const std::string command = fmt::format("'{}' {} --json --runs {}", program, bench, runs);
   std::FILE* const out = popen(command.c_str(), "r");
-  if (out == nullptr) return keel::fail(ErrorCode::io, "cannot run " + command);
+  if (out == nullptr) throw std::runtime_error("cannot run " + command);
   std::string text;
   for (std::array<char, 512> piece{}; std::fgets(piece.data(), piece.size(), out) != nullptr;)
     text += piece.data();
-  if (pclose(out) != 0) return keel::fail(ErrorCode::io, command + " failed");
+  if (pclose(out) != 0) throw std::runtime_error(command + " failed");
   std::vector<Row> rows;
-  for (std::size_t at = 0, end = 0; (end = text.find('\n', at)) != std::string::npos; at = end + 1) {
-    auto row = row_of(text.substr(at, end - at));
-    if (!row) return std::unexpected(row.error());
-    rows.push_back(std::move(*row));
-  }
+  for (std::size_t at = 0, end = 0; (end = text.find('\n', at)) != std::string::npos; at = end + 1)
+    rows.push_back(value_or_throw(row_of(text.substr(at, end - at))));
   return rows;
 }
 

@@ -10,6 +10,7 @@
 #include "keel-bench/counts.hpp"
 #include "keel-bench/failover.hpp"
 #include "keel-bench/interrupt.hpp"
+#include "keel-bench/keelkv_servers.hpp"
 #include "keel-bench/node_rounds.hpp"
 #include "keel-bench/parts.hpp"
 #include "keel-bench/report.hpp"
@@ -71,58 +72,48 @@ void add_plan(std::vector<Plan>& plans, const keel::Result<Contender>& contender
 
 enum class Which { kv, redis, etcd, reads, locks, failover, snapshot, start, tls, aims, all };
 
-keel::Result<void> fail_over(const fs::path& parent, const PeerOptions& options, Report& report) {
-  for (const bool ours : {true, false}) {
-    const auto folder = Folder::make(parent);
-    if (!folder) return std::unexpected(folder.error());
-    auto servers =
-        ours ? keel::Result<std::unique_ptr<Replicas>>(keelkv_replicas(folder->path())) : etcd_replicas(folder->path());
-    if (!servers) {
-      report.notes.push_back("skipped failover of etcd: " + servers.error().message);
-      continue;
-    }
-    auto failover = measure_failover(**servers, options.runs);
-    if (!failover) return keel::fail(failover.error().code, (*servers)->name() + ": " + failover.error().message);
-    report.failovers.push_back(std::move(*failover));
+void fail_over(const fs::path& parent, const PeerOptions& options, Report& report) {
+  report.failovers.push_back(measure_failover(keelkv_contender(), parent, options.runs));
+  if (const auto etcd = etcd_contender()) {
+    report.failovers.push_back(measure_failover(*etcd, parent, options.runs));
+  } else {
+    report.notes.push_back("skipped failover of etcd: " + etcd.error().message);
   }
-  return {};
 }
 
-keel::Result<void> measure_reads(const fs::path& folder, const PeerOptions& options, Report& report) {
+void measure_reads(const fs::path& folder, const PeerOptions& options, Report& report) {
   Report reads;
-  std::vector<Plan> plans{{keelkv_with_leases(), read_loads(options.load, true)}};
+  std::vector<Plan> plans{{keelkv_contender("keelkv", {.has_lease = true}), read_loads(options.load, true)}};
   add_plan(plans, etcd_contender(), "etcd's reads", read_loads(options.load, false), reads);
-  if (auto ran = run_rounds(plans, options.runs, folder, reads); !ran) return ran;
+  run_rounds(plans, options.runs, folder, reads);
   const auto ratios = read_ratios_of(reads);
   report.rows.insert(report.rows.end(), reads.rows.begin(), reads.rows.end());
   report.ratios.insert(report.ratios.end(), ratios.begin(), ratios.end());
   report.notes.insert(report.notes.end(), reads.notes.begin(), reads.notes.end());
-  return {};
 }
 
-keel::Result<void> measure_locks(const fs::path& folder, const PeerOptions& options, Report& report) {
+void measure_locks(const fs::path& folder, const PeerOptions& options, Report& report) {
   auto loads = resp_loads(options, {64});
   for (auto& [name, load] : loads) {
     name += ", locks";
     load.calls = Calls::lock;
   }
-  std::vector<Plan> plans{{keelkv_contender("keelkv", built_program("keelkv")), loads}};
+  std::vector<Plan> plans{{keelkv_contender(), loads}};
   add_plan(plans, redis_contender(RedisSync::always), "Redis's locks", loads, report);
-  if (auto ran = run_rounds(plans, options.runs, folder, report); !ran) return ran;
+  run_rounds(plans, options.runs, folder, report);
   const std::string& peer = plans.back().contender.name;
   for (std::size_t i = 0; plans.size() > 1 && i < loads.size(); ++i) {
     add_rate_ratio(report.ratios, fmt::format("keelkv / {}, {}", peer, loads[i].name),
                    find(report, "keelkv", loads[i].name), find(report, peer, loads[i].name),
                    loads[i].load.pipeline == 1 ? "aim: at least 0.7" : "");
   }
-  return {};
 }
 
-keel::Result<void> measure_tls(const fs::path& folder, const PeerOptions& options, Report& report) {
+void measure_tls(const fs::path& folder, const PeerOptions& options, Report& report) {
   const auto loads = resp_loads(options, {64});
-  const std::vector<Plan> plans{{keelkv_contender("keelkv", built_program("keelkv")), loads},
-                                {keelkv_with_tls(), loads}};
-  if (auto ran = run_rounds(plans, options.runs, folder, report); !ran) return ran;
+  const std::vector<Plan> plans{{keelkv_contender(), loads},
+                                {keelkv_contender("keelkv with TLS", {.has_tls = true}), loads}};
+  run_rounds(plans, options.runs, folder, report);
   run_tls_rounds(options.load, options.runs, folder, report);
   const auto compare = [&](const std::string& who, const std::string& load, bool has_aim) {
     add_rate_ratio(report.ratios, fmt::format("{}, {}: TLS / plain text", who, load),
@@ -133,7 +124,6 @@ keel::Result<void> measure_tls(const fs::path& folder, const PeerOptions& option
     compare("keelkv", each.name, each.load.pipeline > 1);
   note_failures(report);
   note_other_load(report);
-  return {};
 }
 
 std::vector<Plan> plans_for(Which which, const PeerOptions& options, Report& report) {
@@ -144,9 +134,9 @@ std::vector<Plan> plans_for(Which which, const PeerOptions& options, Report& rep
   if (compares || which == Which::kv || (has_redis && copies)) {
     const bool varies_clients = which == Which::all || which == Which::kv;
     const auto loads = resp_loads(options, varies_clients ? options.clients : std::vector<std::size_t>{64});
-    plans.push_back({keelkv_contender("keelkv", built_program("keelkv")), loads});
+    plans.push_back({keelkv_contender(), loads});
     if (!options.against.empty())
-      plans.push_back({keelkv_contender(of_other_build("keelkv"), options.against / "keelkv"), loads});
+      plans.push_back({keelkv_contender(of_other_build("keelkv"), {.program = options.against / "keelkv"}), loads});
   }
   if (compares || which == Which::etcd) add_plan(plans, etcd_contender(), "etcd", etcd_loads(options), report);
   if (has_redis && copies) plans.push_back({*copies, resp_loads(options, {64})});
@@ -156,7 +146,7 @@ std::vector<Plan> plans_for(Which which, const PeerOptions& options, Report& rep
   return plans;
 }
 
-keel::Result<void> measure_all(Which which, const PeerOptions& options, Report& report) {
+void measure_all(Which which, const PeerOptions& options, Report& report) {
   const bool all = which == Which::all;
   const std::vector<Plan> plans = plans_for(which, options, report);
   const fs::path folder = data_folder(options.folder);
@@ -165,12 +155,11 @@ keel::Result<void> measure_all(Which which, const PeerOptions& options, Report& 
   if (which == Which::tls) return measure_tls(folder, options, report);
   const bool has_aims = all || which == Which::aims;
   const auto start = has_aims || which == Which::start ? measure_start(folder, options.runs) : std::vector<Ratio>();
-  if (!start) return std::unexpected(start.error());
-  if (auto ran = run_rounds(plans, options.runs, folder, report); !ran) return ran;
-  if (auto counted = run_counted(plans, folder, report); !counted) return counted;
+  run_rounds(plans, options.runs, folder, report);
+  run_counted(plans, folder, report);
   report.ratios = ratios_of(report);
   if (has_aims) run_node_rounds(options.load, options.runs, folder, options.against, report);
-  report.ratios.insert(report.ratios.end(), start->begin(), start->end());
+  report.ratios.insert(report.ratios.end(), start.begin(), start.end());
   compare_builds(report);
   for (const std::string part :
        {"node --in-flight 1 --spin 300", "node --in-flight 64 --store sqlite", "catchup", "python"}) {
@@ -182,39 +171,32 @@ keel::Result<void> measure_all(Which which, const PeerOptions& options, Report& 
     fmt::print(stderr, "{}\n", part);
     auto rows =
         run_part(fmt::format("{} --folder '{}'", part, folder.string()), options.runs, built_program("keel-bench"));
-    if (!rows) return std::unexpected(rows.error());
-    report.rows.insert(report.rows.end(), rows->begin(), rows->end());
+    report.rows.insert(report.rows.end(), rows.begin(), rows.end());
   }
-  if (all || which == Which::reads) {
-    if (auto measured = measure_reads(folder, options, report); !measured) return measured;
-  }
-  if (all || which == Which::locks) {
-    if (auto measured = measure_locks(folder, options, report); !measured) return measured;
-  }
-  if (has_aims || which == Which::failover) {
-    if (auto failed_over = fail_over(folder, options, report); !failed_over) return failed_over;
-  }
+  if (all || which == Which::reads) measure_reads(folder, options, report);
+  if (all || which == Which::locks) measure_locks(folder, options, report);
+  if (has_aims || which == Which::failover) fail_over(folder, options, report);
   if (all || which == Which::snapshot) {
     SnapshotPlan plan = options.snapshot;
     plan.runs = options.runs;
     plan.seconds = options.load.seconds;
-    if (auto measured = measure_snapshots(plan, folder, report); !measured) return measured;
+    measure_snapshots(plan, folder, report);
   }
   note_failures(report);
   note_other_load(report);
-  return {};
 }
 
-int run(Which which, const PeerOptions& options) {
+void run(Which which, const PeerOptions& options) {
   end_on_signals();
   const Machine machine = look_at_machine();
   Report report;
-  if (auto measured = measure_all(which, options, report); !measured) {
-    const auto on = check_interrupt();  // a signal makes other calls fail, too; report the interrupt instead
-    fmt::print(stderr, "keel-bench: {}\n", (on ? measured : on).error().message);
-    return 1;
+  try {
+    measure_all(which, options, report);
+  } catch (const std::runtime_error&) {
+    value_or_throw(check_interrupt());  // a signal makes other calls fail, too; report the interrupt instead
+    throw;
   }
-  return show(report, machine, options.json, options.out) ? 0 : 1;
+  if (!show(report, machine, options.json, options.out)) std::exit(1);
 }
 
 void add(CLI::App& app, Which which, const char* name, const char* help) {
@@ -254,9 +236,7 @@ void add(CLI::App& app, Which which, const char* name, const char* help) {
     option("--pipeline", options->pipeline, "Commands per pipeline, in an additional run with 64 clients")
         ->check(CLI::Range(1, 1000));
   }
-  command->callback([options, which] {
-    if (const int status = run(which, *options); status != 0) std::exit(status);
-  });
+  command->callback([options, which] { run(which, *options); });
 }
 
 }  // namespace

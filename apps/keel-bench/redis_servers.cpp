@@ -4,14 +4,13 @@
 #include <thread>
 
 #include "keel-bench/interrupt.hpp"
+#include "keel-bench/or_throw.hpp"
 #include "keel-bench/servers.hpp"
 #include "keel-demo/child.hpp"
-#include "keel-demo/held_ports.hpp"
 
 namespace bench {
 
 using namespace std::chrono_literals;
-using keel::ErrorCode;
 using keel::Result;
 
 namespace {
@@ -27,40 +26,29 @@ bool is_ready(const std::string& info) {
          info.contains("aof_rewrite_scheduled:0");
 }
 
-Result<void> await_ready(int port, const std::string& log) {
+void await_ready(int port, const std::string& log) {
   for (const auto deadline = std::chrono::steady_clock::now() + 20s; std::chrono::steady_clock::now() < deadline;) {
-    if (auto on = check_interrupt(); !on) return on;
+    value_or_throw(check_interrupt());
     keelkv::RespClient client;
     if (client.connect(demo::localhost, port, 500ms)) {
       const auto info = client.call({"INFO"}, 500ms);
-      if (info && is_ready(info->text)) return {};
+      if (info && is_ready(info->text)) return;
     }
     std::this_thread::sleep_for(10ms);
   }
-  return keel::fail(ErrorCode::timed_out, "redis-server is not ready; see " + log);
+  throw std::runtime_error("redis-server is not ready; see " + log);
 }
 
 class RedisServers final : public Servers {
  public:
-  RedisServers(std::string program, RedisSync sync, std::filesystem::path folder)
-      : program_(std::move(program)), sync_(sync), folder_(std::move(folder)) {}
-
-  [[nodiscard]] std::string name() const override { return name_of(sync_); }
-
-  Result<void> start() override {
-    const auto ports = held_.take(sync_ == RedisSync::on_three_copies ? 3 : 1);
-    if (!ports) return std::unexpected(ports.error());
-    port_ = ports->front();
-    for (const int port : *ports) {
-      const auto folder = folder_ / std::to_string(port);
-      std::error_code error;
-      std::filesystem::create_directory(folder, error);
-      if (error) return keel::fail(ErrorCode::io, "cannot create " + folder.string() + ": " + error.message());
-      const std::string log = (folder / "redis.log").string();
-      if (auto launched = children_.emplace_back().launch(command_for(port, folder), log); !launched) return launched;
-      if (auto ready = await_ready(port, log); !ready) return ready;
+  RedisServers(std::string program, RedisSync sync, const std::filesystem::path& parent)
+      : Servers(parent, sync == RedisSync::on_three_copies ? 3 : 1), program_(std::move(program)), sync_(sync) {
+    for (const int port : ports()) {
+      const auto data = folder() / std::to_string(port);
+      std::filesystem::create_directory(data);
+      value_or_throw(children_.emplace_back().launch(command_for(port, data), data / "redis.log"));
+      await_ready(port, data / "redis.log");
     }
-    return {};
   }
 
   [[nodiscard]] std::vector<pid_t> processes() const override {
@@ -71,8 +59,8 @@ class RedisServers final : public Servers {
     return all;
   }
 
-  Result<LoadResult> load(const Load& load, const Edge& begin, const Edge& end) override {
-    return run_resp_load(port_, load, begin, end);
+  LoadResult load(const Load& load, const Edge& begin, const Edge& end) override {
+    return value_or_throw(run_resp_load(port_, load, begin, end));
   }
 
  private:
@@ -89,10 +77,8 @@ class RedisServers final : public Servers {
 
   std::string program_;
   RedisSync sync_;
-  std::filesystem::path folder_;
-  demo::HeldPorts held_;
   std::deque<demo::Child> children_;
-  int port_ = 0;
+  const int port_ = ports().front();  // of the primary
 };
 
 }  // namespace

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <set>
+#include <stdexcept>
 
 #include <fmt/format.h>
 
@@ -21,59 +22,40 @@ struct Snapshot {
   static Snapshot take(const Servers& servers) { return {cpu_of(servers.processes()), own_cpu(), busy_cpu()}; }
 };
 
-// Runs a load on started servers and measures throughput, latency and CPU time. Errors: those of the load.
-keel::Result<Sample> measure(Servers& servers, const Load& load) {
+// Runs a load on started servers and measures throughput, latency and CPU time.
+Sample measure(Servers& servers, const Load& load) {
   Snapshot before;
   Snapshot after;
   const auto result =
       servers.load(load, [&] { before = Snapshot::take(servers); }, [&] { after = Snapshot::take(servers); });
-  if (!result) return std::unexpected(result.error());
-  if (result->answered == 0) {
-    return keel::fail(keel::ErrorCode::io, "no command succeeded; first error: " + result->first_failure);
-  }
-  const auto answered = static_cast<double>(result->answered);
+  if (result.answered == 0) throw std::runtime_error("no command succeeded; first error: " + result.first_failure);
+  const auto answered = static_cast<double>(result.answered);
   const auto each = [&](double seconds) { return seconds * 1e6 / answered; };
   const double all_servers = after.servers.all() - before.servers.all();
   const double client = after.client - before.client;
   const double others = after.machine - before.machine - all_servers - client;
 
-  Sample sample = result->sample();
+  Sample sample = result.sample();
   sample.cpu_us = each(all_servers);
   sample.kernel_us = each(after.servers.kernel - before.servers.kernel);
   sample.client_cpu_us = each(client);
-  sample.other_load = std::max(0.0, others) / (result->seconds * cores());
+  sample.other_load = std::max(0.0, others) / (result.seconds * cores());
   return sample;
 }
 
-}  // namespace
-
-using keel::Result;
-
-namespace {
-
-Result<void> run_one(const Plan& plan, const std::filesystem::path& parent, const std::string& round,
-                     std::vector<Row>::iterator row) {
-  const auto folder = Folder::make(parent);
-  if (!folder) return std::unexpected(folder.error());
-  const auto servers = plan.contender.make(folder->path(), false);
-  const auto wrong = [&](const keel::Error& error) {
-    return keel::fail(error.code, plan.contender.name + ": " + error.message);
-  };
-  if (auto started = servers->start(); !started) return wrong(started.error());
+void run_one(const Plan& plan, Servers& servers, const std::string& round, Report& report) {
   // Creates the keys and fills the caches: with the default load, as in a server that has run for long.
   Load warm_up = plan.loads.front().load;
   warm_up.clients = 64;
   warm_up.pipeline = warm_up.value <= 4096 ? 16 : 1;
   warm_up.seconds = 4 * warm_up.warm_up;
-  if (const auto warm = servers->load(warm_up, [] {}, [] {}); !warm) return wrong(warm.error());
+  servers.load(warm_up, [] {}, [] {});
   for (const NamedLoad& load : plan.loads) {
-    const auto sample = measure(*servers, load.load);
-    if (!sample) return wrong(sample.error());
-    fmt::print(stderr, "{}: {}, {}: {} commands/s\n", round, row->who, row->load, grouped(sample->per_second));
-    row->add(*sample);
-    ++row;
+    const Sample sample = measure(servers, load.load);
+    fmt::print(stderr, "{}: {}, {}: {} commands/s\n", round, plan.contender.name, load.name,
+               grouped(sample.per_second));
+    add_run(report, plan.contender.name, load.name, sample);
   }
-  return {};
 }
 
 void add_ratio(std::vector<Ratio>& ratios, const std::string& what, const Row* ours, const Row* theirs,
@@ -104,22 +86,12 @@ const Row* best_of(const Report& report, const std::string& who) {
 
 }  // namespace
 
-Result<void> run_rounds(const std::vector<Plan>& plans, int rounds, const std::filesystem::path& folder,
-                        Report& report) {
-  const auto first = static_cast<std::ptrdiff_t>(report.rows.size());
-  for (const Plan& plan : plans) {
-    for (const NamedLoad& load : plan.loads)
-      report.rows.push_back({.who = plan.contender.name, .load = load.name, .median = {}, .runs = {}});
-  }
+void run_rounds(const std::vector<Plan>& plans, int rounds, const std::filesystem::path& folder, Report& report) {
   for (int round = 1; round <= rounds; ++round) {
-    auto row = report.rows.begin() + first;
-    for (const Plan& plan : plans) {
-      const std::string name = fmt::format("round {} of {}", round, rounds);
-      if (auto ran = run_one(plan, folder, name, row); !ran) return ran;
-      row += static_cast<std::ptrdiff_t>(plan.loads.size());
-    }
+    const std::string name = fmt::format("round {} of {}", round, rounds);
+    for (const Plan& plan : plans)
+      plan.contender.run(folder, false, [&](Servers& servers) { run_one(plan, servers, name, report); });
   }
-  return {};
 }
 
 void add_rate_ratio(std::vector<Ratio>& ratios, const std::string& what, const Row* ours, const Row* theirs,

@@ -21,9 +21,8 @@ struct Plan {
 };
 
 // Runs every contender in every round, so that other load on the machine affects all of them alike. Adds a row for each
-// load. Returns the first error of a contender.
-[[nodiscard]] keel::Result<void> run_rounds(const std::vector<Plan>& plans, int rounds,
-                                            const std::filesystem::path& folder, Report& report);
+// load. Throws std::runtime_error on failure.
+void run_rounds(const std::vector<Plan>& plans, int rounds, const std::filesystem::path& folder, Report& report);
 
 // Adds the ratio of two throughputs, unless a row is null or had failed commands.
 void add_rate_ratio(std::vector<Ratio>& ratios, const std::string& what, const Row* ours, const Row* theirs,

@@ -8,6 +8,9 @@
 #include <cstdlib>
 #include <cstring>
 #include <sstream>
+#include <stdexcept>
+
+#include "keel-bench/or_throw.hpp"
 
 namespace bench {
 
@@ -15,15 +18,26 @@ namespace fs = std::filesystem;
 using keel::ErrorCode;
 using keel::Result;
 
-Result<Folder> Folder::make(const fs::path& parent) {
-  std::string pattern = (parent / "keel-bench-XXXXXX").string();
-  if (mkdtemp(pattern.data()) == nullptr) return keel::fail(ErrorCode::io, pattern + ": " + std::strerror(errno));
-  return Folder(pattern);
+Folder::Folder(const std::string& parent) {
+  std::string pattern = (data_folder(parent) / "keel-bench-XXXXXX").string();
+  if (mkdtemp(pattern.data()) == nullptr) throw std::runtime_error(pattern + ": " + std::strerror(errno));
+  path_ = pattern;
 }
 
 Folder::~Folder() {
   std::error_code ignored;
-  if (!path_.empty()) fs::remove_all(path_, ignored);
+  fs::remove_all(path_, ignored);
+}
+
+Servers::Servers(const fs::path& parent, std::size_t ports)
+    : folder_(parent), ports_(value_or_throw(held_.take(ports))) {}
+
+void Contender::run(const fs::path& folder, bool counted, const std::function<void(Servers&)>& use) const {
+  try {
+    use(*make(folder, counted));
+  } catch (const std::runtime_error& error) {
+    throw std::runtime_error(name + ": " + error.what());
+  }
 }
 
 bool in_memory(const fs::path& folder) {

@@ -18,8 +18,6 @@ namespace bench {
 
 using namespace std::chrono_literals;
 using Clock = std::chrono::steady_clock;
-using keel::ErrorCode;
-using keel::Result;
 
 namespace {
 
@@ -33,80 +31,66 @@ constexpr int write_attempts = 10;
 class LoadedServers {
  public:
   LoadedServers(const std::filesystem::path& folder, std::size_t value, std::vector<std::string> flags = {})
-      : servers_(folder, false, std::move(flags)), value_(value) {}
-
-  Result<void> start() { return servers_.start(); }
+      : servers_(folder, {.flags = std::move(flags)}), value_(value) {}
 
   // Writes each key once.
-  Result<void> write_state(std::uint64_t keys) { return write(keys, keys, true); }
+  void write_state(std::uint64_t keys) { write(keys, keys, true); }
   // Writes at least this number of commands to a few keys.
-  Result<void> write_history(std::uint64_t commands) { return write(changed_keys, commands, false); }
+  void write_history(std::uint64_t commands) { write(changed_keys, commands, false); }
 
   // Writes for some seconds, or until `over`. Calls `begin` after the warm-up.
-  Result<Sample> measure(double seconds, const Edge& begin = [] {}, const Over& over = {}) {
+  Sample measure(double seconds, const Edge& begin = [] {}, const Over& over = {}) {
     const Load load{.value = value_, .keys = changed_keys, .seconds = seconds};
-    const auto result = servers_.load(load, begin, [] {}, over);
-    if (!result) return std::unexpected(result.error());
-    return result->sample();
+    return servers_.load(load, begin, [] {}, over).sample();
   }
 
-  Result<void> find_leader() {
-    const auto leader = servers_.find_leader();
-    return leader ? Result<void>() : std::unexpected(leader.error());
-  }
+  void find_leader() { servers_.find_leader(); }
   [[nodiscard]] std::size_t leader() const { return servers_.leader(); }
   [[nodiscard]] std::size_t follower() const { return (servers_.leader() + 1) % Replicas::count; }
   [[nodiscard]] pid_t process(std::size_t node) const { return servers_.processes()[node]; }
 
   // The node may be loading the leader's.
-  Result<void> save_snapshot(std::size_t node) {
+  void save_snapshot(std::size_t node) {
     for (;;) {
       const auto saved = ask(node, {"SAVE"});
-      if (!saved) return std::unexpected(saved.error());
-      if (saved->kind != keelkv::RespAnswer::Kind::error) return {};
-      if (!saved->text.starts_with("LOADING")) return keel::fail(ErrorCode::failed, saved->text);
+      if (saved.kind != keelkv::RespAnswer::Kind::error) return;
+      if (!saved.text.starts_with("LOADING")) throw std::runtime_error(saved.text);
       std::this_thread::sleep_for(10ms);
     }
   }
   // A field of INFO that is a number.
-  Result<std::uint64_t> field(std::size_t node, const std::string& name) {
+  std::uint64_t field(std::size_t node, const std::string& name) {
     const auto info = ask(node, {"INFO"});
-    if (!info) return std::unexpected(info.error());
-    const std::size_t at = info->text.find("\n" + name + ":");
-    if (at == std::string::npos) return keel::fail(ErrorCode::corrupt, "INFO has no field " + name);
-    return std::strtoull(info->text.c_str() + at + name.size() + 2, nullptr, 10);
+    const std::size_t at = info.text.find("\n" + name + ":");
+    if (at == std::string::npos) throw std::runtime_error("INFO has no field " + name);
+    return std::strtoull(info.text.c_str() + at + name.size() + 2, nullptr, 10);
   }
 
   void kill(std::size_t node) { servers_.kill(node); }
   // Starts a node and returns the seconds until it serves and has applied all that is committed now.
-  Result<double> start_again(std::size_t node) {
+  double start_again(std::size_t node) {
     const auto committed = field(leader(), "raft_commit");
-    if (!committed) return std::unexpected(committed.error());
     const auto began = Clock::now();
-    if (auto started = servers_.start_again(node); !started) return std::unexpected(started.error());
+    servers_.start_again(node);
     while (Clock::now() < began + longest_step) {
-      if (auto on = check_interrupt(); !on) return std::unexpected(on.error());
-      const auto loading = field(node, "loading");
-      const auto applied = field(node, "raft_applied");
-      if (!loading || !applied) return std::unexpected((loading ? applied : loading).error());
-      if (*loading == 0 && *applied >= *committed) return seconds_since(began);
+      value_or_throw(check_interrupt());
+      if (field(node, "loading") == 0 && field(node, "raft_applied") >= committed) return seconds_since(began);
       std::this_thread::sleep_for(10ms);
     }
-    return keel::fail(ErrorCode::timed_out, fmt::format("node {} did not catch up", node + 1));
+    throw std::runtime_error(fmt::format("node {} did not catch up", node + 1));
   }
 
   // Kills all nodes and starts them again. Returns the seconds until a write is acknowledged.
-  Result<double> restart_all() {
+  double restart_all() {
     for (std::size_t node = 0; node < Replicas::count; ++node)
       kill(node);
     const auto began = Clock::now();
-    for (std::size_t node = 0; node < Replicas::count; ++node) {
-      if (auto started = servers_.start_again(node); !started) return std::unexpected(started.error());
-    }
-    if (auto found = find_leader(); !found) return std::unexpected(found.error());
+    for (std::size_t node = 0; node < Replicas::count; ++node)
+      servers_.start_again(node);
+    find_leader();
     for (const auto writer = servers_.writer_to(leader()); !writer->put("restarted", "yes", 10s);) {  // LOADING
-      if (auto on = check_interrupt(); !on) return std::unexpected(on.error());
-      if (Clock::now() > began + longest_step) return keel::fail(ErrorCode::timed_out, "no write after the restart");
+      value_or_throw(check_interrupt());
+      if (Clock::now() > began + longest_step) throw std::runtime_error("no write after the restart");
       std::this_thread::sleep_for(10ms);
     }
     return seconds_since(began);
@@ -114,30 +98,27 @@ class LoadedServers {
 
  private:
   // A busy machine causes elections, and writes fail meanwhile. Then all are repeated, so that no key is missing.
-  Result<void> write(std::size_t keys, std::uint64_t commands, bool in_order) {
+  void write(std::size_t keys, std::uint64_t commands, bool in_order) {
     const Load load{
         .pipeline = 16, .value = value_, .keys = keys, .in_order = in_order, .warm_up = 0, .seconds = no_limit};
     const std::uint64_t under_way = load.clients * load.pipeline;  // all before these are answered
     for (int attempt = 1;; ++attempt) {
       const auto result =
           servers_.load(load, [] {}, [] {}, [&](std::uint64_t answered) { return answered >= commands + under_way; });
-      if (!result) return std::unexpected(result.error());
-      if (result->failures == 0) return {};
-      if (attempt == write_attempts) return keel::fail(ErrorCode::failed, "a write failed: " + result->first_failure);
-      fmt::print(stderr, "snapshot: writing again after {}\n", result->first_failure);
-      if (auto found = find_leader(); !found) return found;
+      if (result.failures == 0) return;
+      if (attempt == write_attempts) throw std::runtime_error("a write failed: " + result.first_failure);
+      fmt::print(stderr, "snapshot: writing again after {}\n", result.first_failure);
+      find_leader();
     }
   }
 
-  Result<keelkv::RespAnswer> ask(std::size_t node, const std::vector<std::string>& command) {
+  keelkv::RespAnswer ask(std::size_t node, const std::vector<std::string>& command) {
     keelkv::RespClient client;
-    if (auto connected = client.connect(demo::localhost, servers_.port(node), 10s); !connected) {
-      return std::unexpected(connected.error());
-    }
+    value_or_throw(client.connect(demo::localhost, servers_.port(node), 10s));
     auto answer = client.call(command, longest_step);
-    if (answer) return answer;
-    return keel::fail(answer.error().code,
-                      fmt::format("{} on node {}: {}", command[0], node + 1, answer.error().message));
+    if (!answer)
+      throw std::runtime_error(fmt::format("{} on node {}: {}", command[0], node + 1, answer.error().message));
+    return std::move(*answer);
   }
 
   KeelkvServers servers_;
@@ -152,19 +133,16 @@ struct SnapshotFigures {
 };
 
 // The second snapshot makes the leader drop the log before the first. So the node that was away needs a snapshot.
-Result<void> take_and_send(LoadedServers& servers, std::size_t away) {
-  for (int i = 0; i < 2; ++i) {
-    if (auto saved = servers.save_snapshot(servers.leader()); !saved) return saved;
-  }
-  const auto caught_up = servers.start_again(away);
-  return caught_up ? Result<void>() : std::unexpected(caught_up.error());
+void take_and_send(LoadedServers& servers, std::size_t away) {
+  servers.save_snapshot(servers.leader());
+  servers.save_snapshot(servers.leader());
+  servers.start_again(away);
 }
 
-Result<void> measure_transfer(LoadedServers& servers, const SnapshotPlan& plan, Row& usual, Row& meanwhile,
-                              SnapshotFigures& figures) {
-  if (auto found = servers.find_leader(); !found) return found;
+void measure_transfer(LoadedServers& servers, const SnapshotPlan& plan, Row& usual, Row& meanwhile,
+                      SnapshotFigures& figures) {
+  servers.find_leader();
   const auto before = servers.measure(plan.seconds);
-  if (!before) return std::unexpected(before.error());
   const std::size_t away = servers.follower();
   servers.kill(away);
   const pid_t leader = servers.process(servers.leader());
@@ -180,28 +158,27 @@ Result<void> measure_transfer(LoadedServers& servers, const SnapshotPlan& plan, 
   while (!has_begun && load.wait_for(1ms) != std::future_status::ready) {
   }
   const auto began = Clock::now();
-  const auto done = take_and_send(servers, away);
+  try {
+    take_and_send(servers, away);
+  } catch (...) {
+    is_over = true;  // the future waits for the load
+    throw;
+  }
   is_over = true;
   const auto during = load.get();
-  if (!done) return done;
-  if (!during) return std::unexpected(during.error());
-  usual.add(*before);
-  meanwhile.add(*during);
-  figures.slower.push_back(*during->p99_us / *before->p99_us);
-  figures.throughput.push_back(during->per_second / before->per_second);
+  usual.add(before);
+  meanwhile.add(during);
+  figures.slower.push_back(*during.p99_us / *before.p99_us);
+  figures.throughput.push_back(during.per_second / before.per_second);
   figures.extra_mib.push_back(memory_of(leader).peak - memory);
   figures.seconds.push_back(seconds_since(began));
-  return {};
 }
 
-Result<void> measure_state(const SnapshotPlan& plan, const std::filesystem::path& parent, Report& report) {
-  const auto folder = Folder::make(parent);
-  if (!folder) return std::unexpected(folder.error());
-  LoadedServers servers(folder->path(), plan.value);
-  if (auto started = servers.start(); !started) return started;
+void measure_state(const SnapshotPlan& plan, const std::filesystem::path& parent, Report& report) {
+  LoadedServers servers(parent, plan.value);
   const std::uint64_t keys = (plan.mebibytes << 20) / (plan.value + record_overhead);
   fmt::print(stderr, "snapshot: writing {} keys\n", keys);
-  if (auto written = servers.write_state(keys); !written) return written;
+  servers.write_state(keys);
 
   const std::string size = fmt::format("{} MiB", plan.mebibytes);
   Row usual{.who = "keelkv, state of " + size, .load = "64 clients", .median = {}, .runs = {}};
@@ -210,13 +187,11 @@ Result<void> measure_state(const SnapshotPlan& plan, const std::filesystem::path
   std::vector<double> loading;
   std::vector<double> loading_cpu;
   for (int run = 1; run <= plan.runs; ++run) {
-    if (auto measured = measure_transfer(servers, plan, usual, meanwhile, figures); !measured) return measured;
+    measure_transfer(servers, plan, usual, meanwhile, figures);
     const std::size_t node = servers.follower();
-    if (auto saved = servers.save_snapshot(node); !saved) return saved;
+    servers.save_snapshot(node);
     servers.kill(node);
-    const auto seconds = servers.start_again(node);
-    if (!seconds) return std::unexpected(seconds.error());
-    loading.push_back(*seconds);
+    loading.push_back(servers.start_again(node));
     loading_cpu.push_back(cpu_of({servers.process(node)}).all());
     fmt::print(stderr, "snapshot {} of {}: {:.1f} s, p99 {:.2f} times the usual, {:.0f} MiB more; loaded in {:.1f} s\n",
                run, plan.runs, figures.seconds.back(), figures.slower.back(), figures.extra_mib.back(), loading.back());
@@ -232,58 +207,48 @@ Result<void> measure_state(const SnapshotPlan& plan, const std::filesystem::path
   add("seconds to take, send and install " + size, figures.seconds, "");
   add("seconds to start with a state of " + size, loading, "aim: at most 10 for 1024 MiB");
   add("CPU time of that, seconds", loading_cpu, "");
-  return {};
 }
 
 // All nodes' memory after a snapshot, in MiB.
-Result<double> memory_of_all(LoadedServers& servers) {
+double memory_of_all(LoadedServers& servers) {
   double sum = 0;
   for (std::size_t node = 0; node < Replicas::count; ++node) {
-    if (auto saved = servers.save_snapshot(node); !saved) return std::unexpected(saved.error());
+    servers.save_snapshot(node);
     sum += memory_of(servers.process(node)).now;
   }
   return sum;
 }
 
 // The cache of log entries is small, so that it is full from the beginning: only what grows later shows.
-Result<void> measure_history(const SnapshotPlan& plan, const std::filesystem::path& parent, Report& report) {
-  const auto folder = Folder::make(parent);
-  if (!folder) return std::unexpected(folder.error());
-  LoadedServers servers(folder->path(), plan.value, {"--log-cache", "4mb"});
-  if (auto started = servers.start(); !started) return started;
+void measure_history(const SnapshotPlan& plan, const std::filesystem::path& parent, Report& report) {
+  LoadedServers servers(parent, plan.value, {"--log-cache", "4mb"});
   fmt::print(stderr, "snapshot: writing {} commands\n", plan.commands);
   std::uint64_t written = 0;
   for (std::uint64_t next = std::min<std::uint64_t>(100'000, plan.commands); written < plan.commands;
        next = std::min(10 * next, plan.commands)) {
-    if (auto more = servers.write_history(next - written); !more) return more;
+    servers.write_history(next - written);
     written = next;
     const auto memory = memory_of_all(servers);
-    if (!memory) return std::unexpected(memory.error());
     report.ratios.push_back(
-        {fmt::format("memory of a node after {} commands, MiB", written), *memory / Replicas::count, "aim: flat"});
+        {fmt::format("memory of a node after {} commands, MiB", written), memory / Replicas::count, "aim: flat"});
   }
   std::vector<double> restarts;
   for (int run = 0; run < plan.runs; ++run) {
     servers.kill(servers.follower());
-    const auto seconds = servers.start_again(servers.follower());
-    if (!seconds) return std::unexpected(seconds.error());
-    restarts.push_back(*seconds);
+    restarts.push_back(servers.start_again(servers.follower()));
   }
   report.ratios.push_back({fmt::format("seconds to restart after {} commands", plan.commands),
                            median(restarts).value_or(0), "aim: at most 2"});
   // So that there is a log to apply after the last snapshot.
-  if (auto more = servers.write_history(plan.commands / 20); !more) return more;
-  const auto all = servers.restart_all();
-  if (!all) return std::unexpected(all.error());
-  report.ratios.push_back({"seconds from a restart of all nodes to the first write", *all, ""});
-  return {};
+  servers.write_history(plan.commands / 20);
+  report.ratios.push_back({"seconds from a restart of all nodes to the first write", servers.restart_all(), ""});
 }
 
 }  // namespace
 
-Result<void> measure_snapshots(const SnapshotPlan& plan, const std::filesystem::path& folder, Report& report) {
-  if (auto measured = measure_state(plan, folder, report); !measured) return measured;
-  return measure_history(plan, folder, report);
+void measure_snapshots(const SnapshotPlan& plan, const std::filesystem::path& folder, Report& report) {
+  measure_state(plan, folder, report);
+  measure_history(plan, folder, report);
 }
 
 }  // namespace bench

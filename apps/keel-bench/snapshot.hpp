@@ -4,7 +4,6 @@
 #include <filesystem>
 
 #include "keel-bench/row.hpp"
-#include "keel/base/error.hpp"
 
 namespace bench {
 
@@ -20,7 +19,7 @@ struct SnapshotPlan {
 // - latency and memory while a snapshot is taken, sent to a node that was away, and installed there, under load;
 // - how long a node takes to load a state of that size when it starts;
 // - how memory and the time of a restart depend on the number of commands so far.
-[[nodiscard]] keel::Result<void> measure_snapshots(const SnapshotPlan& plan, const std::filesystem::path& folder,
-                                                   Report& report);
+// Throws std::runtime_error on failure.
+void measure_snapshots(const SnapshotPlan& plan, const std::filesystem::path& folder, Report& report);
 
 }  // namespace bench

@@ -5,10 +5,10 @@
 #include <string>
 #include <thread>
 
+#include "keel-bench/cluster.hpp"
 #include "keel-bench/member_load.hpp"
-#include "keel-bench/servers.hpp"
+#include "keel-bench/or_throw.hpp"
 #include "keel-bench/stats.hpp"
-#include "keel-demo/held_ports.hpp"
 #include "keel/replica.hpp"
 
 namespace bench {
@@ -37,25 +37,21 @@ double mebibytes_in(const std::filesystem::path& folder) {
 }
 
 // Returns when it has acknowledged a write.
-keel::Result<keel::Replica> open_and_write(const keel::ReplicaOptions& options, Echo& machine) {
-  auto replica = keel::Replica::open(options, machine);
-  if (!replica) return replica;
-  if (const auto written = replica->submit("x").get(); !written) return std::unexpected(written.error());
+keel::Replica open_and_write(const keel::ReplicaOptions& options, Echo& machine) {
+  keel::Replica replica = value_or_throw(keel::Replica::open(options, machine));
+  value_or_throw(replica.submit("x").get());
   return replica;
 }
 
 }  // namespace
 
-keel::Result<std::vector<Ratio>> measure_start(const std::filesystem::path& parent, int restarts) {
-  const auto folder = Folder::make(parent);
-  if (!folder) return std::unexpected(folder.error());
+std::vector<Ratio> measure_start(const std::filesystem::path& parent, int restarts) {
+  const Folder folder(parent);
   demo::HeldPorts held;
-  const auto ports = held.take(1);
-  if (!ports) return std::unexpected(ports.error());
   keel::ReplicaOptions options{.cluster = "bench",
                                .id = 1,
-                               .members = {{1, "127.0.0.1:" + std::to_string(ports->front())}},
-                               .directory = folder->path()};
+                               .members = {{1, loopback_address(value_or_throw(held.take(1)).front())}},
+                               .directory = folder.path()};
   options.start = keel::Start::new_cluster;
   Echo machine;
   std::vector<Ratio> figures;
@@ -63,9 +59,8 @@ keel::Result<std::vector<Ratio>> measure_start(const std::filesystem::path& pare
     const double kibibytes = own_status("VmRSS:");
     const std::uint64_t written = written_bytes();
     const auto replica = open_and_write(options, machine);
-    if (!replica) return std::unexpected(replica.error());
     std::this_thread::sleep_for(std::chrono::seconds(1));  // to be idle
-    figures = {{"a new replica: MiB on disk", mebibytes_in(folder->path()), "aim: at most 2"},
+    figures = {{"a new replica: MiB on disk", mebibytes_in(folder.path()), "aim: at most 2"},
                {"a new replica: MiB written", static_cast<double>(written_bytes() - written) / bytes_in_mebibyte,
                 "aim: at most 2"},
                {"a new idle replica: MiB of memory, with its code", (own_status("VmRSS:") - kibibytes) / 1024,
@@ -77,7 +72,6 @@ keel::Result<std::vector<Ratio>> measure_start(const std::filesystem::path& pare
   for (int restart = 0; restart < restarts; ++restart) {
     const auto began = std::chrono::steady_clock::now();
     const auto replica = open_and_write(options, machine);
-    if (!replica) return std::unexpected(replica.error());
     timeouts.push_back(std::chrono::duration<double>(std::chrono::steady_clock::now() - began) /
                        options.election_timeout);
   }
