@@ -91,17 +91,13 @@ void measure(const Options& options) {
 void add_c_bench(CLI::App& app) {
   auto options = std::make_shared<bench::c_interface::Options>();
   CLI::App* c = app.add_subcommand("c", "The C interface relative to Replica, in alternating slices");
-  c->add_option("--in-flight", options->in_flight, "Commands in flight, one result for each number")
+  add_setting(c, "--in-flight", options->in_flight, "Commands in flight, one result for each number")
       ->delimiter(',')
-      ->check(CLI::Range(1, 10000))
-      ->capture_default_str();
-  c->add_option("--seconds", options->seconds, "Seconds per run")->check(CLI::PositiveNumber)->capture_default_str();
-  c->add_option("--payload", options->payload, "Bytes per command")->capture_default_str();
-  c->add_option("--runs", options->runs, "Number of rounds, each with new clusters; the median is reported")
-      ->check(CLI::Range(1, 1000))
-      ->capture_default_str();
-  c->add_option("--folder", options->folder, "Directory for the data, on a disk; default: a temporary directory")
-      ->type_name("DIR");
+      ->check(CLI::Range(1, 10000));
+  add_setting(c, "--seconds", options->seconds, "Seconds per run")->check(CLI::PositiveNumber);
+  add_setting(c, "--payload", options->payload, "Bytes per command");
+  add_runs_flag(c, options->runs, "rounds, each with new clusters");
+  add_folder_flag(c, options->folder);
   c->add_flag("--json", options->json, "Print one JSON object per line");
   c->callback([options] {
     bench::end_on_signals();

@@ -14,6 +14,7 @@
 #include "keel-bench/bench.hpp"
 #include "keel-bench/interrupt.hpp"
 #include "keel-bench/members.hpp"
+#include "keel-bench/stats.hpp"
 #include "keel/base/json.hpp"
 
 namespace {
@@ -99,11 +100,7 @@ void print_json(const std::vector<CatchUp>& all, const CatchUp& median) {
 }
 
 void measure(const CatchUpOptions& options) {
-  std::vector<CatchUp> all;
-  all.reserve(static_cast<std::size_t>(options.runs));
-  for (int run = 0; run < options.runs; ++run)
-    all.push_back(run_once(options));
-  std::ranges::sort(all, {}, &CatchUp::per_second);
+  const auto all = bench::sorted_runs(options.runs, [&] { return run_once(options); });
   const CatchUp& median = all[all.size() / 2];
   if (options.json) {
     print_json(all, median);
@@ -123,14 +120,10 @@ void measure(const CatchUpOptions& options) {
 void add_catchup_bench(CLI::App& app) {
   auto options = std::make_shared<CatchUpOptions>();
   CLI::App* bench = app.add_subcommand("catchup", "Catch-up of a restarted follower from the log");
-  bench->add_option("--entries", options->entries, "Minimum number of entries that the follower misses")
-      ->capture_default_str();
-  bench->add_option("--payload", options->payload, "Bytes per entry")->capture_default_str();
-  bench->add_option("--runs", options->runs, "Number of runs; the median is reported")
-      ->check(CLI::Range(1, 1000))
-      ->capture_default_str();
-  bench->add_option("--folder", options->folder, "Directory for the data, on a disk; default: a temporary directory")
-      ->type_name("DIR");
+  add_setting(bench, "--entries", options->entries, "Minimum number of entries that the follower misses");
+  add_setting(bench, "--payload", options->payload, "Bytes per entry");
+  add_runs_flag(bench, options->runs);
+  add_folder_flag(bench, options->folder);
   bench->add_flag("--json", options->json, "Print one JSON object per line");
   bench->callback([options] {
     bench::end_on_signals();

@@ -75,19 +75,13 @@ void print_cost(const CheckBenchOptions& options, const std::string& store, cons
 void add_check_bench(CLI::App& app) {
   auto options = std::make_shared<CheckBenchOptions>();
   CLI::App* check = app.add_subcommand("check", "What it costs three nodes under load to compare their states");
-  check->add_option("--store", options->stores, "Stores, one run for each")
+  add_setting(check, "--store", options->stores, "Stores, one run for each")
       ->delimiter(',')
-      ->check(CLI::IsMember({"sqlite", "rocksdb"}))
-      ->capture_default_str();
-  check->add_option("--mib", options->mebibytes, "Size of the state in MiB")->capture_default_str();
-  check->add_option("--in-flight", options->in_flight, "Commands in flight")
-      ->check(CLI::PositiveNumber)
-      ->capture_default_str();
-  check->add_option("--runs", options->runs, "Number of checks; the median is reported")
-      ->check(CLI::Range(1, 1000))
-      ->capture_default_str();
-  check->add_option("--folder", options->folder, "Directory for the data, on a disk; default: a temporary directory")
-      ->type_name("DIR");
+      ->check(CLI::IsMember({"sqlite", "rocksdb"}));
+  add_setting(check, "--mib", options->mebibytes, "Size of the state in MiB");
+  add_setting(check, "--in-flight", options->in_flight, "Commands in flight")->check(CLI::PositiveNumber);
+  add_runs_flag(check, options->runs, "checks");
+  add_folder_flag(check, options->folder);
   check->add_flag("--json", options->json, "Print one JSON object per line");
   check->callback([options] {
     bench::end_on_signals();

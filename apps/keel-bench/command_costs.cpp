@@ -320,28 +320,25 @@ void add_counts_bench(CLI::App& app) {
       counts
           ->add_option("--commands", options->own.commands, "Count this many commands of one load, not the usual ones")
           ->check(CLI::Range(1, 100'000'000));
-  CLI::Option* groups = counts->add_option("--groups", options->own.groups, "Busy groups of that load; 0: a Replica")
+  CLI::Option* groups = add_setting(counts, "--groups", options->own.groups, "Busy groups of that load; 0: a Replica")
                             ->check(CLI::Range(0, 30'000))
-                            ->needs(commands)
-                            ->capture_default_str();
+                            ->needs(commands);
   counts->add_flag("--ranges", options->own.are_ranges, "These groups are ranges, and each command writes a key")
       ->needs(groups);
   counts
       ->add_flag("--typed", options->own.is_typed,
                  "Count that load on a small typed machine, without and with records_results")
       ->needs(commands);
-  counts->add_option("--in-flight", options->own.in_flight, "Commands in flight in that load")
+  add_setting(counts, "--in-flight", options->own.in_flight, "Commands in flight in that load")
       ->check(CLI::Range(1, 16'384))
-      ->needs(commands)
-      ->capture_default_str();
+      ->needs(commands);
   CLI::Option* skips =
       counts->add_flag("--no-instructions", options->skips_instructions, "Skip the slow run under Callgrind");
   counts->add_option("--profile", options->profile, "Keep Callgrind's profile of that load, for callgrind_annotate")
       ->type_name("FILE")
       ->needs(commands)
       ->excludes(skips);
-  counts->add_option("--folder", options->folder, "Directory for the data, on a disk; default: a temporary directory")
-      ->type_name("DIR");
+  add_folder_flag(counts, options->folder);
   CLI::Option* inside = counts->add_flag("--in-callgrind", options->is_in_callgrind)->group("");
   counts->add_flag("--records-results", options->own.records_results)->needs(inside)->group("");
   counts->callback([options] {

@@ -10,6 +10,7 @@
 #include "keel-bench/allocations.hpp"
 #include "keel-bench/bench.hpp"
 #include "keel-bench/machine.hpp"
+#include "keel-bench/stats.hpp"
 #include "keel/base/json.hpp"
 #include "keel/raft/raft.hpp"
 
@@ -97,11 +98,7 @@ CoreFigures run_once(const CoreOptions& options, std::uint64_t batch) {
 }
 
 void measure(const CoreOptions& options, std::uint64_t batch) {
-  std::vector<CoreFigures> figures;
-  figures.reserve(static_cast<std::size_t>(options.runs));
-  for (int run = 0; run < options.runs; ++run)
-    figures.push_back(run_once(options, batch));
-  std::ranges::sort(figures, {}, &CoreFigures::per_second);
+  const auto figures = bench::sorted_runs(options.runs, [&] { return run_once(options, batch); });
   const CoreFigures& median = figures[figures.size() / 2];
   if (options.json) {
     fmt::print("{}\n", keel::JsonObject()
@@ -128,13 +125,9 @@ void measure(const CoreOptions& options, std::uint64_t batch) {
 void add_core_bench(CLI::App& app) {
   auto options = std::make_shared<CoreOptions>();
   CLI::App* core = app.add_subcommand("core", "Three Raft instances in one thread, messages passed by function call");
-  core->add_option("--proposals", options->proposals, "Proposals per run")
-      ->check(CLI::PositiveNumber)
-      ->capture_default_str();
-  core->add_option("--payload", options->payload, "Bytes per proposal")->capture_default_str();
-  core->add_option("--runs", options->runs, "Number of runs; the median is reported")
-      ->check(CLI::Range(1, 1000))
-      ->capture_default_str();
+  add_setting(core, "--proposals", options->proposals, "Proposals per run")->check(CLI::PositiveNumber);
+  add_setting(core, "--payload", options->payload, "Bytes per proposal");
+  add_runs_flag(core, options->runs);
   core->add_flag("--json", options->json, "Print one JSON object per line");
   core->callback([options] {
     measure(*options, 1);

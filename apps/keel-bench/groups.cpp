@@ -258,9 +258,7 @@ void add_groups_bench(CLI::App& app) {
       ->delimiter(',')
       ->check(CLI::IsMember(
           {"in-memory", "threads", "writes", "split", "move", "size", "queue", "erase", "balance", "cold-reads"}));
-  groups->add_option("--ranges", options->sizes.ranges, "Number of ranges")
-      ->check(CLI::Range(1, 10'000))
-      ->capture_default_str();
+  add_setting(groups, "--ranges", options->sizes.ranges, "Number of ranges")->check(CLI::Range(1, 10'000));
   const auto add_size = [groups](const std::string& flag, std::uint64_t& mib, const std::string& help) {
     groups->add_option(flag, mib, help)->check(CLI::Range(1, 1 << 20))->capture_default_str();
   };
@@ -268,32 +266,18 @@ void add_groups_bench(CLI::App& app) {
   groups->add_flag("--one-copy", options->sizes.has_one_copy, "Only one host stores --data-mib");
   add_size("--split-mib", options->sizes.split_mib, "MiB in the range that splits");
   add_size("--move-mib", options->sizes.move_mib, "MiB that move, are erased, are balanced or are read cold");
-  groups->add_option("--jobs", options->sizes.jobs, "Jobs that pass through the queue")
-      ->check(CLI::Range(200, 1'000'000'000))
-      ->capture_default_str();
-  groups
-      ->add_option("--erased-seconds", options->sizes.erased_seconds,
-                   "Seconds in which erased keys may free their space")
-      ->check(CLI::NonNegativeNumber)
-      ->capture_default_str();
-  groups->add_option("--groups", options->groups, "Number of groups in memory")
-      ->check(CLI::Range(100, 100'000))
-      ->capture_default_str();
-  groups
-      ->add_option("--commands", options->commands,
-                   "Commands for each of a tenth of the groups before a restart; 0: skip that")
-      ->capture_default_str();
-  groups->add_option("--seconds", options->seconds, "Seconds per round")
-      ->check(CLI::PositiveNumber)
-      ->capture_default_str();
-  groups->add_option("--runs", options->rounds, "Number of rounds; the median is reported")
-      ->check(CLI::Range(1, 1000))
-      ->capture_default_str();
-  groups->add_option("--threads", options->threads, "HostOptions::threads of each host")
-      ->check(CLI::Range(1, 256))
-      ->capture_default_str();
-  groups->add_option("--folder", options->folder, "Directory for the data, on a disk; default: a temporary directory")
-      ->type_name("DIR");
+  add_setting(groups, "--jobs", options->sizes.jobs, "Jobs that pass through the queue")
+      ->check(CLI::Range(200, 1'000'000'000));
+  add_setting(groups, "--erased-seconds", options->sizes.erased_seconds,
+              "Seconds in which erased keys may free their space")
+      ->check(CLI::NonNegativeNumber);
+  add_setting(groups, "--groups", options->groups, "Number of groups in memory")->check(CLI::Range(100, 100'000));
+  add_setting(groups, "--commands", options->commands,
+              "Commands for each of a tenth of the groups before a restart; 0: skip that");
+  add_setting(groups, "--seconds", options->seconds, "Seconds per round")->check(CLI::PositiveNumber);
+  add_runs_flag(groups, options->rounds, "rounds");
+  add_setting(groups, "--threads", options->threads, "HostOptions::threads of each host")->check(CLI::Range(1, 256));
+  add_folder_flag(groups, options->folder);
   groups->callback([options] {
     bench::end_on_signals();
     std::setvbuf(stdout, nullptr, _IOLBF, 0);

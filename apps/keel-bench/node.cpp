@@ -9,6 +9,7 @@
 #include "keel-bench/interrupt.hpp"
 #include "keel-bench/limits.hpp"
 #include "keel-bench/members.hpp"
+#include "keel-bench/stats.hpp"
 #include "keel/base/json.hpp"
 
 namespace {
@@ -51,11 +52,8 @@ void measure_restart(const NodeBenchOptions& options, ThreeMembers& members, std
 
 void measure_way(const NodeBenchOptions& options, ThreeMembers& members, const std::string& who, bench::Way way) {
   for (const std::size_t in_flight : options.in_flight) {
-    std::vector<bench::Sample> all;
-    all.reserve(static_cast<std::size_t>(options.runs));
-    for (int run = 0; run < options.runs; ++run)
-      all.push_back(members.run(in_flight, options.seconds, options.payload, way));
-    std::ranges::sort(all, {}, &bench::Sample::per_second);
+    const auto all =
+        bench::sorted_runs(options.runs, [&] { return members.run(in_flight, options.seconds, options.payload, way); });
     const bench::Sample& median = all[all.size() / 2];
     if (options.json) {
       fmt::print("{}\n", keel::JsonObject()
@@ -104,31 +102,22 @@ void measure(const NodeBenchOptions& options, const std::string& store) {
 void add_node_bench(CLI::App& app) {
   auto options = std::make_shared<NodeBenchOptions>();
   CLI::App* node = app.add_subcommand("node", "Three durable nodes over loopback TCP, load from the leader's process");
-  node->add_option("--in-flight", options->in_flight, "Commands in flight, one run for each number")
+  add_setting(node, "--in-flight", options->in_flight, "Commands in flight, one run for each number")->delimiter(',');
+  add_setting(node, "--seconds", options->seconds, "Seconds per run")->check(CLI::PositiveNumber);
+  add_setting(node, "--payload", options->payload, "Bytes per command");
+  add_runs_flag(node, options->runs);
+  add_setting(node, "--spin", options->spin_us, "Microseconds that an idle event loop busy-polls before it sleeps");
+  add_setting(node, "--store", options->stores,
+              "Log stores, one run for each. With sqlite and rocksdb, each command also updates the state there")
       ->delimiter(',')
-      ->capture_default_str();
-  node->add_option("--seconds", options->seconds, "Seconds per run")->check(CLI::PositiveNumber)->capture_default_str();
-  node->add_option("--payload", options->payload, "Bytes per command")->capture_default_str();
-  node->add_option("--runs", options->runs, "Number of runs; the median is reported")
-      ->check(CLI::Range(1, 1000))
-      ->capture_default_str();
-  node->add_option("--spin", options->spin_us, "Microseconds that an idle event loop busy-polls before it sleeps")
-      ->capture_default_str();
-  node->add_option("--store", options->stores,
-                   "Log stores, one run for each. With sqlite and rocksdb, each command also updates the state there")
+      ->check(CLI::IsMember({"wal", "sqlite", "rocksdb", "lmdb", "sessions"}));
+  add_setting(node, "--way", options->ways,
+              "How commands are submitted, one run for each; session needs --store sessions")
       ->delimiter(',')
-      ->check(CLI::IsMember({"wal", "sqlite", "rocksdb", "lmdb", "sessions"}))
-      ->capture_default_str();
-  node->add_option("--way", options->ways,
-                   "How commands are submitted, one run for each; session needs --store sessions")
-      ->delimiter(',')
-      ->check(CLI::IsMember(std::vector<std::string>(bench::way_names.begin(), bench::way_names.end())))
-      ->capture_default_str();
-  node->add_option("--restart-after", options->restart_after,
-                   "Also measure how long a member takes to start with so many entries; 0: do not")
-      ->capture_default_str();
-  node->add_option("--folder", options->folder, "Directory for the data, on a disk; default: a temporary directory")
-      ->type_name("DIR");
+      ->check(CLI::IsMember(std::vector<std::string>(bench::way_names.begin(), bench::way_names.end())));
+  add_setting(node, "--restart-after", options->restart_after,
+              "Also measure how long a member takes to start with so many entries; 0: do not");
+  add_folder_flag(node, options->folder);
   node->add_flag("--json", options->json, "Print one JSON object per line");
   node->callback([options] {
     bench::end_on_signals();

@@ -202,25 +202,23 @@ void run(Which which, const PeerOptions& options) {
 void add(CLI::App& app, Which which, const char* name, const char* help) {
   auto options = std::make_shared<PeerOptions>();
   CLI::App* command = app.add_subcommand(name, help);
-  const auto option = [&](const char* flag, auto& value, const char* what) {
-    return command->add_option(flag, value, what)->capture_default_str();
-  };
-  option("--runs", options->runs, "Number of runs; the median is reported")->check(CLI::Range(1, 1000));
-  option("--seconds", options->load.seconds, "Measured seconds per run")->check(CLI::PositiveNumber);
+  add_runs_flag(command, options->runs);
+  add_setting(command, "--seconds", options->load.seconds, "Measured seconds per run")->check(CLI::PositiveNumber);
   if (which == Which::snapshot) {
-    option("--size", options->snapshot.mebibytes, "Size of the state, in MiB")->check(CLI::Range(1, 1 << 20));
-    option("--value", options->snapshot.value, "Bytes per value")->check(CLI::Range(1, 1 << 20));
-    option("--commands", options->snapshot.commands, "Commands after which a node restarts")
+    add_setting(command, "--size", options->snapshot.mebibytes, "Size of the state, in MiB")
+        ->check(CLI::Range(1, 1 << 20));
+    add_setting(command, "--value", options->snapshot.value, "Bytes per value")->check(CLI::Range(1, 1 << 20));
+    add_setting(command, "--commands", options->snapshot.commands, "Commands after which a node restarts")
         ->check(CLI::PositiveNumber);
   } else {
-    option("--warm-up", options->load.warm_up, "Seconds of load before the measurement")->check(CLI::NonNegativeNumber);
-    option("--value", options->load.value, "Bytes per value")->check(CLI::Range(1, 1 << 20));
-    option("--keys", options->load.keys, "Number of different keys, written in random order")
+    add_setting(command, "--warm-up", options->load.warm_up, "Seconds of load before the measurement")
+        ->check(CLI::NonNegativeNumber);
+    add_setting(command, "--value", options->load.value, "Bytes per value")->check(CLI::Range(1, 1 << 20));
+    add_setting(command, "--keys", options->load.keys, "Number of different keys, written in random order")
         ->check(CLI::PositiveNumber);
   }
-  option("--folder", options->folder, "Directory for the data, on a disk; default: a temporary directory")
-      ->type_name("DIR");
-  option("--out", options->out, "Directory for bench.json and bench.svg")->type_name("DIR");
+  add_folder_flag(command, options->folder);
+  add_setting(command, "--out", options->out, "Directory for bench.json and bench.svg")->type_name("DIR");
   command->add_flag("--json", options->json, "Print JSON instead of a table");
   if (which == Which::kv || which == Which::redis || which == Which::aims || which == Which::all) {
     command
@@ -228,12 +226,12 @@ void add(CLI::App& app, Which which, const char* name, const char* help) {
         ->check(CLI::ExistingDirectory);
   }
   if (which == Which::kv || which == Which::all) {
-    option("--clients", options->clients, "Numbers of clients for keelkv, one run for each")
+    add_setting(command, "--clients", options->clients, "Numbers of clients for keelkv, one run for each")
         ->delimiter(',')
         ->check(CLI::Range(1, 10000));
   }
   if (which != Which::etcd && which != Which::reads && which != Which::snapshot) {
-    option("--pipeline", options->pipeline, "Commands per pipeline, in an additional run with 64 clients")
+    add_setting(command, "--pipeline", options->pipeline, "Commands per pipeline, in an additional run with 64 clients")
         ->check(CLI::Range(1, 1000));
   }
   command->callback([options, which] { run(which, *options); });

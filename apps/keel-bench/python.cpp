@@ -150,16 +150,11 @@ void measure(const Options& options) {
 void add_python_bench(CLI::App& app) {
   auto options = std::make_shared<bench::python::Options>();
   CLI::App* python = app.add_subcommand("python", "The Python package beside the C interface, in alternating slices");
-  python->add_option("--seconds", options->seconds, "Seconds per run")
-      ->check(CLI::PositiveNumber)
-      ->capture_default_str();
-  python->add_option("--payload", options->payload, "Bytes per command")->capture_default_str();
-  python->add_option("--runs", options->runs, "Number of rounds, each with new clusters; the median is reported")
-      ->check(CLI::Range(1, 1000))
-      ->capture_default_str();
-  python->add_option("--folder", options->folder, "Directory for the data, on a disk; default: a temporary directory")
-      ->type_name("DIR");
-  python->add_option("--python", options->interpreter, "The interpreter")->type_name("FILE")->capture_default_str();
+  add_setting(python, "--seconds", options->seconds, "Seconds per run")->check(CLI::PositiveNumber);
+  add_setting(python, "--payload", options->payload, "Bytes per command");
+  add_runs_flag(python, options->runs, "rounds, each with new clusters");
+  add_folder_flag(python, options->folder);
+  add_setting(python, "--python", options->interpreter, "The interpreter")->type_name("FILE");
   python
       ->add_option("--checkout", options->checkout, "Keel's sources, with the package; default: the current directory")
       ->type_name("DIR");

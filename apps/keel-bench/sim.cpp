@@ -8,6 +8,7 @@
 
 #include "keel-bench/bench.hpp"
 #include "keel-bench/machine.hpp"
+#include "keel-bench/stats.hpp"
 #include "keel/base/json.hpp"
 #include "keel/sim/random_run.hpp"
 
@@ -50,11 +51,7 @@ void measure(const SimOptions& options, std::size_t nodes, bool faults) {
                         .min_nodes = nodes,
                         .max_nodes = nodes,
                         .faults = faults ? storm.faults : Fault::none};
-  std::vector<SimFigures> figures;
-  figures.reserve(static_cast<std::size_t>(options.runs));
-  for (int run = 0; run < options.runs; ++run)
-    figures.push_back(run_once(options, profile));
-  std::ranges::sort(figures, {}, &SimFigures::per_second);
+  const auto figures = bench::sorted_runs(options.runs, [&] { return run_once(options, profile); });
   const SimFigures& median = figures[figures.size() / 2];
   if (options.json) {
     fmt::print("{}\n", keel::JsonObject()
@@ -83,12 +80,9 @@ void measure(const SimOptions& options, std::size_t nodes, bool faults) {
 void add_sim_bench(CLI::App& app) {
   auto options = std::make_shared<SimOptions>();
   CLI::App* sim = app.add_subcommand("sim", "Random runs in the simulator with load, with and without faults");
-  sim->add_option("--seeds", options->seeds, "Seeds per run, with one simulated minute each")
-      ->check(CLI::PositiveNumber)
-      ->capture_default_str();
-  sim->add_option("--runs", options->runs, "Number of runs; the median is reported")
-      ->check(CLI::Range(1, 1000))
-      ->capture_default_str();
+  add_setting(sim, "--seeds", options->seeds, "Seeds per run, with one simulated minute each")
+      ->check(CLI::PositiveNumber);
+  add_runs_flag(sim, options->runs);
   sim->add_flag("--json", options->json, "Print one JSON object per line");
   sim->callback([options] {
     for (const std::size_t nodes : {3u, 5u}) {

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <chrono>
 #include <cstdint>
@@ -10,6 +11,14 @@ namespace bench {
 
 // The median. For an even number of values, the mean of the two in the middle. Empty if there are no values.
 [[nodiscard]] std::optional<double> median(std::vector<double> values);
+
+// The results of so many calls of `run`, sorted by their `per_second`.
+[[nodiscard]] auto sorted_runs(int runs, const auto& run) {
+  std::vector<decltype(run())> all(static_cast<std::size_t>(runs));
+  std::ranges::generate(all, run);
+  std::ranges::sort(all, {}, [](const auto& each) { return each.per_second; });
+  return all;
+}
 
 [[nodiscard]] inline double seconds_since(std::chrono::steady_clock::time_point began) {
   return std::chrono::duration<double>(std::chrono::steady_clock::now() - began).count();

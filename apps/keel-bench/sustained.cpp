@@ -276,32 +276,30 @@ void add_sustained_bench(CLI::App& app) {
   const auto options = std::make_shared<bench::sustained::SustainedOptions>();
   CLI::App* command =
       app.add_subcommand("sustained", "Long runs of three replicas with state, snapshots and default options");
-  const auto option = [&](const char* flag, auto& value, const char* what) {
-    return command->add_option(flag, value, what)->capture_default_str();
-  };
   for (const auto& variant : bench::sustained::variants)
     options->only.emplace_back(variant.flag);
-  option("--only", options->only, "What takes turns in each round")
+  add_setting(command, "--only", options->only, "What takes turns in each round")
       ->delimiter(',')
       ->check(CLI::IsMember(options->only));
-  option("--loads", options->loads,
-         "Commands in flight from a member, a fixed rate from there, commands in flight from a Client")
+  add_setting(command, "--loads", options->loads,
+              "Commands in flight from a member, a fixed rate from there, commands in flight from a Client")
       ->delimiter(',')
       ->check(CLI::IsMember(options->loads));
-  option("--runs", options->runs, "Number of rounds; the median is reported")->check(CLI::Range(1, 1000));
-  option("--seconds", options->plan.seconds, "Seconds per load")->check(CLI::Range(0.1, 86'400.0));
-  option("--mb", options->megabytes, "Megabytes of keys and values in the large states")
+  add_runs_flag(command, options->runs, "rounds");
+  add_setting(command, "--seconds", options->plan.seconds, "Seconds per load")->check(CLI::Range(0.1, 86'400.0));
+  add_setting(command, "--mb", options->megabytes, "Megabytes of keys and values in the large states")
       ->check(CLI::Range(0.001, 10'000.0));
-  option("--fills", options->fills, "Writes of each key before the loads; after 10, the log needs no new files")
+  add_setting(command, "--fills", options->fills,
+              "Writes of each key before the loads; after 10, the log needs no new files")
       ->check(CLI::Range(1, 100));
-  option("--payload", options->plan.command_bytes, "Bytes per command")->check(CLI::Range(32, 4096));
-  option("--in-flight", options->plan.in_flight, "Commands in flight")
+  add_setting(command, "--payload", options->plan.command_bytes, "Bytes per command")->check(CLI::Range(32, 4096));
+  add_setting(command, "--in-flight", options->plan.in_flight, "Commands in flight")
       ->check(CLI::Range(std::size_t{1}, bench::sustained::most_in_flight));
-  option("--rate", options->rate, "Commands per second of the half load; 0: half of the tiny state's first full load")
+  add_setting(command, "--rate", options->rate,
+              "Commands per second of the half load; 0: half of the tiny state's first full load")
       ->check(CLI::Range(0, 10'000'000));
-  option("--folder", options->folder, "Directory for the data, on a disk; default: a temporary directory")
-      ->type_name("DIR");
-  option("--out", options->out, "Directory for bench.json and bench.svg")->type_name("DIR");
+  add_folder_flag(command, options->folder);
+  add_setting(command, "--out", options->out, "Directory for bench.json and bench.svg")->type_name("DIR");
   command->add_flag("--json", options->json, "Print JSON instead of a table");
   command->callback([options] { bench::sustained::run_sustained(*options); });
 }
