@@ -1,26 +1,62 @@
 #pragma once
 
 #include <array>
-#include <deque>
 #include <memory>
 #include <string>
 #include <string_view>
 
-#include <fmt/format.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <spdlog/sinks/null_sink.h>
 
 #include "keelkv/server/kv_connection.hpp"
 #include "keelkv/server/kv_server.hpp"
-#include "sim/operator/sim_server_core.hpp"
+#include "replica_farm.hpp"
 
 namespace keelkv {
 
 using namespace std::chrono_literals;
 
+class VersionedMachine final : public ForwardingMachine {
+ public:
+  VersionedMachine(StateMachine& machine, std::uint32_t version) : ForwardingMachine(machine), version_(version) {}
+  [[nodiscard]] std::uint32_t machine_version() const override {
+    return version_ > 0 ? version_ : inner().machine_version();
+  }
+
+ private:
+  std::uint32_t version_;  // 0: that of the machine
+};
+
+// A script takes each break that it is offered, which lasts 100 ms. So 82,000 steps take a second.
+class SlowProcessor final : public Executor {
+ public:
+  SlowProcessor(Executor& loop, const KvMachine& machine) : loop_(loop), machine_(machine) {}
+
+  void post(Task task) override { at(now_ + (machine_.is_inside_script() ? 100ms : 0ms), std::move(task)); }
+  TimerId at(Instant when, Task task) override { return loop_.at(loop_.now() + (when - now_), std::move(task)); }
+  void cancel(TimerId timer) override { loop_.cancel(timer); }
+  [[nodiscard]] Instant now() const override { return now_ += 4ms; }
+  [[nodiscard]] WallTime wall_now() const override { return loop_.wall_now(); }
+
+ private:
+  Executor& loop_;
+  const KvMachine& machine_;
+  mutable Instant now_;
+};
+
+struct KvMachines {
+  KvMachines(Executor& loop, std::uint32_t version) : slow_processor(loop, inner), versioned(inner, version) {}
+  StateMachine& outermost() { return versioned; }
+  void slow_down_scripts() { inner.enable_yielding(slow_processor); }
+
+  KvMachine inner;
+  SlowProcessor slow_processor;
+  VersionedMachine versioned;
+};
+
 // Three whole keelkv servers and their Redis clients, on virtual time. Nodes are numbered from 0.
-class VirtualKeelkv : public sim::SimCluster {
+class VirtualKeelkv : public test::ReplicaFarm<test::ReplicaServer<KvMachines>> {
  public:
   static constexpr std::size_t nodes = 3;
   static constexpr std::string_view closed = "(closed)";
@@ -86,62 +122,43 @@ class VirtualKeelkv : public sim::SimCluster {
   // returns.
   explicit VirtualKeelkv(std::uint64_t seed = 1, std::size_t old_node = nodes, Duration founding = 5s,
                          std::uint32_t old_version = 1)
-      : old_node_(old_node), old_version_(old_version) {
+      : ReplicaFarm({.make_machine = [this](Server& own, sim::SimPlatform& on) { return make_machines(own, on); },
+                     .tune = tune,
+                     .started = listen}),
+        old_node_(old_node),
+        old_version_(old_version) {
     for (std::size_t node = 0; node < nodes; ++node)
-      computers_.emplace_back(environment_, host_of_node(node), sim::Random(seed * nodes + node));
-    for (std::size_t node = 0; node < nodes; ++node)
-      start(node, Start::new_cluster);
+      add_server(node + 1, ids_up_to(nodes), address_of(node + 1), sim::Random(seed * nodes + node));
+    for (Server& each : servers_)
+      start_as_founder(each);
     run_for(founding);
   }
+  ~VirtualKeelkv() { kill_all(); }
 
-  void start(std::size_t node, Start how = Start::automatic) {
-    auto process = std::make_unique<Process>(computers_[node], node == old_node_ ? old_version_ : 0);
-    ReplicaOptions options{.cluster = "keelkv", .id = node + 1, .members = {}, .directory = "data"};
-    for (std::size_t each = 0; each < nodes; ++each)
-      options.members[each + 1] = host_of_node(each) + ":7101";
-    options.start = how;
-    options.log = [](const LogLine&) {};
-    options.tune = [](ReplicaSettings& settings) {
-      settings.log.segment_bytes = settings.log.first_segment_bytes = 64u << 10;
-      settings.node.raft.absent_member_wait = 100ms;
-    };
-    if (has_slow_scripts_) process->machine.enable_yielding(process->slow_processor);
-    process->host.open(options, process->versioned).value();
-    process->listen(NodeId(node + 1));
-    processes_[node] = std::move(process);
-  }
+  void start(std::size_t node) { ReplicaFarm::start(servers_[node]); }
   // From now on scripts take time, and breaks: see SlowProcessor.
   void slow_down_scripts() {
     has_slow_scripts_ = true;
-    for (const auto& process : processes_)
-      process->machine.enable_yielding(process->slow_processor);
+    for (const Server& each : servers_)
+      each.process->machine.slow_down_scripts();
   }
-  void kill(std::size_t node) { processes_[node].reset(); }
-  [[nodiscard]] bool runs(std::size_t node) const { return processes_[node] != nullptr; }
-  [[nodiscard]] sim::SimMedia& disk(std::size_t node) { return computers_[node].media; }
+  void kill(std::size_t node) { servers_[node].stop(); }
+  [[nodiscard]] bool runs(std::size_t node) const { return servers_[node].process != nullptr; }
+  [[nodiscard]] sim::SimMedia& disk(std::size_t node) { return servers_[node].computer.media; }
 
   // Bytes on a route that is cut wait until `heal`. Clients reach every node.
-  void cut(std::size_t from, std::size_t to) { fabric_.cut(host_of_node(from), host_of_node(to)); }
-  void isolate(std::size_t node) {
-    for (const std::size_t other : {(node + 1) % nodes, (node + 2) % nodes}) {
-      cut(node, other);
-      cut(other, node);
-    }
-  }
-  void heal() {
-    for (std::size_t route = 0; route < nodes * nodes; ++route)
-      fabric_.heal(host_of_node(route / nodes), host_of_node(route % nodes));
-  }
+  void cut(std::size_t from, std::size_t to) { fabric_.cut(address_of(from + 1), address_of(to + 1)); }
+  void isolate(std::size_t node) { set_isolated(servers_[node], true); }
 
   Client connect(std::size_t node) {
-    Client client(*this, clients_.network().connect({{host_of_node(node), 6401}}));
+    Client client(*this, clients_.network().connect({{address_of(node + 1), 6401}}));
     run_for(1ms);
     return client;
   }
 
-  [[nodiscard]] KvServer& server(std::size_t node) const { return *processes_[node]->server; }
-  [[nodiscard]] Node& node_of(std::size_t node) const { return processes_[node]->host.group().node(); }
-  [[nodiscard]] NodeStatus status(std::size_t node) const { return processes_[node]->replica->status(); }
+  [[nodiscard]] KvServer& server(std::size_t node) const { return port(node).server; }
+  [[nodiscard]] Node& node_of(std::size_t node) const { return servers_[node].node(); }
+  [[nodiscard]] NodeStatus status(std::size_t node) const { return port(node).replica.status(); }
   // The leader of the highest term.
   [[nodiscard]] std::size_t leader() const {
     std::size_t found = nodes;
@@ -162,70 +179,55 @@ class VirtualKeelkv : public sim::SimCluster {
   }
 
  private:
-  class VersionedMachine final : public ForwardingMachine {
-   public:
-    VersionedMachine(StateMachine& machine, std::uint32_t version) : ForwardingMachine(machine), version_(version) {}
-    [[nodiscard]] std::uint32_t machine_version() const override {
-      return version_ > 0 ? version_ : inner().machine_version();
-    }
-
-   private:
-    std::uint32_t version_;  // 0: that of the machine
-  };
-
-  // A script takes each break that it is offered, which lasts 100 ms. So 82,000 steps take a second.
-  class SlowProcessor final : public Executor {
-   public:
-    SlowProcessor(Executor& loop, const KvMachine& machine) : loop_(loop), machine_(machine) {}
-
-    void post(Task task) override { at(now_ + (machine_.is_inside_script() ? 100ms : 0ms), std::move(task)); }
-    TimerId at(Instant when, Task task) override { return loop_.at(loop_.now() + (when - now_), std::move(task)); }
-    void cancel(TimerId timer) override { loop_.cancel(timer); }
-    [[nodiscard]] Instant now() const override { return now_ += 4ms; }
-    [[nodiscard]] WallTime wall_now() const override { return loop_.wall_now(); }
-
-   private:
-    Executor& loop_;
-    const KvMachine& machine_;
-    mutable Instant now_;
-  };
-
-  struct Process {
-    Process(sim::Computer& computer, std::uint32_t version) : platform(computer), versioned(machine, version) {}
-    ~Process() {
-      if (server) server->stop();  // first, so that clients get no more replies, as after a crash
+  struct Port {
+    Port(Process& process, NodeId id)
+        : host(process.host),
+          settings(settings_of(id)),
+          replica(host.group().node(), host.guard(), host.editor(), process.platform.executor()),
+          server(process.platform.executor(), settings, replica, process.machine.inner, log) {}
+    ~Port() {
+      server.stop();  // first, so that clients get no more replies, as after a crash
       host.kill();
     }
-    void listen(NodeId id) {
-      settings.id = id;
-      settings.listen = {"0.0.0.0", 6401};
-      settings.protected_mode = false;
-      settings.maxmemory = 0;
-      replica.emplace(host.group().node(), host.guard(), host.editor(), platform.executor());
-      server.emplace(platform.executor(), settings, *replica, machine, log);
-      server->listen(platform.network()).value();
-    }
 
-    sim::SimPlatform platform;
+    sim::SimServerCore& host;
     KvSettings settings;
-    KvMachine machine;
-    SlowProcessor slow_processor{platform.executor(), machine};
-    VersionedMachine versioned;
     spdlog::logger log{"test", std::make_shared<spdlog::sinks::null_sink_st>()};
-    sim::SimServerCore host{platform};
-    std::optional<NodeReplica> replica;
-    std::optional<KvServer> server;
+    NodeReplica replica;
+    KvServer server;
   };
 
-  static std::string host_of_node(std::size_t node) { return fmt::format("10.0.0.{}", node + 1); }
+  static KvSettings settings_of(NodeId id) {
+    KvSettings settings;
+    settings.id = id;
+    settings.listen = {"0.0.0.0", 6401};
+    settings.protected_mode = false;
+    settings.maxmemory = 0;
+    return settings;
+  }
+  static void tune(Server& own) {
+    own.options.cluster = "keelkv";
+    test::add_tuning(own.options, [](ReplicaSettings& settings) { settings.node.raft.absent_member_wait = 100ms; });
+  }
+  std::unique_ptr<KvMachines> make_machines(const Server& own, sim::SimPlatform& platform) const {
+    auto made = std::make_unique<KvMachines>(platform.executor(), own.options.id == old_node_ + 1 ? old_version_ : 0);
+    if (has_slow_scripts_) made->slow_down_scripts();
+    return made;
+  }
+  static void listen(Server& own) {
+    const auto made = std::make_shared<Port>(*own.process, NodeId(own.options.id));
+    own.process->own_port = made;
+    made->server.listen(own.process->platform.network()).value();
+  }
+  [[nodiscard]] Port& port(std::size_t node) const {
+    return *static_cast<Port*>(servers_[node].process->own_port.get());
+  }
 
   std::size_t old_node_;
   std::uint32_t old_version_;
   bool has_slow_scripts_ = false;
-  std::deque<sim::Computer> computers_;
   sim::Computer clients_computer_{environment_, "10.1.0.1", sim::Random(0)};
   sim::SimPlatform clients_{clients_computer_};
-  std::array<std::unique_ptr<Process>, nodes> processes_;
 };
 
 using VirtualKeelkvTest = testing::Test;

@@ -33,8 +33,7 @@ class Following : public VirtualCluster {
   static client::ConsumerHub& local(Server& server) { return server.process->host.consumers(); }
 
   Index submit(Server& server, const std::string& text) {
-    const auto applied =
-        await<Applied>([&](auto done) { server.process->host.group().calls().submit(text, 20s, std::move(done)); });
+    const auto applied = await<Applied>([&](auto done) { server.calls().submit(text, 20s, std::move(done)); });
     EXPECT_TRUE(applied) << applied.error().message;
     return applied.value_or(Applied()).position.index;
   }
@@ -69,14 +68,7 @@ class Following : public VirtualCluster {
   void compact(Server& server) {
     for (int round = 0; round < 2; ++round) {
       submit(server, "between");
-      ASSERT_TRUE(await<Index>([&](auto done) { server.process->host.group().node().take_snapshot(std::move(done)); }));
-    }
-  }
-  void cut_off(const Server& server) {
-    for (const Server& other : servers_) {
-      if (&other == &server) continue;
-      fabric_.cut(server.computer.host, other.computer.host);
-      fabric_.cut(other.computer.host, server.computer.host);
+      ASSERT_TRUE(await<Index>([&](auto done) { server.node().take_snapshot(std::move(done)); }));
     }
   }
   void add_user(const std::string& name, UserRole role) {
@@ -100,7 +92,7 @@ TEST_F(Following, LocalAndRemoteConsumersGetTheSameFieldsAndThenAnEmptyBatch) {
     EXPECT_EQ(command.text(), "hello");
     EXPECT_EQ(command.index, index);
     EXPECT_EQ(command.term, status_of(servers_[0]).raft.term);
-    EXPECT_EQ(command.time, servers_[0].process->host.group().node().log_time());
+    EXPECT_EQ(command.time, servers_[0].node().log_time());
     EXPECT_EQ(consumer.position(), index.next());
     const sim::SimTime began = timeline_.now();
     EXPECT_EQ(next_text(consumer), "");
@@ -135,7 +127,7 @@ TEST_F(Following, AClientGoesOnWhicheverServerDiesIsSilentOrIsCutOff) {
       EXPECT_EQ(next_text(consumer), text + "\n");
   };
   Server& leader = with_role(RoleName::leader);
-  leader.process.reset();
+  leader.stop();
   expect_all_get(with_role(RoleName::follower), "after a crash");
   start(leader);
   settle();
@@ -145,13 +137,10 @@ TEST_F(Following, AClientGoesOnWhicheverServerDiesIsSilentOrIsCutOff) {
     fabric_.heal(servers_[i].computer.host, operator_.host);
   }
   for (std::size_t i = 0; i < 3; ++i) {
-    cut_off(servers_[i]);
+    set_isolated(servers_[i], true);
     run_for(4s);
     expect_all_get(servers_[(i + 1) % 3], "after a partition");
-    for (Server& other : servers_) {
-      fabric_.heal(servers_[i].computer.host, other.computer.host);
-      fabric_.heal(other.computer.host, servers_[i].computer.host);
-    }
+    set_isolated(servers_[i], false);
     settle();
   }
 }
@@ -160,7 +149,7 @@ TEST_F(Following, AClientAsksEveryServerBeforeItSaysCompacted) {
   found(3);
   submit(servers_[0], "early");
   compact(servers_[1]);
-  const Index first = servers_[1].process->host.group().node().raft().log().first();
+  const Index first = servers_[1].node().raft().log().first();
   compact(servers_[0]);
   for (int each = 0; each < 4; ++each) {  // they begin with different servers
     Consumer consumer = (each == 0 ? remote() : *remotes_.back().hub).follow(Index(1));
@@ -169,7 +158,7 @@ TEST_F(Following, AClientAsksEveryServerBeforeItSaysCompacted) {
   compact(servers_[2]);
   Consumer late = remote().follow(Index(1));
   EXPECT_EQ(next(late).error().first_available, first.value());
-  servers_[1].process.reset();
+  servers_[1].stop();
   EXPECT_GT(next(late).error().first_available, first.value());
 }
 
@@ -225,9 +214,8 @@ TEST_F(Following, AConsumerThatKeepsUpGetsFewBatches) {
   found(1);
   Consumer consumer = local(servers_[0]).follow(Index(1), {.linger = 100ms});
   for (int i = 0; i < 100; ++i) {
-    timeline_.post(0, timeline_.now() + i * 2ms, [this] {
-      servers_[0].process->host.group().calls().submit("x", 1s, [](const Result<Applied>&) {});
-    });
+    timeline_.post(0, timeline_.now() + i * 2ms,
+                   [this] { servers_[0].calls().submit("x", 1s, [](const Result<Applied>&) {}); });
   }
   std::size_t batches = 0;
   for (std::size_t got = 0; got < 100; ++batches)

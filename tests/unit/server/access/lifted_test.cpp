@@ -22,9 +22,8 @@ class Lifted : public RevokingCluster {
   // A new node gets the log in several messages then.
   void write_much(Server& server) {
     for (int i = 0; i < 16; ++i) {
-      ASSERT_TRUE(await<Applied>([&](Completion<Applied> done) {
-        server.process->host.group().calls().submit(std::string(500'000, 'x'), 5s, std::move(done));
-      }));
+      ASSERT_TRUE(await<Applied>(
+          [&](Completion<Applied> done) { server.calls().submit(std::string(500'000, 'x'), 5s, std::move(done)); }));
     }
   }
   bool gets_ready(Server& server) {
@@ -35,7 +34,7 @@ class Lifted : public RevokingCluster {
   void miss_undo_of(const std::vector<std::size_t>& ids, Server& through) {
     for (const std::size_t id : ids)
       revoke_stopped(node(id), through);
-    servers_.back().process.reset();
+    servers_.back().stop();
     for (const std::size_t id : ids)
       readmit(node(id), through);
   }

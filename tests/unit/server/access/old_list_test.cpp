@@ -16,7 +16,7 @@ class OldList : public RevokingCluster {
     Server& follower = with_role(RoleName::follower);
     deafen(follower);
     command(with_role(RoleName::leader), "/users", fmt::format(R"({{"name":"{}","role":"read"}})", user));
-    follower.process->host.group().calls().submit(user, 5s, [](auto) {});
+    follower.calls().submit(user, 5s, [](auto) {});
     run_for(300ms);
     const bool was_taken = is_applied(user);
     heal_after(0s);
@@ -50,10 +50,7 @@ TEST_F(OldList, ALeaderRefusesAFollowerThatLacksTheFirstUser) {
 
 TEST_F(OldList, ALeaderRefusesAFollowerOfAnEarlierReleaseThatLacksAnyUser) {
   found(3, [](ReplicaOptions& options) {
-    options.tune = [tune = options.tune](ReplicaSettings& settings) {
-      tune(settings);
-      settings.node.newest_format = 2;
-    };
+    add_tuning(options, [](ReplicaSettings& settings) { settings.node.newest_format = 2; });
   });
   EXPECT_FALSE(forwards_without("first"));
   EXPECT_FALSE(forwards_without("second"));
@@ -184,15 +181,12 @@ TEST_F(OldList, ANewNodeShowsAUserOnlyItsStatusUntilItHasTheList) {
 
 TEST_F(OldList, AUserIsRemovedWhileTheLeaderTakesNoMoreReads) {
   found(3, [](ReplicaOptions& options) {
-    options.tune = [tune = options.tune](ReplicaSettings& settings) {
-      tune(settings);
-      settings.node.max_waiting_reads = 1;
-    };
+    add_tuning(options, [](ReplicaSettings& settings) { settings.node.max_waiting_reads = 1; });
   });
   Server& leader = with_role(RoleName::leader);
   bool goes_on = true;
   std::function<void()> read = [&] {
-    leader.process->host.group().node().read({}, [&](auto) {
+    leader.node().read({}, [&](auto) {
       if (goes_on) read();
     });
   };
@@ -217,7 +211,7 @@ TEST_F(OldList, ALostCommandIsRefusedIfItIsSentAgainAfterTheFirstUser) {
   for (const std::string user : {"first", "second"}) {
     isolate(follower);
     command(with_role(RoleName::leader), "/users", fmt::format(R"({{"name":"{}","role":"read"}})", user));
-    follower.process->host.group().node().submit(std::as_bytes(std::span(user)), {.timeout = 40s}, [](auto) {});
+    follower.node().submit(std::as_bytes(std::span(user)), {.timeout = 40s}, [](auto) {});
     heal_after(9s);
     run_for(40s);
     EXPECT_EQ(is_applied(user), user == "second") << user;

@@ -13,13 +13,12 @@ class Operations : public VirtualCluster {
     timeline_.post(0, timeline_.now() + 10ms, [this] { keep_writing(); });
     Server& server = servers_[++writes_ % servers_.size()];
     if (!server.process) return;
-    server.process->host.group().calls().submit(
-        std::to_string(writes_), 10s, [this, number = writes_](const Result<Applied>& done) {
-          if (!done) return;
-          acknowledged_.push_back(number);
-          longest_pause_ = std::max(longest_pause_, timeline_.now() - last_write_.value_or(timeline_.now()));
-          last_write_ = timeline_.now();
-        });
+    server.calls().submit(std::to_string(writes_), 10s, [this, number = writes_](const Result<Applied>& done) {
+      if (!done) return;
+      acknowledged_.push_back(number);
+      longest_pause_ = std::max(longest_pause_, timeline_.now() - last_write_.value_or(timeline_.now()));
+      last_write_ = timeline_.now();
+    });
   }
   void expect_nothing_lost() {
     const std::vector<std::size_t> so_far = acknowledged_;
@@ -163,7 +162,7 @@ TEST_F(Operations, ARemovedMemberLearnsOfItAndNeedsANewCertificateToReturn) {
   EXPECT_FALSE(status_of(servers_[2]).is_member);
   for (const Server* server : {&servers_[0], &servers_[1]})
     EXPECT_FALSE(server->process->host.hub().certificate_issued(NodeId(3))) << logs();
-  servers_[2].process.reset();
+  servers_[2].stop();
 
   Server& again = add_server(3, 0);
   again.options.tls.directory = certificates_of(servers_[2]);
@@ -185,7 +184,7 @@ TEST_F(Operations, ALeaderCanRemoveItself) {
   found(3);
   Server& leader = with_role(RoleName::leader);
   command(leader, "/members", fmt::format(R"({{"changes":"{} none"}})", leader.options.id));
-  leader.process.reset();
+  leader.stop();
   settle();
   EXPECT_THAT(access_of(with_role(RoleName::leader)).revoked,
               testing::ElementsAre(testing::Field(&Revocation::node, NodeId(leader.options.id))));
@@ -398,10 +397,7 @@ TEST_F(Operations, TheLargestListSurvivesSnapshotsJoiningRestartsAndARestore) {
 
 TEST_F(Operations, AtFormatLevelOneThereIsTlsButNoUsers) {
   const auto as_of_level_one = [](ReplicaOptions& options) {
-    options.tune = [tune = options.tune](ReplicaSettings& settings) {
-      tune(settings);
-      settings.node.newest_format = 1;
-    };
+    add_tuning(options, [](ReplicaSettings& settings) { settings.node.newest_format = 1; });
   };
   found(2, as_of_level_one);
   EXPECT_EQ(change_user(servers_[0], {.name = "ann", .role = UserRole::read}).error().code, ErrorCode::wrong_version);

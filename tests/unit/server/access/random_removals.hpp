@@ -44,7 +44,7 @@ class RandomRemovals : public RevokingCluster, public testing::WithParamInterfac
     const Server& through = any_but(&old);
     removed_nodes_.push_back(proof_of(old));
     command(through, "/members", fmt::format(R"({{"changes":"{} none"}})", old.options.id));
-    old.process.reset();
+    old.stop();
     settle();
     Server& added = add_server(old.options.id, 0);
     added.options.join_through = {through.options.admin.listen};
@@ -67,7 +67,7 @@ class RandomRemovals : public RevokingCluster, public testing::WithParamInterfac
     switch (random_.next() % 3) {
       case 0: deafen(victim); break;
       case 1: isolate(victim); break;
-      default: victim.process.reset(); isolate(victim);
+      default: victim.stop(); isolate(victim);
     }
     send_everywhere(user, "concurrent");
     ASSERT_NO_FATAL_FAILURE(shut_out(name, any_but(&victim)));

@@ -13,7 +13,8 @@ class RedisPort : public RandomRemovals {
  protected:
   struct Port {
     explicit Port(Process& process)
-        : replica(process.host.group().node(), process.host.guard(), process.host.editor(),
+        : host(process.host),
+          replica(process.host.group().node(), process.host.guard(), process.host.editor(),
                   process.platform.executor()),
           server(process.platform.executor(), settings, replica, machine, log) {
       settings.listen = {"0.0.0.0", 6401};
@@ -21,6 +22,9 @@ class RedisPort : public RandomRemovals {
       server.turns().set_length(1h);
       EXPECT_TRUE(server.listen(process.platform.network()));
     }
+    ~Port() { host.kill(); }
+
+    sim::SimServerCore& host;
     keelkv::KvSettings settings;
     keelkv::KvMachine machine;
     spdlog::logger log{"test", std::make_shared<spdlog::sinks::null_sink_st>()};

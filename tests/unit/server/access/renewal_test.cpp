@@ -10,7 +10,7 @@ class Renewals : public VirtualCluster {
  protected:
   void SetUp() override {
     found(3);
-    servers_[2].process.reset();
+    servers_[2].stop();
     run_for(5s);
     settle();
   }
@@ -25,9 +25,7 @@ class Renewals : public VirtualCluster {
     run_for(2s);
   }
   bool commits(Server& server, Duration timeout = 1s) {
-    return await<Applied>([&](Completion<Applied> done) {
-             server.process->host.group().calls().submit("x", timeout, std::move(done));
-           })
+    return await<Applied>([&](Completion<Applied> done) { server.calls().submit("x", timeout, std::move(done)); })
         .has_value();
   }
   bool serves() { return commits(one()) && commits(two()); }
@@ -90,7 +88,7 @@ TEST_F(Renewals, ManyInARowKeepACertificateForAPeerThatHasNotConnectedYet) {
   start(one());
   for (int round = 0; round < 6; ++round)
     move_to(one(), next_);
-  two().process.reset();
+  two().stop();
   start(servers_[2]);
   run_for(8s);
   EXPECT_TRUE(commits(servers_[2])) << logs();
@@ -158,7 +156,7 @@ TEST_F(Renewals, APeerThatIsDownPreventsNoRevocation) {
   replace_file(tools_ / "ca.crt", authority_.certificate() + next_.certificate());
   const std::string leaked = revocation_of_one();
   move_to(one(), next_);
-  two().process.reset();
+  two().stop();
   trust_also(servers_[2], next_.certificate());
   start(servers_[2]);
   run_for(8s);
@@ -186,7 +184,7 @@ TEST_F(Renewals, NewFilesHelpWithoutALeaderWhenARevocationHasEndedAFallback) {
   move_to(one(), next_);
   run_for(5s);
   command(third, "/revoke", leaked);
-  third.process.reset();
+  third.stop();
   ASSERT_FALSE(serves_after_restart_of(two()));
   trust_also(two(), next_.certificate());
   run_for(6s);

@@ -78,7 +78,7 @@ TEST_F(Revoking, AFullListTakesMoreNodesAndForgetsNone) {
   found(3);
   const net::Proof third = proof_of(servers_[2]);
   command(servers_[0], "/members", R"({"changes":"3 none"})");
-  servers_[2].process.reset();
+  servers_[2].stop();
   settle();
   edit([&](AccessList& access) {
     for (std::size_t i = 0; i < max_revocations; ++i)
@@ -103,7 +103,7 @@ TEST_F(Revoking, ARemovedNodeStaysOutAfterTwoRestoresAndARecovery) {
   found(3);
   const net::Proof third = proof_of(servers_[2]);
   command(servers_[0], "/members", R"({"changes":"3 none"})");
-  servers_[2].process.reset();
+  servers_[2].stop();
   settle();
   for (int round = 0; round < 2; ++round) {
     restore_elsewhere();
@@ -123,10 +123,9 @@ TEST_F(Revoking, RemovalsRevokeWhileTlsIsOff) {
   found(3);
   for (Server& server : servers_) {
     server.options.tls = {.directory = {}, .mode = TlsMode::off};
-    server.options.tune = [tune = server.options.tune](ReplicaSettings& settings) {
-      tune(settings);
+    add_tuning(server.options, [](ReplicaSettings& settings) {
       settings.node.revoke_until = nullptr;  // as in a Node that a program has assembled
-    };
+    });
     start(server);
   }
   settle();
@@ -327,8 +326,8 @@ TEST_F(Revoking, ALeaderThatHasNoTlsYetRevokesTheMemberThatItRemoves) {
 TEST_F(Revoking, RemovingANodeThatARecoveryLeftOutRevokesIt) {
   found(3);
   const net::Proof first = proof_of(servers_[0]);
-  servers_[0].process.reset();
-  servers_[1].process.reset();
+  servers_[0].stop();
+  servers_[1].stop();
   ASSERT_NO_FATAL_FAILURE(recover_as(3));
   settle();
   const Server& heir = servers_.back();
@@ -366,7 +365,7 @@ TEST_F(Revoking, RemovingANonMemberRevokesItDespiteAnOlderRevocation) {
   found(3);
   command(servers_[0], "/revoke", R"({"node":4})");
   command(servers_[0], "/members", R"({"changes":"3 none"})");
-  servers_[2].process.reset();
+  servers_[2].stop();
   settle();
   for (const std::uint64_t id : {3u, 4u}) {
     const Who node = certified_node(id);

@@ -28,16 +28,10 @@ class LateGate final : public AppendGate {
 
 class RevokingCluster : public VirtualCluster {
  protected:
-  ~RevokingCluster() override {
-    for (Server& server : servers_)
-      server.process.reset();
-  }
+  ~RevokingCluster() override { kill_all(); }
 
   static void at_level_two(ReplicaOptions& options) {
-    options.tune = [tune = options.tune](ReplicaSettings& settings) {
-      tune(settings);
-      settings.node.founding_format = 2;
-    };
+    add_tuning(options, [](ReplicaSettings& settings) { settings.node.founding_format = 2; });
   }
   // A leader that is cut off gets a command, which waits until that node follows a leader that has removed the user.
   void send_to_deposed_leader(const std::function<void(Server&, const Who&)>& send) {
@@ -64,7 +58,7 @@ class RevokingCluster : public VirtualCluster {
     command(through, "/users", fmt::format(R"({{"name":"{}","remove":true}})", user));
   }
   void revoke_stopped(Server& server, const Server& through) {
-    server.process.reset();
+    server.stop();
     run_for(3s);
     command(through, "/revoke", fmt::format(R"({{"node":{}}})", server.options.id));
     run_for(1s);
@@ -76,7 +70,7 @@ class RevokingCluster : public VirtualCluster {
     settle();
   }
   void make_leader(Server& server) {
-    Node& node = server.process->host.group().node();
+    Node& node = server.node();
     if (node.raft().role() == RoleName::leader) return;
     ASSERT_TRUE(await<void>([&](auto done) { node.transfer_leadership(NodeId(server.options.id), std::move(done)); }));
   }
@@ -85,18 +79,9 @@ class RevokingCluster : public VirtualCluster {
     for (const Server& other : servers_)
       fabric_.cut(other.computer.host, server.computer.host);
   }
-  void isolate(const Server& server) {
-    deafen(server);
-    for (const Server& other : servers_)
-      fabric_.cut(server.computer.host, other.computer.host);
-  }
+  void isolate(const Server& server) { set_isolated(server, true); }
   void heal_after(Duration pause) {
-    timeline_.post(0, timeline_.now() + pause, [this] {
-      for (const Server& from : servers_) {
-        for (const Server& to : servers_)
-          fabric_.heal(from.computer.host, to.computer.host);
-      }
-    });
+    timeline_.post(0, timeline_.now() + pause, [this] { heal(); });
   }
   [[nodiscard]] bool is_applied(const std::string& text) const {
     return std::ranges::any_of(servers_, [&](const Server& each) {
@@ -117,8 +102,7 @@ class RevokingCluster : public VirtualCluster {
     ASSERT_TRUE(backup) << backup.error().message;
     Journal state;
     state.load(*source.machine.save());
-    for (Server& server : servers_)
-      server.process.reset();
+    kill_all();
     const std::size_t earlier = servers_.size();
     for (std::uint64_t id = 1; id <= 3; ++id) {
       Server& server = add_server(id, 3);

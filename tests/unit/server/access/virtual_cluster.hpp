@@ -1,7 +1,6 @@
 // Whole replicas, their operator and their clients on virtual time, with real certificates in real files.
 #pragma once
 
-#include <deque>
 #include <optional>
 #include <set>
 
@@ -13,8 +12,8 @@
 #include "client/connector.hpp"
 #include "keel/port/session_machine.hpp"
 #include "keel/port/simple_machine.hpp"
+#include "replica_farm.hpp"
 #include "server/group/invitation.hpp"
-#include "sim/operator/sim_server_core.hpp"
 #include "temporary_directory.hpp"
 
 namespace keel::test {
@@ -25,7 +24,7 @@ using testing::HasSubstr;
 using testing::Not;
 
 // Keeps every command, a line each.
-class Journal final : public SimpleMachine {
+class Journal : public SimpleMachine {
  public:
   Reply execute(const Command& command) override {
     text_.append(command.text()).append("\n");
@@ -36,6 +35,16 @@ class Journal final : public SimpleMachine {
 
  private:
   std::string text_ = "\n";
+};
+
+class JournalMachine final : public Journal {
+ public:
+  explicit JournalMachine(bool has_sessions) : has_sessions_(has_sessions) {}
+  StateMachine& outermost() { return has_sessions_ ? static_cast<StateMachine&>(sessions_) : *this; }
+
+ private:
+  bool has_sessions_;
+  SessionMachine sessions_{*this};
 };
 
 // What a caller has. The files are in `VirtualCluster::tools_`.
@@ -49,57 +58,25 @@ struct Who {
 };
 inline const Who with_token{.token = std::string(sim::simulated_token)};
 
-class VirtualCluster : public testing::Test, public sim::SimCluster {
+class VirtualCluster : public testing::Test, public ReplicaFarm<ReplicaServer<JournalMachine>> {
  protected:
   static constexpr Duration election_timeout = 1s;
 
-  struct Process {
-    explicit Process(sim::Computer& computer) : platform(computer) {}
-    ~Process() { host.kill(); }
-    sim::SimPlatform platform;
-    Journal machine;
-    SessionMachine sessions{machine};
-    sim::SimServerCore host{platform};
-    std::shared_ptr<void> own_port;  // that a program has added
-  };
-  struct Server {
-    sim::Computer computer;
-    ReplicaOptions options = {};
-    std::string log = {};
-    std::unique_ptr<Process> process = {};
-    bool has_sessions = false;
-  };
-
-  explicit VirtualCluster(net::MemoryFabric::Options wires = {}) : SimCluster(wires) { authority_.trust_in(tools_); }
-  ~VirtualCluster() override {
-    for (Server& server : servers_)
-      server.process.reset();
+  explicit VirtualCluster(net::MemoryFabric::Options wires = {})
+      : ReplicaFarm({.make_machine = [this](auto&, auto&) { return std::make_unique<JournalMachine>(have_sessions_); },
+                     .tune = [this](Server& server) { tune(server); },
+                     .network = wires}) {
+    authority_.trust_in(tools_);
   }
+  ~VirtualCluster() override { kill_all(); }
 
   [[nodiscard]] WallTime now() const { return operator_.clock.wall_now(); }
   [[nodiscard]] tls::Validity for_a_year() const { return {now(), Authority::year}; }
 
-  // A machine with an empty disk, and its own directory of certificates.
+  // Without `founders`, the server joins.
   Server& add_server(std::uint64_t id, std::size_t founders) {
-    const std::string host = fmt::format("10.0.0.{}", servers_.size() + 1);
-    Server& server = servers_.emplace_back(sim::Computer(environment_, host, sim::Random(servers_.size() + 1)));
-    ReplicaOptions& options = server.options;
-    options = {.cluster = "shop", .id = id, .members = {{id, host + ":7101"}}, .directory = "data"};
-    for (std::uint64_t each = 1; each <= founders; ++each)
-      options.members[each] = fmt::format("10.0.0.{}:7101", each);
-    if (founders == 0) options.join_through = {"10.0.0.1:9101", "10.0.0.2:9101"};
-    options.admin = {.listen = host + ":9101", .token_file = "token"};
-    options.clients = {
-        .listen = host + ":7201", .answer = [](std::string_view) { return "answer"; }, .token_file = "token"};
-    options.log = [&server](const LogLine& line) {
-      server.log += fmt::format("{} {}: {}\n", to_string(line.level), to_string(line.subject), line.text);
-    };
-    options.tune = [](ReplicaSettings& settings) {
-      settings.log.segment_bytes = settings.log.first_segment_bytes = 64u << 10;
-    };
-    options.tls.directory = certificates_of(server);
-    authority_.trust_in(options.tls.directory);
-    renew(server, authority_);
+    Server& server = add_next_server(id, ids_up_to(founders));
+    if (founders == 0) server.options.join_through = {"10.0.0.1:9101", "10.0.0.2:9101"};
     return server;
   }
   [[nodiscard]] std::filesystem::path certificates_of(const Server& server) const {
@@ -109,52 +86,22 @@ class VirtualCluster : public testing::Test, public sim::SimCluster {
     authority.node(certificates_of(server), server.options.id, validity.value_or(for_a_year()), {server.computer.host});
   }
 
-  static Result<void> try_start(Server& server) {
-    server.process.reset();
-    server.process = std::make_unique<Process>(server.computer);
-    Process& process = *server.process;
-    auto opened = server.has_sessions ? process.host.open(server.options, process.sessions)
-                                      : process.host.open(server.options, process.machine);
-    if (!opened) server.process.reset();
-    return opened;
-  }
-  static void start(Server& server) {
-    const auto opened = try_start(server);
-    ASSERT_TRUE(opened) << opened.error().message;
-  }
-  void close(Server& server) {
-    EXPECT_TRUE(await<void>([&](Completion<void> done) { server.process->host.close(std::move(done)); }));
-    server.process.reset();
-  }
   // Founds a cluster; `change` may alter each founder's options.
   void found(std::size_t size, const std::function<void(ReplicaOptions&)>& change = {}) {
-    for (std::size_t id = 1; id <= size; ++id) {
-      Server& server = add_server(id, size);
-      server.options.start = Start::new_cluster;
-      server.has_sessions = have_sessions_;
-      if (change) change(server.options);
-      start(server);
-      server.options.start = Start::automatic;
-    }
+    start_founders(size, change);
     settle();
   }
   void settle() {
-    const auto is_ready = [](const Server& each) { return !each.process || !status_of(each).not_ready; };
+    const auto is_ready = [](const Server& each) { return !each.process || each.is_ready(); };
     ASSERT_TRUE(run_until([&] { return timeline_.steps() % 16 == 0 && std::ranges::all_of(servers_, is_ready); }))
         << logs();
     run_for(1s);
   }
-  static NodeStatus status_of(const Server& server) { return server.process->host.group().node().status(); }
+  static NodeStatus status_of(const Server& server) { return server.node().status(); }
   static AccessList access_of(const Server& server) { return status_of(server).members->access; }
   Server& with_role(RoleName role) {
     return *std::ranges::find_if(servers_,
                                  [&](const Server& each) { return each.process && status_of(each).raft.role == role; });
-  }
-  [[nodiscard]] std::string logs() const {
-    std::string all;
-    for (const Server& server : servers_)
-      all += "== " + server.computer.host + "\n" + server.log;
-    return all;
   }
 
   [[nodiscard]] std::shared_ptr<const tls::Context> context_of(const Who& who) const {
@@ -201,12 +148,22 @@ class VirtualCluster : public testing::Test, public sim::SimCluster {
     return answer ? answer->body : fmt::format("{}: {}", to_string(answer.error().code), answer.error().message);
   }
 
-  bool have_sessions_ = false;  // the founders
+  bool have_sessions_ = false;
   TemporaryDirectory folder_;
   const std::filesystem::path tools_ = folder_.path() / "tools";
   sim::Computer operator_{environment_, "10.1.0.1", sim::Random(99)};
   const Authority authority_{"shop", now() - std::chrono::days(30)};
-  std::deque<Server> servers_;
+
+ private:
+  // Each server has its own directory of certificates.
+  void tune(Server& server) const {
+    server.options.admin = {.listen = server.address(9101), .token_file = "token"};
+    server.options.clients = {
+        .listen = server.address(7201), .answer = [](std::string_view) { return "answer"; }, .token_file = "token"};
+    server.options.tls.directory = certificates_of(server);
+    authority_.trust_in(server.options.tls.directory);
+    renew(server, authority_);
+  }
 };
 
 }  // namespace keel::test

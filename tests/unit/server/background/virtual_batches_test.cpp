@@ -15,7 +15,7 @@ namespace {
 
 class BatchedCommands : public Hosts {
  protected:
-  ~BatchedCommands() override { servers_.clear(); }
+  ~BatchedCommands() override { kill_all(); }
 
   void begin(const Server& server, int count, Duration timeout = 30s, const Context& context = {}) {
     for (int i = 0; i < count; ++i) {

@@ -29,7 +29,7 @@ struct PacedMachine final : ForwardingMachine {
 class LoadedHosts : public Hosts {
  protected:
   LoadedHosts() { inner_ = &paced_; }
-  ~LoadedHosts() override { servers_.clear(); }
+  ~LoadedHosts() override { kill_all(); }
 
   // A command arrives each millisecond, so some are always waiting when a batch ends.
   void begin_load() {
@@ -104,7 +104,7 @@ class HungHosts : public Hosts {
     EXPECT_FALSE(is_ready(first));
     EXPECT_NE(&leader(), &first);
     EXPECT_TRUE(submit(leader(), "b"));
-    EXPECT_THAT(log_, testing::HasSubstr("has made no progress for 10000 ms"));
+    EXPECT_THAT(log(), testing::HasSubstr("has made no progress for 10000 ms"));
     expect_recovery(first);
   }
 };
@@ -146,7 +146,7 @@ TEST_F(HungHosts, ALeaderThatHangsInADigestHandsOver) {
 TEST_F(HungHosts, AFollowerSendsItsConsumersAndClientsAway) {
   found(3);
   Server& hung = after(leader());
-  client::Service service(hung.node(), hung.process->machine, hung.process->platform.executor(),
+  client::Service service(hung.node(), hung.process->machine.outermost(), hung.process->platform.executor(),
                           [](std::string_view) { return "answer"; });
   hung.worker().pause();
   std::optional<client::Answer> answer;

@@ -1,15 +1,12 @@
 // Whole replicas on virtual time, each with a ThreadedMachine.
 #pragma once
 
-#include <deque>
-
-#include <fmt/format.h>
 #include <gtest/gtest.h>
 
 #include "keel/port/session_machine.hpp"
 #include "keel/port/threaded_machine.hpp"
 #include "machines.hpp"
-#include "sim/operator/sim_server_core.hpp"
+#include "replica_farm.hpp"
 
 namespace keel::test {
 
@@ -35,73 +32,50 @@ struct Puppet final : LeaderWork::Runner {
 
 enum class Layout : std::uint8_t { plain, sessions_inside, sessions_outside };
 
-class Hosts : public testing::Test, public sim::SimCluster {
+// Runs a machine on a thread of its own, with sessions where the layout says.
+class ThreadedStack {
+ public:
+  ThreadedStack(sim::Computer& computer, StateMachine& inner, Layout layout)
+      : layout_(layout),
+        worker_(computer),
+        inside_(inner),
+        threaded_(layout == Layout::sessions_inside ? inside_ : inner, worker_.executor()) {}
+
+  StateMachine& outermost() {
+    return layout_ == Layout::sessions_outside ? static_cast<StateMachine&>(outside_) : threaded_;
+  }
+  // A paused worker is a thread that is busy.
+  sim::SimExecutor& worker() { return worker_.executor(); }
+
+ private:
+  Layout layout_;
+  sim::SimPlatform worker_;
+  SessionMachine inside_;
+  ThreadedMachine threaded_;
+  SessionMachine outside_{threaded_};
+};
+
+struct ScrollServer : ReplicaServer<ThreadedStack> {
+  using ReplicaServer::ReplicaServer;
+  Scroll scroll = {};
+  std::shared_ptr<Puppet> task = {};
+
+  [[nodiscard]] sim::SimExecutor& worker() const { return process->machine.worker(); }
+};
+
+class Hosts : public testing::Test, public ReplicaFarm<ScrollServer> {
  protected:
-  struct Process {
-    Process(sim::Computer& computer, StateMachine& inner, Layout layout)
-        : platform(computer),
-          worker(computer),
-          inside(inner),
-          threaded(layout == Layout::sessions_inside ? inside : inner, worker.executor()),
-          outside(threaded),
-          machine(layout == Layout::sessions_outside ? static_cast<StateMachine&>(outside) : threaded) {}
-
-    sim::SimPlatform platform;
-    sim::SimPlatform worker;  // a paused one is a thread that is busy
-    SessionMachine inside;
-    ThreadedMachine threaded;
-    SessionMachine outside;
-    StateMachine& machine;
-    sim::SimServerCore host{platform};
-  };
-  struct Server {
-    sim::Computer computer;
-    ReplicaOptions options = {};
-    Scroll scroll = {};
-    std::shared_ptr<Puppet> task = {};
-    std::unique_ptr<Process> process = {};
-
-    [[nodiscard]] Node& node() const { return process->host.group().node(); }
-    [[nodiscard]] CallQueue& calls() const { return process->host.group().calls(); }
-    [[nodiscard]] sim::SimExecutor& worker() const { return process->worker.executor(); }
-  };
-
-  Hosts() : SimCluster({}, 1min) {}
+  Hosts()
+      : ReplicaFarm({.make_machine = [this](Server& server, auto&) { return make_machine(server); },
+                     .tune = [this](Server& server) { tune(server.options); },
+                     .started = [this](Server& server) { add_task(server); },
+                     .longest_block = 1min}) {}
+  ~Hosts() override { kill_all(); }
 
   void found(std::uint64_t size) {
-    for (std::uint64_t id = 1; id <= size; ++id) {
-      Server& server =
-          servers_.emplace_back(sim::Computer(environment_, fmt::format("10.0.0.{}", id), sim::Random(id)));
-      server.options = {.cluster = "shop", .id = id, .members = {}, .directory = "data"};
-      for (std::uint64_t each = 1; each <= size; ++each)
-        server.options.members[each] = fmt::format("10.0.0.{}:7101", each);
-      server.options.log = [this](const LogLine& line) { log_.append(line.text).append("\n"); };
-      server.options.max_machine_stall = max_machine_stall_;
-      server.options.tune = [this](ReplicaSettings& settings) {
-        settings.node.snapshot_log_bytes = snapshot_log_bytes_;
-        settings.log.segment_bytes = settings.log.first_segment_bytes = 64u << 10;
-      };
-      server.options.start = Start::new_cluster;
-      start(server);
-      server.options.start = Start::automatic;
-    }
+    start_founders(size);
     leader();
     run_for(2s);
-  }
-  void start(Server& server) {
-    server.process.reset();
-    server.scroll = model_;
-    server.process = std::make_unique<Process>(server.computer, inner_ != nullptr ? *inner_ : server.scroll, layout_);
-    const auto opened = server.process->host.open(server.options, server.process->machine);
-    ASSERT_TRUE(opened) << opened.error().message;
-    server.task = std::make_shared<Puppet>(tokens_);
-    server.process->host.leader_work().add(server.task);
-  }
-  Server& leader() {
-    const auto leads = [](const Server& each) { return each.process && each.node().raft().status().ready; };
-    EXPECT_TRUE(run_until([&] { return std::ranges::any_of(servers_, leads); })) << log_;
-    const auto found = std::ranges::find_if(servers_, leads);
-    return found == servers_.end() ? servers_.front() : *found;
   }
   Server& after(const Server& server) { return servers_[server.options.id % servers_.size()]; }
   Result<Applied> submit(const Server& server, std::string command) {
@@ -117,9 +91,21 @@ class Hosts : public testing::Test, public sim::SimCluster {
   Scroll model_;
   DurableCounter counter_;
   StateMachine* inner_ = nullptr;  // in place of a server's Scroll
-  std::string log_;
   std::vector<std::uint64_t> tokens_;
-  std::deque<Server> servers_;
+
+ private:
+  std::unique_ptr<ThreadedStack> make_machine(Server& server) {
+    server.scroll = model_;
+    return std::make_unique<ThreadedStack>(server.computer, inner_ != nullptr ? *inner_ : server.scroll, layout_);
+  }
+  void tune(ReplicaOptions& options) {
+    options.max_machine_stall = max_machine_stall_;
+    add_tuning(options, [this](ReplicaSettings& settings) { settings.node.snapshot_log_bytes = snapshot_log_bytes_; });
+  }
+  void add_task(Server& server) {
+    server.task = std::make_shared<Puppet>(tokens_);
+    server.process->host.leader_work().add(server.task);
+  }
 };
 
 }  // namespace keel::test

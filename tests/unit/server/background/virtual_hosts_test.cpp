@@ -25,7 +25,7 @@ TEST_F(Hosts, ABusyMachineCausesNoElectionAndAReadBehindItTimesOut) {
   EXPECT_EQ(submit(first, "b").value().reply, "ab");
   EXPECT_FALSE(asked);
   EXPECT_EQ(first.node().raft().status().term, term);
-  EXPECT_THAT(log_, testing::Not(HasSubstr("blocked")));
+  EXPECT_THAT(log(), testing::Not(HasSubstr("blocked")));
 }
 
 TEST_F(Hosts, CloseWaitsForTheMachineWhileTheLoopRuns) {
@@ -71,7 +71,7 @@ TEST_F(Hosts, TimersFireOnTheMachinesThread) {
   EXPECT_EQ(submit(leader(), "the ").value().reply, "the ");
   run_for(3s);
   EXPECT_EQ(ringing.text, "the bell rings");
-  servers_.clear();
+  kill_all();
 }
 
 class HostsWithSessions : public Hosts, public testing::WithParamInterface<Layout> {
@@ -204,7 +204,7 @@ TEST_F(LeaderTasks, OneThatFailsIsLoggedAndRunsAgainAfterGrowingPauses) {
     run_for(20ms);
     ASSERT_TRUE(task.runs());
   }
-  EXPECT_THAT(log_, HasSubstr("no route; it runs again in 4 s"));
+  EXPECT_THAT(log(), HasSubstr("no route; it runs again in 4 s"));
 }
 
 TEST_F(LeaderTasks, CloseAsksAtOnceAndCompletesWhenTheyHaveEnded) {

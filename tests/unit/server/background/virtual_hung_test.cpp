@@ -8,19 +8,9 @@ namespace {
 
 class HungMember : public Hosts {
  protected:
-  static std::string address_of(const Server& server) { return fmt::format("10.0.0.{}", server.options.id); }
-  void set_connected(const Server& server, bool is_connected) {
-    for (const Server& other : servers_) {
-      for (const auto& [from, to] : {std::pair(&server, &other), std::pair(&other, &server)}) {
-        if (from == to) continue;
-        is_connected ? fabric_.heal(address_of(*from), address_of(*to))
-                     : fabric_.cut(address_of(*from), address_of(*to));
-      }
-    }
-  }
   // The member is cut off until the leader has compacted entries that it lacks.
   void leave_behind(const Server& member, const Server& leader) {
-    set_connected(member, false);
+    set_isolated(member, true);
     run_for(30s);
     for (int i = 0; i < 3; ++i) {
       ASSERT_TRUE(submit(leader, "x"));
@@ -28,12 +18,12 @@ class HungMember : public Hosts {
       run_for(5s);
     }
     ASSERT_GT(leader.node().raft().log().base().index, member.node().raft().log().last().index);
-    set_connected(member, true);
+    set_isolated(member, false);
     run_for(30s);
   }
   // The leader and the hung member are a majority.
   void expect_commit_with(Server& hung, Server& leader) {
-    set_connected(after(hung), false);
+    set_isolated(after(hung), true);
     EXPECT_TRUE(submit(leader, "y"));
     hung.worker().resume();
     run_for(2s);

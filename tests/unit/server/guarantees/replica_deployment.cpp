@@ -1,23 +1,22 @@
 #include "deployment.hpp"
 #include "keel/port/snapshot_source.hpp"
+#include "replica_farm.hpp"
 #include "server/group/backup_call.hpp"
 #include "server/offline/restore.hpp"
 #include "server/offline/survivor.hpp"
-#include "sim/operator/sim_server_core.hpp"
 
 namespace keel::test {
 namespace {
 
-struct ReplicaProcess {
-  explicit ReplicaProcess(sim::HostFarm::Server& server)
-      : platform(server.computer), machine(server.options.make_machine({})) {
-    if (server.options.sessions) sessions.emplace(*machine);
+// The machines that a host with these options would run for a group.
+struct GroupMachines {
+  explicit GroupMachines(const HostOptions& options) : inner(options.make_machine({})) {
+    if (options.sessions) sessions.emplace(*inner);
   }
+  StateMachine& outermost() { return sessions ? *sessions : *inner; }
 
-  sim::SimPlatform platform;
-  std::unique_ptr<StateMachine> machine;
+  std::unique_ptr<StateMachine> inner;
   std::optional<SessionMachine> sessions;
-  sim::SimServerCore core{platform};
 };
 
 ReplicaOptions replica_options_like(const HostOptions& host) {
@@ -61,8 +60,8 @@ class ReplicaDeployment final : public Deployment {
 
   Result<void> start(std::uint64_t id) override {
     kill(id);
-    ReplicaProcess& process = processes_.try_emplace(id, farm().server(id)).first->second;
-    auto opened = process.core.open(options_of(id), process.sessions ? *process.sessions : *process.machine);
+    const auto make = [&](auto&) { return std::make_unique<GroupMachines>(farm().server(id).options); };
+    auto opened = processes_.try_emplace(id, farm().server(id).computer, make).first->second.open(options_of(id));
     if (!opened) kill(id);
     return opened;
   }
@@ -73,11 +72,11 @@ class ReplicaDeployment final : public Deployment {
   }
   Result<Running> member(std::uint64_t id) override {
     if (!processes_.contains(id)) return fail(ErrorCode::stopping, "this member is down");
-    ReplicaProcess& process = processes_.at(id);
-    return Running{process.core.group().node(), process.core.group().calls(), *process.machine};
+    auto& process = processes_.at(id);
+    return Running{process.host.group().node(), process.host.group().calls(), *process.machine.inner};
   }
   Consumer follow(std::uint64_t id, Index from, FollowOptions options) override {
-    return processes_.at(id).core.consumers().follow(from, std::move(options));
+    return processes_.at(id).host.consumers().follow(from, std::move(options));
   }
   Result<SavedState> back_up(std::uint64_t id, const BackupOptions& options) override {
     const Running own = must(member(id));
@@ -107,7 +106,7 @@ class ReplicaDeployment final : public Deployment {
     must(recover_directory(tool, options_of(1), data, {}, {}));
   }
 
-  std::map<std::uint64_t, ReplicaProcess> processes_;
+  std::map<std::uint64_t, ReplicaProcess<GroupMachines>> processes_;
   sim::Computer computer_ = client_computer();
   sim::SimPlatform platform_{computer_};
   client::Connector client_{

@@ -8,7 +8,6 @@
 #include <string>
 #include <vector>
 
-#include <fmt/format.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -16,10 +15,10 @@
 #include "client/remote_source.hpp"
 #include "keel/port/session_machine.hpp"
 #include "keel/port/snapshot_source.hpp"
+#include "replica_farm.hpp"
 #include "server/group/backup_call.hpp"
 #include "server/offline/restore.hpp"
 #include "server/offline/survivor.hpp"
-#include "sim/operator/sim_server_core.hpp"
 
 namespace keel::test {
 
@@ -106,31 +105,32 @@ class DurableTape final : public DurableMachine {
   TapeFiles& files_;
 };
 
+class TapeStack {
+ public:
+  TapeStack(TapeFiles& files, TapeKind kind) : kind_(kind), tape_(files, kind), durable_(tape_, files) {}
+
+  StateMachine& outermost() {
+    if (kind_.stores_values) return durable_;
+    if (kind_.has_sessions) return sessions_;
+    return tape_;
+  }
+
+ private:
+  TapeKind kind_;
+  Tape tape_;
+  DurableTape durable_;
+  SessionMachine sessions_{tape_};
+};
+
+// One data directory, at the address of its id.
+struct TapeServer : ReplicaServer<TapeStack> {
+  using ReplicaServer::ReplicaServer;
+  TapeFiles files = {};
+};
+
 // The parameter is the format level with which clusters are founded.
-class Histories : public testing::TestWithParam<std::uint16_t>, public sim::SimCluster {
+class Histories : public testing::TestWithParam<std::uint16_t>, public ReplicaFarm<TapeServer> {
  protected:
-  struct Process {
-    Process(sim::Computer& computer, TapeFiles& files, TapeKind kind)
-        : platform(computer), tape(files, kind), durable(tape, files) {}
-
-    sim::SimPlatform platform;
-    Tape tape;
-    DurableTape durable;
-    SessionMachine sessions{tape};
-    sim::SimServerCore host{platform};
-  };
-  // One data directory, at the address of its id.
-  struct Server {
-    sim::Computer computer;
-    ReplicaOptions options = {};
-    TapeFiles files = {};
-    std::string log = {};
-    std::unique_ptr<Process> process = {};
-
-    [[nodiscard]] Node& node() const { return process->host.group().node(); }
-    [[nodiscard]] bool is_ready() const { return process != nullptr && !node().status().not_ready; }
-    void stop() { process.reset(); }
-  };
   using Cluster = std::vector<Server*>;
   struct Backup {
     BackupInfo info;
@@ -151,67 +151,28 @@ class Histories : public testing::TestWithParam<std::uint16_t>, public sim::SimC
         platform.executor(), [this] { return std::make_unique<client::RemoteSource>(connector); });
   };
 
+  Histories()
+      : ReplicaFarm(
+            {.make_machine = [this](Server& server, auto&) { return std::make_unique<TapeStack>(server.files, kind_); },
+             .tune = tune,
+             .network = {.delay = 1ms}}) {}
   ~Histories() override {
     callers_.clear();
-    for (Server& server : servers_)
-      server.stop();
+    kill_all();
   }
 
-  Histories() : SimCluster({.delay = 1ms}) {}
-
-  // Throws, which ends the test.
-  template <class T>
-  T must(Result<T> result) const {
-    if (!result) throw std::runtime_error(result.error().message + "\n" + logs());
-    if constexpr (!std::is_void_v<T>) return std::move(*result);
-  }
-  [[nodiscard]] std::string logs() const {
-    std::string all;
-    for (const Server& server : servers_)
-      all += fmt::format("== {}{}\n{}", server.computer.host, server.process ? "" : ", stopped", server.log);
-    return all;
-  }
-
-  static std::string host_of(std::uint64_t id) { return fmt::format("10.0.0.{}", id); }
   void set_cut(std::uint64_t one, std::uint64_t other, bool is_cut) {
-    for (const auto& [from, to] : {std::pair(one, other), std::pair(other, one)})
-      is_cut ? fabric_.cut(host_of(from), host_of(to)) : fabric_.heal(host_of(from), host_of(to));
+    ReplicaFarm::set_cut(address_of(one), address_of(other), is_cut);
   }
   // An empty directory. Without `founders`, it joins.
-  Server& add_server(std::uint64_t id, const std::vector<std::uint64_t>& founders) {
-    const std::string host = host_of(id);
-    Server& server = servers_.emplace_back(sim::Computer(environment_, host, sim::Random(random_.next())));
-    ReplicaOptions& options = server.options;
-    options = {.cluster = "shop", .id = id, .members = {{id, host + ":7101"}}, .directory = "data"};
-    for (const std::uint64_t each : founders)
-      options.members[each] = host_of(each) + ":7101";
-    if (founders.empty()) options.join_through = {"10.0.0.1:9101"};
-    options.start = Start::existing;
-    options.admin = {.listen = host + ":9101", .token_file = "token"};
-    options.clients = {.listen = host + ":7201",
-                       .answer = [&server](std::string_view) { return server.files.text; },
-                       .token_file = "token"};
-    options.log = [&server](const LogLine& line) { server.log.append(line.text).append("\n"); };
-    options.tune = [level = GetParam()](ReplicaSettings& settings) {
-      settings.log.segment_bytes = settings.log.first_segment_bytes = 64u << 10;
-      settings.node.founding_format = level;
-    };
+  Server& add_server(std::uint64_t id, const Ids& founders) {
+    Server& server = ReplicaFarm::add_server(id, founders, address_of(id), sim::Random(random_.next()));
+    if (founders.empty()) server.options.join_through = {"10.0.0.1:9101"};
     return server;
   }
-  Result<void> try_start(Server& server) const {
-    server.stop();
-    server.process = std::make_unique<Process>(server.computer, server.files, kind_);
-    Process& process = *server.process;
-    StateMachine* machine = &process.tape;
-    if (kind_.has_sessions) machine = &process.sessions;
-    if (kind_.stores_values) machine = &process.durable;
-    auto opened = process.host.open(server.options, *machine);
-    if (!opened) server.stop();
-    return opened;
-  }
-  void start(const Cluster& cluster) const {
+  void start(const Cluster& cluster) {
     for (Server* server : cluster)
-      must(try_start(*server));
+      ReplicaFarm::start(*server);
   }
   static void stop(const Cluster& cluster) {
     for (Server* server : cluster)
@@ -225,7 +186,7 @@ class Histories : public testing::TestWithParam<std::uint16_t>, public sim::SimC
     const auto are_ready = [&] {
       return timeline_.steps() % 8 == 0 && std::ranges::all_of(cluster, &Server::is_ready);
     };
-    if (!run_until(are_ready)) throw std::runtime_error("not ready\n" + logs());
+    if (!run_until(are_ready)) give_up("not ready");
     run_for(500ms);
   }
   Cluster found(const std::vector<std::uint64_t>& ids) {
@@ -241,22 +202,19 @@ class Histories : public testing::TestWithParam<std::uint16_t>, public sim::SimC
   LogPosition submit(Server& server, const std::vector<std::string>& commands) {
     LogPosition last;
     for (const std::string& command : commands) {
-      last = must(await<Applied>([&](auto done) {
-               server.process->host.group().calls().submit(command, 20s, std::move(done));
-             })).position;
+      last = must(await<Applied>([&](auto done) { server.calls().submit(command, 20s, std::move(done)); })).position;
     }
     return last;
   }
   // The state after a linearizable read, or the error's code.
   std::string read(Server& server) {
-    const auto point = await<ReadPoint>(
-        [&](auto done) { server.process->host.group().calls().read({.timeout = 5s}, std::move(done)); });
+    const auto point = await<ReadPoint>([&](auto done) { server.calls().read({.timeout = 5s}, std::move(done)); });
     return point ? server.files.text : std::string(to_string(point.error().code));
   }
 
   Backup back_up(Server& server) {
     Backup backup{must(await<BackupInfo>([&](auto done) {
-                    take_snapshot_for_backup(server.node(), server.process->host.group().calls(), {}, std::move(done));
+                    take_snapshot_for_backup(server.node(), server.calls(), {}, std::move(done));
                   })),
                   {}};
     while (backup.state.size() < backup.info.snapshot.bytes) {
@@ -296,7 +254,7 @@ class Histories : public testing::TestWithParam<std::uint16_t>, public sim::SimC
   Caller& connect(const std::vector<std::uint64_t>& ids = {1, 2, 3}) {
     client::Dispatcher::Options options{.servers = {}, .exactly_once = kind_.has_sessions, .seed = random_.next()};
     for (const std::uint64_t id : ids)
-      options.servers.push_back(host_of(id) + ":7201");
+      options.servers.push_back(address_of(id) + ":7201");
     return callers_.emplace_back(users_computer_, options);
   }
   Result<client::Answer> call(Caller& caller, client::RequestKind kind, std::string body = {}, Duration timeout = 15s) {
@@ -309,8 +267,17 @@ class Histories : public testing::TestWithParam<std::uint16_t>, public sim::SimC
   sim::Random random_{49};
 
  private:
+  static void tune(Server& server) {
+    server.options.start = Start::existing;
+    server.options.admin = {.listen = server.address(9101), .token_file = "token"};
+    server.options.clients = {.listen = server.address(7201),
+                              .answer = [&server](std::string_view) { return server.files.text; },
+                              .token_file = "token"};
+    add_tuning(server.options,
+               [level = GetParam()](ReplicaSettings& settings) { settings.node.founding_format = level; });
+  }
+
   sim::Computer users_computer_{environment_, "10.1.0.1", sim::Random(99)};
-  std::deque<Server> servers_;
   std::deque<Caller> callers_;
 };
 

@@ -23,11 +23,10 @@ class LateJoin : public Histories {
     change({.id = NodeId(id), .role = MemberRole::none});
   }
   void change(const MemberChange& member) {
-    must(await<Index>(
-        [&](auto done) { leader_->process->host.group().calls().change_members({member}, {}, std::move(done)); }));
+    must(await<Index>([&](auto done) { leader_->calls().change_members({member}, {}, std::move(done)); }));
   }
   void join_through(Server& joiner, std::uint64_t id) {
-    joiner.options.join_through = {host_of(id) + ":9101"};
+    joiner.options.join_through = {address_of(id) + ":9101"};
     start({&joiner});
   }
 
@@ -65,7 +64,7 @@ TEST_P(LateJoin, ANodeWhoseAnswerWasLostDoesNotAskAgainAfterItsRemoval) {
 
 TEST_P(LateJoin, ANodeJoinsRightAfterItsIdWasRemoved) {
   begin();
-  change({.id = NodeId(4), .role = MemberRole::learner, .address = host_of(4) + ":7101"});
+  change({.id = NodeId(4), .role = MemberRole::learner, .address = address_of(4) + ":7101"});
   run_for(3s);
   change({.id = NodeId(4), .role = MemberRole::none});
   join_through(add_server(4, {}), follower_);

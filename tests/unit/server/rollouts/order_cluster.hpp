@@ -2,7 +2,6 @@
 #pragma once
 
 #include <cstdint>
-#include <deque>
 #include <memory>
 #include <optional>
 #include <set>
@@ -11,8 +10,8 @@
 
 #include "keel/port/threaded_machine.hpp"
 #include "order_book.hpp"
+#include "replica_farm.hpp"
 #include "runtime/port/scoped_timer.hpp"
-#include "sim/operator/sim_server_core.hpp"
 #include "temporary_directory.hpp"
 
 namespace keel::test {
@@ -27,23 +26,43 @@ struct OrderClusterShape {
   std::uint64_t snapshot_log_bytes = 1u << 30;
 };
 
+class OrderCluster;
+
+// The machines of one process, and what the process observes of its node.
+struct OrderMachines final : Observer {
+  OrderMachines(OrderCluster& owner, sim::SimPlatform& platform) : cluster(owner), thread(platform.make_thread()) {}
+  void on_event(const Event& event) override;
+  [[nodiscard]] StateMachine& outermost();
+  [[nodiscard]] std::string orders() const;
+
+  OrderCluster& cluster;
+  int expected_restores = 0;
+  std::unique_ptr<OrdersInMemory> memory;
+  std::unique_ptr<SqliteStore> database;
+  std::unique_ptr<Executor> thread;
+  std::optional<ThreadedMachine> threaded;
+};
+
+struct OrderServer : ReplicaServer<OrderMachines> {
+  using ReplicaServer::ReplicaServer;
+  Release release = Release::first;
+};
+
 // Each method that finds a broken rule throws std::runtime_error.
-class OrderCluster final : public sim::SimCluster {
+class OrderCluster final : public ReplicaFarm<OrderServer> {
  public:
   OrderCluster(const OrderClusterShape& shape, std::uint64_t seed);
-  ~OrderCluster();
-  OrderCluster(const OrderCluster&) = delete;
-  OrderCluster& operator=(const OrderCluster&) = delete;
+  ~OrderCluster() { kill_all(); }
 
-  void start(std::uint64_t id);
+  void start(std::uint64_t id) { ReplicaFarm::start(server(id)); }
   void install(std::uint64_t id, Release release) { server(id).release = release; }
   void kill(std::uint64_t id, bool cuts_power);
   void close(const std::vector<std::uint64_t>& ids);
   void set_isolated(std::uint64_t id, bool is_isolated);
   // Runs the faulty query on one node.
   void damage(std::uint64_t id);
-  [[nodiscard]] Node& node(std::uint64_t id) { return server(id).process->core.group().node(); }
-  [[nodiscard]] std::vector<std::uint64_t> ids() const;
+  [[nodiscard]] Node& node(std::uint64_t id) { return server(id).node(); }
+  [[nodiscard]] Ids ids() const { return ids_up_to(size()); }
 
   // Callers may get the replies of exactly these releases from now on.
   void allow_replies_of(std::set<Release> releases) { allowed_ = std::move(releases); }
@@ -54,33 +73,13 @@ class OrderCluster final : public sim::SimCluster {
   // States that a leader's snapshot has replaced although the log would have sufficed.
   [[nodiscard]] int reloads() const { return reloads_; }
   [[nodiscard]] std::size_t acknowledged() const { return stored_.size(); }
-  [[nodiscard]] const std::string& log() const { return log_; }
-  void note(std::string_view what);
 
  private:
-  struct Process final : Observer {
-    Process(OrderCluster& owner, sim::Computer& computer) : cluster(owner), platform(computer) {}
-    void on_event(const Event& event) override;
-    [[nodiscard]] std::string orders() const;
-
-    OrderCluster& cluster;
-    int expected_restores = 0;
-    sim::SimPlatform platform;
-    std::unique_ptr<OrdersInMemory> memory;
-    std::unique_ptr<SqliteStore> database;
-    std::unique_ptr<Executor> thread = platform.make_thread();
-    std::optional<ThreadedMachine> threaded;
-    sim::SimServerCore core{platform};
-  };
-  struct Server {
-    sim::Computer computer;
-    Release release = Release::first;
-    bool is_new = true;
-    std::unique_ptr<Process> process = {};
-  };
+  friend OrderMachines;
 
   Server& server(std::uint64_t id) { return servers_.at(id - 1); }
-  [[nodiscard]] ReplicaOptions options_of(std::uint64_t id);
+  void tune(ReplicaOptions& options) const;
+  std::unique_ptr<OrderMachines> make_machines(Server& own, sim::SimPlatform& platform);
   void call();
   void submit(std::uint64_t id);
   void read(std::uint64_t id);
@@ -91,7 +90,6 @@ class OrderCluster final : public sim::SimCluster {
   const OrderClusterShape shape_;
   sim::Random random_;
   TemporaryDirectory directory_;
-  std::string log_;
   std::string violation_;
   std::set<Release> allowed_{Release::first};
   std::vector<std::string> stored_;  // in the order of the replies
@@ -101,7 +99,6 @@ class OrderCluster final : public sim::SimCluster {
   bool may_have_spread_ = false;  // the damage, because a node has needed a snapshot since
   int reloads_ = 0;
   ScopedTimer next_call_{wires_};
-  std::deque<Server> servers_;
 };
 
 }  // namespace keel::test

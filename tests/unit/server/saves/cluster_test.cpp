@@ -3,7 +3,6 @@
 #include <array>
 #include <chrono>
 #include <cstdint>
-#include <deque>
 #include <memory>
 #include <new>
 #include <optional>
@@ -17,8 +16,8 @@
 #include "client/connector.hpp"
 #include "keel/port/simple_machine.hpp"
 #include "keel/port/snapshot_source.hpp"
+#include "replica_farm.hpp"
 #include "runtime/port/scoped_timer.hpp"
-#include "sim/operator/sim_server_core.hpp"
 
 namespace keel::test {
 namespace {
@@ -86,77 +85,42 @@ class SlowSaver final : public SimpleMachine {
   ScopedTimer digest_timer_{platform_.executor()};
 };
 
-class SlowSaves : public testing::Test, public sim::SimCluster, private Observer {
- protected:
-  struct Process {
-    Process(sim::Computer& computer, SaveLog& saves, const std::string& release)
-        : platform(computer), machine(platform, saves, release) {}
-    sim::SimPlatform platform;
-    SlowSaver machine;
-    sim::SimServerCore host{platform};
-  };
-  struct Server {
-    sim::Computer computer;
-    ReplicaOptions options = {};
-    SaveLog saves = {};
-    std::unique_ptr<Process> process = {};
+struct SavingServer : ReplicaServer<SlowSaver> {
+  using ReplicaServer::ReplicaServer;
+  SaveLog saves = {};
+};
 
-    [[nodiscard]] Node& node() const { return process->host.group().node(); }
-  };
+class SlowSaves : public testing::Test, public ReplicaFarm<SavingServer>, private Observer {
+ protected:
   struct Seen {
     int timeouts = 0;  // campaigns and resignations that no hand-over has caused
     int hand_overs = 0;
     Duration pause{};    // the longest that a command of the client has taken
     Duration stalled{};  // the sum of all that have taken long
-    std::string log = {};
   };
 
-  SlowSaves() : SimCluster({.delay = 1ms}, 1min) {}
+  SlowSaves()
+      : ReplicaFarm({.make_machine = make_machine,
+                     .tune = [this](Server& server) { tune(server); },
+                     .network = {.delay = 1ms},
+                     .longest_block = 1min}) {}
+  ~SlowSaves() override { kill_all(); }
 
   void found(std::uint64_t size = 3, std::uint16_t level = newest_format, std::string_view release = {}) {
     client::Dispatcher::Options client{.servers = {}, .exactly_once = false, .seed = 1};
-    for (std::uint64_t id = 1; id <= size; ++id) {
-      const std::string host = fmt::format("10.0.0.{}", id);
-      Server& server = servers_.emplace_back(sim::Computer(environment_, host, sim::Random(id)));
-      server.options = {.cluster = "shop", .id = id, .members = {}, .directory = "data"};
-      for (std::uint64_t each = 1; each <= size; ++each)
-        server.options.members[each] = fmt::format("10.0.0.{}:7101", each);
-      server.options.clients = {.listen = host + ":7201", .token_file = "token"};
-      client.servers.push_back(host + ":7201");
-      server.options.observer = this;
-      server.options.release = release;
-      server.options.closing_snapshot_time = 10s;
-      server.options.log = [this, id](const LogLine& line) {
-        seen_.log += fmt::format("{} ms, node {}: {}\n", timeline_.now().time_since_epoch() / 1ms, id, line.text);
-      };
-      server.options.tune = [&server, level](ReplicaSettings& settings) {
-        settings.log.segment_bytes = settings.log.first_segment_bytes = 64u << 10;
-        settings.node.founding_format = level;
-        settings.node.snapshot_policy = [&server](const auto&) { return std::exchange(server.saves.is_due, false); };
-      };
-      server.options.start = Start::new_cluster;
-      start(server);
-      server.options.start = Start::automatic;
-    }
+    start_founders(size, [&](ReplicaOptions& options) {
+      options.release = release;
+      add_tuning(options, [level](ReplicaSettings& settings) { settings.node.founding_format = level; });
+      client.servers.push_back(options.clients.listen);
+    });
     client_ = std::make_unique<client::Connector>(
         user_.network(), client, client::Hello{.cluster = "shop", .token = std::string(sim::simulated_token)});
     settle();
-  }
-  static void start(Server& server) {
-    server.process.reset();
-    server.process = std::make_unique<Process>(server.computer, server.saves, server.options.release);
-    server.process->host.open(server.options, server.process->machine).value();
   }
   void settle() {
     leader();
     work_for(3s);
     seen_ = {};
-  }
-  Server& leader() {
-    const auto leads = [](const Server& each) { return each.process && each.node().raft().status().ready; };
-    EXPECT_TRUE(run_until([&] { return std::ranges::any_of(servers_, leads); })) << seen_.log;
-    const auto first = std::ranges::find_if(servers_, leads);
-    return first == servers_.end() ? servers_.front() : *first;
   }
   Server& follower(std::size_t number = 0) { return servers_[(leader().options.id + number) % servers_.size()]; }
 
@@ -186,7 +150,7 @@ class SlowSaves : public testing::Test, public sim::SimCluster, private Observer
       server.saves = {.time = server.saves.time, .is_due = true};
     work_for(time);
     for (const Server& server : servers_)
-      EXPECT_EQ(server.saves.count, server.process ? 1 : 0) << server.options.id << "\n" << seen_.log;
+      EXPECT_EQ(server.saves.count, server.process ? 1 : 0) << server.options.id << "\n" << log();
   }
   // Afterwards the members know that their saves are slow.
   void found_and_save(std::uint64_t size = 3) {
@@ -214,11 +178,10 @@ class SlowSaves : public testing::Test, public sim::SimCluster, private Observer
     const std::size_t stored = old.process->machine.bytes();
     ASSERT_LT(follower().process->machine.bytes(), stored);
     seen_ = {};
-    ASSERT_TRUE(await<void>([&](auto done) { old.process->host.close(std::move(done)); }));
-    old.process.reset();
+    close(old);
     run_for(20s);
     for (const Server& server : servers_)
-      EXPECT_TRUE(!server.process || server.process->machine.bytes() == stored) << seen_.log;
+      EXPECT_TRUE(!server.process || server.process->machine.bytes() == stored) << log();
     expect(1, {});
   }
   void expect(int transfers, Duration longest_pause) {
@@ -226,14 +189,23 @@ class SlowSaves : public testing::Test, public sim::SimCluster, private Observer
     EXPECT_TRUE(seen.timeouts == 0 && seen.hand_overs == transfers && seen.pause <= longest_pause)
         << seen.timeouts << " timeouts, " << seen.hand_overs << " hand-overs, a pause of " << seen.pause / 1ms
         << " ms\n"
-        << seen.log;
+        << log();
   }
   [[nodiscard]] Duration stalled() const { return seen_.stalled; }
   [[nodiscard]] int hand_overs() const { return seen_.hand_overs; }
-  [[nodiscard]] const std::string& log() const { return seen_.log; }
-  std::deque<Server>& servers() { return servers_; }
 
  private:
+  static std::unique_ptr<SlowSaver> make_machine(Server& server, sim::SimPlatform& platform) {
+    return std::make_unique<SlowSaver>(platform, server.saves, server.options.release);
+  }
+  void tune(Server& server) {
+    server.options.clients = {.listen = server.address(7201), .token_file = "token"};
+    server.options.observer = this;
+    server.options.closing_snapshot_time = 10s;
+    add_tuning(server.options, [&server](ReplicaSettings& settings) {
+      settings.node.snapshot_policy = [&server](const auto&) { return std::exchange(server.saves.is_due, false); };
+    });
+  }
   void on_event(const Event& event) override {
     const auto* protocol = std::get_if<RaftEvent>(&event.what);
     const auto* campaign = std::get_if<CampaignStarted>(protocol);
@@ -245,7 +217,6 @@ class SlowSaves : public testing::Test, public sim::SimCluster, private Observer
   }
 
   Seen seen_;
-  std::deque<Server> servers_;
   sim::Computer users_computer_{environment_, "10.1.0.1", sim::Random(99)};
   sim::SimPlatform user_{users_computer_};
   std::unique_ptr<client::Connector> client_;
@@ -256,7 +227,7 @@ TEST_F(SlowSaves, ALargeStateIsSavedInTurnsFromTheFirstTimeAndAfterARestart) {
   grow();
   save_everywhere(10s);
   expect(1, 150ms);
-  for (Server& server : servers())
+  for (Server& server : servers_)
     start(server);
   settle();
   save_everywhere(10s);
@@ -309,7 +280,7 @@ TEST_F(SlowSaves, ACheckCausesOnePauseAndNoElection) {
 
 TEST_F(SlowSaves, ABareMajoritySavesTogetherOrAloneWithoutAnElection) {
   found_and_save();
-  follower(0).process.reset();
+  follower(0).stop();
   settle();
   save_everywhere(4s);
   expect(0, 2500ms);
@@ -323,7 +294,7 @@ TEST_F(SlowSaves, AMemberThatDiesInItsTurnDelaysTheOthersOnlyForAWhile) {
   found_and_save();
   follower().saves.is_due = true;
   work_for(500ms);
-  follower().process.reset();
+  follower().stop();
   save_everywhere(14s);
   expect(0, 2500ms);
 }
@@ -392,7 +363,7 @@ TEST_F(SlowSaves, AnotherReleaseComparesAfterTheSavesInProgress) {
 
 TEST_F(SlowSaves, AnotherReleaseGetsTheTimeToCopyAStateWithAQuickDigest) {
   found(3, newest_format, "first");
-  for (Server& server : servers())
+  for (Server& server : servers_)
     server.saves = {.time = 20ms, .pieces = 100, .has_quick_digest = true};
   start_followers_with(forgetful_release);
   run_for(30s);
@@ -414,9 +385,9 @@ class SlowDigests : public SlowSaves {
  protected:
   void found_with_followers_of(std::string_view release) {
     found(3, newest_format, "first");
-    for (Server& server : servers())
+    for (Server& server : servers_)
       server.saves = {.time = 20ms, .has_quick_digest = true, .digest_time = 8s};
-    for (Server& server : servers())  // a replay would show the change at once
+    for (Server& server : servers_)  // a replay would show the change at once
       server.node().take_snapshot({});
     run_for(5s);
     start_followers_with(release);
@@ -443,8 +414,7 @@ TEST_F(SlowDigests, ABadReleaseTakesOverOnlyWithTheLeadersState) {
   Server& old = leader();
   const std::size_t stored = old.process->machine.bytes();
   ASSERT_LT(follower().process->machine.bytes(), stored);
-  ASSERT_TRUE(await<void>([&](auto done) { old.process->host.close(std::move(done)); }));
-  old.process.reset();
+  close(old);
   run_for(30s);
   EXPECT_EQ(leader().process->machine.bytes(), stored) << log();
 }
@@ -458,7 +428,7 @@ TEST_F(SlowDigests, AnotherReleaseDoesNotOutvoteTheLeaderInACheck) {
   EXPECT_NE(check.value().outcome, CheckOutcome::equal);
   run_for(40s);
   EXPECT_EQ(&leader(), &old);
-  for (const Server& server : servers())
+  for (const Server& server : servers_)
     EXPECT_EQ(server.process->machine.bytes(), stored) << log();
 }
 
@@ -498,7 +468,7 @@ class LastOldLeader : public SlowSaves, public testing::WithParamInterface<Misha
 
 TEST_P(LastOldLeader, StaysUntilAnotherLeaderHasItsState) {
   found(3, newest_format, "first");
-  for (Server& server : servers())
+  for (Server& server : servers_)
     server.saves =
         GetParam() == Mishap::slow_successor_dies ? SaveLog{.time = 2400ms} : SaveLog{.time = 20ms, .pieces = 40};
   start_followers_with(forgetful_release);
@@ -509,8 +479,8 @@ TEST_P(LastOldLeader, StaysUntilAnotherLeaderHasItsState) {
   old.process->host.close([&](const Result<void>&) { is_closed = true; });
   run_for(300ms);
   const auto& transfer = std::get<Leader>(old.node().raft().role_state()).transfer;
-  Server& successor = servers().at(transfer.value().target.value() - 1);
-  if (GetParam() <= Mishap::slow_successor_dies) successor.process.reset();
+  Server& successor = servers_.at(transfer.value().target.value() - 1);
+  if (GetParam() <= Mishap::slow_successor_dies) successor.stop();
   if (GetParam() == Mishap::successor_restarts) start(successor);
   if (GetParam() == Mishap::followers_hang) {
     for (Server* const peer : peers)
@@ -540,7 +510,7 @@ TEST_F(SlowSaves, ASlowSaveThatFailsTakesTurnsTheNextTime) {
   found();
   for (int round = 0; round < 2; ++round) {
     settle();
-    for (Server& server : servers())
+    for (Server& server : servers_)
       server.saves = {.is_due = true, .fails = true};
     work_for(10s);
   }
@@ -595,11 +565,11 @@ TEST_F(SlowSaves, AClosingMemberWaitsForNoTurn) {
 TEST_F(SlowSaves, NobodyStarvesIfSavesAreAlwaysDue) {
   found_and_save();
   for (int step = 0; step < 60; ++step) {
-    for (Server& server : servers())
+    for (Server& server : servers_)
       server.saves.is_due = true;
     work_for(300ms);
   }
-  for (const Server& server : servers())
+  for (const Server& server : servers_)
     EXPECT_GE(server.saves.count, 3);
   EXPECT_LE(hand_overs(), 4);
   expect(hand_overs(), 150ms);

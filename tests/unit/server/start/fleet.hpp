@@ -3,7 +3,6 @@
 
 #include <algorithm>
 #include <chrono>
-#include <deque>
 #include <memory>
 #include <string>
 #include <vector>
@@ -13,9 +12,9 @@
 #include "key_counters.hpp"
 #include "node/identity/newcomer.hpp"
 #include "node/shared_node.hpp"
+#include "replica_farm.hpp"
 #include "server/offline/survivor.hpp"
 #include "sim/groups/host_farm.hpp"
-#include "sim/operator/sim_server_core.hpp"
 
 namespace keel::test {
 
@@ -23,36 +22,39 @@ using namespace std::chrono_literals;
 
 enum class ServerKind : std::uint8_t { replica, host };
 
+// Runs either as a replica, in `process`, or as a host, whose group is its catalogue.
+struct FleetServer : ReplicaServer<Counters> {
+  using ReplicaServer::ReplicaServer;
+  std::string published = {};  // the address of its name
+  std::unique_ptr<sim::HostFarm::Process> host = {};
+
+  [[nodiscard]] bool is_up() const { return process || host; }
+  [[nodiscard]] sim::SimPlatform& platform() const { return process ? process->platform : host->platform; }
+  [[nodiscard]] GroupCore& group() const override {
+    return process ? process->host.group() : host->host.core().group();
+  }
+  [[nodiscard]] StartStage stage() const { return SharedNode::newcomer_of(node()).stage(); }
+  [[nodiscard]] bool is_ready_voter() const {
+    if (!is_up() || node().status().not_ready) return false;
+    const Raft& raft = node().raft();
+    return raft.cluster().is_voter(NodeId(options.id)) && !raft.cluster().joint();
+  }
+  void stop() override {
+    process.reset();
+    host.reset();
+  }
+};
+
 // Server N has the name kv-N, and the name kv has the addresses of all.
-class Fleet : public sim::SimCluster {
+class Fleet : public ReplicaFarm<FleetServer> {
  public:
-  struct ReplicaProcess {
-    explicit ReplicaProcess(sim::Computer& computer) : platform(computer) {}
-    sim::SimPlatform platform;
-    Counters machine;
-    sim::SimServerCore core{platform};
-  };
-  struct Server {
-    sim::Computer computer;
-    ReplicaOptions options = {};
-    std::string published = {};  // the address of its name
-    std::unique_ptr<ReplicaProcess> replica = {};
-    std::unique_ptr<sim::HostFarm::Process> host = {};
-
-    [[nodiscard]] bool is_up() const { return replica || host; }
-    [[nodiscard]] sim::SimPlatform& platform() const { return replica ? replica->platform : host->platform; }
-    [[nodiscard]] GroupCore& group() const { return replica ? replica->core.group() : host->host.core().group(); }
-    [[nodiscard]] Node& node() const { return group().node(); }
-    [[nodiscard]] StartStage stage() const { return SharedNode::newcomer_of(node()).stage(); }
-    [[nodiscard]] bool is_ready_voter() const {
-      if (!is_up() || node().status().not_ready) return false;
-      const Raft& raft = node().raft();
-      return raft.cluster().is_voter(NodeId(options.id)) && !raft.cluster().joint();
-    }
-  };
-
   Fleet(ServerKind kind, std::uint64_t first, std::uint64_t seed = 1, net::MemoryFabric::Options network = {})
-      : SimCluster(network, 30s), kind_(kind), seed_(seed) {
+      : ReplicaFarm({.make_machine = [](auto&, auto&) { return std::make_unique<Counters>(); },
+                     .tune = tune,
+                     .network = network,
+                     .longest_block = 30s}),
+        kind_(kind),
+        seed_(seed) {
     while (size() < first)
       add(first);
   }
@@ -60,17 +62,10 @@ class Fleet : public sim::SimCluster {
   // Adds a server whose list has the first `listed` servers.
   Server& add(std::uint64_t listed) {
     const std::uint64_t id = size() + 1;
-    Server& added = servers_.emplace_back(sim::Computer(environment_, "", sim::Random((seed_ * 100) + id)));
-    ReplicaOptions& options = added.options;
-    options = {.cluster = "shop", .id = id, .members = {}, .directory = "data", .join_through = {"kv:9101"}};
-    for (std::uint64_t each = 1; each <= listed; ++each)
-      options.members[each] = fmt::format("kv-{}:7101", each);
-    options.own_address = fmt::format("kv-{}:7101", id);
-    options.start = Start::join_or_found;
-    options.log = [this, id](const LogLine& line) { note(fmt::format("{}: {}", id, line.text)); };
-    options.tune = [](ReplicaSettings& settings) {
-      settings.log.segment_bytes = settings.log.first_segment_bytes = 64u << 10;
-    };
+    Server& added = add_server(id, {}, "", sim::Random((seed_ * 100) + id));
+    added.options.members.clear();
+    for (const std::uint64_t each : ids_up_to(listed))
+      added.options.members[each] = fmt::format("kv-{}:7101", each);
     return added;
   }
 
@@ -80,9 +75,9 @@ class Fleet : public sim::SimCluster {
     Server& each = at(id);
     ++starts_;
     each.computer.host = fmt::format("10.{}.{}.{}", id, starts_ / 256, starts_ % 256);
-    each.options.listen = each.computer.host + ":7101";
-    each.options.admin = {.listen = each.computer.host + ":9101", .token_file = "token"};
-    auto opened = kind_ == ServerKind::replica ? open_replica(each) : open_host(each);
+    each.options.listen = each.address(7101);
+    each.options.admin = {.listen = each.address(9101), .token_file = "token"};
+    auto opened = kind_ == ServerKind::replica ? try_start(each) : open_host(each);
     note(fmt::format("start of {}: {}", id, opened ? "done" : opened.error().message));
     if (!opened) kill(id);
     return opened;
@@ -100,10 +95,7 @@ class Fleet : public sim::SimCluster {
   bool start(std::initializer_list<std::uint64_t> ids) {
     return std::ranges::all_of(ids, [this](std::uint64_t id) { return start_unnamed(id) && (publish(id), true); });
   }
-  void kill(std::uint64_t id) {
-    at(id).replica.reset();
-    at(id).host.reset();
-  }
+  void kill(std::uint64_t id) { at(id).stop(); }
   void lose_volume(std::uint64_t id) {
     kill(id);
     for (const std::string& name : at(id).computer.media.files())
@@ -129,24 +121,23 @@ class Fleet : public sim::SimCluster {
   }
   Result<Index> change(const MemberChange& wanted, std::uint64_t through = 1) {
     return await<Index>(
-        [&](auto done) { at(through).group().calls().change_members({wanted}, {.timeout = 3s}, std::move(done)); });
+        [&](auto done) { at(through).calls().change_members({wanted}, {.timeout = 3s}, std::move(done)); });
   }
 
   // For a host, a write is a new group in the catalogue.
   void begin_write(std::uint64_t id, std::uint64_t key, Completion<void> done) {
     if (at(id).host)
       return at(id).host->host.parts().management.create({.id = key, .voters = {1}}, 5s, std::move(done));
-    at(id).group().calls().submit(std::to_string(key), 5s,
-                                  [done = std::move(done)](const Result<Applied>& applied) mutable {
-                                    done(applied ? Result<void>() : std::unexpected(applied.error()));
-                                  });
+    at(id).calls().submit(std::to_string(key), 5s, [done = std::move(done)](const Result<Applied>& applied) mutable {
+      done(applied ? Result<void>() : std::unexpected(applied.error()));
+    });
   }
   Result<void> write(std::uint64_t id, std::uint64_t key) {
     return await<void>([&](auto done) { begin_write(id, key, std::move(done)); });
   }
   bool has(std::uint64_t id, std::uint64_t key) {
     if (at(id).host) return at(id).host->host.parts().catalogue.state().groups.contains(GroupId(key));
-    return at(id).replica->machine.get(std::to_string(key)) == "1";
+    return at(id).process->machine.get(std::to_string(key)) == "1";
   }
 
   [[nodiscard]] bool is_whole() const { return std::ranges::all_of(servers_, &Server::is_ready_voter); }
@@ -175,17 +166,13 @@ class Fleet : public sim::SimCluster {
   }
 
   Server& at(std::uint64_t id) { return servers_.at(id - 1); }
-  [[nodiscard]] std::uint64_t size() const { return servers_.size(); }
   net::MemoryFabric& fabric() { return fabric_; }
-  void note(std::string_view line) {
-    log_ += fmt::format("{} ms {}\n", timeline_.now().time_since_epoch() / 1ms, line);
-  }
-  [[nodiscard]] const std::string& log() const { return log_; }
 
  private:
-  static Result<void> open_replica(Server& each) {
-    each.replica = std::make_unique<ReplicaProcess>(each.computer);
-    return each.replica->core.open(each.options, each.replica->machine);
+  static void tune(Server& server) {
+    server.options.join_through = {"kv:9101"};
+    server.options.own_address = fmt::format("kv-{}:7101", server.options.id);
+    server.options.start = Start::join_or_found;
   }
   Result<void> open_host(Server& each) {
     const ReplicaOptions& given = each.options;
@@ -209,8 +196,6 @@ class Fleet : public sim::SimCluster {
   const ServerKind kind_;
   const std::uint64_t seed_;
   std::uint64_t starts_ = 0;
-  std::string log_;
-  std::deque<Server> servers_;
 };
 
 }  // namespace keel::test
