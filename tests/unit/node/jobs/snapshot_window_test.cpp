@@ -37,7 +37,7 @@ TEST_F(SnapshotWindowTest, ALateAnswerToARequestThatWasGivenUpRepeatsNothing) {
   receive(7 * piece, piece, 100ms);
   requested(100ms);
   receive(6 * piece, piece, 101ms);
-  EXPECT_LE(requested(101ms), 2 * piece);
+  EXPECT_GE(window.take_requests(Instant(101ms)).at(0).offset, 8 * piece);
 }
 
 TEST_F(SnapshotWindowTest, AnAnswerThatIsLargerThanItsRequestRepeatsNothing) {
