@@ -138,7 +138,12 @@ void dispute_split(HostsScene& scene) {
   site.tell(0, fmt::format("the machines on hosts {} refuse the next split", refusing));
   site.refuse_split(scene.admin.next_id(), refusing);
   const Result<void> result = scene.admin.result_of(scene.admin.split(group));
-  if (refusing.size() == 1) site.require("changes end", "a split that one machine refuses", result);
+  std::set<std::string> releases;  // a replica that runs another release than its leader may refuse too
+  for (const std::uint64_t id : group.voters) {
+    if (!refusing.contains(id)) releases.insert(site.server(id).options.release);
+  }
+  if (refusing.size() == 1 && releases.size() == 1)
+    site.require("changes end", "a split that one machine refuses", result);
   if (refusing.size() > 1 && (result || result.error().code != ErrorCode::io))
     site.fail("changes end", "a split that most machines refuse does not end with their error");
   if (!result) site.journal().count("abandoned: splits that most machines refuse");
