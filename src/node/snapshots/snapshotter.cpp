@@ -278,7 +278,7 @@ void Snapshotter::save_snapshot() {
   snapshot_set.save(SnapshotSet::Origin::machine, std::move(base), std::move(read),
                     [this, abandoned, saved_for, covered = state.log_bytes()](Result<SnapshotInfo> saved) {
                       if (saved) {
-                        state.snapshot_covers(covered);
+                        if (saved_for != SnapshotSet::Purpose::release) state.snapshot_covers(covered);
                         node.guard([&] { snapshot_saved(*saved, saved_for); });
                       } else if (saved.error().code == ErrorCode::overloaded) {
                         lacks_space_until_ = next_try_ = did_not_fit(saved.error(), true);

@@ -129,7 +129,7 @@ class MachineState : private MachineStateNeeds {
   [[nodiscard]] Index last_command() const { return last_command_; }
   // The last entry that the machine had in its own files at the start.
   [[nodiscard]] Index applied_at_start() const { return applied_at_start_; }
-  // The bytes of the entries applied since the newest snapshot was taken.
+  // The bytes of the entries applied since the newest snapshot was taken, unless that was for a release.
   [[nodiscard]] std::uint64_t log_bytes() const { return log_bytes_; }
   void snapshot_covers(std::uint64_t bytes) { log_bytes_ -= std::min(log_bytes_, bytes); }
   // The last entry that Raft knows to be applied.

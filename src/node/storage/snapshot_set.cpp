@@ -66,7 +66,7 @@ void SnapshotSet::save(Origin origin, LogBase base, FunctionSource::Read source,
 
 void SnapshotSet::add(const SnapshotInfo& info, Purpose purpose) {
   switch (purpose) {
-    case Purpose::routine: kept_from_.reset(); break;
+    case Purpose::routine: kept_from_ = std::max(asked_for_, found_at_start_).next(); break;
     case Purpose::caller: kept_from_ = asked_for_.next(); break;
     case Purpose::release: kept_from_ = raft.log().base().index.next(); break;
   }

@@ -67,9 +67,9 @@ class SnapshotSet : private SnapshotSetNeeds {
   void save(Origin origin, LogBase base, FunctionSource::Read source, Completion<SnapshotInfo> done);
   // The snapshots that Keel takes for its own sake must not cost a program the entries that it reads back.
   enum class Purpose : std::uint8_t {
-    routine,  // for the policy, for space or for a repair: compacts up to the snapshot before it
+    routine,  // for the policy, for space or for a repair: compacts up to where the policy began to count
     caller,   // compacts up to the last routine or caller's snapshot
-    release,  // at a close, or for a new release: compacts nothing
+    release,  // at a close, or for a new release: compacts nothing, and the policy counts on
   };
   void add(const SnapshotInfo& info, Purpose purpose = Purpose::routine);
   // Whether the node takes snapshots for releases without an option that asks for them.
@@ -137,7 +137,8 @@ class SnapshotSet : private SnapshotSetNeeds {
   SmallMap<Index, Instant> served_;  // when each snapshot was last read, by a peer or a caller
   SmallMap<Index, Awaited> awaited_;
   // Snapshots do not record their purpose, so those from before the start may all be for releases.
-  Index asked_for_ = saves_for_releases() ? Index() : newest();  // the last routine or caller's snapshot
+  const Index found_at_start_ = newest();
+  Index asked_for_ = saves_for_releases() ? Index() : found_at_start_;  // the last routine or caller's snapshot
   std::optional<Index> kept_from_ = saves_for_releases() ? std::optional(Index(1)) : std::nullopt;  // for the program
   Index newest_sent_;
   Index received_;                                     // the last snapshot that has come from a leader since the start
