@@ -54,6 +54,7 @@ struct Node::Impl final : Runtime, private TurnQueue::Member {
 
   bool pump_posted_ = false;
   bool sleeps_with_state_ = true;  // the leader must hear when that changes
+  bool sleeps_lagging_ = false;
   bool in_turn_ = false;
   bool checks_invariants_ = false;
   TurnInput input_ = TurnInput::other;

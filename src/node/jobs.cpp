@@ -110,11 +110,12 @@ bool Jobs::have_more() const {
   return applier.has_more() || node.raft().has_output() || reader.has_new() || messenger.has_queued();
 }
 
-// A follower that still replays its log or compares its state must stay awake until its leader has heard of that.
-bool Jobs::are_idle() const {
+// A follower that still replays its log or compares its state must stay awake until its leader has heard of that. One
+// that lags can compare nothing.
+bool Jobs::are_idle(bool lags) const {
   const Index replayed = std::min(node.last_index_at_start(), node.raft().commit());
   if (restorer.has_state() && applier.position() < replayed) return false;
-  if (eras.is_guarded() && restorer.has_state() &&
+  if (eras.is_guarded() && restorer.has_state() && !lags &&
       !(admission.is_idle() && reload.is_idle() && proof.is_idle() && leader_choice.is_idle()))
     return false;
   return submitter.waiting() == 0 && !member_changes.next_deadline() && !change_forwarder.next_deadline() &&

@@ -65,8 +65,8 @@ struct Jobs {
   [[nodiscard]] std::optional<Instant> next_deadline() const;
   // Whether the next turn could do something at once.
   [[nodiscard]] bool have_more() const;
-  // Whether no job waits for a peer, or has to tell the leader of a problem.
-  [[nodiscard]] bool are_idle() const;
+  // Whether no job waits for a peer, or has to tell the leader of a problem. `lags`: the node cannot catch up for now.
+  [[nodiscard]] bool are_idle(bool lags = false) const;
   void end_turn();
   // What holds after every turn. Only simulated nodes spend the time to check it.
   [[gnu::cold]] void check_invariants() const;

@@ -79,7 +79,8 @@ inline void Node::Impl::plan_next_turn() {
 // Sleeping cancels the timer. The next turn arms a new one only if a job has a deadline. A node without its state
 // sleeps only as one that cannot catch up for now.
 bool Node::Impl::sleep(Task woken, std::optional<Index> missing) {
-  if (!runs() || in_turn_ || woken_ || !jobs_.are_idle()) return false;
+  if (!runs() || in_turn_ || woken_ || !jobs_.are_idle(missing.has_value())) return false;
+  sleeps_lagging_ = missing.has_value();
   sleeps_with_state_ = jobs_.restorer.has_state();
   if (!sleeps_with_state_ && !missing) return false;
   guard([&] { missing ? raft().sleep_while_lagging() : raft().sleep(); });
@@ -137,7 +138,8 @@ Node::Impl::Work Node::Impl::do_work() {
   }
   jobs_.messenger.send_queued();
   if (!runs()) return Work::jobs;
-  if (raft().is_asleep() && (!jobs_.are_idle() || jobs_.restorer.has_state() != sleeps_with_state_)) raft().wake();
+  if (raft().is_asleep() && (!jobs_.are_idle(sleeps_lagging_) || jobs_.restorer.has_state() != sleeps_with_state_))
+    raft().wake();
   jobs_.reader.ask_raft();
   jobs_.output.carry_out();
   apply_and_run_jobs();

@@ -141,7 +141,8 @@ bool Quiescence::has_quorum(const Raft& raft) const {
 bool Quiescence::is_short_of_space(const Progress& peer, const HostedGroup& group) const {
   const bool needs_snapshot = peer.is_fit ? peer.state == ReplicationState::snapshot : is_loading(peer, group);
   if (!needs_snapshot) return !peer.is_fit && group.shared_node()->fitness_of(peer.id) == Fitness::full;
-  const std::uint64_t bytes = peer.is_fit ? 2 * group.node()->status().snapshot_bytes : 0;
+  const bool lacks_entries = peer.is_fit || peer.match < group.raft()->log().base().index;
+  const std::uint64_t bytes = lacks_entries ? 2 * group.node()->status().snapshot_bytes : 0;
   return !ledger_.fits_on_peer(links_.peers().at(peer.id).free_bytes, SpaceUse::command, bytes);
 }
 

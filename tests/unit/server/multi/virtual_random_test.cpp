@@ -53,5 +53,15 @@ TEST(RareSeedsOfHosts, ARangeThatGrowsWhileItIsMeasuredIsSplit) {
   EXPECT_FALSE(report.failed) << report.text;
 }
 
+TEST(RareSeedsOfHosts, ASnapshotForAPeerDoesNotPutOffTheOneThatShortensTheLog) {
+  const sim::RunReport report = sim::run_hosts(355);
+  EXPECT_FALSE(report.failed) << report.text;
+}
+
+TEST(RareSeedsOfHosts, AGroupSleepsBesideARestartedFollowerWithoutSpaceForItsSnapshot) {
+  const sim::RunReport report = sim::run_hosts(1021);
+  EXPECT_FALSE(report.failed) << report.text;
+}
+
 }  // namespace
 }  // namespace keel::test
