@@ -221,9 +221,11 @@ void TcpLink::flush() {
   writing_ = true;
   writing_messages_ = std::exchange(queued_messages_, 0);
   writing_bytes_ = queue_.size();
-  writing_since_ = hub_.executor().now();
+  if (adapts_window()) writing_since_ = hub_.executor().now();
   connection_->send(queue_);
 }
+
+bool TcpLink::adapts_window() const { return bulk_ && hub_.has_other_groups(); }
 
 std::size_t TcpLink::room() const {
   const std::size_t limit = std::min(most_room, window_ - std::min(window_, writing_bytes_));
@@ -272,7 +274,7 @@ bool TcpLink::begin_writing() { return !std::exchange(writing_, true); }
 
 void TcpLink::written() {
   writing_ = false;
-  if (bulk_ && writing_bytes_ > 0 && hub_.has_other_groups()) adapt_window();
+  if (adapts_window() && writing_bytes_ > 0) adapt_window();
   peer_.counters().sent_messages += std::exchange(writing_messages_, 0);
   peer_.counters().sent_bytes += std::exchange(writing_bytes_, 0);
   if (bulk_) hub_.bulk_written();

@@ -72,6 +72,7 @@ class TcpLink {
   [[nodiscard]] bool has_room() const;
   template <class... Parts>
   void enqueue(const Parts&... message);
+  [[nodiscard]] bool adapts_window() const;
   void adapt_window();
   [[nodiscard]] bool is_outdated() const;
   void begin_trial(CertificateChoice choice);
