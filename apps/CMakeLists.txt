@@ -92,7 +92,7 @@ if(KEEL_BUILD_BENCH AND KEEL_WITH_SIM AND KEEL_WITH_SQLITE AND KEEL_WITH_ROCKSDB
 endif()
 
 if(KEEL_WITH_SIM)
-  keel_app(keel-sim server LINKS keel_sim)
+  keel_app(keel-sim server LINKS keel_host_runs)
   keel_app_store(keel-sim sqlite KEEL_SIM_WITH_SQLITE)  # its operator's runs draw the stores that were built
   keel_app_store(keel-sim rocksdb KEEL_SIM_WITH_ROCKSDB)
 endif()

@@ -1,16 +1,16 @@
-# keel_layer(<name> FOLDERS <folders>... [WITHOUT <folder>] [USES <layers below>...] [LINKS <targets>...])
+# keel_layer(<name> FOLDERS <folders>... [WITHOUT <folders>...] [USES <layers below>...] [LINKS <targets>...])
 #
 # Defines the library keel_<name> (alias keel::<name>) from include/keel/<name>/ (or include/keel/<name>.hpp) and
-# these FOLDERS of src/, but WITHOUT one of their subfolders. It is shared with BUILD_SHARED_LIBS.
+# these FOLDERS of src/, but WITHOUT some of their subfolders. It is shared with BUILD_SHARED_LIBS.
 # Within another project, it is built only if a target links it. Private headers are included as "<folder>/file.hpp".
 function(keel_layer name)
-  cmake_parse_arguments(ARG "" "WITHOUT" "FOLDERS;USES;LINKS" ${ARGN})
+  cmake_parse_arguments(ARG "" "" "FOLDERS;WITHOUT;USES;LINKS" ${ARGN})
   set(patterns ${ARG_FOLDERS})
   list(TRANSFORM patterns REPLACE ".+" "${PROJECT_SOURCE_DIR}/src/\\0/*.cpp")
   file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${patterns})
-  if(ARG_WITHOUT)
-    list(FILTER sources EXCLUDE REGEX "/src/${ARG_WITHOUT}/")
-  endif()
+  foreach(folder IN LISTS ARG_WITHOUT)
+    list(FILTER sources EXCLUDE REGEX "/src/${folder}/")
+  endforeach()
   file(GLOB headers CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/include/keel/${name}/*.hpp"
        "${PROJECT_SOURCE_DIR}/include/keel/${name}.hpp")
 
@@ -99,6 +99,13 @@ function(keel_own_details)
     set_source_files_properties(${sources} PROPERTIES UNITY_GROUP nodes)
     list(FILTER sources INCLUDE REGEX "/src/sim/groups/")
     set_source_files_properties(${sources} PROPERTIES UNITY_GROUP hosts)
+
+    # The random runs of hosts are for keel-sim and the tests. No public header reaches them, so they are not installed.
+    file(GLOB sources CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/src/sim/groups/random/*.cpp")
+    add_library(keel_host_runs STATIC EXCLUDE_FROM_ALL ${sources})
+    target_include_directories(keel_host_runs PRIVATE "${PROJECT_SOURCE_DIR}/src")
+    target_link_libraries(keel_host_runs PUBLIC keel_sim)
+    keel_precompile(keel_host_runs port)
   else()
     list(FILTER sources EXCLUDE REGEX "/src/sim/(operator|groups)/")
     set_target_properties(keel_sim PROPERTIES SOURCES "${sources}")

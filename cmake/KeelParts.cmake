@@ -1,17 +1,18 @@
 # Parts of keel::keel, keel::typed and keel::recipes, so that a program with one group does not wait for hosts to compile.
 # tests/install/only_what_is_used.py checks which program reaches which part.
 
-# keel_part(<name> <precompiled set> OF <layer> [MATCHING <regex>] LINKS <targets>...)
+# keel_part(<name> <precompiled set> OF <layer> FOLDERS <folders>... LINKS <targets>...)
 #
-# Moves the layer's remaining sources whose paths in src/ begin with the regex into the static library keel_<name>_part. The layer
+# Moves the layer's remaining sources in these FOLDERS of src/ into the static library keel_<name>_part. The layer
 # still contains the same objects, so no part is installed. A shared layer cannot be divided: there a part is the whole layer.
 function(keel_part name set)
-  cmake_parse_arguments(ARG "" "OF;MATCHING" "LINKS" ${ARGN})
+  cmake_parse_arguments(ARG "" "OF" "FOLDERS;LINKS" ${ARGN})
   set(part keel_${name}_part)
   set(layer keel_${ARG_OF})
   get_target_property(rest ${layer} SOURCES)
   set(sources ${rest})
-  list(FILTER sources INCLUDE REGEX "/(src|generated)/(${ARG_MATCHING}).*[.]cpp$")
+  list(JOIN ARG_FOLDERS "|" folders)
+  list(FILTER sources INCLUDE REGEX "/(src|generated)/(${folders})/.*[.]cpp$")
   list(REMOVE_ITEM rest ${sources})
   if(BUILD_SHARED_LIBS)
     add_library(${part} ALIAS ${layer})
@@ -36,15 +37,12 @@ endfunction()
 keel_embed(keel_replica server/ports/page.hpp keel "${PROJECT_SOURCE_DIR}/src/server/ports/page" admin_page=admin.html)
 
 # keelctl reads the files of hosts and of release 0.1, but runs no host.
-keel_part(host_files port OF replica
-          MATCHING "stores/storage/shared/|server/multi/(backups/imported_state|catalogue/records|ranges/range_format)"
-          LINKS keel_group_part)
-keel_part(tools tools OF replica MATCHING "server/offline/(groups|upgrade|v01)/|server/threads/upgrade_directory"
-          LINKS keel_host_files_part)
-keel_part(hosts server OF replica MATCHING "server/multi/|server/threads/host" LINKS keel_host_files_part)
-keel_part(group server OF replica LINKS keel_client)
-keel_part(recipes server OF recipes LINKS keel_group_part)
-keel_part(typed server OF typed LINKS keel_group_part)
+keel_part(host_files port OF replica FOLDERS hosts/log hosts/formats LINKS keel_group_part)
+keel_part(tools tools OF replica FOLDERS hosts/offline server/upgrade LINKS keel_host_files_part)
+keel_part(hosts server OF replica FOLDERS hosts LINKS keel_host_files_part)
+keel_part(group server OF replica FOLDERS server LINKS keel_client)
+keel_part(recipes server OF recipes FOLDERS recipes LINKS keel_group_part)
+keel_part(typed server OF typed FOLDERS typed LINKS keel_group_part)
 
 # keel_public_part(<name> <layers>...): defines keel::<name>, which links these layers without hosts. An installation has
 # compiled everything already, so there it links them whole.

@@ -144,7 +144,7 @@ foreach(folder IN LISTS unit_folders)
   if(name STREQUAL "net")  # a folder of two libraries
     set(links keel_asio)
   endif()
-  if(name MATCHES "^(access|follow|history|saves|shared|timers)$")  # whole replicas on simulated machines
+  if(name MATCHES "^(access|follow|history|log|saves|timers)$")  # whole replicas on simulated machines
     set(links keel_sim)
   endif()
   if(name STREQUAL "access" AND keel_has_tls)  # makes the certificates of other authorities
@@ -157,8 +157,11 @@ foreach(folder IN LISTS unit_folders)
   elseif(name STREQUAL "access")
     list(FILTER sources EXCLUDE REGEX "redis_port_test")
   endif()
-  if(name MATCHES "^(guarantees|multi|start)$")  # whole hosts, likewise
+  if(name MATCHES "^(groups|guarantees|start)$")  # whole hosts, likewise
     set(links keel_replica keel_sim)
+  endif()
+  if(sources MATCHES "/guarantees/|/groups/virtual_random_")
+    list(APPEND links keel_host_runs)
   endif()
   if(name STREQUAL "ranges")  # whole hosts, with a simulated database and with RocksDB
     set(links keel_replica keel_sim)

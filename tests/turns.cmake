@@ -2,7 +2,7 @@
 # leaves out that half's unit tests and fuzz targets. KEEL_ASAN_TURN counts when a tree is configured; without it, nothing
 # is left out here.
 set(unit "unit/([a-z]+/)?")
-set(units_0 "${unit}(access|asio|background|client|follow|guarantees|history|multi|net|replica|shared|storage)/" "fuzz/[a-k]")
+set(units_0 "${unit}(access|asio|background|client|follow|groups|guarantees|history|log|net|replica|storage)/" "fuzz/[a-k]")
 set(units_1 "${unit}(backup|jobs|keelkv|lmdb|node|ranges|recipes|rocksdb|sqlite|timers|typed|wire)/" "fuzz/[l-z]")
 # ASan runs too few of these to replace the debug tree.
 set(partly_0 "process/")

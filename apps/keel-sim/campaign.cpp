@@ -11,7 +11,7 @@
 
 #include "commands.hpp"
 #include "output.hpp"
-#include "sim/hosts_run.hpp"
+#include "sim/groups/random/hosts_run.hpp"
 #include "twice.hpp"
 
 namespace keel::sim {

@@ -10,7 +10,7 @@
 #include "common/command_line.hpp"
 #include "databases.hpp"
 #include "output.hpp"
-#include "sim/hosts_run.hpp"
+#include "sim/groups/random/hosts_run.hpp"
 
 namespace keel::sim {
 namespace {

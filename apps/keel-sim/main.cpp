@@ -3,7 +3,7 @@
 
 #include "commands.hpp"
 #include "output.hpp"
-#include "sim/hosts_run.hpp"
+#include "sim/groups/random/hosts_run.hpp"
 
 namespace {
 

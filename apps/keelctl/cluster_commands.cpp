@@ -8,9 +8,9 @@
 
 #include "common/command_line.hpp"
 #include "common/option_names.hpp"
+#include "hosts/formats/range_format.hpp"
+#include "hosts/offline/group_recovery.hpp"
 #include "keelctl/output.hpp"
-#include "server/multi/ranges/range_format.hpp"
-#include "server/offline/groups/group_recovery.hpp"
 
 namespace keelctl {
 namespace {

@@ -3,10 +3,10 @@
 
 #include <string>
 
+#include "hosts/offline/cluster_backup.hpp"
+#include "hosts/offline/cluster_restore.hpp"
 #include "keelctl/admin_nodes.hpp"
 #include "keelctl/commands.hpp"
-#include "server/offline/groups/cluster_backup.hpp"
-#include "server/offline/groups/cluster_restore.hpp"
 
 namespace keelctl {
 

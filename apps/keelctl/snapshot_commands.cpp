@@ -3,6 +3,7 @@
 
 #include <fmt/format.h>
 
+#include "hosts/offline/backup_directory.hpp"
 #include "keel/asio/run.hpp"
 #include "keel/storage/file_snapshot_store.hpp"
 #include "keel/storage/snapshot_file.hpp"
@@ -11,7 +12,6 @@
 #include "keelctl/entry_text.hpp"
 #include "keelctl/output.hpp"
 #include "keelctl/stopped_node.hpp"
-#include "server/offline/groups/backup_directory.hpp"
 
 namespace keelctl {
 namespace {

@@ -6,10 +6,10 @@
 
 #include <fmt/format.h>
 
+#include "hosts/offline/stopped_host.hpp"
 #include "keel/storage/posix_disk.hpp"
 #include "keelctl/output.hpp"
-#include "server/offline/groups/stopped_host.hpp"
-#include "server/threads/system_platform.hpp"
+#include "server/replica/system_platform.hpp"
 
 namespace keelctl {
 namespace {

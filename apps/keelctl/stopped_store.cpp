@@ -14,7 +14,7 @@
 #include "keel/storage/database_store.hpp"
 #include "keel/storage/posix_disk.hpp"
 #include "server/group/store_record.hpp"
-#include "server/threads/system_platform.hpp"
+#include "server/replica/system_platform.hpp"
 
 #ifdef KEELCTL_WITH_SQLITE
 #include "keel/sqlite/sqlite_store.hpp"

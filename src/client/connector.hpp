@@ -6,8 +6,8 @@
 
 #include "client/credentials.hpp"
 #include "client/dispatcher.hpp"
+#include "client/groups/known_hosts.hpp"
 #include "client/known_history.hpp"
-#include "client/known_hosts.hpp"
 #include "keel/port/executor.hpp"
 #include "runtime/net/network.hpp"
 #include "runtime/net/worker.hpp"

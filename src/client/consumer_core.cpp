@@ -5,7 +5,7 @@
 
 #include <fmt/format.h>
 
-#include "client/range_protocol.hpp"
+#include "client/groups/range_protocol.hpp"
 #include "core/base/text.hpp"
 #include "core/base/timeout.hpp"
 #include "core/wire/checksum.hpp"

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "client/span_protocol.hpp"
+#include "client/groups/span_protocol.hpp"
 
 namespace keel::client {
 namespace {

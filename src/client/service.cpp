@@ -4,7 +4,7 @@
 #include <chrono>
 #include <utility>
 
-#include "client/span_protocol.hpp"
+#include "client/groups/span_protocol.hpp"
 #include "core/base/byte_text.hpp"
 #include "core/base/timeout.hpp"
 #include "keel/port/session_machine.hpp"

@@ -6,11 +6,11 @@
 #include <vector>
 
 #include "client/follow_protocol.hpp"
-#include "client/known_hosts.hpp"
+#include "client/groups/known_hosts.hpp"
+#include "client/groups/range_protocol.hpp"
+#include "client/groups/range_state.hpp"
+#include "client/groups/span_protocol.hpp"
 #include "client/protocol.hpp"
-#include "client/range_protocol.hpp"
-#include "client/range_state.hpp"
-#include "client/span_protocol.hpp"
 #include "core/wire/checksum.hpp"
 #include "core/wire/fields.hpp"
 #include "node/state/hold_table.hpp"

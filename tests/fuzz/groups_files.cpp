@@ -1,9 +1,9 @@
 // A shared log with arbitrary bytes at any place of its files: a survey reads it, and one damaged block costs nothing.
-#include "../unit/stores/shared/shared_disk.hpp"
+#include "../unit/hosts/log/shared_disk.hpp"
 #include "damaged_media.hpp"
+#include "hosts/log/log_survey.hpp"
 #include "keel/base/assert.hpp"
 #include "keel/wire/frame.hpp"
-#include "stores/storage/shared/log_survey.hpp"
 
 namespace {
 
@@ -22,7 +22,7 @@ test::MediaFiles good_files() {
     wire::frame(batch.entries.back(), ClusterId(2), GroupId(1));
     KEEL_ASSERT(disk.wait<void>([&](auto done) { log.write(std::move(batch), std::move(done)); }), "it is written");
   }
-  test::MediaFiles files{{std::string(shared::mark_file), encode(disk.log->mark(0, {}), ClusterId(1))}};
+  test::MediaFiles files{{std::string(mark_file), encode(disk.log->mark(0, {}), ClusterId(1))}};
   disk.crash();
   for (const auto& [name, bytes] : test::files_of(disk.media))
     files[std::string(prefix_of_shared_log) + name] = bytes;

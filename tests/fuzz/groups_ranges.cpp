@@ -3,8 +3,8 @@
 #include <cstdlib>
 
 #include "core/base/byte_text.hpp"
+#include "hosts/ranges/range_snapshot.hpp"
 #include "replay/accepted.hpp"
-#include "server/multi/ranges/range_snapshot.hpp"
 #include "sim/groups/sim_ranges.hpp"
 
 namespace {

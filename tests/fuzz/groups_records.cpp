@@ -1,11 +1,11 @@
 // The heads of a shared log, and the records of a host of groups, from any bytes. What decodes is applied, and must encode as it was.
 #include <cstdlib>
 
+#include "hosts/catalogue/catalogue.hpp"
+#include "hosts/links/host_report.hpp"
+#include "hosts/links/removal_note.hpp"
+#include "hosts/log/stored_group.hpp"
 #include "replay/accepted.hpp"
-#include "server/multi/catalogue/catalogue.hpp"
-#include "server/multi/links/host_report.hpp"
-#include "server/multi/links/removal_note.hpp"
-#include "stores/storage/shared/stored_group.hpp"
 
 namespace {
 

@@ -1,10 +1,10 @@
 // A data directory of 0.1 with arbitrary bytes: an upgrade either converts it, or refuses it and changes nothing.
 // The first byte says whether checksums are corrected first. The rest are files as in wal.cpp, where 254 is `identity` and
 // 253 is `peers`.
-#include "server/offline/upgrade/upgrade.hpp"
+#include "server/upgrade/upgrade.hpp"
 
 #include "replay/accepted.hpp"
-#include "server/offline/v01/formats.hpp"
+#include "server/upgrade/v01/formats.hpp"
 #include "wal_fuzz.hpp"
 
 namespace {

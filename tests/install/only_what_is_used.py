@@ -7,10 +7,10 @@ from pathlib import Path
 
 REPOSITORY = Path(__file__).resolve().parents[2]
 PARTS = {
-    "replica": r"src/server/threads/replica\.",
-    "hosts": r"src/server/multi/(?!backups/imported_state\.|catalogue/records\.|ranges/range_format\.)",
-    "files of hosts": r"src/stores/storage/shared/",
-    "old formats": r"src/server/offline/(v01|upgrade)/",
+    "replica": r"src/server/replica/replica\.",
+    "hosts": r"src/hosts/(?!log/|formats/|offline/)",
+    "files of hosts": r"src/hosts/(log|formats|offline)/",
+    "old formats": r"src/server/upgrade/",
     "recipes": r"src/recipes/",
     "simulator": r"src/sim/(?!trace/)",
     "TOML": r"apps/keelkv/config/config_file\.",

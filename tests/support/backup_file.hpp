@@ -14,7 +14,7 @@
 #include "keel/storage/database_store.hpp"
 #include "keel/storage/file_snapshot_store.hpp"
 #include "server/group/first_start.hpp"
-#include "server/threads/system_platform.hpp"
+#include "server/replica/system_platform.hpp"
 #include "snapshot_bytes.hpp"
 #include "temporary_directory.hpp"
 

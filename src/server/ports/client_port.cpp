@@ -10,9 +10,9 @@
 
 #include "client/credentials.hpp"
 #include "client/frame_connection.hpp"
+#include "client/groups/range_protocol.hpp"
+#include "client/groups/span_protocol.hpp"
 #include "client/known_history.hpp"
-#include "client/range_protocol.hpp"
-#include "client/span_protocol.hpp"
 #include "core/base/text.hpp"
 #include "core/base/try.hpp"
 #include "node/identity/founding_number.hpp"

@@ -12,7 +12,6 @@
 #include "server/group/genesis.hpp"
 #include "stores/storage/catalogue_group.hpp"
 #include "stores/storage/disk/prefixed_disk.hpp"
-#include "stores/storage/shared/log_mark.hpp"
 #include "stores/storage/wal/wal_format.hpp"
 
 namespace keel {
@@ -147,7 +146,7 @@ Result<void> begin_again(Disk& disk, const RunUntil& run, const DirectoryIdentit
   KEEL_TRY(disk.replace_now(correcting_file, {}));
   if (std::ranges::count(names, "identity") > 0) KEEL_TRY(remove_and_wait(run, disk, "identity"));
   for (const std::string& name : names) {
-    if (!is_log_file(name) && !name.starts_with(prefix_of_shared_log) && name != shared::mark_file) continue;
+    if (!is_log_file(name) && !name.starts_with(prefix_of_shared_log) && name != mark_file) continue;
     KEEL_TRY(remove_and_wait(run, disk, name));
   }
   KEEL_TRY(assign_data_directory(disk, identity));

@@ -16,7 +16,6 @@
 #include "server/group/sole_voter_mark.hpp"
 #include "server/start/start_steps.hpp"
 #include "stores/storage/catalogue_group.hpp"
-#include "stores/storage/shared/log_mark.hpp"
 #include "stores/storage/snapshot/snapshot_format.hpp"
 #include "stores/storage/wal/wal_format.hpp"
 
@@ -29,7 +28,7 @@ constexpr std::size_t max_answer_file_bytes = 1u << 20;
 // The program may keep other files in the directory, and may have them open. The identity stays too.
 bool is_data_file(std::string_view name) {
   return is_log_file(name) || is_set_aside(name) || snapshot_number(name) || name == SoleVoterMark::file_name ||
-         name.starts_with(prefix_of_shared_log) || name == shared::mark_file;
+         name.starts_with(prefix_of_shared_log) || name == mark_file;
 }
 
 std::string removed_name(std::string_view name) { return fmt::format("{}{}", removed_prefix, name); }

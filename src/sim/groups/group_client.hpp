@@ -6,9 +6,9 @@
 #include <vector>
 
 #include "client/consumer_core.hpp"
-#include "client/group_router.hpp"
-#include "client/key_consumer_core.hpp"
-#include "client/key_router.hpp"
+#include "client/groups/group_router.hpp"
+#include "client/groups/key_consumer_core.hpp"
+#include "client/groups/key_router.hpp"
 #include "client/remote_source.hpp"
 #include "sim/operator/sim_platform.hpp"
 

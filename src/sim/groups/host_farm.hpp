@@ -8,8 +8,8 @@
 #include <string_view>
 #include <vector>
 
+#include "hosts/multi_host.hpp"
 #include "keel/replica/backup.hpp"
-#include "server/multi/multi_host.hpp"
 #include "sim/groups/sim_ranges.hpp"
 #include "sim/operator/sim_platform.hpp"
 

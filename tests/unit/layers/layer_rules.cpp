@@ -42,18 +42,24 @@ const std::map<std::string, LayerNames> built_on = {
     {"process", {"ports"}},
     {"offline", {"group"}},
     {"client/thread", {"client", "asio"}},
-    {"multi/files", {"group"}},
-    {"multi", {"process", "multi/files"}},
-    {"offline/groups", {"offline", "process", "multi/files"}},
-    {"replica", {"offline/groups", "multi", "client/thread"}},
+    {"upgrade", {"offline", "process"}},
+    {"replica", {"upgrade", "client/thread"}},
+    {"hosts/log", {"storage"}},
+    // keelctl links only these three parts of a host. An optimizer may use any inline function that a header shows it.
+    {"hosts/formats", {"group"}},
+    {"hosts/offline", {"offline", "process", "hosts/log", "hosts/formats"}},
+    {"hosts", {"process", "hosts/log", "hosts/formats"}},
+    {"hosts/thread", {"hosts", "replica"}},
     {"typed", {"replica"}},
     {"recipes", {"typed"}},
     {"c/headers", {}},
     {"c", {"c/headers", "recipes", "sqlite"}},
     {"sim", {"node", "storage", "transport", "machine", "events"}},
     {"sim/operator", {"sim", "process", "offline"}},
-    {"sim/groups", {"sim/operator", "multi"}},
-    {"apps", {"keelkv/server", "typed", "c/headers", "sqlite", "rocksdb", "lmdb"}},
+    {"sim/groups", {"sim/operator", "hosts"}},
+    {"apps",
+     {"keelkv/server", "hosts/thread", "hosts/offline", "sim/groups", "typed", "c/headers", "sqlite", "rocksdb",
+      "lmdb"}},
     {"common", {"base"}},
     {"keelkv", {}},
     {"keelkv/data", {"keelkv", "port"}},
@@ -101,18 +107,15 @@ std::string layer_of(const File& file) {
   static const std::regex types(R"(include/keel/replica/(?!(restore|recover|lite|callback)\.).+)");
   if (std::regex_match(file, types)) return "replica/types";
   if (file == "include/keel/client.hpp" || file == "src/client/client.cpp") return "client/thread";
-  if (file == "include/keel/host.hpp" || file.starts_with("src/server/threads/")) return "replica";
+  if (file == "include/keel/host.hpp" || file == "src/hosts/host.cpp") return "hosts/thread";
+  if (file == "src/server/upgrade/upgrade_directory.cpp") return "replica";
   if (file.starts_with("src/node/asio/")) return "asio";
   if (file == "include/keel/sim/group_world.hpp") return "sim/groups";
   if (file == "include/keel/follow.hpp") return "client";
   if (file == "include/keel/keel.h" || file == "include/keel/keel17.hpp" || file == "include/keel/recipes.h")
     return "c/headers";
-  // keelctl links only these parts of a host. An optimizer may use any inline function that a header shows it.
-  static const std::regex host_files(
-      R"(^src/server/multi/\w+/(imported_state|records|range_(format|head)|key_bounds)\..+)");
-  if (std::regex_match(file, host_files)) return "multi/files";
   static const std::regex in_layer(
-      R"(^(?:include/keel|src/(?:core|runtime|stores|server)|src)/(net/system|offline/groups|sim/operator|sim/groups|[^/]+)/.+|^include/keel/(\w+)\.hpp|^apps/(keelkv/[^/]+|common)/.+|^apps/(keelkv)/.+hpp|^(apps)/.+)");
+      R"(^(?:include/keel|src/(?:core|runtime|stores|server)|src)/(net/system|hosts/(?:log|formats|offline)|sim/operator|sim/groups|[^/]+)/.+|^include/keel/(\w+)\.hpp|^apps/(keelkv/[^/]+|common)/.+|^apps/(keelkv)/.+hpp|^(apps)/.+)");
   std::smatch match;
   if (!std::regex_match(file, match, in_layer)) return {};
   return match.str(1) + match.str(2) + match.str(3) + match.str(4) + match.str(5);
@@ -120,7 +123,8 @@ std::string layer_of(const File& file) {
 
 // Folders whose files include only those of earlier ones. What lies directly in src/node/ assembles the jobs.
 const std::vector<std::vector<std::string>> ordered_folders = {
-    {"src/core/", "src/runtime/", "src/node/", "src/stores/", "src/client/", "src/server/", "src/c/", "src/sim/"},
+    {"src/core/", "src/runtime/", "src/node/", "src/stores/", "src/client/", "src/server/", "src/hosts/", "src/c/",
+     "src/sim/"},
     {"src/node/state/", "src/node/identity/", "src/node/storage/", "src/node/members/", "src/node/commands/",
      "src/node/consumers/", "src/node/snapshots/", "src/node/releases/", "src/node/background/", "src/node/io/",
      "src/node/"}};
@@ -149,8 +153,8 @@ bool is_asio(const Include& include) {
 bool may_include_asio(const File& file) {
   static const std::regex with_loop(
       R"((include/keel|src/runtime|src/node)/asio/.+|include/keel/(client|replica)\.hpp|src/client/client\.cpp|)"
-      R"(src/server/threads/(replica|server_threads|system_platform)\.[ch]pp|apps/keel-bench/.+|apps/keelctl/stopped_node\.hpp|)"
-      R"(include/keel/typed/asio\.hpp|apps/keelkv/server/kv_process\.hpp|src/server/threads/posted_answers\.hpp)");
+      R"(src/server/replica/(replica|server_threads|system_platform)\.[ch]pp|apps/keel-bench/.+|apps/keelctl/stopped_node\.hpp|)"
+      R"(include/keel/typed/asio\.hpp|apps/keelkv/server/kv_process\.hpp|src/server/replica/posted_answers\.hpp)");
   return std::regex_match(file, with_loop);
 }
 

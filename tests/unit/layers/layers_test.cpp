@@ -155,6 +155,14 @@ TEST_F(Layers, HostAndGroupNeedNoEventLoop) {
                                                      HasSubstr("server.cpp:2: sim/operator may not use asio")));
 }
 
+TEST_F(Layers, NothingOfOneGroupIncludesHosts) {
+  file("src/hosts/log/log_mark.hpp", "");
+  for (const std::string folder : {"stores/storage", "server/process", "server/replica", "typed", "c"})
+    file("src/" + folder + "/user.cpp", "#include \"hosts/log/log_mark.hpp\"\n");
+  EXPECT_THAT(broken_layer_rules(root_),
+              testing::AllOf(testing::SizeIs(5), testing::Each(HasSubstr("may not use hosts/log"))));
+}
+
 TEST_F(Layers, TheLibraryStartsThreadsInOneWay) {
   file("src/stores/storage/lane.cpp",
        "std::thread thread_;\nthread_ = start_thread([] {});\nstd::jthread other([] {});\n");

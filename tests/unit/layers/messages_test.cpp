@@ -66,7 +66,7 @@ TEST(MessageTexts, AreReadOnlyWhereNoTypeCanServe) {
       "include/keel/typed/caller.hpp",
       // These reword a message: one whose bytes are fixed, and one from a log that does not know its files' prefix.
       "src/c/option_names.cpp",
-      "src/stores/storage/shared/stopped_log.cpp",
+      "src/hosts/log/stopped_log.cpp",
   };
   EXPECT_EQ(readers, allowed) << "decide by an ErrorCode, a Readiness or another field";
 }

@@ -5,7 +5,7 @@
 #include <memory>
 #include <string>
 
-#include "../server/multi/virtual_hosts.hpp"
+#include "../hosts/groups/virtual_hosts.hpp"
 #include "recipes/calls/calls.hpp"
 
 namespace keel::test {

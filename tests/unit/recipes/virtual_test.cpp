@@ -1,9 +1,9 @@
 // The recipes as their users see them, on virtual time.
 #include "client/consumer_core.hpp"
 #include "core/base/byte_text.hpp"
+#include "hosts/ports/group_routes.hpp"
 #include "recipes/state/state.hpp"
 #include "runtime/machine/recipe_marks.hpp"
-#include "server/multi/ports/group_routes.hpp"
 #include "test_executor.hpp"
 #include "virtual_recipes.hpp"
 

@@ -4,7 +4,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "server/multi/ranges/range_format.hpp"
+#include "hosts/formats/range_format.hpp"
 #include "sim/groups/random/host_steps.hpp"
 #include "stores/storage/catalogue_group.hpp"
 

@@ -5,7 +5,7 @@
 #include <fmt/ranges.h>
 
 #include "core/base/byte_text.hpp"
-#include "server/multi/ranges/range_format.hpp"
+#include "hosts/formats/range_format.hpp"
 #include "sim/groups/random/host_steps.hpp"
 #include "stores/storage/catalogue_group.hpp"
 #include "stores/storage/other_formats.hpp"

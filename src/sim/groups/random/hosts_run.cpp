@@ -1,4 +1,4 @@
-#include "sim/hosts_run.hpp"
+#include "sim/groups/random/hosts_run.hpp"
 
 #include <algorithm>
 #include <array>

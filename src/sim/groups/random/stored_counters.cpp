@@ -3,8 +3,8 @@
 #include <new>
 #include <utility>
 
-#include "server/multi/ranges/range_access.hpp"
-#include "server/multi/ranges/range_store.hpp"
+#include "hosts/ranges/range_access.hpp"
+#include "hosts/ranges/range_store.hpp"
 
 namespace keel::sim {
 namespace {

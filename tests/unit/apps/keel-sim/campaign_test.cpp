@@ -4,7 +4,7 @@
 
 #include <gtest/gtest.h>
 
-#include "sim/hosts_run.hpp"
+#include "sim/groups/random/hosts_run.hpp"
 
 namespace keel::sim {
 namespace {

@@ -1,5 +1,5 @@
 // Users of hosts. The catalogue has the access list, and may lag on the host that leads a group.
-#include "../multi/virtual_backup.hpp"
+#include "../../hosts/groups/virtual_backup.hpp"
 #include "certificates.hpp"
 #include "runtime/tls/directory.hpp"
 #include "seeds.hpp"

@@ -2,7 +2,7 @@
 #include "clusters.hpp"
 #include "keel/wire/frame.hpp"
 #include "keelctl/stopped_store.hpp"
-#include "server/threads/system_platform.hpp"
+#include "server/replica/system_platform.hpp"
 
 namespace keel::test {
 namespace {

@@ -1,6 +1,6 @@
 #include "deployment.hpp"
-#include "server/multi/ranges/range_queries.hpp"
-#include "server/multi/ranges/range_snapshot.hpp"
+#include "hosts/ranges/range_queries.hpp"
+#include "hosts/ranges/range_snapshot.hpp"
 #include "stores/storage/catalogue_group.hpp"
 #include "temporary_directory.hpp"
 

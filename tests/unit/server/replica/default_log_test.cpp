@@ -1,4 +1,4 @@
-#include "server/threads/default_log.hpp"
+#include "server/replica/default_log.hpp"
 
 #include <fcntl.h>
 #include <unistd.h>

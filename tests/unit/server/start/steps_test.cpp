@@ -8,8 +8,8 @@
 #include "keel/storage/data_directory.hpp"
 #include "server/group/directory_plan.hpp"
 #include "server/process/fit_directory.hpp"
+#include "server/replica/system_platform.hpp"
 #include "server/start/start_steps.hpp"
-#include "server/threads/system_platform.hpp"
 #include "stores/storage/catalogue_group.hpp"
 #include "temporary_directory.hpp"
 

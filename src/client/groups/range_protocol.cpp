@@ -1,0 +1,44 @@
+#include "client/groups/range_protocol.hpp"
+
+#include "core/base/byte_text.hpp"
+#include "core/raft/bytes.hpp"
+#include "core/wire/fields.hpp"
+
+namespace keel::client {
+namespace {
+
+struct RangeFormat {
+  using Length = std::uint32_t;
+
+  static auto parts(wire::Of<RangeQuestion> auto& each) { return std::tie(each.needs_fresh, each.key); }
+  static auto parts(wire::Of<FoundRange> auto& each) { return std::tie(each.group, each.begin, each.end); }
+  static bool is_valid(const FoundRange& each) {
+    return each.group != GroupId() && (each.end.empty() || each.begin < each.end);
+  }
+};
+
+std::string encode_range_body(const auto& body) {
+  std::vector<std::byte> bytes;
+  ByteWriter out(bytes);
+  wire::put_field<RangeFormat>(out, body);
+  return std::string(as_text(bytes));
+}
+
+template <class Body>
+Result<Body> decode_range_body(std::string_view text) {
+  ByteReader in(as_bytes(text));
+  Body body;
+  wire::take_field<RangeFormat>(in, body);
+  if (!in.ok() || in.left() != 0) return fail(ErrorCode::corrupt, "malformed message about ranges");
+  return body;
+}
+
+}  // namespace
+
+std::string encode_body(const RangeQuestion& question) { return encode_range_body(question); }
+std::string encode_body(const FoundRanges& ranges) { return encode_range_body(ranges); }
+
+Result<RangeQuestion> decode_range_question(std::string_view body) { return decode_range_body<RangeQuestion>(body); }
+Result<FoundRanges> decode_found_ranges(std::string_view body) { return decode_range_body<FoundRanges>(body); }
+
+}  // namespace keel::client

@@ -1,0 +1,301 @@
+#include "hosts/replicas/quiescence.hpp"
+
+#include <algorithm>
+
+namespace keel::multi {
+namespace {
+
+// A group that is busy, or stuck, must not keep the others waiting forever. But one that is only slow shows that some
+// host is overloaded, and more groups would make that worse.
+constexpr int longest_settling_ticks = 200;
+constexpr int penalty_ticks = 10;  // a tick with new entries, or without a quorum, counts as this many ticks
+constexpr int ticks_to_trust_space = 10;
+constexpr int ticks_to_find_leader = 10;
+constexpr int ticks_to_linger = 10;
+constexpr std::uint64_t short_replay = 256;  // entries
+
+bool is_loading(const Progress& peer, const HostedGroup& group) {
+  return !peer.is_fit && group.shared_node()->fitness_of(peer.id) == Fitness::loading;
+}
+
+}  // namespace
+
+void Quiescence::add(GroupId group) {
+  begin_settling(group);
+  const Raft* const raft = groups_.at(group)->raft();
+  if (raft != nullptr && raft->log().stable() > Index(1)) restarted_.emplace(group, 0);
+}
+
+void Quiescence::begin_settling(GroupId group) {
+  awake_[group].ticks_to_settle = longest_settling_ticks;
+  load_ += load_of_election;
+}
+
+// A restarted replica that finds a leader needs no election.
+void Quiescence::after_message(const HostedGroup& group) {
+  if (is_called_by_leader_ && group.raft() != nullptr && !group.raft()->is_asleep()) awake_.try_emplace(group.id());
+  if (restarted_.empty() || group.raft() == nullptr || group.raft()->leader() == nobody) return;
+  const auto seen = awake_.find(group.id());
+  if (restarted_.erase(group.id()) == 0 || seen == awake_.end()) return;
+  seen->second.load = 1;
+  load_ -= std::min(load_, load_of_election - 1);
+}
+
+// A leader answers a restarted replica at once. If none has, then probably all hosts have restarted, and each batch of
+// groups would wait for an election timeout. So the last leader asks for pre-votes at every other tick, unless it has
+// much to replay.
+void Quiescence::campaign_after_restart(bool is_allowed) {
+  std::erase_if(restarted_, [this](const auto& each) {
+    const Raft* const raft = groups_.at(each.first)->raft();
+    return raft == nullptr || raft->leader() != nobody || each.second == ticks_to_find_leader;
+  });
+  for (auto& [id, ticks] : restarted_) {
+    const HostedGroup& group = *groups_.at(id);
+    const Raft& raft = *group.raft();
+    const auto* candidate = std::get_if<Candidate>(&raft.role_state());
+    ticks = is_allowed ? ticks + 1 : 1;
+    if (ticks % 2 != 0 || (candidate != nullptr && !candidate->pre_vote) || !has_quorum(raft)) continue;
+    if (raft.hard_state().vote == links_.self() && raft.log().last().index <= raft.last_applied() + short_replay)
+      group.node()->expire(Timer::election);
+  }
+}
+
+void Quiescence::tick(bool is_crowded) {
+  for (const GroupId id : retries_.tick(links_.peers()))
+    alarms_.try_emplace(id, Alarm::check);
+  load_ = 0;
+  for (auto each = awake_.begin(); each != awake_.end();) {
+    Awake& seen = each->second;
+    if (seen.group == nullptr) seen.group = groups_.at(each->first).get();
+    HostedGroup& group = *seen.group;
+    const Raft* const raft = group.raft();
+    if (raft == nullptr) {
+      ++each;
+      continue;
+    }
+    group.expedite_first_election();
+    break_tie(group, seen);
+    wake_silent_leader(group, seen);
+    const LogPosition last = raft->log().last();
+    const bool has_grown = std::exchange(seen.last, last.index) != last.index;
+    seen.idle_ticks = has_grown ? 0 : std::min(seen.idle_ticks + 1, ticks_to_linger);
+    const bool lingers = is_crowded && seen.ticks_to_settle == 0 && seen.idle_ticks < ticks_to_linger;
+    if (has_grown || lingers || !may_sleep(group) || !sleep(group)) {
+      seen.ticks_to_settle = std::max(seen.ticks_to_settle - (has_grown || !has_quorum(*raft) ? penalty_ticks : 1), 0);
+      if (seen.ticks_to_settle > 0) load_ += seen.load;
+      ++each;
+      continue;
+    }
+    for (const NodeId member : raft->cluster().members()) {
+      if (member != links_.self() && links_.is_up(member)) links_.tell_to_sleep(member, {group.id(), last});
+    }
+    schedule_retry(group);
+    each = awake_.erase(each);
+  }
+  while (!alarms_.empty() && has_room()) {
+    const auto alarm = alarms_.extract(alarms_.begin());
+    ring(alarm.key(), alarm.mapped());
+  }
+}
+
+// Among thousands of elections some votes split, and Raft would wait a whole timeout for the hosts that are down. The
+// candidates take turns instead, two ticks apart. A host that seems down may only be slow to vote, so the pauses grow
+// until Raft's own timeout comes first.
+void Quiescence::break_tie(HostedGroup& group, Awake& seen) {
+  const Raft& raft = *group.raft();
+  if (raft.leader() != nobody) seen.tie_pause = 0;
+  const auto* candidate = std::get_if<Candidate>(&raft.role_state());
+  const auto is_up_voter = [&](NodeId member) { return raft.cluster().is_voter(member) && links_.is_up(member); };
+  const auto is_awaited = [&](NodeId member) {
+    return is_up_voter(member) &&
+           std::ranges::find(candidate->ballots, member, &Ballot::voter) == candidate->ballots.end();
+  };
+  const std::span<const NodeId> members = raft.cluster().members();
+  if (candidate == nullptr || candidate->pre_vote || std::ranges::any_of(members, is_awaited)) {
+    seen.tied_ticks = 0;
+    return;
+  }
+  const auto goes_first = [&](NodeId member) { return member < links_.self() && is_up_voter(member); };
+  if (seen.tied_ticks++ < seen.tie_pause + 2 * std::ranges::count_if(members, goes_first)) return;
+  ++seen.tie_pause;
+  group.node()->expire(Timer::election);
+}
+
+// A follower's pre-vote wakes a leader that sleeps without it. But a learner sends none, and a follower that lags may
+// not know that the leader is a member.
+void Quiescence::wake_silent_leader(const HostedGroup& group, Awake& seen) {
+  const NodeId former = std::exchange(seen.leader, group.raft()->leader());
+  const auto* follower = std::get_if<Follower>(&group.raft()->role_state());
+  const std::optional<Instant> heard = std::exchange(seen.heard_before_waking, std::nullopt);
+  const bool woke_alone = follower != nullptr && heard == follower->last_heard;
+  const NodeId silent = woke_alone ? seen.leader : seen.leader == nobody ? former : nobody;
+  if (silent != nobody && silent != links_.self() && links_.is_up(silent)) links_.tell_to_wake(silent, group.id());
+}
+
+bool Quiescence::has_quorum(const Raft& raft) const {
+  return raft.cluster().is_quorum([this](NodeId id) { return links_.is_up(id); });
+}
+
+// Whether only more space would help the peer. One that lacks its state reports that, and not its space, so the beats
+// of its host decide.
+bool Quiescence::is_short_of_space(const Progress& peer, const HostedGroup& group) const {
+  const bool needs_snapshot = peer.is_fit ? peer.state == ReplicationState::snapshot : is_loading(peer, group);
+  if (!needs_snapshot) return !peer.is_fit && group.shared_node()->fitness_of(peer.id) == Fitness::full;
+  const bool lacks_entries = peer.is_fit || peer.match < group.raft()->log().base().index;
+  const std::uint64_t bytes = lacks_entries ? 2 * group.node()->status().snapshot_bytes : 0;
+  return !ledger_.fits_on_peer(links_.peers().at(peer.id).free_bytes, SpaceUse::command, bytes);
+}
+
+// The balancer relies on the peers' last fitness reports, so a group stays awake until a restarted peer has reported
+// that it is fit again.
+bool Quiescence::may_sleep(const HostedGroup& group) const {
+  const Raft& raft = *group.raft();
+  const auto* leader = std::get_if<Leader>(&raft.role_state());
+  return leader != nullptr && has_quorum(raft) && std::ranges::all_of(leader->peers, [&](const Progress& peer) {
+           const bool is_current = peer.match == raft.commit() && peer.commit_sent == raft.commit() && peer.is_fit;
+           return !peer.leaves && (is_current || !links_.is_up(peer.id) || is_short_of_space(peer, group));
+         });
+}
+
+void Quiescence::schedule_retry(const HostedGroup& group) {
+  const Raft& raft = *group.raft();
+  for (const Progress& peer : std::get<Leader>(raft.role_state()).peers) {
+    if ((peer.match < raft.commit() || is_loading(peer, group)) && links_.is_up(peer.id))
+      return retries_.schedule(group.id(), {peer.id, peer.match, raft.log().base().index, raft.commit()},
+                               links_.peers().at(peer.id).free_bytes);
+  }
+  retries_.forget(group.id());
+}
+
+// The leaders of groups that are awake now may still go to sleep on an old report, so more space counts only after a
+// while.
+void Quiescence::watch_space() {
+  const Space space = ledger_.fits(SpaceUse::leadership) ? Space::to_lead
+                      : ledger_.fits(SpaceUse::command)  ? Space::to_follow
+                                                         : Space::none;
+  ticks_with_more_space_ = space > space_ ? ticks_with_more_space_ + 1 : 0;
+  if (space > space_ && ticks_with_more_space_ < ticks_to_trust_space) return;
+  if (space <= std::exchange(space_, space)) return;
+  std::erase_if(short_of_space_, [&](const auto& each) {
+    if (each.second < space) alarms_.try_emplace(each.first, Alarm::check);
+    return each.second < space;
+  });
+}
+
+bool Quiescence::sleep(HostedGroup& group) {
+  return group.node()->sleep([this, id = group.id()] { woken(id); });
+}
+
+// A pending alarm rings at once, regardless of `max_settling`, because whoever has woken the group is waiting for it.
+void Quiescence::woken(GroupId id) {
+  HostedGroup* const group = find_in(groups_, id);
+  if (group == nullptr) return;
+  group->unpublish();
+  const auto [seen, woke_by_itself] = awake_.try_emplace(id);
+  const auto* follower = group->raft() == nullptr ? nullptr : std::get_if<Follower>(&group->raft()->role_state());
+  if (woke_by_itself && follower != nullptr) seen->second.heard_before_waking = follower->last_heard;
+  if (const auto alarm = alarms_.extract(id)) ring(id, alarm.mapped());
+}
+
+void Quiescence::ring(GroupId id, Alarm alarm) {
+  const HostedGroup* const group = find_in(groups_, id);
+  if (group == nullptr || group->raft() == nullptr) return;
+  const NodeId leader = group->raft()->leader();
+  if (group->raft()->is_asleep()) begin_settling(id);
+  group->node()->wake(alarm == Alarm::leader_is_gone);
+  if (group->leads()) group->node()->expire(Timer::heartbeat);
+  if (alarm == Alarm::check && leader != links_.self() && leader != nobody) links_.tell_to_wake(leader, id);
+}
+
+// A pending alarm rings before a Raft message is delivered. Another follower may have woken first, and need this
+// replica's vote. Any other message may be from a new leader, to which the alarm must not apply.
+void Quiescence::before_message(HostedGroup& group, const PeerMessage& message) {
+  const Raft* const raft = group.raft();
+  is_called_by_leader_ = raft != nullptr && raft->is_asleep() && message.from == raft->leader();
+  if (alarms_.empty() || !std::holds_alternative<Message>(message.body)) return;
+  if (const auto alarm = alarms_.extract(group.id())) ring(group.id(), alarm.mapped());
+}
+
+bool Quiescence::sleep_as_follower(HostedGroup& group, NodeId leader, LogPosition last) {
+  const Raft& raft = *group.raft();
+  if (raft.leader() != leader || raft.term() != last.term || last < raft.log().last()) return false;
+  // The leader may not know yet that the state is missing, so only the return of space is sure to end that sleep.
+  const bool lacks_state = group.shared_node()->is_restoring();
+  if (lacks_state && space_ != Space::none) return false;
+  if (raft.log().last() == last && !lacks_state) {
+    offered_.erase(group.id());
+    return raft.is_asleep() || sleep(group);
+  }
+  // A replica that lags although it has space and was offered no snapshot has lost entries, and its leader does not
+  // know yet.
+  if (space_ == Space::to_lead && !offered_.contains(group.id())) return false;
+  if (raft.is_asleep()) return true;
+  return group.node()->sleep_while_lagging(last.index, [this, id = group.id()] { woken(id); });
+}
+
+void Quiescence::on_notes(NodeId host, const Beat& beat) {
+  for (const auto& [id, last] : beat.sleep) {
+    HostedGroup* const group = find_in(groups_, id);
+    if (group == nullptr || group->raft() == nullptr) continue;
+    if (space_ != Space::to_lead) short_of_space_[id] = space_;
+    if (sleep_as_follower(*group, host, last)) {
+      awake_.erase(id);
+    } else {
+      links_.tell_to_wake(host, id);
+    }
+  }
+  for (const GroupId id : beat.wake) {
+    const HostedGroup* const group = find_in(groups_, id);
+    if (group == nullptr || !group->leads()) continue;
+    const bool has_slept = group->raft()->is_asleep();
+    group->node()->wake();
+    // The follower's election timer is running, and the reply to a heartbeat carries a new fitness report.
+    if (!group->leads()) continue;
+    const Progress* const peer = progress_of(host, *group->raft());
+    if (has_slept || (peer != nullptr && (!peer->is_fit || peer->state == ReplicationState::snapshot)))
+      group->node()->expire(Timer::heartbeat);
+  }
+}
+
+void Quiescence::on_lost_messages(NodeId host) {
+  for (const auto& [id, seen] : awake_) {
+    const HostedGroup& group = *groups_.at(id);
+    if (group.leads() && group.raft()->cluster().is_member(host)) links_.report_unreachable(id, host);
+  }
+}
+
+void Quiescence::on_host_gone(NodeId host) {
+  for (const auto& [id, group] : groups_) {
+    const Raft* const raft = group->raft();
+    if (raft == nullptr) continue;
+    if (raft->leader() == host) {  // a follower that lags may not know its leader as a member
+      if (raft->is_asleep()) {
+        alarms_[id] = Alarm::leader_is_gone;
+      } else {
+        ring(id, Alarm::leader_is_gone);
+      }
+    } else if (group->leads() && raft->cluster().is_member(host) && !has_quorum(*raft)) {
+      alarms_.try_emplace(id, Alarm::check);
+    }
+  }
+}
+
+// A follower that lags may not know that it is a voter, or who the others are, so it cannot wake the leader itself.
+void Quiescence::on_host_back(NodeId host) {
+  for (const auto& [id, group] : groups_) {
+    if (!group->leads()) continue;
+    const Progress* const peer = progress_of(host, *group->raft());
+    if (peer == nullptr || peer->match >= group->raft()->commit()) continue;
+    retries_.forget(id);
+    if (group->raft()->is_asleep()) alarms_.try_emplace(id, Alarm::check);
+  }
+}
+
+void Quiescence::on_lapse(NodeId host) {
+  for (const auto& [id, group] : groups_) {
+    const Raft* const raft = group->raft();
+    if (raft != nullptr && raft->is_asleep() && raft->leader() == host) alarms_.try_emplace(id, Alarm::check);
+  }
+}
+
+}  // namespace keel::multi
