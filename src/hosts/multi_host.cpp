@@ -6,7 +6,7 @@
 
 #include "core/base/timeout.hpp"
 #include "core/base/try.hpp"
-#include "node/shared_node.hpp"
+#include "node/node_internals.hpp"
 #include "stores/storage/catalogue_group.hpp"
 
 namespace keel::multi {
@@ -144,7 +144,7 @@ void MultiHost::open(Completion<void> done) {
 Result<void> MultiHost::start(ClusterId cluster) {
   log_->ledger().set_planned_log_bytes(options_.log_bytes);
   const Incarnation directory = core_.group().node().status().directory;
-  const Acceptance acceptance(options_.accept_results, directory, SharedNode::starts_of(core_.group().node()));
+  const Acceptance acceptance(options_.accept_results, directory, NodeInternals::starts_of(core_.group().node()));
   if (options_.accept_results != 0) {
     on_line(LogSubject::replication, LogLevel::warn,
             acceptance.is_given() ? "KEEL_ACCEPT_RESULTS lets this release change the past of this host's groups"
@@ -268,7 +268,7 @@ void MultiHost::hand_over_catalogue() {
     return host != links_.peers().end() && host->second.is_up && !host->second.last.is_draining &&
            host->second.rank >= 0;
   };
-  if (!is_closing_) SharedNode::hand_over(core_.group().node(), TransferReason::drain, {.accepts = stays});
+  if (!is_closing_) NodeInternals::hand_over(core_.group().node(), TransferReason::drain, {.accepts = stays});
 }
 
 Capacity MultiHost::capacity() const {
@@ -422,7 +422,7 @@ void MultiHost::close() {
 
 void MultiHost::save_and_close() {
   const Instant deadline =
-      executor_.now() + bounded_timeout(options_.closing_snapshot_time.value_or(SharedNode::usual_closing_time));
+      executor_.now() + bounded_timeout(options_.closing_snapshot_time.value_or(NodeInternals::usual_closing_time));
   const auto close = [this] { core_.close({}); };
   if (!is_running_ || !parts_->loops.save_for_closing(deadline, close)) return close();
   service_.serve(nullptr);

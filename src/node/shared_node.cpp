@@ -23,62 +23,6 @@ void SharedNode::before_tick() const { prefetch_for_tick(impl_, impl_.jobs()); }
 
 void SharedNode::receive(PeerMessage&& message) { impl_.jobs().inbox.receive(std::move(message), {}); }
 
-void SharedNode::defer_commit_notices(Node::Impl& impl, bool defers) {
-  Raft& raft = impl.raft();
-  const auto* leader = std::get_if<Leader>(&raft.role_state());
-  if (impl.runs() && leader != nullptr && leader->defers_notices != defers)
-    impl.feed_routine([&] { raft.defer_commit_notices(defers); });
-}
-
-DeadlineHold& SharedNode::deadline_hold(Node& node) { return node.impl_->deadline_hold(); }
-
-void SharedNode::hold_notices(Node& node, bool holds) { node.impl_->jobs().output.hold_notices(holds); }
-
-NodeId SharedNode::hand_over(Node& node, TransferReason reason, const succession::Preference& preference) {
-  return node.impl_->jobs().hand_over.request(reason, preference);
-}
-
-void SharedNode::keep_snapshot(Node& node, Index index) { node.impl_->jobs().snapshot_set.keep_for_reader(index); }
-
-const detail::RecipeReporter* SharedNode::recipes_of(Node& node) { return node.impl_->jobs().timed.stack().recipes; }
-
-Duration SharedNode::closing_snapshot_time(Node& node, std::optional<Duration> wanted) {
-  const Jobs& jobs = node.impl_->jobs();
-  if (!jobs.state.trust().is_trusted() || !jobs.restorer.has_state() ||
-      jobs.state.last_command() <= jobs.snapshot_set.newest())
-    return {};
-  return wanted.value_or(jobs.eras.is_on() && jobs.timed.stack().is_in_memory ? usual_closing_time : Duration());
-}
-
-bool SharedNode::is_last_with_release(Node& node) {
-  const Jobs& jobs = node.impl_->jobs();
-  const bool follows = node.raft().role() != RoleName::leader && node.raft().leader() != nobody;
-  return !follows && jobs.state.trust().is_trusted() && !jobs.state.is_broken() &&
-         jobs.peer_releases.has_only_other_releases();
-}
-
-Duration SharedNode::take_over_time(Node& node) { return node.impl_->jobs().proof.take_over_time(); }
-
-bool SharedNode::is_comparing(Node& node) { return node.impl_->jobs().proof.is_comparing(); }
-
-Duration SharedNode::own_election_timeout(Node& node) {
-  return node.impl_->jobs().node.options().raft.election_timeout;
-}
-
-Newcomer& SharedNode::newcomer_of(Node& node) { return node.impl_->jobs().newcomer; }
-
-std::uint64_t SharedNode::founding_of(Node& node) {
-  const Jobs& jobs = node.impl_->jobs();
-  return jobs.founding.is_in_progress() ? 0 : jobs.metadata.notes().founding;
-}
-
-std::uint32_t SharedNode::starts_of(Node& node) { return node.impl_->jobs().metadata.notes().starts; }
-
-void SharedNode::take_closing_snapshot(Node& node, Completion<Index> done) {
-  node.impl_->jobs().snapshotter.hurry();
-  node.take_snapshot(std::move(done));
-}
-
 bool SharedNode::take_consumer_activity() { return impl_.jobs().applied_reader.take_activity(); }
 
 Index SharedNode::follow_mark() const {
@@ -98,10 +42,6 @@ bool SharedNode::may_serve_release() const {
 
 const ReleaseCondition& SharedNode::release() const { return impl_.jobs().state.release(); }
 
-bool SharedNode::accept_release(Node& node, bool always) {
-  return node.impl_->runs() && node.impl_->jobs().admission.accept(always);
-}
-
 bool SharedNode::has_failed_everywhere() const {
   const auto has_stopped = [this](const Member& member) {
     const MachineFacts* const facts = impl_.jobs().reports.of(member);
@@ -109,10 +49,6 @@ bool SharedNode::has_failed_everywhere() const {
   };
   return impl_.jobs().state.is_broken() &&
          std::ranges::all_of(impl_.raft().configurations().current()->members, has_stopped);
-}
-
-void SharedNode::advise_accepting_with(Node& node, std::uint64_t number) {
-  node.impl_->jobs().admission.advise_accepting_with(number);
 }
 
 void SharedNode::require_format(std::uint32_t level) {

@@ -2,13 +2,12 @@
 
 #include "core/raft/succession.hpp"
 #include "keel/node/node.hpp"
+#include "node/node_internals.hpp"
 #include "node/state/shared_parts.hpp"
 #include "node/state/turn_queue.hpp"
 
 namespace keel {
 
-class DeadlineHold;
-class Newcomer;
 class SharedClock;
 struct ReleaseCondition;
 
@@ -19,8 +18,6 @@ enum class MachineFault : std::uint8_t { none, hung, failed, differs };
 // outlive it, and is used on that executor.
 class SharedNode {
  public:
-  static constexpr Duration usual_closing_time = std::chrono::seconds(10);
-
   // From now on `turns` runs the node's turns. `transport` and `log` must be those of the node's Pilot.
   SharedNode(Node& node, TurnQueue& turns, SharedTransport& transport, SharedLogStore& log, const HostMemory& memory);
 
@@ -31,37 +28,7 @@ class SharedNode {
   // As Node::receive.
   void receive(PeerMessage&& message);
   // As Raft::defer_commit_notices.
-  void defer_commit_notices(bool defers) { defer_commit_notices(impl_, defers); }
-  // The same for a node that shares nothing.
-  static void defer_commit_notices(Node& node, bool defers) { defer_commit_notices(*node.impl_, defers); }
-  // As RaftOutput::hold_notices, for a node that shares nothing.
-  static void hold_notices(Node& node, bool holds);
-  // As Runtime::deadline_hold, for a node that shares nothing.
-  [[nodiscard]] static DeadlineHold& deadline_hold(Node& node);
-  // As HandOver::request, also for a node that shares nothing.
-  static NodeId hand_over(Node& node, TransferReason reason, const succession::Preference& preference);
-  // As SnapshotSet::keep_for_reader, also for a node that shares nothing.
-  static void keep_snapshot(Node& node, Index index);
-  // Null without recipes. Also for a node that shares nothing.
-  [[nodiscard]] static const detail::RecipeReporter* recipes_of(Node& node);
-  // How long a closing node may wait for its last snapshot; 0 if it saves none. See
-  // ReplicaOptions::closing_snapshot_time.
-  [[nodiscard]] static Duration closing_snapshot_time(Node& node, std::optional<Duration> wanted);
-  // Whether the node leads or has just lost the lead, and all peers that could follow it run another release.
-  [[nodiscard]] static bool is_last_with_release(Node& node);
-  // For how long such a peer may need to compare its state with this node's, and to copy it.
-  [[nodiscard]] static Duration take_over_time(Node& node);
-  [[nodiscard]] static bool is_comparing(Node& node);
-  // How often the node has started in its directory, including this time.
-  [[nodiscard]] static std::uint32_t starts_of(Node& node);
-  // For Start::join_or_found.
-  [[nodiscard]] static Newcomer& newcomer_of(Node& node);
-  // The number of the node's history (Sender::founding); 0 until the cluster takes commands.
-  [[nodiscard]] static std::uint64_t founding_of(Node& node);
-  // From the node's options, whatever the shared settings say.
-  [[nodiscard]] static Duration own_election_timeout(Node& node);
-  // As Node::take_snapshot, but waits for no other member's save.
-  static void take_closing_snapshot(Node& node, Completion<Index> done);
+  void defer_commit_notices(bool defers) { NodeInternals::defer_commit_notices(impl_, defers); }
   // Whether a consumer waits for entries here, or has asked for some since the last call.
   [[nodiscard]] bool take_consumer_activity();
   // The entry with the latest table of named consumers, if that has `follow_mark_name` or no room for it; otherwise 0.
@@ -72,12 +39,8 @@ class SharedNode {
   // Whether the node has caught up, and its release lets it serve.
   [[nodiscard]] bool may_serve_release() const;
   [[nodiscard]] const ReleaseCondition& release() const;
-  // As ReleaseAdmission::accept, also for a node that shares nothing.
-  static bool accept_release(Node& node, bool always = false);
   // Whether this node's state machine has failed, and no member reports one that works.
   [[nodiscard]] bool has_failed_everywhere() const;
-  // As ReleaseAdmission::advise_accepting_with, also for a node that shares nothing.
-  static void advise_accepting_with(Node& node, std::uint64_t number);
   // As Founding::require_level.
   void require_format(std::uint32_t level);
 
@@ -129,8 +92,6 @@ class SharedNode {
   [[nodiscard]] std::optional<std::uint64_t> snapshot_bytes() const;
 
  private:
-  static void defer_commit_notices(Node::Impl& impl, bool defers);
-
   Node::Impl& impl_;
   TurnQueue& turns_;
 };

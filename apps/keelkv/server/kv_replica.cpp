@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "keelkv/server/user_edit.hpp"
-#include "node/shared_node.hpp"
+#include "node/node_internals.hpp"
 
 namespace keelkv {
 
@@ -111,9 +111,9 @@ void NodeReplica::confirm_list(Instant deadline, Completion<Index> done) {
             });
 }
 
-void NodeReplica::defer_commit_notices(bool defers) { SharedNode::defer_commit_notices(node_, defers); }
+void NodeReplica::defer_commit_notices(bool defers) { NodeInternals::defer_commit_notices(node_, defers); }
 
-keel::DeadlineHold& NodeReplica::deadline_hold() { return SharedNode::deadline_hold(node_); }
+keel::DeadlineHold& NodeReplica::deadline_hold() { return NodeInternals::deadline_hold(node_); }
 
 std::uint32_t NodeReplica::format_level() const {
   const Configurations& known = node_.raft().configurations();

@@ -416,6 +416,7 @@ class Node final : private TransportReceiver {
   }
 
  private:
+  friend class NodeInternals;
   friend class SharedNode;
   struct Impl;
   explicit Node(std::shared_ptr<Impl> impl);

@@ -52,7 +52,7 @@ void CopyReplay::start(const HostedGroup::Shared& shared, const Label& label, No
       executor_);
   if (!node) return done(std::unexpected(std::move(node).error()));
   node_ = std::move(*node);
-  SharedNode::advise_accepting_with(*node_, shared.acceptance.next_number());
+  NodeInternals::advise_accepting_with(*node_, shared.acceptance.next_number());
   done_ = std::move(done);
   wait_until_elected();
 }

@@ -9,7 +9,7 @@
 #include "hosts/backups/inventory.hpp"
 #include "hosts/ports/storage_view.hpp"
 #include "keel/base/json.hpp"
-#include "node/shared_node.hpp"
+#include "node/node_internals.hpp"
 #include "server/admin/group_change.hpp"
 #include "server/admin/key_text.hpp"
 #include "server/ports/recipe_view.hpp"
@@ -217,7 +217,7 @@ void GroupRoutes::send_inventory(InventoryQuery query, Completion<std::string> d
     survey(false, [this, query = std::move(query), done = std::move(done)]() mutable {
       if (host_ == nullptr) return done(not_running());
       Inventory inventory = take_inventory(host_->view, host_->log, query);
-      inventory.history = hex_number(SharedNode::founding_of(host_->catalogue_replica.node()));
+      inventory.history = hex_number(NodeInternals::founding_of(host_->catalogue_replica.node()));
       done(to_json(inventory));
     });
   };

@@ -84,7 +84,7 @@ void Balancer::tick(std::uint64_t on_other_loops, bool is_draining, Instant now)
     const SharedNode& node = *group->shared_node();
     if (!is_draining_ && (node.owes_snapshot() || node.keeps_log_for_receiver())) continue;
     const TransferReason reason = is_draining_ ? TransferReason::drain : TransferReason::balance;
-    const NodeId successor = SharedNode::hand_over(*group->node(), reason, preference(own));
+    const NodeId successor = NodeInternals::hand_over(*group->node(), reason, preference(own));
     if (successor == nobody) continue;
     links_.count_transfer(successor);
     successors_[scan_cursor_] = successor;
@@ -107,7 +107,7 @@ void Balancer::look_for_space(HostedGroup& group, std::uint64_t free_bytes, bool
            (needs_snapshot || host.capacity <= Capacity::only_commands);
   };
   const auto has_more = [&](NodeId one, NodeId other) { return hosts.at(one).free_bytes > hosts.at(other).free_bytes; };
-  SharedNode::hand_over(*group.node(), TransferReason::space, {accepts, has_more});
+  NodeInternals::hand_over(*group.node(), TransferReason::space, {accepts, has_more});
 }
 
 }  // namespace keel::multi

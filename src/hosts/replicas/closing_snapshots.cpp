@@ -31,7 +31,7 @@ Node* ClosingSnapshots::take_next() {
     const HostedGroup* const group = find_in(groups_, waiting_.front());
     waiting_.pop_front();
     if (group != nullptr && is_for(*group) &&
-        SharedNode::closing_snapshot_time(*group->node(), options_.closing_snapshot_time) > Duration())
+        NodeInternals::closing_snapshot_time(*group->node(), options_.closing_snapshot_time) > Duration())
       return group->node();
   }
   return nullptr;
@@ -46,7 +46,7 @@ void ClosingSnapshots::save_next() {
   if (saving_ == max_saving || executor_.now() >= deadline_) return;
   if (Node* const node = take_next()) {
     ++saving_;
-    SharedNode::take_closing_snapshot(*node, [this](const Result<Index>&) {
+    NodeInternals::take_closing_snapshot(*node, [this](const Result<Index>&) {
       --saving_;
       save_next_soon();
     });

@@ -281,7 +281,7 @@ GroupLoop::Unfit GroupLoop::unfit() const {
 void GroupLoop::accept_release() {
   has_accepted_release_ = true;
   for (const auto& [id, group] : groups_) {
-    if (group->records_results() && group->raft() != nullptr) SharedNode::accept_release(*group->node(), true);
+    if (group->records_results() && group->raft() != nullptr) NodeInternals::accept_release(*group->node(), true);
   }
 }
 

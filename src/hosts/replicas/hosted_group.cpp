@@ -213,7 +213,7 @@ Result<void> HostedGroup::start_node() {
   raft_ = &node_->raft();
   shared_node_.emplace(*node_, shared_.turns, shared_.transport, budgeted,
                        HostMemory{&budgeted, log, machine_->addresses(), {this, &machine_}});
-  SharedNode::advise_accepting_with(*node_, shared_.acceptance.next_number());
+  NodeInternals::advise_accepting_with(*node_, shared_.acceptance.next_number());
   budgeted.serve(*raft_);
   notice_history_.last = raft_->log().last().index;
   return {};

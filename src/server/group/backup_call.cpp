@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "node/shared_node.hpp"
+#include "node/node_internals.hpp"
 
 namespace keel {
 namespace {
@@ -43,7 +43,7 @@ void take_snapshot_for_backup(Node& node, CallQueue& calls, const BackupOptions&
         calls.take_snapshot(timeout, [&node, done = std::move(done)](const Result<Index>& saved) mutable {
           Result<BackupInfo> backup = saved ? backup_at(node, *saved) : std::unexpected(saved.error());
           // Under load, newer snapshots could replace this one before the backup's first read.
-          if (backup) SharedNode::keep_snapshot(node, *saved);
+          if (backup) NodeInternals::keep_snapshot(node, *saved);
           done(std::move(backup));
         });
       });

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "node/shared_node.hpp"
+#include "node/node_internals.hpp"
 
 namespace keel {
 namespace {
@@ -16,7 +16,7 @@ constexpr int time_to_give_lead_back = 2;
 void ClosingTransfer::begin(Node& node, Task done) {
   node_ = &node;
   done_ = std::move(done);
-  const Duration time = SharedNode::is_last_with_release(node) ? SharedNode::take_over_time(node) : Duration();
+  const Duration time = NodeInternals::is_last_with_release(node) ? NodeInternals::take_over_time(node) : Duration();
   gives_up_at_ = executor_.now() + time;
   if (node.raft().best_successor() == nobody) return look();
   // The first attempt may wait long for a successor that has died, so the patience begins after it.
@@ -45,7 +45,7 @@ void ClosingTransfer::look() {
   const bool is_settled = follows && now >= led_since_ + (time_to_give_lead_back * raft.options().election_timeout);
   if (is_settled || now >= gives_up_at_) return std::exchange(done_, nullptr)();
   // The successor waits for that comparison anyway, and a transfer would hold up all callers meanwhile.
-  if (raft.best_successor() != nobody && !SharedNode::is_comparing(*node_))
+  if (raft.best_successor() != nobody && !NodeInternals::is_comparing(*node_))
     return node_->transfer_leadership(nobody, [this](const Result<void>&) { attempt_ended(); });
   next_look_.after(raft.options().heartbeat_interval, [this] { look(); });
 }

@@ -4,7 +4,7 @@
 
 #include "core/base/try.hpp"
 #include "keel/storage/memory_log_store.hpp"
-#include "node/shared_node.hpp"
+#include "node/node_internals.hpp"
 #include "runtime/machine/stack.hpp"
 #include "server/group/genesis.hpp"
 #include "server/group/invitation.hpp"
@@ -36,7 +36,7 @@ Result<void> GroupCore::start(const ReplicaOptions& options, const ReplicaSettin
   if (started && options.join_through.empty()) started = check_members(node_->raft(), options);
   if (started) started = check_same_floor(*node_->raft().genesis(), options);
   if (!started) return in_directory(options, std::move(started).error());
-  SharedNode::hold_notices(*node_, true);
+  NodeInternals::hold_notices(*node_, true);
   calls_.serve(*node_, has_sessions(machine));
   mark_ = std::make_unique<SoleVoterMark>(platform_, disk, options.directory, *node_);
   return {};
@@ -162,7 +162,7 @@ void GroupCore::hand_over(Task done) {
 
 // Without the snapshot the next start replays the log, so no error matters here.
 void GroupCore::save_last_snapshot(Task done) {
-  const Duration time = SharedNode::closing_snapshot_time(*node_, closing_snapshot_time_);
+  const Duration time = NodeInternals::closing_snapshot_time(*node_, closing_snapshot_time_);
   if (time <= Duration()) return done();
   after_saving_ = std::move(done);
   saved_by_.after(std::min(time, Duration::max() / 4), [this] { std::exchange(after_saving_, nullptr)(); });
@@ -172,10 +172,10 @@ void GroupCore::save_last_snapshot(Task done) {
 // A leader that has found no successor may be the only node with its state, so it also saves the commands that were
 // still in flight.
 void GroupCore::save_while_closing(int snapshots_left) {
-  SharedNode::take_closing_snapshot(*node_, [this, snapshots_left](const Result<Index>& saved) {
+  NodeInternals::take_closing_snapshot(*node_, [this, snapshots_left](const Result<Index>& saved) {
     if (!saved_by_.is_set()) return;
     if (saved && snapshots_left > 1 && node_->raft().role() == RoleName::leader &&
-        SharedNode::closing_snapshot_time(*node_, closing_snapshot_time_) > Duration())
+        NodeInternals::closing_snapshot_time(*node_, closing_snapshot_time_) > Duration())
       return save_while_closing(snapshots_left - 1);
     saved_by_.after({}, [this] { std::exchange(after_saving_, nullptr)(); });
   });
@@ -186,7 +186,7 @@ void GroupCore::stop() {
   saved_by_.cancel();
   look_again_.cancel();
   calls_.stop();
-  if (node_) SharedNode::hold_notices(*node_, false);
+  if (node_) NodeInternals::hold_notices(*node_, false);
   if (node_) node_->stop();
   if (joiner_) joiner_->stop();
 }

@@ -8,7 +8,7 @@
 #include "core/base/byte_text.hpp"
 #include "core/base/try.hpp"
 #include "keel/base/json.hpp"
-#include "node/shared_node.hpp"
+#include "node/node_internals.hpp"
 #include "server/admin/backup_offer.hpp"
 #include "server/admin/configuration_text.hpp"
 #include "server/admin/group_copies.hpp"
@@ -454,7 +454,8 @@ void Admin::verify(const AdminRequest& request, Answer answer) {
 void Admin::accept_release(const AdminRequest& request, Answer answer) {
   const CommandBody body(request.body, {});
   if (!body.status()) return answer(answer_to(body.status().error()));
-  const bool was_held = parts_.groups == nullptr ? SharedNode::accept_release(node_) : parts_.groups->accept_release();
+  const bool was_held =
+      parts_.groups == nullptr ? NodeInternals::accept_release(node_) : parts_.groups->accept_release();
   answer_with_changed(std::move(answer))(was_held);
 }
 

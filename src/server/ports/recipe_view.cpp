@@ -11,7 +11,7 @@
 #include "core/base/text.hpp"
 #include "core/wire/checksum.hpp"
 #include "keel/base/json.hpp"
-#include "node/shared_node.hpp"
+#include "node/node_internals.hpp"
 
 namespace keel {
 namespace {
@@ -63,7 +63,7 @@ void add_recipe_samples(const RecipeReport& report, MetricsText& out, const auto
 
 // A token is a string, because JSON readers round large numbers.
 Result<std::string> recipes_json(Node& node) {
-  const detail::RecipeReporter* const recipes = SharedNode::recipes_of(node);
+  const detail::RecipeReporter* const recipes = NodeInternals::recipes_of(node);
   if (recipes == nullptr) return fail(ErrorCode::invalid, "this replica has no recipes, and so no locks or queues");
   const RecipeReport report = recipes->report(recipes_in_lists);
   std::vector<JsonObject> locks;
@@ -84,13 +84,13 @@ Result<std::string> recipes_json(Node& node) {
 }
 
 void add_recipe_metrics(Node& node, MetricsText& out) {
-  const detail::RecipeReporter* const recipes = SharedNode::recipes_of(node);
+  const detail::RecipeReporter* const recipes = NodeInternals::recipes_of(node);
   if (recipes != nullptr) add_recipe_samples(recipes->report(recipes_in_metrics), out);
 }
 
 void GroupRecipeMetrics::collect(GroupId group, Node& node) {
   if (reports_.size() == max_groups && group > reports_.rbegin()->first) return;
-  const detail::RecipeReporter* const recipes = SharedNode::recipes_of(node);
+  const detail::RecipeReporter* const recipes = NodeInternals::recipes_of(node);
   if (recipes == nullptr) return;
   RecipeReport report = recipes->report(recipes_in_metrics);
   if (report.maps.objects + report.locks.objects + report.queues.objects + report.counters.objects > 0)

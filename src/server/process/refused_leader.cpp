@@ -5,7 +5,7 @@
 
 #include <fmt/format.h>
 
-#include "node/shared_node.hpp"
+#include "node/node_internals.hpp"
 
 namespace keel {
 namespace {
@@ -27,7 +27,7 @@ void RefusedLeader::refused_by(NodeId peer) {
   const auto comes_first = [this](NodeId one, NodeId other) {
     return std::pair(one <= last_tried_, one) < std::pair(other <= last_tried_, other);
   };
-  const NodeId successor = SharedNode::hand_over(node_, TransferReason::refused, {.is_better = comes_first});
+  const NodeId successor = NodeInternals::hand_over(node_, TransferReason::refused, {.is_better = comes_first});
   if (successor == nobody) return;
   last_tried_ = successor;
   waiting_since_ = now;

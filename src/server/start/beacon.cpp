@@ -5,7 +5,7 @@
 #include <utility>
 #include <variant>
 
-#include "node/shared_node.hpp"
+#include "node/node_internals.hpp"
 
 namespace keel {
 
@@ -23,7 +23,7 @@ void Beacon::call_ports() {
     follow_name(port);
   }
   timer_.after(listening_time_ / 3, [this] { call_ports(); });
-  if (SharedNode::founding_of(node_) == 0 || !node_.raft().is_member()) return;
+  if (NodeInternals::founding_of(node_) == 0 || !node_.raft().is_member()) return;
   for (Port& port : ports_) {
     const bool is_served =
         !port.servers.empty() && std::ranges::all_of(port.servers, [this](NodeId id) { return is_live_member(id); });
@@ -46,7 +46,7 @@ void Beacon::follow_name(Port& port) {
 void Beacon::take_answers(Port& port) {
   port.servers.clear();
   for (const PortAnswer& answer : port.survey->answers()) {
-    const bool has_our_data = answer.standing && answer.standing->founding == SharedNode::founding_of(node_);
+    const bool has_our_data = answer.standing && answer.standing->founding == NodeInternals::founding_of(node_);
     port.servers.insert(has_our_data ? answer.standing->id : nobody);
   }
   port.survey.reset();

@@ -9,7 +9,7 @@
 
 #include "core/base/byte_text.hpp"
 #include "node/identity/newcomer.hpp"
-#include "node/shared_node.hpp"
+#include "node/node_internals.hpp"
 #include "server/admin/hex.hpp"
 #include "server/start/beacon.hpp"
 #include "stores/storage/catalogue_group.hpp"
@@ -76,7 +76,7 @@ ClusterSeeker::ClusterSeeker(Parts parts, std::vector<AdminTarget> ports, Member
     : parts_(parts),
       ports_(std::move(ports)),
       members_(std::move(members)),
-      newcomer_(SharedNode::newcomer_of(node_)),
+      newcomer_(NodeInternals::newcomer_of(node_)),
       wants_verdict_(!has_verdict && !newcomer_.is_apart()),
       next_line_(executor_.now() + between_wait_lines) {}
 
@@ -131,7 +131,7 @@ void ClusterSeeker::confirm_membership() {
 // A member without a leader is silent for up to two election timeouts, and must connect first. Members must come to
 // the same time as empty servers, which know no shared setting.
 Duration ClusterSeeker::listening_time() const {
-  return std::max(SharedNode::own_election_timeout(node_) * 5 / 2, least_listening_time);
+  return std::max(NodeInternals::own_election_timeout(node_) * 5 / 2, least_listening_time);
 }
 
 Asker ClusterSeeker::asker() const {
@@ -140,7 +140,7 @@ Asker ClusterSeeker::asker() const {
           .genesis = *node_.raft().genesis(),
           .members = members_,
           .directory = node_.status().directory,
-          .founding = SharedNode::founding_of(node_),
+          .founding = NodeInternals::founding_of(node_),
           .founders = newcomer_.stage() == StartStage::founder ? newcomer_.founders() : Founders(),
           .callers = {callers.begin(), callers.end()}};
 }

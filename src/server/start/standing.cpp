@@ -9,7 +9,7 @@
 #include "core/base/words.hpp"
 #include "keel/base/json.hpp"
 #include "node/identity/newcomer.hpp"
-#include "node/shared_node.hpp"
+#include "node/node_internals.hpp"
 #include "server/admin/command_body.hpp"
 
 namespace keel {
@@ -17,9 +17,9 @@ namespace {
 
 Standing standing_of(Node& node, bool agrees, const StartQuestion& question) {
   const Raft& raft = node.raft();
-  const Newcomer& newcomer = SharedNode::newcomer_of(node);
+  const Newcomer& newcomer = NodeInternals::newcomer_of(node);
   const NodeStatus status = node.status();
-  const std::uint64_t founding = SharedNode::founding_of(node);
+  const std::uint64_t founding = NodeInternals::founding_of(node);
   const bool serves = founding != 0 && status.state == NodeState::running && !status.is_joining;
   return {.cluster = {*raft.genesis(), *raft.configurations().current(), serves ? raft.leader() : nobody},
           .id = raft.options().id,

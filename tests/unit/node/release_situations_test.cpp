@@ -1,5 +1,5 @@
 // Releases of the user's program beside a witness, with changes that no result shows, and under load.
-#include "node/shared_node.hpp"
+#include "node/node_internals.hpp"
 #include "releases.hpp"
 
 namespace keel::test {
@@ -131,7 +131,8 @@ class KeptHistory : public Releases {
  protected:
   void close_and_run(std::uint64_t id, Release release) {
     order(id, std::string(1000, 'x'));
-    if (SharedNode::closing_snapshot_time(node(id), {}) > Duration()) SharedNode::take_closing_snapshot(node(id), {});
+    if (NodeInternals::closing_snapshot_time(node(id), {}) > Duration())
+      NodeInternals::take_closing_snapshot(node(id), {});
     wait(1s);
     run(id, release);
     wait(3s);

@@ -1,7 +1,7 @@
 // A new release of the user's program does not change what callers were told.
 #include "releases.hpp"
 
-#include "node/shared_node.hpp"
+#include "node/node_internals.hpp"
 
 namespace keel::test {
 namespace {
@@ -287,7 +287,7 @@ TEST_F(Releases, AReleaseThatCrashesOnANewCommandIsHeldUntilItIsAccepted) {
   EXPECT_EQ(status(3).readiness, Readiness::results_changed);
   EXPECT_THAT(order(3, "b"), HasSubstr("changes past results"));
   EXPECT_EQ(leader(), 1u);
-  EXPECT_TRUE(SharedNode::accept_release(node(3)));
+  EXPECT_TRUE(NodeInternals::accept_release(node(3)));
   wait(5s);
   EXPECT_NE(leader(), 1u);
   expect_everywhere("a");
@@ -297,11 +297,11 @@ TEST_F(Releases, TheOptionHoldsADifferingReleaseUntilOneAcceptance) {
   hold_differing_releases();
   run_everywhere(Release::first);
   lead(1);
-  EXPECT_FALSE(SharedNode::accept_release(node(1)));
+  EXPECT_FALSE(NodeInternals::accept_release(node(1)));
   run(3, Release::fixed);
   wait(20s);
   EXPECT_THAT(status(3).not_ready.value_or(Error{}).message, HasSubstr("keelctl accept-release"));
-  EXPECT_TRUE(SharedNode::accept_release(node(1)));
+  EXPECT_TRUE(NodeInternals::accept_release(node(1)));
   wait(2s);
   ASSERT_TRUE(is_ready(3));
   run(2, Release::fixed);

@@ -11,7 +11,7 @@
 
 #include "key_counters.hpp"
 #include "node/identity/newcomer.hpp"
-#include "node/shared_node.hpp"
+#include "node/node_internals.hpp"
 #include "replica_farm.hpp"
 #include "server/offline/survivor.hpp"
 #include "sim/groups/host_farm.hpp"
@@ -33,7 +33,7 @@ struct FleetServer : ReplicaServer<Counters> {
   [[nodiscard]] GroupCore& group() const override {
     return process ? process->host.group() : host->host.core().group();
   }
-  [[nodiscard]] StartStage stage() const { return SharedNode::newcomer_of(node()).stage(); }
+  [[nodiscard]] StartStage stage() const { return NodeInternals::newcomer_of(node()).stage(); }
   [[nodiscard]] bool is_ready_voter() const {
     if (!is_up() || node().status().not_ready) return false;
     const Raft& raft = node().raft();

@@ -68,7 +68,7 @@ class RandomStarts {
     if (random_.chance(0.3)) fleet_.publish(id);
     if (random_.chance(0.05)) heal();
     if (!random_.chance(0.2) || !each.is_ready_voter()) return;
-    const auto write = std::pair(SharedNode::founding_of(each.node()), ++last_key_);
+    const auto write = std::pair(NodeInternals::founding_of(each.node()), ++last_key_);
     fleet_.begin_write(id, write.second, [this, write](const Result<void>& done) {
       if (done) written_.push_back(write);
     });
@@ -131,7 +131,7 @@ class RandomStarts {
       if (!each.is_up()) continue;
       if (lost_.contains(id) && (each.stage() == StartStage::founder || each.is_ready_voter())) lost_.erase(id);
       if (each.stage() != StartStage::member) holds_.erase(id);  // it has set its data aside
-      const std::uint64_t founding = SharedNode::founding_of(each.node());
+      const std::uint64_t founding = NodeInternals::founding_of(each.node());
       if (founding == 0) continue;
       if (std::exchange(holds_[id], founding) != founding) {
         for (const auto& [other, held] : holds_)

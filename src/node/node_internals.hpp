@@ -1,0 +1,58 @@
+#pragma once
+
+#include <optional>
+
+#include "core/raft/succession.hpp"
+#include "keel/node/node.hpp"
+
+namespace keel {
+
+class DeadlineHold;
+class Newcomer;
+
+// What Keel's own servers need of a Node beyond its public interface. Call these on the node's executor.
+class NodeInternals {
+ public:
+  static constexpr Duration usual_closing_time = std::chrono::seconds(10);
+
+  // As Raft::defer_commit_notices.
+  static void defer_commit_notices(Node& node, bool defers) { defer_commit_notices(*node.impl_, defers); }
+  // As RaftOutput::hold_notices.
+  static void hold_notices(Node& node, bool holds);
+  // As Runtime::deadline_hold.
+  [[nodiscard]] static DeadlineHold& deadline_hold(Node& node);
+  // As HandOver::request.
+  static NodeId hand_over(Node& node, TransferReason reason, const succession::Preference& preference);
+  // As SnapshotSet::keep_for_reader.
+  static void keep_snapshot(Node& node, Index index);
+  // Null without recipes.
+  [[nodiscard]] static const detail::RecipeReporter* recipes_of(Node& node);
+  // How long a closing node may wait for its last snapshot; 0 if it saves none. See
+  // ReplicaOptions::closing_snapshot_time.
+  [[nodiscard]] static Duration closing_snapshot_time(Node& node, std::optional<Duration> wanted);
+  // Whether the node leads or has just lost the lead, and all peers that could follow it run another release.
+  [[nodiscard]] static bool is_last_with_release(Node& node);
+  // For how long such a peer may need to compare its state with this node's, and to copy it.
+  [[nodiscard]] static Duration take_over_time(Node& node);
+  [[nodiscard]] static bool is_comparing(Node& node);
+  // How often the node has started in its directory, including this time.
+  [[nodiscard]] static std::uint32_t starts_of(Node& node);
+  // For Start::join_or_found.
+  [[nodiscard]] static Newcomer& newcomer_of(Node& node);
+  // The number of the node's history (Sender::founding); 0 until the cluster takes commands.
+  [[nodiscard]] static std::uint64_t founding_of(Node& node);
+  // From the node's options, whatever the shared settings say.
+  [[nodiscard]] static Duration own_election_timeout(Node& node);
+  // As Node::take_snapshot, but waits for no other member's save.
+  static void take_closing_snapshot(Node& node, Completion<Index> done);
+  // As ReleaseAdmission::accept.
+  static bool accept_release(Node& node, bool always = false);
+  // As ReleaseAdmission::advise_accepting_with.
+  static void advise_accepting_with(Node& node, std::uint64_t number);
+
+ private:
+  friend class SharedNode;
+  static void defer_commit_notices(Node::Impl& impl, bool defers);
+};
+
+}  // namespace keel
