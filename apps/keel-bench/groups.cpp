@@ -55,7 +55,7 @@ class GroupBench {
     measure_fairness();
   }
 
-  // The groups write in turns, so each entry has a carrier of its own. The hosts' logs have about the same size.
+  // The groups write in turns, so each entry has a chunk of its own. The hosts' logs have about the same size.
   void measure_used_restart() {
     create_up_to(options_.groups / 10);
     const std::size_t commands = options_.commands * all_.size();

@@ -209,7 +209,7 @@ void MultiHost::tick() {
                        totals.has_given_up, totals.has_last_copy});
   parts_->reporter.tick();
   parts_->merger.tick();
-  beat();
+  heartbeat();
   follow_soon();
   parts_->placer.tick(!is_draining() && reported_capacity_ <= Capacity::only_commands, parts_->loops.unfit_peers());
 }
@@ -279,13 +279,13 @@ Capacity MultiHost::capacity() const {
   return has_slow_link || parts_->loops.totals().is_busy ? Capacity::only_commands : Capacity::all;
 }
 
-void MultiHost::beat() {
+void MultiHost::heartbeat() {
   reported_capacity_ = capacity();
   reported_followed_ = parts_->reconciler.followed();
-  links_.beat({.leads = Beat::leads_with(reported_capacity_, parts_->loops.leads()),
-               .followed = reported_followed_,
-               .is_draining = is_draining()},
-              log_->ledger().reported_bytes());
+  links_.heartbeat({.leads = HostHeartbeat::leads_with(reported_capacity_, parts_->loops.leads()),
+                    .followed = reported_followed_,
+                    .is_draining = is_draining()},
+                   log_->ledger().reported_bytes());
 }
 
 // The work is posted, because the caller may be a callback of a node that the reconciler destroys.
@@ -299,7 +299,7 @@ void MultiHost::follow_soon() {
     if (is_running_) parts_->reconciler.run();
     if (is_running_) parts_->removals.run();
     if (is_running_) parts_->driver.run();
-    if (is_running_ && parts_->reconciler.followed() != reported_followed_) beat();
+    if (is_running_ && parts_->reconciler.followed() != reported_followed_) heartbeat();
     if (is_running_) parts_->imports.run();
     if (is_running_) parts_->management.run();
   });
@@ -316,7 +316,7 @@ void MultiHost::stop_if_catalogue_differs() {
 
 void MultiHost::watch_last_space() {
   watch_space();
-  if (capacity() > reported_capacity_) beat();
+  if (capacity() > reported_capacity_) heartbeat();
 }
 
 // Large appends are dropped while too much waits for the disk. The leader treats them as lost in the network.
@@ -334,11 +334,11 @@ void MultiHost::on_undecoded_message(const UndecodedMessage& message) {
   if (!drops_if_large(message.head) || message.bytes.size <= least_append_bytes) parts_->loops.deliver(message);
 }
 
-void MultiHost::on_notes(NodeId host, const Beat& beat) {
-  parts_->loops.deliver_notes(host, beat);
-  if (const Capacity now = beat.capacity(); now != links_.peers().at(host).last.capacity())
+void MultiHost::on_notes(NodeId host, const HostHeartbeat& heartbeat) {
+  parts_->loops.deliver_notes(host, heartbeat);
+  if (const Capacity now = heartbeat.capacity(); now != links_.peers().at(host).last.capacity())
     parts_->loops.tell_all([host, now](GroupLoop& loop) { loop.on_capacity(host, now); });
-  if (links_.peers().at(host).last.followed != beat.followed) follow_soon();
+  if (links_.peers().at(host).last.followed != heartbeat.followed) follow_soon();
 }
 
 void MultiHost::on_dropped_queue(NodeId host, GroupId group) {

@@ -67,7 +67,7 @@ class MultiHost final : private HostLinks::Listener, private GroupLoop::Owner, p
   void hand_over_catalogue();
   void follow_soon();
   void stop_if_catalogue_differs();
-  void beat();
+  void heartbeat();
   [[nodiscard]] bool is_draining() const {
     return parts_->management.is_draining() || parts_->stall() || misses_catalogue();
   }
@@ -76,7 +76,7 @@ class MultiHost final : private HostLinks::Listener, private GroupLoop::Owner, p
 
   void on_group_message(PeerMessage&& message) override;
   void on_undecoded_message(const UndecodedMessage& message) override;
-  void on_notes(NodeId host, const Beat& beat) override;
+  void on_notes(NodeId host, const HostHeartbeat& heartbeat) override;
   void on_lost_messages(NodeId host) override { tell_loops(&GroupLoop::on_lost_messages, host); }
   void on_dropped_queue(NodeId host, GroupId group) override;
   void on_host_gone(NodeId host) override { tell_loops(&GroupLoop::on_host_gone, host); }

@@ -12,7 +12,8 @@ auto in_order(auto& jobs) {
                   jobs.membership, jobs.proposer, jobs.timer_trigger, jobs.holds, jobs.applied_reader,
                   jobs.hold_requests, jobs.trimmer, jobs.snapshotter, jobs.sender, jobs.relief, jobs.receiver,
                   jobs.gate, jobs.exchange, jobs.scrubber, jobs.hand_over, jobs.clock_watch, jobs.output,
-                  jobs.submitter, jobs.change_forwarder, jobs.reader, jobs.identity, jobs.machine_history, jobs.turns);
+                  jobs.submitter, jobs.change_forwarder, jobs.reader, jobs.identity, jobs.machine_history,
+                  jobs.save_schedule);
 }
 
 template <class Job>

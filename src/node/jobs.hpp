@@ -157,9 +157,9 @@ struct Jobs {
   // snapshots/: saving, sending and receiving snapshots.
   SnapshotPruner pruner{{node, pilot.log, pilot.snapshots, applier, room, state, snapshot_set, space, restorer}};
   LogTrimmer trimmer{{node, metadata, applier, founding, state, holds, retention, snapshot_set, restorer}};
-  SaveTurns turns{{node, outbox, messenger, applier, state, snapshot_set, hand_over}};
+  SaveSchedule save_schedule{{node, outbox, messenger, applier, state, snapshot_set, hand_over}};
   Snapshotter snapshotter{{node, pilot.log, pilot.machine, pilot.snapshots, applier, digester, room, state,
-                           snapshot_set, digests, repair, restorer, pruner, founding, health, trimmer, turns}};
+                           snapshot_set, digests, repair, restorer, pruner, founding, health, trimmer, save_schedule}};
   SnapshotSender sender{{node, pilot.snapshots, messenger, reports, snapshot_set, snapshotter, holds, trimmer}};
   LogRelief relief{{node, pilot.log, applier, state, snapshot_set, space, restorer, progress, submitter, snapshotter,
                     applied_reader}};
@@ -174,7 +174,8 @@ struct Jobs {
   ReleaseAdmission admission{{node, applier, catch_up, state, snapshot_set, restorer, peer_releases, release_reports,
                               submitter, reader, snapshotter, eras}};
   StateProof proof{{node, messenger, applier, digester, catch_up, state, snapshot_set, digests, space, restorer,
-                    peer_releases, release_reports, snapshotter, timed.stack(), turns, eras, admission, reload}};
+                    peer_releases, release_reports, snapshotter, timed.stack(), save_schedule, eras, admission,
+                    reload}};
   LeaderChoice leader_choice{
       {node, applier, state, peer_releases, release_reports, hand_over, eras, admission, reload, proof}};
   ResultCheck results{{node, timed, messenger, applier, state, peer_releases, submitter, reader, eras, admission, proof,
@@ -183,7 +184,7 @@ struct Jobs {
   // background/: checks and timers.
   Scrubber scrubber{{node, pilot.log, state, snapshot_set, repair, restorer}};
   Checker checker{{node, metadata, messenger, digester, reports, founding, state, snapshot_set, space, versions,
-                   digests, proposer, applier, progress, proof, turns, snapshotter}};
+                   digests, proposer, applier, progress, proof, save_schedule, snapshotter}};
   TimerTrigger timer_trigger{{node, timed, clock, applier, state, space, proposer, versions}};
 
   // io/: input and output.
@@ -194,7 +195,7 @@ struct Jobs {
                      clock_watch, submitter, reader, machine_feed}};
   Inbox inbox{{node,   clock,    catch_up,         founding,  identity,      space,         exchange,
                gate,   repair,   change_forwarder, hand_over, change_server, submitter,     forward_server,
-               sender, receiver, checker,          output,    results,       leader_choice, turns}};
+               sender, receiver, checker,          output,    results,       leader_choice, save_schedule}};
 };
 
 }  // namespace keel

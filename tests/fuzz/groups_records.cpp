@@ -85,7 +85,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   check_record<multi::Label>(bytes);
   check_record<multi::Request>(bytes);
   check_record<multi::Listings>(bytes);
-  check_record<multi::Beat>(bytes);
+  check_record<multi::HostHeartbeat>(bytes);
   check_record<multi::Program>(bytes);
   check_record<PlacementOptions>(bytes);
   const auto report = multi::decode_host_report(bytes);

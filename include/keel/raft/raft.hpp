@@ -331,11 +331,13 @@ class Raft {
   [[nodiscard]] bool lost_quorum(const Leader& leader, Instant at) const;
   [[nodiscard]] std::optional<Instant> quorum_deadline(const Leader& leader) const;
 
-  // haste.cpp
-  [[nodiscard]] bool is_in_haste() const { return hasty_campaigns_ > 0 && hasty_term_ == hard_state_.term; }
-  [[nodiscard]] Duration haste_step() const;
+  // fast_failover.cpp
+  [[nodiscard]] bool is_in_fast_failover() const {
+    return fast_campaigns_ > 0 && fast_failover_term_ == hard_state_.term;
+  }
+  [[nodiscard]] Duration failover_step() const;
   [[nodiscard]] int rank_without(NodeId leader) const;
-  void campaign_in_haste();
+  void campaign_in_fast_failover();
 
   // sleep.cpp
   [[nodiscard]] bool has_nothing_in_progress() const;
@@ -463,8 +465,8 @@ class Raft {
   Term behind_since_;        // the first term since the last leader in which a voter found this log too short; 0: none
   Instant delayed_until_{};  // see delay_campaign
   Instant excused_until_{};  // see excuse_silence
-  int hasty_campaigns_ = 0;  // still to come in `hasty_term_`, whose leader has stopped
-  Term hasty_term_;
+  int fast_campaigns_ = 0;   // still to come in `fast_failover_term_`, whose leader has stopped
+  Term fast_failover_term_;
   // This node votes for nobody but `promised_to_` before this time.
   Instant promised_until_{};
   NodeId promised_to_{};

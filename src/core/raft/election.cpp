@@ -73,7 +73,7 @@ void Raft::campaign(bool for_transfer) {
     if (asks) send_vote_requests({.pre_vote = true, .ballots = {}}, hard_state_.term.next());
     return reset_election_deadline();
   }
-  if (is_in_haste() && !for_transfer) return campaign_in_haste();
+  if (is_in_fast_failover() && !for_transfer) return campaign_in_fast_failover();
   reset_election_deadline();
   if ((options_.pre_vote || campaigns_in_vain()) && !for_transfer) {
     start_pre_vote();
@@ -288,7 +288,7 @@ bool Raft::accept_leader(NodeId leader) {
     return false;
   }
   behind_since_ = Term();
-  hasty_campaigns_ = 0;
+  fast_campaigns_ = 0;
   follower.last_heard = now_;
   // A promise of the last run was made to this leader, or to an earlier one, whose lease has ended.
   if (promised_to_ == nobody) promised_to_ = leader;

@@ -12,7 +12,7 @@
 //   priority  Raft                                                the member with the highest priority
 //   space     Balancer                                            the host with the most free space
 //   refused   RefusedLeader                                       each voter in turn
-//   saving    SaveTurns, at most once for each slow save          the highest priority, then the latest save
+//   saving    SaveSchedule, at most once for each slow save          the highest priority, then the latest save
 //
 // The successor is the preferred one of the peers that are eligible and fit enough. Among equals it has the longest
 // log. Learners and witnesses are never chosen. A transfer ends if the successor does not catch up within an election

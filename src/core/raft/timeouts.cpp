@@ -91,7 +91,7 @@ void Raft::fall_back_if_due() {
   const bool stalls = !stalled_ && writing_since && options_.write_stall_timeout > Duration() &&
                       now_ >= *writing_since + options_.write_stall_timeout;
   const bool times_out =
-      stalls || (leader != nullptr ? lost_quorum(*leader, now_) : now_ >= election_due_ && !is_in_haste());
+      stalls || (leader != nullptr ? lost_quorum(*leader, now_) : now_ >= election_due_ && !is_in_fast_failover());
   if (!times_out || !fallback_.on_timeout(own_options_, now_)) return;
   const std::string shared = "election_timeout " + milliseconds_text(options_.election_timeout) +
                              ", write_stall_timeout " + milliseconds_text(options_.write_stall_timeout);

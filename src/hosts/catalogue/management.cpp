@@ -115,8 +115,8 @@ void Management::create(NewGroup group, Duration timeout, Completion<void> done,
   postponed_.push_back(std::move(call));
 }
 
-// A host's Beat::followed is 0 until it has enrolled its log. A host that seems down may just have been opened, and be
-// about to join.
+// A host's HostHeartbeat::followed is 0 until it has enrolled its log. A host that seems down may just have been
+// opened, and be about to join.
 bool Management::may_have_new_log(NodeId host, bool is_patient) const {
   const Member* const member = needs_.catalogue_raft.configurations().current()->find(host);
   if (member == nullptr || host == needs_.links.self() || !needs_.catalogue.state().logs.contains(host)) return false;

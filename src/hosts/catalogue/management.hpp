@@ -58,7 +58,7 @@ class Management {
   // Aborts an import, so that its caller gets this error.
   void refuse(const Origin& origin, const Error& why);
 
-  // Call when the catalogue has changed, a beat has arrived, or time has passed.
+  // Call when the catalogue has changed, a heartbeat has arrived, or time has passed.
   void run();
   void stop();
 

@@ -48,9 +48,9 @@ struct RecordFormat {
   }
   static auto parts(Of<PlacementState> auto& each) { return std::tie(each.hosts, each.leaving, each.is_paused); }
   static auto parts(Of<Program> auto& each) { return std::tie(each.run, each.versions); }
-  static auto parts(Of<Beat::Clock> auto& each) { return std::tie(each.time, each.question, each.answered); }
-  static auto parts(Of<Beat::Sleeper> auto& each) { return std::tie(each.group, each.last); }
-  static auto parts(Of<Beat> auto& each) {
+  static auto parts(Of<HostHeartbeat::Clock> auto& each) { return std::tie(each.time, each.question, each.answered); }
+  static auto parts(Of<HostHeartbeat::Sleeper> auto& each) { return std::tie(each.group, each.last); }
+  static auto parts(Of<HostHeartbeat> auto& each) {
     return std::tie(each.run, each.lapses, each.leads, each.followed, each.is_draining, each.sleep, each.wake);
   }
 
@@ -128,7 +128,7 @@ void put_flag_and_range(ByteWriter& out, bool flag, const std::optional<KeyRange
 void put_second_parent(ByteWriter& out, const Origin& origin) {
   if (origin.range && origin.is_merge()) wire::put_field<RecordFormat>(out, origin.second_parent);
 }
-void put_later_parts(ByteWriter& out, const Beat& beat) { put_last(out, beat.clock); }
+void put_later_parts(ByteWriter& out, const HostHeartbeat& heartbeat) { put_last(out, heartbeat.clock); }
 void put_later_parts(ByteWriter& out, const Origin& origin) {
   put_last(out, origin.range);
   put_second_parent(out, origin);
@@ -188,7 +188,7 @@ void take_second_parent(ByteReader& in, Origin& origin) {
   wire::take_field<RecordFormat>(in, origin.second_parent);
   in.require(origin.is_merge());
 }
-void take_later_parts(ByteReader& in, Beat& beat) { take_last(in, beat.clock); }
+void take_later_parts(ByteReader& in, HostHeartbeat& heartbeat) { take_last(in, heartbeat.clock); }
 void take_later_parts(ByteReader& in, Origin& origin) {
   take_last(in, origin.range);
   take_second_parent(in, origin);
@@ -240,7 +240,7 @@ template std::string encode_record(const Origin&);
 template std::string encode_record(const Label&);
 template std::string encode_record(const Request&);
 template std::string encode_record(const Listings&);
-template std::string encode_record(const Beat&);
+template std::string encode_record(const HostHeartbeat&);
 template std::string encode_record(const PlacementOptions&);
 template std::string encode_record(const Program&);
 template Result<Program> decode_record(ByteView);
@@ -248,7 +248,7 @@ template Result<Origin> decode_record(ByteView);
 template Result<Label> decode_record(ByteView);
 template Result<Request> decode_record(ByteView);
 template Result<Listings> decode_record(ByteView);
-template Result<Beat> decode_record(ByteView);
+template Result<HostHeartbeat> decode_record(ByteView);
 template Result<PlacementOptions> decode_record(ByteView);
 
 Result<void> check_sessions(SessionChoice of_cluster, const HostOptions& options) {

@@ -13,7 +13,7 @@
 //   Listings  `refused_on` with `removed_origins`; `declared` with `sessions`; `retired`; `placement`; a map from each
 //             range's group to its first and its present bounds; `programs` with a map of `min_election_voters`;
 //             a map from groups to their `second_parent` and `emptiness`
-//   Beat      `clock`
+//   HostHeartbeat      `clock`
 //
 // An Origin, Label or Request with a `min_election_voters` has format 2: that u32, followed by the fields of format 1.
 #pragma once
@@ -226,7 +226,7 @@ struct Program {
   static constexpr std::uint64_t ranges = 1;
   static constexpr std::size_t max_kinds = 64;
 
-  std::uint64_t run = 0;  // as in Beat; 0 if no version is above 1
+  std::uint64_t run = 0;  // as in HostHeartbeat; 0 if no version is above 1
   // By kind of machine. A class whose machines differ in their versions has 1.
   std::map<std::uint64_t, std::uint32_t> versions = {};
 
@@ -266,7 +266,7 @@ struct Listings {
 enum class Capacity : std::uint8_t { all, only_commands, only_deletions, none };
 
 // What a host tells each other host with every heartbeat interval, and when it has notes.
-struct Beat {
+struct HostHeartbeat {
   struct Sleeper {
     GroupId group;
     LogPosition last;  // of the log, in the leader's term
@@ -299,10 +299,10 @@ struct Beat {
   std::vector<GroupId> wake = {};   // groups that the receiver leads, and in which the sender is awake
   std::optional<Clock> clock = {};  // from format level 4 on
 
-  bool operator==(const Beat&) const = default;
+  bool operator==(const HostHeartbeat&) const = default;
 };
 
-// `Record` is Origin, Label, Request, Listings, Beat, Program or PlacementOptions.
+// `Record` is Origin, Label, Request, Listings, HostHeartbeat, Program or PlacementOptions.
 template <class Record>
 [[nodiscard]] std::string encode_record(const Record& record);
 // Errors: `corrupt`, `wrong_version`.

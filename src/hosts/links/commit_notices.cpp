@@ -6,7 +6,7 @@
 namespace keel::multi {
 namespace {
 
-constexpr std::uint64_t ticks_for_a_note = 4;  // the follower's tick, its host's beat, and their ways
+constexpr std::uint64_t ticks_for_a_note = 4;  // the follower's tick, its host's heartbeat, and their ways
 constexpr std::uint64_t prompt_ticks = 20;
 constexpr std::uint64_t deferred_ticks = 3;
 

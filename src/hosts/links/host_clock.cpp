@@ -25,13 +25,13 @@ void HostClock::tick(const Raft& catalogue, std::uint64_t run) {
   poll_->ask(++question_);
 }
 
-std::optional<Beat::Clock> HostClock::report_for(NodeId host) const {
+std::optional<HostHeartbeat::Clock> HostClock::report_for(NodeId host) const {
   if (!poll_) return std::nullopt;
   const auto asked = questions_.find(host);
-  return Beat::Clock{executor_.wall_now(), question_, asked == questions_.end() ? 0 : asked->second};
+  return HostHeartbeat::Clock{executor_.wall_now(), question_, asked == questions_.end() ? 0 : asked->second};
 }
 
-void HostClock::hear(NodeId host, const Beat::Clock& clock) {
+void HostClock::hear(NodeId host, const HostHeartbeat::Clock& clock) {
   questions_[host] = clock.question;
   const Instant now = executor_.now();
   if (poll_ && poll_->hear(host, clock.time, clock.answered, now))

@@ -8,16 +8,16 @@
 
 namespace keel::multi {
 
-// Compares the hosts' clocks through their beats, which go on while groups sleep. Lives on the host's executor.
+// Compares the hosts' clocks through their heartbeats, which go on while groups sleep. Lives on the host's executor.
 class HostClock {
  public:
   explicit HostClock(const Executor& executor) : executor_(executor) {}
 
-  // Call once per heartbeat interval, from format level 4 on. `run` is Beat::run.
+  // Call once per heartbeat interval, from format level 4 on. `run` is HostHeartbeat::run.
   void tick(const Raft& catalogue, std::uint64_t run);
-  // For a beat that is sent now. Empty before the first tick.
-  [[nodiscard]] std::optional<Beat::Clock> report_for(NodeId host) const;
-  void hear(NodeId host, const Beat::Clock& clock);
+  // For a heartbeat that is sent now. Empty before the first tick.
+  [[nodiscard]] std::optional<HostHeartbeat::Clock> report_for(NodeId host) const;
+  void hear(NodeId host, const HostHeartbeat::Clock& clock);
 
   // Any thread may read the result.
   [[nodiscard]] const SharedClock& agreed() const { return agreed_; }

@@ -1,6 +1,6 @@
-// A beat counts lapses, such as a lost message or a failed replica, and the receiver then wakes the groups that the
-// sender leads. A digest of all sleeping groups would need a comparison instead. A beat also vouches for threads that
-// it cannot see, so a loop that misses its ticks for an election timeout counts as a lapse.
+// A heartbeat counts lapses, such as a lost message or a failed replica, and the receiver then wakes the groups that
+// the sender leads. A digest of all sleeping groups would need a comparison instead. A heartbeat also vouches for
+// threads that it cannot see, so a loop that misses its ticks for an election timeout counts as a lapse.
 #include "hosts/links/host_links.hpp"
 
 #include <algorithm>
@@ -85,11 +85,11 @@ GroupId FairQueue::drop_largest() {
 
 namespace {
 
-// A beat is the name in a DataRequest of this group, which travels in order with the groups' heartbeats. The request's
-// offset has the sender's free bytes, inverted. Version 0.3 sends 0 there, and ignores it.
-constexpr GroupId group_of_beats{~std::uint64_t{1}};
+// A heartbeat is the name in a DataRequest of this group, which travels in order with the groups' heartbeats. The
+// request's offset has the sender's free bytes, inverted. Version 0.3 sends 0 there, and ignores it.
+constexpr GroupId group_of_heartbeats{~std::uint64_t{1}};
 // The request's tag. Releases before 0.5 send 0, and ignore it. They are sent no reports.
-constexpr std::uint64_t tag_of_beats = 1;
+constexpr std::uint64_t tag_of_heartbeats = 1;
 constexpr std::uint64_t tag_of_reports = 2;
 constexpr std::uint64_t tag_of_removal_notes = 3;
 // After such a stall a host is on probation, as after a crash.
@@ -120,7 +120,7 @@ HostTroubles HostLinks::troubles_of(NodeId host) const {
   return peers_.contains(host) ? HostTroubles::in(peers_.at(host).last) : HostTroubles();
 }
 
-// A long pause of this host's own loop does not count as silence of the peers, because no beat could be received.
+// A long pause of this host's own loop does not count as silence of the peers, because no heartbeat could be received.
 void HostLinks::tick(std::span<const Member> hosts, Duration timeout) {
   const Instant now = executor_.now();
   const Duration pause = now - std::exchange(ticked_at_, now);
@@ -160,32 +160,33 @@ void HostLinks::watch_speed(Duration timeout) {
   slow_links_.end_period(traffic, now - std::exchange(speed_watched_at_, now));
 }
 
-void HostLinks::beat(const Beat& own, std::uint64_t free_bytes) {
+void HostLinks::heartbeat(const HostHeartbeat& own, std::uint64_t free_bytes) {
   for (auto& [id, peer] : peers_) {
-    const Beat beat{.run = run_,
-                    .lapses = peer.next.lapses | troubles_.bits(),
-                    .leads = own.leads,
-                    .followed = own.followed,
-                    .is_draining = own.is_draining,
-                    .sleep = std::exchange(peer.next.sleep, {}),
-                    .wake = std::exchange(peer.next.wake, {}),
-                    .clock = clock_.report_for(id)};
-    const Payload name = Payload::copy_of(bytes_in(encode_record(beat)));
-    send({group_of_beats, self_, id, DataRequest{.tag = tag_of_beats, .offset = ~free_bytes, .name = name}, sender_});
+    const HostHeartbeat heartbeat{.run = run_,
+                                  .lapses = peer.next.lapses | troubles_.bits(),
+                                  .leads = own.leads,
+                                  .followed = own.followed,
+                                  .is_draining = own.is_draining,
+                                  .sleep = std::exchange(peer.next.sleep, {}),
+                                  .wake = std::exchange(peer.next.wake, {}),
+                                  .clock = clock_.report_for(id)};
+    const Payload name = Payload::copy_of(bytes_in(encode_record(heartbeat)));
+    send({group_of_heartbeats, self_, id, DataRequest{.tag = tag_of_heartbeats, .offset = ~free_bytes, .name = name},
+          sender_});
   }
   flush();
 }
 
 void HostLinks::report(const HostReport& own) {
-  const DataRequest carrier{.tag = tag_of_reports, .name = Payload::copy_of(encode_host_report(own))};
+  const DataRequest chunk{.tag = tag_of_reports, .name = Payload::copy_of(encode_host_report(own))};
   for (const auto& [id, peer] : peers_) {
-    if (peer.is_up && peer.sends_reports) send({group_of_beats, self_, id, carrier, sender_});
+    if (peer.is_up && peer.sends_reports) send({group_of_heartbeats, self_, id, chunk, sender_});
   }
 }
 
 void HostLinks::send_removal_note(NodeId host, const RemovalNote& note) {
-  const DataRequest carrier{.tag = tag_of_removal_notes, .name = Payload::copy_of(encode_removal_note(note))};
-  send({group_of_beats, self_, host, carrier, sender_});
+  const DataRequest chunk{.tag = tag_of_removal_notes, .name = Payload::copy_of(encode_removal_note(note))};
+  send({group_of_heartbeats, self_, host, chunk, sender_});
   flush();
 }
 
@@ -302,26 +303,27 @@ void HostLinks::flush() {
 
 void HostLinks::receive(PeerMessage&& message) {
   if (connections_ == nullptr || is_cut_off_) return;
-  if (message.group != group_of_beats) return is_absent_ ? void() : listener_.on_group_message(std::move(message));
-  const auto* carrier = std::get_if<DataRequest>(&message.body);
-  if (carrier == nullptr) return;
-  if (carrier->tag == tag_of_reports) {
-    auto report = decode_host_report(carrier->name.bytes());
+  if (message.group != group_of_heartbeats) return is_absent_ ? void() : listener_.on_group_message(std::move(message));
+  const auto* chunk = std::get_if<DataRequest>(&message.body);
+  if (chunk == nullptr) return;
+  if (chunk->tag == tag_of_reports) {
+    auto report = decode_host_report(chunk->name.bytes());
     if (report && take_report_) take_report_(message.from, std::move(*report));
     return;
   }
-  if (carrier->tag == tag_of_removal_notes) {
-    auto note = decode_removal_note(carrier->name.bytes());
+  if (chunk->tag == tag_of_removal_notes) {
+    auto note = decode_removal_note(chunk->name.bytes());
     if (note && take_removal_note_) take_removal_note_(message.from, std::move(*note));
     return;
   }
-  peers_[message.from].free_bytes = ~carrier->offset;
-  peers_[message.from].sends_reports = carrier->tag != 0;
-  if (auto beat = decode_record<Beat>(carrier->name.bytes())) take_beat(message.from, std::move(*beat));
+  peers_[message.from].free_bytes = ~chunk->offset;
+  peers_[message.from].sends_reports = chunk->tag != 0;
+  if (auto heartbeat = decode_record<HostHeartbeat>(chunk->name.bytes()))
+    take_heartbeat(message.from, std::move(*heartbeat));
 }
 
 bool HostLinks::take_undecoded(const UndecodedMessage& message) {
-  if (connections_ == nullptr || is_cut_off_ || is_absent_ || message.head.group == group_of_beats) return false;
+  if (connections_ == nullptr || is_cut_off_ || is_absent_ || message.head.group == group_of_heartbeats) return false;
   listener_.on_undecoded_message(message);
   return true;
 }
@@ -330,22 +332,22 @@ void HostLinks::report_malformed(InboundId connection, const Error& error) {
   if (connections_ != nullptr) connections_->report_malformed(connection, error);
 }
 
-void HostLinks::take_beat(NodeId host, Beat beat) {
+void HostLinks::take_heartbeat(NodeId host, HostHeartbeat heartbeat) {
   notice_absence();
   heard_any_at_ = executor_.now();
   if (is_absent_ && !returned_at_) returned_at_ = heard_any_at_;
   PeerHost& peer = peers_[host];
-  if (peer.last.run != beat.run) on_stopped(host);
-  const bool has_lapsed = peer.is_up && peer.last.lapses != beat.lapses;
+  if (peer.last.run != heartbeat.run) on_stopped(host);
+  const bool has_lapsed = peer.is_up && peer.last.lapses != heartbeat.lapses;
   if (!std::exchange(peer.is_up, true)) listener_.on_host_back(host);
   peer.probation.hear(executor_.now(), executor_.now() - peer.heard_at);
   peer.heard_at = executor_.now();
   if (has_lapsed) listener_.on_lapse(host);
-  listener_.on_notes(host, beat);
-  if (beat.clock) clock_.hear(host, *beat.clock);
-  beat.sleep = {};
-  beat.wake = {};
-  peer.last = std::move(beat);
+  listener_.on_notes(host, heartbeat);
+  if (heartbeat.clock) clock_.hear(host, *heartbeat.clock);
+  heartbeat.sleep = {};
+  heartbeat.wake = {};
+  peer.last = std::move(heartbeat);
 }
 
 // A lost message may have been the last sign of a leader that has stepped down since, so the loss counts as a lapse.

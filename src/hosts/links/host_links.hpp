@@ -78,8 +78,8 @@ class Probation {
     timeouts_ = was_long_well ? 1 : std::clamp(4 * timeouts_, 1, longest);
     unwell_at_ = now;
   }
-  // Call when the host's beat has arrived, `silence` after its previous beat. A host whose beats come late is too busy
-  // to lead.
+  // Call when the host's heartbeat has arrived, `silence` after its previous heartbeat. A host whose heartbeats come
+  // late is too busy to lead.
   void hear(Instant now, Duration silence) {
     if (silence > timeout_ / 2 && timeouts_ > 0 && !is_over(now - silence)) unwell_at_ = now;
   }
@@ -94,15 +94,15 @@ class Probation {
   int timeouts_ = 0;
 };
 
-// What is wrong with a host that still beats. It travels in the three highest bits of Beat::lapses, so that older versions
-// take each change for a lapse.
+// What is wrong with a host that still sends heartbeats. It travels in the three highest bits of HostHeartbeat::lapses,
+// so that older versions take each change for a lapse.
 struct HostTroubles {
   bool is_stalled = false;     // its disk or one of its threads hangs
   bool has_given_up = false;   // see Rebuilder::has_given_up
   bool has_last_copy = false;  // see Rebuilder::has_last_copy
 
-  [[nodiscard]] static HostTroubles in(const Beat& beat) {
-    return {(beat.lapses >> 63) != 0, (beat.lapses >> 62) % 2 != 0, (beat.lapses >> 61) % 2 != 0};
+  [[nodiscard]] static HostTroubles in(const HostHeartbeat& heartbeat) {
+    return {(heartbeat.lapses >> 63) != 0, (heartbeat.lapses >> 62) % 2 != 0, (heartbeat.lapses >> 61) % 2 != 0};
   }
   [[nodiscard]] std::uint64_t bits() const {
     return (std::uint64_t{is_stalled} << 63) | (std::uint64_t{has_given_up} << 62) |
@@ -110,24 +110,24 @@ struct HostTroubles {
   }
 };
 
-// What a host knows of another one, from its beats.
+// What a host knows of another one, from its heartbeats.
 struct PeerHost {
-  Beat last = {};  // the peer's last beat, without `sleep` and `wake`
+  HostHeartbeat last = {};  // the peer's last heartbeat, without `sleep` and `wake`
   // The peer's SpaceLedger::reported_bytes. Version 0.3 reports none, which counts as unlimited.
   std::uint64_t free_bytes = ~std::uint64_t{0};
   Instant heard_at{};
   bool is_up = false;
-  int rank = 0;    // the peer's priority minus this host's
-  Beat next = {};  // `sleep`, `wake` and `lapses` for the next beat to the peer
+  int rank = 0;             // the peer's priority minus this host's
+  HostHeartbeat next = {};  // `sleep`, `wake` and `lapses` for the next heartbeat to the peer
   Probation probation = {};
   Duration stalled_for{};
-  // The times of recent leadership transfers to the peer, which its beats may not count yet.
+  // The times of recent leadership transfers to the peer, which its heartbeats may not count yet.
   std::deque<Instant> handed_at = {};
   bool sends_reports = false;  // releases before 0.5 do not
 };
 
-// Carries the messages of all groups of a host over the connections of its catalogue, and the beats between the hosts.
-// The beats stand in for the heartbeats of all sleeping groups. Lives on the host's executor.
+// Carries the messages of all groups of a host over the connections of its catalogue, and the heartbeats between the
+// hosts. The heartbeats stand in for the heartbeats of all sleeping groups. Lives on the host's executor.
 class HostLinks final : public GroupsReceiver {
  public:
   class Listener {
@@ -135,7 +135,7 @@ class HostLinks final : public GroupsReceiver {
     virtual ~Listener() = default;
     virtual void on_group_message(PeerMessage&& message) = 0;
     virtual void on_undecoded_message(const UndecodedMessage& message) = 0;
-    virtual void on_notes(NodeId host, const Beat& beat) = 0;
+    virtual void on_notes(NodeId host, const HostHeartbeat& heartbeat) = 0;
     virtual void on_lost_messages(NodeId host) = 0;
     virtual void on_dropped_queue(NodeId host, GroupId group) = 0;
     // The host has fallen silent, or has restarted.
@@ -153,7 +153,7 @@ class HostLinks final : public GroupsReceiver {
   void start(TcpHub& connections, NodeId self, ClusterId cluster, Incarnation directory, std::uint64_t run);
   void stop() { connections_ = nullptr; }
 
-  // While this host is cut off, no message of a group and no beat is sent or delivered.
+  // While this host is cut off, no message of a group and no heartbeat is sent or delivered.
   void set_cut_off(bool is_cut_off);
   [[nodiscard]] bool is_cut_off() const { return is_cut_off_; }
 
@@ -162,7 +162,7 @@ class HostLinks final : public GroupsReceiver {
   [[nodiscard]] std::optional<Instant> returned_at() const { return returned_at_; }
   void end_absence();
 
-  // For this host's next beats.
+  // For this host's next heartbeats.
   void set_troubles(HostTroubles troubles) { troubles_ = troubles; }
   [[nodiscard]] HostTroubles troubles_of(NodeId host) const;
   // Whether the host is up, and not stalled.
@@ -170,15 +170,15 @@ class HostLinks final : public GroupsReceiver {
 
   // Call once per heartbeat interval. `hosts` are all hosts of the cluster.
   void tick(std::span<const Member> hosts, Duration timeout);
-  // Sends a beat to every host. The run, the lapses and the notes of `own` are ignored.
-  void beat(const Beat& own, std::uint64_t free_bytes);
-  // Sends a report to every host that is up and sends reports itself. It travels with the next beat.
+  // Sends a heartbeat to every host. The run, the lapses and the notes of `own` are ignored.
+  void heartbeat(const HostHeartbeat& own, std::uint64_t free_bytes);
+  // Sends a report to every host that is up and sends reports itself. It travels with the next heartbeat.
   void report(const HostReport& own);
   void when_reported(std::function<void(NodeId, HostReport)> take) { take_report_ = std::move(take); }
   // Only for a host that sends reports, or has sent such a note.
   void send_removal_note(NodeId host, const RemovalNote& note);
   void when_removal_noted(std::function<void(NodeId, RemovalNote)> take) { take_removal_note_ = std::move(take); }
-  void tell_to_sleep(NodeId host, const Beat::Sleeper& group) { peers_[host].next.sleep.push_back(group); }
+  void tell_to_sleep(NodeId host, const HostHeartbeat::Sleeper& group) { peers_[host].next.sleep.push_back(group); }
   void tell_to_wake(NodeId host, GroupId group) { peers_[host].next.wake.push_back(group); }
   // Makes the other hosts wake the sleeping groups that this host leads. Call when a group that this host may have led
   // has stopped.
@@ -201,7 +201,7 @@ class HostLinks final : public GroupsReceiver {
   void send(const EncodedMessages& messages);
   // Sends the queued messages, after the turns of all groups that are ready now.
   void flush();
-  // The number of messages sent to other hosts since the start, including beats.
+  // The number of messages sent to other hosts since the start, including heartbeats.
   [[nodiscard]] std::uint64_t sent_messages() const { return sent_messages_; }
   [[nodiscard]] std::uint64_t dropped_queues() const { return dropped_queues_; }
 
@@ -212,7 +212,7 @@ class HostLinks final : public GroupsReceiver {
   void on_stopped(NodeId peer) override;
 
  private:
-  void take_beat(NodeId host, Beat beat);
+  void take_heartbeat(NodeId host, HostHeartbeat heartbeat);
   void notice_absence();
   void watch_speed(Duration timeout);
   void lapse_both_ways();
@@ -226,7 +226,7 @@ class HostLinks final : public GroupsReceiver {
   const std::size_t max_queued_bytes_;
   TcpHub* connections_ = nullptr;
   NodeId self_;
-  // Identifies this host in its beats. Two followers of the catalogue exchange nothing else that names their
+  // Identifies this host in its heartbeats. Two followers of the catalogue exchange nothing else that names their
   // directories.
   Sender sender_;
   std::uint64_t run_ = 0;

@@ -8,7 +8,7 @@
 namespace keel::multi {
 namespace {
 
-// No record begins with this byte, so a host that has just gone back to 0.4 does not take a report for a beat.
+// No record begins with this byte, so a host that has just gone back to 0.4 does not take a report for a heartbeat.
 constexpr std::uint8_t host_report_mark = 0x80;
 
 struct HostReportFormat {

@@ -1,5 +1,6 @@
-// What hosts tell each other beside their beats. It is soft state: nothing stores it, and each host repeats its report.
-// So a report needs neither a format level nor the catalogue's majority, and a removed host leaves nothing behind.
+// What hosts tell each other beside their heartbeats. It is soft state: nothing stores it, and each host repeats its
+// report. So a report needs neither a format level nor the catalogue's majority, and a removed host leaves nothing
+// behind.
 //
 // A report is the byte 0x80, and then its members in order, encoded like those of the records in records.hpp.
 #pragma once

@@ -11,7 +11,7 @@ namespace {
 // Copying a larger message costs more than a task of its own.
 constexpr std::size_t max_encoded_on_loop = 16u << 10;
 
-// The parcel with a loop's messages, in a buffer for each connection.
+// The bundle with a loop's messages, in a buffer for each connection.
 class OutgoingMessages {
  public:
   explicit OutgoingMessages(HostLinks& links) : links_(links) {}
@@ -54,7 +54,7 @@ void LoopLinks::set_capacity(NodeId host, Capacity capacity) {
   has_full_peer_ = has_full_peer_ || capacity >= Capacity::only_deletions;
 }
 
-void LoopLinks::tell_to_sleep(NodeId host, const Beat::Sleeper& group) {
+void LoopLinks::tell_to_sleep(NodeId host, const HostHeartbeat::Sleeper& group) {
   to_host_.send([&links = links_, host, group] { links.tell_to_sleep(host, group); });
 }
 
@@ -79,7 +79,7 @@ void LoopLinks::report_unreachable(GroupId group, NodeId host) const {
 template <class AnyMessage, class... Rest>
 bool LoopLinks::send_encoded(const AnyMessage& message, const Rest&... rest) {
   if (weight_of(message) > max_encoded_on_loop || !wire::encode(message, rest..., scratch_)) return false;
-  to_host_.parcel<OutgoingMessages>(links_).add(message.to, is_bulk(message), message.group, scratch_);
+  to_host_.bundle<OutgoingMessages>(links_).add(message.to, is_bulk(message), message.group, scratch_);
   scratch_.clear();
   return true;
 }

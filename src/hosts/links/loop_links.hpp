@@ -40,7 +40,7 @@ class LoopLinks final : public Transport, public SharedTransport {
   void set_up(NodeId host, bool is_up) { peers_[host].is_up = is_up; }
 
   // These calls are forwarded to the functions of the same names in HostLinks.
-  void tell_to_sleep(NodeId host, const Beat::Sleeper& group);
+  void tell_to_sleep(NodeId host, const HostHeartbeat::Sleeper& group);
   void tell_to_wake(NodeId host, GroupId group);
   void lapse();
   void count_transfer(NodeId host);

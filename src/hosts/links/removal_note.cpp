@@ -9,7 +9,7 @@
 namespace keel::multi {
 namespace {
 
-// No record begins with this byte, so a host that has just gone back to 0.4 does not take a note for a beat.
+// No record begins with this byte, so a host that has just gone back to 0.4 does not take a note for a heartbeat.
 constexpr std::uint8_t removal_note_mark = 0x81;
 
 struct RemovalNoteFormat {

@@ -12,7 +12,7 @@ namespace keel::multi {
 // entries of all busy groups, so it should lead nothing.
 //
 // A receiver cannot tell whose link is slow, but a sender can compare its peers. So a sender that has no fast link
-// blames itself, and says in its beats that it takes no more leaderships. Slow bytes from any other sender are the
+// blames itself, and says in its heartbeats that it takes no more leaderships. Slow bytes from any other sender are the
 // receiver's fault.
 class SlowLinkWatch {
  public:

@@ -4,25 +4,25 @@
 
 namespace keel::shared {
 
-void CleaningPolicy::follow_large_carriers(const Change& change, const StoredGroup& group) {
-  const auto has_large = [this](const PlacedRun& run) { return is_large_carrier(run.place.bytes, segment_); };
+void CleaningPolicy::follow_large_chunks(const Change& change, const StoredGroup& group) {
+  const auto has_large = [this](const PlacedRun& run) { return is_large_chunk(run.place.bytes, segment_); };
   const bool drops_entries = change.erases || change.reset_to || change.truncate_from || change.compact_to;
   if (std::ranges::any_of(change.runs, has_large) || (drops_entries && large_.contains(change.group)))
-    find_large_carriers(change.group, group);
+    find_large_chunks(change.group, group);
 }
 
-void CleaningPolicy::find_large_carriers(GroupId id, const StoredGroup& group) {
+void CleaningPolicy::find_large_chunks(GroupId id, const StoredGroup& group) {
   const bool had_any = large_.erase(id) > 0;
   for (const PlacedRun& run : group.runs()) {
-    if (!is_large_carrier(run.place.bytes, segment_)) continue;
-    LargeCarriers& own = large_[id];
+    if (!is_large_chunk(run.place.bytes, segment_)) continue;
+    LargeChunks& own = large_[id];
     own = {std::max<std::uint64_t>(own.largest, run.place.bytes), own.bytes + run.place.bytes};
   }
   if (!had_any && !large_.contains(id)) return;
-  largest_carrier_ = large_bytes_ = 0;
-  for (const auto& [other, carriers] : large_) {
-    largest_carrier_ = std::max(largest_carrier_, carriers.largest);
-    large_bytes_ += carriers.bytes;
+  largest_chunk_ = large_bytes_ = 0;
+  for (const auto& [other, chunks] : large_) {
+    largest_chunk_ = std::max(largest_chunk_, chunks.largest);
+    large_bytes_ += chunks.bytes;
   }
 }
 
@@ -47,11 +47,11 @@ bool CleaningPolicy::allows_copying(std::uint64_t left, const Copies& copies) {
   constexpr std::uint64_t trailer = parity_bytes + trailer_bytes;
   const std::uint64_t packed = (copies.bytes + segment_ - 1) / segment_;
   const std::uint64_t usual_gaps = packed * std::min(copies.bytes, segment_ / 8);
-  // Gaps need further segments, with gaps of their own. Eight carriers of 28 KiB need eight segments of 64 KiB, not
+  // Gaps need further segments, with gaps of their own. Eight chunks of 28 KiB need eight segments of 64 KiB, not
   // four, because two of them and a trailer do not fit into one.
-  const std::uint64_t least_filling = std::max<std::uint64_t>(above(segment_, trailer + largest_carrier_), 1);
+  const std::uint64_t least_filling = std::max<std::uint64_t>(above(segment_, trailer + largest_chunk_), 1);
   const std::uint64_t ends = std::max(packed, std::min(copies.large, (copies.bytes / least_filling) + 1));
-  const std::uint64_t gaps = std::min(usual_gaps + copies.gaps, std::max(usual_gaps, ends * largest_carrier_));
+  const std::uint64_t gaps = std::min(usual_gaps + copies.gaps, std::max(usual_gaps, ends * largest_chunk_));
   const std::uint64_t needed = copies.bytes + gaps + ((ends + 1) * trailer) + (segment_ / 16);
   needed_to_copy_ = left < needed ? needed : 0;
   return left >= needed;

@@ -24,21 +24,21 @@ class CleaningPolicy {
   [[nodiscard]] bool wants_cleaning(std::uint64_t left, Pressure pressure, const Contents& log);
   struct Copies {
     std::uint64_t bytes = 0;
-    std::uint64_t gaps = 0;   // the sum of `gap_before` for all carriers
-    std::uint64_t large = 0;  // the number of large carriers
+    std::uint64_t gaps = 0;   // the sum of `gap_before` for all chunks
+    std::uint64_t large = 0;  // the number of large chunks
   };
-  // The bytes that a large carrier may leave empty at the end of a segment, because the carrier goes into the next
+  // The bytes that a large chunk may leave empty at the end of a segment, because the chunk goes into the next
   // segment.
-  [[nodiscard]] std::uint64_t gap_before(std::uint64_t carrier_bytes) const {
-    return is_large_carrier(carrier_bytes, segment_) ? std::min(carrier_bytes, segment_) : 0;
+  [[nodiscard]] std::uint64_t gap_before(std::uint64_t chunk_bytes) const {
+    return is_large_chunk(chunk_bytes, segment_) ? std::min(chunk_bytes, segment_) : 0;
   }
   // Whether the cleaner has space for these copies. If not, `wants_cleaning` is false until there may be enough space.
   [[nodiscard]] bool allows_copying(std::uint64_t left, const Copies& copies);
 
-  void find_large_carriers(GroupId id, const StoredGroup& group);
-  // Calls `find_large_carriers` if the change may have added or dropped a large carrier.
-  void follow_large_carriers(const Change& change, const StoredGroup& group);
-  [[nodiscard]] std::uint64_t largest_carrier() const { return largest_carrier_; }
+  void find_large_chunks(GroupId id, const StoredGroup& group);
+  // Calls `find_large_chunks` if the change may have added or dropped a large chunk.
+  void follow_large_chunks(const Change& change, const StoredGroup& group);
+  [[nodiscard]] std::uint64_t largest_chunk() const { return largest_chunk_; }
   [[nodiscard]] std::uint64_t large_bytes() const { return large_bytes_; }
 
   void note_freed(std::uint64_t bytes) {
@@ -47,14 +47,14 @@ class CleaningPolicy {
   }
 
  private:
-  struct LargeCarriers {
+  struct LargeChunks {
     std::uint64_t largest = 0;
     std::uint64_t bytes = 0;
   };
 
   const std::uint64_t segment_;
-  std::map<GroupId, LargeCarriers> large_;  // only the groups that have large carriers
-  std::uint64_t largest_carrier_ = 0;       // the maximum over `large_`
+  std::map<GroupId, LargeChunks> large_;  // only the groups that have large chunks
+  std::uint64_t largest_chunk_ = 0;       // the maximum over `large_`
   std::uint64_t large_bytes_ = 0;
   std::uint64_t needed_to_copy_ = 0;
   std::uint64_t freed_ = segment_;  // bytes that the groups have freed since the last pass began; unknown at the start

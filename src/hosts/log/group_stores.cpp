@@ -16,11 +16,11 @@
 namespace keel::shared {
 namespace {
 
-// One read covers several runs if their carriers are at most this many entries apart. Other groups' carriers between
+// One read covers several runs if their chunks are at most this many entries apart. Other groups' chunks between
 // them are read and discarded.
 constexpr std::uint64_t widest_gap = 16;
 constexpr std::size_t read_at_once = 1u << 20;
-constexpr std::size_t cached_at_once = 64;  // carriers in one task
+constexpr std::size_t cached_at_once = 64;  // chunks in one task
 
 }  // namespace
 
@@ -30,7 +30,7 @@ void GroupLog::write(WriteBatch batch, Completion<void> done) {
 }
 
 void GroupLog::append(std::span<const Entry> entries, Completion<void>&& done) {
-  if (auto run = pack_run(entries, group_.last(), log_.carrier_bytes())) {
+  if (auto run = pack_run(entries, group_.last(), log_.chunk_bytes())) {
     log_.append(id_, group_, std::move(*run));
     return log_.end_appends(std::move(done), is_open_);
   }
@@ -74,8 +74,8 @@ struct GroupLog::Reading {
   std::vector<Entry> entries = {};
   std::size_t bytes = 0;
   bool is_full = false;
-  bool is_careful = false;  // one carrier at a time, because a read of several has found damage
-  Index carrier = {};       // the first carrier of the read in progress
+  bool is_careful = false;  // one chunk at a time, because a read of several has found damage
+  Index chunk = {};         // the first chunk of the read in progress
 
   [[nodiscard]] Index next() const { return wanted.first + entries.size(); }
 };
@@ -95,47 +95,47 @@ void GroupLog::read_more(std::unique_ptr<Reading> reading) {
   const Index next = reading->next();
   if (auto held = check_in_log(next, group_.entries()); !held) return answer_later(std::move(reading), held.error());
   const PlacedRun* run = group_.run_with(next);
-  if (run == nullptr || run->place.carrier == Index())
+  if (run == nullptr || run->place.chunk == Index())
     return answer_later(std::move(reading), {ErrorCode::corrupt, fmt::format("entry {} is damaged", next.value())});
 
   const Place first = run->place;
-  IndexRange carriers{first.carrier, first.carrier};
+  IndexRange chunks{first.chunk, first.chunk};
   std::size_t bytes = first.bytes;
-  const bool is_alone = reading->is_careful || first.bytes <= SmallCarrierCache::max_carrier_bytes;
+  const bool is_alone = reading->is_careful || first.bytes <= SmallChunkCache::max_chunk_bytes;
   while (!is_alone && reading->bytes + bytes < std::min(reading->max_bytes, read_at_once) &&
          run->entries.last < reading->wanted.last) {
     run = group_.run_with(run->entries.last.next());
-    if (run == nullptr || run->place.carrier <= carriers.last || run->place.carrier > carriers.last + widest_gap) break;
-    carriers.last = run->place.carrier;
+    if (run == nullptr || run->place.chunk <= chunks.last || run->place.chunk > chunks.last + widest_gap) break;
+    chunks.last = run->place.chunk;
     bytes += run->place.bytes;
   }
-  reading->carrier = first.carrier;
+  reading->chunk = first.chunk;
   auto take = [this, is_open = is_open_,
                reading = std::move(reading)](const Result<std::vector<Entry>>& found) mutable {
     if (*is_open) took(std::move(reading), found);
   };
-  if (carriers.first == carriers.last) return log_.read(first, std::move(take));
-  log_.read(carriers, std::min(2 * bytes, read_at_once), std::move(take));
+  if (chunks.first == chunks.last) return log_.read(first, std::move(take));
+  log_.read(chunks, std::min(2 * bytes, read_at_once), std::move(take));
 }
 
 // The places are looked up again, because the group may have written or the cleaner copied entries during the read.
-void GroupLog::took(std::unique_ptr<Reading> reading, const Result<std::vector<Entry>>& carriers) {
+void GroupLog::took(std::unique_ptr<Reading> reading, const Result<std::vector<Entry>>& chunks) {
   if (std::exchange(reading->rewrites, rewrites_) != rewrites_) {
     reading->entries.clear();
     reading->bytes = 0;
   }
   Result<void> taken;
-  if (!carriers) {
-    const ErrorCode code = carriers.error().code;
+  if (!chunks) {
+    const ErrorCode code = chunks.error().code;
     const PlacedRun* const run = group_.run_with(reading->next());
     if (code == ErrorCode::corrupt && reading->is_careful && run != nullptr) {
-      return run->place.carrier == reading->carrier ? rescue(std::move(reading), *run) : read_more(std::move(reading));
+      return run->place.chunk == reading->chunk ? rescue(std::move(reading), *run) : read_more(std::move(reading));
     }
     const bool tries_again =
         code == ErrorCode::compacted || (code == ErrorCode::corrupt && !std::exchange(reading->is_careful, true));
-    if (!tries_again) taken = std::unexpected(carriers.error());
+    if (!tries_again) taken = std::unexpected(chunks.error());
   } else {
-    for (auto each = carriers->begin(); each != carriers->end() && taken && !reading->is_full; ++each)
+    for (auto each = chunks->begin(); each != chunks->end() && taken && !reading->is_full; ++each)
       taken = take_run(*reading, each->index, each->payload.bytes());
   }
   if (taken) taken = take_cached(*reading);
@@ -144,19 +144,19 @@ void GroupLog::took(std::unique_ptr<Reading> reading, const Result<std::vector<E
   reading->done(std::move(reading->entries));
 }
 
-// Copies the intact entries out of a damaged carrier. One flipped bit must cost only one entry, because the peers may
-// have lost other entries of this carrier.
+// Copies the intact entries out of a damaged chunk. One flipped bit must cost only one entry, because the peers may
+// have lost other entries of this chunk.
 void GroupLog::rescue(std::unique_ptr<Reading> reading, const PlacedRun& run) {
-  log_.read_damaged(run.place.carrier, [this, run, is_open = is_open_,
-                                        reading = std::move(reading)](const Result<std::vector<Entry>>& found) mutable {
+  log_.read_damaged(run.place.chunk, [this, run, is_open = is_open_,
+                                      reading = std::move(reading)](const Result<std::vector<Entry>>& found) mutable {
     if (!*is_open) return;
     if (!found && found.error().code != ErrorCode::compacted) return answer_later(std::move(reading), found.error());
-    if (found) log_.rewrite_run(id_, run.entries.first, run.place.carrier, found->front().payload.bytes());
+    if (found) log_.rewrite_run(id_, run.entries.first, run.place.chunk, found->front().payload.bytes());
     took(std::move(reading), std::vector<Entry>());
   });
 }
 
-// No two runs may share a carrier, so the rest of a run that could not be rescued counts as lost too.
+// No two runs may share a chunk, so the rest of a run that could not be rescued counts as lost too.
 void GroupLog::replace(Entry entry, Completion<void> done) {
   const Index index = entry.index;
   read({index, index}, 1,
@@ -166,26 +166,26 @@ void GroupLog::replace(Entry entry, Completion<void> done) {
            return done(fail(ErrorCode::not_found, "the log does not have the entry that is to be replaced"));
          Change change{.group = id_};
          const PlacedRun* const run = group_.run_with(entry.index);
-         if (!old && run != nullptr && run->place.carrier != Index()) change.runs.push_back({run->entries, {}});
+         if (!old && run != nullptr && run->place.chunk != Index()) change.runs.push_back({run->entries, {}});
          if (!old) log_.carry(std::span(&entry, 1), change);
          log_.change(change, std::move(done), is_open_);
        });
 }
 
-// Takes entries directly from cached carriers, because a task for each small carrier would cost more than its entries.
+// Takes entries directly from cached chunks, because a task for each small chunk would cost more than its entries.
 Result<void> GroupLog::take_cached(Reading& reading) {
   for (std::size_t count = 0; count < cached_at_once && !reading.is_full; ++count) {
     const PlacedRun* const run = group_.run_with(reading.next());
-    const ByteView frames = run == nullptr ? ByteView() : log_.cache().find(run->place.carrier);
+    const ByteView frames = run == nullptr ? ByteView() : log_.cache().find(run->place.chunk);
     if (frames.empty()) break;
-    KEEL_TRY(take_run(reading, run->place.carrier, frames));
+    KEEL_TRY(take_run(reading, run->place.chunk, frames));
   }
   return {};
 }
 
-Result<void> GroupLog::take_run(Reading& reading, Index carrier, ByteView frames) const {
+Result<void> GroupLog::take_run(Reading& reading, Index chunk, ByteView frames) const {
   const PlacedRun* run = group_.run_with(reading.next());
-  if (run == nullptr || run->place.carrier != carrier) return {};
+  if (run == nullptr || run->place.chunk != chunk) return {};
   KEEL_ASSIGN(auto entries, decode_frames(frames));
   for (Entry& entry : entries) {
     if (entry.index != reading.next() || entry.index > run->entries.last) continue;
@@ -269,7 +269,7 @@ void GroupSnapshots::save(LogBase base, std::unique_ptr<SnapshotSource> source, 
 }
 
 void GroupSnapshots::read_source() {
-  read_piece(log_.executor(), *save_->source, log_.carrier_bytes() - save_->piece.size(),
+  read_piece(log_.executor(), *save_->source, log_.chunk_bytes() - save_->piece.size(),
              [this, is_open = is_open_](const Result<std::vector<std::byte>>& bytes) {
                if (*is_open) took(bytes);
              });
@@ -279,7 +279,7 @@ void GroupSnapshots::took(const Result<std::vector<std::byte>>& bytes) {
   if (!bytes) return end_save(std::unexpected(bytes.error()));
   save_->piece.insert(save_->piece.end(), bytes->begin(), bytes->end());
   const bool is_last = bytes->empty();
-  if (!is_last && save_->piece.size() < log_.carrier_bytes()) return read_source();
+  if (!is_last && save_->piece.size() < log_.chunk_bytes()) return read_source();
   if (is_last && save_->info.bytes == 0) is_measuring_ = false;  // the only piece is still here
   is_measuring_ ? measure_piece(is_last) : write_piece(is_last);
 }
@@ -347,7 +347,7 @@ void GroupSnapshots::read(Index index, std::uint64_t offset, std::size_t max_byt
   if (info == nullptr) return answer(no_snapshot(index));
   if (offset >= info->bytes) return answer({});
   const PlacedPiece* piece = group_.piece_with(index, offset);
-  if (piece == nullptr || piece->place.carrier == Index())
+  if (piece == nullptr || piece->place.chunk == Index())
     return answer(
         fail(ErrorCode::corrupt, fmt::format("the snapshot at {} is damaged at byte {}", index.value(), offset)));
 
@@ -355,12 +355,11 @@ void GroupSnapshots::read(Index index, std::uint64_t offset, std::size_t max_byt
     return answer(take_from(*rest_, offset, max_bytes));
 
   log_.read(piece->place, [=, this, is_open = is_open_, begin = piece->offset,
-                           done = std::move(done)](const Result<std::vector<Entry>>& carrier) mutable {
+                           done = std::move(done)](const Result<std::vector<Entry>>& chunk) mutable {
     if (!*is_open) return;
-    if (!carrier && carrier.error().code == ErrorCode::compacted)
-      return read(index, offset, max_bytes, std::move(done));
-    if (!carrier) return done(std::unexpected(carrier.error()));
-    done(take_from({index, begin, carrier->front().payload}, offset, max_bytes));
+    if (!chunk && chunk.error().code == ErrorCode::compacted) return read(index, offset, max_bytes, std::move(done));
+    if (!chunk) return done(std::unexpected(chunk.error()));
+    done(take_from({index, begin, chunk->front().payload}, offset, max_bytes));
   });
 }
 

@@ -44,9 +44,9 @@ class GroupLog final : public LogStore {
 
   void write_change(WriteBatch batch, Completion<void> done);
   void read_more(std::unique_ptr<Reading> reading);
-  void took(std::unique_ptr<Reading> reading, const Result<std::vector<Entry>>& carriers);
+  void took(std::unique_ptr<Reading> reading, const Result<std::vector<Entry>>& chunks);
   void rescue(std::unique_ptr<Reading> reading, const PlacedRun& run);
-  [[nodiscard]] Result<void> take_run(Reading& reading, Index carrier, ByteView frames) const;
+  [[nodiscard]] Result<void> take_run(Reading& reading, Index chunk, ByteView frames) const;
   [[nodiscard]] Result<void> take_cached(Reading& reading);
   void answer_later(std::unique_ptr<Reading> reading, Error why);
 

@@ -11,16 +11,16 @@ namespace {
 // disk.
 constexpr std::size_t cleaned_at_once = 256u << 10;
 constexpr std::size_t usual_summary_bytes = 2048;
-constexpr std::size_t carrier_overhead = 160;
+constexpr std::size_t chunk_overhead = 160;
 
 }  // namespace
 
 CleaningPolicy::Copies LogCleaner::plan() {
   CleaningPolicy::Copies copies;
   const auto add = [&](const Place& place, const Load& load) {
-    if (place.carrier == Index() || place.carrier > until_) return;
-    loads_.emplace(place.carrier, load);
-    copies.bytes += place.bytes + carrier_overhead;
+    if (place.chunk == Index() || place.chunk > until_) return;
+    loads_.emplace(place.chunk, load);
+    copies.bytes += place.bytes + chunk_overhead;
     const std::uint64_t gap = log_.cleaning().gap_before(place.bytes);
     copies.gaps += gap;
     copies.large += gap == 0 ? 0 : 1;
@@ -44,17 +44,17 @@ void LogCleaner::read(bool only_one) {
   if (loads_.empty()) return summarize();
   const Index first = loads_.begin()->first;
   log_.read({first, only_one ? first : loads_.rbegin()->first}, cleaned_at_once,
-            [weak = weak_from_this(), only_one](const Result<std::vector<Entry>>& carriers) {
-              if (const auto self = weak.lock()) self->took(carriers, only_one);
+            [weak = weak_from_this(), only_one](const Result<std::vector<Entry>>& chunks) {
+              if (const auto self = weak.lock()) self->took(chunks, only_one);
             });
 }
 
-void LogCleaner::took(const Result<std::vector<Entry>>& carriers, bool only_one) {
-  if (!carriers && carriers.error().code != ErrorCode::corrupt) return done_(std::unexpected(carriers.error()));
-  if (!carriers && !only_one) return read(true);
-  if (!carriers) return copy_damaged();
-  for (const Entry& carrier : *carriers) {
-    if (const auto load = loads_.extract(carrier.index)) copy(carrier.index, load.mapped(), carrier.payload.bytes());
+void LogCleaner::took(const Result<std::vector<Entry>>& chunks, bool only_one) {
+  if (!chunks && chunks.error().code != ErrorCode::corrupt) return done_(std::unexpected(chunks.error()));
+  if (!chunks && !only_one) return read(true);
+  if (!chunks) return copy_damaged();
+  for (const Entry& chunk : *chunks) {
+    if (const auto load = loads_.extract(chunk.index)) copy(chunk.index, load.mapped(), chunk.payload.bytes());
   }
   written_ < cleaned_at_once ? read(false) : resume_when_durable();
 }
@@ -77,18 +77,18 @@ void LogCleaner::report_loss(const Load& load) {
   if (load.snapshot != Index()) return log_.note_loss({load.group, load.snapshot, load.position});
   const StoredGroup& group = log_.groups().at(load.group);
   const PlacedRun* run = group.run_with(std::max(Index(load.position), group.entries().first));
-  while (run != nullptr && run->place.carrier != Index())
+  while (run != nullptr && run->place.chunk != Index())
     run = group.run_with(run->entries.last.next());
   if (run != nullptr) log_.note_loss({load.group, Index(), run->entries.first.value()});
 }
 
-void LogCleaner::copy(Index carrier, const Load& load, ByteView bytes) {
+void LogCleaner::copy(Index chunk, const Load& load, ByteView bytes) {
   if (load.snapshot == Index()) {
     written_ += bytes.size();
-    return log_.rewrite_run(load.group, Index(load.position), carrier, bytes);
+    return log_.rewrite_run(load.group, Index(load.position), chunk, bytes);
   }
   const PlacedPiece* piece = log_.groups().at(load.group).piece_with(load.snapshot, load.position);
-  if (piece == nullptr || piece->place.carrier != carrier) return;
+  if (piece == nullptr || piece->place.chunk != chunk) return;
   const Place place = bytes.empty() ? Place{Index(), piece->place.bytes} : log_.carry(Payload::copy_of(bytes));
   written_ += bytes.size();
   log_.change({.group = load.group, .pieces = {{piece->snapshot, piece->offset, place}}}, {});

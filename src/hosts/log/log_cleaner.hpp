@@ -14,7 +14,7 @@ class SharedLog;
 // Copies what the groups still need from the beginning of a shared log to its end, so that the beginning can be
 // compacted. Cleaning wakes no group.
 //
-// The groups go on writing meanwhile. So what is still needed of a carrier is looked up after it was read, in the same
+// The groups go on writing meanwhile. So what is still needed of a chunk is looked up after it was read, in the same
 // step that writes the copy. Otherwise the copy could bring back entries that were truncated, or a group that was
 // removed.
 class LogCleaner : public std::enable_shared_from_this<LogCleaner> {
@@ -28,26 +28,26 @@ class LogCleaner : public std::enable_shared_from_this<LogCleaner> {
   void start() { read(false); }
 
  private:
-  // What a carrier contained when the cleaning was planned.
+  // What a chunk contained when the cleaning was planned.
   struct Load {
     GroupId group;
-    Index snapshot;          // 0 if the carrier has entries
+    Index snapshot;          // 0 if the chunk has entries
     std::uint64_t position;  // the offset in the snapshot, or the index of the first entry
   };
 
   void read(bool only_one);
-  void took(const Result<std::vector<Entry>>& carriers, bool only_one);
+  void took(const Result<std::vector<Entry>>& chunks, bool only_one);
   void copy_damaged();
   void report_loss(const Load& load);
-  // `bytes` is empty if nothing in the carrier is of use.
-  void copy(Index carrier, const Load& load, ByteView bytes);
+  // `bytes` is empty if nothing in the chunk is of use.
+  void copy(Index chunk, const Load& load, ByteView bytes);
   void summarize();
   void resume_when_durable();
 
   SharedLog& log_;
   const Index until_;
   Completion<void> done_;
-  std::map<Index, Load> loads_;      // by carrier
+  std::map<Index, Load> loads_;      // by chunk
   std::vector<GroupId> summarized_;  // the groups whose summary is among the entries to be compacted
   std::size_t written_ = 0;          // bytes since the last wait
 };

@@ -162,7 +162,7 @@ Result<void> LogSurvey::replay_heads() {
 void LogSurvey::take_head(const Head& head) {
   if (head.first > end_.next()) note_gap(head.first.previous());
   end_ = head.at.next();
-  const auto has_restored_place = [this](const auto& placed) { return was_restored(placed.place.carrier); };
+  const auto has_restored_place = [this](const auto& placed) { return was_restored(placed.place.chunk); };
   for (const Change& change : head.changes) {
     SurveyedGroup& group = groups_[change.group];
     group.stored.apply(change, head.first, 0);
@@ -227,7 +227,7 @@ Result<std::vector<Entry>> LogSurvey::read_entries(const StoredGroup& group, Ind
   if (first == Index(1) && !group.first_frame().empty()) return intact_frames(group.first_frame());
   const PlacedRun* const run = group.run_with(first);
   if (run == nullptr) return {};
-  KEEL_ASSIGN(const auto bytes, search_.read(run->place.carrier));
+  KEEL_ASSIGN(const auto bytes, search_.read(run->place.chunk));
   std::vector<Entry> entries;
   for (Entry& entry : intact_frames(bytes)) {
     if (entry.index == first + entries.size() && entry.index <= run->entries.last) entries.push_back(std::move(entry));
@@ -236,7 +236,7 @@ Result<std::vector<Entry>> LogSurvey::read_entries(const StoredGroup& group, Ind
 }
 
 bool LogSurvey::is_intact(const Place& place) const {
-  const EntrySearch::Found* const found = search_.find(place.carrier);
+  const EntrySearch::Found* const found = search_.find(place.chunk);
   return found != nullptr && found->is_intact && found->bytes == place.bytes;
 }
 

@@ -86,10 +86,10 @@ class LogSurvey {
   // The identity of the host's directory; 0 if the log's mark is lost.
   [[nodiscard]] Incarnation directory() const { return log_.mark().directory; }
 
-  // Intact entries from `first` on, as many as one carrier has; none if the first is damaged. Errors: `io`.
+  // Intact entries from `first` on, as many as one chunk has; none if the first is damaged. Errors: `io`.
   [[nodiscard]] Result<std::vector<Entry>> read_entries(const StoredGroup& group, Index first);
   [[nodiscard]] Result<std::vector<std::byte>> read_piece(const PlacedPiece& piece) {
-    return search_.read(piece.place.carrier);
+    return search_.read(piece.place.chunk);
   }
 
  private:

@@ -40,7 +40,7 @@ struct ChangeFormat {
   static auto parts(wire::Of<HardState> auto& state) { return std::tie(state.term, state.vote); }
   static auto parts(wire::Of<TermRun> auto& run) { return std::tie(run.first, run.term); }
   static auto parts(wire::Of<ConfigurationFrame> auto& entry) { return std::tie(entry.index, entry.frame); }
-  static auto parts(wire::Of<Place> auto& place) { return std::tie(place.carrier, place.bytes); }
+  static auto parts(wire::Of<Place> auto& place) { return std::tie(place.chunk, place.bytes); }
   static auto parts(wire::Of<PlacedRun> auto& run) { return std::tie(run.entries.first, run.entries.last, run.place); }
   static auto parts(wire::Of<PlacedPiece> auto& piece) { return std::tie(piece.snapshot, piece.offset, piece.place); }
   static auto parts(wire::Of<SnapshotInfo> auto& info) { return std::tie(info.base, info.bytes, info.checksum); }
@@ -135,7 +135,7 @@ void encode(const Append& append, std::vector<std::byte>& out) {
   const std::uint64_t first = append.run.entries.first.value();
   const std::uint64_t last = append.run.entries.last.value();
   FieldWriter(out).put_all(append.group.value(), mask, last, one, first, append.term.value(), one, first, last,
-                           append.run.place.carrier.value(), append.run.place.bytes);
+                           append.run.place.chunk.value(), append.run.place.bytes);
 }
 
 Payload encode(const Head& head, ByteView changes) {

@@ -8,26 +8,26 @@
 #include "keel/port/snapshot_store.hpp"
 #include "keel/raft/write.hpp"
 
-// What a SharedLog keeps in the entries of its write-ahead log. A batch is any number of carriers, and then its head
+// What a SharedLog keeps in the entries of its write-ahead log. A batch is any number of chunks, and then its head
 // twice:
 //
-//   41  carrier  entries 7 to 9 of group 5, as frames
-//   42  carrier  a piece of a snapshot of group 8
+//   41  chunk  entries 7 to 9 of group 5, as frames
+//   42  chunk  a piece of a snapshot of group 8
 //   43  head     group 5: entries up to 9, in 41; group 6: a vote; group 8: a piece, in 42
 //   44  head     the same bytes
 //
-// Peers can replace what a carrier has, but not a head. Carriers are entries of kind 4, and heads of kind 128.
+// Peers can replace what a chunk has, but not a head. Chunks are entries of kind 4, and heads of kind 128.
 //
 // A head is u8 format 1, u8 `casts_doubt`, u64 `first`, u64 `at`, and then its changes. A change is u64 group, a u16
 // mask with one bit for each further member of Change from bit 0 on, and the members whose bits are set. A flag has
 // only its bit. Bytes and lists begin with a u32 count. ChangeFormat in shared_format.cpp has the fields of the rest.
 namespace keel::shared {
 
-inline constexpr EntryKind carrier_kind = EntryKind::command;
+inline constexpr EntryKind chunk_kind = EntryKind::command;
 inline constexpr EntryKind head_kind = EntryKind::application;
 
 struct Place {
-  Index carrier;  // 0: the bytes were damaged, and are gone
+  Index chunk;  // 0: the bytes were damaged, and are gone
   std::uint32_t bytes = 0;
 };
 
@@ -76,14 +76,14 @@ struct Append {
   PlacedRun run;
 };
 
-// The entries of an Append, as the payload of their carrier.
+// The entries of an Append, as the payload of their chunk.
 struct PackedRun {
   Term term;
   IndexRange entries;
   Payload frames;
 };
 
-// Copies the entries' frames, which have `bytes` together, into the payload of a carrier.
+// Copies the entries' frames, which have `bytes` together, into the payload of a chunk.
 [[nodiscard]] Payload join_frames(std::span<const Entry> entries, std::size_t bytes);
 // Empty unless the entries follow `last`, have one term and no configuration, and fit into `max_bytes`. There must be
 // at least one.

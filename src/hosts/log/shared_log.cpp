@@ -86,7 +86,7 @@ void SharedLog::start(const Recovered& found, Replayed replayed, Completion<void
   for (auto& [id, group] : groups_) {
     if (found.doubt) group.cast_doubt();
     live_bytes_ += group.live_bytes();
-    cleaning_.find_large_carriers(id, group);
+    cleaning_.find_large_chunks(id, group);
   }
   update_floors();
   update_ledger();
@@ -136,7 +136,7 @@ void SharedLog::relabel(GroupId group, std::vector<std::byte> label, Completion<
 SharedLog::Batch& SharedLog::open_batch() {
   if (!waiting_.empty() && waiting_.back().head.at == Index()) return waiting_.back();
   Batch& batch = waiting_.emplace_back(Batch{.head = {.first = next_, .at = {}}});
-  batch.carriers.reserve(last_carriers_ + 2);
+  batch.chunks.reserve(last_chunks_ + 2);
   batch.waiters.reserve(last_waiters_);
   batch.changes.reserve(last_changes_);
   return batch;
@@ -150,9 +150,9 @@ void SharedLog::seal() {
 Place SharedLog::carry(Payload bytes) {
   Batch& batch = open_batch();
   const Place place{next_, static_cast<std::uint32_t>(bytes.size())};
-  Entry& carrier = batch.carriers.emplace_back(next_, only_term, carrier_kind, std::move(bytes));
-  wire::frame(carrier, owner_.cluster, owner_.group);
-  const std::size_t size = carrier.payload.frame().size();
+  Entry& chunk = batch.chunks.emplace_back(next_, only_term, chunk_kind, std::move(bytes));
+  wire::frame(chunk, owner_.cluster, owner_.group);
+  const std::size_t size = chunk.payload.frame().size();
   ++next_;
   batch.bytes += size;
   waiting_bytes_ += size;
@@ -163,7 +163,7 @@ void SharedLog::carry(std::span<const Entry> entries, Change& change) {
   while (!entries.empty()) {
     std::size_t count = 0;
     std::size_t size = 0;
-    for (; count < entries.size() && (count == 0 || size + entries[count].payload.frame().size() <= carrier_bytes());
+    for (; count < entries.size() && (count == 0 || size + entries[count].payload.frame().size() <= chunk_bytes());
          ++count)
       size += entries[count].payload.frame().size();
     change.runs.push_back(
@@ -172,10 +172,10 @@ void SharedLog::carry(std::span<const Entry> entries, Change& change) {
   }
 }
 
-void SharedLog::rewrite_run(GroupId group, Index first, Index carrier, ByteView bytes) {
+void SharedLog::rewrite_run(GroupId group, Index first, Index chunk, ByteView bytes) {
   const StoredGroup& stored = groups_.at(group);
   const PlacedRun* const run = stored.run_with(std::max(first, stored.entries().first));
-  if (run == nullptr || run->place.carrier != carrier) return;
+  if (run == nullptr || run->place.chunk != chunk) return;
   std::vector<Entry> entries = intact_frames(bytes);
   std::erase_if(entries,
                 [&](const Entry& each) { return each.index < run->entries.first || each.index > run->entries.last; });
@@ -201,7 +201,7 @@ void SharedLog::change(const Change& change, Completion<void> done, std::shared_
   group.apply(change, batch.head.first, batch.changes.size() - before);
   live_bytes_ = live_bytes_ - was_live + group.live_bytes();
   cleaning_.note_freed(was_live - std::min(was_live, group.live_bytes()));
-  cleaning_.follow_large_carriers(change, group);
+  cleaning_.follow_large_chunks(change, group);
   if (!change.runs.empty() || !change.pieces.empty()) update_ledger();
   batch.has_promise = batch.has_promise || change.hard_state || change.notes || change.label;
   seal_if_full(batch);
@@ -215,7 +215,7 @@ void SharedLog::append(GroupId id, StoredGroup& group, PackedRun&& run) {
   const std::uint64_t before = group.log_bytes();
   group.apply(append);
   live_bytes_ += group.log_bytes() - before;
-  if (is_large_carrier(append.run.place.bytes, segment_bytes_)) cleaning_.find_large_carriers(id, group);
+  if (is_large_chunk(append.run.place.bytes, segment_bytes_)) cleaning_.find_large_chunks(id, group);
   seal_if_full(batch);
 }
 
@@ -257,20 +257,20 @@ void SharedLog::write_next() {
   is_writing_ = true;
   writing_ = std::move(batch.waiters);
   last_waiters_ = writing_.size();
-  last_carriers_ = batch.carriers.size();
+  last_chunks_ = batch.chunks.size();
   last_changes_ = batch.changes.size();
 
   const Index at = batch.head.at;
   writing_until_ = at;
   WriteBatch first;
   WriteBatch second;
-  first.entries = std::move(batch.carriers);
+  first.entries = std::move(batch.chunks);
   const Entry& head = first.entries.emplace_back(framed(at, head_kind, encode(batch.head, batch.changes)));
   stretches_.add_batch(at.next(), batch.bytes + 2 * head.payload.frame().size());
   (batch.has_promise ? second : first)
       .entries.push_back(framed(at.next(), head_kind, encode(batch.head, batch.changes)));
   // `second` waits for `first`, because a busy write-ahead log would put both into one record. From now on, reads find
-  // the batch's carriers in `log_`.
+  // the batch's chunks in `log_`.
   log_.write(std::move(first), guarded([this, second = std::move(second)](const Result<void>& result) mutable {
                if (!result || second.empty()) return written(result);
                log_.write(std::move(second), guarded([this](const Result<void>& confirmed) { written(confirmed); }));
@@ -296,7 +296,7 @@ void SharedLog::written(const Result<void>& result) {
   update_space();
 }
 
-// The batches stay, so that reads still find their carriers.
+// The batches stay, so that reads still find their chunks.
 void SharedLog::fail_all(const Error& why) {
   const bool is_first = !failure_;
   if (is_first) failure_ = why;
@@ -307,43 +307,41 @@ void SharedLog::fail_all(const Error& why) {
   if (is_first && is_open_ && failed_) failed_(why);
 }
 
-// Completes a read that begins with this carrier. Damage may have hit the last copy of an entry, so parity is tried
+// Completes a read that begins with this chunk. Damage may have hit the last copy of an entry, so parity is tried
 // first.
-void SharedLog::restore_if_damaged(Index carrier, Result<std::vector<Entry>> found,
-                                   Completion<std::vector<Entry>> done) {
-  auto file = !found && found.error().code == ErrorCode::corrupt ? DamagedEntry::file_of(log_, carrier) : nullptr;
+void SharedLog::restore_if_damaged(Index chunk, Result<std::vector<Entry>> found, Completion<std::vector<Entry>> done) {
+  auto file = !found && found.error().code == ErrorCode::corrupt ? DamagedEntry::file_of(log_, chunk) : nullptr;
   if (file == nullptr) return done(std::move(found));
-  disk_->restore_for_reads(std::move(file), guarded([this, carrier, done = std::move(done)]() mutable {
-                             log_.read({carrier, carrier}, 1, guarded(std::move(done)));
+  disk_->restore_for_reads(std::move(file), guarded([this, chunk, done = std::move(done)]() mutable {
+                             log_.read({chunk, chunk}, 1, guarded(std::move(done)));
                            }));
 }
 
-void SharedLog::read(IndexRange carriers, std::size_t max_bytes, Completion<std::vector<Entry>> done) {
-  if (is_in_log(carriers.first)) {
+void SharedLog::read(IndexRange chunks, std::size_t max_bytes, Completion<std::vector<Entry>> done) {
+  if (is_in_log(chunks.first)) {
     ++reads_waiting_;
-    return log_.read(carriers, max_bytes,
-                     guarded([this, carriers, done = std::move(done)](Result<std::vector<Entry>> found) mutable {
+    return log_.read(chunks, max_bytes,
+                     guarded([this, chunks, done = std::move(done)](Result<std::vector<Entry>> found) mutable {
                        --reads_waiting_;
-                       restore_if_damaged(carriers.first, std::move(found), std::move(done));
+                       restore_if_damaged(chunks.first, std::move(found), std::move(done));
                      }));
   }
   const auto batch =
-      std::ranges::upper_bound(waiting_, carriers.first, {}, [](const Batch& each) { return each.head.first; });
-  Entry carrier = std::prev(batch)->carriers.at(carriers.first - std::prev(batch)->head.first);
-  executor_.post(
-      guarded([carrier = std::move(carrier), done = std::move(done)]() mutable { done(std::vector{carrier}); }));
+      std::ranges::upper_bound(waiting_, chunks.first, {}, [](const Batch& each) { return each.head.first; });
+  Entry chunk = std::prev(batch)->chunks.at(chunks.first - std::prev(batch)->head.first);
+  executor_.post(guarded([chunk = std::move(chunk), done = std::move(done)]() mutable { done(std::vector{chunk}); }));
 }
 
 void SharedLog::read(const Place& place, Completion<std::vector<Entry>> done) {
-  if (place.bytes > SmallCarrierCache::max_carrier_bytes || !is_in_log(place.carrier))
-    return read({place.carrier, place.carrier}, place.bytes, std::move(done));
-  small_.read(place.carrier, guarded([this, place, done = std::move(done)](Result<std::vector<Entry>> found) mutable {
-                restore_if_damaged(place.carrier, std::move(found), std::move(done));
+  if (place.bytes > SmallChunkCache::max_chunk_bytes || !is_in_log(place.chunk))
+    return read({place.chunk, place.chunk}, place.bytes, std::move(done));
+  small_.read(place.chunk, guarded([this, place, done = std::move(done)](Result<std::vector<Entry>> found) mutable {
+                restore_if_damaged(place.chunk, std::move(found), std::move(done));
               }));
 }
 
-void SharedLog::read_damaged(Index carrier, Completion<std::vector<Entry>> done) {
-  DamagedEntry::read(log_, carrier, guarded(std::move(done)));
+void SharedLog::read_damaged(Index chunk, Completion<std::vector<Entry>> done) {
+  DamagedEntry::read(log_, chunk, guarded(std::move(done)));
 }
 
 LogStats SharedLog::stats() const {
@@ -362,8 +360,8 @@ std::uint64_t SharedLog::left_in(const LogStats& log) const {
 
 void SharedLog::update_floors() {
   facts_.live = live_bytes_;
-  facts_.large_carriers = cleaning_.large_bytes();
-  facts_.largest_carrier = cleaning_.largest_carrier();
+  facts_.large_chunks = cleaning_.large_bytes();
+  facts_.largest_chunk = cleaning_.largest_chunk();
   facts_.unapplied = above(live_bytes_, live_at_needs_);
   ledger_.set_floors(facts_);
 }

@@ -8,7 +8,7 @@
 #include "hosts/log/cleaning_policy.hpp"
 #include "hosts/log/log_mark.hpp"
 #include "hosts/log/shared_replay.hpp"
-#include "hosts/log/small_carrier_cache.hpp"
+#include "hosts/log/small_chunk_cache.hpp"
 #include "hosts/log/space_ledger.hpp"
 #include "keel/storage/write_ahead_log.hpp"
 
@@ -28,7 +28,7 @@ class LogCleaner;
 // head, because damage to a log's last record can look like a write that was never finished.
 class SharedLog : public std::enable_shared_from_this<SharedLog> {
  public:
-  static constexpr std::size_t max_carrier_bytes = 128u << 10;
+  static constexpr std::size_t max_chunk_bytes = 128u << 10;
 
   // `failed` is called once, after the completions of the writes that have failed.
   SharedLog(Disk& disk, Executor& executor, const WriteAheadLogOptions& options, LogIdentity owner,
@@ -65,19 +65,19 @@ class SharedLog : public std::enable_shared_from_this<SharedLog> {
   // The following functions are for GroupLog, GroupSnapshots and LogCleaner.
 
   [[nodiscard]] Executor& executor() const { return executor_; }
-  // A carrier has at most this many bytes, unless one entry is larger. Larger carriers would leave much of each segment
+  // A chunk has at most this many bytes, unless one entry is larger. Larger chunks would leave much of each segment
   // empty.
-  [[nodiscard]] std::size_t carrier_bytes() const {
-    return std::min<std::size_t>(max_carrier_bytes, std::max<std::size_t>(segment_bytes_ / 32, 8u << 10));
+  [[nodiscard]] std::size_t chunk_bytes() const {
+    return std::min<std::size_t>(max_chunk_bytes, std::max<std::size_t>(segment_bytes_ / 32, 8u << 10));
   }
-  // Puts the bytes into a new carrier. The next call of `change` must name the returned place.
+  // Puts the bytes into a new chunk. The next call of `change` must name the returned place.
   [[nodiscard]] Place carry(Payload bytes);
-  // Puts the entries into new carriers and adds their runs to `change`, which must be the log's next change.
+  // Puts the entries into new chunks and adds their runs to `change`, which must be the log's next change.
   void carry(std::span<const Entry> entries, Change& change);
-  // Writes again what the group still has of the run in this carrier, which began with entry `first`. `bytes` are the
-  // carrier's, and may be damaged: entries that they lack count as lost from now on, until GroupLog::replace brings
+  // Writes again what the group still has of the run in this chunk, which began with entry `first`. `bytes` are the
+  // chunk's, and may be damaged: entries that they lack count as lost from now on, until GroupLog::replace brings
   // them back.
-  void rewrite_run(GroupId group, Index first, Index carrier, ByteView bytes);
+  void rewrite_run(GroupId group, Index first, Index chunk, ByteView bytes);
   // `done` runs when the change is durable, unless `is_wanted` is false by then. Both may be empty. An error is final.
   void change(const Change& change, Completion<void> done, std::shared_ptr<const bool> is_wanted = {});
   // A faster `carry` and `change` for a run that follows the last entry of `group`, which is `stored(id)`. After one or
@@ -87,15 +87,15 @@ class SharedLog : public std::enable_shared_from_this<SharedLog> {
   [[nodiscard]] StoredGroup& stored(GroupId group) { return groups_.at(group); }
   // `done` runs when all changes so far are durable.
   void when_durable(Completion<void> done);
-  // Reads carriers, and the heads between them, like LogStore::read. The error `compacted` means that the cleaner has
+  // Reads chunks, and the heads between them, like LogStore::read. The error `compacted` means that the cleaner has
   // moved their live data.
-  void read(IndexRange carriers, std::size_t max_bytes, Completion<std::vector<Entry>> done);
-  // Reads one carrier. A small carrier may come from the cache. The error `compacted` means that the cleaner has moved
+  void read(IndexRange chunks, std::size_t max_bytes, Completion<std::vector<Entry>> done);
+  // Reads one chunk. A small chunk may come from the cache. The error `compacted` means that the cleaner has moved
   // its live data.
   void read(const Place& place, Completion<std::vector<Entry>> done);
-  [[nodiscard]] SmallCarrierCache& cache() { return small_; }
-  // Reads a carrier without checking its payload: see DamagedEntry::read.
-  void read_damaged(Index carrier, Completion<std::vector<Entry>> done);
+  [[nodiscard]] SmallChunkCache& cache() { return small_; }
+  // Reads a chunk without checking its payload: see DamagedEntry::read.
+  void read_damaged(Index chunk, Completion<std::vector<Entry>> done);
 
   [[nodiscard]] const CleaningPolicy& cleaning() const { return cleaning_; }
 
@@ -112,7 +112,7 @@ class SharedLog : public std::enable_shared_from_this<SharedLog> {
   void look_at_disk();
   // The number of reads that wait for the disk, which serves one at a time.
   [[nodiscard]] std::size_t reads_waiting() const { return reads_waiting_ + small_.reads_waiting(); }
-  // The size of the carriers that wait for the write in progress.
+  // The size of the chunks that wait for the write in progress.
   [[nodiscard]] std::uint64_t waiting_bytes() const { return waiting_bytes_; }
   [[nodiscard]] bool is_all_durable() const { return !is_writing_ && waiting_.empty() && !failure_; }
   [[nodiscard]] bool is_writing() const { return is_writing_; }
@@ -124,9 +124,9 @@ class SharedLog : public std::enable_shared_from_this<SharedLog> {
   };
   struct Batch {
     Head head;
-    std::vector<Entry> carriers = {};
+    std::vector<Entry> chunks = {};
     std::vector<std::byte> changes = {};
-    std::size_t bytes = 0;  // of the carriers
+    std::size_t bytes = 0;  // of the chunks
     bool has_promise = false;
     std::vector<Waiter> waiters = {};
   };
@@ -134,10 +134,8 @@ class SharedLog : public std::enable_shared_from_this<SharedLog> {
   template <class F>
   auto guarded(F f);
   void start(const Recovered& found, Replayed replayed, Completion<void> done);
-  [[nodiscard]] bool is_in_log(Index carrier) const {
-    return waiting_.empty() || carrier < waiting_.front().head.first;
-  }
-  void restore_if_damaged(Index carrier, Result<std::vector<Entry>> found, Completion<std::vector<Entry>> done);
+  [[nodiscard]] bool is_in_log(Index chunk) const { return waiting_.empty() || chunk < waiting_.front().head.first; }
+  void restore_if_damaged(Index chunk, Result<std::vector<Entry>> found, Completion<std::vector<Entry>> done);
   Batch& open_batch();
   void seal();
   void seal_if_full(const Batch& batch);
@@ -177,10 +175,10 @@ class SharedLog : public std::enable_shared_from_this<SharedLog> {
   std::deque<Batch> waiting_;  // only the last batch may be open, which means that its head has no index yet
   std::uint64_t waiting_bytes_ = 0;
   std::vector<Waiter> writing_;
-  std::size_t last_waiters_ = 0;   // the size of the last batch that was written; the next one will be similar
-  std::size_t last_carriers_ = 0;  // likewise
-  std::size_t last_changes_ = 0;   // likewise, in bytes
-  SmallCarrierCache small_{log_, executor_};
+  std::size_t last_waiters_ = 0;  // the size of the last batch that was written; the next one will be similar
+  std::size_t last_chunks_ = 0;   // likewise
+  std::size_t last_changes_ = 0;  // likewise, in bytes
+  SmallChunkCache small_{log_, executor_};
   std::shared_ptr<LogCleaner> cleaner_;
   std::vector<Loss> losses_;
   std::optional<Error> failure_;

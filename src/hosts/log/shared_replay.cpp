@@ -13,7 +13,7 @@ constexpr std::size_t replayed_at_once = 1u << 20;
 
 class Replay : public std::enable_shared_from_this<Replay> {
  public:
-  Replay(LogStore& log, IndexRange entries, std::uint64_t stretch_bytes, SmallCarrierCache& small,
+  Replay(LogStore& log, IndexRange entries, std::uint64_t stretch_bytes, SmallChunkCache& small,
          std::function<Result<void>()> restore, Completion<Replayed> done)
       : log_(log),
         small_(small),
@@ -98,7 +98,7 @@ class Replay : public std::enable_shared_from_this<Replay> {
   }
 
   LogStore& log_;
-  SmallCarrierCache& small_;
+  SmallChunkCache& small_;
   std::function<Result<void>()> restore_;  // empty once it was called
   IndexRange left_;
   Replayed found_;
@@ -111,7 +111,7 @@ class Replay : public std::enable_shared_from_this<Replay> {
 
 }  // namespace
 
-void replay(LogStore& log, IndexRange entries, std::uint64_t stretch_bytes, SmallCarrierCache& small,
+void replay(LogStore& log, IndexRange entries, std::uint64_t stretch_bytes, SmallChunkCache& small,
             std::function<Result<void>()> restore, Completion<Replayed> done) {
   std::make_shared<Replay>(log, entries, stretch_bytes, small, std::move(restore), std::move(done))->read(false);
 }

@@ -3,7 +3,7 @@
 #include <deque>
 #include <functional>
 
-#include "hosts/log/small_carrier_cache.hpp"
+#include "hosts/log/small_chunk_cache.hpp"
 #include "hosts/log/stored_group.hpp"
 #include "keel/port/log_store.hpp"
 
@@ -49,10 +49,10 @@ struct Replayed {
 };
 
 // Reads `entries` of an open log, which begin with a batch. The log must not be destroyed while it is open. `small`
-// keeps the carriers, which the groups read next. `restore` is called once if there is damage, and may repair the
+// keeps the chunks, which the groups read next. `restore` is called once if there is damage, and may repair the
 // damage.
 // Errors: `corrupt` if both copies of a head are damaged, `wrong_version`, `io`.
-void replay(LogStore& log, IndexRange entries, std::uint64_t stretch_bytes, SmallCarrierCache& small,
+void replay(LogStore& log, IndexRange entries, std::uint64_t stretch_bytes, SmallChunkCache& small,
             std::function<Result<void>()> restore, Completion<Replayed> done);
 
 }  // namespace keel::shared

@@ -75,7 +75,7 @@ class SpaceLedger {
   // Sets a reservation of machine files if the arrival fits, and otherwise changes nothing.
   [[nodiscard]] bool admit(const Arrival& arrival, Reservation& files) const;
 
-  // Hosts' beats and the LogStats of groups give free space on a scale on which each use has a fixed mark, because
+  // Hosts' heartbeats and the LogStats of groups give free space on a scale on which each use has a fixed mark, because
   // peers do not know each other's floors. Only these functions know that scale.
   [[nodiscard]] std::uint64_t reported_bytes() const { return to_reported(unreserved(SpaceUse::command)); }
   [[nodiscard]] std::uint64_t to_reported(std::uint64_t free) const;

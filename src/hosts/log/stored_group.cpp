@@ -8,7 +8,7 @@
 namespace keel::shared {
 namespace {
 
-// The disk space of a carrier: its frame, its field in a record's head, and its place in both copies of the batch's
+// The disk space of a chunk: its frame, its field in a record's head, and its place in both copies of the batch's
 // head.
 std::uint64_t cost_of(const Place& place) { return place.bytes + 160; }
 

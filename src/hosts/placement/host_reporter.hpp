@@ -28,7 +28,7 @@ class HostReporter {
 
   // Call this before the first tick, with the address to which the port for clients is bound.
   void set_client_port(std::string bound, bool has_tls);
-  // Call once per heartbeat interval, before the beat.
+  // Call once per heartbeat interval, before the heartbeat.
   void tick();
 
   // The last report of this or another host, without its sizes. Null if there is none.
@@ -63,7 +63,7 @@ class HostReporter {
   std::map<GroupId, std::pair<Stamp, std::uint64_t>> measured_;  // this host's ranges
   RangeDatabase::Backlog backlog_;
   GroupId page_end_;             // 0: the next page is the first
-  std::uint64_t told_runs_ = 0;  // the sum of Beat::run of the hosts that were up at the last report
+  std::uint64_t told_runs_ = 0;  // the sum of HostHeartbeat::run of the hosts that were up at the last report
   Instant next_look_ = Instant::min();
   Instant next_measurement_ = Instant::min();
   Instant next_report_ = Instant::min();

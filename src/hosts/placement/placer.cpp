@@ -316,8 +316,9 @@ void Placer::refresh() {
   plan_ = plan_moves(catalogue, sites_, overdue_, policy_->max_moves, unfit_, sizes, departures_);
 }
 
-// A host whose disk is full hears no beats and sends none, but may still lead the catalogue. The first host that is up
-// then plans in its place. Two planners at once are safe, because the catalogue refuses a plan that is out of date.
+// A host whose disk is full hears no heartbeats and sends none, but may still lead the catalogue. The first host that
+// is up then plans in its place. Two planners at once are safe, because the catalogue refuses a plan that is out of
+// date.
 bool Placer::is_in_charge() const {
   const NodeId leader = needs_.catalogue_raft.leader();
   if (leader == nobody || needs_.links.works(leader)) return leader == needs_.links.self();

@@ -19,7 +19,7 @@ namespace keel::multi {
 struct PlacementHost {
   NodeId id;
   std::string zone = {};    // empty: the host is a zone of its own
-  bool is_up = true;        // it beats, and neither its disk nor one of its threads hangs
+  bool is_up = true;        // it sends heartbeats, and neither its disk nor one of its threads hangs
   bool is_well = true;      // it is up, has space, is not drained, and has not failed lately
   bool is_dead = false;     // it has been down for PlacementOptions::dead_after
   bool is_leaving = false;  // it is being emptied

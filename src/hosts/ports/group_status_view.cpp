@@ -29,7 +29,7 @@ std::size_t GroupStatusView::voters_up(const Listing& listing) const {
   return static_cast<std::size_t>(std::ranges::count_if(listing.voters, [this](NodeId host) { return is_up(host); }));
 }
 
-// A host with a new disk is up before the catalogue knows of its loss. Until then its Beat::followed is 0.
+// A host with a new disk is up before the catalogue knows of its loss. Until then its HostHeartbeat::followed is 0.
 std::size_t GroupStatusView::voters_with_replica(const Listing& listing) const {
   return static_cast<std::size_t>(std::ranges::count_if(listing.voters, [&](NodeId host) {
     if (!host_.links.works(host)) return false;

@@ -65,7 +65,8 @@ class Balancer {
   Balancer(const HostedGroups& groups, LoopLinks& links) : groups_(groups), links_(links) {}
 
   void set_leading(GroupId group, bool leads);
-  // Any thread may read the count, because other hosts would transfer too many leaderships if a beat had a stale one.
+  // Any thread may read the count, because other hosts would transfer too many leaderships if a heartbeat had a stale
+  // one.
   [[nodiscard]] std::size_t leads() const { return leads_; }
   // Whether this loop leads only groups that have no other voter.
   [[nodiscard]] bool is_drained() const;

@@ -10,7 +10,7 @@ namespace keel::multi {
 GroupStores::GroupStores(shared::SharedLog& shared, GroupId group, bool is_bridged)
     : whole_log(shared), log(shared, group), snapshots(shared, group), is_new(log.stats().last == Index()) {
   if (is_bridged)
-    contents = std::make_unique<Contents>(Contents{log.open(), snapshots.open(), log.stats(), shared.carrier_bytes()});
+    contents = std::make_unique<Contents>(Contents{log.open(), snapshots.open(), log.stats(), shared.chunk_bytes()});
 }
 
 void GroupStores::close() {
@@ -42,7 +42,7 @@ std::unique_ptr<SnapshotSource> make_bridged_source(Bridge& bridge, std::weak_pt
   });
 }
 
-// The parcel with the appends of a loop's groups. It returns to the loop when all of them are durable.
+// The bundle with the appends of a loop's groups. It returns to the loop when all of them are durable.
 class BridgedLog::Appends {
  public:
   Appends(Bridge& bridge, SpaceLedger& ledger) : bridge_(bridge), reserved_(ledger.reserve_entries()) {}
@@ -52,7 +52,7 @@ class BridgedLog::Appends {
     constexpr std::size_t enough_bytes = 128u << 10;
     reserved_.set(reserved_.bytes() + run.frames.size());
     items_.push_back({stores, std::move(run), std::move(done)});
-    if (reserved_.bytes() >= enough_bytes) bridge_.to_host.close_parcels();
+    if (reserved_.bytes() >= enough_bytes) bridge_.to_host.close_bundles();
   }
 
   void unpack() {
@@ -99,7 +99,7 @@ BridgedLog::BridgedLog(Bridge& bridge, SpaceLedger& ledger, std::shared_ptr<Grou
     : bridge_(bridge),
       ledger_(ledger),
       stores_(std::move(stores)),
-      carrier_bytes_(stores_->contents->carrier_bytes),
+      chunk_bytes_(stores_->contents->chunk_bytes),
       first_(stores_->contents->stats.first),
       last_(stores_->contents->stats.last),
       bytes_(stores_->contents->stats.bytes),
@@ -113,9 +113,9 @@ void BridgedLog::write(WriteBatch batch, Completion<void> done) {
 }
 
 void BridgedLog::append(std::span<const Entry> entries, Completion<void>&& done) {
-  if (auto run = shared::pack_run(entries, last_, carrier_bytes_)) {
+  if (auto run = shared::pack_run(entries, last_, chunk_bytes_)) {
     last_ = run->entries.last;
-    return bridge_.to_host.parcel<Appends>(bridge_, ledger_).add(stores_, std::move(*run), std::move(done));
+    return bridge_.to_host.bundle<Appends>(bridge_, ledger_).add(stores_, std::move(*run), std::move(done));
   }
   WriteBatch batch;
   batch.entries.assign(entries.begin(), entries.end());

@@ -20,7 +20,7 @@ struct GroupStores {
     Result<Recovered> log;
     Result<FoundSnapshots> snapshots;
     LogStats stats;
-    std::size_t carrier_bytes;
+    std::size_t chunk_bytes;
   };
 
   GroupStores(shared::SharedLog& shared, GroupId group, bool is_bridged);
@@ -65,7 +65,7 @@ class BridgedLog final : public LogStore {
   Bridge& bridge_;
   SpaceLedger& ledger_;
   const std::shared_ptr<GroupStores> stores_;
-  const std::size_t carrier_bytes_;
+  const std::size_t chunk_bytes_;
   Index first_;
   Index last_;
   std::uint64_t bytes_;

@@ -8,7 +8,7 @@ void Channel::add(Task task) {
 }
 
 void Channel::flush() {
-  close_parcels();
+  close_bundles();
   if (!batch_.empty()) post_batch(to_, std::exchange(batch_, {}));
 }
 

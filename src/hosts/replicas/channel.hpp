@@ -39,32 +39,32 @@ class Channel {
   template <class Call>
   void send(Call&& task) {
     if (is_direct()) return task();
-    close_parcels();
+    close_bundles();
     add(std::forward<Call>(task));
   }
-  // A parcel is one task for many items, such as messages. This returns the open parcel of its type, or sends a new one
+  // A bundle is one task for many items, such as messages. This returns the open bundle of its type, or sends a new one
   // that is made from `arguments`. The other executor calls its `unpack`. Add to it at once: `send` and `flush` close
-  // all parcels, so that no item overtakes a task. Items of different types are not ordered. Not for a direct channel.
-  template <class Parcel, class... Arguments>
-  [[nodiscard]] Parcel& parcel(Arguments&... arguments) {
+  // all bundles, so that no item overtakes a task. Items of different types are not ordered. Not for a direct channel.
+  template <class Bundle, class... Arguments>
+  [[nodiscard]] Bundle& bundle(Arguments&... arguments) {
     static char type = 0;  // only its address counts
-    for (const OpenParcel& each : open_) {
-      if (each.type == &type) return *static_cast<Parcel*>(each.parcel);
+    for (const OpenBundle& each : open_) {
+      if (each.type == &type) return *static_cast<Bundle*>(each.bundle);
     }
-    auto made = std::make_unique<Parcel>(arguments...);
-    Parcel& opened = *made;
+    auto made = std::make_unique<Bundle>(arguments...);
+    Bundle& opened = *made;
     add([made = std::move(made)] { made->unpack(); });
     open_.push_back({&type, &opened});
     return opened;
   }
-  void close_parcels() { open_.clear(); }
+  void close_bundles() { open_.clear(); }
   // Sends the batched tasks now, without waiting for the end of the round.
   void flush();
 
  private:
-  struct OpenParcel {
+  struct OpenBundle {
     const void* type;
-    void* parcel;
+    void* bundle;
   };
 
   void add(Task task);
@@ -72,7 +72,7 @@ class Channel {
   Executor& from_;
   Executor& to_;
   std::vector<Task> batch_;
-  std::vector<OpenParcel> open_;  // owned by tasks in `batch_`
+  std::vector<OpenBundle> open_;  // owned by tasks in `batch_`
 };
 
 // The two channels between a host's own executor and the executor of one loop of groups.

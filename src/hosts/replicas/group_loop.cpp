@@ -322,7 +322,7 @@ bool GroupLoop::has_disk_space_for(const SnapshotOffer& offer, const HostedGroup
 }
 
 bool GroupLoop::has_room_for(const SnapshotOffer& offer, GroupId id) {
-  if (offer.bytes <= shared::SharedLog::max_carrier_bytes || receiving_.contains(id)) return true;
+  if (offer.bytes <= shared::SharedLog::max_chunk_bytes || receiving_.contains(id)) return true;
   for (auto each = receiving_.begin(); each != receiving_.end();)
     each = keeps_transfer_slot(each->first, each->second) ? std::next(each) : receiving_.erase(each);
   return receiving_.size() < max_receiving && receiving_.emplace(id, shared_.executor.now()).second;
@@ -338,11 +338,11 @@ bool GroupLoop::keeps_transfer_slot(GroupId id, IdleWatch& transfer) const {
   return status.snapshot_bytes_wanted != 0 && idle < 2 * options_.election_timeout;
 }
 
-void GroupLoop::on_notes(NodeId host, const Beat& beat) {
-  for (const GroupId id : beat.wake) {
+void GroupLoop::on_notes(NodeId host, const HostHeartbeat& heartbeat) {
+  for (const GroupId id : heartbeat.wake) {
     if (HostedGroup* const group = find_in(groups_, id)) notices_.on_wake_note(group->notice_history());
   }
-  quiescence_.on_notes(host, beat);
+  quiescence_.on_notes(host, heartbeat);
 }
 
 void GroupLoop::on_host_gone(NodeId host) {

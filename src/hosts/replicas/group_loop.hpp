@@ -24,8 +24,9 @@
 
 namespace keel::multi {
 
-// The hosts' beats notice failures. With thousands of groups awake, their own heartbeats would be most of the work.
-// Those are not merged into one message, because each would still need a turn of its node, which is most of the cost.
+// The hosts' heartbeats notice failures. With thousands of groups awake, their own heartbeats would be most of the
+// work. Those are not merged into one message, because each would still need a turn of its node, which is most of the
+// cost.
 [[nodiscard]] inline Duration heartbeat_interval_of_groups(const HostOptions& options) {
   return std::max(options.heartbeat_interval, options.election_timeout / 4);
 }
@@ -136,7 +137,7 @@ class GroupLoop final : private HostedGroup::Listener {
 
   // The host forwards the events of HostLinks::Listener to these functions.
   void on_group_message(PeerMessage&& message);
-  void on_notes(NodeId host, const Beat& beat);
+  void on_notes(NodeId host, const HostHeartbeat& heartbeat);
   void on_lost_messages(NodeId host) { quiescence_.on_lost_messages(host); }
   void on_dropped_queue(NodeId host, GroupId group) { links_.report_unreachable(group, host); }
   void on_capacity(NodeId host, Capacity capacity) { links_.set_capacity(host, capacity); }

@@ -22,7 +22,7 @@ class MessageCopier {
   std::size_t used_ = 0;
 };
 
-// The parcel with the messages for a loop, which decodes and checks them.
+// The bundle with the messages for a loop, which decodes and checks them.
 class IncomingMessages {
  public:
   IncomingMessages(GroupLoop& loop, Channel& to_host, HostLinks& links)

@@ -49,18 +49,18 @@ void Loops::deliver(PeerMessage&& message) {
 void Loops::deliver(const UndecodedMessage& message) {
   Lane& lane = lane_of(message.head.group);
   if (lane.waiting_bytes > max_waiting_bytes_) return;
-  // A message may have a parcel to itself.
+  // A message may have a bundle to itself.
   if (lane.open_ticks > 0) lane.waiting_bytes += message.bytes.size + sizeof(IncomingMessages) + sizeof(message);
-  lane.bridge.to_loop.parcel<IncomingMessages>(lane.loop, lane.bridge.to_host, links_)
+  lane.bridge.to_loop.bundle<IncomingMessages>(lane.loop, lane.bridge.to_host, links_)
       .add(lane.copier.keep(message.bytes), message.connection);
 }
 
-void Loops::deliver_notes(NodeId host, const Beat& beat) {
-  if (beat.sleep.empty() && beat.wake.empty()) return;
-  std::vector<Beat> parts(lanes_.size());
-  for (const Beat::Sleeper& sleeper : beat.sleep)
+void Loops::deliver_notes(NodeId host, const HostHeartbeat& heartbeat) {
+  if (heartbeat.sleep.empty() && heartbeat.wake.empty()) return;
+  std::vector<HostHeartbeat> parts(lanes_.size());
+  for (const HostHeartbeat::Sleeper& sleeper : heartbeat.sleep)
     parts[place_of(sleeper.group)].sleep.push_back(sleeper);
-  for (const GroupId group : beat.wake)
+  for (const GroupId group : heartbeat.wake)
     parts[place_of(group)].wake.push_back(group);
   for (std::size_t place = 0; place < lanes_.size(); ++place) {
     if (is_stalled(lanes_[place])) continue;
@@ -68,7 +68,8 @@ void Loops::deliver_notes(NodeId host, const Beat& beat) {
   }
 }
 
-// The host's beats vouch for the sleeping leaders on a stalled loop too. So the other hosts must wake their followers.
+// The host's heartbeats vouch for the sleeping leaders on a stalled loop too. So the other hosts must wake their
+// followers.
 void Loops::tick(bool is_draining) {
   GroupLoop::Tick tick{.peers = {}, .is_draining = is_draining, .allows_early_elections = allows_early_elections_};
   for (const auto& [id, peer] : links_.peers())

@@ -11,8 +11,8 @@ namespace keel::multi {
 // A host's interface to the loops that run its groups. It delivers their messages and ticks, and detects a stalled
 // loop. Lives on the host's executor. If that executor is the only loop, every call runs at once.
 //
-// The loops encode messages, check entries and fill carriers. The host's executor checks only a message's head, and
-// frames the carriers, whose checksums depend on their index.
+// The loops encode messages, check entries and fill chunks. The host's executor checks only a message's head, and
+// frames the chunks, whose checksums depend on their index.
 class Loops {
  public:
   // `executors` must outlive this object.
@@ -50,7 +50,7 @@ class Loops {
   // Bridged loops take only undecoded messages, and the host's own executor only decoded ones.
   void deliver(PeerMessage&& message);
   void deliver(const UndecodedMessage& message);
-  void deliver_notes(NodeId host, const Beat& beat);
+  void deliver_notes(NodeId host, const HostHeartbeat& heartbeat);
   // Whether restarted replicas may campaign before their election timeout, from the next tick on.
   void set_early_elections(bool are_allowed) { allows_early_elections_ = are_allowed; }
   // Call once per heartbeat interval.

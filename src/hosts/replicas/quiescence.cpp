@@ -136,8 +136,8 @@ bool Quiescence::has_quorum(const Raft& raft) const {
   return raft.cluster().is_quorum([this](NodeId id) { return links_.is_up(id); });
 }
 
-// Whether only more space would help the peer. One that lacks its state reports that, and not its space, so the beats
-// of its host decide.
+// Whether only more space would help the peer. One that lacks its state reports that, and not its space, so the
+// heartbeats of its host decide.
 bool Quiescence::is_short_of_space(const Progress& peer, const HostedGroup& group) const {
   const bool needs_snapshot = peer.is_fit ? peer.state == ReplicationState::snapshot : is_loading(peer, group);
   if (!needs_snapshot) return !peer.is_fit && group.shared_node()->fitness_of(peer.id) == Fitness::full;
@@ -233,8 +233,8 @@ bool Quiescence::sleep_as_follower(HostedGroup& group, NodeId leader, LogPositio
   return group.node()->sleep_while_lagging(last.index, [this, id = group.id()] { woken(id); });
 }
 
-void Quiescence::on_notes(NodeId host, const Beat& beat) {
-  for (const auto& [id, last] : beat.sleep) {
+void Quiescence::on_notes(NodeId host, const HostHeartbeat& heartbeat) {
+  for (const auto& [id, last] : heartbeat.sleep) {
     HostedGroup* const group = find_in(groups_, id);
     if (group == nullptr || group->raft() == nullptr) continue;
     if (space_ != Space::to_lead) short_of_space_[id] = space_;
@@ -244,7 +244,7 @@ void Quiescence::on_notes(NodeId host, const Beat& beat) {
       links_.tell_to_wake(host, id);
     }
   }
-  for (const GroupId id : beat.wake) {
+  for (const GroupId id : heartbeat.wake) {
     const HostedGroup* const group = find_in(groups_, id);
     if (group == nullptr || !group->leads()) continue;
     const bool has_slept = group->raft()->is_asleep();

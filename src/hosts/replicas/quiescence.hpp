@@ -98,8 +98,8 @@ class Quiescence {
   void campaign_after_restart(bool is_allowed);
   // Call before each `tick`.
   void watch_space();
-  // Call once per heartbeat interval, before the beat. On a crowded loop, groups that were written stay awake for a
-  // while: they will probably be written again, and waking costs as much as a second of heartbeats.
+  // Call once per heartbeat interval, before the heartbeat. On a crowded loop, groups that were written stay awake for
+  // a while: they will probably be written again, and waking costs as much as a second of heartbeats.
   void tick(bool is_crowded);
   // Whether another group may begin to elect now.
   [[nodiscard]] bool has_room() const { return load_ < max_settling * load_of_election; }
@@ -108,7 +108,7 @@ class Quiescence {
   // The loop calls these functions for the events of HostLinks::Listener.
   void before_message(HostedGroup& group, const PeerMessage& message);
   void after_message(const HostedGroup& group);
-  void on_notes(NodeId host, const Beat& beat);
+  void on_notes(NodeId host, const HostHeartbeat& heartbeat);
   void on_lost_messages(NodeId host);
   void on_host_gone(NodeId host);
   void on_host_back(NodeId host);

@@ -38,7 +38,7 @@ class RemovalWatch {
  private:
   // Goes through all replicas here, with one question at a time.
   struct Inquiry {
-    std::uint64_t run;  // these two are from the peer's last beat before the first question
+    std::uint64_t run;  // these two are from the peer's last heartbeat before the first question
     Index followed;
     RemovalNote question = {};  // the open one
     Instant asked_at = {};
@@ -59,7 +59,7 @@ class RemovalWatch {
   std::map<NodeId, Inquiry> open_;
   std::map<NodeId, std::uint64_t> asked_runs_;  // of the peers that have answered all questions
   Index checked_;                               // no replica here belongs to a group that was removed up to this entry
-  Index ahead_;                                 // the highest Beat::followed at the last look
+  Index ahead_;                                 // the highest HostHeartbeat::followed at the last look
   Instant next_look_ = Instant::min();
   NodeId last_ahead_;  // the peers take turns, because one may not hear this host
 };

@@ -12,9 +12,9 @@
 
 namespace keel::multi {
 
-// Estimates the disk space of the other hosts, for the groups of one loop: what their beats have reported, less what
-// this loop's leaders may have sent them since. Without any majority, space is not a group's problem, and counts as
-// unlimited.
+// Estimates the disk space of the other hosts, for the groups of one loop: what their heartbeats have reported, less
+// what this loop's leaders may have sent them since. Without any majority, space is not a group's problem, and counts
+// as unlimited.
 class PeerSpace {
  public:
   // Other loops and other hosts send entries too, so each byte of this loop counts for all `threads` of all other

@@ -55,7 +55,7 @@ void Checker::exchange_reports() {
   reports.publish(own_facts());
   if (const auto due = reports.next_deadline(); !due || node.now() < *due) return;
   for (const NodeId id : raft.cluster().members()) {
-    if (turns.may_be_pausing(id)) reports.excuse(id);
+    if (save_schedule.may_be_pausing(id)) reports.excuse(id);
   }
   for (auto& [member, report] : reports.take_due(node.now(), raft.options().election_timeout / 2))
     messenger.send(member, report);
@@ -133,8 +133,8 @@ bool Checker::needs_check() {
 bool Checker::waits_for_snapshot() {
   if (waits_until_ && node.now() >= *waits_until_) return false;
   const bool is_in_use = snapshot_set.is_saving() && !digester.has_own_digest() && has_level_two(raft);
-  const bool may_block = !digester.has_own_digest() || turns.is_slow(digester.cost().blocking);
-  if (!is_in_use && (!may_block || turns.may_pause())) return false;
+  const bool may_block = !digester.has_own_digest() || save_schedule.is_slow(digester.cost().blocking);
+  if (!is_in_use && (!may_block || save_schedule.may_pause())) return false;
   if (is_in_use) snapshotter.give_way();
   if (!waits_until_) {
     waits_until_ = node.now() + raft.options().election_timeout / 2;
@@ -154,7 +154,7 @@ void Checker::pause_for(Work work) {
   const Instant began = node.executor().now();
   const bool had_snapshot = digester.holds_snapshot();
   work();
-  turns.end_pause(began, !had_snapshot && digester.holds_snapshot());
+  save_schedule.end_pause(began, !had_snapshot && digester.holds_snapshot());
 }
 
 void Checker::check_state(Index index, std::uint32_t format_level) {

@@ -17,7 +17,7 @@
 #include "node/identity/messenger.hpp"
 #include "node/identity/metadata_store.hpp"
 #include "node/releases/state_proof.hpp"
-#include "node/snapshots/save_turns.hpp"
+#include "node/snapshots/save_schedule.hpp"
 #include "node/state/completion_queue.hpp"
 #include "node/state/digester.hpp"
 #include "node/state/machine_reports.hpp"
@@ -117,7 +117,7 @@ struct CheckerNeeds {
   Applier& applier;
   const ProgressWatch& progress;
   StateProof& proof;
-  SaveTurns& turns;
+  SaveSchedule& save_schedule;
   Snapshotter& snapshotter;
   Raft& raft = node.raft();
   const NodeOptions& options = node.options();

@@ -102,7 +102,8 @@ void Inbox::dispatch(PeerMessage& message, const Route* route) {
   } else if (const auto* outcome = std::get_if<ChangeReply>(&message.body)) {
     change_forwarder.handle_reply(from, directory, *outcome);
   } else if (const auto* data = std::get_if<DataRequest>(&message.body)) {
-    if (!turns.handle_request(from, *data) && !repair.handle_request(from, *data)) exchange.handle_request(from, *data);
+    if (!save_schedule.handle_request(from, *data) && !repair.handle_request(from, *data))
+      exchange.handle_request(from, *data);
   } else if (const auto* arrived = std::get_if<DataPart>(&message.body)) {
     if (!results.handle_part(from, *arrived) && !repair.handle_part(from, *arrived))
       exchange.handle_part(from, *arrived);

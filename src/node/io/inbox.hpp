@@ -9,7 +9,7 @@
 #include "node/members/change_forwarder.hpp"
 #include "node/members/change_server.hpp"
 #include "node/members/hand_over.hpp"
-#include "node/snapshots/save_turns.hpp"
+#include "node/snapshots/save_schedule.hpp"
 #include "node/snapshots/snapshot_receiver.hpp"
 #include "node/snapshots/snapshot_sender.hpp"
 #include "node/state/catch_up.hpp"
@@ -43,7 +43,7 @@ struct InboxNeeds {
   RaftOutput& output;
   ResultCheck& results;
   LeaderChoice& leader_choice;
-  SaveTurns& turns;
+  SaveSchedule& save_schedule;
   Raft& raft = node.raft();
 };
 

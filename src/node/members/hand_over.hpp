@@ -97,7 +97,7 @@ class HandOver : private HandOverNeeds {
   [[nodiscard]] bool needs_take_over(NodeId peer) const { return releases.needs_take_over(peer); }
   // Whether Raft would hand over to this peer for its priority, although it runs another release.
   [[nodiscard]] bool must_pass_over(NodeId peer) const;
-  // See SaveTurns.
+  // See SaveSchedule.
   void peer_pauses(NodeId peer, bool pauses) {
     if (pauses || pausing_peer_ == peer) pausing_peer_ = pauses ? peer : nobody;
   }

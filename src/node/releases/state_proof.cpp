@@ -74,7 +74,7 @@ bool StateProof::is_due() const {
 std::optional<Instant> StateProof::next_comparison() const {
   if (state.trust().rank() != StateRank::matching || !can_compare_ || !node.policy().repeats_comparisons)
     return std::nullopt;
-  if (turns.is_slow(digest_cost().blocking)) return std::nullopt;
+  if (save_schedule.is_slow(digest_cost().blocking)) return std::nullopt;
   return concluded_at_ + std::max(raft.options().election_timeout / 2, time_per_comparison * digest_cost().total);
 }
 
@@ -120,7 +120,7 @@ void StateProof::peer_asks(NodeId peer, const ResultReport& request) {
 
 void StateProof::answer_peers() {
   if (raft.role() != RoleName::leader || applier.position() > successor_waits_at_) successor_waits_at_.reset();
-  if (applier.position() == successor_waits_at_ && can_digest_now() && turns.may_pause()) {
+  if (applier.position() == successor_waits_at_ && can_digest_now() && save_schedule.may_pause()) {
     successor_waits_at_.reset();
     appended_ = {};  // an open comparison is given up, so whoever has asked for it must get another
     begin_for_transfer();
@@ -131,7 +131,7 @@ void StateProof::answer_peers() {
     return;
   is_asked_ = false;
   appended_ = raft.log().last().index;
-  turns.paused_for_peer(digest_cost().blocking);
+  save_schedule.paused_for_peer(digest_cost().blocking);
 }
 
 bool StateProof::takes_part_in(Index index) const {
@@ -233,7 +233,7 @@ StateProof::TakeOver StateProof::compare_for_take_over() {
   const Duration cost = digest_cost().total;
   switch (plan_take_over({.election_timeout = raft.options().election_timeout,
                           .digest_time = cost,
-                          .digest_blocks = turns.is_slow(digest_cost().blocking),
+                          .digest_blocks = save_schedule.is_slow(digest_cost().blocking),
                           .has_differed = admission.has_differed() || !can_compare_})) {
     case TakeOverComparison::too_slow: return skipped;
     case TakeOverComparison::beforehand:
@@ -244,7 +244,7 @@ StateProof::TakeOver StateProof::compare_for_take_over() {
   keep_leader_waiting(applier.position());
   if (!can_digest_now()) return pending;
   if (asked_at_ != applier.position()) ask_for_digest(applier.position(), cost);
-  if (!turns.may_pause()) return pending;  // the request leaves meanwhile, so both digest at the same time
+  if (!save_schedule.may_pause()) return pending;  // the request leaves meanwhile, so both digest at the same time
   tried_at_ = applier.position();
   begin_for_transfer();
   return pending;
@@ -266,7 +266,7 @@ std::optional<StateProof::TakeOver> StateProof::compare_beforehand() {
 void StateProof::keep_leader_waiting(Index last) {
   if (raft.leader() == nobody || raft.log().last().index != last) return;
   if (asked_at_ == last && (node.now() < asks_again_at_ || node.now() >= asks_until_)) return;
-  ask_for_digest(last, std::max(digest_cost().blocking, turns.last_save()));
+  ask_for_digest(last, std::max(digest_cost().blocking, save_schedule.last_save()));
 }
 
 // The request says for how long the leader should wait without a further one.
@@ -284,7 +284,7 @@ void StateProof::ask_for_digest(Index index, Duration cost) {
 
 // The state may have grown since the last digest, which a later save shows.
 MachineDigester::Cost StateProof::digest_cost() const {
-  const Duration save = digester.has_own_digest() ? Duration() : turns.last_save();
+  const Duration save = digester.has_own_digest() ? Duration() : save_schedule.last_save();
   return {.total = std::max(digester.cost().total, save), .blocking = std::max(digester.cost().blocking, save)};
 }
 
@@ -297,7 +297,7 @@ void StateProof::begin_for_transfer() {
   const Index index = applier.position();
   begin(
       {Comparison::With::transfer, index, early_answer_.index == index ? std::optional(early_answer_) : std::nullopt});
-  turns.end_pause(began, false);
+  save_schedule.end_pause(began, false);
 }
 
 // A successor that would pass the lead on at once is not worth a pause.

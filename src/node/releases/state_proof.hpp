@@ -5,7 +5,7 @@
 
 #include "node/releases/admission.hpp"
 #include "node/releases/take_over_rules.hpp"
-#include "node/snapshots/save_turns.hpp"
+#include "node/snapshots/save_schedule.hpp"
 #include "node/snapshots/state_reload.hpp"
 
 namespace keel {
@@ -25,7 +25,7 @@ struct StateProofNeeds {
   const ReleaseReports& reports;
   Snapshotter& snapshotter;
   const MachineStack& stack;
-  SaveTurns& turns;
+  SaveSchedule& save_schedule;
   EraWatch& eras;
   ReleaseAdmission& admission;
   StateReload& reload;
@@ -100,7 +100,9 @@ class StateProof : private StateProofNeeds {
   [[nodiscard]] std::optional<Instant> next_comparison() const;
   [[nodiscard]] MachineDigester::Cost digest_cost() const;
   [[nodiscard]] bool can_digest_now() const;
-  [[nodiscard]] bool must_rest() const { return turns.is_slow(digest_cost().blocking) && !turns.may_pause_for_peer(); }
+  [[nodiscard]] bool must_rest() const {
+    return save_schedule.is_slow(digest_cost().blocking) && !save_schedule.may_pause_for_peer();
+  }
   [[nodiscard]] std::optional<TakeOver> compare_beforehand();
   void follow_leader_and_state();
   void ask_for_comparison();

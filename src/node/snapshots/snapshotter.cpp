@@ -66,7 +66,7 @@ void Snapshotter::run() {
   answer_callers();
   if (!callers_.empty()) commit_applied();
   fail_stuck_calls();
-  if (callers_.empty() && due_after_ != snapshot_set.newest()) turns.withdraw();
+  if (callers_.empty() && due_after_ != snapshot_set.newest()) save_schedule.withdraw();
   save_if_due();
 }
 
@@ -154,7 +154,8 @@ bool Snapshotter::needs_snapshot() {
   if (repair.unreadable_from() && applier.position() >= *repair.unreadable_from()) return true;
   if (skipped_in_log_ && applier.position() >= *skipped_in_log_) return true;
   if (snapshot_set.is_on_demand()) return admit_for_peer();
-  if (wanted_ > snapshot_set.newest() && applier.position() >= wanted_ && turns.may_pause_for_peer()) return true;
+  if (wanted_ > snapshot_set.newest() && applier.position() >= wanted_ && save_schedule.may_pause_for_peer())
+    return true;
   if (snapshot_set.stored().empty() && raft.log().base().index > Index()) return true;  // a peer may need one
   if (snapshot_set.is_unreadable(snapshot_set.newest())) return true;
   if (due_after_ == snapshot_set.newest()) return true;
@@ -170,7 +171,7 @@ bool Snapshotter::needs_snapshot() {
 // The log grows while a save rests or waits for its turn. It must neither fill up nor take the snapshot's space.
 bool Snapshotter::is_urgent() const {
   const LogStats stats = pruner.log_for_policy();
-  const std::uint64_t needed = std::max(stats.bytes / 4, stats.disk_limits ? 2 * turns.state_bytes() : 0);
+  const std::uint64_t needed = std::max(stats.bytes / 4, stats.disk_limits ? 2 * save_schedule.state_bytes() : 0);
   // During a save the log has an allowance, however empty the disk is.
   const bool has_run_out = snapshot_set.is_saving() ? room.is_log_full() : room.wants_snapshot();
   const bool is_tight = has_run_out || room.allowed(std::max(stats.left, stats.free_bytes)) < needed;
@@ -241,8 +242,8 @@ bool Snapshotter::would_be_due(std::uint64_t log_bytes) const {
 
 void Snapshotter::save_snapshot() {
   const SaveCause why = cause();
-  if (!turns.may_save(why)) return;
-  turns.withdraw();
+  if (!save_schedule.may_save(why)) return;
+  save_schedule.withdraw();
   const SnapshotSet::Purpose saved_for = purpose();
   due_after_.reset();
   const Instant began = node.executor().now();
@@ -253,9 +254,9 @@ void Snapshotter::save_snapshot() {
     return machine.snapshot();
   });
   // A save that fails late will block as long when it is tried again.
-  turns.end_pause(began, source.has_value() || turns.is_slow(node.executor().now() - began));
+  save_schedule.end_pause(began, source.has_value() || save_schedule.is_slow(node.executor().now() - began));
   if (!node.runs()) return;
-  if (wanted_ > snapshot_set.newest()) turns.paused_for_peer(node.executor().now() - began);
+  if (wanted_ > snapshot_set.newest()) save_schedule.paused_for_peer(node.executor().now() - began);
   if (!source) {
     if (source.error().code == ErrorCode::unsupported) snapshot_set.set_unsupported();
     return snapshot_failed(source.error());

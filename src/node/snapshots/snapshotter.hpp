@@ -8,7 +8,7 @@
 #include "node/members/health.hpp"
 #include "node/snapshots/log_trimmer.hpp"
 #include "node/snapshots/save_pace.hpp"
-#include "node/snapshots/save_turns.hpp"
+#include "node/snapshots/save_schedule.hpp"
 #include "node/snapshots/snapshot_pruner.hpp"
 #include "node/state/applier.hpp"
 #include "node/state/digester.hpp"
@@ -39,7 +39,7 @@ struct SnapshotterNeeds {
   const Founding& founding;
   const Health& health;
   LogTrimmer& trimmer;
-  SaveTurns& turns;
+  SaveSchedule& save_schedule;
   Raft& raft = node.raft();
   const NodeOptions& options = node.options();
 };

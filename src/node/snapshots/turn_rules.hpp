@@ -1,4 +1,4 @@
-// When a member may call StateMachine::snapshot, which can block its event loop for seconds. SaveTurns gathers the
+// When a member may call StateMachine::snapshot, which can block its event loop for seconds. SaveSchedule gathers the
 // facts, and carries out these decisions.
 #pragma once
 

@@ -1,6 +1,6 @@
 // What the transport and the log store of a host's groups offer beyond their public interfaces. Each command of a busy
 // group has its own messages and its own write, and building and moving a PeerMessage or a WriteBatch for them would
-// cost more than Raft does. Sharing one message and one carrier between groups would need a new format level, to save
+// cost more than Raft does. Sharing one message and one chunk between groups would need a new format level, to save
 // about a tenth of the instructions.
 #pragma once
 

@@ -38,9 +38,9 @@ std::array<std::uint64_t, space_uses> floors_of(const HostDisk& disk) {
   // A step is a segment and a share of the live data, whose copies may fill their segments less well than the
   // originals. On average half a batch of the cleaner stays empty at the end of each segment, and two steps cover that.
   const std::uint64_t batch = std::min<std::uint64_t>(disk.segment / 8, 512u << 10);
-  const std::uint64_t step = disk.segment + (disk.live / disk.segment * batch / 4) + (disk.large_carriers / 8);
-  const std::uint64_t for_cleaner = (2 * step) + disk.largest_carrier;
-  const std::uint64_t gap = std::min(disk.largest_carrier, disk.segment);
+  const std::uint64_t step = disk.segment + (disk.live / disk.segment * batch / 4) + (disk.large_chunks / 8);
+  const std::uint64_t for_cleaner = (2 * step) + disk.largest_chunk;
+  const std::uint64_t gap = std::min(disk.largest_chunk, disk.segment);
   // The log has allocated up to two of the free segments already, so the database cannot use those.
   const std::uint64_t for_flush = disk.unflushed == 0 ? 0 : disk.unflushed + disk.segment;
 

@@ -108,25 +108,23 @@ struct ReplicaDisk {
 struct HostDisk {
   std::uint64_t segment = 0;
   std::uint64_t max_entry = 0;
-  std::uint64_t live = 0;             // what the groups still need of the log
-  std::uint64_t large_carriers = 0;   // the part of `live` in large carriers
-  std::uint64_t largest_carrier = 0;  // of those
-  std::uint64_t unflushed = 0;        // in the database of ranges; the log cannot shrink before they are flushed
-  std::uint64_t unapplied = 0;        // what the log has gained since `unflushed` was measured
-  std::uint64_t for_moves = 0;        // for the snapshot and the files of one range, or for a compaction
+  std::uint64_t live = 0;           // what the groups still need of the log
+  std::uint64_t large_chunks = 0;   // the part of `live` in large chunks
+  std::uint64_t largest_chunk = 0;  // of those
+  std::uint64_t unflushed = 0;      // in the database of ranges; the log cannot shrink before they are flushed
+  std::uint64_t unapplied = 0;      // what the log has gained since `unflushed` was measured
+  std::uint64_t for_moves = 0;      // for the snapshot and the files of one range, or for a compaction
 };
 // Indexed by SpaceUse.
 [[nodiscard]] std::array<std::uint64_t, space_uses> floors_of(const HostDisk& disk);
 
-// A carrier cannot be divided. A large one may leave the end of a segment empty, and the cleaner must be able to copy
+// A chunk cannot be divided. A large one may leave the end of a segment empty, and the cleaner must be able to copy
 // it.
-[[nodiscard]] constexpr bool is_large_carrier(std::uint64_t bytes, std::uint64_t segment) {
-  return bytes > segment / 4;
-}
+[[nodiscard]] constexpr bool is_large_chunk(std::uint64_t bytes, std::uint64_t segment) { return bytes > segment / 4; }
 // What entries take from a host's free bytes at most. A batch may leave half a segment empty, and a range stores each
 // byte a second time.
 [[nodiscard]] constexpr std::uint64_t cost_on_host(std::uint64_t bytes, std::uint64_t segment) {
-  return bytes * (is_large_carrier(bytes, segment) ? 4 : 2);
+  return bytes * (is_large_chunk(bytes, segment) ? 4 : 2);
 }
 
 }  // namespace keel

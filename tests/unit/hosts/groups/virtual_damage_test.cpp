@@ -72,7 +72,7 @@ TEST_P(GroupDamage, AFlippedBitCostsOneEntryOfThoseThatWereWrittenTogether) {
   expect_all_writes();
 }
 
-// A frame's header has 56 bytes, and the first entry of a write follows the header of its carrier.
+// A frame's header has 56 bytes, and the first entry of a write follows the header of its chunk.
 TEST_P(GroupDamage, AFlippedBitInAHeaderCostsNoEntry) {
   found_with_long_logs();
   write_all(true);

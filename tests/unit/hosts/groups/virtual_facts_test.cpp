@@ -80,7 +80,7 @@ TEST_P(HostFacts, WrongClocksOneAfterAnotherMoveNoGroup) {
   }
 }
 
-TEST_P(HostFacts, ClocksThatTakeTurnsBetweenTwoBeatsMoveNoGroup) {
+TEST_P(HostFacts, ClocksThatTakeTurnsBetweenTwoHeartbeatsMoveNoGroup) {
   found(3, program(1));
   create_many(1);
   sim::Random random(1);

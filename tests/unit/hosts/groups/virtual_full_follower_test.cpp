@@ -118,9 +118,9 @@ TEST_P(FullFollower, OneWithSpaceDoesNotSleepWithoutEntriesThatItsLeaderExpects)
   follower->node()->wake();
   run_for(1ms);
   const LogPosition last = follower->raft()->log().last();
-  multi::Beat beat{};
-  beat.sleep.push_back({GroupId(1), {last.term, last.index.next()}});
-  host(other).parts().loops.deliver_notes(NodeId(leader), beat);
+  multi::HostHeartbeat heartbeat{};
+  heartbeat.sleep.push_back({GroupId(1), {last.term, last.index.next()}});
+  host(other).parts().loops.deliver_notes(NodeId(leader), heartbeat);
   EXPECT_FALSE(follower->raft()->is_asleep());
 }
 

@@ -295,7 +295,7 @@ TEST(GroupMemory, TransfersFromDeadHostsMakeWayForOthers) {
 
 struct CostOfHost {
   double messages = 0;  // per second, like the rest
-  double beats = 0;
+  double heartbeats = 0;
   double steps = 0;
 };
 
@@ -328,8 +328,8 @@ CostOfHost cost_with(std::uint64_t size) {
   }
   const CostOfHost cost{per_host(sent() - before), per_host(before - idle), per_host(hosts.steps() - steps)};
   hosts.run_for(10ms);
-  fmt::print("{} hosts, per host and second: {:.0f} messages, of which {:.0f} are beats; {:.0f} events\n", size,
-             cost.messages, cost.beats, cost.steps);
+  fmt::print("{} hosts, per host and second: {:.0f} messages, of which {:.0f} are heartbeats; {:.0f} events\n", size,
+             cost.messages, cost.heartbeats, cost.steps);
   return cost;
 }
 
@@ -337,7 +337,7 @@ TEST(GroupScale, MessagesAndWorkPerHostStayFlatFromFiveToFiftyHosts) {
   if (!all_seeds) GTEST_SKIP() << "too slow with sanitizers";
   const CostOfHost few = cost_with(5);
   const CostOfHost many = cost_with(50);
-  EXPECT_LT(many.messages - many.beats, 1.02 * (few.messages - few.beats));
+  EXPECT_LT(many.messages - many.heartbeats, 1.02 * (few.messages - few.heartbeats));
   EXPECT_LT(many.messages, 1.1 * few.messages);
   EXPECT_LT(many.steps, 1.2 * few.steps);
 }

@@ -16,7 +16,7 @@ using RunFields = std::tuple<Index, Index, Index, std::uint32_t>;
 std::vector<RunFields> fields_of_runs(const auto& runs) {
   std::vector<RunFields> all;
   for (const PlacedRun& run : runs)
-    all.emplace_back(run.entries.first, run.entries.last, run.place.carrier, run.place.bytes);
+    all.emplace_back(run.entries.first, run.entries.last, run.place.chunk, run.place.bytes);
   return all;
 }
 
@@ -71,7 +71,7 @@ TEST(RunIndex, AgreesWithASortedList) {
       index.insert(run);
       list.insert(std::ranges::find_if(list, [&](const PlacedRun& each) { return each.entries.first > first; }), run);
       ASSERT_NE(index.find(range.last), nullptr);
-      ASSERT_EQ(index.find(range.last)->place.carrier, Index(step));
+      ASSERT_EQ(index.find(range.last)->place.chunk, Index(step));
     }
     EXPECT_EQ(fields_of_runs(index.all()), fields_of_runs(list)) << seed;
   }

@@ -426,7 +426,7 @@ TEST(SharedLog, CopiesOfLargeEntriesNeverOverfillTheDisk) {
   }
 }
 
-TEST(CleaningPolicy, ALargeCarrierLeavesOneGapHoweverManySegmentsItFills) {
+TEST(CleaningPolicy, ALargeChunkLeavesOneGapHoweverManySegmentsItFills) {
   constexpr std::uint64_t segment = 1u << 20;
   shared::CleaningPolicy policy(segment);
   shared::StoredGroup group;
@@ -435,11 +435,11 @@ TEST(CleaningPolicy, ALargeCarrierLeavesOneGapHoweverManySegmentsItFills) {
                               .terms = {{Index(1), Term(1)}},
                               .runs = {{{Index(1), Index(1)}, {Index(2), 3 * segment}}}};
   group.apply(change, Index(1), 0);
-  policy.follow_large_carriers(change, group);
+  policy.follow_large_chunks(change, group);
   const shared::CleaningPolicy::Copies stretch{4 * segment, policy.gap_before(3 * segment)};
   EXPECT_FALSE(policy.allows_copying(5 * segment, stretch));
-  const auto floors = floors_of(
-      {.segment = segment, .large_carriers = policy.large_bytes(), .largest_carrier = policy.largest_carrier()});
+  const auto floors =
+      floors_of({.segment = segment, .large_chunks = policy.large_bytes(), .largest_chunk = policy.largest_chunk()});
   EXPECT_TRUE(policy.allows_copying(floors[std::to_underlying(SpaceUse::snapshot)], stretch))
       << "snapshots leave what the cleaner needs";
 }

@@ -35,11 +35,11 @@ class SpaceLedgerTest : public testing::Test {
   HostDisk any_disk() {
     HostDisk disk{.segment = std::uint64_t{64u << 10} << (random_() % 15), .max_entry = 4 * mib};
     const std::uint64_t largest = any_size() % disk.max_entry;
-    if (is_large_carrier(largest, disk.segment)) {
-      disk.largest_carrier = largest;
-      disk.large_carriers = largest + any_size();
+    if (is_large_chunk(largest, disk.segment)) {
+      disk.largest_chunk = largest;
+      disk.large_chunks = largest + any_size();
     }
-    disk.live = disk.large_carriers + any_size();
+    disk.live = disk.large_chunks + any_size();
     disk.unflushed = any_size();
     disk.unapplied = any_size();
     disk.for_moves = any_size();
@@ -60,7 +60,7 @@ TEST_F(SpaceLedgerTest, HasTheFloorsOfTheTable) {
            Row{{}, {160, 128, 88, 88, 74, 72, 64, 48, 0}},
            Row{{.max_entry = 32 * mib}, {192, 128, 88, 88, 74, 72, 64, 48, 0}},
            Row{{.live = 1024 * mib}, {176, 144, 99, 99, 83, 81, 72, 56, 24}},
-           Row{{.largest_carrier = 10 * mib}, {170, 138, 98, 98, 84, 82, 74, 68, 0}},
+           Row{{.largest_chunk = 10 * mib}, {170, 138, 98, 98, 84, 82, 74, 68, 0}},
            Row{{.for_moves = 400 * mib}, {560, 528, 488, 144, 74, 72, 64, 48, 0}},
            Row{{.unflushed = 100 * mib}, {276, 244, 204, 204, 190, 188, 180, 180, 0}},
            Row{{.unflushed = 100 * mib, .unapplied = 100 * mib}, {360, 328, 288, 278, 274, 272, 264, 180, 0}},

@@ -8,12 +8,12 @@
 namespace keel {
 
 // The peers whose silence has a known cause: their event loop is blocked, or this node's was. Such a silence starts no
-// election and ends no leadership. Every excuse has an end, and lapses earlier when the peer is heard again.
-class Excuses {
+// election and ends no leadership. Each has an end, and lapses earlier when the peer is heard again.
+class ExpectedSilences {
  public:
-  explicit Excuses(Raft& raft) : raft_(raft) {}
+  explicit ExpectedSilences(Raft& raft) : raft_(raft) {}
 
-  // Excuses the peer for at least this long from now on.
+  // Expects the peer's silence for at least this long from now on.
   void extend(NodeId peer, Instant now, Duration length);
   void shorten(NodeId peer, Instant until);
   [[nodiscard]] bool covers(NodeId peer) const;
@@ -26,7 +26,7 @@ class Excuses {
   void tell_raft();
 
  private:
-  struct Excuse {
+  struct Silence {
     NodeId peer;
     Instant since;
     Instant until;
@@ -36,7 +36,7 @@ class Excuses {
   [[nodiscard]] Instant end_for(NodeId peer) const;
 
   Raft& raft_;
-  std::vector<Excuse> all_;
+  std::vector<Silence> all_;
   Instant next_look_{};
 };
 

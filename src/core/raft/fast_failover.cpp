@@ -11,12 +11,12 @@ namespace keel {
 namespace {
 
 // A voter that has not yet noticed that the leader is gone refuses, so one attempt is not enough.
-constexpr int hasty_attempts = 3;
+constexpr int fast_attempts = 3;
 
 }  // namespace
 
 // The voters take turns, this far apart.
-Duration Raft::haste_step() const {
+Duration Raft::failover_step() const {
   return std::min<Duration>(options_.election_timeout / 40, std::chrono::milliseconds(100));
 }
 
@@ -36,18 +36,18 @@ void Raft::peer_stopped(NodeId id) {
   become_follower(hard_state_.term, nobody);
   if (is_reluctant() || has_given_way()) return reset_election_deadline();
   if (!may_campaign() || !cluster().can_still_lead(options_.id) || now_ < delayed_until_) return;
-  hasty_campaigns_ = hasty_attempts;
-  hasty_term_ = hard_state_.term;
-  election_due_ = std::max(now_, promised_until_) + haste_step() / 2 + rank_without(id) * haste_step();
+  fast_campaigns_ = fast_attempts;
+  fast_failover_term_ = hard_state_.term;
+  election_due_ = std::max(now_, promised_until_) + failover_step() / 2 + rank_without(id) * failover_step();
 }
 
 // Each pause is longer than the last, and leaves every other voter its turn.
-void Raft::campaign_in_haste() {
-  --hasty_campaigns_;
+void Raft::campaign_in_fast_failover() {
+  --fast_campaigns_;
   reset_election_deadline();
-  if (hasty_campaigns_ > 0) {
+  if (fast_campaigns_ > 0) {
     const auto voters = static_cast<int>(cluster().incoming().size());
-    election_due_ = std::min(election_due_, now_ + (hasty_attempts - hasty_campaigns_) * voters * haste_step());
+    election_due_ = std::min(election_due_, now_ + (fast_attempts - fast_campaigns_) * voters * failover_step());
   }
   start_pre_vote();
 }

@@ -1,4 +1,4 @@
-#include "hosts/log/small_carrier_cache.hpp"
+#include "hosts/log/small_chunk_cache.hpp"
 
 #include <iterator>
 #include <ranges>
@@ -8,10 +8,10 @@
 
 namespace keel::shared {
 
-void SmallCarrierCache::keep(std::span<const Entry> entries) {
+void SmallChunkCache::keep(std::span<const Entry> entries) {
   if (entries.empty()) return;
   const auto kept_of = [](const Entry& entry) {
-    return entry.kind == carrier_kind && entry.payload.size() <= max_carrier_bytes ? entry.payload.bytes() : ByteView();
+    return entry.kind == chunk_kind && entry.payload.size() <= max_chunk_bytes ? entry.payload.bytes() : ByteView();
   };
   Part part{entries.front().index};
   part.ends.reserve(entries.size());
@@ -30,29 +30,29 @@ void SmallCarrierCache::keep(std::span<const Entry> entries) {
   if (expiry_ == TimerId()) expiry_ = executor_.at(executor_.now() + lifetime, [this] { expire(); });
 }
 
-void SmallCarrierCache::forget(Parts::iterator part) {
+void SmallChunkCache::forget(Parts::iterator part) {
   bytes_ -= part->second->cost();
   by_use_.erase(part->second);
   parts_.erase(part);
 }
 
-void SmallCarrierCache::forget_from(Index first) {
+void SmallChunkCache::forget_from(Index first) {
   while (!parts_.empty() && parts_.rbegin()->first + parts_.rbegin()->second->ends.size() > first)
     forget(std::prev(parts_.end()));
 }
 
-void SmallCarrierCache::expire() {
+void SmallChunkCache::expire() {
   expiry_ = TimerId();
   if (std::exchange(was_used_, false)) expiry_ = executor_.at(executor_.now() + lifetime, [this] { expire(); });
   while (expiry_ == TimerId() && !parts_.empty())
     forget(parts_.begin());
 }
 
-ByteView SmallCarrierCache::find(Index carrier) {
-  const auto after = parts_.upper_bound(carrier);
+ByteView SmallChunkCache::find(Index chunk) {
+  const auto after = parts_.upper_bound(chunk);
   if (after == parts_.begin()) return {};
   const auto part = std::prev(after)->second;
-  const std::size_t place = carrier - part->first;
+  const std::size_t place = chunk - part->first;
   if (place >= part->ends.size()) return {};
   const std::size_t begin = place == 0 ? 0 : part->ends[place - 1];
   if (begin == part->ends[place]) return {};
@@ -61,17 +61,17 @@ ByteView SmallCarrierCache::find(Index carrier) {
   return ByteView(part->bytes).subspan(begin, part->ends[place] - begin);
 }
 
-void SmallCarrierCache::read(Index carrier, Completion<std::vector<Entry>> done) {
-  if (const ByteView found = find(carrier); !found.empty()) {
-    Entry entry{carrier, Term(), carrier_kind, Payload::copy_of(found)};
+void SmallChunkCache::read(Index chunk, Completion<std::vector<Entry>> done) {
+  if (const ByteView found = find(chunk); !found.empty()) {
+    Entry entry{chunk, Term(), chunk_kind, Payload::copy_of(found)};
     return executor_.post([entry = std::move(entry), done = std::move(done)]() mutable { done(std::vector{entry}); });
   }
-  waiting_.emplace(carrier, std::move(done));
+  waiting_.emplace(chunk, std::move(done));
   read_next();
 }
 
-// After the last wanted carrier, reading wraps around to the first, so that every reader gets its turn.
-void SmallCarrierCache::read_next() {
+// After the last wanted chunk, reading wraps around to the first, so that every reader gets its turn.
+void SmallChunkCache::read_next() {
   if (waiting_.empty() || std::exchange(is_reading_, true)) return;
   const auto ahead = waiting_.upper_bound(read_until_);
   const Index first = (ahead == waiting_.end() ? waiting_.begin() : ahead)->first;
@@ -84,7 +84,7 @@ void SmallCarrierCache::read_next() {
 // A completion may close or destroy this object, so each runs in a task of its own. The next read is chosen after those
 // tasks, when their groups have asked for more: otherwise the read would serve other groups, and each set of groups
 // would go through the log by itself.
-void SmallCarrierCache::took(Index first, const Result<std::vector<Entry>>& entries) {
+void SmallChunkCache::took(Index first, const Result<std::vector<Entry>>& entries) {
   read_until_ = entries ? entries->back().index : first;
   if (entries) keep(*entries);
   for (auto each = waiting_.lower_bound(first); each != waiting_.end() && each->first <= read_until_;) {

@@ -9,7 +9,7 @@ namespace {
 using namespace std::chrono_literals;
 
 // Node 1 leads. The election timeout is 1 s.
-class Haste : public testing::Test {
+class FastFailover : public testing::Test {
  protected:
   void begin(Genesis genesis, const std::function<void(RaftOptions&)>& adjust = {}) {
     group_.emplace(std::move(genesis), adjust);
@@ -43,33 +43,33 @@ class Haste : public testing::Test {
   Term term_;
 };
 
-TEST_F(Haste, ADeadLeaderIsReplacedInOneTerm) {
+TEST_F(FastFailover, ADeadLeaderIsReplacedInOneTerm) {
   begin(three());
   kill_leader();
   EXPECT_EQ(new_leader_after(15ms), 2u);
   EXPECT_EQ(group_->raft(3).term(), term_.next());
 }
 
-TEST_F(Haste, AHigherPriorityComesFirst) {
+TEST_F(FastFailover, AHigherPriorityComesFirst) {
   begin(three({.id = NodeId(2), .priority = 1}));
   kill_leader();
   EXPECT_EQ(new_leader_after(15ms), 3u);
 }
 
-TEST_F(Haste, AWitnessOnlyVotes) {
+TEST_F(FastFailover, AWitnessOnlyVotes) {
   begin(three({.id = NodeId(2), .role = MemberRole::witness}));
   kill_leader();
   EXPECT_EQ(new_leader_after(15ms), 3u);
 }
 
-TEST_F(Haste, AMemberThatDelaysItsCampaignsOnlyVotes) {
+TEST_F(FastFailover, AMemberThatDelaysItsCampaignsOnlyVotes) {
   begin(three());
   group_->raft(2).delay_campaign(group_->now + 3s);
   kill_leader();
   EXPECT_EQ(new_leader_after(40ms), 3u);
 }
 
-TEST_F(Haste, TheOnlyOneThatCanWinTriesAgainIfTheOtherNoticesLate) {
+TEST_F(FastFailover, TheOnlyOneThatCanWinTriesAgainIfTheOtherNoticesLate) {
   begin(three());
   ASSERT_TRUE(group_->raft(1).propose(EntryKind::command, Payload::with_size(1)));
   group_->pump(NodeId(1));
@@ -81,7 +81,7 @@ TEST_F(Haste, TheOnlyOneThatCanWinTriesAgainIfTheOtherNoticesLate) {
   EXPECT_EQ(new_leader_after(70ms), 2u);
 }
 
-TEST_F(Haste, AFalseAlarmDeposesNoLeaderThatOthersHearEvenWithoutPreVote) {
+TEST_F(FastFailover, AFalseAlarmDeposesNoLeaderThatOthersHearEvenWithoutPreVote) {
   begin(three(), [](RaftOptions& options) { options.pre_vote = options.check_quorum = options.stickiness = false; });
   alarm(2);
   const auto from_leader = [](const Message& message) { return message.from == NodeId(1) && message.to == NodeId(2); };
@@ -91,7 +91,7 @@ TEST_F(Haste, AFalseAlarmDeposesNoLeaderThatOthersHearEvenWithoutPreVote) {
   EXPECT_EQ(group_->raft(2).leader(), NodeId(1));
 }
 
-TEST_F(Haste, AnAlarmAboutAnotherFollowerChangesNothing) {
+TEST_F(FastFailover, AnAlarmAboutAnotherFollowerChangesNothing) {
   begin(three());
   const Raft before = group_->raft(2);
   group_->raft(2).peer_stopped(NodeId(3));
@@ -99,7 +99,7 @@ TEST_F(Haste, AnAlarmAboutAnotherFollowerChangesNothing) {
 }
 
 // hazard: H37  A proxy closes all connections of a leader that runs, and still answers reads.
-TEST_F(Haste, NeverShortensALease) {
+TEST_F(FastFailover, NeverShortensALease) {
   Genesis genesis = three();
   genesis.configuration.settings.lease = 500ms;
   begin(std::move(genesis));
@@ -112,7 +112,7 @@ TEST_F(Haste, NeverShortensALease) {
   EXPECT_EQ(new_leader_after(15ms, of_leader), 2u);
 }
 
-TEST_F(Haste, ASoleVoterWaitsOnlyForItsPromise) {
+TEST_F(FastFailover, ASoleVoterWaitsOnlyForItsPromise) {
   Genesis genesis = make_genesis("test", {{.id = NodeId(1)}});
   genesis.configuration.settings.lease = 200ms;
   begin(std::move(genesis));

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "node/identity/messenger.hpp"
-#include "node/members/excuses.hpp"
+#include "node/members/expected_silences.hpp"
 #include "node/members/hand_over.hpp"
 #include "node/snapshots/pause_budget.hpp"
 #include "node/snapshots/turn_rules.hpp"
@@ -29,7 +29,7 @@ enum class SaveNotice : std::uint8_t {
   resumed,      // the same time
 };
 
-struct SaveTurnsNeeds {
+struct SaveScheduleNeeds {
   Runtime& node;
   Outbox& outbox;
   Messenger& messenger;
@@ -50,9 +50,9 @@ struct SaveTurnsNeeds {
 //
 // Some pauses cannot wait for a turn, and some come as a surprise. A voter therefore also announces a pause, so that
 // its silence is excused.
-class SaveTurns : private SaveTurnsNeeds {
+class SaveSchedule : private SaveScheduleNeeds {
  public:
-  explicit SaveTurns(const SaveTurnsNeeds& needs) : SaveTurnsNeeds(needs) {}
+  explicit SaveSchedule(const SaveScheduleNeeds& needs) : SaveScheduleNeeds(needs) {}
 
   void run();
   [[nodiscard]] bool is_steady() const { return !wait_ && !recovery_ && !has_waiting_peer(); }
@@ -74,7 +74,7 @@ class SaveTurns : private SaveTurnsNeeds {
 
   [[nodiscard]] bool is_slow(Duration pause) const { return pause >= limit(); }
   [[nodiscard]] Duration last_save() const { return cost_.last(); }
-  [[nodiscard]] bool may_be_pausing(NodeId id) const { return excuses_.covers(id); }
+  [[nodiscard]] bool may_be_pausing(NodeId id) const { return silences_.covers(id); }
   // An upper estimate of the bytes in the next snapshot.
   [[nodiscard]] std::uint64_t state_bytes() const;
 
@@ -123,7 +123,7 @@ class SaveTurns : private SaveTurnsNeeds {
 
   SaveCost cost_;
   PauseBudget budget_;
-  Excuses excuses_{raft};
+  ExpectedSilences silences_{raft};
   std::vector<Peer> peers_;
   std::optional<Wait> wait_;
   std::optional<Recovery> recovery_;

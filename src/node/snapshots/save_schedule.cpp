@@ -1,4 +1,4 @@
-#include "node/snapshots/save_turns.hpp"
+#include "node/snapshots/save_schedule.hpp"
 
 #include <algorithm>
 #include <chrono>
@@ -15,34 +15,34 @@ constexpr std::chrono::microseconds longest_noticed_time = std::chrono::minutes(
 }  // namespace
 
 // A shorter pause costs callers little more than a hand-over does.
-Duration SaveTurns::limit() const { return std::min<Duration>(std::chrono::milliseconds(100), timeout() / 2); }
+Duration SaveSchedule::limit() const { return std::min<Duration>(std::chrono::milliseconds(100), timeout() / 2); }
 
-std::uint64_t SaveTurns::state_bytes() const {
+std::uint64_t SaveSchedule::state_bytes() const {
   return state.log_bytes() + (snapshot_set.stored().empty() ? 0 : snapshot_set.stored().back().bytes);
 }
 
 // If a leader's computer dies during a pause, the election is late by this much.
-Duration SaveTurns::longest_pause() const {
+Duration SaveSchedule::longest_pause() const {
   constexpr std::uint64_t slowest_save = 20u << 20;  // bytes per second
   const std::chrono::seconds by_size(length() == SaveLength::unknown ? state_bytes() / slowest_save : 0);
   return std::max<Duration>(5 * timeout(), std::chrono::seconds(3)) + (2 * cost_.last()) + by_size;
 }
 
 // Enough for every voter to save and catch up.
-Duration SaveTurns::patience() const {
+Duration SaveSchedule::patience() const {
   return longest_pause() + (static_cast<int>(raft.cluster().incoming().size()) * ((3 * cost_.last()) + timeout()));
 }
 
 // A node without a leader waits only for the election of a hand-over, which may need its vote.
-bool SaveTurns::takes_part() const {
+bool SaveSchedule::takes_part() const {
   return raft.configurations().current()->format_level >= format_with_host_facts && node.policy().coordinates_saves &&
          raft.cluster().is_voter(raft.options().id) && raft.cluster().members().size() > 1 &&
          (leader_ != nobody || node.now() < leader_since_ + timeout());
 }
 
-void SaveTurns::run() {
+void SaveSchedule::run() {
   follow_leader();
-  excuses_.run(node.now());
+  silences_.run(node.now());
   report_recovery();
   if (!has_waiting_peer()) return;
   for (Peer& each : peers_) {
@@ -52,20 +52,20 @@ void SaveTurns::run() {
   if (const NodeId next = next_in_turn(); next != nobody && next != raft.options().id) grant(next);
 }
 
-std::optional<Instant> SaveTurns::next_deadline() const {
-  std::optional<Instant> next = earliest(excuses_.next_deadline(), node.if_ahead(budget_.allows_from()));
+std::optional<Instant> SaveSchedule::next_deadline() const {
+  std::optional<Instant> next = earliest(silences_.next_deadline(), node.if_ahead(budget_.allows_from()));
   if (wait_) next = earliest(next, node.if_ahead(wait_->asked_at + heartbeat()));
   return recovery_ ? earliest(next, recovery_->next_notice) : next;
 }
 
-void SaveTurns::follow_leader() {
+void SaveSchedule::follow_leader() {
   if (leader_ == raft.leader()) return;
   leader_ = raft.leader();
   leader_since_ = node.now();
-  excuses_.tell_raft();
+  silences_.tell_raft();
 }
 
-bool SaveTurns::may_save(SaveCause cause) {
+bool SaveSchedule::may_save(SaveCause cause) {
   follow_leader();
   if (!takes_part()) return true;
   const Instant now = node.now();
@@ -81,7 +81,7 @@ bool SaveTurns::may_save(SaveCause cause) {
   return false;
 }
 
-SaveFacts SaveTurns::facts_for(SaveCause cause, const Wait& wait) const {
+SaveFacts SaveSchedule::facts_for(SaveCause cause, const Wait& wait) const {
   SaveFacts facts{.length = length(), .cause = cause, .is_overdue = node.now() >= wait.since + patience()};
   if (const auto* leader = std::get_if<Leader>(&raft.role_state())) {
     facts.leads = true;
@@ -89,14 +89,14 @@ SaveFacts SaveTurns::facts_for(SaveCause cause, const Wait& wait) const {
     facts.can_hand_over = leader->transfer.has_value() || (!wait.has_handed_over && has_successor());
   } else {
     // While the leader pauses, the cluster stands still anyway.
-    const bool leader_pauses = peer(leader_).notice == SaveNotice::pausing && excuses_.covers(leader_);
+    const bool leader_pauses = peer(leader_).notice == SaveNotice::pausing && silences_.covers(leader_);
     facts.has_turn = node.now() < wait.granted_until || leader_pauses;
   }
   return facts;
 }
 
 // Only for a leader.
-std::vector<TurnTaker> SaveTurns::voters() const {
+std::vector<TurnTaker> SaveSchedule::voters() const {
   using enum TurnTaker::State;
   const Instant now = node.now();
   std::vector<TurnTaker> all{{.id = raft.options().id}};
@@ -110,7 +110,7 @@ std::vector<TurnTaker> SaveTurns::voters() const {
     if (now >= progress.last_heard + timeout() && now >= known.noticed_at + timeout()) voter.state = down;
     const bool pauses = known.notice == SaveNotice::granted || known.notice == SaveNotice::pausing;
     const bool recovers = known.notice == SaveNotice::recovering && now < known.noticed_at + timeout();
-    if (recovers || (pauses && excuses_.covers(progress.id))) voter.state = busy;
+    if (recovers || (pauses && silences_.covers(progress.id))) voter.state = busy;
     if (known.notice == SaveNotice::waiting) voter.waited = now - known.waiting_since;
     all.push_back(voter);
   }
@@ -119,7 +119,7 @@ std::vector<TurnTaker> SaveTurns::voters() const {
 
 // After a hand-over, the old leader must go on answering until its clients have found the new one. A save of unknown
 // length waits for as little as possible, because it may not block at all.
-NodeId SaveTurns::next_in_turn() const {
+NodeId SaveSchedule::next_in_turn() const {
   const auto* leader = std::get_if<Leader>(&raft.role_state());
   const bool is_known = length() == SaveLength::slow;
   if (leader == nullptr || leader->transfer || (is_known && node.now() < leader_since_ + (timeout() / 2)))
@@ -129,7 +129,7 @@ NodeId SaveTurns::next_in_turn() const {
 
 // Whether waiting may bring a successor. A peer that is busy reports its fitness again afterwards. Another release
 // does not get the lead merely for a save.
-bool SaveTurns::has_successor() const {
+bool SaveSchedule::has_successor() const {
   const std::vector<TurnTaker> all = voters();
   const auto may_lead = [this](const TurnTaker& voter) {
     const auto report = hand_over.peer_fitness().find(voter.id);
@@ -141,7 +141,7 @@ bool SaveTurns::has_successor() const {
   return can_spare(raft.options().id, all, raft.cluster()) && std::ranges::any_of(all, may_lead);
 }
 
-bool SaveTurns::begin_hand_over() {
+bool SaveSchedule::begin_hand_over() {
   const auto merit = [this](NodeId id) {
     return std::pair(raft.configurations().current()->find(id)->priority, peer(id).saved_at);
   };
@@ -149,16 +149,16 @@ bool SaveTurns::begin_hand_over() {
   return hand_over.request(TransferReason::saving, {.is_better = is_better}) != nobody;
 }
 
-void SaveTurns::grant(NodeId id) {
+void SaveSchedule::grant(NodeId id) {
   note(id, SaveNotice::granted);
-  excuses_.extend(id, node.now(), longest_pause());
+  silences_.extend(id, node.now(), longest_pause());
   send(id, SaveNotice::granted, {});
 }
 
 // A leader announces every pause, because a few commands can make a quick save slow. A transport that has just written
 // sends more only in a task of its own, so the pause waits for that task. It waits only once, or a machine that is
 // seldom idle would never get to it.
-bool SaveTurns::may_pause() {
+bool SaveSchedule::may_pause() {
   follow_leader();
   const bool is_harmless = raft.role() != RoleName::leader && cost_.is_own() && length() == SaveLength::quick;
   if (is_harmless || !takes_part()) return true;
@@ -178,7 +178,7 @@ bool SaveTurns::may_pause() {
   return false;
 }
 
-void SaveTurns::end_pause(Instant began, bool has_saved) {
+void SaveSchedule::end_pause(Instant began, bool has_saved) {
   if (!node.runs()) return;
   const Instant now = node.executor().now();
   const Duration pause = now - began;
@@ -192,7 +192,7 @@ void SaveTurns::end_pause(Instant began, bool has_saved) {
   // The peers may have closed their connections to this node, and may need longer for the same work.
   const Duration allowance = pause + (2 * timeout());
   for (const NodeId id : raft.cluster().members()) {
-    if (id != raft.options().id) excuses_.extend(id, now, allowance);
+    if (id != raft.options().id) silences_.extend(id, now, allowance);
   }
   if (takes_part()) recovery_ = Recovery{saved_in, now + heartbeat(), now + allowance};
   raft.prolong_transfer(now + timeout());  // the successor may have waited for this very save
@@ -200,17 +200,17 @@ void SaveTurns::end_pause(Instant began, bool has_saved) {
   node.wake();
 }
 
-bool SaveTurns::may_pause_for_peer() const {
+bool SaveSchedule::may_pause_for_peer() const {
   const auto* leader = std::get_if<Leader>(&raft.role_state());
   return leader == nullptr || leader->transfer || node.now() >= budget_.allows_from();
 }
 
-void SaveTurns::paused_for_peer(Duration pause) {
+void SaveSchedule::paused_for_peer(Duration pause) {
   if (is_slow(pause) && node.policy().coordinates_saves) budget_.spend(node.now(), pause);
 }
 
 // The leader sees how much of the log a peer has, but not how much of it the peer has applied.
-void SaveTurns::report_recovery() {
+void SaveSchedule::report_recovery() {
   if (!recovery_ || node.now() < recovery_->next_notice) return;
   Recovery& recovery = *recovery_;
   const auto* follower = std::get_if<Follower>(&raft.role_state());
@@ -222,7 +222,7 @@ void SaveTurns::report_recovery() {
   if (has_ended) recovery_.reset();
 }
 
-bool SaveTurns::handle_request(NodeId from, const DataRequest& request) {
+bool SaveSchedule::handle_request(NodeId from, const DataRequest& request) {
   using enum SaveNotice;
   if (request.tag != save_notice_tag) return false;
   const bool is_known = request.max_bytes > 0 && request.max_bytes <= std::to_underlying(resumed);
@@ -232,19 +232,19 @@ bool SaveTurns::handle_request(NodeId from, const DataRequest& request) {
   switch (const auto notice = static_cast<SaveNotice>(request.max_bytes); notice) {
     case waiting:
       // A request may cross its grant. If the grant was lost instead, its excuse lapses.
-      if (peer(from).notice != granted || !excuses_.covers(from)) note(from, notice).waiting_since = now - time;
+      if (peer(from).notice != granted || !silences_.covers(from)) note(from, notice).waiting_since = now - time;
       break;
     case granted:
       if (wait_ && from == raft.leader()) wait_->granted_until = now + (timeout() / 2);
       break;
     case pausing:
       note(from, notice);
-      excuses_.extend(from, now, time);
+      silences_.extend(from, now, time);
       break;
     case recovering:
     case resumed: {
       Peer& sender = note(from, notice);
-      if (notice == resumed) excuses_.shorten(from, now + timeout());
+      if (notice == resumed) silences_.shorten(from, now + timeout());
       if (time == Duration() || !raft.cluster().can_lead(from)) break;  // a witness may have no state
       sender.saved_at = now;
       cost_.peer_measured(time, state_bytes(), limit());
@@ -253,12 +253,12 @@ bool SaveTurns::handle_request(NodeId from, const DataRequest& request) {
   return true;
 }
 
-SaveTurns::Peer SaveTurns::peer(NodeId id) const {
+SaveSchedule::Peer SaveSchedule::peer(NodeId id) const {
   const auto found = std::ranges::find(peers_, id, &Peer::id);
   return found == peers_.end() ? Peer{.id = id} : *found;
 }
 
-SaveTurns::Peer& SaveTurns::note(NodeId id, SaveNotice notice) {
+SaveSchedule::Peer& SaveSchedule::note(NodeId id, SaveNotice notice) {
   std::erase_if(peers_, [this](const Peer& each) { return !raft.cluster().is_voter(each.id); });
   const auto found = std::ranges::find(peers_, id, &Peer::id);
   Peer& known = found == peers_.end() ? peers_.emplace_back(id) : *found;
@@ -268,14 +268,16 @@ SaveTurns::Peer& SaveTurns::note(NodeId id, SaveNotice notice) {
   return known;
 }
 
-bool SaveTurns::has_waiting_peer() const { return std::ranges::count(peers_, SaveNotice::waiting, &Peer::notice) > 0; }
+bool SaveSchedule::has_waiting_peer() const {
+  return std::ranges::count(peers_, SaveNotice::waiting, &Peer::notice) > 0;
+}
 
-void SaveTurns::send(NodeId to, SaveNotice notice, Duration time) {
+void SaveSchedule::send(NodeId to, SaveNotice notice, Duration time) {
   const auto microseconds = static_cast<std::uint64_t>(time / std::chrono::microseconds(1));
   messenger.send(to, DataRequest{save_notice_tag, microseconds, std::to_underlying(notice), {}});
 }
 
-void SaveTurns::tell_voters(SaveNotice notice, Duration time) {
+void SaveSchedule::tell_voters(SaveNotice notice, Duration time) {
   for (const NodeId id : raft.cluster().members()) {
     if (id != raft.options().id && raft.cluster().is_voter(id)) send(id, notice, time);
   }
