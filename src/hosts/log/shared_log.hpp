@@ -26,6 +26,9 @@ class LogCleaner;
 // Changes take effect in memory at once, and on disk in the same order. One batch is being written, and the next
 // gathers what comes meanwhile. A batch with a vote, notes or a label is done when a second record has the copy of its
 // head, because damage to a log's last record can look like a write that was never finished.
+//
+// The entries of an ordinary WriteAheadLog carry the groups' writes, so this log needs no recovery logic of its own.
+// The price is one more copy of each entry.
 class SharedLog : public std::enable_shared_from_this<SharedLog> {
  public:
   static constexpr std::size_t max_chunk_bytes = 128u << 10;

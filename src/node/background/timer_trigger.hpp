@@ -81,6 +81,9 @@ struct TimerTriggerNeeds {
 // no timer is due any more. They shrink to what has fired and grow again from there, so that few entries are in vain.
 // And only timers that the round itself sets can overtake it: commands that keep setting timers in the past must not
 // starve the others.
+//
+// Each timer has an entry of its own. Firing at the next command would give several effects one index, and consumers
+// would not see them.
 class TimerTrigger : private TimerTriggerNeeds {
  public:
   explicit TimerTrigger(const TimerTriggerNeeds& needs) : TimerTriggerNeeds(needs) {}

@@ -55,6 +55,8 @@ struct AppliedReaderNeeds {
 
 // Serves Node::read_applied, from Raft's cache or from the log store. It keeps nothing for a consumer between two
 // calls, and does a bounded amount of work in each turn.
+//
+// A slow consumer therefore needs no queue, and any member can take over.
 class AppliedReader : private AppliedReaderNeeds {
  public:
   static constexpr std::size_t max_calls = 4096;

@@ -23,6 +23,10 @@ struct FoundingNeeds {
 
 // Draws and learns the cluster's founding: the random number that identifies its history. Also knows the format level
 // that this number asks for.
+//
+// The first leader draws it, because members are bootstrapped separately and cannot agree on a random genesis. Until a
+// node has learned the number it accepts any, since refusing its own cluster would be worse. After a restore the first
+// leader completes the number, so two restores of one backup differ.
 class Founding : private FoundingNeeds {
  public:
   explicit Founding(const FoundingNeeds& needs) : FoundingNeeds(needs) {}

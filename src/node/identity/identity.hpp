@@ -28,6 +28,10 @@ struct IdentityNeeds {
 };
 
 // Introduces this start to the members, and decides whose messages the node accepts. See Peers for the rules.
+//
+// A peer's new start counts only once that peer has answered a call. A clone counts one start more than the original,
+// so a node that believed the clone would tell the original that it is outdated, and that verdict is final. The price
+// is one round trip after a restart.
 class Identity : private IdentityNeeds {
  public:
   explicit Identity(const IdentityNeeds& needs) : IdentityNeeds(needs) {}

@@ -106,6 +106,9 @@ struct DataGateNeeds {
 
 // Makes entries wait for their data outside the log (AppendGate): on their way into the log or the state machine, and
 // before a leader appends them. On a node without a gate, everything passes.
+//
+// Entries wait before they reach Raft, so that acknowledgements stay true. An entry whose files are lost stays in the
+// log, because an unmounted volume looks the same.
 class DataGate : private DataGateNeeds {
  public:
   // Takes an append request that was held back, as if it arrived now.

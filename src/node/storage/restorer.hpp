@@ -31,6 +31,10 @@ struct RestorerNeeds {
 };
 
 // Restores the state machine from a snapshot, and falls back to older ones or to the leader's if that fails.
+//
+// Only the store can call a snapshot damaged. A release that cannot load a snapshot fails on all nodes alike, and would
+// otherwise destroy every copy. Even a damaged snapshot stays until the state has reached its index, unless its
+// replacement needs the space.
 class Restorer : private RestorerNeeds {
  public:
   explicit Restorer(const RestorerNeeds& needs) : RestorerNeeds(needs) {}

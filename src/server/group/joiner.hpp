@@ -21,6 +21,9 @@ namespace keel {
 // A cluster at format level 1 cannot record a join. There this object takes the steps itself: it removes a member with
 // its id, adds the replica as a learner, and gives it that member's role when it has the log. Lives on the replica's
 // thread.
+//
+// The request goes to an admin port because that port checks access. The answer includes the genesis, which no operator
+// remembers.
 class Joiner {
  public:
   struct Parts {

@@ -19,6 +19,8 @@ class TcpPeer;
 class TcpTrial;
 
 // One of the two connections to a peer, with its send queue. The connection is redialled whenever it breaks.
+//
+// The transport detects silence with keepalives of its own, because TCP takes minutes.
 class TcpLink {
  public:
   static constexpr std::size_t most_room = 256u << 10;

@@ -22,6 +22,9 @@ inline constexpr std::uint32_t format_with_sector_prints = 4;
 // For each sector before them, the prints have the lower u32 of the checksum of its old contents. A u64 checksum
 // follows, and all seeds are the salt. They are durable before the header. A huge first record or footer may overwrite
 // them.
+//
+// Confirming each write separately would double the syncs. Instead each record says how many of its sectors look
+// unwritten, and one more shows that a sector was never written.
 class SectorPrints {
  public:
   static constexpr std::uint64_t block = 4096;
