@@ -127,7 +127,11 @@ void SchemaValue::write(std::string& text, const SchemaValue* owner, std::size_t
   label_.empty() ? note("spare", "name=*") : note("part", "name=" + label_);
   note(rank != 0 && label_.empty() ? "part" : "spare", rank == 0 ? "member=*" : fmt::format("member={}", rank));
   text += fmt::format("{}spare\t{}::*\t*\t1\t\t\t\n", enumerators_, name_);
-  if (is_open_) note("open", "");
+  if (is_open_) {
+    for (const SchemaValue& part : parts_)
+      note("open", part.type_);
+  }
+  if (is_incomplete_) note("open", "*");
   auto ranks = ranks_of_fields();
   for (const SchemaValue& part : parts_)
     part.write(text, this, ranks[&part]);

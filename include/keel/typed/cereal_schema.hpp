@@ -70,7 +70,6 @@ struct SchemaWalk {
     std::uintptr_t address;
     std::size_t size;
     SchemaValue* value;
-    bool may_leave = false;          // its `serialize`, through an exception
     bool needs_input = false;        // `serialize` has asked for a value that is no member, such as a local count
     std::size_t bytes_archived = 0;  // of its members
     Function* function = nullptr;
@@ -100,7 +99,8 @@ using ArchiveBase = std::conditional_t<Loads, cereal::InputArchive<Archive, cere
 //   archive(samples);                                      // the last call: the function ends here
 //   if (Archive::is_loading::value) last = samples.back();
 //
-// Only a function that does the same for a save and for a load runs on from one call of the archive to the next.
+// The function runs on to another call only through code that is the same for a save and for a load. Such code sees
+// default values, also after the last call if that call could be part of a loop.
 template <bool Loads>
 class ArchiveDescriber;
 // Describes the first state.
@@ -171,29 +171,30 @@ class ArchiveDescriber : public ArchiveBase<ArchiveDescriber<Loads>, Loads> {
     }
   }
 
-  // A call may be made again with other members, if the class has that many bytes left.
+  // Returns if the function should run on after this call.
   void leave_if_done(const void* call) {
     const SchemaWalk::Open& open = walk_.open.back();
-    if (!open.may_leave) return;
     SchemaWalk::Function& function = *open.function;
     function.calls_made.insert(call);
-    const bool has_more = std::ranges::any_of(function.shape.calls, [&](const auto& each) {
-      return !function.calls_made.contains(each.first) || open.bytes_archived + each.second.bytes <= function.end;
-    });
-    if (open.needs_input) {
-      open.value->set_incomplete();
-    } else if (open.bytes_archived != open.size) {
-      if (has_more && !function.shape.asks_direction) return;
-      if (!has_more) {
-        // A call with one field may yet be repeated for a value that is no member.
-        const auto has_one_field = [](const auto& each) { return each.second.fields == 1; };
-        if (function.shape.calls.empty() || std::ranges::any_of(function.shape.calls, has_one_field))
-          open.value->set_open();
-        throw SchemaWalk::FunctionEnds();
-      }
-      open.value->set_incomplete();
+    bool has_next = false;
+    bool has_hidden = false;  // behind code that only a load runs
+    bool may_repeat = false;  // with members that have not been archived
+    bool has_one_field = function.shape.calls().empty();
+    for (const auto& [tag, each] : function.shape.calls()) {
+      if (!function.calls_made.contains(tag)) (each.follows_question ? has_hidden : has_next) = true;
+      may_repeat = may_repeat || open.bytes_archived + each.bytes <= function.end;
+      has_one_field = has_one_field || each.fields == 1;
     }
-    throw cereal::Exception("the data ends too early");
+    if (!open.needs_input) {
+      if (open.bytes_archived == open.size) throw cereal::Exception("the data ends too early");
+      if (has_next || (may_repeat && !function.shape.asks_direction())) return;
+    }
+    if (open.needs_input || has_hidden) {
+      open.value->set_incomplete();
+      throw cereal::Exception("the data ends too early");
+    }
+    if (may_repeat || has_one_field) open.value->set_open();  // one field may also be a value that is no member
+    throw SchemaWalk::FunctionEnds();
   }
 
   // A user's `load` usually reads into local variables, and builds the value from those.
@@ -211,11 +212,13 @@ class ArchiveDescriber : public ArchiveBase<ArchiveDescriber<Loads>, Loads> {
   template <class T>
   void add_fields_of(const T& value) {
     T& fields = const_cast<T&>(value);  // as cereal does, because `serialize` is never const
-    if constexpr (HasNoexceptSerialize<T, ArchiveDescriber>) walk_.open.back().may_leave = false;
-    if constexpr (Loads) {
-      load_fields_of(fields);
-    } else {
+    if constexpr (!Loads) {
       Base::operator()(fields);
+    } else if constexpr (HasNoexceptSerialize<T, ArchiveDescriber>) {  // no exception could end it
+      walk_.open.back().value->set_incomplete();
+      throw cereal::Exception("the fields are unknown from here on");
+    } else {
+      load_fields_of(fields);
     }
   }
 
@@ -223,7 +226,6 @@ class ArchiveDescriber : public ArchiveBase<ArchiveDescriber<Loads>, Loads> {
   void load_fields_of(T& fields) {
     const SchemaWalk::Open& open = walk_.open.back();
     SchemaWalk::Function function{ShapeProbe<T>::shape(), open.bytes_archived + sizeof(T)};
-    if (!open.may_leave && function.shape.asks_direction) return open.value->set_incomplete();
     SchemaWalk::Function* const derived = std::exchange(walk_.open.back().function, &function);
     try {
       Base::operator()(fields);
@@ -297,7 +299,6 @@ class ArchiveDescriber : public ArchiveBase<ArchiveDescriber<Loads>, Loads> {
       SavingDescriber(walk_).add_fields_of(value);
     } else if constexpr (has_serialize<T>()) {
       into.set_type("struct");
-      walk_.open.back().may_leave = true;
       add_fields_of(value);
     } else if constexpr (std::is_empty_v<T>) {
       into.set_type("struct");

@@ -27,19 +27,38 @@ template <class T>
 inline constexpr std::size_t bytes_of_field<LaterField<T>> = bytes_of_field<T>;
 
 // What the compiler has found in a `serialize` function.
-struct SerializeShape {
-  // The number of a call's arguments, and the sum of their sizes.
+class SerializeShape {
+ public:
+  // All calls of the archive that have the same types of arguments.
   struct Call {
     std::size_t fields;
     std::size_t bytes;
+    bool follows_question;  // the function asks for its direction between an earlier call and this one
   };
 
-  std::map<const void*, Call> calls;  // of the archive, by tag_of_call: calls with equal types count once
-  bool asks_direction = false;        // the function names `is_loading` or `is_saving`
+  // These two are called in the order of the source.
+  void add_call(const void* tag, std::size_t fields, std::size_t bytes) {
+    calls_.emplace(tag, Call{fields, bytes, asks_after_call_});
+  }
+  void add_question() {
+    asks_direction_ = true;
+    asks_after_call_ = !calls_.empty();
+  }
+
+  // By tag_of_call.
+  [[nodiscard]] const std::map<const void*, Call>& calls() const { return calls_; }
+  // Whether the function names `is_loading` or `is_saving`.
+  [[nodiscard]] bool asks_direction() const { return asks_direction_; }
+
+ private:
+  std::map<const void*, Call> calls_;
+  bool asks_direction_ = false;
+  bool asks_after_call_ = false;
 };
 
 // An archive that is only compiled, and never runs. Each part of it that the `serialize` of T uses instantiates a
-// variable, whose initializer adds to the shape when the program starts.
+// variable, whose initializer adds to the shape when the program starts. GCC and Clang run these in the order of
+// their instantiation.
 template <class T>
 class ShapeProbe : public cereal::InputArchive<ShapeProbe<T>, cereal::AllowEmptyClassElision> {
   using Base = cereal::InputArchive<ShapeProbe, cereal::AllowEmptyClassElision>;
@@ -53,14 +72,17 @@ class ShapeProbe : public cereal::InputArchive<ShapeProbe<T>, cereal::AllowEmpty
   // NOLINTBEGIN(bugprone-throwing-static-initialization,bugprone-dynamic-static-initializers)
   template <class... Fields>
   static inline const bool has_call =
-      collected()
-          .calls
-          .emplace(tag_of_call<Fields...>, SerializeShape::Call{sizeof...(Fields), (bytes_of_field<Fields> + ... + 0)})
-          .second;
+      (collected().add_call(tag_of_call<Fields...>, sizeof...(Fields), (bytes_of_field<Fields> + ... + 0)), true);
   template <bool Loads>
-  static inline const bool has_question = (collected().asks_direction = true);
+  static inline const bool has_question = (collected().add_question(), true);
   // NOLINTEND(bugprone-throwing-static-initialization,bugprone-dynamic-static-initializers)
 
+  // Unlike the body of a function, a class is instantiated as soon as it is needed.
+  template <class... Fields>
+  struct Called {
+    using MustExist = std::integral_constant<const bool*, &has_call<Fields...>>;
+    using Result = ShapeProbe&;
+  };
   template <bool Loads>
   struct Direction : std::bool_constant<Loads> {
     using MustExist = std::integral_constant<const bool*, &has_question<Loads>>;
@@ -78,13 +100,21 @@ class ShapeProbe : public cereal::InputArchive<ShapeProbe<T>, cereal::AllowEmpty
   // These replace cereal's operators.
   // NOLINTBEGIN(bugprone-derived-method-shadowing-base-method)
   template <class... Fields>
-  ShapeProbe& operator()(const Fields&... /*fields*/) {
-    [[maybe_unused]] const bool* const must_exist = &has_call<Fields...>;
+  Called<Fields...>::Result operator()(const Fields&... /*fields*/) {
     return *this;
   }
-  ShapeProbe& operator&(const auto& field) { return (*this)(field); }
-  ShapeProbe& operator<<(const auto& field) { return (*this)(field); }
-  ShapeProbe& operator>>(const auto& field) { return (*this)(field); }
+  template <class Field>
+  Called<Field>::Result operator&(const Field& /*field*/) {
+    return *this;
+  }
+  template <class Field>
+  Called<Field>::Result operator<<(const Field& /*field*/) {
+    return *this;
+  }
+  template <class Field>
+  Called<Field>::Result operator>>(const Field& /*field*/) {
+    return *this;
+  }
   // NOLINTEND(bugprone-derived-method-shadowing-base-method)
 
  private:

@@ -27,10 +27,10 @@ class SchemaValue {
   SchemaValue& add_alternative(std::string sign);
 
   void set_type(std::string type) { type_ = std::move(type); }
-  // The cluster may have recorded more fields than were added.
+  // The cluster may have recorded more fields than were added, of the same types.
   void set_open() { is_open_ = true; }
-  // More fields may follow those that were added, of any version.
-  void set_incomplete() { is_open_ = is_incomplete_ = true; }
+  // More fields may follow those that were added, of any type and version.
+  void set_incomplete() { is_incomplete_ = true; }
   void set_label(std::string_view label);
   void set_default(std::string_view bytes);
   // `function` is the compiler's name of a function whose only template argument is the enumerator.

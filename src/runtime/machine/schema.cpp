@@ -67,7 +67,7 @@ SchemaComparison::SchemaComparison(std::string_view own, std::string_view record
                     std::string(words[2]), number_or_zero<std::uint32_t>(words[3]), std::string(words[4]),
                     std::string(words[5]), std::string(words[6])});
     if (own_.back().kind == SchemaLine::Kind::exception) exceptions_.emplace_back(words[1]);
-    if (own_.back().kind == SchemaLine::Kind::open) open_.emplace_back(words[1]);
+    if (own_.back().kind == SchemaLine::Kind::open) open_.push_back(own_.back());
   }
   std::ranges::sort(own_, {}, &SchemaLine::name);
   for (const std::string_view line : split_at('\n', recorded)) {
@@ -105,10 +105,11 @@ bool SchemaComparison::is_excepted(std::string_view name) const {
 
 // Whether the part is a field that an open struct has not described, or is within such a field.
 bool SchemaComparison::is_out_of_sight(std::string_view name) const {
-  return std::ranges::any_of(open_, [&](const std::string& owner) {
-    if (!name.starts_with(owner + '.')) return false;
-    const std::string_view field = name.substr(0, name.find_first_of(".[|:", owner.size() + 1));
-    return !std::ranges::binary_search(own_, field, std::less<>(), &SchemaLine::name);
+  return std::ranges::any_of(open_, [&](const SchemaLine& owner) {
+    if (!name.starts_with(owner.name + '.')) return false;
+    const auto field = recorded_.find(name.substr(0, name.find_first_of(".[|:", owner.name.size() + 1)));
+    if (field == recorded_.end() || std::ranges::binary_search(own_, field->first, {}, &SchemaLine::name)) return false;
+    return owner.types == "*" || field->second.types.contains(split_at(' ', owner.types).front());
   });
 }
 

@@ -77,7 +77,7 @@ class SchemaComparison {
 
   std::vector<SchemaLine> own_;  // sorted by name
   std::vector<std::string> exceptions_;
-  std::vector<std::string> open_;  // the structs that may have more fields than the release has described
+  std::vector<SchemaLine> open_;  // the structs that may have further fields of these types
   Parts recorded_;
   std::uint32_t used_;
 };

@@ -158,15 +158,10 @@ struct Counted {
     EXPECT_NE(count, SIZE_MAX);
   }
 };
-struct NeverThrows {
-  int number = 0;
-  void serialize(auto& archive) noexcept { archive(number); }
-};
 
 TEST(TypedSchema, LoadsTheValuesThatItMakesUp) {
   EXPECT_THAT(schema_of<Owner>(), HasSubstr("put.1\tint32"));
   EXPECT_THAT(schema_of<Checked>(), HasSubstr("put.2\tint64"));
-  EXPECT_THAT(schema_of<NeverThrows>(), HasSubstr("put.1\tint32"));
   EXPECT_GT((keel::detail::schema_of_type<CerealCodec, Counted>("put", 1).newest_version()), 1u);
 }
 
@@ -186,7 +181,7 @@ struct Series {
     } else {
       archive(samples, unit);
     }
-    if constexpr (When == Check::always) {
+    if constexpr (When == Check::always || When == Check::never_throws) {
       EXPECT_FALSE(samples.empty());
     } else {
       EXPECT_FALSE(Archive::is_loading::value && samples.empty());
@@ -229,6 +224,29 @@ TEST(TypedSchema, ShowsNoMadeUpValueToTheCodeThatFollowsALoad) {
   EXPECT_THAT(schema_of<Nested<Series<Check::between_calls>>>(), HasSubstr("put.2[][].1[].2\tstring"));
   EXPECT_THAT(schema_of<Series<Check::never_throws>>(), HasSubstr("part\tput\tstruct"));
   EXPECT_THAT(schema_of<SeriesWithName>(), HasSubstr("required\tput.3\tstring"));
+}
+
+template <class Balance>
+struct Account {
+  std::string owner;
+  Balance balance = 0;
+  std::map<int, int> cache;
+  template <class Archive>
+  void serialize(Archive& archive) {
+    archive(owner);
+    if constexpr (!std::is_same_v<Balance, bool>) archive(balance);
+    EXPECT_FALSE(Archive::is_loading::value && owner.empty());
+  }
+};
+struct Savings : Account<int> {
+  bool is_locked = false;
+  void serialize(auto& archive) { archive(cereal::base_class<Account<int>>(this), is_locked); }
+};
+
+TEST(TypedSchema, ChecksAllCallsBeforeTheCodeThatFollowsALoad) {
+  EXPECT_THAT((refusal<Account<std::int64_t>, Account<std::uint64_t>>()), HasSubstr("put.2 was 'int64'"));
+  EXPECT_THAT((refusal<Account<std::int64_t>, Account<bool>>()), HasSubstr("put.2 is gone"));
+  EXPECT_THAT(schema_of<Savings>(), HasSubstr("required\tput.3\tbool"));
 }
 
 // Keel 0.5 has recorded these types with all their fields.
