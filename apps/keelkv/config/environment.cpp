@@ -1,6 +1,7 @@
 #include "keelkv/config/environment.hpp"
 
 #include <algorithm>
+#include <array>
 #include <cctype>
 #include <cstddef>
 #include <cstdint>
@@ -47,25 +48,28 @@ std::string advice_for_variable(std::string_view key) {
     keys.push_back(variable_for(setting.name).substr(variable_prefix.size()));
   std::string advice = typed::suggestion(key, std::vector<std::string_view>(keys.begin(), keys.end()));
   if (advice.empty()) return ": unset it, or give it another prefix";
-  return advice.insert(advice.find('\'') + 1, variable_prefix);
+  return advice.insert(advice.find('\'') + 1, variable_prefix) + " Otherwise give it another prefix";
 }
 
-// Only a typo counts as near, because names such as KEELKV_DIR are parts of these names too.
+// The name must be about the protection and nothing else, unlike KEELKV_BACKUP_PASSWORD. Only long words may have a typo.
 UnknownVariable::Protection protection_asked_by(std::string_view key, std::string_view value) {
   using enum UnknownVariable::Protection;
-  const auto is_near = [key](std::initializer_list<std::string_view> names) {
-    return std::ranges::any_of(names, [key](const std::string_view& name) {
-      return key.size() + 2 >= name.size() && key.size() <= name.size() + 2 &&
-             !typed::suggestion(key, {&name, 1}).empty();
+  constexpr std::array<std::string_view, 9> fillers{"redis", "require", "enable", "enabled", "use",
+                                                    "peer",  "client",  "file",   "path"};
+  std::string rest;
+  for (const std::string_view word : typed::items_of(key, "_")) {
+    if (!typed::find_name(word, fillers)) rest += typed::plain_name(word);
+  }
+  const auto is_near = [&rest](std::initializer_list<std::string_view> names) {
+    return std::ranges::any_of(names, [&rest](const std::string_view& name) {
+      const bool may_be_typo = name.size() >= 8 && rest.size() + 2 >= name.size() && rest.size() <= name.size() + 2;
+      return rest == name || (may_be_typo && !typed::suggestion(rest, {&name, 1}).empty());
     });
   };
   if (typed::parse_boolean(value) == false) return none;
-  if (is_near({"requirepass", "requirepass-file", "require-password", "pass", "passwd", "password", "password-file",
-               "auth", "aclfile"}))
-    return password;
-  if (is_near({"admin-token", "admin-token-file", "admin-password", "token", "token-file"})) return admin_token;
-  const std::string start = typed::plain_name(key.substr(0, 3));
-  return start == "tls" || start == "tsl" || start == "ssl" ? tls : none;
+  if (is_near({"requirepass", "pass", "passwd", "password", "auth", "acl", "aclfile"})) return password;
+  if (is_near({"admintoken", "adminpassword", "token"})) return admin_token;
+  return rest.starts_with("tls") || rest.starts_with("tsl") || rest.starts_with("ssl") ? tls : none;
 }
 
 // `docker run --env-file` passes quotes on, whereas a shell, Compose and systemd remove them.

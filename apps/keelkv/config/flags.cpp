@@ -254,7 +254,7 @@ Result<void> check_unknown_variables(const CommandLine& line, KvSettings& settin
     const bool is_unprotected = (asks_for == password && settings.password.empty()) ||
                                 (asks_for == tls && settings.tls_dir.empty()) ||
                                 (asks_for == admin_token && settings.admin && settings.admin_token_file.empty());
-    if (is_unprotected) return fail(ErrorCode::invalid, message);
+    if (is_unprotected) return fail(ErrorCode::invalid, "this node would run unprotected, because " + message);
     settings.warnings.push_back(message);
   }
   return {};

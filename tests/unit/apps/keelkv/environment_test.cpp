@@ -95,7 +95,7 @@ TEST_F(ContainerSettings, AnUnknownVariableGetsAWarning) {
               ElementsAre(HasSubstr("KEELKV_HARTBEAT is not a setting; did you mean 'KEELKV_HEARTBEAT'?")));
   EXPECT_THAT(warnings("KEELKV_PORT=6379"), ElementsAre(HasSubstr("did you mean 'KEELKV_LISTEN'?")));
   for (const std::string key :
-       {"OPTS", "HOME", "DIR", "TMP_DIR", "MODE", "FILE", "PATH", "USER", "BACKUP_PASSWORD", "TOKEN"})
+       {"OPTS", "HOME", "DIR", "TMP_DIR", "MODE", "FILE", "PATH", "USER", "BACKUP_PASSWORD", "AUTO", "AUTHOR", "TOKEN"})
     EXPECT_THAT(warnings("KEELKV_" + key + "=--id ${x}"), ElementsAre(HasSubstr("KEELKV_" + key)));
   EXPECT_THAT(warnings("KEELKV_TLS=no"), ElementsAre(HasSubstr("KEELKV_TLS")));
   EXPECT_THAT(warnings("KEELKV_PASSWORD="), testing::IsEmpty());
@@ -103,7 +103,8 @@ TEST_F(ContainerSettings, AnUnknownVariableGetsAWarning) {
 
 TEST_F(ContainerSettings, AnUnknownVariableIsRefusedIfItsProtectionIsMissing) {
   for (const std::string key :
-       {"PASSWORD", "REQUIRE_PASS", "REQIUREPASS", "PASSWORD_FILE", "TLS", "TLS_DRI", "SSL_CERT"})
+       {"PASSWORD", "REQUIRE_PASS", "REQIUREPASS", "PASSWORD_FILE", "TLS", "TLS_DRI", "SSL_CERT", "REDIS_PASSWORD",
+        "REQUIREPASS_PATH", "REQUIRE_AUTH", "ENABLE_TLS", "PEER_TLS_DIR"})
     EXPECT_THAT(shown("id", {"KEELKV_" + key + "=x"}), HasSubstr("KEELKV_" + key + " is not a setting"));
   EXPECT_THAT(shown("id", {"KEELKV_ADMIN_TOKEN=x"}, {"--admin=127.0.0.1:9101"}), HasSubstr("is not a setting"));
   EXPECT_EQ(shown("requirepass", {"KEELKV_PASSWORD=x"}, {"--requirepass=x"}), "x");
