@@ -27,6 +27,8 @@ class SlowLinkWatch {
  private:
   std::map<NodeId, int> slow_periods_;     // in a row
   std::map<NodeId, int> periods_to_heal_;  // for the peers that are heard slowly
+  int periods_until_healed_ = 0;           // grows with each relapse
+  int healthy_periods_ = 0;                // in a row
   bool sends_slowly_ = false;
 };
 

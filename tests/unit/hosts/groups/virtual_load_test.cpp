@@ -198,10 +198,28 @@ TEST_P(OneSlowHost, LeadsNothingWhileItsLinkIsFullAndGetsItsShareBackLater) {
       EXPECT_EQ(leads(3), 0u);
       run_load(busy, {{1, 3}, {2, 3}}, interval, 1s);
     }
-    run_for(45s);
+    run_for(70s);
   }
   EXPECT_GE(leads(3), 3u);
   EXPECT_THAT(log, testing::HasSubstr("host 3: the link to this host is too slow"));
+}
+
+TEST(SlowLinkWatch, HealsEverMoreSlowlyIfTheLinkIsSlowWheneverItIsUsed) {
+  multi::SlowLinkWatch watch;
+  const TrafficByPeer slow{{NodeId(2), {.waited = 1s, .awaited_bytes = 1000}}};
+  const auto periods_to_heal = [&] {
+    while (!watch.hears_any_slowly())
+      watch.end_period(slow, 1s);
+    int periods = 0;
+    for (; watch.hears_any_slowly(); ++periods)
+      watch.end_period({}, 1s);
+    return periods;
+  };
+  for (const int expected : {30, 60, 120})
+    EXPECT_EQ(periods_to_heal(), expected);
+  for (int period = 0; period < 120; ++period)
+    watch.end_period({}, 1s);
+  EXPECT_EQ(periods_to_heal(), 30);
 }
 
 TEST_P(OneSlowHost, GetsNoLeadershipsBecauseItSendsSlowly) {
