@@ -201,7 +201,7 @@ bool Snapshotter::ask_policy() {
   const bool is_first = snapshot_set.stored().empty();
   if (first_log_time_ == WallTime()) first_log_time_ = state.log_time();
   const WallTime last_taken = is_first ? first_log_time_ : snapshot_set.stored().back().base.time;
-  const SnapshotSituation now{.log_bytes = state.log_bytes(),
+  const SnapshotSituation now{.log_bytes = state.log_bytes() + snapshot_set.inherited_bytes(),
                               .snapshot_bytes = is_first ? 0 : snapshot_set.stored().back().bytes,
                               .age = std::max<Duration>(state.log_time() - last_taken, Duration()),
                               .log = pruner.log_for_policy()};

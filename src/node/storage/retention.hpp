@@ -72,6 +72,8 @@ class Retention : private RetentionNeeds {
 
   // Call this for each applied entry, before Raft hears of it.
   void applied(const Entry& entry);
+  // An estimate of the applied entries that the log has.
+  [[nodiscard]] std::uint64_t applied_bytes() const { return last_.bytes - marks_.front().bytes; }
   [[nodiscard]] bool has_ever_held() const { return holds.latest_entry() != Index(); }
   // Whether a named consumer needs the entry.
   [[nodiscard]] bool is_needed(Index entry) const { return holds.first_needed().value_or(entry.next()) <= entry; }

@@ -19,7 +19,14 @@ constexpr Duration patience_with_callers = std::chrono::seconds(30);
 }  // namespace
 
 SnapshotSet::SnapshotSet(const SnapshotSetNeeds& needs, std::vector<SnapshotInfo> found, RemovalFailed removal_failed)
-    : SnapshotSetNeeds(needs), removal_failed_(std::move(removal_failed)), stored_(std::move(found)) {}
+    : SnapshotSetNeeds(needs), removal_failed_(std::move(removal_failed)), stored_(std::move(found)) {
+  const bool has_kept = stored_.size() > 1 && raft.log().base().index < stored_.front().base.position.index;
+  if (has_kept && saves_for_releases() && has_users_policy()) inherited_bytes_ = retention.applied_bytes() / 2;
+}
+
+bool SnapshotSet::has_users_policy() const {
+  return node.options().snapshot_policy && node.policy().has_users_snapshot_policy;
+}
 
 const SnapshotInfo* SnapshotSet::at(Index index) const {
   const auto found = std::ranges::find(stored_, index, [](const auto& each) { return each.base.position.index; });
@@ -69,6 +76,11 @@ void SnapshotSet::add(const SnapshotInfo& info, Purpose purpose) {
     case Purpose::routine: kept_from_ = std::max(asked_for_, found_at_start_).next(); break;
     case Purpose::caller: kept_from_ = asked_for_.next(); break;
     case Purpose::release: kept_from_ = raft.log().base().index.next(); break;
+  }
+  kept_bytes_.reset();
+  if (purpose == Purpose::routine && inherited_bytes_ > 0) {
+    kept_from_ = Index(1);
+    kept_bytes_ = std::exchange(inherited_bytes_, 0);
   }
   if (purpose != Purpose::release) asked_for_ = info.base.position.index;
   const auto index_of = [](const SnapshotInfo& each) { return each.base.position.index; };
@@ -164,12 +176,11 @@ void SnapshotSet::compact_unheld() {
 }
 
 // A node that restarts often may never be due for a routine snapshot. Its log then keeps what the default policy would
-// have kept at most. A user's policy sees the size of the log, and decides for itself.
+// have kept at most. A user's policy decides for itself: see `inherited_bytes`.
 std::uint64_t SnapshotSet::most_kept_for_program() const {
   constexpr std::uint64_t unlimited = std::numeric_limits<std::uint64_t>::max();
-  const NodeOptions& options = node.options();
-  if (options.snapshot_policy && node.policy().has_users_snapshot_policy) return unlimited;
-  return 2 * std::min(std::max(options.snapshot_log_bytes, stored_.back().bytes), unlimited / 2);
+  if (has_users_policy()) return kept_bytes_.value_or(unlimited);
+  return 2 * std::min(std::max(node.options().snapshot_log_bytes, stored_.back().bytes), unlimited / 2);
 }
 
 std::string SnapshotSet::log_holder() const {

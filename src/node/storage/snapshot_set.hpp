@@ -72,6 +72,9 @@ class SnapshotSet : private SnapshotSetNeeds {
     release,  // at a close, or for a new release: compacts nothing, and the policy counts on
   };
   void add(const SnapshotInfo& info, Purpose purpose = Purpose::routine);
+  // Half of the entries that were kept for the program before the start, until the next routine snapshot. They count for
+  // a user's policy, which would otherwise never be due in a program that restarts often.
+  [[nodiscard]] std::uint64_t inherited_bytes() const { return inherited_bytes_; }
   // Whether the node takes snapshots for releases without an option that asks for them.
   [[nodiscard]] bool saves_for_releases() const { return stack.records_results && stack.is_in_memory; }
   void note_received(Index index) { received_ = index; }
@@ -126,6 +129,7 @@ class SnapshotSet : private SnapshotSetNeeds {
   };
 
   void compact_unheld();
+  [[nodiscard]] bool has_users_policy() const;
   [[nodiscard]] std::uint64_t most_kept_for_program() const;
   void piece_was_read(Index index, bool is_last);
   void read_failed(Index index, const Error& why);
@@ -140,6 +144,8 @@ class SnapshotSet : private SnapshotSetNeeds {
   const Index found_at_start_ = newest();
   Index asked_for_ = saves_for_releases() ? Index() : found_at_start_;  // the last routine or caller's snapshot
   std::optional<Index> kept_from_ = saves_for_releases() ? std::optional(Index(1)) : std::nullopt;  // for the program
+  std::uint64_t inherited_bytes_ = 0;
+  std::optional<std::uint64_t> kept_bytes_;  // of those, after that routine snapshot
   Index newest_sent_;
   Index received_;                                     // the last snapshot that has come from a leader since the start
   bool has_held_entries_ = retention.has_ever_held();  // the log may begin before the oldest snapshot

@@ -143,6 +143,15 @@ class KeptHistory : public Releases {
     wait(1s);
     return status(id).snapshot;
   }
+  // Each run adds a quarter of what is due for a snapshot.
+  void restart_often() {
+    for (int start = 0; start < 40; ++start) {
+      close_and_run(2, Release::first);
+      if (start < 10) continue;
+      const std::uint64_t entries_per_run = status(2).raft.last.value() / (start + 1);
+      EXPECT_THAT((status(2).raft.last - base(2)) / entries_per_run, testing::AllOf(testing::Ge(3u), testing::Le(14u)));
+    }
+  }
   Index base(std::uint64_t id) { return node(id).raft().log().base().index; }
 };
 
@@ -166,12 +175,15 @@ TEST_F(KeptHistory, EndsAtTheSnapshotBeforeTheLastThatTheProgramHasTaken) {
 }
 
 TEST_F(KeptHistory, IsBoundedIfRestartsComeBeforeEachRoutineSnapshot) {
-  save_after(4000);
-  for (int start = 0; start < 30; ++start)
-    close_and_run(2, Release::first);
-  const Index last = status(2).raft.last;
-  EXPECT_GT(base(2).value(), last.value() / 2);
-  EXPECT_GT(last - base(2), last.value() / 6);
+  tune([](NodeOptions& options) { options.snapshot_log_bytes = 4000; });
+  restart_often();
+}
+
+TEST_F(KeptHistory, IsBoundedByTheUsersPolicyToo) {
+  tune([](NodeOptions& options) {
+    options.snapshot_policy = [](const SnapshotSituation& now) { return now.log_bytes >= 4000; };
+  });
+  restart_often();
 }
 
 // Every ready node gets an order and a linearizable read each 20 ms. The fix changes one order in seven.

@@ -71,7 +71,7 @@ class Releases : private OrderBooks, public Programs {
     ASSERT_EQ(order(1, "x"), "refused");
   }
   void hold_differing_releases() { holds_ = true; }
-  void save_after(std::uint64_t log_bytes) { snapshot_log_bytes_ = log_bytes; }
+  void tune(std::function<void(NodeOptions&)> change) { tune_ = std::move(change); }
   // From now on, all releases start under this name.
   void misname(Release name) { name_ = name; }
   // Kills the node, and starts it with this release.
@@ -81,7 +81,7 @@ class Releases : private OrderBooks, public Programs {
       options.accept_results_up_to = accepted;
       options.release = 1u + std::to_underlying(name_.value_or(release));
       options.hold_differing_release = holds_;
-      options.snapshot_log_bytes = snapshot_log_bytes_.value_or(options.snapshot_log_bytes);
+      if (tune_) tune_(options);
     };
     start(id, {.adjust = adjust, .instead = book.get()});
     books[id] = std::move(book);
@@ -117,7 +117,7 @@ class Releases : private OrderBooks, public Programs {
 
  private:
   bool holds_ = false;
-  std::optional<std::uint64_t> snapshot_log_bytes_;
+  std::function<void(NodeOptions&)> tune_;
   std::optional<Release> name_;
 };
 
