@@ -114,7 +114,7 @@ Node::Impl::Work Node::Impl::run_turn() {
   completions().run();
   if (!steady().holds()) {
     guard_routine([this] { jobs_.restorer.restore_if_due(); });
-    checks_invariants_ = checks_invariants_ || is_thread_simulated;
+    checks_invariants_ = checks_invariants_ || SimulatedThread::is_current();
   }
   return work;
 }

@@ -67,9 +67,8 @@ bool Timeline::step() {
   Task task = std::move(slots_[slot].task);
   release(slot);
   ++steps_;
-  const bool was_simulated = std::exchange(is_thread_simulated, true);
+  const SimulatedThread simulated;
   task();
-  is_thread_simulated = was_simulated;
   return true;
 }
 

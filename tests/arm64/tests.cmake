@@ -2,7 +2,7 @@
 # those of code that orders characters. sanitizers.cmake explains the variables.
 string(JOIN "|" chosen_sources "${chosen_sources}" "unit/.*(released|golden)" "process/keelkv_upgrade_"
        "unit/stores/(storage/snapshot_f|sqlite/sqlite_snapshot_|rocksdb/rocksdb_equal_)" "unit/recipes/state_"
-       "unit/server/(replica/upgrade|multi/threads|ranges/rocksdb_hosts)_"
+       "unit/server/replica/upgrade_" "unit/hosts/(groups/threads|ranges/rocksdb_hosts)_"
        "unit/apps/keelkv/(glob|script_prices|settings)_")
 list(REMOVE_ITEM left_out_apps keelctl)
 list(APPEND left_out_tests "Upgrade.Survives*" "Upgrade.NeverConverts*" "GlobSteps.*")  # too slow under QEMU

@@ -1,4 +1,4 @@
-// A heartbeat counts lapses, such as a lost message or a failed replica, and the receiver then wakes the groups that
+// A host's heartbeat counts lapses, such as a lost message or a failed replica. The receiver then wakes the groups that
 // the sender leads. A digest of all sleeping groups would need a comparison instead. A heartbeat also vouches for
 // threads that it cannot see, so a loop that misses its ticks for an election timeout counts as a lapse.
 #include "hosts/links/host_links.hpp"
@@ -85,7 +85,7 @@ GroupId FairQueue::drop_largest() {
 
 namespace {
 
-// A heartbeat is the name in a DataRequest of this group, which travels in order with the groups' heartbeats. The
+// A HostHeartbeat is the name in a DataRequest of this group, which travels in order with Raft's heartbeats. The
 // request's offset has the sender's free bytes, inverted. Version 0.3 sends 0 there, and ignores it.
 constexpr GroupId group_of_heartbeats{~std::uint64_t{1}};
 // The request's tag. Releases before 0.5 send 0, and ignore it. They are sent no reports.

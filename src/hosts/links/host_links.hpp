@@ -127,7 +127,7 @@ struct PeerHost {
 };
 
 // Carries the messages of all groups of a host over the connections of its catalogue, and the heartbeats between the
-// hosts. The heartbeats stand in for the heartbeats of all sleeping groups. Lives on the host's executor.
+// hosts. Those stand in for Raft's heartbeats in all sleeping groups. Lives on the host's executor.
 class HostLinks final : public GroupsReceiver {
  public:
   class Listener {

@@ -28,7 +28,7 @@ class HostReporter {
 
   // Call this before the first tick, with the address to which the port for clients is bound.
   void set_client_port(std::string bound, bool has_tls);
-  // Call once per heartbeat interval, before the heartbeat.
+  // Call once per heartbeat interval, before the HostHeartbeat.
   void tick();
 
   // The last report of this or another host, without its sizes. Null if there is none.

@@ -120,7 +120,8 @@ void GroupRoutes::add_metrics(MetricsText& out) const {
   out.gauge("keel_groups_log_free_bytes", "Bytes that the shared log can still take.", number(log.free_bytes));
   out.histogram("keel_groups_sync_seconds", "Time for a write of the shared log to become durable.", log.sync_times);
   out.gauge("keel_groups_stalled_threads", "Threads of groups that do not respond.", number(host_->loops.stalled()));
-  out.counter("keel_groups_sent_messages_total", "Messages of groups, and heartbeats.", host_->links.sent_messages());
+  out.counter("keel_groups_sent_messages_total", "Messages of groups, and heartbeats of hosts.",
+              host_->links.sent_messages());
   out.counter("keel_groups_dropped_queues_total", "Times that a group's messages for one host were dropped.",
               host_->links.dropped_queues());
   add_storage(out, *host_);

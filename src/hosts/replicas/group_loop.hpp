@@ -24,7 +24,7 @@
 
 namespace keel::multi {
 
-// The hosts' heartbeats notice failures. With thousands of groups awake, their own heartbeats would be most of the
+// The hosts' heartbeats notice failures. With thousands of groups awake, Raft's heartbeats would be most of the
 // work. Those are not merged into one message, because each would still need a turn of its node, which is most of the
 // cost.
 [[nodiscard]] inline Duration heartbeat_interval_of_groups(const HostOptions& options) {

@@ -98,7 +98,7 @@ class Quiescence {
   void campaign_after_restart(bool is_allowed);
   // Call before each `tick`.
   void watch_space();
-  // Call once per heartbeat interval, before the heartbeat. On a crowded loop, groups that were written stay awake for
+  // Call once per heartbeat interval, before the HostHeartbeat. On a crowded loop, groups that were written stay awake for
   // a while: they will probably be written again, and waking costs as much as a second of heartbeats.
   void tick(bool is_crowded);
   // Whether another group may begin to elect now.

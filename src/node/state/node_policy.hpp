@@ -1,4 +1,5 @@
-// Everything that a host changes in the rules of its nodes. To audit one Replica, read each field as true.
+// What NodeOptions::shares_space changes in the rules of a host's nodes. To audit one Replica, read each field as true.
+// A host also sets NodeOptions::outlasts_refusals, and gives its nodes the shared parts in shared_node.hpp.
 #pragma once
 
 #include "keel/node/node.hpp"

@@ -14,12 +14,12 @@ int main(int argc, char** argv) {
   keel::Replica replica = keel::Replica::open(golden_options(folder, port), machine).value();
   const auto calls = keel::typed(replica, machine);
   const auto fill = [&](const std::string& name) {
-    calls.submit(depot::bundle(name)).get().value();
-    const std::uint64_t count = calls.submit(depot::bundle(name, "new")).get().value();
-    calls.submit(depot::Delay{depot::bundle(name, "fired")}).get().value();
+    calls.submit(depot::parcel(name)).get().value();
+    const std::uint64_t count = calls.submit(depot::parcel(name, "new")).get().value();
+    calls.submit(depot::Delay{depot::parcel(name, "fired")}).get().value();
     while (calls.read(depot::List()).get().value().size() == count) {
     }
-    calls.submit(depot::Delay{depot::bundle(name, "waits"), std::chrono::days(36'000)}).get().value();
+    calls.submit(depot::Delay{depot::parcel(name, "waits"), std::chrono::days(36'000)}).get().value();
   };
   fill("saved");
   end_with_snapshot_and_tail(replica, folder / "backup", [&] { fill("logged"); });

@@ -8,7 +8,7 @@ namespace keel::test::depot {
 
 enum class Size : std::uint16_t { small, large = 300 };
 
-struct Bundle {
+struct Parcel {
   std::string name;
   std::tuple<bool, std::int8_t, std::int64_t, std::uint64_t, float, double> numbers;
   Size size = Size::small;
@@ -23,11 +23,11 @@ struct Bundle {
   void serialize(auto& archive) {
     archive(name, numbers, size, age, bytes, optionals, sets, variants, results, since(2, note));
   }
-  bool operator==(const Bundle&) const = default;
+  bool operator==(const Parcel&) const = default;
 };
 
 // With a note, this is a command of version 2.
-inline Bundle bundle(const std::string& name, const std::string& note = "") {
+inline Parcel parcel(const std::string& name, const std::string& note = "") {
   return {.name = name,
           .numbers = {true, -128, -5'000'000'000, std::numeric_limits<std::uint64_t>::max(), 1.5F, -0.1},
           .size = Size::large,
@@ -40,34 +40,34 @@ inline Bundle bundle(const std::string& name, const std::string& note = "") {
           .note = note};
 }
 
-// Stores the bundle through a timer.
+// Stores the parcel through a timer.
 struct Delay {
-  Bundle bundle;
+  Parcel parcel;
   std::chrono::hours by{};
-  void serialize(auto& archive) { archive(bundle, by); }
+  void serialize(auto& archive) { archive(parcel, by); }
 };
 
 struct List {
   void serialize(auto& /*archive*/) {}
 };
 
-using Api = TypedApi<CerealCodec, 2, TypedCommand<"store", Bundle, std::uint64_t>,
-                     TypedCommand<"delay", Delay, void, 2>, TypedQuery<"list", List, std::vector<Bundle>>>;
+using Api = TypedApi<CerealCodec, 2, TypedCommand<"store", Parcel, std::uint64_t>,
+                     TypedCommand<"delay", Delay, void, 2>, TypedQuery<"list", List, std::vector<Parcel>>>;
 
 class State {
  public:
-  std::uint64_t execute(const Bundle& stored) {
-    bundles_.push_back(stored);
-    return bundles_.size();
+  std::uint64_t execute(const Parcel& stored) {
+    parcels_.push_back(stored);
+    return parcels_.size();
   }
   void execute(const Delay& delay, const Command& command) {
-    Api::schedule(command, delay.bundle.name, command.time() + delay.by, delay.bundle).value();
+    Api::schedule(command, delay.parcel.name, command.time() + delay.by, delay.parcel).value();
   }
-  [[nodiscard]] std::vector<Bundle> answer(const List& /*query*/) const { return bundles_; }
-  void serialize(auto& archive) { archive(bundles_); }
+  [[nodiscard]] std::vector<Parcel> answer(const List& /*query*/) const { return parcels_; }
+  void serialize(auto& archive) { archive(parcels_); }
 
  private:
-  std::vector<Bundle> bundles_;
+  std::vector<Parcel> parcels_;
 };
 
 using Machine = TypedMachine<Api, State>;

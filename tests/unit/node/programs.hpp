@@ -75,9 +75,6 @@ class ProgrammedMachine final : public SimpleMachine {
 
 class Programs : public testing::Test {
  protected:
-  Programs() { is_thread_simulated = true; }
-  ~Programs() override { is_thread_simulated = false; }
-
   struct Server {
     std::shared_ptr<LogImage> log_image = std::make_shared<LogImage>();
     std::shared_ptr<SnapshotImage> snapshot_image = std::make_shared<SnapshotImage>();
@@ -205,6 +202,7 @@ class Programs : public testing::Test {
   FakeNetwork& network() { return network_; }
 
  private:
+  const SimulatedThread simulated_;
   TestExecutor executor_;
   Genesis genesis_ = make_genesis("test", TestCluster::members(3));
   FakeNetwork network_{executor_, genesis_.cluster_id()};

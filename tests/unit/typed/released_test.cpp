@@ -17,18 +17,18 @@ class ReleasedTypedData : public testing::TestWithParam<std::string_view> {
 
   static void expect_whole(const ReplicaOptions& options, const std::vector<std::string>& names) {
     constexpr std::chrono::minutes patience(2);
-    std::vector<depot::Bundle> bundles;
+    std::vector<depot::Parcel> parcels;
     for (const std::string& name : names) {
       for (const char* const note : {"", "new", "fired"})
-        bundles.push_back(depot::bundle(name, note));
+        parcels.push_back(depot::parcel(name, note));
     }
     depot::Machine machine;
     Result<Replica> replica = Replica::open(options, machine);
     ASSERT_TRUE(replica) << replica.error().message;
     const auto calls = typed(*replica, machine);
-    EXPECT_EQ(calls.read(depot::List(), {.timeout = patience}).get().value(), bundles);
+    EXPECT_EQ(calls.read(depot::List(), {.timeout = patience}).get().value(), parcels);
     EXPECT_EQ(replica->status().get().value().timers, names.size());
-    EXPECT_EQ(calls.submit(depot::bundle("next"), {.timeout = patience}).get().value(), bundles.size() + 1);
+    EXPECT_EQ(calls.submit(depot::parcel("next"), {.timeout = patience}).get().value(), parcels.size() + 1);
   }
 
   TemporaryDirectory folder_;
