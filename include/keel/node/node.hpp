@@ -218,7 +218,8 @@ struct NodeOptions {
   // in it.
   std::uint16_t founding_format = keel::newest_format;
   // For nodes whose stores share one budget of space, as in a keel::Host. A full log then causes no snapshot beyond
-  // those of `snapshot_policy`, and the node keeps no space for its next one, because the others would take it.
+  // those of `snapshot_policy`, and the node keeps no space for its next one, because the others would take it. It
+  // also saves without rests or turns, and compares a new release's state only once.
   bool shares_space = false;
   // The node keeps running although the voters refuse its data directory. A keel::Host sets this, because it rebuilds a
   // lost replica by removing it and adding it again, and the replica may restart in between.

@@ -39,8 +39,8 @@ namespace keel {
 // entries while 64 MiB wait for the thread.
 //
 // When the node stops, calls that have not begun are dropped, and the one that runs is finished. `Replica::close` lets
-// the loop run meanwhile; `Node::stop` waits for it. Then another node may use this object. A Host does not wait: it
-// destroys the group's machine later, on another thread.
+// the loop run meanwhile; `Node::stop` waits for it. Then another node may use this object. A Host destroys the group's
+// machine once that call has ended: see HostOptions::max_machine_hang.
 //
 // It may be inside or around a SessionMachine, and around a SpeculativeMachine. Around a SqliteStore or RocksdbStore,
 // which have a thread for their commands, it moves only the queries. It derives from DurableMachine only to pass on a
