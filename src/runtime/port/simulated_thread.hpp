@@ -8,15 +8,15 @@ namespace keel {
 class SimulatedThread {
  public:
   SimulatedThread() = default;
-  ~SimulatedThread() { is_current_ = was_current_; }
+  ~SimulatedThread() { current = was_current_; }
   SimulatedThread(const SimulatedThread&) = delete;
   SimulatedThread& operator=(const SimulatedThread&) = delete;
 
-  [[nodiscard]] static bool is_current() { return is_current_; }
+  [[nodiscard]] static bool is_current() { return current; }
 
  private:
-  static inline thread_local bool is_current_ = false;
-  const bool was_current_ = std::exchange(is_current_, true);
+  static inline thread_local bool current = false;
+  const bool was_current_ = std::exchange(current, true);
 };
 
 }  // namespace keel
