@@ -54,8 +54,8 @@ std::string advice_for_variable(std::string_view key) {
 // The name must be about the protection and nothing else, unlike KEELKV_BACKUP_PASSWORD. Only long words may have a typo.
 UnknownVariable::Protection protection_asked_by(std::string_view key, std::string_view value) {
   using enum UnknownVariable::Protection;
-  constexpr std::array<std::string_view, 9> fillers{"redis", "require", "enable", "enabled", "use",
-                                                    "peer",  "client",  "file",   "path"};
+  constexpr std::array<std::string_view, 12> fillers{"redis",   "root", "default", "secret", "require", "enable",
+                                                     "enabled", "use",  "peer",    "client", "file",    "path"};
   std::string rest;
   for (const std::string_view word : typed::items_of(key, "_")) {
     if (!typed::find_name(word, fillers)) rest += typed::plain_name(word);
@@ -67,7 +67,7 @@ UnknownVariable::Protection protection_asked_by(std::string_view key, std::strin
     });
   };
   if (typed::parse_boolean(value) == false) return none;
-  if (is_near({"requirepass", "pass", "passwd", "password", "auth", "acl", "aclfile"})) return password;
+  if (is_near({"requirepass", "pass", "passwd", "password", "auth", "authpassword", "acl", "aclfile"})) return password;
   if (is_near({"admintoken", "adminpassword", "token"})) return admin_token;
   return rest.starts_with("tls") || rest.starts_with("tsl") || rest.starts_with("ssl") ? tls : none;
 }

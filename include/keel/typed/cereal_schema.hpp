@@ -57,8 +57,8 @@ struct SchemaWalk {
   // A `serialize` function that runs on a made-up value. A base class has one of its own.
   struct Function {
     const SerializeShape& shape;
-    std::size_t end;  // Open::bytes_archived once it has archived all bytes of its class
-    std::set<const void*> calls_made = {};
+    std::size_t end;                              // Open::bytes_archived once it has archived all bytes of its class
+    std::map<const void*, bool> calls_made = {};  // whether each has archived just one number or string
   };
   // Ends such a function after its last call of the archive.
   struct FunctionEnds : cereal::Exception {
@@ -145,8 +145,10 @@ class ArchiveDescriber : public ArchiveBase<ArchiveDescriber<Loads>, Loads> {
   // NOLINTBEGIN(bugprone-derived-method-shadowing-base-method)
   template <class... Fields>
   ArchiveDescriber& operator()(const Fields&... fields) {
-    (add_field(fields, 1), ...);
-    if constexpr (Loads) leave_if_done(tag_of_call<Fields...>);
+    [[maybe_unused]] const SchemaValue* last = nullptr;
+    ((last = add_field(fields, 1)), ...);
+    if constexpr (Loads)
+      leave_if_done(tag_of_call<Fields...>, sizeof...(Fields) == 1 && last != nullptr && !last->has_parts());
     return *this;
   }
   ArchiveDescriber& operator&(const auto& field) { return (*this)(field); }
@@ -171,25 +173,33 @@ class ArchiveDescriber : public ArchiveBase<ArchiveDescriber<Loads>, Loads> {
     }
   }
 
-  // Returns if the function should run on after this call.
-  void leave_if_done(const void* call) {
+  // Returns if the function should run on after this call. Calls for one number or string are often repeated with
+  // other members, whose swap must be noticed, so such a call never counts as the last while another would fit.
+  void leave_if_done(const void* call, bool is_plain) {
     const SchemaWalk::Open& open = walk_.open.back();
     SchemaWalk::Function& function = *open.function;
-    function.calls_made.insert(call);
-    bool has_next = false;
-    bool has_hidden = false;  // behind code that only a load runs
-    bool may_repeat = false;  // with members that have not been archived
-    bool has_one_field = function.shape.calls().empty();
+    function.calls_made[call] = is_plain;
+    bool has_next = function.shape.calls().empty();  // before `main`, the shape may not be known yet
+    bool has_hidden = false;                         // behind code that only a load runs
+    bool may_repeat = false;                         // with members that have not been archived
+    bool has_one_field = false;
     for (const auto& [tag, each] : function.shape.calls()) {
-      if (!function.calls_made.contains(tag)) (each.follows_question ? has_hidden : has_next) = true;
-      may_repeat = may_repeat || open.bytes_archived + each.bytes <= function.end;
+      const auto made = function.calls_made.find(tag);
+      const bool fits = open.bytes_archived + each.bytes <= function.end;
+      if (made == function.calls_made.end()) {
+        (each.follows_question ? has_hidden : has_next) = true;
+      } else if (made->second && fits) {
+        has_next = true;
+      }
+      may_repeat = may_repeat || fits;
       has_one_field = has_one_field || each.fields == 1;
     }
     if (!open.needs_input) {
       if (open.bytes_archived == open.size) throw cereal::Exception("the data ends too early");
       if (has_next || (may_repeat && !function.shape.asks_direction())) return;
     }
-    if (open.needs_input || has_hidden) {
+    const bool is_base = function.end != open.size;  // the numbers of the derived class's fields depend on it
+    if (open.needs_input || has_hidden || (may_repeat && is_base)) {
       open.value->set_incomplete();
       throw cereal::Exception("the data ends too early");
     }

@@ -36,6 +36,7 @@ class SchemaValue {
   // `function` is the compiler's name of a function whose only template argument is the enumerator.
   void add_enumerator(std::string_view function, std::size_t number);
 
+  [[nodiscard]] bool has_parts() const { return !parts_.empty(); }
   // The highest version of this value and those within it. An unknown type may have any.
   [[nodiscard]] std::uint32_t newest_version() const;
   // Appends the lines of MachineSchema::describe.

@@ -235,13 +235,34 @@ struct Account {
   void serialize(Archive& archive) {
     archive(owner);
     if constexpr (!std::is_same_v<Balance, bool>) archive(balance);
-    EXPECT_FALSE(Archive::is_loading::value && owner.empty());
+    if (Archive::is_loading::value) cache.clear();
   }
 };
 struct Savings : Account<int> {
   bool is_locked = false;
   void serialize(auto& archive) { archive(cereal::base_class<Account<int>>(this), is_locked); }
 };
+
+template <bool IsSwapped>
+struct Stamped {
+  std::int64_t id = 0;
+  std::int64_t at = 0;
+  template <class Archive>
+  void serialize(Archive& archive) {
+    archive(IsSwapped ? at : id);
+    archive(IsSwapped ? id : at);
+    EXPECT_FALSE(Archive::is_loading::value && id == 0);
+  }
+};
+struct Owned : Stamped<false> {
+  std::string owner;
+  void serialize(auto& archive) { archive(cereal::base_class<Stamped<false>>(this), owner); }
+};
+
+TEST(TypedSchema, CountsCallsOfOneTypeBeforeTheCodeThatFollowsALoad) {
+  EXPECT_THAT((refusal<Stamped<false>, Stamped<true>>()), HasSubstr("put.1 was"));
+  EXPECT_THAT(schema_of<Owned>(), HasSubstr("required\tput.3\tstring"));
+}
 
 TEST(TypedSchema, ChecksAllCallsBeforeTheCodeThatFollowsALoad) {
   EXPECT_THAT((refusal<Account<std::int64_t>, Account<std::uint64_t>>()), HasSubstr("put.2 was 'int64'"));

@@ -102,9 +102,9 @@ TEST_F(ContainerSettings, AnUnknownVariableGetsAWarning) {
 }
 
 TEST_F(ContainerSettings, AnUnknownVariableIsRefusedIfItsProtectionIsMissing) {
-  for (const std::string key :
-       {"PASSWORD", "REQUIRE_PASS", "REQIUREPASS", "PASSWORD_FILE", "TLS", "TLS_DRI", "SSL_CERT", "REDIS_PASSWORD",
-        "REQUIREPASS_PATH", "REQUIRE_AUTH", "ENABLE_TLS", "PEER_TLS_DIR"})
+  for (const std::string key : {"PASSWORD", "REQUIRE_PASS", "REQIUREPASS", "PASSWORD_FILE", "TLS", "TLS_DRI",
+                                "SSL_CERT", "REDIS_PASSWORD", "ROOT_PASSWORD", "AUTH_PASSWORD", "REQUIREPASS_SECRET",
+                                "REQUIREPASS_PATH", "REQUIRE_AUTH", "ENABLE_TLS", "PEER_TLS_DIR"})
     EXPECT_THAT(shown("id", {"KEELKV_" + key + "=x"}), HasSubstr("KEELKV_" + key + " is not a setting"));
   EXPECT_THAT(shown("id", {"KEELKV_ADMIN_TOKEN=x"}, {"--admin=127.0.0.1:9101"}), HasSubstr("is not a setting"));
   EXPECT_EQ(shown("requirepass", {"KEELKV_PASSWORD=x"}, {"--requirepass=x"}), "x");
