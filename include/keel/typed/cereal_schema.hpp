@@ -99,8 +99,8 @@ using ArchiveBase = std::conditional_t<Loads, cereal::InputArchive<Archive, cere
 //   archive(samples);                                      // the last call: the function ends here
 //   if (Archive::is_loading::value) last = samples.back();
 //
-// The function runs on to another call only through code that is the same for a save and for a load. Such code sees
-// default values, also after the last call if that call could be part of a loop.
+// Keel cannot always tell which call is the last: see `leave_if_done`. If the function then runs to its end, all of its
+// code sees default values.
 template <bool Loads>
 class ArchiveDescriber;
 // Describes the first state.
