@@ -1,10 +1,11 @@
-# State machines with snapshots: one in memory whose snapshots are copy-on-write, and one that is durable by itself.
+# State machines with snapshots: one in memory whose snapshots are copy-on-write, one that is durable by itself, and
+# one whose snapshots are directories.
 cmake_minimum_required(VERSION 3.25)
 project(snapshots LANGUAGES CXX)
 
 find_package(keel REQUIRED)
 enable_testing()
-foreach(program store journal)
+foreach(program store journal checkpoint)
   add_executable(${program} ${program}.cpp)
   target_link_libraries(${program} PRIVATE keel::keel)
   add_test(NAME ${program}
