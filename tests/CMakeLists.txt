@@ -9,6 +9,7 @@
 # tests/c/, tests/python/     -> c_abi, python, languages  libkeel-c's ABI; the Python package; the examples of both
 # tests/package/wheel_test.py -> python_wheel     the wheel, made from this build tree
 # tests/install/              -> other_project    Keel as a part of another project; what each build compiles; ./dev
+# tests/compile_errors/       -> compile_errors   what GCC and Clang say about slips in a typed machine
 # tests/no_rtti/              -> no_rtti          a program that is compiled with -fno-rtti
 # tests/release_name/         -> release_name     the default name of a release, with machines in shared objects
 # tests/releases/             -> release_<version>_<name>  programs of earlier releases, from git, built from an install tree
@@ -160,6 +161,11 @@ foreach(folder IN LISTS unit_folders)
   if(name MATCHES "^(groups|guarantees|start)$")  # whole hosts, likewise
     set(links keel_replica keel_sim)
   endif()
+  if(name STREQUAL "start" AND KEEL_WITH_SQLITE AND KEEL_WITH_ROCKSDB AND KEEL_WITH_LMDB)
+    list(APPEND links keel_sqlite keel_rocksdb keel_lmdb)
+  elseif(name STREQUAL "start")
+    list(FILTER sources EXCLUDE REGEX "/databases_test")
+  endif()
   if(sources MATCHES "/guarantees/|/groups/virtual_random_")
     list(APPEND links keel_host_runs)
   endif()
@@ -182,6 +188,16 @@ foreach(folder IN LISTS unit_folders)
   if(name STREQUAL "rollouts" AND KEEL_WITH_SQLITE)  # whole replicas on simulated machines, also with real databases
     set(links keel_sim keel_sqlite)
   elseif(name STREQUAL "rollouts")
+    set(links NOTFOUND)
+  endif()
+  if(name STREQUAL "replays" AND TARGET keel_typed AND TARGET keel_sim)  # typed machines in random runs
+    set(links keel_typed keel_sim)
+  elseif(name STREQUAL "replays")
+    set(links NOTFOUND)
+  endif()
+  if(name STREQUAL "calls" AND TARGET keel_typed AND TARGET keel_sim)  # a server's calls, on virtual time and on threads
+    set(links keel_replica keel_typed keel_sim)
+  elseif(name STREQUAL "calls")
     set(links NOTFOUND)
   endif()
   if(name STREQUAL "lite")  # a program of its own, so that no neighbour includes Asio
@@ -222,7 +238,7 @@ foreach(folder IN LISTS unit_folders)
       list(APPEND links keel_storage)  # for its stores in memory
     endif()
     if(name STREQUAL "typed")  # the node's fixtures and child_process.hpp use the same names
-      set_source_files_properties(unit/typed/schema_test.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+      set_source_files_properties(unit/typed/schema_releases_test.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
     endif()
     if(name STREQUAL "sqlite")  # likewise the node's fixtures and those of the stores
       set_source_files_properties(unit/stores/sqlite/sqlite_releases_test.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
@@ -435,6 +451,10 @@ endif()
 if(NOT KEEL_SANITIZE)
   add_test(NAME without_boost COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/install/without-boost" "${CMAKE_CXX_COMPILER}"
                                       "${PROJECT_SOURCE_DIR}/include" "${PROJECT_BINARY_DIR}/generated/include")
+  find_program(KEEL_CLANG clang++-19)
+  add_test(NAME compile_errors COMMAND /usr/bin/python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/compile_errors/check.py"
+                                       "${PROJECT_SOURCE_DIR}/include" "${CMAKE_CXX_COMPILER}" "$<$<BOOL:${KEEL_CLANG}>:${KEEL_CLANG}>"
+           COMMAND_EXPAND_LISTS)
   add_executable(no_rtti no_rtti/main.cpp)
   target_include_directories(no_rtti PRIVATE support)
   target_compile_options(no_rtti PRIVATE -fno-rtti)

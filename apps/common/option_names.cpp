@@ -18,7 +18,7 @@ constexpr OptionSpelling keelkv_flags[] = {
     {"WriteAheadLogOptions::max_log_bytes", "--max-log-bytes"},
     {"join_through", "--join"},
     {"own_address", "--own-address"},
-    {"keel::ThreadedMachine", "smaller commands or scripts, or raise --election-timeout"},
+    {"ReplicaOptions::machine_thread", "smaller commands or scripts, or raise --election-timeout"},
 };
 
 constexpr OptionSpelling keelctl_flags[] = {

@@ -28,6 +28,24 @@ void call_typed_commands(keel::Replica& replica, const BankMachine& machine) {
   }
 }
 
+void rebuild_a_cache() {
+  Statement saved;
+  saved.add(3);
+  saved.add(4);
+  std::string bytes;
+  keel::CerealCodec::encode(saved, 1, bytes);
+  Statement loaded;
+  if (keel::CerealCodec::decode(bytes, 1, loaded)) std::cout << "the loaded total: " << loaded.total() << "\n";
+}
+
+void follow_typed_commands(keel::Replica& replica) {
+  const keel::FollowedBatch batch = replica.follow(keel::Index(1)).next().get().value();
+  for (const keel::FollowedCommand& command : batch) {
+    if (const keel::Result<Deposit> deposit = BankApi::decode<Deposit>(command.text()))
+      std::cout << "followed: " << deposit->amount << " for " << deposit->account << "\n";
+  }
+}
+
 void use_a_callback(keel::Replica& replica, const BankMachine& machine) {
   const auto bank = keel::typed(replica, machine);
   static std::latch done(1);  // the callback may still use it when this function returns
@@ -74,22 +92,41 @@ void use_a_client(const std::string& address) {
   std::cout << "the client read: " << bank.read(Balance{"ann"}).get().value() << "\n";
 }
 
+void find_the_leader(keel::Replica& replica) {
+  replica.wait_until_ready().get().value();
+  if (const auto leader = replica.leader())
+    std::cout << "node " << leader->id.value() << " leads, at " << leader->data << "\n";
+}
+
+void operate(keel::Replica& replica) {
+  const keel::Result<keel::Index> saved = replica.take_snapshot().get();
+  const keel::Result<void> moved = replica.transfer_leadership(keel::NodeId(1)).get();
+  if (saved && moved) std::cout << "saved, and node 1 leads\n";
+}
+
 void run_bank(const std::filesystem::path& directory) {
   keel::ReplicaOptions options{.cluster = "bank", .id = 1, .members = {{1, "127.0.0.1:26741"}}, .directory = directory};
   options.start = keel::Start::new_cluster;
   options.sessions = keel::SessionLimits();
+  options.exactly_once = true;
+  options.member_data = "http://127.0.0.1:8080";
+  options.query_threads = 4;
   BankMachine machine;
   options.clients.listen = "127.0.0.1:26742";
   options.clients.answer = [&](std::string_view query) { return machine.answer(query); };
   keel::Replica replica = keel::Replica::open(options, machine).value();
 
   call_typed_commands(replica, machine);
+  rebuild_a_cache();
+  follow_typed_commands(replica);
   use_a_callback(replica, machine);
   submit_many(replica);
   handle_an_error(replica);
   read_at_each_level(replica, machine);
   use_a_session(replica);
   use_a_client(replica.client_address());
+  find_the_leader(replica);
+  operate(replica);
 }
 
 // A command names a light, which goes off 200 ms after the last such command.

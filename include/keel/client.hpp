@@ -27,13 +27,13 @@ struct ClientOptions {
   // Where the replicas listen for clients ("host:port", ClientPortOptions::listen). Name all of them: the client uses
   // the leader, and any other one while that is lost. Of a keel::Host's cluster, one that is up is enough: the client
   // asks it for the others.
-  std::vector<std::string> servers;
+  std::vector<std::string> servers = {};
   // The cluster's name (ReplicaOptions::cluster).
-  std::string cluster;
+  std::string cluster = {};
   // A file with the token that the replicas require of clients on other machines.
   std::string token_file = {};
   // Commands belong to a session, which the client opens and keeps. So each of them is applied once, even if it is
-  // repeated after its outcome was unknown. Requires a SessionMachine on every replica.
+  // repeated after its outcome was unknown. Requires ReplicaOptions::sessions on every replica.
   bool exactly_once = false;
   // Receives a line for each connection that is lost or refused, and for each server that stops answering. Called on
   // the client's thread.

@@ -22,6 +22,7 @@ constexpr OptionSpelling c_names[] = {
     {"ClientOptions::tls", "tls_directory"},
     {"ClientOptions::", ""},
     {"ReplicaOptions::clients", "client_listen"},
+    {"ReplicaOptions::sessions", "`sessions`"},
     {"ReplicaOptions::", ""},
     {"FollowOptions::wait", "`wait_ms`"},
     {"FollowOptions::linger", "`linger_ms`"},
@@ -37,6 +38,7 @@ constexpr OptionSpelling c_names[] = {
     {"make_log", "`sqlite_file`"},
     {"StateMachine::snapshot", "`save_piece`"},
     {"StateMachine::restore", "`load_piece`"},
+    {"keel::SnapshotMap", "`save_piece`"},
     {"keel::ThreadedMachine", "machine_thread"},
 };
 

@@ -18,6 +18,7 @@
 #include "core/base/try.hpp"
 #include "keel/asio/executor.hpp"
 #include "runtime/asio/callbacks.hpp"
+#include "runtime/events/watchdog.hpp"
 #include "runtime/net/system/system_network.hpp"
 #include "runtime/port/call_batcher.hpp"
 #include "runtime/port/fork.hpp"
@@ -84,6 +85,7 @@ class Client::Core final : public std::enable_shared_from_this<Core> {
     thread_ = start_thread([self = shared_from_this(), busy = boost::asio::make_work_guard(loop_)] {
       run_callbacks(self->loop_, [&](std::string_view line) { self->log(line); });
     });
+    watchdog_.start();
   }
   void read(Address to, client::Request request, Duration timeout, Completion<client::Answer> done) {
     batcher_->add_urgent(
@@ -160,6 +162,7 @@ class Client::Core final : public std::enable_shared_from_this<Core> {
   Batch* open_batch_ = nullptr;                // that of the last command; guarded by the batcher's lock
   const std::shared_ptr<CallBatcher> batcher_ = std::make_shared<CallBatcher>(executor_);
   const std::shared_ptr<client::ConsumerHub> consumers_ = std::make_shared<client::ConsumerHub>(executor_);
+  Watchdog watchdog_{"keel: ", {{&executor_, "a client's thread"}}};  // only for a loop of the client's own
 };
 
 // Consecutive commands share a task. A batch has room for three times the commands before it, and never grows.
@@ -251,6 +254,9 @@ void Client::close() {
 }
 
 void Client::begin_submit(Core& core, Address to, std::string command, CallOptions options, Completion<Applied> done) {
+  if (options.expected_term) {
+    return done(fail(ErrorCode::unsupported, "a client cannot use `CallOptions::expected_term`: submit on a replica"));
+  }
   core.submit(std::move(to), std::move(command), options.timeout, std::move(done));
 }
 

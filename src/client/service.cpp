@@ -102,8 +102,8 @@ void Service::submit(const Request& request, Reply reply) {
   if (has_session && !has_sessions_) {
     const char* const why =
         request.group == GroupId()
-            ? "this cluster's state machine has no sessions: open every replica with `sessions` "
-              "(in C++, a SessionMachine), or clients without `exactly_once`"
+            ? "this cluster's state machine has no sessions: set `ReplicaOptions::sessions` on every replica, which "
+              "adds a SessionMachine, or open clients without `exactly_once`"
             : "groups have no sessions: set HostOptions::sessions, or open clients without `exactly_once`";
     return reply(refusal(request.id, {ErrorCode::invalid, why}));
   }

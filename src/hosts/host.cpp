@@ -43,6 +43,8 @@ class HostThread final : public ServerThreads {
   // The options must have passed MultiHost::check. With one thread, the main loop runs the groups too.
   explicit HostThread(HostOptions options)
       : ServerThreads(nullptr, options.threads > 1 ? options.threads : 0),
+        prefix_("keel: host " + std::to_string(options.id) + ": "),
+        levels_(options.log_levels),
         host_(platform(), with_log(std::move(options)), group_executors(), [this] { on_stopped(); }) {}
   ~HostThread() override { abandon_tasks(); }
   HostThread(const HostThread&) = delete;
@@ -73,13 +75,13 @@ class HostThread final : public ServerThreads {
   const EventLog& log() override { return host_.log(); }
   [[nodiscard]] bool is_shared_by_tasks() const override { return true; }  // through their Group
 
+  const std::string prefix_;  // of lines on standard error
+  const LogLevels levels_;
   multi::MultiHost host_;
 };
 
 HostOptions HostThread::with_log(HostOptions options) {
-  if (!options.log)
-    options.log =
-        default_log("keel: host " + std::to_string(options.id) + ": ", options.log_levels, platform().executor());
+  if (!options.log) options.log = default_log(prefix_, options.log_levels, platform().executor());
   return options;
 }
 
@@ -91,7 +93,7 @@ Result<void> HostThread::open() {
   }
   start_threads();
   Result<void> result = opened.valid() ? opened.get() : Result<void>();
-  if (!result) end();
+  result ? watch_loops(prefix_, "host", levels_, [] { return "a callback or a state machine"; }) : end();
   return result;
 }
 
@@ -163,7 +165,7 @@ void Group::submit(std::string_view command, CallOptions options, Completion<App
 
 void Group::submit(std::string_view command, Context context, CallOptions options, Completion<Applied> done) const {
   with_calls(*replica(), group_->decoding_reply(std::move(done)), [&](CallQueue& calls, Completion<Applied> answer) {
-    calls.submit(command, options.timeout, std::move(answer), nullptr, std::move(context));
+    calls.submit(command, options, std::move(answer), nullptr, std::move(context));
   });
 }
 
@@ -186,10 +188,11 @@ void Group::Session::submit(std::string_view command, CallOptions options, Compl
 void Group::Session::submit(std::string_view command, Context context, CallOptions options,
                             Completion<Applied> done) const {
   const Group& group = session_->group;
-  with_calls(
-      *group.group_, group.group_->decoding_reply(std::move(done)), [&](CallQueue& calls, Completion<Applied> answer) {
-        calls.submit(session_->client, std::string(command), options.timeout, std::move(answer), std::move(context));
-      });
+  with_calls(*group.group_, group.group_->decoding_reply(std::move(done)),
+             [&](CallQueue& calls, Completion<Applied> answer) {
+               calls.submit(session_->client, std::string(command), options.timeout, std::move(answer),
+                            std::move(context), options.expected_term);
+             });
 }
 
 std::future<Result<Group::Session>> Group::open_session(CallOptions options) const {

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <utility>
 
@@ -30,6 +31,9 @@ struct Node::Impl final : Runtime, private TurnQueue::Member {
   void stop();
   [[nodiscard]] bool sleep(Task woken, std::optional<Index> missing);
   [[nodiscard]] NodeStatus status();
+  // As in NodeInternals.
+  void watch_readiness(std::function<void(bool)> watcher) { readiness_watcher_ = std::move(watcher); }
+  bool report_readiness();
 
  private:
   // How far a turn has come.
@@ -57,12 +61,14 @@ struct Node::Impl final : Runtime, private TurnQueue::Member {
   bool sleeps_lagging_ = false;
   bool in_turn_ = false;
   bool checks_invariants_ = false;
+  bool is_report_due_ = false;  // a steady turn must report the readiness too
   TurnInput input_ = TurnInput::other;
   Instant jobs_rest_until_ = Instant::min();  // see Jobs::rest_until; no later than the timer
   TimerId timer_;
   Instant timer_at_{};
   Task woken_;  // set while the node sleeps
   Jobs jobs_;
+  std::function<void(bool)> readiness_watcher_;
   std::unique_ptr<LogStats> stats_at_stop_;
   std::uint64_t caught_at_stop_ = 0;  // exceptions that the pilot's parts threw during `stop`
 };

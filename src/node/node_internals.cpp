@@ -13,6 +13,12 @@ void NodeInternals::defer_commit_notices(Node::Impl& impl, bool defers) {
 
 void NodeInternals::hold_notices(Node& node, bool holds) { node.impl_->jobs().output.hold_notices(holds); }
 
+void NodeInternals::watch_readiness(Node& node, std::function<void(bool)> watcher) {
+  node.impl_->watch_readiness(std::move(watcher));
+}
+
+bool NodeInternals::report_readiness(Node& node) { return node.impl_->report_readiness(); }
+
 DeadlineHold& NodeInternals::deadline_hold(Node& node) { return node.impl_->deadline_hold(); }
 
 NodeId NodeInternals::hand_over(Node& node, TransferReason reason, const succession::Preference& preference) {

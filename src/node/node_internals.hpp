@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <optional>
 
 #include "core/raft/succession.hpp"
@@ -19,6 +20,12 @@ class NodeInternals {
   static void defer_commit_notices(Node& node, bool defers) { defer_commit_notices(*node.impl_, defers); }
   // As RaftOutput::hold_notices.
   static void hold_notices(Node& node, bool holds);
+  // `watcher` learns whether the node is ready, before callers get the results of a turn. It is called after each turn
+  // in which the leader or the members may have changed, or the node may have become ready. A steady node that stops
+  // being ready says so at its next timer. `watcher` must not throw or stop the node.
+  static void watch_readiness(Node& node, std::function<void(bool is_ready)> watcher);
+  // Calls that watcher now, and returns what it was told.
+  static bool report_readiness(Node& node);
   // As Runtime::deadline_hold.
   [[nodiscard]] static DeadlineHold& deadline_hold(Node& node);
   // As HandOver::request.

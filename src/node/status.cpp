@@ -40,6 +40,14 @@ std::string_view to_string(NodeState state) {
   return names[static_cast<std::size_t>(state)];
 }
 
+// Agrees with `why_not_ready`, because Health::readiness includes the checks of the Submitter.
+bool Node::Impl::report_readiness() {
+  const bool is_ready = jobs_.health.readiness() == Readiness::ready;
+  is_report_due_ = !is_ready;
+  if (readiness_watcher_) readiness_watcher_(is_ready);
+  return is_ready;
+}
+
 NodeStatus Node::Impl::status() {
   NodeStatus status;
   status.state = state();

@@ -44,6 +44,7 @@ void Node::Impl::stop() {
   jobs_.submitter.end_all(unsent, {ErrorCode::leadership_lost, "this node stopped; the command may still apply"});
   jobs_.end_other_calls({ErrorCode::stopping, "this node is stopping"},
                         {ErrorCode::stopping, "this node is stopping; the change may still be completed"});
+  if (readiness_watcher_) readiness_watcher_(false);
   record(NodeStopped{});
   events().deliver_all();
   completions().run_all();

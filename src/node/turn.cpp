@@ -110,6 +110,7 @@ Node::Impl::Work Node::Impl::run_turn() {
   if (work != Work::jobs) return work;
   jobs_rest_until_ = Instant::min();
   jobs_.end_turn();
+  if ((!steady().holds() || is_report_due_) && readiness_watcher_) report_readiness();
   events().deliver();
   completions().run();
   if (!steady().holds()) {
@@ -194,6 +195,7 @@ void Node::Impl::arm_timer(std::optional<Instant> of_jobs) {
     if (turns() != nullptr) prefetch();
     timer_ = TimerId();
     input_ = TurnInput::other;
+    is_report_due_ = true;
     forget_time();
     pump();
   }));

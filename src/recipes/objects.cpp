@@ -43,6 +43,20 @@ void send(Mailbox& mailbox, const std::stop_token& stop, Request request, Durati
 }
 
 template <class T>
+void refuse_term(Mailbox& mailbox, Completion<T> done) {
+  mailbox.post([done = std::move(done)](Calls* /*calls*/) mutable {
+    if (done) done(fail(ErrorCode::unsupported, "the recipes cannot use `CallOptions::expected_term`"));
+  });
+}
+
+template <class T>
+void send(Mailbox& mailbox, const std::stop_token& stop, Request request, const CallOptions& options,
+          T (*convert)(Answer&), Completion<T> done) {
+  if (options.expected_term) return refuse_term(mailbox, std::move(done));
+  send(mailbox, stop, std::move(request), options.timeout, convert, std::move(done));
+}
+
+template <class T>
 void await(Mailbox& mailbox, Request query, const Wait::IsAwaited& is_awaited, const WaitOptions& options,
            T (*convert)(Answer&), Completion<T> done) {
   begin_call(mailbox, std::move(query), std::move(done), [=](Calls& calls, Request admitted, Completion<T> then) {
@@ -102,8 +116,8 @@ WaitOptions Object::with_stop(WaitOptions options) const {
 using recipes::Operation;
 
 void Map::get(std::string_view key, CallOptions options, Completion<std::optional<MapItem>> done) const {
-  recipes::send(mailbox(), stop_token(), {Operation::get_item, name(), std::string(key)}, options.timeout,
-                recipes::item_in, std::move(done));
+  recipes::send(mailbox(), stop_token(), {Operation::get_item, name(), std::string(key)}, options, recipes::item_in,
+                std::move(done));
 }
 
 void Map::put(std::string_view key, std::string_view value, const MapWriteOptions& options,
@@ -119,7 +133,7 @@ void Map::erase(std::string_view key, const MapWriteOptions& options, Completion
 
 void Map::list(std::string_view prefix, std::string_view from, CallOptions options, Completion<MapPage> done) const {
   recipes::send(mailbox(), stop_token(), {Operation::list_items, name(), std::string(prefix), std::string(from)},
-                options.timeout, recipes::page_in, std::move(done));
+                options, recipes::page_in, std::move(done));
 }
 
 void Map::changes(std::string_view prefix, std::uint64_t after, const WaitOptions& options,
@@ -161,8 +175,7 @@ void Lock::acquire(const LockOptions& lock, const WaitOptions& options,
 }
 
 void Lock::holder(CallOptions options, Completion<std::optional<LockHolder>> done) const {
-  recipes::send(mailbox(), stop_token(), {Operation::get_holder, name()}, options.timeout, recipes::holder_in,
-                std::move(done));
+  recipes::send(mailbox(), stop_token(), {Operation::get_holder, name()}, options, recipes::holder_in, std::move(done));
 }
 
 void Lock::next_holder(std::uint64_t known, const WaitOptions& options,
@@ -180,7 +193,7 @@ void WorkQueue::put(std::string_view payload, Duration delay, CallOptions option
                  .name = name(),
                  .value = std::string(payload),
                  .time = recipes::in_milliseconds(delay)},
-                options.timeout, recipes::number_in, std::move(done));
+                options, recipes::number_in, std::move(done));
 }
 
 void WorkQueue::take(Duration lease, const WaitOptions& options, Completion<std::optional<Job>> done) const {
@@ -191,34 +204,32 @@ void WorkQueue::take(Duration lease, const WaitOptions& options, Completion<std:
 }
 
 void WorkQueue::acknowledge(JobReceipt job, CallOptions options, Completion<bool> done) const {
-  recipes::send(mailbox(), stop_token(), recipes::request_for(Operation::acknowledge, name(), job, {}), options.timeout,
+  recipes::send(mailbox(), stop_token(), recipes::request_for(Operation::acknowledge, name(), job, {}), options,
                 recipes::is_done, std::move(done));
 }
 
 void WorkQueue::retry(JobReceipt job, Duration delay, CallOptions options, Completion<bool> done) const {
-  recipes::send(mailbox(), stop_token(), recipes::request_for(Operation::retry_job, name(), job, delay),
-                options.timeout, recipes::is_done, std::move(done));
+  recipes::send(mailbox(), stop_token(), recipes::request_for(Operation::retry_job, name(), job, delay), options,
+                recipes::is_done, std::move(done));
 }
 
 void WorkQueue::extend(JobReceipt job, Duration lease, CallOptions options, Completion<bool> done) const {
-  recipes::send(mailbox(), stop_token(), recipes::request_for(Operation::extend_job, name(), job, lease),
-                options.timeout, recipes::is_done, std::move(done));
+  recipes::send(mailbox(), stop_token(), recipes::request_for(Operation::extend_job, name(), job, lease), options,
+                recipes::is_done, std::move(done));
 }
 
 void WorkQueue::size(CallOptions options, Completion<QueueSize> done) const {
-  recipes::send(mailbox(), stop_token(), {Operation::get_size, name()}, options.timeout, recipes::size_in,
-                std::move(done));
+  recipes::send(mailbox(), stop_token(), {Operation::get_size, name()}, options, recipes::size_in, std::move(done));
 }
 
 void SharedCounter::add(std::int64_t amount, CallOptions options, Completion<std::int64_t> done) const {
   recipes::send(mailbox(), stop_token(),
                 {.operation = Operation::add_count, .name = name(), .subject = static_cast<std::uint64_t>(amount)},
-                options.timeout, recipes::count_in, std::move(done));
+                options, recipes::count_in, std::move(done));
 }
 
 void SharedCounter::get(CallOptions options, Completion<std::int64_t> done) const {
-  recipes::send(mailbox(), stop_token(), {Operation::get_count, name()}, options.timeout, recipes::count_in,
-                std::move(done));
+  recipes::send(mailbox(), stop_token(), {Operation::get_count, name()}, options, recipes::count_in, std::move(done));
 }
 
 }  // namespace keel

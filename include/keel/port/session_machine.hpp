@@ -35,7 +35,7 @@ struct SessionLimits {
 //   auto session = replica->open_session().get();  // see Replica::Session
 //   auto bought = session->submit("buy 3").get();
 //
-// Commands without a session pass through unchanged. Use it from a cluster's beginning, on every replica.
+// Commands without a session pass through unchanged. Use it on every replica, from a cluster's beginning or restore.
 //
 // The inner machine must reply to every command, also if its context is null. If it keeps its state on disk, it must be
 // a DurableMachine, such as SqliteStore: state and table must be of the same moment after a restart too. Otherwise the

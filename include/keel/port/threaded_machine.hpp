@@ -2,6 +2,7 @@
 #pragma once
 
 #include <concepts>
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -51,6 +52,9 @@ class ThreadedMachine final : public detail::ForwardedHooks<DurableMachine> {
   // another wrapper is wrapped and not taken for an object to copy.
   template <std::derived_from<StateMachine> Machine>
   explicit ThreadedMachine(Machine& inner) : ThreadedMachine(static_cast<StateMachine&>(inner), nullptr) {}
+  // Also starts `query_threads` threads, on which queries run beside each other while the machine gets no other call:
+  // see ReplicaOptions::query_threads. `inner` must answer them before its `run_read_query` returns, as most do.
+  ThreadedMachine(StateMachine& inner, std::size_t query_threads);
   // Uses `executor` in place of a thread. On one of the simulator's it is deterministic. It must outlive this object.
   ThreadedMachine(StateMachine& inner, Executor& executor) : ThreadedMachine(inner, &executor) {}
   ~ThreadedMachine() override;

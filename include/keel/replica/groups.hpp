@@ -87,13 +87,13 @@ struct PlacementOptions {
 // Members that ReplicaOptions has too mean the same, with a host in place of a member.
 struct HostOptions {
   // The cluster's name. Hosts of clusters with different names refuse each other.
-  std::string cluster;
+  std::string cluster = {};
   // This host's id: one of `hosts`, unless the host joins with `join_through`.
   std::uint64_t id = 0;
   // The first hosts, at most 64: each id with the address "host:port" at which the others reach that host.
-  std::map<std::uint64_t, std::string> hosts;
+  std::map<std::uint64_t, std::string> hosts = {};
   // Where this host keeps the log and the snapshots of all its groups. No other process may use it.
-  std::filesystem::path directory;
+  std::filesystem::path directory = {};
   // Encrypts all ports, and makes peers and callers prove who they are: `{.directory = "certs"}`. Off by default.
   TlsOptions tls = {};
   // Makes an empty state machine for a replica on this host: when a group is created, split off, moved or rebuilt here,

@@ -30,6 +30,7 @@
 #include "keel/replica/backup.hpp"
 #include "keel/replica/callback.hpp"
 #include "keel/replica/client_port.hpp"
+#include "keel/replica/known_leader.hpp"
 #include "keel/replica/leader_task.hpp"
 #include "keel/replica/options.hpp"
 
@@ -50,7 +51,8 @@ class TcpTransport;
 // Every call is safe from any thread and works on any member, leader or not. `submit` and `read` either return a
 // future, or take a callback after their options. With keel/replica.hpp they take any Asio completion token
 // (`co_await replica.submit(..., use_awaitable)`).
-// Callbacks run on the replica's thread, so they must not block; never wait for a future there.
+// Callbacks run on the replica's thread, so they must not block; never wait for a future there. If that thread is
+// blocked for five seconds, another one says so on standard error.
 //
 // The state machine also runs on the replica's thread, unless it has its own (ReplicaOptions::machine_thread). It must
 // outlive the replica.
@@ -91,7 +93,7 @@ class Replica {
   // Replicates a command and returns the state machine's reply. While there is no leader, or the cluster is overloaded,
   // the command waits and is retried, as long as it is certain not to be in the log. Errors fall into three classes
   // (`outcome_of`): `unknown` means that the command may still be applied, for example after a timeout; with the others
-  // it never will be.
+  // it never will be. With ReplicaOptions::exactly_once, an attempt with an unknown outcome is repeated too.
   [[nodiscard]] std::future<Result<Applied>> submit(std::string_view command, CallOptions options = {}) {
     auto [done, future] = make_future<Applied>();
     begin_submit(*core_, command, options, std::move(done));
@@ -166,7 +168,7 @@ class Replica {
         std::forward<Token>(token));
   }
 
-  // Commands that are applied exactly once. See `open_session`.
+  // Commands that are applied exactly once. See `open_session`. ReplicaOptions::exactly_once needs no such object.
   class Session {
    public:
     // Like Replica::submit, but an attempt with an unknown outcome is repeated too, until the timeout: the state
@@ -310,6 +312,62 @@ class Replica {
 
   // What this replica knows about itself and the cluster.
   [[nodiscard]] std::future<Result<NodeStatus>> status() const;
+  // The next two calls never wait for the replica's thread, so callbacks may use them. They return what the replica
+  // knew after its latest turn.
+  //
+  // Empty if no leader is known.
+  [[nodiscard]] std::optional<KnownLeader> leader() const;
+  // Whether a command that is submitted here now would be accepted; otherwise NodeStatus::not_ready says why. Also false
+  // once the replica is closing, and while its thread is reported as blocked.
+  [[nodiscard]] bool is_ready() const;
+
+  // Completes as soon as this replica is ready, perhaps at once. Errors: `timed_out`, with the reason why it is not;
+  // `failed`, `overloaded`, `stopping`.
+  [[nodiscard]] std::future<Result<void>> wait_until_ready(CallOptions options = {}) {
+    auto [done, future] = make_future<void>();
+    begin_ready_wait(*core_, options.timeout, std::move(done));
+    return std::move(future);
+  }
+  template <class Token>
+  auto wait_until_ready(CallOptions options, Token&& token) {
+    return start_replica_call<void>(
+        loop_of(*core_), core_,
+        [options](Core& core, Completion<void> done) { begin_ready_wait(core, options.timeout, std::move(done)); },
+        std::forward<Token>(token));
+  }
+
+  // Saves a snapshot of all that this replica has applied, and returns its last index once it is durable. The timeout
+  // limits only the wait until the save can begin. Errors: those of Node::take_snapshot, and `overloaded`.
+  [[nodiscard]] std::future<Result<Index>> take_snapshot(CallOptions options = {}) {
+    auto [done, future] = make_future<Index>();
+    begin_snapshot(*core_, options.timeout, std::move(done));
+    return std::move(future);
+  }
+  template <class Token>
+  auto take_snapshot(CallOptions options, Token&& token) {
+    return start_replica_call<Index>(
+        loop_of(*core_), core_,
+        [options](Core& core, Completion<Index> done) { begin_snapshot(core, options.timeout, std::move(done)); },
+        std::forward<Token>(token));
+  }
+
+  // Makes `target` the leader, or with `nobody` the follower with the most complete log. Works on any member, and
+  // succeeds if `target` leads already. The timeout limits the wait for a leader that can begin the transfer. Errors:
+  // those of Node::transfer_leadership, and `overloaded`.
+  [[nodiscard]] std::future<Result<void>> transfer_leadership(NodeId target = nobody, CallOptions options = {}) {
+    auto [done, future] = make_future<void>();
+    begin_transfer(*core_, target, options.timeout, std::move(done));
+    return std::move(future);
+  }
+  template <class Token>
+  auto transfer_leadership(NodeId target, CallOptions options, Token&& token) {
+    return start_replica_call<void>(
+        loop_of(*core_), core_,
+        [target, options](Core& core, Completion<void> done) {
+          begin_transfer(core, target, options.timeout, std::move(done));
+        },
+        std::forward<Token>(token));
+  }
 
   // Transfers leadership if this replica leads, and stops: all pending calls are answered, and the state machine is not
   // called again. The transfer takes a few election timeouts at most. If only members of another release are left, they
@@ -340,8 +398,9 @@ class Replica {
   explicit Replica(std::shared_ptr<Core> core);
   static Result<Replica> open_on(const ReplicaLoop* loop, ReplicaOptions options, StateMachine& machine);
 
-  void submit_and_post(std::string_view command, CallOptions options, Completion<Applied> callback, Context&& context);
-  static void begin_submit(Core& core, std::string_view command, CallOptions options, Completion<Applied> done,
+  void submit_and_post(std::string_view command, const CallOptions& options, Completion<Applied> callback,
+                       Context&& context);
+  static void begin_submit(Core& core, std::string_view command, const CallOptions& options, Completion<Applied> done,
                            Context context = {});
   static void begin_submit(OpenSession& session, std::string command, CallOptions options, Completion<Applied> done,
                            Context context = {});
@@ -352,6 +411,9 @@ class Replica {
   static void begin_read(Core& core, const ReadOptions& options, std::move_only_function<void(ReadPoint)> query,
                          Completion<void> done);
   static void begin_backup(Core& core, std::filesystem::path path, BackupOptions options, Completion<BackupInfo> done);
+  static void begin_ready_wait(Core& core, Duration timeout, Completion<void> done);
+  static void begin_snapshot(Core& core, Duration timeout, Completion<Index> done);
+  static void begin_transfer(Core& core, NodeId target, Duration timeout, Completion<void> done);
   static const ReplicaLoop& loop_of(const Core& core);
   static const ReplicaLoop& loop_of(const OpenSession& session);
 

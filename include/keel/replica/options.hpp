@@ -2,6 +2,7 @@
 #pragma once
 
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
 #include <filesystem>
 #include <functional>
@@ -40,7 +41,7 @@ struct ReplicaSettings {
 // What `Replica::open` needs. The first four members are required, the others have defaults.
 struct ReplicaOptions {
   // The cluster's name. Replicas of clusters with different names refuse each other.
-  std::string cluster;
+  std::string cluster = {};
   // This replica's id, one of `members`. A member is one data directory; another one takes its id only by
   // `join_through`.
   std::uint64_t id = 0;
@@ -48,10 +49,10 @@ struct ReplicaOptions {
   // the same on every member; a mistyped address can be corrected until the cluster has committed its first entry.
   // After that the log knows the members (`change_members`), and an address here is tried if the member does not answer
   // at the log's. It is tried first if it is not the one that a first member had then.
-  std::map<std::uint64_t, std::string> members;
+  std::map<std::uint64_t, std::string> members = {};
   // Where log and snapshots are kept; created if it does not exist. It belongs to this replica alone and is locked
   // while it runs.
-  std::filesystem::path directory;
+  std::filesystem::path directory = {};
 
   // The list that `members` was at the cluster's very first start, if addresses or members have changed since. Needed
   // only when this replica starts with an empty directory. If empty, `members` is used.
@@ -89,7 +90,8 @@ struct ReplicaOptions {
   //
   //   .log = [](const keel::LogLine& line) { std::clog << to_string(line.subject) << ": " << line.text << "\n"; }
   LogSink log = {};
-  // Which lines, for each subject. `LogLevel::off` also silences standard error.
+  // Which lines, for each subject. `LogLevel::off` also silences standard error. If any subject is below `info`, such
+  // as with `LogLevel::debug`, standard error gets all lines that these levels ask for.
   LogLevels log_levels = LogLevel::info;
   // Receives every event; must outlive the replica.
   Observer* observer = nullptr;
@@ -119,7 +121,8 @@ struct ReplicaOptions {
   std::uint32_t min_election_voters = 0;
   // Lets callers open sessions, whose commands are applied exactly once: `keel::SessionLimits()`. Set it on every
   // replica from the cluster's beginning. It stores the same data as a SessionMachine around your machine, so it can
-  // replace that wrapper. With both, `open` fails with `invalid`.
+  // replace that wrapper. With both, `open` fails with `invalid`. An existing cluster gets sessions through a backup
+  // and `restore_replica`. See also `exactly_once`.
   std::optional<SessionLimits> sessions = {};
   // Runs the state machine and its queries on a thread of their own, so that slow ones cause no election. The rules of
   // ThreadedMachine apply. Replicas may differ in this.
@@ -139,6 +142,19 @@ struct ReplicaOptions {
   // Keeps this replica unready if its release gives other results or another state than the leader's, so that a rolling
   // update stops at it, until `keelctl accept-release`. Error without MachineTraits::records_results: `invalid`.
   bool hold_differing_release = false;
+  // The commands of `submit` and `submit_all` belong to a session, which the replica opens, shares among its callers
+  // and renews. So each is repeated until its timeout, also after its outcome was unknown, and is applied once.
+  // Replicas may differ in this. Error without `sessions` or a SessionMachine: `invalid`.
+  bool exactly_once = false;
+  // This member's Member::data, at most 255 bytes: for example the address at which it serves your users. All members
+  // find their leader's in Replica::leader. After each start, the replica records it in the cluster's configuration as
+  // soon as it is ready, if it differs. Empty: what is recorded stays.
+  std::string member_data = {};
+  // Runs up to this many queries at the same time, each on a thread of its own; at most 256. Implies `machine_thread`.
+  // No query runs beside a command, and a command waits only for the queries that came before it. Queries must change
+  // nothing, not even a cache. 0: one at a time. Error with a database store, a SpeculativeMachine or a ThreadedMachine
+  // of your own: `invalid`.
+  std::size_t query_threads = 0;
 };
 
 }  // namespace keel

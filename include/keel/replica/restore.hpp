@@ -17,6 +17,9 @@ namespace keel {
 // works with any log store: its first start moves the log there. The store from `make_log` is opened here, to check
 // that it is empty.
 //
+// If `sessions` is set and the old cluster had none, the new one gets an empty table of sessions. All members need the
+// same value.
+//
 // The cluster has the file's format level and machine version. It continues at `fenced_position`, and that index is
 // passed to StateMachine::restore.
 //

@@ -19,6 +19,7 @@ void Lane::add(std::deque<Item>& queue, Item item) {
 
 // Both executors get their tasks under the lock, because they may be destroyed as soon as `halt` has returned.
 void Lane::schedule() {
+  if (busy_helpers_ > 0 && !helpers_.is_worker_wanted()) return pass_to_helpers();
   if (is_scheduled_ || is_halted_ || (urgent_.empty() && (calls_.empty() || is_held_))) return;
   is_scheduled_ = true;
   worker_.post([weak = weak_from_this()] {
@@ -31,21 +32,62 @@ void Lane::run_one() {
   if (is_halted_) return;
   const bool is_call = urgent_.empty();
   std::deque<Item>& queue = is_call ? calls_ : urgent_;
-  Item item = std::move(queue.front());
-  queue.pop_front();
-  if (item.changes_hold) is_held_ = is_call;
   running_on_ = std::this_thread::get_id();
-  lock.unlock();
-  {
-    const MachineThread mark;
-    std::exchange(item.task, nullptr)();
+  if (queue.front().is_shared) {
+    pass_to_helpers();
+    idle_.wait(lock, [this] { return busy_helpers_ == 0; });
+  } else {
+    Item item = std::move(queue.front());
+    queue.pop_front();
+    if (item.changes_hold) is_held_ = is_call;
+    lock.unlock();
+    {
+      const MachineThread mark;
+      std::exchange(item.task, nullptr)();
+    }
+    ++tasks_finished_;
+    lock.lock();
   }
-  ++tasks_finished_;
-  lock.lock();
   running_on_ = {};
   is_scheduled_ = false;
   idle_.notify_all();
   schedule();
+}
+
+bool Lane::is_shared_next() const {
+  return !is_halted_ && urgent_.empty() && !calls_.empty() && calls_.front().is_shared;
+}
+
+Task Lane::take_shared() {
+  Task task = std::move(calls_.front().task);
+  calls_.pop_front();
+  return task;
+}
+
+void Lane::pass_to_helpers() {
+  while (!helpers_.idle.empty() && is_shared_next()) {
+    Executor& helper = *helpers_.idle.back();
+    helpers_.idle.pop_back();
+    ++busy_helpers_;
+    helper.post(
+        [self = shared_from_this(), &helper, task = take_shared()]() mutable { self->help(helper, std::move(task)); });
+  }
+}
+
+// The machine's own tasks, such as the steps of a snapshot, must get their turn under a steady load of queries.
+void Lane::help(Executor& helper, Task task) {
+  const MachineThread mark;
+  while (task) {
+    std::exchange(task, nullptr)();
+    ++tasks_finished_;
+    const std::scoped_lock lock(mutex_);
+    if (is_shared_next() && !helpers_.is_worker_wanted()) {
+      task = take_shared();
+    } else {
+      helpers_.idle.push_back(&helper);
+      if (--busy_helpers_ == 0) idle_.notify_all();
+    }
+  }
 }
 
 void Lane::answer(Task task) {

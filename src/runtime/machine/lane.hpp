@@ -9,6 +9,7 @@
 #include <mutex>
 #include <optional>
 #include <thread>
+#include <vector>
 
 #include "keel/port/executor.hpp"
 #include "keel/port/state_machine.hpp"
@@ -21,13 +22,25 @@ namespace keel {
 // must not throw.
 class Lane : public std::enable_shared_from_this<Lane> {
  public:
-  Lane(Executor& node, Executor& worker)
-      : guard_(MachineExecutor::from(&node)), node_(guard_ == nullptr ? node : guard_->unguarded()), worker_(worker) {}
+  // Further threads, for `share`. They must be there until `halt` has returned.
+  struct Helpers {
+    std::vector<Executor*> idle;
+    std::function<bool()> is_worker_wanted;  // by a task that does not come through this lane
+  };
+
+  Lane(Executor& node, Executor& worker, Helpers helpers = {})
+      : guard_(MachineExecutor::from(&node)),
+        node_(guard_ == nullptr ? node : guard_->unguarded()),
+        worker_(worker),
+        helpers_(std::move(helpers)) {}
 
   // Runs `task` on the worker, after the earlier calls.
   void call(Task task) { add(calls_, {std::move(task), false}); }
   // Runs `task` on the worker after the earlier calls, and holds back later calls until `end`.
   void begin(Task task) { add(calls_, {std::move(task), true}); }
+  // Runs `task` on a helper after the earlier calls, beside other such tasks. The worker waits meanwhile, so nothing else
+  // uses the machine. No task overtakes another: of query 1, query 2, a batch and query 3, only 1 and 2 run together.
+  void share(Task task) { add(calls_, {std::move(task), false, true}); }
   // Runs `task` on the worker ahead of all queued calls, even between `begin` and `end`.
   void resume(Task task) { add(urgent_, {std::move(task), false}); }
   // Runs `task` on the worker ahead of all queued calls, and releases the calls that `begin` has held back.
@@ -47,7 +60,7 @@ class Lane : public std::enable_shared_from_this<Lane> {
     return question();
   }
 
-  // Counts only the tasks that ran on the worker.
+  // Counts only the tasks that ran on the worker or a helper.
   [[nodiscard]] std::uint64_t tasks_finished() const { return tasks_finished_; }
 
   // Runs no further task, and waits for the one that another thread is running.
@@ -61,11 +74,17 @@ class Lane : public std::enable_shared_from_this<Lane> {
   struct Item {
     Task task;
     bool changes_hold;
+    bool is_shared = false;
   };
   void add(std::deque<Item>& queue, Item item);
   void schedule();
   void run_one();
   void answer_one();
+  // The caller of these three holds the mutex.
+  [[nodiscard]] bool is_shared_next() const;
+  [[nodiscard]] Task take_shared();
+  void pass_to_helpers();
+  void help(Executor& helper, Task task);
 
   const std::shared_ptr<MachineExecutor> guard_;  // null if a wrapper has passed on an executor of its own
   Executor& node_;
@@ -76,6 +95,8 @@ class Lane : public std::enable_shared_from_this<Lane> {
   std::deque<Item> calls_;
   std::deque<Item> urgent_;
   std::deque<Task> answers_;
+  Helpers helpers_;
+  std::size_t busy_helpers_ = 0;
   std::thread::id running_on_;
   bool is_scheduled_ = false;  // until `run_one` has ended
   bool is_held_ = false;

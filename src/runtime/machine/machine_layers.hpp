@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstddef>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -19,13 +20,14 @@ class MachineLayers {
     std::optional<SessionLimits> sessions = {};
     // Adds a host's wrappers, which must see the snapshots of a machine in memory without the table of sessions.
     std::function<StateMachine&(StateMachine&)> for_splits = {};
+    std::size_t query_threads = 0;  // with `thread`
   };
 
   MachineLayers(StateMachine& own, const Wanted& wanted) : outermost_(&own) {
     if (wanted.lent_thread != nullptr) {
       outermost_ = &threaded_.emplace(own, *wanted.lent_thread);
     } else if (wanted.thread) {
-      outermost_ = &threaded_.emplace(own);
+      outermost_ = &threaded_.emplace(own, wanted.query_threads);
     }
     // A DurableMachine stores the table of sessions, which only a ThreadedMachine passes on.
     if (wanted.sessions && own.durable_part() != nullptr) add_sessions(*wanted.sessions);

@@ -2,7 +2,9 @@
 // table in front of the inner machine's snapshots.
 #include "keel/port/session_machine.hpp"
 
+#include <algorithm>
 #include <exception>
+#include <optional>
 #include <stdexcept>
 #include <string>
 #include <utility>
@@ -15,6 +17,7 @@
 #include "runtime/machine/session_snapshot.hpp"
 #include "runtime/machine/session_table.hpp"
 #include "runtime/machine/stack.hpp"
+#include "runtime/machine/timer_format.hpp"
 #include "runtime/port/snapshot_beginning.hpp"
 
 namespace keel {
@@ -78,7 +81,51 @@ void read_table(const std::shared_ptr<SnapshotSource>& source, Completion<Bytes>
   });
 }
 
+// Passes on the timers, which come first, and then looks for the table.
+class WithSessions final : public SnapshotSource {
+ public:
+  WithSessions(std::unique_ptr<SnapshotSource> snapshot, Bytes table)
+      : rest_(std::move(snapshot)), table_(std::move(table)) {}
+
+  void read(std::size_t max_bytes, Completion<Bytes> done) override {
+    if (table_.empty()) return rest_->read(max_bytes, std::move(done));
+    if (timer_bytes_left_.value_or(0) == 0) return look_ahead(max_bytes, std::move(done));
+    rest_->read(std::min<std::uint64_t>(max_bytes, timer_bytes_left_.value_or(0)),
+                [this, done = std::move(done)](Result<Bytes> piece) mutable {
+                  if (piece) timer_bytes_left_ = timer_bytes_left_.value_or(0) - piece->size();
+                  done(std::move(piece));
+                });
+  }
+
+ private:
+  void look_ahead(std::size_t max_bytes, Completion<Bytes> done) {
+    static_assert(head_size >= timers_head_size);
+    read_at_most(rest_, head_size, [this, max_bytes, done = std::move(done)](Result<Bytes> head) mutable {
+      const Result<void> seen = head ? take_head(std::move(*head)) : std::unexpected(std::move(head).error());
+      seen ? read(max_bytes, std::move(done)) : done(std::unexpected(seen.error()));
+    });
+  }
+  Result<void> take_head(Bytes head) {
+    rest_ = put_back(head, std::move(rest_));
+    if (!timer_bytes_left_) {
+      KEEL_ASSIGN(timer_bytes_left_, size_of_timers(head));
+      return {};
+    }
+    Bytes table = std::exchange(table_, {});
+    if (ByteReader(head).take<std::uint64_t>() != magic) rest_ = prepend(std::move(table), std::move(rest_));
+    return {};
+  }
+
+  std::shared_ptr<SnapshotSource> rest_;
+  Bytes table_;                                    // empty once its place was reached
+  std::optional<std::uint64_t> timer_bytes_left_;  // unknown before the first read
+};
+
 }  // namespace
+
+std::unique_ptr<SnapshotSource> with_sessions(std::unique_ptr<SnapshotSource> snapshot, const SessionLimits& limits) {
+  return std::make_unique<WithSessions>(std::move(snapshot), with_head(SessionTable(limits).save()));
+}
 
 bool begins_with_sessions(ByteView snapshot) {
   if (snapshot.size() < head_size) return false;

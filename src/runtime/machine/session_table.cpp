@@ -12,6 +12,7 @@
 #include "core/wire/checksum.hpp"
 #include "keel/base/assert.hpp"
 #include "keel/raft/random.hpp"
+#include "runtime/machine/stack.hpp"
 
 namespace keel {
 namespace {
@@ -82,8 +83,7 @@ Result<Reply> session_reply(Reply reply) {
     case Verdict::invalid:
       return fail(ErrorCode::invalid, "invalid sequence of a session's command: make it with session_sequence");
   }
-  return fail(ErrorCode::unsupported,
-              "the state machine has no sessions: open every replica with `sessions` (in C++, a SessionMachine)");
+  return std::unexpected(no_sessions_error());
 }
 
 bool SessionTable::must_wait(const Command& command) const {

@@ -1,7 +1,9 @@
 #include "keel/port/simple_machine.hpp"
 
 #include "core/base/byte_text.hpp"
+#include "keel/port/machine_schema.hpp"
 #include "keel/port/snapshot_source.hpp"
+#include "runtime/machine/catching.hpp"
 #include "runtime/port/snapshot_beginning.hpp"
 
 namespace keel {
@@ -11,7 +13,13 @@ void SimpleMachine::apply(std::span<Command> commands, Index /*up_to*/, Completi
   replies.reserve(commands.size());
   const std::atomic_ref finished(commands_finished_);
   for (Command& command : commands) {
-    replies.push_back(command.claim() ? execute(command) : Reply());
+    try {
+      replies.push_back(command.claim() ? execute(command) : Reply());
+    } catch (...) {
+      const detail::MachineSchema* const schema = machine_traits().parts.schema;
+      blame_command(command.index, schema == nullptr ? std::string_view() : schema->command_of(command.text()));
+      throw;
+    }
     finished.store(finished.load(std::memory_order_relaxed) + 1, std::memory_order_relaxed);
   }
   done(std::move(replies));

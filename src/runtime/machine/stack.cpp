@@ -32,6 +32,7 @@ MachineStack describe_machine(StateMachine& machine, const MachineTraits& traits
                                    (traits.parts.has_sessions ? 1u : 0u) + (traits.parts.recipes != nullptr ? 1u : 0u);
   is.extends_schema = traits.parts.is_derived || traits.parts.wrapped.size() > own_wrappers;
   is.schema = traits.parts.schema;
+  is.has_threads = !traits.parts.workers.empty();
   const bool passes_hooks = is.has_durable_part || is.is_in_memory;
   is.lacks_sessions = !is.has_sessions && (passes_hooks || is.has_database);
   // A speculative machine would have timers for some commands only, and not for the same ones on every node.
@@ -54,9 +55,16 @@ Result<void> check_use(const MachineStack& machine, MachineUse use) {
   const Refusal refusals[] = {
       {use == replica_with_sessions && machine.has_sessions, ErrorCode::invalid,
        "`ReplicaOptions::sessions` is set, and the state machine has a SessionMachine already: leave out one of them"},
+      {use == exactly_once && !machine.has_sessions, ErrorCode::invalid,
+       "`ReplicaOptions::exactly_once` needs sessions: set `ReplicaOptions::sessions` on every replica; a cluster that "
+       "has data gets them through a backup and a restore"},
+      {use == query_threads && (machine.has_database || machine.is_speculative || machine.has_threads),
+       ErrorCode::invalid,
+       "`ReplicaOptions::query_threads` does not work with a database store, a SpeculativeMachine or a ThreadedMachine "
+       "of your own: leave it out"},
       // The inner table would drop the commands of the outer one's sessions, which would then be acknowledged. The
       // start is not refused, because stored snapshots may have both tables.
-      {use == session && machine.has_sessions_twice, ErrorCode::unsupported,
+      {(use == session || use == exactly_once) && machine.has_sessions_twice, ErrorCode::unsupported,
        "sessions do not work, because the state machine has two SessionMachines, or one and the option `sessions`"},
       {use == inside_sessions && (machine.has_durable_part || machine.has_database) && !machine.stores_values,
        ErrorCode::invalid,
@@ -89,16 +97,24 @@ Result<void> check_use(const MachineStack& machine, MachineUse use) {
   return {};
 }
 
+Error no_sessions_error() {
+  return {ErrorCode::unsupported,
+          "the state machine has no sessions: set `ReplicaOptions::sessions` on every replica, which adds a "
+          "SessionMachine; a cluster that has data gets them through a backup and a restore"};
+}
+
 Error missing_sessions_error() {
   return {ErrorCode::invalid,
           "this replica's state was built with sessions, and its state machine has none, so repeated commands would be "
-          "applied twice: put a SessionMachine around it, or set `sessions` on every replica (C, Python, HostOptions)"};
+          "applied twice: put a SessionMachine around it, or set `ReplicaOptions::sessions` on every replica (for "
+          "groups, that of HostOptions)"};
 }
 
 Error added_sessions_error() {
   return {ErrorCode::invalid,
           "this replica's snapshot was saved without a SessionMachine (`sessions`), and its state machine now has one: "
-          "start it without; sessions must be used from a cluster's beginning, or never"};
+          "start it without; to add sessions, restore a backup with `ReplicaOptions::sessions` or `keelctl restore "
+          "--add-sessions`"};
 }
 
 Error missing_timers_error() {

@@ -33,6 +33,7 @@ struct MachineStack {
   // The user has wrapped or derived from a typed machine, and that code may look at the version of any command.
   bool extends_schema = false;
   detail::MachineSchema* schema = nullptr;
+  bool has_threads = false;
 
   // These follow from the above.
   bool lacks_sessions = false;  // not set if a wrapper may hide them, or the program may have sessions of its own
@@ -45,8 +46,10 @@ struct MachineStack {
 
 enum class MachineUse : std::uint8_t {
   replica_with_sessions,  // ReplicaOptions::sessions
-  inside_sessions,        // any SessionMachine
-  session,                // that a caller opens or uses
+  exactly_once,           // without that option
+  query_threads,
+  inside_sessions,  // any SessionMachine
+  session,          // that a caller opens or uses
   inside_recipes,
   group,
   group_with_sessions,
@@ -58,6 +61,7 @@ enum class MachineUse : std::uint8_t {
 [[nodiscard]] Result<void> check_use(const MachineStack& machine, MachineUse use);
 
 // The errors of a wrong stack. Each says what to do.
+[[nodiscard]] Error no_sessions_error();
 [[nodiscard]] Error missing_sessions_error();
 [[nodiscard]] Error added_sessions_error();
 [[nodiscard]] Error missing_timers_error();

@@ -95,6 +95,11 @@ class ThreadedMachine::Impl {
   Impl(const Impl&) = delete;
   Impl& operator=(const Impl&) = delete;
 
+  // Before the first node.
+  void start_helpers(std::size_t count) {
+    while (helpers_.size() < count)
+      helpers_.emplace_back([](Task& task) { (void)catching(task); });
+  }
   // For the inner machine.
   [[nodiscard]] Executor& worker() { return *own_tasks_; }
   [[nodiscard]] const std::shared_ptr<detail::MachineWorker>& declared() const { return declared_; }
@@ -123,7 +128,10 @@ class ThreadedMachine::Impl {
     work_ = {};
     announced_bytes_ = 0;
     late_answers_.clear();
-    set_lane(std::make_shared<Lane>(*executor, worker_));
+    Lane::Helpers helpers{{}, [this] { return thread_->has_due_task(); }};
+    for (ThreadExecutor& each : helpers_)
+      helpers.idle.push_back(&each);
+    set_lane(std::make_shared<Lane>(*executor, worker_, std::move(helpers)));
     inner_.use_node_executor(stays_ ? executor : &worker());
   }
 
@@ -268,21 +276,24 @@ class ThreadedMachine::Impl {
     if (lane_ == nullptr) return inner_.run_read_query(point, std::move(query), std::move(then));
     probe();
     const auto caller = queries_.emplace_back(std::make_shared<QueryCaller>(std::move(then)));
-    lane_->begin([this, lane = lane_, point, query = std::move(query), caller]() mutable {
+    // A query without a point is Keel's own, which may serve as a barrier, and runs alone.
+    const bool is_shared = !helpers_.empty() && point.applied != Index();
+    Task run = [this, lane = lane_, point, query = std::move(query), caller, is_shared]() mutable {
       if (caller->is_claimed.exchange(true)) return;
-      Task ended = [this, lane, caller] {
+      Task ended = [this, lane, caller, is_shared] {
         caller->is_claimed = false;
         lane->answer([this, caller] {
-          queries_.pop_front();
+          queries_.erase(std::ranges::find(queries_, caller));
           std::exchange(caller->then, nullptr)();
         });
-        lane->end([] {});
+        if (!is_shared) lane->end([] {});
       };
       if (work_.failure) return ended();
       if (work_.last_command.applied > point.applied) point.time = work_.last_command.time;
       point.applied = std::max(point.applied, work_.reached);
       inner_.run_read_query(point, std::move(query), std::move(ended));
-    });
+    };
+    is_shared ? lane_->share(std::move(run)) : lane_->begin(std::move(run));
   }
 
  private:
@@ -481,6 +492,7 @@ class ThreadedMachine::Impl {
   Work work_;
   std::deque<std::shared_ptr<QueryCaller>> queries_;  // unanswered, in order; used on the node's executor
   std::unique_ptr<ThreadExecutor> thread_;            // null with a given executor
+  std::deque<ThreadExecutor> helpers_;                // for queries
   Executor& worker_;
   const std::shared_ptr<MachineExecutor> own_tasks_ =
       std::make_shared<MachineExecutor>(worker_, [this](const Error& why) { abort_from_task(why); });
@@ -489,6 +501,10 @@ class ThreadedMachine::Impl {
 
 ThreadedMachine::ThreadedMachine(StateMachine& inner, Executor* executor)
     : ForwardedHooks(inner), impl_(std::make_unique<Impl>(*this, inner, executor)) {}
+
+ThreadedMachine::ThreadedMachine(StateMachine& inner, std::size_t query_threads) : ThreadedMachine(inner, nullptr) {
+  impl_->start_helpers(query_threads);
+}
 
 ThreadedMachine::~ThreadedMachine() = default;
 

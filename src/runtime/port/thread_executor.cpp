@@ -52,6 +52,11 @@ WallTime ThreadExecutor::wall_now() const {
   return WallTime(std::chrono::duration_cast<WallTime::duration>(std::chrono::system_clock::now().time_since_epoch()));
 }
 
+bool ThreadExecutor::has_due_task() {
+  const std::scoped_lock lock(mutex_);
+  return !posted_.empty() || (!timers_.empty() && timers_.begin()->first.first <= now());
+}
+
 Task ThreadExecutor::next() {
   std::unique_lock lock(mutex_);
   while (!is_ending_) {

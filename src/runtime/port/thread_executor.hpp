@@ -29,6 +29,8 @@ class ThreadExecutor final : public Executor {
   void cancel(TimerId timer) override;
   [[nodiscard]] Instant now() const override;
   [[nodiscard]] WallTime wall_now() const override;
+  // Whether a task waits for the thread.
+  [[nodiscard]] bool has_due_task();
 
  private:
   // Waits for the next task; empty at the end.

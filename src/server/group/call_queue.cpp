@@ -1,17 +1,13 @@
 #include "server/group/call_queue.hpp"
 
 #include <algorithm>
-#include <charconv>
 #include <exception>
-#include <type_traits>
 
 #include "core/base/byte_text.hpp"
 #include "core/base/timeout.hpp"
-#include "core/base/try.hpp"
 #include "keel/port/call_options.hpp"
-#include "keel/port/session_machine.hpp"
-#include "runtime/machine/session_numbers.hpp"
 #include "server/group/command_batch.hpp"
+#include "server/group/queued_call.hpp"
 
 namespace keel {
 namespace {
@@ -21,71 +17,7 @@ namespace {
 constexpr std::size_t lone_commands = 2;
 constexpr std::size_t batch_growth = 5;
 
-bool is_retryable(ErrorCode code) {
-  return code == ErrorCode::no_leader || code == ErrorCode::not_leader || code == ErrorCode::overloaded ||
-         code == ErrorCode::discarded || code == ErrorCode::wrong_term;  // the term changed after forwarding
-}
-
 }  // namespace
-
-// What commands and reads have in common: a deadline, a share of the limits on pending calls, and the last refusal.
-class CallQueue::Call : public Retry {
- public:
-  Call(CallQueue& queue, std::size_t bytes, Instant deadline) : queue_(queue), bytes_(bytes), deadline_(deadline) {}
-  ~Call() override { queue_.leave(bytes_); }
-  Call(const Call&) = delete;
-  Call& operator=(const Call&) = delete;
-  [[nodiscard]] Instant deadline() const override { return deadline_; }
-
- protected:
-  [[nodiscard]] Node& node() { return *queue_.node_; }
-  [[nodiscard]] CallQueue& queue() { return queue_; }
-  [[nodiscard]] Duration time_left() const { return deadline_ - queue_.executor_.now(); }
-  // Whether the node refused the call because its deadline had just expired.
-  [[nodiscard]] bool has_expired(ErrorCode code) const {
-    return code == ErrorCode::invalid && queue_.executor_.now() >= deadline_;
-  }
-  [[nodiscard]] bool may_read_again(ErrorCode code) const {
-    return is_retryable(code) || has_expired(code) || code == ErrorCode::leadership_lost;
-  }
-  // A state machine that has failed does not recover, so the caller need not wait for its timeout.
-  void refused(std::unique_ptr<Retry> self, Error why) {
-    is_hopeless_ = !refusal_ && why.code != ErrorCode::overloaded && node().status().failure;
-    // Enough groups without a leader would fill their host, however small the share of each.
-    if (why.code == ErrorCode::no_leader && queue_.admission_.is_whole_crowded()) {
-      why = {ErrorCode::overloaded, "too many calls on this host wait for a leader; " + why.message};
-      is_hopeless_ = true;
-    }
-    refusal_ = std::move(why);
-    if (is_hopeless_) return give_up(std::move(self));
-    queue_.retries_.add(std::move(self), refusal_->code == ErrorCode::overloaded);
-  }
-  [[nodiscard]] Error last_refusal() {
-    if (queue_.closed_) return {ErrorCode::stopping, "this replica is closing"};
-    Error why = refusal_.value_or(Error{ErrorCode::overloaded, "this replica was too busy to start the call"});
-    if (!is_hopeless_) why.message = "timed out; last error: " + why.message;
-    return why;
-  }
-  // Call this before a command gets its result.
-  void count_answer() { queue_.batcher_->answered(); }
-  // Completes the call exactly once.
-  template <class T>
-  static void answer(Completion<T>& done, std::type_identity_t<Result<T>>&& result) {
-    if (done) std::exchange(done, nullptr)(std::move(result));
-  }
-  // A call that is destroyed without a result never reached the node.
-  template <class T>
-  static void drop(Completion<T>& done) {
-    if (done) answer(done, fail(ErrorCode::stopping, "this replica is closed"));
-  }
-
- private:
-  CallQueue& queue_;
-  const std::size_t bytes_;
-  const Instant deadline_;
-  std::optional<Error> refusal_;
-  bool is_hopeless_ = false;
-};
 
 // The command's bytes follow the object in the same allocation, because memory that one thread allocates and another frees
 // is the most expensive part of a call.
@@ -101,15 +33,17 @@ class CallQueue::CommandCall final : public Call {
   }
   static void operator delete(void* memory) { ::operator delete(memory); }
 
+  void expect(std::optional<Term> term) { expected_term_ = term; }
+
   void again(std::unique_ptr<Retry> self) override {
-    node().submit(command_, {.context = context_, .deadline = deadline()},
+    node().submit(command_, {.context = context_, .expected_term = expected_term_, .deadline = deadline()},
                   [this, self = std::move(self)](Result<Applied>&& result) mutable {
                     end_attempt(std::move(self), std::move(result));
                   });
   }
   void end_attempt(std::unique_ptr<Retry>&& self, Result<Applied>&& result) {
     if (!result && has_expired(result.error().code)) return give_up(std::move(self));
-    if (!result && is_retryable(result.error().code)) return refused(std::move(self), result.error());
+    if (!result && is_retryable(result.error().code, expected_term_)) return refused(std::move(self), result.error());
     count_answer();
     finish(std::move(result));
   }
@@ -139,85 +73,7 @@ class CallQueue::CommandCall final : public Call {
   Completion<Applied> done_;
   Answers* const answers_;
   const Context context_;
-};
-
-// A session that is open. Used on the replica's thread, except at its end.
-class CallQueue::Session {
- public:
-  Session(CallQueue& queue, std::uint64_t id) : queue_(queue), id_(id) {}
-  // If there is no leader now, the session expires by itself.
-  ~Session() {
-    queue_.executor_.post([&queue = queue_, id = id_] {
-      if (!queue.is_stopped_) queue.node_->submit({}, {.kind = EntryKind::session, .session = id}, {});
-    });
-  }
-  Session(const Session&) = delete;
-  Session& operator=(const Session&) = delete;
-
-  [[nodiscard]] std::uint64_t id() const { return id_; }
-  SessionNumbers numbers;
-
- private:
-  CallQueue& queue_;
-  const std::uint64_t id_;
-};
-
-// A command of a session or, if `session` is null, a request to open a session. A command keeps its number in all
-// attempts, so it can be repeated even if its outcome is unknown.
-class CallQueue::SessionCall final : public Call {
- public:
-  SessionCall(CallQueue& queue, std::shared_ptr<Session> session, std::string command, Instant deadline,
-              Completion<Applied> done, Context context)
-      : Call(queue, command.size(), deadline),
-        session_(std::move(session)),
-        command_(std::move(command)),
-        context_(std::move(context)),
-        done_(std::move(done)) {}
-  ~SessionCall() override { drop(done_); }
-
-  void again(std::unique_ptr<Retry> self) override {
-    SubmitOptions options{.kind = EntryKind::session, .context = context_, .deadline = deadline()};
-    if (session_) {
-      if (!number_) number_ = session_->numbers.begin();
-      if (!number_)
-        return refused(std::move(self), {ErrorCode::overloaded, "the session waits for an earlier command"});
-      options.kind = EntryKind::command;
-      options.session = session_->id();
-      options.sequence = session_->numbers.sequence_of(*number_);
-    }
-    node().submit(as_bytes(command_), std::move(options),
-                  [this, self = std::move(self)](Result<Applied> result) mutable {
-                    if (result) return finish(reply_in(std::move(*result)));
-                    const ErrorCode code = result.error().code;
-                    is_uncertain_ = is_uncertain_ || (outcome_of(code) == Outcome::unknown);
-                    if (is_retryable(code) || has_expired(code) || code == ErrorCode::leadership_lost)
-                      return refused(std::move(self), std::move(result).error());
-                    finish(std::move(result));
-                  });
-  }
-  void give_up(std::unique_ptr<Retry>) override { finish(std::unexpected(last_refusal())); }
-
- private:
-  static Result<Applied> reply_in(Applied applied) {
-    KEEL_ASSIGN(auto reply, session_reply(std::move(applied.reply)));
-    return Applied{std::move(reply), applied.position, std::move(applied.context)};
-  }
-  // Whatever became of the last attempt, an earlier one may have been applied.
-  void finish(Result<Applied> result) {
-    if (number_) session_->numbers.end(*number_);
-    if (!result && is_uncertain_ && outcome_of(result.error().code) != Outcome::unknown) {
-      result = fail(ErrorCode::leadership_lost, "an earlier attempt may have been applied; " + result.error().message);
-    }
-    count_answer();
-    answer(done_, std::move(result));
-  }
-
-  const std::shared_ptr<Session> session_;
-  const std::string command_;
-  const Context context_;
-  Completion<Applied> done_;
-  std::optional<std::uint64_t> number_;
-  bool is_uncertain_ = false;
+  std::optional<Term> expected_term_;
 };
 
 class CallQueue::ReadCall final : public Call {
@@ -305,72 +161,11 @@ class CallQueue::QueryCall final : public Call {
   TimerId timer_;
 };
 
-// A change of the members. It is retried only after errors that mean it has not taken effect (Node::change_members).
-class CallQueue::MembersCall final : public Call {
- public:
-  MembersCall(CallQueue& queue, std::vector<MemberChange> changes, const ChangeOptions& options, Instant deadline,
-              Completion<Index> done)
-      : Call(queue, 0, deadline), changes_(std::move(changes)), options_(options), done_(std::move(done)) {}
-  ~MembersCall() override { drop(done_); }
-
-  void again(std::unique_ptr<Retry> self) override {
-    ChangeOptions change = options_;
-    change.timeout = time_left();
-    node().change_members(changes_, change, [this, self = std::move(self)](Result<Index> result) mutable {
-      const bool waits =
-          !result && (is_retryable(result.error().code) || result.error().code == ErrorCode::leadership_lost);
-      if (waits) return refused(std::move(self), result.error());
-      answer(done_, std::move(result));
-    });
-  }
-  void give_up(std::unique_ptr<Retry>) override { answer<Index>(done_, std::unexpected(last_refusal())); }
-
- private:
-  const std::vector<MemberChange> changes_;
-  const ChangeOptions options_;
-  Completion<Index> done_;
-};
-
-class CallQueue::SnapshotCall final : public Call {
- public:
-  SnapshotCall(CallQueue& queue, Instant deadline, Completion<Index> done)
-      : Call(queue, 0, deadline), done_(std::move(done)) {}
-  ~SnapshotCall() override { drop(done_); }
-
-  void again(std::unique_ptr<Retry> self) override {
-    node().take_snapshot([this, self = std::move(self)](Result<Index> saved) mutable {
-      if (!saved && saved.error().code == ErrorCode::no_leader) return refused(std::move(self), saved.error());
-      answer(done_, std::move(saved));
-    });
-  }
-  void give_up(std::unique_ptr<Retry>) override { answer<Index>(done_, std::unexpected(last_refusal())); }
-
- private:
-  Completion<Index> done_;
-};
-
-// The call counts as pending, but is never refused for that: it continues a backup that was admitted.
-void CallQueue::take_snapshot(Duration timeout, Completion<Index> done) {
-  (void)admission_.enter(0, 1);
-  start(std::make_unique<SnapshotCall>(*this, deadline_after(timeout), std::move(done)));
-}
-
 Result<void> CallQueue::enter(std::size_t bytes, std::size_t calls) {
   if (closed_) return fail(ErrorCode::stopping, "this replica is closed");
   Result<void> admitted = admission_.enter(bytes, calls);
   if (!admitted) leave(bytes, calls);
   return admitted;
-}
-
-// A refusal is delivered on the replica's thread like every other result, except when the replica is closed: it may
-// have no thread any more.
-template <class T>
-bool CallQueue::admit(std::size_t bytes, Completion<T>& done, std::size_t calls) {
-  Result<void> admitted = enter(bytes, calls);
-  if (admitted) return true;
-  executor_.post(
-      [done = std::move(done), why = std::move(admitted).error()]() mutable { done(std::unexpected(std::move(why))); });
-  return false;
 }
 
 void CallQueue::leave(std::size_t bytes, std::size_t calls) {
@@ -386,14 +181,18 @@ void CallQueue::wait_for_room(Completion<void> done) {
 
 Instant CallQueue::deadline_after(Duration timeout) const { return executor_.now() + bounded_timeout(timeout); }
 
-void CallQueue::submit(std::string_view command, Duration timeout, Completion<Applied> done, Answers* answers,
+void CallQueue::submit(std::string_view command, const CallOptions& options, Completion<Applied> done, Answers* answers,
                        Context context) {
   if (answers == nullptr) {
     if (!admit(command.size(), done)) return;
   } else if (Result<void> admitted = enter(command.size()); !admitted) {
     return answers->add(std::move(done), std::unexpected(std::move(admitted).error()));
   }
-  const Instant deadline = deadline_after(timeout);
+  const Instant deadline = deadline_after(options.timeout);
+  if (is_exactly_once_ || options.expected_term) [[unlikely]] {
+    return batcher_->add_commands(
+        starter(lone_call(command, deadline, std::move(done), answers, std::move(context), options.expected_term)));
+  }
   const auto alone = [&] {
     return starter(CommandCall::make(*this, command, deadline, std::move(done), answers, std::move(context)));
   };
@@ -413,10 +212,20 @@ void CallQueue::submit(std::string_view command, Duration timeout, Completion<Ap
   });
 }
 
-void CallQueue::continue_alone(std::string_view command, Instant deadline, Completion<Applied>&& done, Answers* answers,
-                               Context&& context, Error* failure) {
+std::unique_ptr<Retry> CallQueue::lone_call(std::string_view command, Instant deadline, Completion<Applied>&& done,
+                                            Answers* answers, Context&& context, std::optional<Term> expected_term) {
+  if (is_exactly_once_)
+    return shared_session_call(command, deadline, std::move(done), answers, std::move(context), expected_term);
   auto call = CommandCall::make(*this, command, deadline, std::move(done), answers, std::move(context));
-  if (failure == nullptr) return start(std::move(call));
+  call->expect(expected_term);
+  return call;
+}
+
+void CallQueue::continue_alone(std::string_view command, Instant deadline, Completion<Applied>&& done, Answers* answers,
+                               Context&& context, std::optional<Term> expected_term, Error* failure) {
+  if (failure == nullptr)
+    return start(lone_call(command, deadline, std::move(done), answers, std::move(context), expected_term));
+  auto call = CommandCall::make(*this, command, deadline, std::move(done), answers, std::move(context));
   CommandCall& failed = *call;
   failed.end_attempt(std::move(call), std::unexpected(std::move(*failure)));
 }
@@ -428,36 +237,16 @@ void CallQueue::deliver(Completion<Applied>& done, Answers* answers, Result<Appl
   done = nullptr;
 }
 
-void CallQueue::submit_all(std::vector<std::string> commands, Duration timeout, Completion<Results> done) {
+void CallQueue::submit_all(std::vector<std::string> commands, Duration timeout, Completion<Results> done,
+                           std::optional<Term> expected_term) {
   std::size_t bytes = 0;
   for (const std::string& command : commands)
     bytes += command.size();
   const std::size_t count = commands.size();
   if (!admit(bytes, done, count)) return;
-  auto batch = std::make_shared<CommandBatch>(*this, std::move(commands), deadline_after(timeout), std::move(done));
+  auto batch = std::make_shared<CommandBatch>(*this, std::move(commands), deadline_after(timeout), expected_term,
+                                              std::move(done));
   batcher_->add_commands(CommandBatch::starter(std::move(batch)), count);
-}
-
-void CallQueue::submit(std::shared_ptr<Session> session, std::string command, Duration timeout,
-                       Completion<Applied> done, Context context) {
-  if (!admit(command.size(), done)) return;
-  batcher_->add_commands(starter(std::make_unique<SessionCall>(
-      *this, std::move(session), std::move(command), deadline_after(timeout), std::move(done), std::move(context))));
-}
-
-void CallQueue::open_session(Duration timeout, Completion<std::shared_ptr<Session>> done) {
-  if (!has_sessions_) {
-    return executor_.post([done = std::move(done)]() mutable {
-      done(fail(ErrorCode::unsupported,
-                "the state machine has no sessions: open every replica with `sessions` (in C++, a SessionMachine)"));
-    });
-  }
-  submit(nullptr, {}, timeout, [this, done = std::move(done)](Result<Applied> opened) mutable {
-    if (!opened) return done(std::unexpected(std::move(opened).error()));
-    std::uint64_t id = 0;
-    std::from_chars(opened->reply.data(), opened->reply.data() + opened->reply.size(), id);
-    done(std::make_shared<Session>(*this, id));
-  });
 }
 
 ReadOptions CallQueue::with_deadline(ReadOptions options) const {
@@ -476,20 +265,6 @@ void CallQueue::query(ReadOptions options, std::move_only_function<void(ReadPoin
   post(starter(std::make_unique<QueryCall>(*this, with_deadline(options), std::move(query), std::move(done))));
 }
 
-void CallQueue::change_members(std::vector<MemberChange> changes, ChangeOptions options, Completion<Index> done) {
-  if (!admit(0, done)) return;
-  post(starter(std::make_unique<MembersCall>(*this, std::move(changes), options, deadline_after(options.timeout),
-                                             std::move(done))));
-}
-
-void CallQueue::verify(Duration timeout, Completion<StateCheck> done) {
-  post([this, timeout, done = std::move(done)]() mutable { node_->verify(bounded_timeout(timeout), std::move(done)); });
-}
-
-void CallQueue::status(Completion<NodeStatus> done) {
-  post([this, done = std::move(done)]() mutable { done(node_->status()); });
-}
-
 Task CallQueue::starter(std::unique_ptr<Retry> call) {
   return [this, call = std::move(call)]() mutable { start(std::move(call)); };
 }
@@ -500,11 +275,17 @@ void CallQueue::start(std::unique_ptr<Retry> call) {
   each.again(std::move(call));
 }
 
-void CallQueue::stop() {
+void CallQueue::close() {
   closed_ = true;
+  shared_session_ = nullptr;  // which closes it, after its last command
+}
+
+void CallQueue::stop() {
+  close();
   is_stopped_ = true;
   batcher_->close();
   retries_.end();
+  awaiting_session_.end();
   admission_.end();
 }
 

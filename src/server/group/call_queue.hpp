@@ -3,10 +3,12 @@
 #include <atomic>
 #include <cstddef>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "keel/port/call_options.hpp"
 #include "keel/replica/options.hpp"
 #include "runtime/port/call_batcher.hpp"
 #include "server/group/admission.hpp"
@@ -36,6 +38,8 @@ class CallQueue {
     node_ = &node;
     has_sessions_ = has_sessions;
   }
+  // Before the first call, for a machine with sessions. See ReplicaOptions::exactly_once.
+  void share_session() { is_exactly_once_ = true; }
   // Before the first query.
   void run_queries_on(StateMachine& machine) { machine_ = &machine; }
   // On the executor. `task` runs whenever calls that came together have been passed to the node.
@@ -44,12 +48,17 @@ class CallQueue {
 
   // The following calls are safe from any thread. They are documented at keel::Replica.
   // With `answers`, which must outlive the queue's calls, `done` is passed there instead of being called.
+  void submit(std::string_view command, const CallOptions& options, Completion<Applied> done,
+              Answers* answers = nullptr, Context context = {});
   void submit(std::string_view command, Duration timeout, Completion<Applied> done, Answers* answers = nullptr,
-              Context context = {});
+              Context context = {}) {
+    submit(command, CallOptions{timeout}, std::move(done), answers, std::move(context));
+  }
   void submit(std::shared_ptr<Session> session, std::string command, Duration timeout, Completion<Applied> done,
-              Context context = {});
+              Context context = {}, std::optional<Term> expected_term = {});
   using Results = std::vector<Result<Applied>>;
-  void submit_all(std::vector<std::string> commands, Duration timeout, Completion<Results> done);
+  void submit_all(std::vector<std::string> commands, Duration timeout, Completion<Results> done,
+                  std::optional<Term> expected_term = {});
   void open_session(Duration timeout, Completion<std::shared_ptr<Session>> done);
   void read(ReadOptions options, Completion<ReadPoint> done);
   // A read, and then `query` where the state may be read. `query` must not throw. It has run if `done` gets no error,
@@ -59,6 +68,10 @@ class CallQueue {
   void change_members(std::vector<MemberChange> changes, ChangeOptions options, Completion<Index> done);
   void verify(Duration timeout, Completion<StateCheck> done);
   void status(Completion<NodeStatus> done);
+  void wait_until_ready(Duration timeout, Completion<void> done);
+  void request_snapshot(Duration timeout, Completion<Index> done);
+  void transfer_leadership(NodeId target, Duration timeout, Completion<void> done);
+  [[nodiscard]] bool is_closed() const { return closed_; }
   // Runs `task` on the executor, after the calls before it have begun.
   void post(Task task) { batcher_->add_urgent(std::move(task)); }
 
@@ -66,7 +79,7 @@ class CallQueue {
   void take_snapshot(Duration timeout, Completion<Index> done);
 
   // On the executor. Refuses further calls.
-  void close() { closed_ = true; }
+  void close();
   // Refuses further calls, and answers the calls that wait in this queue. Calls that the node holds are answered when
   // the node stops.
   void stop();
@@ -80,6 +93,8 @@ class CallQueue {
   class QueryCall;
   class MembersCall;
   class SnapshotCall;
+  class TransferCall;
+  class ReadyCall;
 
   [[nodiscard]] Result<void> enter(std::size_t bytes, std::size_t calls = 1);
   template <class T>
@@ -91,7 +106,15 @@ class CallQueue {
   void start(std::unique_ptr<Retry> call);
   // Takes over an admitted command from a batch. `failure` is what the node has answered; null if it was not asked.
   void continue_alone(std::string_view command, Instant deadline, Completion<Applied>&& done, Answers* answers,
-                      Context&& context, Error* failure);
+                      Context&& context, std::optional<Term> expected_term, Error* failure);
+  // These two make the record of an admitted command that is in no batch.
+  [[nodiscard]] std::unique_ptr<Retry> lone_call(std::string_view command, Instant deadline, Completion<Applied>&& done,
+                                                 Answers* answers, Context&& context,
+                                                 std::optional<Term> expected_term);
+  [[nodiscard]] std::unique_ptr<Retry> shared_session_call(std::string_view command, Instant deadline,
+                                                           Completion<Applied>&& done, Answers* answers,
+                                                           Context&& context, std::optional<Term> expected_term);
+  void open_shared_session();
   // Leaves `done` empty.
   static void deliver(Completion<Applied>& done, Answers* answers, Result<Applied>&& result);
 
@@ -104,6 +127,13 @@ class CallQueue {
   CommandBatch* open_batch_ = nullptr;  // that of the last gathered command; guarded by the batcher's lock
   Admission admission_;
   Retries retries_{executor_};
+
+  bool is_exactly_once_ = false;
+  bool is_opening_session_ = false;
+  std::shared_ptr<Session> shared_session_;  // null until a command needs it, and again when it has expired
+  std::optional<Error> opening_error_;       // of the last attempt to open it
+  Retries awaiting_session_{executor_};      // apart from `retries_`, so that later commands do not overtake these
+
   const std::shared_ptr<CallBatcher> batcher_ = std::make_shared<CallBatcher>(executor_);
 };
 

@@ -13,8 +13,13 @@ CallQueue::CommandBatch::CommandBatch(CallQueue& queue, std::size_t count, std::
 }
 
 CallQueue::CommandBatch::CommandBatch(CallQueue& queue, std::vector<std::string> commands, Instant deadline,
-                                      Completion<Results> done)
-    : queue_(queue), listed_(std::move(commands)), results_(listed_.size()), all_done_(std::move(done)) {
+                                      std::optional<Term> expected_term, Completion<Results> done)
+    : queue_(queue),
+      listed_(std::move(commands)),
+      expected_term_(expected_term),
+      makes_first_attempt_(!expected_term && !queue.is_exactly_once_),
+      results_(listed_.size()),
+      all_done_(std::move(done)) {
   slots_.reserve(listed_.size());
   for (const std::string& each : listed_)
     slots_.emplace_back(deadline, each.size());
@@ -45,7 +50,7 @@ std::string_view CallQueue::CommandBatch::command(std::size_t place) const {
 }
 
 void CallQueue::CommandBatch::start(const std::shared_ptr<CommandBatch>& self) {
-  const Instant now = queue_.executor_.now();
+  const Instant now = makes_first_attempt_ ? queue_.executor_.now() : Instant::max();  // past every deadline
   for (std::size_t place = 0; place < slots_.size(); ++place) {
     const Slot& slot = slots_[place];
     if (queue_.is_stopped_ || now >= slot.deadline) {
@@ -82,7 +87,7 @@ void CallQueue::CommandBatch::detach(const std::shared_ptr<CommandBatch>& self, 
   if (all_done_)
     slot.done = [batch = self, place](Result<Applied>&& result) { batch->results_[place] = std::move(result); };
   queue_.continue_alone(command(place), slot.deadline, std::move(slot.done), slot.answers, std::move(slot.context),
-                        failure);
+                        expected_term_, failure);
   if (all_done_) std::string().swap(listed_[place]);
 }
 

@@ -3,6 +3,7 @@
 #include <chrono>
 #include <cstddef>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -23,7 +24,8 @@ class CallQueue::CommandBatch {
   // For `submit`, with room for `count` commands of about `size` bytes.
   CommandBatch(CallQueue& queue, std::size_t count, std::size_t size);
   // For `submit_all`. The destructor calls `done`.
-  CommandBatch(CallQueue& queue, std::vector<std::string> commands, Instant deadline, Completion<Results> done);
+  CommandBatch(CallQueue& queue, std::vector<std::string> commands, Instant deadline, std::optional<Term> expected_term,
+               Completion<Results> done);
   ~CommandBatch();
   CommandBatch(const CommandBatch&) = delete;
   CommandBatch& operator=(const CommandBatch&) = delete;
@@ -59,6 +61,8 @@ class CallQueue::CommandBatch {
 
   // Only for `submit_all`.
   std::vector<std::string> listed_;
+  std::optional<Term> expected_term_;
+  bool makes_first_attempt_ = true;  // false if the commands need a term or a session
   Results results_;
   Completion<Results> all_done_;
 };

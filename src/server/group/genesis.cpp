@@ -61,6 +61,10 @@ Result<void> add_own_address(ReplicaOptions& options) {
 }
 
 Result<void> check_start(const ReplicaOptions& options) {
+  if (options.member_data.size() > max_name_bytes) {
+    return fail(ErrorCode::invalid, fmt::format("`ReplicaOptions::member_data` has {} bytes, and may have at most {}",
+                                                options.member_data.size(), max_name_bytes));
+  }
   if (options.start == Start::join_or_found && (options.join_through.empty() || options.admin.listen.empty())) {
     return fail(ErrorCode::invalid,
                 "`Start::join_or_found` needs an admin port in `AdminOptions::listen`, and those of "
@@ -157,9 +161,9 @@ Result<void> check_members(const Raft& raft, const ReplicaOptions& options) {
     return {};
   return fail(
       ErrorCode::wrong_cluster,
-      fmt::format("this data belongs to a cluster with members {}, which are not the members given: use another "
+      fmt::format("this data belongs to a cluster with members {}, which are not the members given ({}): use another "
                   "directory, or start the replica with the members it knows",
-                  list_of(known)));
+                  list_of(known), list_of(members_of(given))));
 }
 
 }  // namespace keel

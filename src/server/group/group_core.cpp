@@ -38,6 +38,12 @@ Result<void> GroupCore::start(const ReplicaOptions& options, const ReplicaSettin
   if (!started) return in_directory(options, std::move(started).error());
   NodeInternals::hold_notices(*node_, true);
   calls_.serve(*node_, has_sessions(machine));
+  if (options.exactly_once) calls_.share_session();
+  MemberData& own = member_data_.emplace(executor_, options.member_data);
+  NodeInternals::watch_readiness(*node_, [this, &node = *node_, &own](bool is_ready) {
+    view_.update(node.raft(), is_ready, own.of_leader(node.raft()));
+    if (is_ready && !calls_.is_closed()) own.record(node);
+  });
   mark_ = std::make_unique<SoleVoterMark>(platform_, disk, options.directory, *node_);
   return {};
 }
@@ -186,6 +192,7 @@ void GroupCore::stop() {
   saved_by_.cancel();
   look_again_.cancel();
   calls_.stop();
+  if (member_data_) member_data_->stop();
   if (node_) NodeInternals::hold_notices(*node_, false);
   if (node_) node_->stop();
   if (joiner_) joiner_->stop();

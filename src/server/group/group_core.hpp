@@ -18,7 +18,9 @@
 #include "server/group/cluster_watch.hpp"
 #include "server/group/directory_plan.hpp"
 #include "server/group/joiner.hpp"
+#include "server/group/leader_view.hpp"
 #include "server/group/machine_runner.hpp"
+#include "server/group/member_data.hpp"
 #include "server/group/platform.hpp"
 #include "server/group/sole_voter_mark.hpp"
 
@@ -49,9 +51,16 @@ class GroupCore {
 
   // After `run`: begins the join, or continues it through other ports.
   void join_through(std::vector<AdminTarget> ports);
+  // As MemberData::heard.
+  void heard_data(NodeId peer, std::string_view data) {
+    if (member_data_) member_data_->heard(peer, data);
+  }
   void stop_joining() { joiner_.reset(); }
 
   [[nodiscard]] CallQueue& calls() { return calls_; }
+  // These two are safe from any thread, and documented at keel::Replica.
+  [[nodiscard]] std::optional<KnownLeader> leader() const { return view_.leader(); }
+  [[nodiscard]] bool is_ready() const { return view_.is_ready() && !calls_.is_closed(); }
   // After `start`.
   [[nodiscard]] Node& node() { return *node_; }
   // The members that the cluster was created with, as "1=HOST:PORT,2=HOST:PORT"; empty while this node cannot be sure.
@@ -88,6 +97,8 @@ class GroupCore {
   Task after_saving_;           // likewise these three, which calls use
   ScopedTimer saved_by_{executor_};
   ClosingTransfer closing_transfer_{executor_};
+  LeaderView view_;  // the node uses these two until it has stopped
+  std::optional<MemberData> member_data_;
   std::unique_ptr<LogStore> log_;
   std::unique_ptr<FileSnapshotStore> snapshots_;
   std::unique_ptr<SoleVoterMark> mark_;

@@ -10,6 +10,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/words.hpp"
 #include "keel/base/assert.hpp"
 #include "runtime/machine/compat/undeclared_traits.hpp"
 #include "runtime/machine/machine_workers.hpp"
@@ -21,6 +22,23 @@ namespace {
 // Shorter stalls may be preemptions on a busy system, and say nothing about the state machine.
 constexpr Duration shortest_stall = std::chrono::milliseconds(100);
 
+// The name of a TypedMachine has its whole API. People know it by its state, the other argument.
+std::string_view state_in(std::string_view type) {
+  constexpr std::string_view opening = "keel::TypedMachine<";
+  if (!type.starts_with(opening)) return type;
+  std::string_view state = type.substr(0, opening.size() - 1);
+  int depth = 1;
+  for (std::size_t at = opening.size(), begin = at; at < type.size() && depth > 0; ++at) {
+    if (std::string_view("<({[").contains(type[at])) ++depth;
+    if (std::string_view(">)}]").contains(type[at])) --depth;
+    if (depth > 1 || (depth == 1 && type[at] != ',')) continue;
+    const std::string_view argument = typed::trimmed(type.substr(begin, at - begin));
+    if (!argument.starts_with("keel::TypedApi<") && argument != "void") state = argument;
+    begin = at + 1;
+  }
+  return state;
+}
+
 std::string type_name_of(const StateMachine& machine) {
   const char* const mangled = typeid(machine).name();
   int status = 0;
@@ -30,7 +48,9 @@ std::string type_name_of(const StateMachine& machine) {
   constexpr std::string_view noise = "(anonymous namespace)::";
   for (auto at = name.find(noise); at != std::string::npos; at = name.find(noise))
     name.erase(at, noise.size());
-  return name;
+  constexpr std::size_t longest = 100;
+  const std::string_view shown = state_in(name);
+  return shown.size() <= longest ? std::string(shown) : fmt::format("{}...", shown.substr(0, longest));
 }
 
 long long whole_milliseconds(Duration time) { return std::chrono::round<std::chrono::milliseconds>(time).count(); }
@@ -115,10 +135,13 @@ std::string MachineRunner::name() const {
 class MachineRunner::Stopwatch {
  public:
   Stopwatch(const MachineRunner& runner, Activity activity, IndexRange entries)
-      : runner_(runner), activity_(activity), entries_(entries) {}
+      : runner_(runner), activity_(activity), entries_(entries) {
+    runner_.activity_.store(activity, std::memory_order_relaxed);
+  }
   Stopwatch(const MachineRunner& runner, Activity activity, Index entry)
       : Stopwatch(runner, activity, {entry, entry}) {}
   ~Stopwatch() {
+    runner_.activity_.store(Activity::none, std::memory_order_relaxed);
     const Duration time = runner_.executor_.now() - begun_;
     if (time >= shortest_stall) runner_.took(time, activity_, entries_);
   }
@@ -196,6 +219,27 @@ void MachineRunner::run_read_query(ReadPoint point, std::move_only_function<void
   inner().run_read_query(point, std::move(query), std::move(then));
 }
 
+const char* MachineRunner::describe(Activity activity) {
+  switch (activity) {
+    case Activity::apply: return "`apply` or `execute`";
+    case Activity::announce: return "`appended` or `truncated`";
+    case Activity::snapshot: return "`snapshot` or `save`";
+    case Activity::restore: return "`restore` or `load`";
+    case Activity::digest: return "its digest";
+    case Activity::query: return "a read query";
+    case Activity::none: break;
+  }
+  return nullptr;
+}
+
+// The groups of a Host have no option for a thread.
+std::string MachineRunner::remedy_for(Activity activity) const {
+  if (has_threads()) return "make the keel::ThreadedMachine the outermost wrapper";
+  const bool saves_typed_state = activity == Activity::snapshot && traits_.parts.schema != nullptr;
+  return fmt::format("use {}{}", saves_typed_state ? "`keel::SnapshotMap` for large maps, or " : "",
+                     group_ == GroupId() ? "`ReplicaOptions::machine_thread`" : "`keel::ThreadedMachine`");
+}
+
 // A call may begin just before a heartbeat is due. The warning comes at half of what would then start an election.
 void MachineRunner::took(Duration time, Activity activity, IndexRange entries) const {
   if (!timeouts_) return;
@@ -209,30 +253,18 @@ void MachineRunner::took(Duration time, Activity activity, IndexRange entries) c
   quiet_until_ = now + quiet_time;
   last_reported_ = time;
 
-  const char* const call = [activity] {
-    switch (activity) {
-      case Activity::apply: return "`apply` or `execute`";
-      case Activity::announce: return "`appended` or `truncated`";
-      case Activity::snapshot: return "`snapshot` or `save`";
-      case Activity::restore: return "`restore` or `load`";
-      case Activity::digest: return "its digest";
-      case Activity::query: break;
-    }
-    return "a read query";
-  }();
   const std::string where = entries.first == entries.last
                                 ? fmt::format("entry {}", entries.first.value())
                                 : fmt::format("entries {} to {}", entries.first.value(), entries.last.value());
   const std::uint64_t others = std::exchange(unreported_, 0);
   log_.write(
       LogSubject::election, LogLevel::warn,
-      fmt::format(
-          "{}the state machine {} blocked this replica's thread for {} ms in {}, at {}{}; no heartbeat is "
-          "sent or answered meanwhile, and the election timeout is {} ms: {} (docs/guide/background-work.md)",
-          group_ == GroupId() ? "" : fmt::format("group {}: ", group_.value()), name(), whole_milliseconds(time), call,
-          where, others == 0 ? "" : fmt::format(", and {} more times since the last warning", others),
-          whole_milliseconds(timeouts.election),
-          has_threads() ? "make the keel::ThreadedMachine the outermost wrapper" : "use `keel::ThreadedMachine`"));
+      fmt::format("{}the state machine {} blocked this replica's thread for {} ms in {}, at {}{}; no heartbeat is "
+                  "sent or answered meanwhile, and the election timeout is {} ms: {} (docs/guide/background-work.md)",
+                  group_ == GroupId() ? "" : fmt::format("group {}: ", group_.value()), name(),
+                  whole_milliseconds(time), describe(activity), where,
+                  others == 0 ? "" : fmt::format(", and {} more times since the last warning", others),
+                  whole_milliseconds(timeouts.election), remedy_for(activity)));
 }
 
 }  // namespace keel

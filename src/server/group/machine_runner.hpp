@@ -1,5 +1,6 @@
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <functional>
 #include <memory>
@@ -55,6 +56,8 @@ class MachineRunner final : public ForwardingMachine {
   // The types of the machine, without Keel's own wrappers: "Bank", or "Bank inside Audit". What is inside a
   // ThreadedMachine does not run on the node's executor, and is named only if there is nothing else.
   [[nodiscard]] std::string name() const;
+  // The machine's function that the executor is in now, for people; null if there is none. Safe from any thread.
+  [[nodiscard]] const char* current_call() const { return describe(activity_.load(std::memory_order_relaxed)); }
 
   [[nodiscard]] MachineTraits machine_traits() override { return traits_; }
   Index applied() override;
@@ -72,8 +75,10 @@ class MachineRunner final : public ForwardingMachine {
   void run_read_query(ReadPoint point, std::move_only_function<void(ReadPoint)> query, Task then) override;
 
  private:
-  enum class Activity : std::uint8_t { apply, announce, snapshot, restore, digest, query };
+  enum class Activity : std::uint8_t { none, apply, announce, snapshot, restore, digest, query };
   class Stopwatch;
+  [[nodiscard]] static const char* describe(Activity activity);
+  [[nodiscard]] std::string remedy_for(Activity activity) const;
   void took(Duration time, Activity activity, IndexRange entries) const;
   void halt();
   void end_drain();
@@ -94,6 +99,7 @@ class MachineRunner final : public ForwardingMachine {
 
   std::function<Timeouts()> timeouts_;
   Index reached_;  // the last index of the latest batch or restore
+  mutable std::atomic<Activity> activity_ = Activity::none;
   mutable Instant quiet_until_ = Instant::min();
   mutable Duration last_reported_{};
   mutable std::uint64_t unreported_ = 0;

@@ -34,6 +34,11 @@ class Retries {
   explicit Retries(Executor& executor) : executor_(executor) {}
 
   void add(std::unique_ptr<Retry> call, bool overloaded);
+  // Retries all waiting calls now, in their order.
+  void retry_all() {
+    overloaded_ = false;
+    round();
+  }
   // Answers all waiting calls, and immediately every call that is added later.
   void end();
 

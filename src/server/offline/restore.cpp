@@ -47,12 +47,12 @@ Result<void> restore_directory(Platform& platform, const ReplicaOptions& options
   base.position = position;
   base.genesis = std::make_shared<const Genesis>(genesis);
   base.configuration = std::make_shared<const Configuration>(std::move(members));
-  return make_directory(platform, options, genesis, backup.from.cluster, [&](NewDirectory& made) {
-    auto written = made.write_log(
-        first_write_of_restored(base, founding_of(base, backup.snapshot.checksum), made.random_number()),
+  return make_directory(platform, options, genesis, backup.from.cluster, [&](NewDirectory& made) -> Result<void> {
+    KEEL_ASSIGN(const auto checksum,
+                made.save_snapshot(base, std::move(state), backup.snapshot.checksum, options.sessions));
+    return made.write_log(
+        first_write_of_restored(base, founding_of(base, checksum), made.random_number()),
         [] { return std::vector<Entry>(); }, 0);
-    if (!written) return written;
-    return made.save_snapshot(base, std::move(state), backup.snapshot.checksum);
   });
 }
 

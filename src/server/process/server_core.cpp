@@ -1,12 +1,13 @@
 #include "server/process/server_core.hpp"
 
+#include <algorithm>
 #include <utility>
 
 #include "core/base/try.hpp"
 #include "runtime/machine/release_hash.hpp"
-#include "runtime/machine/stack.hpp"
 #include "server/access/guard.hpp"
 #include "server/group/first_start.hpp"
+#include "server/group/machine_options.hpp"
 #include "server/group/replay.hpp"
 #include "server/process/correction.hpp"
 #include "stores/storage/wal/wal_recovery.hpp"
@@ -15,6 +16,11 @@ namespace keel {
 namespace {
 
 constexpr Duration listen_interval = std::chrono::seconds(1);
+
+bool is_on_loopback(const Member& member) {
+  const auto address = net::Address::parse(member.address);
+  return address && (address->is_loopback() || address->host == "localhost");
+}
 
 }  // namespace
 
@@ -30,16 +36,18 @@ Result<void> ServerCore::open(ReplicaOptions options, StateMachine& machine) {
   ReplicaSettings settings = settings_for(options);
   if (options.tune) options.tune(settings);
   KEEL_TRY(validate(settings.tcp));
-  if (options.sessions)
-    KEEL_TRY(check_use(describe_machine(machine, machine.machine_traits()), MachineUse::replica_with_sessions));
-  layers_.emplace(machine, MachineLayers::Wanted{.thread = options.machine_thread, .sessions = options.sessions});
+  KEEL_ASSIGN(const auto wanted, layers_for(options, machine));
+  options.machine_thread = wanted.thread;
+  layers_.emplace(machine, wanted);
   group_.calls().run_queries_on(machine_.emplace(layers_->outermost(), executor_, announcer_.log()));
   KEEL_TRY(start_group(options, settings));
+  warn_of_unsafe_founding(options);
 
   Node& node = group_.node();
   machine_->start([&in_force = node.raft()] {
     return MachineRunner::Timeouts{in_force.options().heartbeat_interval, in_force.options().election_timeout};
   });
+  peers_.hub->set_first_members(describe_founders(*node.raft().genesis()));
   leader_work_.serve(node);
   const auto confirm = [&node](Completion<Index> done) {
     node.read({.timeout = 2 * node.raft().options().election_timeout}, std::move(done));
@@ -48,6 +56,12 @@ Result<void> ServerCore::open(ReplicaOptions options, StateMachine& machine) {
   node.add_observer(*guard_);
   if (peer_access_) peer_access_->watch(*peers_.hub);
   prefer_changed_addresses(options.members);
+  if (options.start == Start::join_or_found) {  // only then do the options say where the whole cluster is
+    std::vector<std::string> named = options.join_through;
+    for (const auto& [id, address] : options.members)
+      named.push_back(address);
+    peers_.hub->keep_to(named, node.raft().genesis()->configuration.members);
+  }
   if (settings.tcp.silence_timeout == options.election_timeout)  // not if it was tuned
     node.add_observer(shared_timeout_.emplace(*peers_.hub, options.election_timeout, *node.status().members));
   RefusedLeader& refused = refused_leader_.emplace(node, executor_, announcer_.log());
@@ -106,6 +120,9 @@ ReplicaSettings ServerCore::settings_for(const ReplicaOptions& options) {
     tcp.addresses[NodeId(id)] = tcp.fallback_addresses[NodeId(id)] = address;
     if (id == options.id) tcp.self.address = address;
   }
+  tcp.self.member_data = options.member_data;
+  if (!options.member_data.empty())
+    tcp.on_hello = [this](const wire::Hello& peer) { group_.heard_data(peer.node, peer.member_data); };
   tcp.silence_timeout = options.election_timeout;
   tcp.log = [this](LogLevel level, std::string_view line) {
     announcer_.log().write(LogSubject::transport, level, line);
@@ -163,6 +180,19 @@ Result<void> ServerCore::start_group(ReplicaOptions& options, ReplicaSettings& s
   Transport& transport = settings.wrap ? settings.wrap(*peers_.transport) : *peers_.transport;
   return group_.start(options, settings,
                       {*disk_, *identity, std::move(genesis), transport, *machine_, fitted_ && !fitted_->sees_leader});
+}
+
+// Members that are all on this machine are a trial, for which the default is meant.
+void ServerCore::warn_of_unsafe_founding(const ReplicaOptions& options) {
+  if (options.start != Start::automatic || !options.join_through.empty()) return;
+  const Raft& raft = group_.node().raft();
+  const std::vector<Member>& first = raft.genesis()->configuration.members;
+  if (raft.log().last().index > Index(1) || raft.lacks_entries()) return;
+  if (first.size() == 1 || std::ranges::all_of(first, is_on_loopback)) return;
+  announcer_.log().write(LogSubject::membership, LogLevel::warn,
+                         "this node has no data, and founds a cluster unless it hears of one at once. That default is "
+                         "not safe in production, because servers that have lost their disks can found a second "
+                         "cluster: use `Start::join_or_found` (docs/guide/membership.md)");
 }
 
 // An address that was changed here since the cluster was founded takes precedence over the one in the log. But one that

@@ -86,6 +86,7 @@ class ServerCore {
   [[nodiscard]] Disk& disk() { return *disk_; }
   [[nodiscard]] Guard& guard() { return *guard_; }
   [[nodiscard]] AccessEditor& editor() { return *editor_; }
+  [[nodiscard]] const MachineRunner& machine() const { return *machine_; }
   [[nodiscard]] EventLog& log() { return announcer_.log(); }
   // Asks the log and the observers again which events they want.
   void update_observers() { group_.node().add_observer(announcer_); }
@@ -98,6 +99,7 @@ class ServerCore {
   Result<void> start_group(ReplicaOptions& options, ReplicaSettings& settings);
   Result<void> seek_cluster(const ReplicaOptions& options);
   Result<void> open_guard(const ReplicaOptions& options);
+  void warn_of_unsafe_founding(const ReplicaOptions& options);
   void prefer_changed_addresses(const MemberAddresses& given);
   Result<void> open_ports(const ReplicaOptions& options, StateMachine& machine);
   Result<void> listen(const std::string& address);

@@ -100,6 +100,7 @@ class Replica::Core final : public ServerThreads {
   // Use the results of these functions on the replica's thread.
   [[nodiscard]] ServerCore& host() { return host_; }
   [[nodiscard]] TcpTransport& transport() { return *transport_; }
+  void set_log_levels(const LogLevels& levels);
 
  private:
   ServerCore::Peers open_peers(TcpOptions options);
@@ -112,6 +113,7 @@ class Replica::Core final : public ServerThreads {
   const ReplicaLoop callback_loop_{loop()};
   PostedAnswers answers_{loop()};
   TcpTransport* transport_ = nullptr;  // owned by `host_`
+  bool has_default_log_ = false;
   ServerCore host_;
 };
 
@@ -125,12 +127,23 @@ Result<void> Replica::Core::open(ReplicaOptions options, StateMachine& machine) 
   KEEL_TRY(read_skip_variable(options));
   KEEL_TRY(read_accept_variable(options));
   if (options.release.empty()) options.release = default_release(machine);
-  if (!options.log)
-    options.log =
-        default_log("keel: node " + std::to_string(options.id) + ": ", options.log_levels, platform().executor());
+  const std::string prefix = "keel: node " + std::to_string(options.id) + ": ";
+  has_default_log_ = !options.log;
+  if (has_default_log_) options.log = default_log(prefix, options.log_levels, platform().executor());
+  const LogLevels levels = options.log_levels;
   KEEL_TRY(host_.open(std::move(options), machine));
+  watch_loops(prefix, "replica", levels, [&runner = host_.machine(), name = host_.machine().name()] {
+    const char* const call = runner.current_call();
+    return call == nullptr ? "" : fmt::format("the state machine {}, in {}", name, call);
+  });
   start_threads();
   return {};
+}
+
+void Replica::Core::set_log_levels(const LogLevels& levels) {
+  host_.log().set_levels(has_default_log_ ? levels_for_default_log(levels) : levels);
+  host_.update_observers();
+  set_watchdog_levels(levels);
 }
 
 ServerCore::Peers Replica::Core::open_peers(TcpOptions options) {
@@ -188,20 +201,20 @@ Replica::~Replica() {
   if (core_) core_->end();
 }
 
-void Replica::begin_submit(Core& core, std::string_view command, CallOptions options, Completion<Applied> done,
+void Replica::begin_submit(Core& core, std::string_view command, const CallOptions& options, Completion<Applied> done,
                            Context context) {
-  core.calls().submit(command, options.timeout, std::move(done), nullptr, std::move(context));
+  core.calls().submit(command, options, std::move(done), nullptr, std::move(context));
 }
 
-void Replica::submit_and_post(std::string_view command, CallOptions options, Completion<Applied> callback,
+void Replica::submit_and_post(std::string_view command, const CallOptions& options, Completion<Applied> callback,
                               Context&& context) {
   const std::shared_ptr<Core> core = core_;  // the callback may destroy the Replica before this call returns
-  core->calls().submit(command, options.timeout, std::move(callback), &core->answers(), std::move(context));
+  core->calls().submit(command, options, std::move(callback), &core->answers(), std::move(context));
 }
 
 void Replica::begin_submit_all(Core& core, std::vector<std::string> commands, CallOptions options,
                                Completion<Results> done) {
-  core.calls().submit_all(std::move(commands), options.timeout, std::move(done));
+  core.calls().submit_all(std::move(commands), options.timeout, std::move(done), options.expected_term);
 }
 
 void Replica::begin_wait(Core& core, Completion<void> done) { core.calls().wait_for_room(std::move(done)); }
@@ -226,8 +239,8 @@ void Replica::begin_backup(Core& core, std::filesystem::path path, BackupOptions
 
 void Replica::begin_submit(OpenSession& session, std::string command, CallOptions options, Completion<Applied> done,
                            Context context) {
-  session.core->calls().submit(session.client, std::move(command), options.timeout, std::move(done),
-                               std::move(context));
+  session.core->calls().submit(session.client, std::move(command), options.timeout, std::move(done), std::move(context),
+                               options.expected_term);
 }
 
 void Replica::begin_session(Core& core, CallOptions options, Completion<Session> done) {
@@ -273,16 +286,28 @@ std::future<Result<NodeStatus>> Replica::status() const {
   return std::move(future);
 }
 
+std::optional<KnownLeader> Replica::leader() const { return core_->host().group().leader(); }
+bool Replica::is_ready() const { return core_->host().group().is_ready() && !core_->is_blocked(); }
+
+void Replica::begin_ready_wait(Core& core, Duration timeout, Completion<void> done) {
+  core.calls().wait_until_ready(timeout, std::move(done));
+}
+
+void Replica::begin_snapshot(Core& core, Duration timeout, Completion<Index> done) {
+  core.calls().request_snapshot(timeout, std::move(done));
+}
+
+void Replica::begin_transfer(Core& core, NodeId target, Duration timeout, Completion<void> done) {
+  core.calls().transfer_leadership(target, timeout, std::move(done));
+}
+
 void Replica::close() { core_->close(); }
 void Replica::close(Completion<void> done) { core_->close_later(std::move(done)); }
 void Replica::post(Task task) { core_->post(std::move(task)); }
 Node& Replica::node() const { return core_->host().group().node(); }
 TcpTransport& Replica::transport() const { return core_->transport(); }
 void Replica::update_observer() { core_->host().update_observers(); }
-void Replica::set_log_levels(LogLevels levels) {
-  core_->host().log().set_levels(levels);
-  update_observer();
-}
+void Replica::set_log_levels(LogLevels levels) { core_->set_log_levels(levels); }
 std::string Replica::admin_address() const { return core_->host().admin_address(); }
 std::string Replica::client_address() const { return core_->host().client_address(); }
 

@@ -25,6 +25,20 @@ std::vector<Executor*> ServerThreads::group_executors() {
   return executors;
 }
 
+void ServerThreads::watch_loops(std::string prefix, std::string_view server, const LogLevels& levels,
+                                const std::function<std::string()>& activity) {
+  std::vector<Watchdog::Loop> loops{{&platform_.executor(), "this " + std::string(server) + "'s thread", activity}};
+  for (GroupThread& each : group_loops_)
+    loops.push_back({&each.executor, "this host's group thread " + std::to_string(loops.size()), activity});
+  Watchdog& watchdog = watchdog_.emplace(std::move(prefix), std::move(loops));
+  set_watchdog_levels(levels);
+  watchdog.start();
+}
+
+void ServerThreads::set_watchdog_levels(const LogLevels& levels) {
+  if (watchdog_) watchdog_->set_silent(!levels.include(LogSubject::client, LogLevel::warn));
+}
+
 // The main loop starts last, because once it runs, only that loop may stop the others.
 void ServerThreads::start_threads() {
   if (!platform_.owns_loop()) return;
@@ -111,6 +125,7 @@ void ServerThreads::end() {
   const bool is_in_callback =
       is_in_machine || (platform_.owns_loop() ? is_on_a_loop() : loop().get_executor().running_in_this_thread());
   if (!is_in_callback) end_leader_threads();
+  if (watchdog_) watchdog_->stop();  // a caller's loop may end before this object
   if (platform_.owns_loop()) {
     boost::asio::post(loop(), [this] {
       is_ending_ = true;
@@ -145,6 +160,7 @@ void ServerThreads::stop_loops() {
 
 // The server is still running here only if it has failed to open.
 void ServerThreads::abandon_tasks() {
+  if (watchdog_) watchdog_->stop();
   leader_threads_->forget_server();
   stop_server();
   for (GroupThread& each : group_loops_)

@@ -2,11 +2,16 @@
 
 #include <atomic>
 #include <deque>
+#include <functional>
 #include <future>
 #include <memory>
+#include <optional>
+#include <string>
 #include <thread>
 #include <vector>
 
+#include "keel/port/event_log.hpp"
+#include "runtime/events/watchdog.hpp"
 #include "runtime/port/fork.hpp"
 #include "server/replica/backup_threads.hpp"
 #include "server/replica/leader_threads.hpp"
@@ -28,6 +33,9 @@ class ServerThreads : public std::enable_shared_from_this<ServerThreads> {
 
   [[nodiscard]] boost::asio::io_context& loop() const { return platform_.loop(); }
   [[nodiscard]] LeaderThreads& leader_threads() { return *leader_threads_; }
+  // These two are available after `watch_loops`.
+  [[nodiscard]] bool is_blocked() const { return watchdog_ && watchdog_->is_any_blocked(); }
+  void set_watchdog_levels(const LogLevels& levels);
   // Lets the server hand over its leaderships and stop, and waits for that unless the caller is a state machine's
   // thread. A loop cannot wait for itself either, so a call on a loop stops the server without a hand-over.
   void close();
@@ -43,6 +51,9 @@ class ServerThreads : public std::enable_shared_from_this<ServerThreads> {
   [[nodiscard]] SystemPlatform& platform() { return platform_; }
   [[nodiscard]] BackupThreads& backups() { return backups_; }
   [[nodiscard]] std::vector<Executor*> group_executors();
+  // Starts a Watchdog for all loops. `server` is "replica" or "host", and `activity` is as in Watchdog::Loop.
+  void watch_loops(std::string prefix, std::string_view server, const LogLevels& levels,
+                   const std::function<std::string()>& activity);
   // Gives each loop a thread, unless the caller runs the loop. Throws if a thread cannot start.
   void start_threads();
   // The server must call this on the main loop when it has stopped.
@@ -91,6 +102,7 @@ class ServerThreads : public std::enable_shared_from_this<ServerThreads> {
   std::atomic<bool> is_abandoned_ = false;
   std::promise<void> released_;
   std::shared_future<void> when_released_ = released_.get_future().share();
+  std::optional<Watchdog> watchdog_;
 };
 
 }  // namespace keel

@@ -198,7 +198,7 @@ void GroupWorld::Group::submit(std::string_view command, Context context, CallOp
   if (world_->is_ending()) return;
   world_->on_replica(id_, host_, world_->deferred(std::move(done)),
                      [&](const multi::HostedGroup& replica, CallQueue& calls, Completion<Applied> answer) {
-                       calls.submit(command, options.timeout, replica.decoding_reply(std::move(answer)), nullptr,
+                       calls.submit(command, options, replica.decoding_reply(std::move(answer)), nullptr,
                                     std::move(context));
                      });
 }

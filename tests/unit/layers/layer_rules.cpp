@@ -41,7 +41,7 @@ const std::map<std::string, LayerNames> built_on = {
     {"ports", {"access", "client", "start"}},
     {"process", {"ports"}},
     {"offline", {"group"}},
-    {"client/thread", {"client", "asio"}},
+    {"client/thread", {"client", "asio", "events"}},
     {"upgrade", {"offline", "process"}},
     {"replica", {"upgrade", "client/thread"}},
     {"hosts/log", {"storage"}},

@@ -84,7 +84,10 @@ Duration TcpHub::handshake_timeout() const {
 }
 
 void TcpHub::heard_from(NodeId node, const std::string& address) {
-  if (const auto peer = peers_.find(node); peer != peers_.end()) peer->second->heard_from(address);
+  const auto peer = peers_.find(node);
+  if (peer == peers_.end()) return;
+  peer->second->heard_from(address);
+  if (!named_hosts_.empty() && std::exchange(callers_[node], address) != address) update_peers();
 }
 
 const TcpInbound* TcpHub::connection_from(NodeId node) const {
@@ -112,7 +115,7 @@ void TcpHub::update_peers() {
   std::map<NodeId, std::string> wanted = guests_;
   for (const auto& [group, others] : members_) {
     for (const auto& [id, member] : others)
-      wanted.emplace(id, member.address);
+      wanted.emplace(id, distrusts_address_of(member) ? unrecorded_address_of(member) : member.address);
   }
   for (const auto& [peer, address] : options_.addresses) {
     if (const auto found = wanted.find(peer); found != wanted.end()) found->second = address;
@@ -124,7 +127,7 @@ void TcpHub::update_peers() {
     if (const TcpInbound* connection = connection_from(id)) peer->heard_from(connection->reached_at());
     const Member* member = find_member(id);
     const auto fallback = options_.fallback_addresses.find(id);
-    peer->set_fallbacks({member == nullptr ? "" : member->address,
+    peer->set_fallbacks({member == nullptr || distrusts_address_of(*member) ? "" : member->address,
                          fallback == options_.fallback_addresses.end() ? "" : fallback->second});
     peer->set_address(address);
     choose_machine(id);
@@ -342,6 +345,11 @@ wire::Hello TcpHub::hello_to(NodeId peer, bool bulk) const {
   return hello;
 }
 
+std::string TcpHub::own_first_members() const {
+  if (first_members_.empty()) return {};
+  return fmt::format("; node {} has the list {}", options_.self.node.value(), first_members_);
+}
+
 // Both sides log these messages, so they name both nodes.
 Result<void> TcpHub::check(const wire::Hello& theirs, NodeId expected) const {
   const wire::Hello& ours = options_.self;
@@ -354,7 +362,7 @@ Result<void> TcpHub::check(const wire::Hello& theirs, NodeId expected) const {
       why =
           "one of them is from before a restore or recovery and must be stopped, or they were started with different "
           "lists of initial members or values of min_election_voters" +
-          (advice.empty() ? "" : "; " + advice);
+          (advice.empty() ? own_first_members() : "; " + advice);
     }
     return fail(ErrorCode::wrong_cluster, fmt::format("node {} belongs to {}, but node {} to {}: {}", they,
                                                       describe_cluster_of(theirs), we, describe_cluster_of(ours), why));

@@ -107,7 +107,12 @@ class TcpHub final : public Transport, public std::enable_shared_from_this<TcpHu
   void flush() override;
   void members(GroupId group, std::span<const Member> members) override;
   void set_addresses(std::map<NodeId, std::string> addresses);
+  // `named` has all addresses in this node's options. If none is on a host of the first members, this node may be a
+  // copy, and stops calling recorded addresses that could be those of the original's cluster: see tcp_copies.cpp.
+  void keep_to(std::span<const std::string> named, std::span<const Member> first_members);
   void set_silence_timeout(Duration timeout);
+  // For the messages about a cluster with the same name and another id. A Hello has only the id.
+  void set_first_members(std::string list) { first_members_ = std::move(list); }
   // A peer has connected, and says where it is reached.
   void heard_from(NodeId node, const std::string& address);
   void stop();
@@ -132,6 +137,8 @@ class TcpHub final : public Transport, public std::enable_shared_from_this<TcpHu
   [[nodiscard]] Result<void> check_proof(const net::Proof& proof, NodeId claimed) const;
   // Whether to accept the node that sent this Hello. `expected`: the node that we dialled, or `nobody`.
   [[nodiscard]] Result<void> check(const wire::Hello& theirs, NodeId expected) const;
+  // What this node adds to a refusal with `wrong_cluster`, its own or a peer's; perhaps nothing.
+  [[nodiscard]] std::string own_first_members() const;
   // Whether the machine that has answered at `dialled`, and says that it is reached at `claimed`, is known not to be
   // this member.
   [[nodiscard]] bool is_other_machine(const TcpPeer& peer, const std::string& dialled,
@@ -180,6 +187,8 @@ class TcpHub final : public Transport, public std::enable_shared_from_this<TcpHu
   [[nodiscard]] const TcpInbound* leader_among(NodeId node) const;
   [[nodiscard]] bool is_stand_in(const TcpPeer& peer, const std::string& dialled, const std::string& claimed) const;
   [[nodiscard]] bool has_member_connected(const TcpPeer& peer, const std::string& address) const;
+  [[nodiscard]] bool distrusts_address_of(const Member& member) const;
+  [[nodiscard]] std::string unrecorded_address_of(const Member& member);
   void mark_strays(const TcpPeer& peer);
   void set_own_address(const std::string& address);
   [[nodiscard]] TcpPeer* peer_for(GroupId group, NodeId to, const Sender& sender);
@@ -204,7 +213,10 @@ class TcpHub final : public Transport, public std::enable_shared_from_this<TcpHu
   std::map<GroupId, std::map<NodeId, Member>> members_;  // without this node
   std::map<NodeId, std::string> guests_;                 // connected nodes that no group names, but that are answered
   std::string own_address_;                              // as a group has named it
-  Incarnation own_directory_{};                          // as this node's messages name it
+  std::string first_members_;
+  Incarnation own_directory_{};            // as this node's messages name it
+  std::set<std::string> named_hosts_;      // empty unless this node may be a copy
+  std::map<NodeId, std::string> callers_;  // the addresses that peers have advertised to such a node
   std::map<NodeId, std::unique_ptr<TcpPeer>> peers_;
   std::set<NodeId> unreachable_;  // to be reported; if not empty, a task for that is queued
   std::unique_ptr<net::Listener> listener_;

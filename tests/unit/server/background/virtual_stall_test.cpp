@@ -49,7 +49,7 @@ TEST_F(Stalls, TheWarningNamesMachineCallEntryTimeAndRemedy) {
   apply(3s);
   EXPECT_THAT(lines_,
               ElementsAre(AllOf(HasSubstr("machine keel::test::Scroll blocked"), HasSubstr("3000 ms in `apply`"),
-                                HasSubstr("entry 7"), HasSubstr("use `keel::ThreadedMachine`"))));
+                                HasSubstr("entry 7"), HasSubstr("use `ReplicaOptions::machine_thread`"))));
 }
 
 TEST_F(Stalls, AreReportedOncePerMinuteUnlessTheyGetMuchWorse) {

@@ -1,0 +1,11 @@
+#pragma once
+
+#include "keel/replica/options.hpp"
+#include "runtime/machine/machine_layers.hpp"
+
+namespace keel {
+
+// The wrappers that the options put around `machine`. Errors: those of `check_use`, and `invalid` options.
+[[nodiscard]] Result<MachineLayers::Wanted> layers_for(const ReplicaOptions& options, StateMachine& machine);
+
+}  // namespace keel

@@ -1,0 +1,180 @@
+// ReplicaOptions::exactly_once, CallOptions::expected_term, and sessions that a restore adds, on virtual time.
+#include <vector>
+
+#include "fixtures.hpp"
+#include "server/offline/restore.hpp"
+#include "snapshot_bytes.hpp"
+
+namespace keel::test {
+namespace {
+
+using namespace std::chrono_literals;
+using testing::ElementsAre;
+using testing::HasSubstr;
+
+class ExactlyOnce : public Diaries {
+ protected:
+  void found(std::uint64_t count, SessionLimits limits = {}) {
+    start_founders(count, [&](ReplicaOptions& options) {
+      options.sessions = limits;
+      options.exactly_once = true;
+    });
+  }
+  std::vector<std::string> submit_all(const Server& server, std::vector<std::string> commands,
+                                      std::optional<Term> term = {}) {
+    std::vector<std::string> replies;
+    for (const Result<Applied>& each : must(await<CallQueue::Results>([&](Completion<CallQueue::Results> done) {
+           server.calls().submit_all(std::move(commands), 10s, std::move(done), term);
+         })))
+      replies.push_back(shown(each));
+    return replies;
+  }
+  // The command is applied, but its server learns of that only from a snapshot, which leaves the outcome unknown.
+  Outcome lose_reply(const Server& server) {
+    Server& first = leader();
+    const std::size_t before = first.process->machine.text().size();
+    fabric_.cut(first.computer.host, server.computer.host);
+    Outcome outcome = begin(server, "b", {.timeout = 50s});
+    EXPECT_TRUE(run_until([&] { return first.process->machine.text().size() > before; }));
+    run_for(5s);  // the leader keeps its log for a follower that has answered lately
+    for (const char* command : {"c", "d", "e"}) {
+      submit(first, command);
+      must(take_snapshot(first));
+    }
+    heal();
+    return outcome;
+  }
+};
+
+TEST_F(ExactlyOnce, IsRefusedWithoutSessionsBeforeAnythingIsStored) {
+  Server& server = add_next_server(1, {1});
+  server.options.exactly_once = true;
+  const Error why = error_of(try_start(server));
+  EXPECT_EQ(why.code, ErrorCode::invalid);
+  EXPECT_THAT(why.message, HasSubstr("set `ReplicaOptions::sessions`"));
+  server.options.sessions = SessionLimits();
+  start_as_founder(server);
+  EXPECT_EQ(submit(server, "a"), "a");
+}
+
+TEST_F(ExactlyOnce, CommandsThatWaitForTheSessionShareItAndKeepTheirOrder) {
+  found(3);
+  const Server& server = follower();
+  run_for(1s);
+  const Index before = server.node().raft().commit();
+  const Outcome first = begin(server, "a");
+  EXPECT_THAT(submit_all(server, {"b", "c"}), ElementsAre("ab", "abc"));
+  EXPECT_EQ(end(first), "a");
+  EXPECT_EQ(server.node().raft().commit(), before + 4) << "one entry opens the session";
+}
+
+TEST_F(ExactlyOnce, ACommandWithAnUnknownOutcomeIsRepeatedAndAppliedOnce) {
+  found(3);
+  const Server& server = follower();
+  ASSERT_EQ(submit(server, "a"), "a");
+  EXPECT_EQ(end(lose_reply(server)), "ab");
+  EXPECT_GT(server.node().status().snapshot, Index());
+  EXPECT_EQ(submit(server, "f"), "abcdef");
+}
+
+TEST_F(ExactlyOnce, AnExpiredSessionIsRenewed) {
+  found(3, {.sessions = 1});
+  std::string expected;
+  for (const std::size_t place : {0U, 1U, 0U, 2U, 1U})
+    EXPECT_EQ(submit(servers_[place], "x"), expected += "x");
+}
+
+TEST_F(ExactlyOnce, ACommandThatAnExpiredSessionMayHaveAppliedIsNotRepeated) {
+  found(3, {.sessions = 1});
+  const Server& server = follower();
+  ASSERT_EQ(submit(server, "a"), "a");
+  EXPECT_EQ(end(lose_reply(server)), "leadership_lost");
+  EXPECT_EQ(submit(server, "f"), "abcdef");
+}
+
+TEST_F(ExactlyOnce, WithoutALeaderEachCommandEndsAtItsOwnTimeoutAndIsNotApplied) {
+  found(3);
+  const Server& server = leader();
+  set_isolated(server, true);
+  const Outcome patient = begin(server, "a", {.timeout = 50s});
+  EXPECT_EQ(submit(server, "b", {.timeout = 200ms}), "no_leader");
+  run_for(15s);
+  heal();
+  EXPECT_EQ(end(patient), "a");
+}
+
+TEST_F(ExactlyOnce, ClosingEndsTheCommandsThatWaitForTheSession) {
+  found(3);
+  Server& server = leader();
+  set_isolated(server, true);
+  const Outcome waiting = begin(server, "a", {.timeout = 50s});
+  run_for(10ms);
+  close(server);
+  EXPECT_EQ(end(waiting), "stopping");
+}
+
+class ExpectedTerm : public ExactlyOnce, public testing::WithParamInterface<bool> {};
+
+TEST_P(ExpectedTerm, KeepsACommandOutOfEveryOtherTerm) {
+  GetParam() ? found(3) : start_founders(3);
+  const Server& server = follower();
+  const Term term = leader().node().raft().term();
+  EXPECT_EQ(submit(server, "a", {.expected_term = term}), "a");
+  EXPECT_THAT(submit_all(server, {"b"}, term), ElementsAre("ab"));
+  must(transfer(server, NodeId(server.options.id)));
+  const Instant before = server.process->platform.executor().now();
+  EXPECT_EQ(submit(server, "c", {.expected_term = term}), "wrong_term");
+  EXPECT_THAT(submit_all(server, {"d", "e"}, term), ElementsAre("wrong_term", "wrong_term"));
+  EXPECT_LT(server.process->platform.executor().now() - before, 1s) << "the refusal is final";
+  EXPECT_EQ(submit(server, "f"), "abf");
+}
+
+INSTANTIATE_TEST_SUITE_P(WithAndWithoutSessions, ExpectedTerm, testing::Bool());
+
+class AddedSessions : public ExactlyOnce {
+ protected:
+  struct Backup {
+    BackupInfo info;
+    SnapshotBytes bytes;
+  };
+  Backup back_up(const Server& server) {
+    Backup backup{must(await<BackupInfo>([&](auto done) { server.group().save_for_backup({}, std::move(done)); })), {}};
+    backup.bytes = must(await<SnapshotBytes>(
+        [&](auto done) { server.group().read_backup(backup.info.snapshot.base.position.index, 0, std::move(done)); }));
+    return backup;
+  }
+  // Restores the only member of a new cluster with sessions. Pieces of five bytes split every head.
+  Result<void> restore_next(const Backup& backup) {
+    Server& server = add_next_server(size() + 1, {size() + 1});
+    server.options.sessions = SessionLimits();
+    server.options.exactly_once = true;
+    sim::SimPlatform tool(server.computer);
+    return restore_directory(tool, server.options, backup.info, std::make_unique<ByteSource>(backup.bytes, 5), {});
+  }
+};
+
+TEST_F(AddedSessions, ARestoreAddsThemOnceAndKeepsStateAndTimers) {
+  for (const std::string first : {"", "a", "+"}) {
+    Server& old = add_next_server(size() + 1, {size() + 1});
+    start_as_founder(old);
+    ASSERT_EQ(submit(old, first), first);
+    std::string expected = first;
+    for (int round = 0; round < 2; ++round) {
+      must(restore_next(back_up(servers_.back())));
+      start(servers_.back());
+      EXPECT_EQ(submit(servers_.back(), "b"), expected += "b");
+      EXPECT_EQ(servers_.back().node().status().timers, first == "+" ? 1U : 0U);
+    }
+  }
+}
+
+TEST_F(AddedSessions, ADamagedBackupIsStillRefused) {
+  start_founders(1);
+  ASSERT_EQ(submit(leader(), "a"), "a");
+  Backup backup = back_up(leader());
+  backup.bytes.back() = std::byte{'z'};
+  EXPECT_EQ(error_of(restore_next(backup)).code, ErrorCode::corrupt);
+}
+
+}  // namespace
+}  // namespace keel::test
