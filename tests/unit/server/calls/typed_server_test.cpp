@@ -126,9 +126,9 @@ TEST_F(TypedServer, QueriesRunTogetherAndAWaitingCommandComesBeforeLaterOnes) {
     early.push_back(replica.read(slow_query, local));
   all_inside.arrive_and_wait();
 
-  const Index before = replica.status().get().value().raft.commit;
   auto sold = typed(replica, till_).submit(Sell{2}, patient);
-  while (replica.status().get().value().raft.commit == before)
+  const Index appended = replica.status().get().value().raft.last;  // calls begin in their order
+  while (replica.status().get().value().raft.commit < appended)
     std::this_thread::yield();
   auto late = typed(replica, till_).read(Income{}, {.timeout = 1min});
   may_return.count_down();
