@@ -65,8 +65,6 @@ if(KEEL_WITH_ASIO)
   target_sources(keel_client PUBLIC FILE_SET HEADERS FILES include/keel/follow.hpp)
   keel_layer(replica FOLDERS server hosts USES client)
   target_sources(keel_replica PUBLIC FILE_SET HEADERS FILES include/keel/host.hpp)
-  add_library(keel::keel ALIAS keel_replica)
-  set_target_properties(keel_replica PROPERTIES EXPORT_NAME keel)
   keel_layer(typed FOLDERS typed USES replica)  # its codec for cereal is a header, so the build needs no cereal
   keel_layer(recipes FOLDERS recipes USES replica)
   include(KeelParts)

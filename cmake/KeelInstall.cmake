@@ -7,7 +7,7 @@ if(NOT KEEL_WITH_SIM AND NOT BUILD_SHARED_LIBS)
   list(REMOVE_ITEM layers keel_trace)  # its headers are the simulator's
 endif()
 set(config_folder "${CMAKE_INSTALL_LIBDIR}/cmake/keel")
-install(TARGETS ${layers} keel_conformance ${keel_one_group_targets} ${keel_old_targets} EXPORT keelTargets
+install(TARGETS ${layers} keel_conformance ${keel_interface_targets} ${keel_old_targets} EXPORT keelTargets
         ARCHIVE COMPONENT dev
         LIBRARY COMPONENT dev
         FILE_SET HEADERS COMPONENT dev)
@@ -77,9 +77,9 @@ set(CPACK_DEBIAN_PACKAGE_MAINTAINER "The Keel project")
 set(CPACK_DEBIAN_DEV_PACKAGE_NAME libkeel-dev)
 set(CPACK_DEBIAN_DEV_PACKAGE_SECTION libdevel)
 set(boost_package libboost${Boost_VERSION_MAJOR}.${Boost_VERSION_MINOR}-dev)
-set(CPACK_DEBIAN_DEV_PACKAGE_DEPENDS "libkeel-c${keel_c_abi} (= ${PROJECT_VERSION}), ${boost_package}, libfmt-dev, libssl-dev")
+set(CPACK_DEBIAN_DEV_PACKAGE_DEPENDS "libkeel-c${keel_c_abi} (= ${PROJECT_VERSION}), ${boost_package}, libcereal-dev, libfmt-dev, libssl-dev")
 set(CPACK_DEBIAN_DEV_PACKAGE_SUGGESTS  # for optional parts
-    "libcereal-dev, libgtest-dev, libsqlite3-dev, librocksdb-dev, liblmdb-dev")
+    "libgtest-dev, libsqlite3-dev, librocksdb-dev, liblmdb-dev")
 set(CPACK_COMPONENT_DEV_DESCRIPTION "Raft consensus engine for C++ programs: headers and libraries")
 set(CPACK_DEBIAN_C_PACKAGE_NAME libkeel-c${keel_c_abi})
 set(CPACK_DEBIAN_C_PACKAGE_SECTION libs)

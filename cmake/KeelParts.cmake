@@ -56,4 +56,18 @@ function(keel_public_part name)
 endfunction()
 keel_public_part(one_group typed)
 keel_public_part(one_group_recipes typed recipes)
-set(keel_one_group_targets keel_one_group keel_one_group_recipes)
+
+# keel::keel has all that a usual program needs.
+add_library(keel_keel INTERFACE)
+add_library(keel::keel ALIAS keel_keel)
+set_target_properties(keel_keel PROPERTIES EXPORT_NAME keel)
+target_link_libraries(keel_keel INTERFACE keel_typed)
+set(keel_interface_targets keel_keel keel_one_group keel_one_group_recipes)
+
+# Programs include cereal through keel/typed.hpp. keelConfig.cmake does the same for an installation.
+find_path(KEEL_CEREAL_INCLUDE cereal/cereal.hpp)
+if(KEEL_CEREAL_INCLUDE)
+  foreach(target keel_typed ${keel_interface_targets})
+    target_include_directories(${target} SYSTEM INTERFACE $<BUILD_INTERFACE:${KEEL_CEREAL_INCLUDE}>)
+  endforeach()
+endif()

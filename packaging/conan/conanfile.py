@@ -34,6 +34,7 @@ class KeelConan(ConanFile):
 
     def requirements(self):
         self.requires("boost/[>=1.81 <2]", transitive_headers=True)
+        self.requires("cereal/[>=1.3.2 <2]", transitive_headers=True)
         self.requires("fmt/[>=9 <13]")
         self.requires("openssl/[>=3 <4]")
         self.requires("xxhash/[>=0.8 <1]", libs=False, visible=False)  # compiled into Keel
@@ -77,10 +78,11 @@ class KeelConan(ConanFile):
         self._layer("transport", "port")
         self._layer("asio", "node", "storage", "transport", "boost::headers")
         self._layer("client", "asio", "openssl::ssl", "openssl::crypto")
-        self._layer("replica", "client", target="keel")
+        self._layer("replica", "client")
         self._layer("recipes", "replica")
-        self._layer("typed", "replica")
-        for name, requires in {"one_group": ["typed"], "one_group_recipes": ["typed", "recipes"]}.items():
+        self._layer("typed", "replica", "cereal::cereal")
+        groups = {"keel": ["typed"], "one_group": ["typed"], "one_group_recipes": ["typed", "recipes"]}
+        for name, requires in groups.items():
             self.cpp_info.components[name].requires = requires
             self.cpp_info.components[name].set_property("cmake_target_name", f"keel::{name}")
         if self.options.with_sim:
@@ -91,9 +93,9 @@ class KeelConan(ConanFile):
         self.cpp_info.components["c"].libs = ["keel-c"]
         self.cpp_info.components["c"].set_property("cmake_target_name", "keel::c")
 
-    def _layer(self, name, *requires, target=None):
+    def _layer(self, name, *requires):
         component = self.cpp_info.components[name]
         component.libs = [f"keel_{name}"]
         component.requires = list(requires)
         component.system_libs = ["pthread"]
-        component.set_property("cmake_target_name", f"keel::{target or name}")
+        component.set_property("cmake_target_name", f"keel::{name}")

@@ -190,6 +190,7 @@ void Node::Impl::begin() {
   record(NodeStarted{raft().term(), log.last().index});
   if (jobs_.metadata.notes().incarnation == directory_without_notes)
     record(OptionsWarning{std::string(without_notes_advice)});
+  jobs_.versions.start();
   jobs_.state.start();
   jobs_.output.follow_settings();
   jobs_.newcomer.start();

@@ -69,7 +69,27 @@ SchemaValue& SchemaValue::add_alternative(std::string sign) {
   return alternative;
 }
 
+void SchemaValue::set_title(std::string_view type_name) {
+  constexpr std::size_t max_size = 120;
+  title_ = type_name;
+  for (const std::string_view noise : {"{anonymous}::", "(anonymous namespace)::", "__cxx11::"}) {
+    for (std::size_t place = 0; (place = title_.find(noise)) != std::string::npos;)
+      title_.erase(place, noise.size());
+  }
+  if (title_.size() > max_size) title_.replace(max_size, std::string::npos, "...");
+}
+
 void SchemaValue::set_label(std::string_view label) { label_ = escaped_word(label, "\t\n *"); }
+
+// GCC ends the name with "Pay::from)]", and Clang with "value.from]".
+void SchemaValue::set_member_names(const std::vector<const char*>& functions) {
+  auto field = parts_.begin();
+  for (std::size_t position = 0; position < std::min(functions.size(), parts_.size()); ++position, ++field) {
+    std::string_view name = functions[position];
+    name = name.substr(0, name.find_last_not_of(")]") + 1);
+    field->member_ = name.substr(name.find_last_of(":.") + 1);
+  }
+}
 
 void SchemaValue::set_default(std::string_view bytes) {
   if (!details_.empty()) details_ += fmt::format(" default={:x}", wire::checksum_of(as_bytes(bytes)) >> 32);
@@ -127,6 +147,12 @@ void SchemaValue::write(std::string& text, const SchemaValue* owner, std::size_t
   label_.empty() ? note("spare", "name=*") : note("part", "name=" + label_);
   note(rank != 0 && label_.empty() ? "part" : "spare", rank == 0 ? "member=*" : fmt::format("member={}", rank));
   text += fmt::format("{}spare\t{}::*\t*\t1\t\t\t\n", enumerators_, name_);
+  // Like an enumerator, a member may get another name, but its name must not go to a rival.
+  if (rank != 0 && !member_.empty()) {
+    text += fmt::format("part\t{0}::{1}\t{2}\t{3}\t{0}\t\t\n", owner->name_, member_,
+                        name_.substr(owner->name_.size() + 1), since_);
+  }
+  if (!title_.empty()) note("title", title_);
   if (is_open_) {
     for (const SchemaValue& part : parts_)
       note("open", part.type_);
@@ -135,6 +161,26 @@ void SchemaValue::write(std::string& text, const SchemaValue* owner, std::size_t
   auto ranks = ranks_of_fields();
   for (const SchemaValue& part : parts_)
     part.write(text, this, ranks[&part]);
+}
+
+void SchemaValue::write_warnings(std::string& text, std::uint32_t newest) const {
+  const auto warn = [&](const std::string& sentence) { text += fmt::format("warning\t\t{}\t1\t\t\t\n", sentence); };
+  if (skips_member_) {
+    warn(
+        fmt::format("the serialize function of {} leaves out a member, whose value is lost at a restart or on its way "
+                    "to another node. Pass it to the archive, with keel::since if the cluster has data already. If it "
+                    "is a cache, pass keel::not_stored(member)",
+                    title_));
+  }
+  for (const SchemaValue& part : parts_) {
+    if (part.since_ > std::max(since_, newest)) {
+      warn(
+          fmt::format("{0} has a field with keel::since({1}, ...), which cannot be used: raise the version in TypedApi "
+                      "to {1}",
+                      title_, part.since_));
+    }
+    part.write_warnings(text, newest);
+  }
 }
 
 void SchemaValue::write_seen_version(std::string& text, std::uint32_t version, bool sets_timers) const {

@@ -7,6 +7,7 @@
 #include <compare>
 #include <cstdint>
 #include <functional>
+#include <iosfwd>
 
 namespace keel {
 
@@ -49,6 +50,16 @@ class Ordinal {
  private:
   std::uint64_t value_ = 0;
 };
+
+// Prints the number. A program's own operator for std::ostream is the better match.
+template <class Char, class Traits, class Tag>
+std::basic_ostream<Char, Traits>& operator<<(std::basic_ostream<Char, Traits>& stream, const Number<Tag>& number) {
+  return stream << number.value();
+}
+template <class Char, class Traits, class Tag>
+std::basic_ostream<Char, Traits>& operator<<(std::basic_ostream<Char, Traits>& stream, const Ordinal<Tag>& number) {
+  return stream << number.value();
+}
 
 // Raft's logical clock: at most one leader per term (Raft, section 5.1). 0 is before the first.
 using Term = Ordinal<struct TermTag>;

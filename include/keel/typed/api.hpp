@@ -13,6 +13,7 @@
 #include <type_traits>
 
 #include "keel/port/state_machine.hpp"
+#include "keel/typed/compile_errors.hpp"
 #include "keel/typed/message.hpp"
 
 namespace keel {
@@ -86,7 +87,10 @@ class TypedApi {
   template <class T>
   static consteval std::size_t position_of() {
     constexpr std::array<bool, sizeof...(Calls)> matches = {std::is_same_v<T, typename Calls::Value>...};
-    static_assert(std::ranges::count(matches, true) == 1, "this type must be in the TypedApi, and only once");
+    if constexpr (std::ranges::count(matches, true) != 1) {
+      detail::not_in_api<T>();
+      return 0;
+    }
     return static_cast<std::size_t>(std::ranges::find(matches, true) - matches.begin());
   }
   template <class Call>
@@ -111,6 +115,20 @@ class TypedApi {
   template <class T>
   [[nodiscard]] static std::string encode(const T& value) {
     return encode_for(value, needed_for(value), Version);
+  }
+
+  // The struct in such bytes, for example in a command that a Consumer delivers. Errors: `not_found` (the bytes are
+  // another call, or none), `wrong_version` (they need a later version than this API has), `invalid`.
+  template <class T>
+  [[nodiscard]] static Result<T> decode(std::string_view bytes) {
+    const std::string name(CallOf<T>::name);
+    const auto call = detail::parse_call(bytes);
+    if (!call || call->name != name) return fail(ErrorCode::not_found, "the bytes are not a call of '" + name + "'");
+    if (call->version > Version)
+      return fail(ErrorCode::wrong_version, "this call of '" + name + "' needs a later version: upgrade this program");
+    Result<T> value;
+    if (CallEncoding::decode(call->value, call->version, *value)) return value;
+    return fail(ErrorCode::invalid, "cannot decode '" + name + "': its struct has other fields in this program");
   }
 
   // The result in the reply to a `T`. These errors mean that the machine has not changed: `unsupported` (it does not

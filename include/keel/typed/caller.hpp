@@ -14,9 +14,13 @@
 #include "keel/port/call_options.hpp"
 #include "keel/port/future.hpp"
 #include "keel/replica/callback.hpp"
+#include "keel/typed/compile_errors.hpp"
 #include "keel/typed/machine.hpp"
 
 namespace keel {
+
+class Replica;
+
 namespace detail {
 
 // A node reports every exception of `version_needed_for` as `invalid`, with words of its own before the message.
@@ -67,6 +71,15 @@ std::shared_ptr<std::remove_reference_t<Target>> hold(Target&& target) {
   }
 }
 
+template <class State, class Query>
+decltype(auto) answer_of(const State& state, const Query& query) {
+  if constexpr (requires { state.answer(query); }) {
+    return state.answer(query);
+  } else {
+    return report_missing_answer<State, Query>();
+  }
+}
+
 // Selects an overload of `start_typed_call`. keel/typed/asio.hpp adds a better match, which takes any token.
 template <class Target, class Value>
 struct TypedOperation {};
@@ -104,7 +117,7 @@ class TypedCaller {
   }
   template <class T, class Token>
   auto submit(const T& command, CallOptions options, Token&& token) const {
-    static_assert(Api::template CallOf<T>::is_command, "this is a query: pass it to read");
+    if constexpr (!Api::template CallOf<T>::is_command) detail::not_a_command<T>();
     return start<T>([target = target_, bytes = Api::encode(command), options](
                         auto done) { target->submit(bytes, options, detail::decoder_for<Api, T>(std::move(done))); },
                     std::forward<Token>(token));
@@ -122,7 +135,7 @@ class TypedCaller {
   template <class T, class Token>
     requires detail::TakesContext<Target>
   auto submit(const T& command, Context context, CallOptions options, Token&& token) const {
-    static_assert(Api::template CallOf<T>::is_command, "this is a query: pass it to read");
+    if constexpr (!Api::template CallOf<T>::is_command) detail::not_a_command<T>();
     return start<T>(
         [target = target_, bytes = Api::encode(command), context = std::move(context), options](auto done) {
           target->submit(bytes, context, options, detail::decoder_for<Api, T>(std::move(done)));
@@ -138,7 +151,7 @@ class TypedCaller {
   }
   template <class T, class Token>
   auto read(T query, ReadOptions options, Token&& token) const {
-    static_assert(!Api::template CallOf<T>::is_command, "this is a command: pass it to submit");
+    if constexpr (Api::template CallOf<T>::is_command) detail::not_a_query<T>();
     if constexpr (std::is_void_v<Machine>) {
       static_assert(!detail::TakesOnlyCompletions<Target>,
                     "to read on a host's group, use keel::typed<Machine>(group)");
@@ -148,7 +161,7 @@ class TypedCaller {
                       std::forward<Token>(token));
     } else if constexpr (detail::TakesOnlyCompletions<Target>) {
       auto answer = [query = std::move(query)](const Machine& machine) -> ResultOf<T> {
-        return machine.state().answer(query);
+        return detail::answer_of(machine.state(), query);
       };
       return start<T>(
           [target = target_, answer = std::move(answer), options](auto done) mutable {
@@ -157,7 +170,9 @@ class TypedCaller {
           std::forward<Token>(token));
     } else {
       return target_->read(
-          [machine = machine_, query = std::move(query)]() -> ResultOf<T> { return machine->state().answer(query); },
+          [machine = machine_, query = std::move(query)]() -> ResultOf<T> {
+            return detail::answer_of(machine->state(), query);
+          },
           options, std::forward<Token>(token));
     }
   }
@@ -196,6 +211,8 @@ template <class Machine, detail::TakesOnlyCompletions Target>
 // For a replica and the machine that it runs, which may be inside wrappers. Its queries are not encoded.
 template <class Target, class Api, class State>
 [[nodiscard]] auto typed(Target& replica, const TypedMachine<Api, State>& machine) {
+  static_assert(!std::is_same_v<std::remove_const_t<Target>, Result<Replica>>,
+                "Replica::open returns a Result: check it, and then call keel::typed(*replica, machine)");
   return TypedCaller<Api, Target, TypedMachine<Api, State>>(detail::hold(replica), &machine);
 }
 

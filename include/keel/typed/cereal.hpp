@@ -1,11 +1,15 @@
 // A codec for a TypedApi that uses cereal (Debian: libcereal-dev; conda-forge: cereal). No other part of Keel needs
 // that library.
 //
-//   struct Deposit {
+//   struct Deposit {  // a plain struct needs no function
+//     std::string account;
+//     std::int64_t amount = 0;
+//   };
+//   struct Deposit {  // in a later release
 //     std::string account;
 //     std::int64_t amount = 0;
 //     std::string note = {};
-//     void serialize(auto& archive) { archive(CEREAL_NVP(account), CEREAL_NVP(amount), keel::since(2, note)); }
+//     void serialize(auto& archive) { archive(account, amount, keel::since(2, note)); }
 //   };
 //
 // cereal's own binary archives allocate whatever size their input names, and accept any byte as a bool. So the archives
@@ -51,6 +55,7 @@
 #include <cereal/types/vector.hpp>
 
 #include "keel/typed/cereal_entries.hpp"
+#include "keel/typed/cereal_plain.hpp"
 #include "keel/typed/cereal_schema.hpp"
 #include "keel/typed/snapshot_draft.hpp"
 
@@ -75,11 +80,21 @@ struct LaterField {
   T before;
 };
 
+// What `not_stored` returns.
+template <class T>
+struct UnstoredMember {
+  void serialize(auto& /*archive*/) {}
+
+  const T* member;
+};
+
 // A wrapper adds no level, or a release that has added a field would refuse a command that the others accept.
 template <class T>
 inline constexpr bool is_level = std::is_class_v<T>;
 template <class T>
 inline constexpr bool is_level<LaterField<T>> = false;
+template <class T>
+inline constexpr bool is_level<UnstoredMember<T>> = false;
 template <class T>
 inline constexpr bool is_level<cereal::NameValuePair<T>> = false;
 template <class T>
@@ -112,6 +127,15 @@ class ArchiveWriter : public cereal::OutputArchive<ArchiveWriter, cereal::AllowE
  public:
   ArchiveWriter(std::string* bytes, std::uint32_t version, ArchiveRules rules)
       : OutputArchive(this), ArchiveLimits(rules), bytes_(bytes), version_(version) {}
+
+  // Replaces cereal's operator, to give a short error for a type that cannot be stored.
+  template <class... Values>
+  // NOLINTNEXTLINE(bugprone-derived-method-shadowing-base-method)
+  [[gnu::always_inline]] ArchiveWriter& operator()(Values&&... values) {
+    if constexpr ((is_storable<std::remove_cvref_t<Values>> && ...))
+      return OutputArchive::operator()(static_cast<Values&&>(values)...);
+    return *this;
+  }
 
   // Appends `value` to a draft, and finds the version that it needs in the same pass. `limits` has the value's depth.
   template <class T>
@@ -239,6 +263,15 @@ class ArchiveReader : public cereal::InputArchive<ArchiveReader, cereal::AllowEm
  public:
   ArchiveReader(std::string_view bytes, std::uint32_t version, ArchiveRules rules)
       : InputArchive(this), ArchiveLimits(rules), rest_(bytes), size_(bytes.size()), version_(version) {}
+
+  // Replaces cereal's operator, to give a short error for a type that cannot be stored.
+  template <class... Values>
+  // NOLINTNEXTLINE(bugprone-derived-method-shadowing-base-method)
+  [[gnu::always_inline]] ArchiveReader& operator()(Values&&... values) {
+    if constexpr ((is_storable<std::remove_cvref_t<Values>> && ...))
+      return InputArchive::operator()(static_cast<Values&&>(values)...);
+    return *this;
+  }
 
   void read(void* data, std::size_t size) {
     if (size > rest_.size()) throw cereal::Exception("the data ends too early");
@@ -483,13 +516,16 @@ template <ArchiveRules Rules>
 struct CerealCodecWith {
   template <class T>
   static void describe(std::type_identity<T> /*type*/, SchemaValue& into) {
-    SchemaWalk walk;
-    LoadingDescriber(walk).describe_type<T>(into);
+    Describer(Reach::last_call).describe_type<T>(into);
+  }
+  // For a type that no schema records, and that is only searched for slips.
+  template <class T>
+  static void inspect(std::type_identity<T> /*type*/, SchemaValue& into) {
+    Describer(Reach::first_call).describe_type<T>(into);
   }
   template <class T>
   static void describe_value(const T& value, SchemaValue& into) {
-    SchemaWalk walk;
-    SavingDescriber(walk).describe(value, into);
+    Describer(Reach::last_call).describe(value, Origin::real, into);
   }
 
   template <class T>
@@ -540,9 +576,17 @@ template <class T>
   return {.version = version, .field = &field, .before = std::move(before)};
 }
 
-// Encodes numbers, enums, strings, chrono's types, ordered containers, pairs, tuples, optional, variant, expected, and
-// structs with cereal's `serialize` function. Decoding creates at most one element of a container for each byte of its
-// input.
+// Marks a member, such as a cache, that `serialize` leaves out on purpose: `archive(items, keel::not_stored(index))`.
+// Without the mark, a node warns about the struct when it starts. A load does not change the member, so rebuild it.
+template <class T>
+[[nodiscard]] detail::UnstoredMember<T> not_stored(const T& member) {
+  return {.member = std::addressof(member)};
+}
+
+// Encodes numbers, enums, strings, chrono's types, ordered containers, pairs, tuples, optional, variant, expected,
+// Keel's ids and indexes, plain structs, and classes with cereal's `serialize` function. A plain struct has only public
+// members, and no constructor, base class, C array or bit-field. Its bytes are those of a `serialize` that lists the
+// members in their order. Decoding creates at most one element of a container for each byte of its input.
 //
 // Encoding throws cereal::Exception for what could not be decoded: containers of structs without fields, and more than
 // 1,024 levels, or 256 in a command or a query. A `serialize` function may throw a std::exception to refuse a value.

@@ -5,6 +5,7 @@
 #include <expected>
 #include <map>
 #include <type_traits>
+#include <utility>
 
 #include <cereal/cereal.hpp>
 
@@ -24,6 +25,13 @@ inline constexpr bool is_instance_of<SnapshotMap<Key, Value, Less>, std::map> = 
 // An archive that is only compiled, and never runs.
 class EntryCheck : public cereal::OutputArchive<EntryCheck, cereal::AllowEmptyClassElision> {
  public:
+  template <class... Values>
+  EntryCheck& operator()(Values&&... values) {  // NOLINT(bugprone-derived-method-shadowing-base-method)
+    if constexpr ((is_storable<std::remove_cvref_t<Values>> && ...))
+      OutputArchive::operator()(std::forward<Values>(values)...);
+    return *this;
+  }
+
   template <class Entry>
   void check(const Entry& entry) {
     (*this)(entry.first, entry.second);

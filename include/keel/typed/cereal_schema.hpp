@@ -25,18 +25,17 @@
 
 #include <cereal/cereal.hpp>
 
+#include "keel/typed/cereal_plain.hpp"
 #include "keel/typed/cereal_shape.hpp"
+#include "keel/typed/layout.hpp"
 #include "keel/typed/schema.hpp"
+#include "keel/typed/serialize_run.hpp"
 
 namespace keel::detail {
 
 template <class T>
 std::string encode_default(const LaterField<T>& later);
 
-template <class T, template <class...> class Template>
-inline constexpr bool is_instance_of = false;
-template <template <class...> class Template, class... Arguments>
-inline constexpr bool is_instance_of<Template<Arguments...>, Template> = true;
 template <class T>
 inline constexpr bool is_std_array = false;
 template <class T, std::size_t Size>
@@ -47,37 +46,39 @@ std::string sign_of_alternative(std::size_t index) {
   return std::to_string(reinterpret_cast<std::uintptr_t>(&tag_of_type<Variant>)) + ':' + std::to_string(index);
 }
 
-template <auto Enumerator>
-const char* function_name_with() {
-  return __PRETTY_FUNCTION__;
-}
+class Describer;
 
-// How far a description has come.
-struct SchemaWalk {
-  // A `serialize` function that runs on a made-up value. A base class has one of its own.
-  struct Function {
-    const SerializeShape& shape;
-    std::size_t end;                              // Open::bytes_archived once it has archived all bytes of its class
-    std::map<const void*, bool> calls_made = {};  // whether each has archived just one number or string
-  };
-  // Ends such a function after its last call of the archive.
-  struct FunctionEnds : cereal::Exception {
-    FunctionEnds() : Exception("the data ends too early") {}
-  };
-  // A value whose members are being visited.
-  struct Open {
-    const void* type;
-    std::uintptr_t address;
-    std::size_t size;
-    SchemaValue* value;
-    bool needs_input = false;        // `serialize` has asked for a value that is no member, such as a local count
-    std::size_t bytes_archived = 0;  // of its members
-    Function* function = nullptr;
-  };
+// An archive without bytes, which passes each call to a Describer.
+template <bool Loads>
+class DescribingArchive
+    : public std::conditional_t<Loads, cereal::InputArchive<DescribingArchive<Loads>, cereal::AllowEmptyClassElision>,
+                                cereal::OutputArchive<DescribingArchive<Loads>, cereal::AllowEmptyClassElision>> {
+  using Base = std::conditional_t<Loads, cereal::InputArchive<DescribingArchive, cereal::AllowEmptyClassElision>,
+                                  cereal::OutputArchive<DescribingArchive, cereal::AllowEmptyClassElision>>;
 
-  std::vector<Open> open;  // from the outermost value to the one that is being described
-  std::size_t values = 0;
+ public:
+  explicit DescribingArchive(Describer& describer) : Base(this), describer_(describer) {}
+
+  // Calls the value's own function.
+  template <class T>
+  void run(T& value) {
+    Base::operator()(value);
+  }
+
+  // These replace cereal's operators, which a `serialize` function calls.
+  // NOLINTBEGIN(bugprone-derived-method-shadowing-base-method)
+  template <class... Fields>
+  DescribingArchive& operator()(const Fields&... fields);
+  DescribingArchive& operator&(const auto& field) { return (*this)(field); }
+  DescribingArchive& operator<<(const auto& field) { return (*this)(field); }
+  DescribingArchive& operator>>(const auto& field) { return (*this)(field); }
+  // NOLINTEND(bugprone-derived-method-shadowing-base-method)
+
+ private:
+  Describer& describer_;
 };
+using SavingDescriber = DescribingArchive<false>;
+using LoadingDescriber = DescribingArchive<true>;
 
 // A named concept, because GCC 16 finds the same condition false inside the archive's own function.
 template <class T, class Archive>
@@ -87,77 +88,60 @@ concept HasNoexceptSerialize = requires(T& value, Archive& archive) {
   { serialize(archive, value) } noexcept;
 };
 
-// What cereal wants an archive of that direction to derive from.
-template <class Archive, bool Loads>
-using ArchiveBase = std::conditional_t<Loads, cereal::InputArchive<Archive, cereal::AllowEmptyClassElision>,
-                                       cereal::OutputArchive<Archive, cereal::AllowEmptyClassElision>>;
-
-// An archive without bytes. The first state is real, so it is saved. Commands, results, and one element for each
-// container are made up, and the user's code may rely on rules that such a value breaks. Their `serialize` begins as
-// every load does, and ends with an exception, as for short input, before it could look at what it has "loaded":
-//
-//   archive(samples);                                      // the last call: the function ends here
-//   if (Archive::is_loading::value) last = samples.back();
-//
-// Keel cannot always tell which call is the last: see `leave_if_done`. If the function then runs to its end, all of its
-// code sees default values.
-template <bool Loads>
-class ArchiveDescriber;
-// Describes the first state.
-using SavingDescriber = ArchiveDescriber<false>;
-// Describes the values that Keel makes up.
-using LoadingDescriber = ArchiveDescriber<true>;
-
-template <bool Loads>
-class ArchiveDescriber : public ArchiveBase<ArchiveDescriber<Loads>, Loads> {
-  using Base = ArchiveBase<ArchiveDescriber, Loads>;
-
+// Walks through a value and the types within it. The first state is real, so it is saved. Commands, results and one
+// element for each container are made up, and may break rules that the user's code relies on. SerializeRun says how
+// much of that code runs.
+class Describer {
  public:
-  explicit ArchiveDescriber(SchemaWalk& walk) : Base(this), walk_(walk) {}
+  explicit Describer(Reach reach) : reach_(reach) {}
 
   template <class T>
   void describe_type([[maybe_unused]] SchemaValue& into) {
-    if constexpr (!Loads) {
-      ArchiveDescriber<!Loads>(walk_).template describe_type<T>(into);
-    } else if constexpr (std::is_void_v<T>) {
+    if constexpr (std::is_void_v<T>) {
       into.set_type("void");
     } else if constexpr (std::default_initializable<std::remove_cv_t<T>>) {
       struct Sample {
         std::remove_cv_t<T> value{};
       };
-      as_far_as_possible([&] { this->describe(std::make_unique<Sample>()->value, into); });
+      as_far_as_possible([&] { this->describe(std::make_unique<Sample>()->value, Origin::made_up, into); });
     }
   }
 
   template <class T>
-  void describe(const T& value, SchemaValue& into) {
+  void describe(const T& value, Origin origin, SchemaValue& into) {
     const void* const type = &tag_of_type<T>;
-    auto& open = walk_.open;
-    if (const auto outer = std::ranges::find(open, type, &SchemaWalk::Open::type); outer != open.end())
-      return into.set_type("recursion" + std::to_string(open.end() - outer));
-    if (++walk_.values > max_values) return;
-    open.push_back({type, reinterpret_cast<std::uintptr_t>(std::addressof(value)), sizeof(T), &into});
+    if (const auto outer = std::ranges::find(open_, type, &Open::type); outer != open_.end())
+      return into.set_type("recursion" + std::to_string(open_.end() - outer));
+    if (++values_ > max_values) return;
+    open_.push_back({type, &into, SerializeRun(std::addressof(value), sizeof(T), origin, reach_, into)});
     as_far_as_possible([&] { this->describe_content(value, into); });
-    open.pop_back();
+    open_.pop_back();
   }
 
-  // These replace cereal's operators, which a `serialize` function calls.
-  // NOLINTBEGIN(bugprone-derived-method-shadowing-base-method)
   template <class... Fields>
-  ArchiveDescriber& operator()(const Fields&... fields) {
-    [[maybe_unused]] const SchemaValue* last = nullptr;
-    ((last = add_field(fields, 1)), ...);
-    if constexpr (Loads)
-      leave_if_done(tag_of_call<Fields...>, sizeof...(Fields) == 1 && last != nullptr && !last->has_parts());
-    return *this;
+  void add_call(const Fields&... fields) {
+    (add_field(fields, 1), ...);
+    switch (run().end_call(tag_of_call<Fields...>)) {
+      case SerializeRun::Next::more: return;
+      case SerializeRun::Next::end_function: throw FunctionEnds();
+      case SerializeRun::Next::end_value: throw ValueEnds();
+    }
   }
-  ArchiveDescriber& operator&(const auto& field) { return (*this)(field); }
-  ArchiveDescriber& operator<<(const auto& field) { return (*this)(field); }
-  ArchiveDescriber& operator>>(const auto& field) { return (*this)(field); }
-  // NOLINTEND(bugprone-derived-method-shadowing-base-method)
 
  private:
-  friend class ArchiveDescriber<!Loads>;
+  // A value whose members are being visited.
+  struct Open {
+    const void* type;
+    SchemaValue* value;
+    SerializeRun run;
+  };
+  struct ValueEnds : cereal::Exception {
+    ValueEnds() : Exception("the data ends too early") {}
+  };
+  // After the function of a base class, that of the derived one continues.
+  struct FunctionEnds : cereal::Exception {
+    FunctionEnds() : Exception("the data ends too early") {}
+  };
 
   static constexpr std::size_t max_values = 8192;  // more than a recorded schema can have
   static constexpr std::size_t enumerators_tried = 64;
@@ -173,81 +157,44 @@ class ArchiveDescriber : public ArchiveBase<ArchiveDescriber<Loads>, Loads> {
     }
   }
 
-  // Returns if the function should run on after this call. Calls for one number or string are often repeated with
-  // other members, whose swap must be noticed, so such a call never counts as the last while another would fit.
-  void leave_if_done(const void* call, bool is_plain) {
-    const SchemaWalk::Open& open = walk_.open.back();
-    SchemaWalk::Function& function = *open.function;
-    function.calls_made[call] = is_plain;
-    bool has_next = function.shape.calls().empty();  // before `main`, the shape may not be known yet
-    bool has_hidden = false;                         // behind code that only a load runs
-    bool may_repeat = false;                         // with members that have not been archived
-    bool has_one_field = false;
-    for (const auto& [tag, each] : function.shape.calls()) {
-      const auto made = function.calls_made.find(tag);
-      const bool fits = open.bytes_archived + each.bytes <= function.end;
-      if (made == function.calls_made.end()) {
-        (each.follows_question ? has_hidden : has_next) = true;
-      } else if (made->second && fits) {
-        has_next = true;
-      }
-      may_repeat = may_repeat || fits;
-      has_one_field = has_one_field || each.fields == 1;
-    }
-    if (!open.needs_input) {
-      if (open.bytes_archived == open.size) throw cereal::Exception("the data ends too early");
-      if (has_next || (may_repeat && !function.shape.asks_direction())) return;
-    }
-    const bool is_base = function.end != open.size;  // the numbers of the derived class's fields depend on it
-    if (open.needs_input || has_hidden || (may_repeat && is_base)) {
-      open.value->set_incomplete();
-      throw cereal::Exception("the data ends too early");
-    }
-    if (may_repeat || has_one_field) open.value->set_open();  // one field may also be a value that is no member
-    throw SchemaWalk::FunctionEnds();
-  }
+  SerializeRun& run() { return open_.back().run; }
 
   // A user's `load` usually reads into local variables, and builds the value from those.
   template <class T>
-  static constexpr bool has_serialize() {
+  static constexpr bool has_fields() {
     namespace traits = cereal::traits;
     constexpr bool is_split = traits::has_member_save<T, SavingDescriber>::value ||
                               traits::has_non_member_save<T, SavingDescriber>::value ||
                               traits::has_member_save_minimal<T, SavingDescriber>::value ||
                               traits::has_non_member_save_minimal<T, SavingDescriber>::value;
-    return !is_split && (traits::has_member_serialize<T, ArchiveDescriber>::value ||
-                         traits::has_non_member_serialize<T, ArchiveDescriber>::value);
+    return PlainStruct<T> || (!is_split && (traits::has_member_serialize<T, SavingDescriber>::value ||
+                                            traits::has_non_member_serialize<T, SavingDescriber>::value));
   }
 
   template <class T>
   void add_fields_of(const T& value) {
     T& fields = const_cast<T&>(value);  // as cereal does, because `serialize` is never const
-    if constexpr (!Loads) {
-      Base::operator()(fields);
-    } else if constexpr (HasNoexceptSerialize<T, ArchiveDescriber>) {  // no exception could end it
-      walk_.open.back().value->set_incomplete();
-      throw cereal::Exception("the fields are unknown from here on");
+    if constexpr (PlainStruct<T>) {
+      const auto add_each = [this](const auto&... members) { (this->add_field(members, 1), ...); };
+      detail::archive_members(add_each, fields);
     } else {
-      load_fields_of(fields);
+      if constexpr (std::is_polymorphic_v<T>) run().add_vtable();
+      const auto how =
+          run().begin_function(ShapeProbe<T>::shape(), sizeof(T), HasNoexceptSerialize<T, SavingDescriber>);
+      try {
+        if (how == SerializeRun::As::load) LoadingDescriber(*this).run(fields);
+        if (how == SerializeRun::As::save) SavingDescriber(*this).run(fields);
+      } catch (const FunctionEnds&) {  // NOLINT(bugprone-empty-catch)
+      }
+      run().end_function();
     }
   }
 
-  template <class T>
-  void load_fields_of(T& fields) {
-    const SchemaWalk::Open& open = walk_.open.back();
-    SchemaWalk::Function function{ShapeProbe<T>::shape(), open.bytes_archived + sizeof(T)};
-    SchemaWalk::Function* const derived = std::exchange(walk_.open.back().function, &function);
-    try {
-      Base::operator()(fields);
-    } catch (const SchemaWalk::FunctionEnds&) {  // NOLINT(bugprone-empty-catch)
-    }
-    walk_.open.back().function = derived;
-  }
-
-  // Null beyond the limit, and for a base class, whose fields count as those of the derived one.
+  // Null for what is no field of its own, such as a base class, whose fields count as those of the derived one.
   template <class T>
   SchemaValue* add_field(const T& field, std::uint32_t version) {
-    if (walk_.values > max_values) return nullptr;
+    if (values_ > max_values) run().lose_track();
+    if (values_ > max_values || run().is_over()) return nullptr;
     SchemaValue* added = nullptr;
     if constexpr (is_instance_of<T, cereal::NameValuePair>) {
       added = add_field(field.value, version);
@@ -255,22 +202,37 @@ class ArchiveDescriber : public ArchiveBase<ArchiveDescriber<Loads>, Loads> {
     } else if constexpr (is_instance_of<T, LaterField>) {
       added = add_field(*field.field, std::max(version, field.version));
       if (added != nullptr) as_far_as_possible([&] { added->set_default(detail::encode_default(field)); });
+    } else if constexpr (is_instance_of<T, UnstoredMember>) {
+      run().add_unstored(field.member, bytes_of_field<T>);
     } else if constexpr (is_instance_of<T, cereal::base_class> || is_instance_of<T, cereal::virtual_base_class>) {
-      if constexpr (has_serialize<std::remove_cvref_t<decltype(*field.base_ptr)>>()) {
+      if constexpr (is_instance_of<T, cereal::virtual_base_class>) run().add_vtable();
+      if constexpr (has_fields<std::remove_cvref_t<decltype(*field.base_ptr)>>()) {
         add_fields_of(*field.base_ptr);
       } else {
         add_field(*field.base_ptr, version);
       }
     } else {
       const void* const place = std::addressof(field);
-      SchemaWalk::Open& owner = walk_.open.back();
-      const bool is_member = reinterpret_cast<std::uintptr_t>(place) - owner.address < owner.size;
-      owner.needs_input = owner.needs_input || !is_member;
-      if (is_member && !std::is_empty_v<T>) owner.bytes_archived += sizeof(T);
-      added = &owner.value->add_field(is_member ? place : nullptr, version);
-      describe(field, *added);
+      const bool is_member = run().add_field(place, bytes_of_field<T>);
+      added = &open_.back().value->add_field(is_member ? place : nullptr, version);
+      describe(field, run().origin(), *added);
     }
     return added;
+  }
+
+  template <class T>
+  void describe_struct(const T& value, SchemaValue& into) {
+    into.set_type("struct");
+    into.set_title(name_of_type<T>());
+    try {
+      add_fields_of(value);
+    } catch (const ValueEnds&) {  // NOLINT(bugprone-empty-catch)
+    }
+    if constexpr (PlainStruct<T>) {
+      into.set_member_names(member_names<T>());
+    } else {
+      if (run().has_skipped_member(layout_of<T>())) into.set_skips_member();
+    }
   }
 
   template <class T>
@@ -306,10 +268,10 @@ class ArchiveDescriber : public ArchiveBase<ArchiveDescriber<Loads>, Loads> {
     } else if constexpr (is_instance_of<T, std::chrono::time_point> || is_instance_of<T, std::queue> ||
                          is_instance_of<T, std::priority_queue>) {
       into.set_type("struct");
-      SavingDescriber(walk_).add_fields_of(value);
-    } else if constexpr (has_serialize<T>()) {
-      into.set_type("struct");
-      add_fields_of(value);
+      run().begin_library_function();
+      SavingDescriber(*this).run(const_cast<T&>(value));
+    } else if constexpr (has_fields<T>()) {
+      describe_struct(value, into);
     } else if constexpr (std::is_empty_v<T>) {
       into.set_type("struct");
     }
@@ -351,8 +313,17 @@ class ArchiveDescriber : public ArchiveBase<ArchiveDescriber<Loads>, Loads> {
     (describe_type<std::variant_alternative_t<Numbers, T>>(into.add_alternative(sign_of_alternative<T>(Numbers))), ...);
   }
 
-  SchemaWalk& walk_;
+  Reach reach_;
+  std::vector<Open> open_;  // from the outermost value to the one that is being described
+  std::size_t values_ = 0;
 };
+
+template <bool Loads>
+template <class... Fields>
+DescribingArchive<Loads>& DescribingArchive<Loads>::operator()(const Fields&... fields) {
+  describer_.add_call(fields...);
+  return *this;
+}
 
 }  // namespace keel::detail
 

@@ -2,15 +2,18 @@
 #pragma once
 
 #include <cstddef>
-#include <map>
 #include <type_traits>
 
 #include <cereal/cereal.hpp>
+
+#include "keel/typed/serialize_run.hpp"
 
 namespace keel::detail {
 
 template <class T>
 struct LaterField;
+template <class T>
+struct UnstoredMember;
 
 // Its address stands for the type within this process.
 template <class T>
@@ -24,37 +27,11 @@ inline constexpr std::size_t bytes_of_field = std::is_empty_v<T> ? 0 : sizeof(T)
 template <class T>
 inline constexpr std::size_t bytes_of_field<cereal::NameValuePair<T>> = bytes_of_field<std::remove_cvref_t<T>>;
 template <class T>
+inline constexpr std::size_t bytes_of_field<cereal::base_class<T>> = bytes_of_field<T>;
+template <class T>
 inline constexpr std::size_t bytes_of_field<LaterField<T>> = bytes_of_field<T>;
-
-// What the compiler has found in a `serialize` function.
-class SerializeShape {
- public:
-  // All calls of the archive that have the same types of arguments.
-  struct Call {
-    std::size_t fields;
-    std::size_t bytes;
-    bool follows_question;  // the function asks for its direction between an earlier call and this one
-  };
-
-  // These two are called in the order of the source.
-  void add_call(const void* tag, std::size_t fields, std::size_t bytes) {
-    calls_.emplace(tag, Call{fields, bytes, asks_after_call_});
-  }
-  void add_question() {
-    asks_direction_ = true;
-    asks_after_call_ = !calls_.empty();
-  }
-
-  // By tag_of_call.
-  [[nodiscard]] const std::map<const void*, Call>& calls() const { return calls_; }
-  // Whether the function names `is_loading` or `is_saving`.
-  [[nodiscard]] bool asks_direction() const { return asks_direction_; }
-
- private:
-  std::map<const void*, Call> calls_;
-  bool asks_direction_ = false;
-  bool asks_after_call_ = false;
-};
+template <class T>
+inline constexpr std::size_t bytes_of_field<UnstoredMember<T>> = bytes_of_field<T>;
 
 // An archive that is only compiled, and never runs. Each part of it that the `serialize` of T uses instantiates a
 // variable, whose initializer adds to the shape when the program starts. GCC and Clang run these in the order of
@@ -74,7 +51,7 @@ class ShapeProbe : public cereal::InputArchive<ShapeProbe<T>, cereal::AllowEmpty
   static inline const bool has_call =
       (collected().add_call(tag_of_call<Fields...>, sizeof...(Fields), (bytes_of_field<Fields> + ... + 0)), true);
   template <bool Loads>
-  static inline const bool has_question = (collected().add_question(), true);
+  static inline const bool has_question = (collected().add_question(Loads), true);
   // NOLINTEND(bugprone-throwing-static-initialization,bugprone-dynamic-static-initializers)
 
   // Unlike the body of a function, a class is instantiated as soon as it is needed.

@@ -15,6 +15,7 @@
 #include "keel/port/machine_schema.hpp"
 #include "keel/port/simple_machine.hpp"
 #include "keel/typed/api.hpp"
+#include "keel/typed/compile_errors.hpp"
 #include "keel/typed/schema.hpp"
 #include "keel/typed/state_saver.hpp"
 
@@ -94,8 +95,11 @@ class TypedMachine : public SimpleMachine {
             "an execute with the keel::Command and one without both take this struct, perhaps as its base "
             "class: give both that parameter");
         return state_.execute(std::move(value), command);
-      } else {
+      } else if constexpr (requires { state_.execute(std::move(value)); }) {
         return state_.execute(std::move(value));
+      } else {
+        detail::missing_execute<State, T>();
+        return detail::ReportedResult();
       }
     });
     const auto status = static_cast<detail::ReplyStatus>(reply[1]);
@@ -110,8 +114,13 @@ class TypedMachine : public SimpleMachine {
 
   // For ClientPortOptions::answer: `[&](std::string_view query) { return machine.answer(query); }`.
   [[nodiscard]] std::string answer(std::string_view query) const {
-    return dispatch<false>(query, Api::version,
-                           [&](const auto& value) -> decltype(auto) { return state_.answer(value); });
+    return dispatch<false>(query, Api::version, [&]<class T>(const T& value) -> decltype(auto) {
+      if constexpr (requires { state_.answer(value); }) {
+        return state_.answer(value);
+      } else {
+        return detail::report_missing_answer<State, T>();
+      }
+    });
   }
 
   // A field of a later version is left out while no such field is in use, so that the earlier release can load the
@@ -185,11 +194,17 @@ class TypedMachine : public SimpleMachine {
     static std::string describe_all([[maybe_unused]] const State& first) {
       std::string text;
       Api::visit_all([&]<class Call>(Call /*declaration*/) {
-        if constexpr (Call::is_command) describe_command<Call>(text);
+        if constexpr (Call::is_command) {
+          describe_command<Call>(text);
+        } else {
+          inspect<typename Call::Value>(text);
+          inspect<typename Call::Returns>(text);
+        }
       });
       detail::SchemaValue state("", 1);
       if constexpr (requires { Codec::describe_value(first, state); }) Codec::describe_value(first, state);
       state.write(text);
+      state.write_warnings(text, Api::version);
       if constexpr (requires { State::schema_exceptions; }) {
         for (const auto& name : State::schema_exceptions)
           detail::SchemaValue::write_exception(text, name);
@@ -213,7 +228,17 @@ class TypedMachine : public SimpleMachine {
           detail::schema_of_type<typename Api::CallEncoding, Value>(Call::name, Call::since);
       const detail::SchemaValue result = detail::schema_of_type<Codec, typename Call::Returns>("", 1);
       call.write(text);
+      call.write_warnings(text, Api::version);
+      result.write_warnings(text, Api::version);
       call.write_seen_version(text, takes_command ? Api::version : result.newest_version(), takes_command);
+    }
+
+    template <class T>
+    static void inspect([[maybe_unused]] std::string& text) {
+      detail::SchemaValue value("", 1);
+      if constexpr (requires { Codec::inspect(std::type_identity<T>(), value); })
+        Codec::inspect(std::type_identity<T>(), value);
+      value.write_warnings(text, Api::version);
     }
 
     const std::string text_;
@@ -251,10 +276,12 @@ class TypedMachine : public SimpleMachine {
 
   template <class Call, class Run>
   static std::string reply_to(Call::Value& value, std::uint32_t version, Run& run) {
-    static_assert(std::is_same_v<std::remove_cvref_t<decltype(run(value))>, typename Call::Returns>,
-                  "execute and answer must return the type that the TypedApi declares");
+    using Returned = std::remove_cvref_t<decltype(run(value))>;
     std::string reply = detail::begin_reply(detail::ReplyStatus::done, version);
-    if constexpr (std::is_void_v<typename Call::Returns>) {
+    if constexpr (!std::is_same_v<Returned, typename Call::Returns>) {
+      if constexpr (!std::is_same_v<Returned, detail::ReportedResult>)
+        detail::wrong_result_type<typename Call::Value, typename Call::Returns, Returned>();
+    } else if constexpr (std::is_void_v<Returned>) {
       run(value);
     } else {
       const auto& result = run(value);

@@ -8,6 +8,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 namespace keel::detail {
 
@@ -27,20 +28,27 @@ class SchemaValue {
   SchemaValue& add_alternative(std::string sign);
 
   void set_type(std::string type) { type_ = std::move(type); }
-  // The cluster may have recorded more fields than were added, of the same types.
+  // The C++ name of a struct, for messages.
+  void set_title(std::string_view type_name);
+  // The struct's `serialize` leaves out a member.
+  void set_skips_member() { skips_member_ = true; }
+  // The cluster may have recorded a local variable after the added fields, of the same type as one of them.
   void set_open() { is_open_ = true; }
   // More fields may follow those that were added, of any type and version.
   void set_incomplete() { is_incomplete_ = true; }
   void set_label(std::string_view label);
+  // Of a plain struct's fields. Each is the compiler's name of a function whose argument is the member's address.
+  void set_member_names(const std::vector<const char*>& functions);
   void set_default(std::string_view bytes);
   // `function` is the compiler's name of a function whose only template argument is the enumerator.
   void add_enumerator(std::string_view function, std::size_t number);
 
-  [[nodiscard]] bool has_parts() const { return !parts_.empty(); }
   // The highest version of this value and those within it. An unknown type may have any.
   [[nodiscard]] std::uint32_t newest_version() const;
   // Appends the lines of MachineSchema::describe.
   void write(std::string& text) const { write(text, nullptr, 0); }
+  // Appends a line for each slip within this value. `newest` is the version of the TypedApi.
+  void write_warnings(std::string& text, std::uint32_t newest) const;
   void write_seen_version(std::string& text, std::uint32_t version, bool sets_timers) const;
   static void write_exception(std::string& text, std::string_view name);
 
@@ -55,9 +63,12 @@ class SchemaValue {
   std::uint32_t since_;
   std::string type_ = "*";
   std::string details_;  // further words that must stay
+  std::string member_;   // its name in a plain struct
   std::string label_;    // from CEREAL_NVP
   std::string sign_;     // only of an alternative
   std::string enumerators_;
+  std::string title_;
+  bool skips_member_ = false;
   bool is_open_ = false;
   bool is_incomplete_ = false;
   const void* place_ = nullptr;

@@ -26,8 +26,17 @@ bool is_absent_founder(const Member& member, const Configuration& cluster, const
   return is_absent(member) && 2 * std::ranges::count_if(cluster.members, is_absent) < std::ssize(cluster.members);
 }
 
-SchemaKeeper::SchemaKeeper(const SchemaKeeperNeeds& needs, std::uint32_t own)
-    : SchemaKeeperNeeds(needs), own_(own), hash_(compare().hash(own)) {}
+SchemaKeeper::SchemaKeeper(const SchemaKeeperNeeds& needs, std::uint32_t own) : SchemaKeeperNeeds(needs), own_(own) {
+  const SchemaComparison comparison = compare();
+  hash_ = comparison.hash(own);
+  newest_mark_ = comparison.newest_mark();
+  slips_.assign(comparison.warnings().begin(), comparison.warnings().end());
+}
+
+void SchemaKeeper::start() {
+  for (std::string& slip : std::exchange(slips_, {}))
+    node.record(OptionsWarning{std::move(slip)});
+}
 
 SchemaComparison SchemaKeeper::compare() const {
   const Configuration& current = *raft.configurations().current();

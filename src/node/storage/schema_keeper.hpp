@@ -39,7 +39,12 @@ class SchemaKeeper : private SchemaKeeperNeeds {
  public:
   SchemaKeeper(const SchemaKeeperNeeds& needs, std::uint32_t own);
 
+  // Warns of the slips in the program's types. Call it once the node has its observer.
+  void start();
+
   [[nodiscard]] std::uint64_t hash() const { return hash_; }
+  // The highest version with which this release marks a part. By a slip, it may exceed the release's own.
+  [[nodiscard]] std::uint32_t newest_mark() const { return newest_mark_; }
   // Whether this release can read what the configuration in force records. Call it before applying.
   [[nodiscard]] const Result<void>& verdict() {
     if (followed_ != raft.configurations().current()) follow();
@@ -69,7 +74,9 @@ class SchemaKeeper : private SchemaKeeperNeeds {
   [[nodiscard]] bool may_record_for_any_call() const;
 
   const std::uint32_t own_;
-  const std::uint64_t hash_;
+  std::uint64_t hash_ = 0;
+  std::uint32_t newest_mark_ = 1;
+  std::vector<std::string> slips_;  // until `start`
   // The rest follows from this configuration. The own schema is not kept, because a host may have thousands of groups.
   std::shared_ptr<const Configuration> followed_;
   Result<void> verdict_;

@@ -161,8 +161,12 @@ std::optional<Error> Versions::check_version(std::uint32_t needed) {
                              needed, version, why)};
   };
   const auto wait = [&] { return refuse(ErrorCode::no_leader, "it may be about to rise; try again"); };
-  if (needed > own_)
-    return refuse(ErrorCode::wrong_version, fmt::format("upgrade this node, which has version {}", own_));
+  if (needed > own_) {
+    const bool knows_it = schema_ != nullptr && needed <= schema_->newest_mark();
+    return refuse(ErrorCode::wrong_version,
+                  knows_it ? fmt::format("raise the version in TypedApi to {}, which is {} on this node", needed, own_)
+                           : fmt::format("upgrade this node, which has version {}", own_));
+  }
   if (founding.is_in_progress() || (!leads && !catch_up.is_caught_up())) return wait();
   if (!has_level_two(raft))
     return refuse(ErrorCode::wrong_version, "it can rise after `keelctl settings format_level=2`");

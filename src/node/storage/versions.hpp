@@ -39,6 +39,9 @@ class Versions : private VersionsNeeds {
  public:
   Versions(const VersionsNeeds& needs, std::uint32_t own);
 
+  void start() {
+    if (schema_ != nullptr) schema_->start();
+  }
   void run();
   [[nodiscard]] bool is_steady() const { return held_at_ == Index() && !awaits_founders(); }
   // Whether this leader of a new cluster must hold commands back, until the founders' version and schema stand.

@@ -17,8 +17,8 @@
 namespace keel {
 namespace {
 
-constexpr std::array<std::string_view, 7> schema_kinds = {"part", "required",  "attribute", "spare",
-                                                          "sees", "exception", "open"};
+constexpr std::array<std::string_view, 9> schema_kinds = {"part",      "required", "attribute", "spare",  "sees",
+                                                          "exception", "open",     "title",     "warning"};
 constexpr std::size_t max_problems_shown = 10;
 
 std::vector<std::string_view> split_at(char separator, std::string_view text) {
@@ -63,11 +63,20 @@ SchemaComparison::SchemaComparison(std::string_view own, std::string_view record
     const auto words = split_at('\t', line);
     const auto kind = std::ranges::find(schema_kinds, words[0]);
     if (words.size() != 7 || kind == schema_kinds.end()) continue;
-    own_.push_back({static_cast<SchemaLine::Kind>(kind - schema_kinds.begin()), std::string(words[1]),
-                    std::string(words[2]), number_or_zero<std::uint32_t>(words[3]), std::string(words[4]),
-                    std::string(words[5]), std::string(words[6])});
-    if (own_.back().kind == SchemaLine::Kind::exception) exceptions_.emplace_back(words[1]);
-    if (own_.back().kind == SchemaLine::Kind::open) open_.push_back(own_.back());
+    SchemaLine parsed{static_cast<SchemaLine::Kind>(kind - schema_kinds.begin()),
+                      std::string(words[1]),
+                      std::string(words[2]),
+                      number_or_zero<std::uint32_t>(words[3]),
+                      std::string(words[4]),
+                      std::string(words[5]),
+                      std::string(words[6])};
+    switch (parsed.kind) {
+      case SchemaLine::Kind::exception: exceptions_.push_back(std::move(parsed.name)); break;
+      case SchemaLine::Kind::open: open_.push_back(std::move(parsed)); break;
+      case SchemaLine::Kind::title: titles_.emplace(std::move(parsed.name), std::move(parsed.types)); break;
+      case SchemaLine::Kind::warning: warnings_.insert(std::move(parsed.types)); break;
+      default: own_.push_back(std::move(parsed));
+    }
   }
   std::ranges::sort(own_, {}, &SchemaLine::name);
   for (const std::string_view line : split_at('\n', recorded)) {
@@ -103,13 +112,24 @@ bool SchemaComparison::is_excepted(std::string_view name) const {
   });
 }
 
-// Whether the part is a field that an open struct has not described, or is within such a field.
+std::uint32_t SchemaComparison::newest_mark() const {
+  std::uint32_t newest = 1;
+  for (const SchemaLine& line : own_)
+    newest = line.is_part() ? std::max(newest, line.since) : newest;
+  return newest;
+}
+
+// Whether the part is a field that an open struct has not described, or is within such a field. With a type, only a
+// local variable can be hidden, and the record gives no rank to one.
 bool SchemaComparison::is_out_of_sight(std::string_view name) const {
   return std::ranges::any_of(open_, [&](const SchemaLine& owner) {
     if (!name.starts_with(owner.name + '.')) return false;
     const auto field = recorded_.find(name.substr(0, name.find_first_of(".[|:", owner.name.size() + 1)));
     if (field == recorded_.end() || std::ranges::binary_search(own_, field->first, {}, &SchemaLine::name)) return false;
-    return owner.types == "*" || field->second.types.contains(split_at(' ', owner.types).front());
+    const auto& words = field->second.types;
+    const auto is_rank = [](const auto& word) { return word.first.starts_with("member="); };
+    return owner.types == "*" ||
+           (words.contains(split_at(' ', owner.types).front()) && std::ranges::none_of(words, is_rank));
   });
 }
 
@@ -130,13 +150,13 @@ bool SchemaComparison::is_missing_in_old_data(const SchemaLine& line) const {
          (found->second.first() > owner->second.first() && line.since <= owner->second.since);
 }
 
-std::string SchemaComparison::problem_with(const std::string& name, const Part& part) const {
+SchemaComparison::Problem SchemaComparison::problem_with(const std::string& name, const Part& part) const {
   std::set<std::string_view> readable;
   std::set<std::string_view> added;
   for (auto line = std::ranges::lower_bound(own_, name, {}, &SchemaLine::name);
        line != own_.end() && line->name == name; ++line) {
     if (line->kind <= SchemaLine::Kind::required && line->since != part.since)
-      return fmt::format("{} was of version {} and is now of version {}", name, part.since, line->since);
+      return {name, fmt::format("{} was of version {} and is now of version {}", name, part.since, line->since)};
     for (const std::string_view type : split_at(' ', line->types)) {
       readable.insert(type);
       if (!part.types.contains(type) && line->is_part()) added.insert(type);
@@ -146,28 +166,74 @@ std::string SchemaComparison::problem_with(const std::string& name, const Part& 
     const bool may_go = std::ranges::any_of(own_, [&](const SchemaLine& line) {
       return line.kind == SchemaLine::Kind::spare && pattern_covers(line.name, name);
     });
-    return may_go || is_out_of_sight(name) ? "" : name + " is gone";
+    return {name, may_go || is_out_of_sight(name) ? "" : name + " is gone"};
   }
   std::vector<std::string_view> lost;
   for (const auto& type : part.types) {
     if (std::ranges::none_of(readable, [&](std::string_view own) { return pattern_covers(own, type.first); }))
       lost.push_back(type.first);
   }
-  if (lost.empty()) return "";
-  if (added.empty()) return fmt::format("{} no longer takes '{}'", name, fmt::join(lost, " "));
-  return fmt::format("{} was '{}' and is now '{}'", name, fmt::join(lost, " "), fmt::join(added, " "));
+  if (lost.empty()) return {name, ""};
+  const std::string before = fmt::to_string(fmt::join(lost, " "));
+  const std::string now = fmt::to_string(fmt::join(added, " "));
+  if (added.empty()) return {name, fmt::format("{} no longer takes '{}'", name, before)};
+  const bool is_rank = lost.size() == 1 && before.starts_with("member=") && now.starts_with("member=");
+  return {name,
+          is_rank ? name + " is now another member" : fmt::format("{} was '{}' and is now '{}'", name, before, now),
+          before, now};
+}
+
+// Of the innermost struct that contains the part; empty if there is none.
+std::string_view SchemaComparison::title_around(std::string_view name) const {
+  for (std::size_t end = 0; (end = name.find_last_of(".[|:")) != std::string_view::npos;) {
+    name = name.substr(0, end);
+    if (const auto title = titles_.find(name); title != titles_.end()) return title->second;
+  }
+  return {};
+}
+
+// Two fields of one struct have changed places if each now has the words that the other had.
+std::vector<std::string> SchemaComparison::explain(const std::vector<Problem>& problems) const {
+  const auto owner_of = [](const Problem& each) { return each.part.substr(0, each.part.find_last_of(".:") + 1); };
+  std::vector<std::string> sentences;
+  std::set<const Problem*> told;
+  for (const Problem& problem : problems) {
+    if (sentences.size() == max_problems_shown) break;
+    if (!told.insert(&problem).second) continue;
+    const std::string_view title = title_around(problem.part);
+    const std::string owner = owner_of(problem);
+    const bool is_field = titles_.contains(owner.substr(0, owner.find_last_not_of(".:") + 1));
+    const auto other = std::ranges::find_if(problems, [&](const Problem& each) {
+      return !each.lost.empty() && each.lost == problem.added && each.added == problem.lost && !told.contains(&each) &&
+             owner_of(each) == owner;
+    });
+    if (is_field && other != problems.end()) {
+      told.insert(&*other);
+      sentences.push_back(fmt::format("fields {} and {} of `{}` have changed places ({}, {})",
+                                      problem.part.substr(owner.size()), other->part.substr(owner.size()), title,
+                                      problem.part, other->part));
+    } else {
+      sentences.push_back(title.empty() ? problem.what : fmt::format("in `{}`, the field {}", title, problem.what));
+    }
+  }
+  return sentences;
 }
 
 // A release that is too old lacks parts as a matter of course, and `check_own_version` gives the better advice.
 Result<void> SchemaComparison::check(std::uint32_t version) const {
-  std::vector<std::string> problems;
+  std::vector<Problem> problems;
   for (const auto& [name, part] : recorded_) {
     if (version < used_ || is_excepted(name)) continue;
-    if (std::string problem = problem_with(name, part); !problem.empty()) problems.push_back(std::move(problem));
+    if (Problem problem = problem_with(name, part); !problem.what.empty()) problems.push_back(std::move(problem));
   }
   for (const SchemaLine& line : own_) {
-    if (line.kind == SchemaLine::Kind::required && !is_excepted(line.name) && is_missing_in_old_data(line))
-      problems.push_back(line.name + " is new, and needs a constant default and the mark of a new version");
+    if (line.kind != SchemaLine::Kind::required || is_excepted(line.name) || !is_missing_in_old_data(line)) continue;
+    std::string what = line.name + " is new, and needs a constant default and the mark of a new version";
+    if (!title_around(line.name).empty()) {
+      what += fmt::format(": pass it as keel::since({0}, field) in a serialize function, with version {0} in TypedApi",
+                          std::uint64_t{used_} + 1);
+    }
+    problems.push_back({line.name, std::move(what)});
   }
   if (problems.empty()) {
     const Index longest(std::numeric_limits<std::uint64_t>::max());
@@ -176,12 +242,11 @@ Result<void> SchemaComparison::check(std::uint32_t version) const {
                 "this release would take the cluster's schema beyond 64 KiB. The data is unchanged: start a release "
                 "with fewer new parts (docs/guide/typed-commands.md)");
   }
-  problems.resize(std::min(problems.size(), max_problems_shown));
   return fail(ErrorCode::invalid,
               fmt::format("this release would lose or misread what the cluster's log or snapshots hold: {}. The data "
                           "is unchanged: start a release that fits, or name these parts in schema_exceptions if the "
                           "change is intended (docs/guide/typed-commands.md)",
-                          fmt::join(problems, "; ")));
+                          fmt::join(explain(problems), "; ")));
 }
 
 std::vector<SchemaLine> SchemaComparison::triggers() const {

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -17,7 +18,7 @@ namespace keel {
 
 // One line of MachineSchema::describe.
 struct SchemaLine {
-  enum class Kind : std::uint8_t { part, required, attribute, spare, sees, exception, open };
+  enum class Kind : std::uint8_t { part, required, attribute, spare, sees, exception, open, title, warning };
 
   Kind kind = Kind::part;
   std::string name;
@@ -49,6 +50,10 @@ class SchemaComparison {
   [[nodiscard]] std::uint64_t hash(std::uint32_t version) const;
   // Fails with `invalid` if the release, which has this version, could not read what may be stored.
   [[nodiscard]] Result<void> check(std::uint32_t version) const;
+  // The slips that the release has found in its own types.
+  [[nodiscard]] const std::set<std::string>& warnings() const { return warnings_; }
+  // The highest version with which the release marks a part.
+  [[nodiscard]] std::uint32_t newest_mark() const;
   // The lines by which a call needs a record first: new parts, and commands that see an unused version.
   [[nodiscard]] std::vector<SchemaLine> triggers() const;
 
@@ -67,17 +72,28 @@ class SchemaComparison {
 
     [[nodiscard]] Index first() const;
   };
+  // A recorded part that the release would misread.
+  struct Problem {
+    std::string part;
+    std::string what;        // a sentence that begins with the part's name
+    std::string lost = {};   // the recorded words that the release lacks
+    std::string added = {};  // those that it has in their place
+  };
   using Parts = std::map<std::string, Part, std::less<>>;
 
   [[nodiscard]] bool is_excepted(std::string_view name) const;
   [[nodiscard]] bool is_out_of_sight(std::string_view name) const;
   [[nodiscard]] bool is_new(const SchemaLine& line) const;
   [[nodiscard]] bool is_missing_in_old_data(const SchemaLine& line) const;
-  [[nodiscard]] std::string problem_with(const std::string& name, const Part& part) const;
+  [[nodiscard]] Problem problem_with(const std::string& name, const Part& part) const;
+  [[nodiscard]] std::string_view title_around(std::string_view name) const;
+  [[nodiscard]] std::vector<std::string> explain(const std::vector<Problem>& problems) const;
 
   std::vector<SchemaLine> own_;  // sorted by name
   std::vector<std::string> exceptions_;
-  std::vector<SchemaLine> open_;  // the structs that may have further fields of these types
+  std::vector<SchemaLine> open_;                            // the structs that may have further fields of these types
+  std::map<std::string, std::string, std::less<>> titles_;  // the names of C++ structs, by part
+  std::set<std::string> warnings_;
   Parts recorded_;
   std::uint32_t used_;
 };

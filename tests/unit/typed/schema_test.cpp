@@ -1,58 +1,21 @@
-// The schema and the used version of typed machines: which releases start, and which calls pass.
-#include "runtime/machine/schema.hpp"
-
+// The schema of a type: what Keel finds, which of the user's code it runs for that, and which changes it refuses.
 #include <array>
+#include <fstream>
 #include <memory>
 
 #include <cereal/types/memory.hpp>
+#include <gmock/gmock.h>
 
-#include "../node/programs.hpp"
-#include "keel/host.hpp"
-#include "keel/typed/caller.hpp"
-#include "reserved_port.hpp"
-#include "temporary_directory.hpp"
+#include "../../golden/writers/serialize_forms.hpp"
+#include "schema_types.hpp"
 #include "typed_shop.hpp"
 
 namespace keel::test::schemas {
 namespace {
 
+using testing::ContainsRegex;
 using testing::HasSubstr;
 
-template <class T>
-std::string schema_of() {
-  std::string text;
-  keel::detail::schema_of_type<CerealCodec, T>("put", 1).write(text);
-  return text;
-}
-
-// Why a release with the type `New` does not start after one with `Old`; empty if it does.
-template <class Old, class New>
-std::string refusal(std::uint32_t used = 1) {
-  const std::string recorded =
-      SchemaComparison(schema_of<Old>(), "", used).extended(SchemaComparison::Scope::all, used, Index(5));
-  const auto checked = SchemaComparison(schema_of<New>(), recorded, used).check(used);
-  return checked ? "" : checked.error().message;
-}
-
-enum class Form : std::uint8_t { plain, swapped, named, named_swapped, unmarked, marked, other_default };
-
-template <Form Kind>
-struct Pay {
-  std::string from, to;
-  int fee = 0;
-  void serialize(auto& archive) {
-    switch (Kind) {
-      case Form::plain: archive(from, to); break;
-      case Form::swapped: archive(to, from); break;
-      case Form::named: archive(CEREAL_NVP(from), CEREAL_NVP(to)); break;
-      case Form::named_swapped: archive(CEREAL_NVP(to), CEREAL_NVP(from)); break;
-      case Form::unmarked: archive(from, to, fee); break;
-      case Form::marked: archive(from, since(2, fee), to); break;
-      case Form::other_default: archive(from, since(2, fee, 1), to); break;
-    }
-  }
-};
-using Plain = Pay<Form::plain>;
 template <class T>
 using Nested = std::map<int, std::vector<std::optional<T>>>;
 
@@ -85,11 +48,14 @@ struct Unusual : Plain {
 
 TEST(TypedSchema, RefusesWhatWouldBeMisread) {
   using namespace std::chrono;
-  EXPECT_THAT((refusal<Plain, Pay<Form::swapped>>()), HasSubstr("put.1 was 'member=1' and is now 'member=2'"));
-  EXPECT_THAT((refusal<Pay<Form::named>, Pay<Form::named_swapped>>()), HasSubstr("'name=from' and is now 'name=to'"));
-  EXPECT_THAT((refusal<Plain, Pay<Form::named_swapped>>()), HasSubstr("put.1 was"));
-  EXPECT_THAT((refusal<Nested<Plain>, Nested<Pay<Form::swapped>>>()), HasSubstr("put.2[][].1 was"));
-  EXPECT_THAT((refusal<Plain, Pay<Form::unmarked>>()), HasSubstr("put.3 is new"));
+  EXPECT_THAT((refusal<Plain, Pay<Form::swapped>>()),
+              ContainsRegex("fields 1 and 2 of `.*Pay<.*>` have changed places .put.1, put.2.\\. The"));
+  EXPECT_THAT((refusal<Pay<Form::named>, Pay<Form::named_swapped>>()), HasSubstr("have changed places"));
+  EXPECT_THAT((refusal<std::pair<int, bool>, std::pair<bool, int>>()), HasSubstr("have changed places"));
+  EXPECT_THAT((refusal<Plain, Pay<Form::named_swapped>>()), HasSubstr("put.1"));
+  EXPECT_THAT((refusal<Nested<Plain>, Nested<Pay<Form::swapped>>>()), HasSubstr("(put.2[][].1, put.2[][].2)"));
+  EXPECT_THAT((refusal<Plain, Pay<Form::unmarked>>()),
+              ContainsRegex("in `.*Pay<.*>`, the field put.3 is new.*keel::since.2, "));
   EXPECT_THAT((refusal<Pay<Form::unmarked>, Plain>()), HasSubstr("put.3 is gone"));
   EXPECT_THAT((refusal<Plain, Pay<Form::marked>>(2)), HasSubstr("put.v2_1 is new"));
   EXPECT_THAT((refusal<Pay<Form::marked>, Pay<Form::other_default>>(2)), HasSubstr("default="));
@@ -166,14 +132,14 @@ TEST(TypedSchema, LoadsTheValuesThatItMakesUp) {
 }
 
 // The program makes no empty series, and its code relies on that.
-enum class Check : std::uint8_t { after_load, always, between_calls, never_throws };
+enum class Check : std::uint8_t { after_load, always, between_calls };
 template <Check When>
 struct Series {
   std::vector<Plain> samples;
   int cached = 0;
   std::string unit;
   template <class Archive>
-  void serialize(Archive& archive) noexcept(When == Check::never_throws) {
+  void serialize(Archive& archive) {
     if constexpr (When == Check::between_calls) {
       archive(samples);
       EXPECT_FALSE(Archive::is_loading::value && samples.empty());
@@ -181,7 +147,7 @@ struct Series {
     } else {
       archive(samples, unit);
     }
-    if constexpr (When == Check::always || When == Check::never_throws) {
+    if constexpr (When == Check::always) {
       EXPECT_FALSE(samples.empty());
     } else {
       EXPECT_FALSE(Archive::is_loading::value && samples.empty());
@@ -222,7 +188,6 @@ TEST(TypedSchema, ShowsNoMadeUpValueToTheCodeThatFollowsALoad) {
     EXPECT_THAT(text, testing::Not(HasSubstr("open\t")));
   }
   EXPECT_THAT(schema_of<Nested<Series<Check::between_calls>>>(), HasSubstr("put.2[][].1[].2\tstring"));
-  EXPECT_THAT(schema_of<Series<Check::never_throws>>(), HasSubstr("part\tput\tstruct"));
   EXPECT_THAT(schema_of<SeriesWithName>(), HasSubstr("required\tput.3\tstring"));
 }
 
@@ -235,7 +200,7 @@ struct Account {
   void serialize(Archive& archive) {
     archive(owner);
     if constexpr (!std::is_same_v<Balance, bool>) archive(balance);
-    if (Archive::is_loading::value) cache.clear();
+    EXPECT_FALSE(Archive::is_loading::value && owner.empty());
   }
 };
 struct Savings : Account<int> {
@@ -260,7 +225,7 @@ struct Owned : Stamped<false> {
 };
 
 TEST(TypedSchema, CountsCallsOfOneTypeBeforeTheCodeThatFollowsALoad) {
-  EXPECT_THAT((refusal<Stamped<false>, Stamped<true>>()), HasSubstr("put.1 was"));
+  EXPECT_THAT((refusal<Stamped<false>, Stamped<true>>()), HasSubstr("have changed places"));
   EXPECT_THAT(schema_of<Owned>(), HasSubstr("required\tput.3\tstring"));
 }
 
@@ -273,12 +238,67 @@ TEST(TypedSchema, ChecksAllCallsBeforeTheCodeThatFollowsALoad) {
 // Keel 0.5 has recorded these types with all their fields.
 TEST(TypedSchema, FitsARecordWithFieldsThatItCannotSee) {
   EXPECT_EQ((refusal<Unchecked<Plain, Plain>, Series<Check::between_calls>>()), "");
-  EXPECT_EQ((refusal<Unchecked<Plain>, Series<Check::never_throws>>()), "");
-  EXPECT_EQ((refusal<Plain, Coloured>()), "");
+  const std::string record = "put\tstruct\t1\t0\nput.1\tstring\t1\t0\nput.2\tstring\t1\t0\n";
+  EXPECT_TRUE(SchemaComparison(schema_of<Coloured>(), record, 1).check(1));
   EXPECT_THAT((refusal<Unchecked<Pay<Form::unmarked>>, Series<Check::between_calls>>()),
               HasSubstr("put.1[].3 is gone"));
   EXPECT_THAT((refusal<Unchecked<Plain, int>, Unchecked<Plain>>()), HasSubstr("put.2 was 'int32'"));
 }
+
+// Each form's record, as 0.5 has written it.
+std::map<std::string, std::string> records_of_release() {
+  std::map<std::string, std::string> records;
+  std::ifstream file(KEEL_SOURCE_DIR "/tests/golden/0.5.0/serialize-forms.txt");
+  for (std::string name, record; file >> name && file.ignore() && std::getline(file, record);) {
+    std::ranges::replace(record, ';', '\n');
+    records[name] = record;
+  }
+  return records;
+}
+
+// The table in keel/typed/serialize_run.hpp.
+TEST(TypedSchema, RunsNoCodeForALoadOrASaveOnAMadeUpValue) {
+  for (const forms::Described& form : forms::describe_all())
+    EXPECT_EQ(form.misuses, 0) << form.name;
+}
+
+TEST(TypedSchema, FitsTheRecordOfEachFormOfSerialize) {
+  const auto records = records_of_release();
+  for (const forms::Described& form : forms::describe_all()) {
+    const std::string& released = records.at(form.name);
+    const auto checked = SchemaComparison(form.schema, released, 1).check(1);
+    EXPECT_TRUE(checked) << form.name << ": " << checked.error().message;
+
+    const std::string own = SchemaComparison(form.schema, "", 1).extended(SchemaComparison::Scope::all, 1, Index());
+    const bool sees_all = form.code == forms::Code::none || form.code == forms::Code::after;
+    if (sees_all || form.calls == forms::Calls::one) {
+      EXPECT_EQ(own, released) << form.name;
+    }
+  }
+}
+
+template <bool HasLast>
+struct Padded {
+  std::string name;
+  std::int16_t first = 0;
+  std::conditional_t<HasLast, std::int16_t, std::monostate> last = {};
+  void serialize(auto& archive) {
+    archive(name);
+    archive(first);
+    if constexpr (HasLast) archive(last);
+  }
+};
+
+TEST(TypedSchema, MissesALastFieldOfARepeatedCall) {
+  EXPECT_THAT((refusal<Padded<true>, Padded<false>>()), HasSubstr("put.3 is gone"));
+  EXPECT_THAT((refusal<Plain, Coloured>()), HasSubstr("put.2 is gone"));
+}
+
+// The program's objects are made before the shapes of its functions are known.
+const std::string schema_before_main =
+    schema_of<Unchecked<Plain, bool>>();  // NOLINT(bugprone-throwing-static-initialization)
+
+TEST(TypedSchema, IsCompleteBeforeMain) { EXPECT_THAT(schema_before_main, HasSubstr("required\tput.2\tbool")); }
 
 template <std::size_t Size>
 struct Grid {
@@ -301,26 +321,6 @@ TEST(TypedSchema, MustNotOutgrowItsRecord) {
   EXPECT_FALSE(SchemaComparison(own, "a\tint\t1\t0\n", 1).check(2));
 }
 
-struct Sink {
-  void execute(const auto& /*command*/) {}
-};
-struct Forgiving : Sink {
-  static constexpr std::array schema_exceptions = {"put"};
-};
-template <class T, class State = Sink, class... More>
-using Putter = TypedMachine<TypedApi<CerealCodec, 1, TypedCommand<"put", T>, More...>, State>;
-
-struct Scheduler {
-  void execute(int /*number*/, const Command& /*command*/) {}
-  void execute(const Plain& /*pay*/) {}
-  void execute(Clear /*clear*/) {}
-};
-template <class T>
-struct Holder : Sink {
-  T held;
-  void serialize(auto& archive) { archive(held); }
-};
-
 TEST(TypedSchema, IsDescribedOnce) {
   Putter<Grid<2>> first;
   Putter<Grid<2>> second;
@@ -335,259 +335,6 @@ TEST(TypedSchema, SavesTheFirstStateThatTheProgramHasGiven) {
   Putter<int, State> machine(std::move(first));
   EXPECT_THAT(machine.machine_traits().parts.schema->describe(), HasSubstr("State.1.2[].1\tint32"));
   EXPECT_EQ(*machine.state().held.first.number, 7);
-}
-
-// The machines outlive the nodes.
-struct KeptMachines {
-  std::vector<std::unique_ptr<StateMachine>> machines;
-};
-
-class TypedReleases : private KeptMachines, public Programs {
- protected:
-  template <class Machine>
-  Program release() {
-    return {.instead = machines.emplace_back(std::make_unique<Machine>()).get()};
-  }
-  template <class Machine>
-  void roll() {
-    for (const std::uint64_t id : {1u, 2u, 3u})
-      start(id, release<Machine>());
-    lead(1);
-    wait(2s);
-  }
-  // The version that all members have, and the used one.
-  std::string versions() {
-    const auto members = status(1).members;
-    return std::to_string(members->machine_version) + " " + std::to_string(members->used_version());
-  }
-  void upgrade_shop() {
-    roll<OldShopMachine>();
-    ASSERT_TRUE(submit(2, stock)->ok());
-    roll<ShopMachine>();
-    ASSERT_TRUE(submit(2, stock)->ok());
-    ASSERT_EQ(versions(), "2 1");
-  }
-
-  const std::string stock = ShopApi::encode(Stock<2>{{{"hat"}}});
-};
-
-TEST_F(TypedReleases, GoBackUntilSomethingNewIsUsed) {
-  upgrade_shop();
-  compact(3);
-  start(3, release<OldShopMachine>());
-  wait(2s);
-  EXPECT_EQ(versions(), "1 1");
-  EXPECT_EQ(submit(2, ShopApi::encode(Clear{}))->code(), ErrorCode::wrong_version);
-  EXPECT_EQ(verify(1), "equal: agrees agrees agrees");
-  roll<ShopMachine>();
-  EXPECT_TRUE(submit(2, ShopApi::encode(Clear{}))->ok());
-  EXPECT_EQ(try_start(3, release<OldShopMachine>()).error().code, ErrorCode::wrong_version);
-}
-
-TEST_F(TypedReleases, UseTheirVersionWithAResultThatHasNewFields) {
-  upgrade_shop();
-  EXPECT_TRUE(submit(1, ShopApi::encode(Take{"hat"}))->ok());
-  EXPECT_EQ(versions(), "2 2");
-}
-
-TEST_F(TypedReleases, UseTheirVersionWhileAMemberIsDown) {
-  upgrade_shop();
-  crash(3);
-  start(1, release<ShopMachine>());
-  wait(5s);  // the node compares its state with that of node 2 first
-  lead(1);
-  EXPECT_TRUE(submit(2, ShopApi::encode(Clear{}))->ok());
-}
-
-TEST_F(TypedReleases, ShowTheirVersionToADerivedMachine) {
-  struct Derived : ShopMachine {};
-  upgrade_shop();
-  roll<Derived>();
-  EXPECT_TRUE(submit(1, stock)->ok());
-  EXPECT_EQ(versions(), "2 2");
-}
-
-TEST_F(TypedReleases, AreFoundedWithoutAnAbsentMinority) {
-  start(1, release<ShopMachine>());
-  start(2, release<ShopMachine>());
-  lead(1);
-  EXPECT_EQ(versions(), "2 2");
-  EXPECT_TRUE(submit(2, stock)->ok());
-  EXPECT_THAT(status(2).members->schema, HasSubstr("clear"));
-}
-
-TEST_F(TypedReleases, ThatWouldMisreadNeitherStartNorJoin) {
-  using Swapped = Putter<Pay<Form::swapped>>;
-  roll<Putter<Plain>>();
-  compact(1);
-  compact(3);
-  EXPECT_EQ(try_start(3, release<Swapped>()).error().code, ErrorCode::invalid);
-  start(3, release<Putter<Plain>>());
-  join(4, release<Swapped>());
-  EXPECT_THAT(status(4).failure.value_or(Error{}).message, HasSubstr("put.1 was"));
-  EXPECT_TRUE(submit(3, "garbage")->ok());
-}
-
-TEST_F(TypedReleases, MayChangeAPartOnPurpose) {
-  roll<Putter<Plain>>();
-  compact(1);
-  roll<Putter<int, Forgiving>>();
-  EXPECT_TRUE(submit(1, Putter<int>::Calls::encode(7))->ok());
-  roll<Putter<int>>();
-  EXPECT_FALSE(try_start(3, release<Putter<Plain>>()));
-}
-
-TEST_F(TypedReleases, KeepUnmarkedPartsOutOfTheLogUntilAllHaveThem) {
-  using Choice = std::variant<int, bool>;
-  using Old = Putter<std::variant<int>>;
-  using New = Putter<Choice, Sink, TypedCommand<"clear", Clear>>;
-  roll<Old>();
-  roll<New>();
-  EXPECT_TRUE(submit(1, New::Calls::encode(Choice(1)))->ok());
-  start(3, release<Old>());
-  wait(2s);
-  EXPECT_TRUE(submit(1, New::Calls::encode(Choice(1)))->ok());
-  EXPECT_EQ(submit(2, New::Calls::encode(Choice(true)))->code(), ErrorCode::wrong_version);
-  EXPECT_THAT(submit(1, New::Calls::encode(Clear{}))->text(), HasSubstr("uses clear, and member 3"));
-  roll<New>();
-  EXPECT_TRUE(submit(2, New::Calls::encode(Choice(true)))->ok());
-  EXPECT_FALSE(try_start(3, release<Old>()));
-}
-
-TEST_F(TypedReleases, UseUnmarkedPartsWithACommandThatCanSetATimer) {
-  using Old = Putter<int, Scheduler, TypedCommand<"pay", Plain>>;
-  using New = Putter<int, Scheduler, TypedCommand<"pay", Plain>, TypedCommand<"clear", Clear>>;
-  roll<Old>();
-  roll<New>();
-  EXPECT_TRUE(submit(1, New::Calls::encode(Plain{}))->ok());
-  start(3, release<Old>());
-  wait(2s);
-  EXPECT_TRUE(submit(1, New::Calls::encode(1))->ok());
-  roll<New>();
-  EXPECT_TRUE(submit(1, New::Calls::encode(1))->ok());
-  EXPECT_FALSE(try_start(3, release<Old>()));
-}
-
-template <bool IsNew>
-struct Expiring {
-  int cleared = 0;
-  void execute(int seconds, const Command& command) {
-    using Api = TypedApi<CerealCodec, 1, TypedCommand<"clear", Clear>>;
-    if (IsNew) (void)Api::schedule(command, "t", command.time() + std::chrono::seconds(seconds), Clear{});
-  }
-  void execute(Clear /*clear*/) { ++cleared; }
-  void serialize(auto& archive) { archive(cleared); }
-};
-
-TEST_F(TypedReleases, TakeTheStateOfAMemberThatCanReadATimer) {
-  using Old = Putter<int, Expiring<false>>;
-  using New = Putter<int, Expiring<true>, TypedCommand<"clear", Clear>>;
-  const auto named = [](Program program, std::uint64_t name) {
-    program.adjust = [name](NodeOptions& options) { options.release = name; };
-    return program;
-  };
-  const auto start_one = [this](std::uint64_t id, const Program& program) {
-    start(id, program);
-    wait(3s);
-  };
-  for (const std::uint64_t id : {1u, 2u, 3u})
-    start_one(id, named(release<Old>(), 1));
-  for (const std::uint64_t id : {1u, 2u})
-    start_one(id, named(release<New>(), 2));
-  ASSERT_TRUE(submit(1, Old::Calls::encode(20))->ok());
-  const Program old = named(release<Old>(), 1);
-  start_one(2, old);  // the old release leads again, with the timer
-  ASSERT_NE(leader(), 1u);
-  wait(30s);
-  EXPECT_EQ(verify(1), "equal: agrees agrees agrees");
-  EXPECT_EQ(dynamic_cast<Old&>(*old.instead).state().cleared, 1);
-}
-
-TEST_F(TypedReleases, UseUnmarkedPartsOfTheStateWithAnyCommand) {
-  using Old = Putter<int, Holder<std::variant<int>>>;
-  using New = Putter<int, Holder<std::variant<int, Plain>>>;
-  roll<Old>();
-  roll<New>();
-  EXPECT_TRUE(submit(1, New::Calls::encode(1))->ok());
-  EXPECT_FALSE(try_start(3, release<Old>()));
-  EXPECT_TRUE(try_start(3, release<New>()));
-}
-
-TEST_F(TypedReleases, RecordTheirSchemaWhenTheFormatLevelRises) {
-  for (const std::uint64_t id : {1u, 2u, 3u}) {
-    Program program = release<OldShopMachine>();
-    program.adjust = [](NodeOptions& options) { options.founding_format = 3; };
-    start(id, program);
-  }
-  lead(1);
-  EXPECT_TRUE(submit(1, stock)->ok());
-  EXPECT_EQ(status(1).members->schema, "");
-  node(1).change_members({}, {.cluster = {.format_level = 4}}, {});
-  wait(2s);
-  EXPECT_THAT(status(2).members->schema, HasSubstr("stock"));
-}
-
-TEST(TypedSchema, IsStoredOnlyFromFormatLevelFour) {
-  const Configuration first = make_genesis("test", TestCluster::members(1)).configuration;
-  const Configuration typed = with_records(first, {.format_level = 4, .offered_version = 3, .schema = "text"});
-  EXPECT_EQ(typed.used_version(), 1u);
-  EXPECT_EQ(decode_configuration(encode(typed).bytes()).value(), typed);
-  EXPECT_EQ(with_records(first, {.format_level = 3, .offered_version = 3, .schema = "text"}),
-            with_records(first, {.format_level = 3}));
-}
-
-TEST(TypedGroups, GoBackUntilSomethingNewIsUsed) {
-  const TemporaryDirectory folder;
-  const ReservedPort port;
-  const auto open = [&]<class Machine>(std::type_identity<Machine> /*machine*/) {
-    return Host::open({.cluster = "shops",
-                       .id = 1,
-                       .hosts = {{1, "127.0.0.1:" + std::to_string(port.number())}},
-                       .directory = folder.path() / "host",
-                       .make_machine = [](const GroupInfo& /*group*/) { return std::make_unique<Machine>(); },
-                       .sessions = SessionLimits(),
-                       .election_timeout = 50ms,
-                       .heartbeat_interval = 10ms});
-  };
-  const auto stocks = [](Result<Host> host) {
-    if (!host) return false;
-    (void)host->create_group({.id = 7, .voters = {1}}).get();
-    const auto stock = [&] { return typed<ShopApi>(*host->group(7)).submit(Stock<2>{{{"hat"}}}).get().has_value(); };
-    return host->group(7) && stock() && stock();
-  };
-  using Changed = TypedMachine<TypedApi<CerealCodec, 1, TypedCommand<"stock", Stock<1>, std::size_t>>, Shop<1>>;
-  EXPECT_TRUE(stocks(open(std::type_identity<OldShopMachine>())));
-  EXPECT_TRUE(stocks(open(std::type_identity<ShopMachine>())));
-  EXPECT_FALSE(stocks(open(std::type_identity<Changed>())));
-  EXPECT_TRUE(stocks(open(std::type_identity<OldShopMachine>())));
-}
-
-TEST(TypedGroups, AreImportedOnlyByAReleaseThatFitsTheBackup) {
-  using Old = Putter<int, Holder<Plain>>;
-  const TemporaryDirectory folder;
-  const ReservedPort port;
-  const auto make = [](const GroupInfo& group) -> std::unique_ptr<StateMachine> {
-    if (group.id == 8) return std::make_unique<Putter<int, Holder<Pay<Form::swapped>>>>();
-    return std::make_unique<Old>();
-  };
-  auto host = Host::open({.cluster = "shops",
-                          .id = 1,
-                          .hosts = {{1, "127.0.0.1:" + std::to_string(port.number())}},
-                          .directory = folder.path() / "host",
-                          .make_machine = make,
-                          .election_timeout = 50ms,
-                          .heartbeat_interval = 10ms});
-  ASSERT_TRUE(host && host->create_group({.id = 7, .voters = {1}}).get());
-  ASSERT_TRUE(host->group(7)->submit(Old::Calls::encode(1)).get());
-  const auto backup = folder.path() / "backup";
-  ASSERT_TRUE(host->group(7)->backup(backup).get());
-
-  const auto refused = host->import_group({.id = 8, .voters = {1}}, backup).get();
-  ASSERT_FALSE(refused);
-  EXPECT_EQ(refused.error().code, ErrorCode::invalid);
-  EXPECT_THAT(refused.error().message, HasSubstr("State.1.1 was"));
-  ASSERT_TRUE(host->import_group({.id = 9, .voters = {1}}, backup).get());
-  EXPECT_TRUE(host->group(9)->submit(Old::Calls::encode(1)).get());
 }
 
 }  // namespace

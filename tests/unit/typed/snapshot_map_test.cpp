@@ -8,6 +8,7 @@
 #include <optional>
 #include <random>
 #include <ranges>
+#include <regex>
 #include <stdexcept>
 #include <string>
 #include <string_view>
@@ -127,7 +128,12 @@ class SnapshotMapTest : public testing::Test {
 
 TEST_F(SnapshotMapTest, HasTheSchemaAndTheBytesOfAStdMapWhileCommandsGoOn) {
   Office<std::map> plain;
-  EXPECT_EQ(office_.machine_traits().parts.schema->describe(), plain.machine_traits().parts.schema->describe());
+  // Only messages use the C++ names of structs, which have the map's name in them here.
+  const auto without_names = [](auto& office) {
+    return std::regex_replace(office.machine_traits().parts.schema->describe(), std::regex("(title|warning)\t.*\n"),
+                              "");
+  };
+  EXPECT_EQ(without_names(office_), without_names(plain));
   for (const std::uint32_t version : {1u, 2u, 2u, 3u, 3u}) {
     std::minstd_rand random(static_cast<std::uint32_t>(plain.state().changes));
     const auto change_both = [&] {
