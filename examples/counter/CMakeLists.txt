@@ -2,10 +2,9 @@
 cmake_minimum_required(VERSION 3.25)
 project(counter LANGUAGES CXX)
 
-find_package(keel REQUIRED COMPONENTS typed)
-find_package(cereal REQUIRED)
+find_package(keel REQUIRED)
 add_executable(counter main.cpp)
-target_link_libraries(counter PRIVATE keel::typed cereal::cereal)
+target_link_libraries(counter PRIVATE keel::keel)
 
 enable_testing()
 add_test(NAME counter COMMAND python3 "${CMAKE_CURRENT_SOURCE_DIR}/kill_test.py" $<TARGET_FILE:counter>)

@@ -1,16 +1,12 @@
 #include <iostream>
-#include <keel/replica/lite.hpp>
-#include <keel/typed/caller.hpp>
-#include <keel/typed/cereal.hpp>
+#include <keel/typed.hpp>
 
 struct Add {  // a command
   std::uint64_t amount = 0;
-  void serialize(auto& archive) { archive(amount); }
 };
 struct Counter {  // the state: every replica executes the same commands in the same order
   std::uint64_t sum = 0;
   std::uint64_t execute(const Add& add) { return sum += add.amount; }
-  void serialize(auto& archive) { archive(sum); }
 };
 using CounterApi = keel::TypedApi<keel::CerealCodec, 1, keel::TypedCommand<"add", Add, std::uint64_t>>;
 
@@ -19,10 +15,11 @@ int main(int argc, char** argv) {
     std::cerr << "usage: counter ID DIRECTORY new|existing\n";
     return 2;
   }
-  keel::ReplicaOptions options{.cluster = "counter", .id = std::stoull(argv[1]), .members = {}, .directory = argv[2]};
+  keel::ReplicaOptions options{.cluster = "counter", .id = std::stoull(argv[1]), .directory = argv[2]};
   options.members = {{1, "127.0.0.1:7471"}, {2, "127.0.0.1:7472"}, {3, "127.0.0.1:7473"}};
   options.start = std::string_view(argv[3]) == "new" ? keel::Start::new_cluster : keel::Start::existing;
-  options.sessions = keel::SessionLimits();  // lets callers retry safely; it cannot be added later
+  options.sessions = keel::SessionLimits();
+  options.exactly_once = true;  // a command that is repeated after a failover is still executed once
   keel::TypedMachine<CounterApi, Counter> counter;
   auto replica = keel::Replica::open(options, counter);
   if (!replica) {

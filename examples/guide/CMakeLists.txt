@@ -2,10 +2,9 @@
 cmake_minimum_required(VERSION 3.25)
 project(guide LANGUAGES CXX)
 
-find_package(keel REQUIRED COMPONENTS typed)
-find_package(cereal REQUIRED)
+find_package(keel REQUIRED)
 add_executable(guide main.cpp)
-target_link_libraries(guide PRIVATE keel::typed cereal::cereal)
+target_link_libraries(guide PRIVATE keel::keel)
 
 enable_testing()
 add_test(NAME output COMMAND python3 "${CMAKE_CURRENT_SOURCE_DIR}/output_test.py" $<TARGET_FILE:guide>)

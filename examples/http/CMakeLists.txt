@@ -2,8 +2,7 @@
 cmake_minimum_required(VERSION 3.25)
 project(http LANGUAGES CXX)
 
-find_package(keel REQUIRED COMPONENTS typed)
-find_package(cereal REQUIRED)
+find_package(keel REQUIRED)
 find_package(PkgConfig REQUIRED)
 pkg_check_modules(httplib REQUIRED IMPORTED_TARGET cpp-httplib)
 
@@ -11,7 +10,7 @@ foreach(release 1 2)
   add_executable(ledger${release} main.cpp)
   target_include_directories(ledger${release} PRIVATE release${release})
   target_compile_definitions(ledger${release} PRIVATE RELEASE=${release})
-  target_link_libraries(ledger${release} PRIVATE keel::typed cereal::cereal PkgConfig::httplib)
+  target_link_libraries(ledger${release} PRIVATE keel::keel PkgConfig::httplib)
 endforeach()
 
 enable_testing()

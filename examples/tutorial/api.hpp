@@ -1,23 +1,19 @@
 // The commands and queries of the lock service, which its servers and clients share.
 #pragma once
 
-#include <keel/typed/api.hpp>
-#include <keel/typed/cereal.hpp>
+#include <keel/typed.hpp>
 
 struct Acquire {
   std::string name, owner;
   int seconds = 0;
-  void serialize(auto& archive) { archive(name, owner, seconds); }
 };
 
 struct Release {
   std::string name, owner;
-  void serialize(auto& archive) { archive(name, owner); }
 };
 
 struct Show {
   std::string name;
-  void serialize(auto& archive) { archive(name); }
 };
 
 // clang-format off

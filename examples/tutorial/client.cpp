@@ -1,7 +1,6 @@
 // Sends each line of its input to the lock service, and prints the reply.
 #include <iostream>
 #include <keel/client.hpp>
-#include <keel/typed/caller.hpp>
 #include <sstream>
 
 #include "api.hpp"

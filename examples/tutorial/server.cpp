@@ -1,7 +1,6 @@
 // One server of the lock service.
 #include <csignal>
 #include <iostream>
-#include <keel/replica/lite.hpp>
 
 #include "locks.hpp"
 

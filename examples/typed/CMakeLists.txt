@@ -2,7 +2,7 @@
 cmake_minimum_required(VERSION 3.25)
 project(typed LANGUAGES CXX)
 
-find_package(keel REQUIRED COMPONENTS typed)
+find_package(keel REQUIRED)
 
 enable_testing()
 set(twice python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/twice_test.py")
@@ -13,6 +13,6 @@ set_property(TEST bank_in_python PROPERTY ENVIRONMENT "KEEL_LIBRARY=$<TARGET_FIL
 find_package(Protobuf)
 if(Protobuf_FOUND)
   add_executable(tally tally.cpp)
-  target_link_libraries(tally PRIVATE keel::typed protobuf::libprotobuf)
+  target_link_libraries(tally PRIVATE keel::keel protobuf::libprotobuf)
   add_test(NAME tally COMMAND ${twice} $<TARGET_FILE:tally> "visits: 2")
 endif()

@@ -2,9 +2,7 @@
 #pragma once
 
 #include <deque>
-#include <keel/typed/cereal.hpp>
-#include <keel/typed/machine.hpp>
-#include <keel/typed/snapshot_map.hpp>
+#include <keel/typed.hpp>
 
 struct Deposit {
   std::string request_id, account;
@@ -15,7 +13,6 @@ struct Deposit {
 
 struct Show {
   std::string account;
-  void serialize(auto& archive) { archive(account); }
 };
 
 struct Account {
@@ -27,12 +24,15 @@ struct Account {
 using LedgerApi = keel::TypedApi<keel::CerealCodec, 2, keel::TypedCommand<"deposit", Deposit, std::uint64_t>,
                                  keel::TypedQuery<"show", Show, Account>>;
 
-class Ledger {
- public:
+struct Ledger {
+  keel::SnapshotMap<std::string, Account> accounts;
+  keel::SnapshotMap<std::string, std::uint64_t> replies;
+  std::deque<std::string> request_ids;  // the oldest first
+
   // Returns the new balance. A repeated request gets its first reply, and changes nothing.
   std::uint64_t execute(const Deposit& deposit) {
-    if (replies_.contains(deposit.request_id)) return replies_.at(deposit.request_id);
-    Account& account = accounts_[deposit.account];
+    if (replies.contains(deposit.request_id)) return replies.at(deposit.request_id);
+    Account& account = accounts[deposit.account];
     account.balance += deposit.amount;
     if (!deposit.note.empty()) account.last_note = deposit.note;
     remember(deposit.request_id, account.balance);
@@ -40,21 +40,14 @@ class Ledger {
   }
 
   [[nodiscard]] Account answer(const Show& show) const {
-    return accounts_.contains(show.account) ? accounts_.at(show.account) : Account();
+    return accounts.contains(show.account) ? accounts.at(show.account) : Account();
   }
 
-  void serialize(auto& archive) { archive(accounts_, replies_, request_ids_); }
-
- private:
   void remember(const std::string& request_id, std::uint64_t reply) {
-    replies_[request_id] = reply;
-    request_ids_.push_back(request_id);
-    if (request_ids_.size() <= 100'000) return;
-    replies_.erase(request_ids_.front());
-    request_ids_.pop_front();
+    replies[request_id] = reply;
+    request_ids.push_back(request_id);
+    if (request_ids.size() <= 100'000) return;
+    replies.erase(request_ids.front());
+    request_ids.pop_front();
   }
-
-  keel::SnapshotMap<std::string, Account> accounts_;
-  keel::SnapshotMap<std::string, std::uint64_t> replies_;
-  std::deque<std::string> request_ids_;  // the oldest first
 };
