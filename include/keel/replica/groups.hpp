@@ -101,9 +101,9 @@ struct HostOptions {
   // SqliteStore or a RocksdbStore, that replica fails. A machine on disk opens the files that it has for this group:
   // see Flushable and `delete_state`.
   std::function<std::unique_ptr<StateMachine>(const GroupInfo&)> make_machine = {};
-  // If set, each machine gets a SessionMachine around it. It must be the same on all hosts, from the cluster's
-  // beginning. A host that differs from the majority in having it stops; if it has run correctly before, `Host::open`
-  // fails with `invalid`.
+  // Turns on sessions, so that a repeated command runs only once: each machine gets a SessionMachine around it. Set it
+  // on all hosts or on none, from the cluster's first start. A host that differs from the majority stops. If that host
+  // has run correctly before, `Host::open` fails with `invalid`.
   std::optional<SessionLimits> sessions = {};
   // Joins an existing cluster: the admin ports ("host:port") of some of its hosts. See ReplicaOptions::join_through.
   std::vector<std::string> join_through = {};
@@ -126,13 +126,13 @@ struct HostOptions {
   // A group takes a snapshot when its log has grown by its share of this, but by 16 KiB and the size of its state at
   // least. Ranges and Flushable machines together keep between half of this and all of it, for replicas that lag.
   std::uint64_t log_bytes = 256u << 20;
-  // Of the files of the log that all groups share: 64 KiB to 1 GiB, a multiple of 4 KiB. Commands need five times this
-  // free on the disk, and a share of the stored data that is larger with small files: 2 % by default, and an eighth at
-  // 4 MiB and below.
+  // The size of each file of the log that all groups share: 64 KiB to 1 GiB, a multiple of 4 KiB. The host accepts
+  // commands only while its disk has room for five such files, and for a share of the stored data. That share is 2 % by
+  // default, and grows to an eighth with files of 4 MiB or less.
   std::uint64_t segment_bytes = 32u << 20;
-  // That run the groups: 1 to 256. Each group stays on one, which its id decides; the number may change with a restart.
-  // With more than one, a further thread has the log, the connections and the ports, and `make_machine` and `answer`
-  // run on several threads at once.
+  // How many threads run the groups: 1 to 256. A group's id decides which thread runs it, and the number may change
+  // with a restart. With more than one, a further thread serves the log, the connections and the ports, and
+  // `make_machine` and `answer` run on several threads at once.
   std::size_t threads = 1;
   // For what waits or is cached, in all groups together: half for the commands of this program's calls, a quarter for
   // applied entries, an eighth each for messages to and from other hosts. At least 128 MiB. State machines and each
