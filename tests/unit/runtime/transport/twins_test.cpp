@@ -1,5 +1,6 @@
 // Several machines with the id of one member, on a network in memory.
 #include <chrono>
+#include <map>
 #include <memory>
 #include <string>
 #include <vector>
@@ -22,13 +23,15 @@ const std::vector<Member>& twins_members() {
 
 class TwinMachine final : private TransportReceiver {
  public:
-  TwinMachine(net::MemoryFabric& fabric, Executor& executor, std::uint64_t id, const std::string& host)
+  TwinMachine(net::MemoryFabric& fabric, Executor& executor, std::uint64_t id, const std::string& host,
+              std::map<NodeId, std::string> listed = {})
       : id_(id), network_(fabric, executor, host) {
     TcpOptions options;
     options.self.cluster = ClusterId(7);
     options.self.cluster_name = "twins";
     options.self.node = id_;
     options.self.address = host + ":1";
+    options.fallback_addresses = std::move(listed);
     hub_ = std::make_shared<TcpHub>(network_, options);
     EXPECT_TRUE(hub_->listen(options.self.address));
     hub_->attach(GroupId(), *this);
@@ -57,6 +60,8 @@ class TwinMachine final : private TransportReceiver {
     hub_->send({GroupId(), id_, NodeId(1), heartbeat, sender});
     hub_->flush();
   }
+  void keep_to(const std::vector<std::string>& named) { hub_->keep_to(named, twins_members()); }
+  void set_members(const std::vector<Member>& members) { hub_->members(GroupId(), members); }
   [[nodiscard]] const TcpHub& hub() const { return *hub_; }
   [[nodiscard]] int received() const { return received_; }
 
@@ -169,6 +174,47 @@ TEST_F(Twins, ALinkFollowsALeaderThatHasMovedAlthoughAnotherMachineAnswersAtItsO
   leader.send_heartbeat(Incarnation(23), Index(9), Incarnation(11));
   answer();
   EXPECT_EQ(leader.received(), 1);
+}
+
+// Node 1 runs where the log says, and node 2 is down there.
+class CopyElsewhere : public testing::Test {
+ protected:
+  bool is_heard(TwinMachine& machine) {
+    time_.advance(std::chrono::minutes(1));
+    machine.send(Incarnation(22), Index(5));
+    time_.advance(std::chrono::seconds(1));
+    return original_.received() > 0;
+  }
+
+  test::TestExecutor time_;
+  net::MemoryFabric fabric_{time_, {}};
+  TwinMachine original_{fabric_, time_, 1, "10.0.0.1"};
+};
+
+TEST_F(CopyElsewhere, CallsNoMemberThatItsOptionsLeaveOutUntilThatMemberCalls) {
+  TwinMachine copy(fabric_, time_, 2, "10.1.0.2");
+  copy.keep_to({"10.1.0.2:1"});
+  EXPECT_FALSE(is_heard(copy));
+  auto moved = twins_members();
+  moved[1].address = "10.1.0.2:1";
+  original_.set_members(moved);
+  EXPECT_TRUE(is_heard(copy));
+}
+
+TEST_F(CopyElsewhere, DoesNotFallBackOnTheRecordedAddressOfAListedMember) {
+  TwinMachine copy(fabric_, time_, 2, "10.1.0.2", {{NodeId(1), "10.1.0.1:1"}});
+  copy.keep_to({"10.1.0.1:1", "10.1.0.2:1"});
+  EXPECT_FALSE(is_heard(copy));
+  auto moved = twins_members();
+  moved[1].address = "10.1.0.2:1";
+  copy.set_members(moved);
+  EXPECT_FALSE(is_heard(copy)) << "the copied cluster has recorded this node's new address";
+}
+
+TEST_F(CopyElsewhere, IsAMemberThatHasMovedIfItsOptionsNameAFirstMembersHost) {
+  TwinMachine moved(fabric_, time_, 2, "10.1.0.2");
+  moved.keep_to({"10.1.0.2:1", "10.0.0.1:9101"});
+  EXPECT_TRUE(is_heard(moved));
 }
 
 }  // namespace
