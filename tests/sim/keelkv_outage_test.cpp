@@ -239,6 +239,30 @@ TEST_F(KeelkvSentinel, OnlyNodesWithSentinelClientsAnnounceANewLeader) {
   EXPECT_EQ(application.take() + asker_.after(2s), "");
 }
 
+// ioredis ends for good if the message arrives before it has connected to the new master.
+TEST_F(KeelkvSentinel, AnnouncesALeaderAfterClientsHaveReconnectedAndNotToTheirNewConnections) {
+  asker_("SUBSCRIBE +switch-master");
+  kill(leader_);
+  Client lookup = connect(follower_);
+  for (int tries = 0; !lookup("SENTINEL GET-MASTER-ADDR-BY-NAME mymaster").contains("*2"); ++tries)
+    ASSERT_LT(tries, 1000);
+  Client reconnected = connect(follower_);
+  reconnected("SUBSCRIBE +switch-master");
+  EXPECT_EQ(asker_.after(500ms), "");
+  EXPECT_THAT(asker_.after(1s), HasSubstr(fmt::format("mymaster {} {}", address(leader_), address(leader()))));
+  EXPECT_THAT(reconnected.take(), Not(HasSubstr("message")));
+}
+
+TEST_F(KeelkvSentinel, ALeaderThatHasFailedInTurnIsNotAnnounced) {
+  asker_("SUBSCRIBE +switch-master");
+  node_of(leader_).transfer_leadership(NodeId(other_ + 1), {});
+  run_for(1s);
+  ASSERT_EQ(leader(), other_);
+  kill(other_);
+  EXPECT_EQ(asker_.after(1s), "");
+  EXPECT_THAT(asker_.after(5s), HasSubstr(address(leader()) + " *3 message +switch-master keelkv"));
+}
+
 TEST_F(KeelkvSentinel, AFormerLeaderThatRedirectsDisconnectsItsClients) {
   client_("CONFIG SET on-follower moved");
   EXPECT_EQ(client_("SENTINEL REPLICAS mymaster"), "*0");

@@ -13,7 +13,6 @@
 #include "common/paths.hpp"
 #include "common/shell_support.hpp"
 #include "core/base/text.hpp"
-#include "core/base/token_file.hpp"
 #include "core/base/try.hpp"
 #include "keelkv/config/environment.hpp"
 #include "keelkv/config/settings.hpp"
@@ -172,11 +171,8 @@ Result<void> apply_flags(const CommandLine& line, KvSettings& settings, Origins&
 }
 
 Result<void> read_password_file(KvSettings& settings) {
-  KEEL_ASSIGN(const auto line, read_secret(settings.password_file, "password"));
-  // An empty file must not turn the password off.
-  if (line.tidy.empty() || !line.is_alone || line.tidy.contains('\0'))
-    return fail(ErrorCode::invalid, excerpt(settings.password_file) + " must have one line of text, the password");
-  return find_setting("requirepass")->set(settings, line.tidy);
+  KEEL_ASSIGN(settings.password, read_password(settings.password_file));
+  return {};
 }
 
 // The password and its file override each other as two values of one setting do.

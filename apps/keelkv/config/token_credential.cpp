@@ -7,7 +7,9 @@
 #include <filesystem>
 #include <system_error>
 
+#include "core/base/text.hpp"
 #include "core/base/token_file.hpp"
+#include "core/base/try.hpp"
 
 namespace keelkv {
 namespace {
@@ -29,6 +31,16 @@ std::string readable_token_file(const KvSettings& settings) {
   if (credentials == nullptr || file.parent_path() != "/etc" || !is_denied(file)) return settings.admin_token_file;
   const std::string passed = credentials / file.filename();
   return ::access(passed.c_str(), R_OK) == 0 ? passed : settings.admin_token_file;
+}
+
+Result<std::string> read_password(const std::string& file) {
+  KEEL_ASSIGN(const auto line, read_secret(file, "password"));
+  // An empty file must not turn the password off.
+  if (line.tidy.empty() || !line.is_alone || line.tidy.contains('\0'))
+    return fail(ErrorCode::invalid, excerpt(file) + " must have one line of text, the password");
+  KvSettings checked;
+  KEEL_TRY(find_setting("requirepass")->set(checked, line.tidy));
+  return checked.password;
 }
 
 Result<void> check_token_file(const KvSettings& settings) {

@@ -10,6 +10,9 @@ namespace keelkv {
 // that is only for root. systemd can, and passes /etc/NAME on as the credential NAME (keelkv.service.in).
 [[nodiscard]] std::string readable_token_file(const KvSettings& settings);
 
+// The password in a file. Error: `invalid`.
+[[nodiscard]] Result<std::string> read_password(const std::string& file);
+
 // Whether a start would find a valid token, if it needs one. Error: `invalid`.
 [[nodiscard]] Result<void> check_token_file(const KvSettings& settings);
 

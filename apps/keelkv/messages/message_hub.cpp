@@ -216,9 +216,9 @@ void MessageHub::entry_applied(const Outbox& outbox, const void* context) {
   }
 }
 
-void MessageHub::deliver_here(const Outbox::Letter& letter) {
+void MessageHub::deliver_here(const Outbox::Letter& letter, std::uint64_t last) {
   GlobSteps steps;
-  deliver(letter, nullptr, steps);
+  deliver(letter, nullptr, steps, last);
 }
 
 bool MessageHub::has_unconfirmed(const Topic& topic) const {
@@ -228,11 +228,12 @@ bool MessageHub::has_unconfirmed(const Topic& topic) const {
 
 // PUBLISH has matched all patterns in the SubscriberTable within the same number of steps. So the steps run out only
 // while the table lacks this node's patterns.
-void MessageHub::deliver(const Outbox::Letter& letter, const void* context, GlobSteps& steps) {
+void MessageHub::deliver(const Outbox::Letter& letter, const void* context, GlobSteps& steps, std::uint64_t last) {
   const Topic& channel = letter.channel;
   if (const auto found = receivers_.find(channel); found != receivers_.end()) {
-    for (const auto& [id, connection] : found->second)
-      connection->push({words_for(channel.kind).message, channel.name, letter.text}, context);
+    for (const auto& [id, connection] : found->second) {
+      if (id <= last) connection->push({words_for(channel.kind).message, channel.name, letter.text}, context);
+    }
   }
   if (channel.kind != TopicKind::channel) return;
   auto at = receivers_.lower_bound({TopicKind::pattern, {}});
@@ -240,6 +241,7 @@ void MessageHub::deliver(const Outbox::Letter& letter, const void* context, Glob
     const auto& [pattern, receivers] = *at;
     if (!matches_glob(pattern.name, channel.name, LetterCase::matters, steps) && !steps.spent()) continue;
     for (const auto& [id, connection] : receivers) {
+      if (id > last) break;
       steps.spent()
           ? connection->dismiss("the subscribers' patterns take too many steps to match")
           : connection->push({words_for(pattern.kind).message, pattern.name, channel.name, letter.text}, context);

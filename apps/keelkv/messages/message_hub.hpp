@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <limits>
 #include <list>
 #include <map>
 #include <set>
@@ -44,8 +45,8 @@ class MessageHub {
   void announce_now() { announcer_.announce_now(); }
 
   void entry_applied(const Outbox& outbox, const void* context);
-  // Sends a message of this node's own, which is not in the log, to its subscribers.
-  void deliver_here(const Outbox::Letter& letter);
+  // Sends a message of this node's own, which is not in the log, to its subscribers with ids up to `last`.
+  void deliver_here(const Outbox::Letter& letter, std::uint64_t last);
   // Disconnects all subscribers, because they have missed messages or cannot get any.
   void dismiss_all(std::string_view why);
   // Call this at the start, and after a snapshot was loaded.
@@ -82,7 +83,8 @@ class MessageHub {
   void announcement_failed(const Error& error);
   void watch_deadline();
   void stop_receiving(Subscriber& connection, const Topic& topic);
-  void deliver(const Outbox::Letter& letter, const void* context, GlobSteps& steps);
+  void deliver(const Outbox::Letter& letter, const void* context, GlobSteps& steps,
+               std::uint64_t last = std::numeric_limits<std::uint64_t>::max());
 
   const LocalNode node_;
   std::function<void()> after_message_;

@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <chrono>
-#include <fstream>
 #include <iterator>
 #include <span>
 
@@ -15,6 +14,7 @@
 #include "keelkv/commands/command.hpp"
 #include "keelkv/server/kv_connection.hpp"
 #include "keelkv/server/kv_server.hpp"
+#include "keelkv/server/resident_limit.hpp"
 
 namespace keelkv {
 
@@ -47,13 +47,6 @@ void clients_section(const KvServer& server, Text out) {
                  line.waiting(), line.window().bytes(), line.window().allowed_bytes());
 }
 
-std::uint64_t resident_memory() {
-  std::uint64_t pages = 0;
-  std::ifstream file("/proc/self/statm");
-  file >> pages >> pages;
-  return pages * static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE));
-}
-
 // "1.50M", in Redis's format.
 std::string human_size(std::uint64_t bytes) {
   constexpr std::string_view units = "BKMGTPE";
@@ -66,15 +59,15 @@ std::string human_size(std::uint64_t bytes) {
 
 void memory_section(const KvServer& server, Text out) {
   const std::uint64_t used = server.machine().applied_memory();
-  const std::uint64_t resident = resident_memory();
+  const std::uint64_t resident = resident_memory().total;
   const std::uint64_t total = machine_memory();
+  const std::uint64_t most = max_memory(server.settings());
   fmt::format_to(out, "used_memory:{}\r\nused_memory_human:{}\r\n", used, human_size(used));
   fmt::format_to(out, "used_memory_rss:{}\r\nused_memory_rss_human:{}\r\n", resident, human_size(resident));
   fmt::format_to(out, "used_memory_dataset:{}\r\nmem_clients_normal:{}\r\n", used, server.memory());
   fmt::format_to(out, "number_of_cached_scripts:{}\r\n", server.machine().store().scripts().size());
   fmt::format_to(out, "total_system_memory:{}\r\ntotal_system_memory_human:{}\r\n", total, human_size(total));
-  fmt::format_to(out, "maxmemory:{}\r\nmaxmemory_human:{}\r\nmaxmemory_policy:noeviction\r\n", server.max_memory(),
-                 human_size(server.max_memory()));
+  fmt::format_to(out, "maxmemory:{}\r\nmaxmemory_human:{}\r\nmaxmemory_policy:noeviction\r\n", most, human_size(most));
 }
 
 void persistence_section(const KvServer& server, Text out) {

@@ -1,7 +1,12 @@
 #include "keelkv/server/kv_process.hpp"
 
+#include <sys/statvfs.h>
+#include <unistd.h>
+
 #include <algorithm>
+#include <cerrno>
 #include <csignal>
+#include <filesystem>
 #include <map>
 
 #include <fmt/format.h>
@@ -30,7 +35,26 @@ constexpr Duration max_final_send_wait = std::chrono::milliseconds(200);
 constexpr std::string_view repair_disk = "; replace or repair the disk, then start this node again";
 constexpr std::string_view free_disk = "; make room on the disk, then start this node again";
 
+// Why this process cannot write to the directory, or create it; 0 if it can.
+int write_error(std::filesystem::path directory) {
+  struct statvfs mount{};
+  while (::statvfs(directory.c_str(), &mount) != 0) {
+    if (errno != ENOENT || !directory.has_relative_path()) return errno;
+    directory = directory.parent_path();
+  }
+  // access() would report a missing permission first.
+  if ((mount.f_flag & ST_RDONLY) != 0) return EROFS;
+  return ::access(directory.c_str(), W_OK) == 0 ? 0 : errno;
+}
+
 std::string_view advice_for(ErrorCode code, const KvSettings& settings) {
+  const bool may_be_of_directory = code == ErrorCode::storage_failed || code == ErrorCode::invalid;
+  const int cause = may_be_of_directory ? write_error(settings.data) : 0;
+  if (cause == EROFS) {
+    return "; mount the data directory for writing, or add it to ReadWritePaths of a systemd unit. If the kernel has "
+           "made it read-only after errors, repair the disk";
+  }
+  if (cause == EACCES) return "; check that the disk is mounted, and give the data directory to this user with chown";
   if (code == ErrorCode::overloaded) return free_disk;
   if (code == ErrorCode::storage_failed) return repair_disk;
   if (code == ErrorCode::io && !settings.bind) return " (--bind sets another address to listen on)";
@@ -47,7 +71,8 @@ KvProcess::KvProcess(KvSettings settings, LineWriter& errors)
     : settings_(std::move(settings)),
       errors_(errors),
       logs_(settings_.id, settings_.log_level, errors),
-      failures_([this](const Error& error) { failed(error); }) {
+      failures_([this](const Error& error) { failed(error); }),
+      resident_limit_(machine_memory(), data_memory(settings_).own + data_memory(settings_).most) {
   machine_.enable_yielding(executor_);
   machine_.set_hard_memory_limit(data_memory(settings_).most);
   machine_.set_script_log([this](int level, std::string_view text) {
@@ -67,6 +92,8 @@ Result<void> KvProcess::start() {
   if (settings_.start == Start::join_or_found) signals_.add(SIGTERM);  // kept while the start asks other nodes
   if (auto opened = open_replica(); !opened) return opened;
   if (auto listening = server_->listen(); !listening) return listening;
+  watch_memory();
+  watch_password();
   await_signal();
   return {};
 }
@@ -138,6 +165,56 @@ void KvProcess::warn_if_maxmemory_too_high() {
           "maxmemory is {} bytes, but this node stops when its data takes {}: choose a smaller maxmemory on every "
           "node, or give this node more memory",
           max_memory(settings_), most);
+}
+
+// Followers release their free pages too, because the node that admits a write knows only its own memory.
+void KvProcess::watch_memory() {
+  constexpr int pauses_per_release = 20;  // a release blocks the event loop, for longer in a larger heap
+  memory_timer_.after(ResidentLimit::interval, [this] { watch_memory(); });
+  std::uint64_t resident = resident_memory().anonymous;
+  const Instant now = executor_.now();
+  if (resident_limit_.is_tight(resident) && now >= next_release_) {
+    const auto began = std::chrono::steady_clock::now();
+    release_free_pages();
+    const Duration taken = std::chrono::steady_clock::now() - began;
+    next_release_ = now + std::max<Duration>(std::chrono::seconds(1), pauses_per_release * taken);
+    resident = resident_memory().anonymous;
+  }
+  const std::uint64_t data = machine_.applied_memory();
+  const std::uint64_t limit = resident_limit_.update(data, resident);
+  server_->set_resident_limit(limit);
+  if (limit >= max_memory(settings_) || !resident_limit_.is_tight(resident) || now < next_memory_warning_) return;
+  next_memory_warning_ = now + std::chrono::minutes(10);
+  logs_.of(LogSubject::client)
+      .warn(
+          "this node takes {} of {} bytes of memory, with {} bytes of data, and refuses writes before the data reaches "
+          "maxmemory: restart the nodes one at a time to close the gaps that deleted values have left, or give them "
+          "more memory",
+          resident, machine_memory(), data);
+}
+
+// The password of the start stays valid, so that clients can change over at any time. A pipe can be read only once.
+void KvProcess::watch_password() {
+  std::error_code absent;
+  if (!std::filesystem::is_regular_file(settings_.password_file, absent)) return;
+  const auto changed = [this, first = settings_.password] {
+    server_->users().accept_beside(first, password_file_->get());
+    if (password_file_->get() == first) return;
+    logs_.of(LogSubject::audit)
+        .warn("accepting the new password in {}; the one from this node's start stays valid until it restarts",
+              escape_controls(settings_.password_file));
+  };
+  password_file_.emplace(
+      Reloaded<std::string>::Parts{
+          .executor = executor_,
+          .worker = file_reader_,
+          .read = [file = settings_.password_file](const std::string&, WallTime) { return read_password(file); },
+          .changed = changed,
+          .failed =
+              [this](const Error& why) {
+                logs_.of(LogSubject::audit).warn("keeping the password in use: {}", why.message);
+              }},
+      settings_.password);
 }
 
 // Errors from the storage layer have file names without their directory, except that of the lock.
@@ -349,6 +426,8 @@ void KvProcess::stop_gracefully() {
 
 void KvProcess::stop() {
   if (std::exchange(stopping_, true)) return;
+  memory_timer_.cancel();
+  if (password_file_) password_file_->stop();
   if (replica_) replica_->close();
   if (trace_) trace_->end(failure_);
   if (server_) server_->stop();

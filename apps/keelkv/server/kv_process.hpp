@@ -20,6 +20,8 @@
 #include "keelkv/server/kv_server.hpp"
 #include "keelkv/server/logs.hpp"
 #include "keelkv/server/node_trace.hpp"
+#include "keelkv/server/resident_limit.hpp"
+#include "server/access/reloaded.hpp"
 
 namespace keelkv {
 
@@ -84,6 +86,8 @@ class KvProcess {
   void announce_when_ready(LineWriter& output);
   Result<void> bound_clients();
   void warn_if_maxmemory_too_high();
+  void watch_memory();
+  void watch_password();
   Result<void> await_names();
   Result<HostPort> await_name(const HostPort& address);  // returns the address with a numeric host
   Result<void> open_trace();
@@ -119,6 +123,12 @@ class KvProcess {
   std::optional<Replica> replica_;
   std::unique_ptr<NodeReplica> node_;  // the view that KvServer has of the replica
   std::unique_ptr<KvServer> server_;
+  ResidentLimit resident_limit_;
+  ScopedTimer memory_timer_{executor_};
+  Instant next_release_;  // of free pages
+  Instant next_memory_warning_;
+  net::Worker file_reader_{executor_, net::Worker::Kind::thread};
+  std::optional<Reloaded<std::string>> password_file_;
   bool ending_ = false;  // the reason for the exit has been written
   bool stopping_ = false;
   bool starts_again_ = false;

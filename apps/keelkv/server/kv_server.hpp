@@ -1,7 +1,9 @@
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <functional>
+#include <limits>
 #include <map>
 #include <memory>
 #include <optional>
@@ -120,8 +122,9 @@ class KvServer final : private EntryObserver {
     reply_budget_->limit = settings_.max_client_memory;
     return reply_budget_;
   }
-  // The limit for the data, in bytes; 0: none.
-  [[nodiscard]] std::uint64_t max_memory() const { return keelkv::max_memory(settings_); }
+  // The limit for the data, in bytes; 0: none. It is below maxmemory while the process is short of memory.
+  [[nodiscard]] std::uint64_t max_memory() const { return std::min(keelkv::max_memory(settings_), resident_limit_); }
+  void set_resident_limit(std::uint64_t data) { resident_limit_ = data; }
   [[nodiscard]] WriteAdmissionQueue& write_line() { return write_line_; }
   [[nodiscard]] const WriteAdmissionQueue& write_line() const { return write_line_; }
   [[nodiscard]] AbandonedWrites& abandoned_writes() { return abandoned_writes_; }
@@ -195,6 +198,7 @@ class KvServer final : private EntryObserver {
   std::optional<net::ClientQuota> quota_;  // set by `listen`
   std::uint64_t next_id_ = 1;
   std::uint64_t memory_ = 0;
+  std::uint64_t resident_limit_ = std::numeric_limits<std::uint64_t>::max();  // see ResidentLimit
   bool stopping_ = false;
   std::optional<Instant> outage_logged_;
   TimerId idle_timer_{};

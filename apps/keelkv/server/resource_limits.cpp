@@ -95,7 +95,7 @@ std::uint64_t machine_memory(const std::filesystem::path& root) {
 DataMemory data_memory(std::uint64_t available, const KvSettings& settings) {
   const std::uint64_t own = std::min(available, own_buffers + settings.log_cache);
   const std::uint64_t left = std::max(available - own, available / 4);
-  return {.usual = left / 2, .most = left / 4 * 3};
+  return {.usual = left / 2, .most = left / 4 * 3, .own = own};
 }
 
 DataMemory data_memory(const KvSettings& settings) {

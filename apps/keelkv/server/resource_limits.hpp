@@ -32,6 +32,7 @@ void raise_descriptor_limit();
 struct DataMemory {
   std::uint64_t usual = 0;  // the limit if --maxmemory is `auto`
   std::uint64_t most = 0;   // beyond this the node stops with an error, before the kernel kills it
+  std::uint64_t own = 0;    // what the node's own buffers may take besides
 };
 [[nodiscard]] DataMemory data_memory(std::uint64_t available, const KvSettings& settings);
 

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstdint>
 #include <optional>
 #include <string_view>
 #include <vector>
@@ -18,6 +19,10 @@ class KvServer;
 
 // Tells this node's subscribers of +switch-master about a new leader. Jedis, for one, learns of it in no other way.
 // Nothing is sent until a Sentinel client has shown itself, so other subscribers of patterns get no unexpected messages.
+//
+// An ioredis client ends for good if the message arrives while it looks for the master, and after a failure all clients
+// look until the new leader serves. So the message waits until they are connected again. By then they have subscribed
+// on new connections, which do not get it.
 class MasterWatch {
  public:
   explicit MasterWatch(KvServer& server);
@@ -28,11 +33,21 @@ class MasterWatch {
   void subscribed();
 
  private:
+  struct Switch {
+    HostPort from;
+    Instant due;
+    std::uint64_t last_connection = 0;  // the newest one when this node learned of the switch
+  };
+
   void look();
+  void confirm_switch();
+  void announce_switch();
   [[nodiscard]] std::optional<HostPort> leader_address() const;
 
   KvServer& server_;
   std::optional<HostPort> master_;  // as clients know it; none until there is a Sentinel client
+  std::optional<Switch> switch_;    // to `master_`; not yet announced
+  bool is_confirming_ = false;
   ScopedTimer timer_;
 };
 

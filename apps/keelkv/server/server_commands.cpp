@@ -27,7 +27,7 @@ std::map<std::string, std::string> redis_parameters(const KvServer& server, cons
       {"appendonly", "yes"},
       {"databases", fmt::format("{}", settings.on_follower == OnFollower::moved ? 1 : database_count)},
       {"maxclients", fmt::format("{}", settings.max_clients)},
-      {"maxmemory", fmt::format("{}", server.max_memory())},
+      {"maxmemory", fmt::format("{}", max_memory(server.settings()))},
       {"maxmemory-policy", "noeviction"},
       {"maxmemory-clients", "0"},
       {"notify-keyspace-events", ""},

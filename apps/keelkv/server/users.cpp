@@ -1,6 +1,7 @@
 #include "keelkv/server/users.hpp"
 
 #include <algorithm>
+#include <utility>
 
 #include <fmt/format.h>
 
@@ -59,8 +60,14 @@ bool KvUsers::default_lacks_password() const {
          rules_of(user)->passwords() != AclRules::Passwords::reset;
 }
 
+void KvUsers::accept_beside(std::string first, std::string second) {
+  first_password_ = std::move(first);
+  second_password_ = std::move(second);
+}
+
 bool KvUsers::is_requirepass(std::string_view password) const {
-  return is_secret(settings_.password, password) && has_requirepass(*find(default_user));
+  const bool is_second = settings_.password == first_password_ && is_secret(second_password_, password);
+  return (is_secret(settings_.password, password) || is_second) && has_requirepass(*find(default_user));
 }
 
 bool KvUsers::has_requirepass(const User& user) const {

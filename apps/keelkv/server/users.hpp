@@ -57,6 +57,8 @@ class KvUsers {
   // Whether protected mode refuses the connection, because there is nobody that it could sign in as.
   [[nodiscard]] bool protected_mode_rejects(const Login& login) const;
 
+  // Accepts `second` like requirepass, for as long as requirepass is `first`.
+  void accept_beside(std::string first, std::string second);
   [[nodiscard]] bool is_requirepass(std::string_view password) const;
   [[nodiscard]] bool needs_no_password(std::string_view name, const net::Address& from) const;
   // Whether the default user is enabled, and nothing gives it a password.
@@ -90,6 +92,8 @@ class KvUsers {
 
   Guard& guard_;
   const KvSettings& settings_;
+  std::string first_password_;
+  std::string second_password_;
   mutable std::map<std::string, std::shared_ptr<const AclRules>, std::less<>>
       parsed_;  // a cache of parsed rules by their text, shared by connections
 };

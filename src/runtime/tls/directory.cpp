@@ -98,11 +98,19 @@ Result<Files> with_own_files(const Holder& holder, Files files) {
 }
 
 // A client's certificate from another authority may be mapped only by the servers.
-Result<void> check_holder(const Holder& holder, const Identity& identity, const File& file) {
+Result<void> check_holder(const Holder& holder, const IdentityMap& identities, const net::Certificate& certificate,
+                          const File& file) {
+  const Identity identity = identities.of(certificate);
   const auto wrong = [&](const std::string& why) { return fail(ErrorCode::invalid, excerpt(file.path) + ": " + why); };
   if (!holder.cluster.empty() && identity.is_foreign_to(holder.cluster)) {
     return wrong(fmt::format("wrong cluster: this certificate is for '{}', not '{}': correct the name, or use another",
                              excerpt(identity.cluster), excerpt(holder.cluster)));
+  }
+  if (holder.node != nobody && identity.is_nobody() && identity_in_uris(certificate)) {
+    return wrong(
+        fmt::format("wrong id: this certificate has several or malformed keel:// URIs, and each node needs its own "
+                    "certificate: make one whose only such URI is {}",
+                    uris_of({.cluster = holder.cluster.empty() ? "CLUSTER" : holder.cluster, .node = holder.node})[0]));
   }
   if (holder.node != nobody && identity.node != holder.node) {
     return wrong(fmt::format("wrong id: this certificate names {}, not node {}{}", identity.text(), holder.node.value(),
@@ -136,11 +144,11 @@ Result<std::shared_ptr<const Context>> context_of(const Holder& holder, Result<F
                                         ": wrong order: the holder's certificate comes first, then its authorities");
   }
   if (own && identities) {
-    KEEL_TRY(check_holder(holder, identities->of(own->front()), files->certificate));
+    KEEL_TRY(check_holder(holder, *identities, own->front(), files->certificate));
   }
   KEEL_ASSIGN(auto context, Context::make(std::move(*files), holder.node != nobody, now));
   if (!own && context->own()) {  // the file has a flaw
-    KEEL_TRY(check_holder(holder, context->identities().of(*context->own()), context->files().certificate));
+    KEEL_TRY(check_holder(holder, context->identities(), *context->own(), context->files().certificate));
   }
   // A start has no better files, but a reload has those in use. The new ones may be only half written.
   if (!made.empty() && context->flaws().size() > made.front()->flaws().size())

@@ -99,6 +99,7 @@ TEST_F(ContainerSettings, AnUnknownVariableGetsAWarning) {
     EXPECT_THAT(warnings("KEELKV_" + key + "=--id ${x}"), ElementsAre(HasSubstr("KEELKV_" + key)));
   EXPECT_THAT(warnings("KEELKV_TLS=no"), ElementsAre(HasSubstr("KEELKV_TLS")));
   EXPECT_THAT(warnings("KEELKV_PASSWORD="), testing::IsEmpty());
+  EXPECT_THAT(warnings("KEELKV_URL="), testing::IsEmpty());
 }
 
 TEST_F(ContainerSettings, AnUnknownVariableIsRefusedIfItsProtectionIsMissing) {

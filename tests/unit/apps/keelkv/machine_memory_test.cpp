@@ -50,11 +50,12 @@ TEST(DataMemory, LeavesRoomForAllElseThatANodeHolds) {
   EXPECT_EQ(data_memory(1024 * mib, settings).usual, 448 * mib);
   EXPECT_EQ(data_memory(1024 * mib, settings).most, 672 * mib);
   for (std::uint64_t available = 256 * mib; available <= 1024 * 1024 * mib; available *= 2) {
-    const auto [usual, most] = data_memory(available, settings);
+    const auto [usual, most, own] = data_memory(available, settings);
     const std::uint64_t clients = std::min(available / 4, settings.max_client_memory);
     EXPECT_LE(usual + clients + settings.log_cache, available);
     EXPECT_GE(usual, available / 4);
-    EXPECT_LE(most + settings.log_cache, available) << "the kernel would end the process first";
+    EXPECT_GT(own, settings.log_cache);
+    EXPECT_LE(most + own, available) << "the kernel would end the process first";
     EXPECT_GT(most, usual + usual / 4) << "the estimate may be somewhat wrong";
   }
   EXPECT_GT(data_memory(64 * mib, settings).usual, 0u);
