@@ -123,7 +123,8 @@ install(CODE "
   cmake_path(APPEND docdir \"\${CMAKE_INSTALL_PREFIX}\" \"${CMAKE_INSTALL_DOCDIR}\")
   configure_file(\"${PROJECT_SOURCE_DIR}/packaging/systemd/keelkv.service.in\"
                  \"${CMAKE_CURRENT_BINARY_DIR}/keelkv.service\" @ONLY)" COMPONENT apps)
-install(FILES "${CMAKE_CURRENT_BINARY_DIR}/keelkv.service" DESTINATION lib/systemd/system COMPONENT apps)
+install(FILES "${CMAKE_CURRENT_BINARY_DIR}/keelkv.service" "${PROJECT_SOURCE_DIR}/packaging/systemd/keelkv-prepare.service"
+        DESTINATION lib/systemd/system COMPONENT apps)
 install(FILES keelkv/keelkv.toml DESTINATION "${CMAKE_INSTALL_DOCDIR}" COMPONENT apps)
 # The whole manual, because its pages link to each other.
 install(DIRECTORY "${PROJECT_SOURCE_DIR}/docs/" DESTINATION "${CMAKE_INSTALL_DOCDIR}" COMPONENT apps

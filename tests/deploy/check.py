@@ -12,11 +12,14 @@ from pathlib import Path
 
 import runs
 import sandbox
+import surroundings
 import tools
+import values
 
 PARTS = {part.__name__.replace("_", "-"): part for part in (
     tools.files, tools.kubernetes, runs.chart, runs.without_tls, runs.founding, runs.growing, runs.shrinking,
-    runs.compose, runs.systemd)}
+    runs.compose, runs.systemd, values.values, surroundings.clients, surroundings.cert_manager, surroundings.copying,
+    surroundings.memory)}
 
 
 def main(programs: str, *names: str) -> None:

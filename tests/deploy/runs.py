@@ -6,7 +6,7 @@ from typing import Iterator
 
 import deployments
 from deployments import Chart
-from sandbox import ROOT, Cluster, http_status, run, wait_until
+from sandbox import ROOT, Cluster, Server, http_status, run, wait_until
 
 
 def expect_waiting(chart: Chart, *ordinals: int, seconds: int = 5) -> None:
@@ -27,6 +27,11 @@ def expect_voters(chart: Chart, count: int) -> None:
 
     chart.expect_service()
     wait_until(f"there are {count} voters", lambda: roles() == ["voter"] * count)
+
+
+def master_of(cluster: Cluster, server: Server) -> list[str]:
+    """The host and port that this server gives to Sentinel clients; empty if it knows no master."""
+    return cluster.ask(server, "SENTINEL GET-MASTER-ADDR-BY-NAME mymaster")[2::2]
 
 
 def everyday(cluster: Cluster) -> Iterator[str]:
@@ -63,17 +68,33 @@ def chart(folder: Path) -> Iterator[str]:
 
 
 def without_tls(folder: Path) -> Iterator[str]:
-    chart = Chart(folder, "--set=tls=false,settings.protected-mode=true", "--set-json=settings.max-script-steps=8e6")
+    chart = Chart(folder, "--set=tls=false,settings.protected-mode=true", "--set-json=settings.max-script-steps=8e6",
+                  "--set=env[0].name=KEELKV_URL,env[0].value=")
     chart.tls_name = None
     return everyday(chart)
 
 
 def compose(folder: Path) -> Iterator[str]:
-    return everyday(deployments.compose(folder))
+    yield from everyday(deployments.compose(folder))
+
+    yield "with compose.host.yaml, Sentinel clients are sent to a published port"
+    cluster = deployments.compose(folder, "compose.host.yaml")
+    cluster.start(0, 1, 2)
+    wait_until("all are ready", lambda: all(server.is_ready() for server in cluster.servers.values()))
+    published = [["127.0.0.1", str(port)] for port in (6401, 6402, 6403)]
+    wait_until("all name one", lambda: all(master_of(cluster, each) in published for each in cluster.servers.values()))
+    cluster.close()
 
 
 def systemd(folder: Path) -> Iterator[str]:
-    return everyday(deployments.systemd(folder))
+    cluster = deployments.systemd(folder)
+    yield "a data directory that the service cannot write to is named with its remedy"
+    cluster.start(0)
+    server = cluster.servers[0]
+    for data in ("/usr", "/usr/keelkv"):
+        assert "ReadWritePaths" in run(*server.inside(*server.spec.command, "--data", data), fails=True)
+    cluster.stop(0)
+    yield from everyday(cluster)
 
 
 def founding(folder: Path) -> Iterator[str]:
@@ -115,7 +136,13 @@ def founding(folder: Path) -> Iterator[str]:
 
 
 def growing(folder: Path) -> Iterator[str]:
-    chart = Chart(folder, "--set=replicas=1")
+    chart = Chart(folder)
+    yield "two pods find no room, so replicas is lowered, and pod 0 is deleted as the notes say"
+    chart.start(0)
+    expect_waiting(chart, 0, seconds=1)
+    chart.upgrade("--set=replicas=1")
+    chart.stop(0)
+
     yield "pod 0 founds alone, and two more join"
     chart.start(0)
     chart.expect_service()

@@ -140,6 +140,11 @@ class Cluster:
             self.servers[ordinal] = Server(self._describe(ordinal), self.volume(ordinal), self._hosts)
             self._publish_names()
 
+    def start_copy(self, ordinal: int, number: int) -> None:
+        """Starts a server with the settings of `ordinal`, but with the volume of `number`, under which it is known."""
+        self.servers[number] = Server(self._describe(ordinal), self.volume(number), self._hosts)
+        self._publish_names()
+
     def stop(self, *ordinals: int, how: signal.Signals = signal.SIGTERM) -> None:
         for ordinal in ordinals:
             self.servers.pop(ordinal).stop(how)
@@ -156,14 +161,18 @@ class Cluster:
         for ordinal in ordinals:
             shutil.rmtree(self.volume(ordinal))
 
-    def ask(self, server: Server, request: str, signs_in: bool = True) -> list[str]:
+    def connect(self, server: Server, timeout: float) -> socket.socket:
+        connection = socket.create_connection((server.ip, server.spec.client_port), timeout=timeout / 2)
+        connection.settimeout(timeout)
+        if not self.tls_name:
+            return connection
+        context = ssl.create_default_context(cafile=self.secrets / "ca.crt")
+        return context.wrap_socket(connection, server_hostname=self.tls_name)
+
+    def ask(self, server: Server, request: str, signs_in: bool = True, password: str = "") -> list[str]:
         """The lines of the reply to a Redis request."""
-        connection = socket.create_connection((server.ip, server.spec.client_port), timeout=1)
-        connection.settimeout(10 if request.startswith("SMEMBERS") else 2)
-        if self.tls_name:
-            context = ssl.create_default_context(cafile=self.secrets / "ca.crt")
-            connection = context.wrap_socket(connection, server_hostname=self.tls_name)
-        greeting = "AUTH " + (self.secrets / "password").read_text() if signs_in else "PING"
+        connection = self.connect(server, 2 if request.startswith("SADD") else 20)
+        greeting = "AUTH " + (password or (self.secrets / "password").read_text()) if signs_in else "PING"
         with connection, connection.makefile() as replies:
             connection.sendall(f"{greeting}\r\n{request}\r\nQUIT\r\n".encode())
             return replies.read().splitlines()[1:-1]

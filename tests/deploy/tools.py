@@ -2,15 +2,18 @@
 import contextlib
 import json
 import os
+import re
 import secrets
+import shutil
 import subprocess
 from pathlib import Path
 from typing import Iterator
 
-import yaml
-from deployments import CHART, UNIT, compose_config, render
+from deployments import CHART, PREPARING_UNIT, UNIT, compose_config, find, notes, render
 from sandbox import GATEWAY, ROOT, http_status, run, wait_until
+from values import application
 
+RELEASE_0_5 = "f1c5f530"
 OTHER_VALUES = "--values=" + str(Path(__file__).with_name("other-values.yaml"))
 REFUSED_VALUES = {  # with a part of the message
     "replicas=0": "replicas",
@@ -32,18 +35,43 @@ def files(folder: Path) -> Iterator[str]:
     assert render() == render("--is-upgrade"), "the chart renders something else each time"
     for values, words in REFUSED_VALUES.items():
         assert words in render("--set", values, fails=True), values
+    selector = find("StatefulSet", render())["spec"]["selector"]["matchLabels"]
+    assert "delete pods -l " + ",".join(map("=".join, sorted(selector.items(), reverse=True))) in notes()
 
     yield "docker-compose config; the images have this release's tag"
     image = "keelkv:" + run("keelkv", "--version").split()[-1]
     assert {service["image"] for service in compose_config(folder)["services"].values()} == {image}
     assert image in render()
+    for service in compose_config(folder, "compose.host.yaml")["services"].values():
+        assert service["environment"]["KEELKV_ADVERTISE"] == "{host_ip}:{published}".format(**service["ports"][0])
 
     yield "systemd-analyze verify and security"
     unit = folder / "keelkv.service"
     unit.write_text(UNIT.read_text().replace("@bindir@", os.environ["KEEL_BIN"]).replace("@docdir@", f"{ROOT}/docs"))
-    said = subprocess.check_output(["systemd-analyze", "verify", unit], stderr=subprocess.STDOUT, text=True)
-    assert unit.name not in said, said  # an unknown key is only a warning
+    units = [unit, shutil.copy(PREPARING_UNIT, folder)]
+    said = subprocess.check_output(["systemd-analyze", "verify", *units], stderr=subprocess.STDOUT, text=True)
+    assert "keelkv" not in said, said  # an unknown key is only a warning
     run("systemd-analyze", "security", "--offline=true", "--threshold=20", unit)
+
+    yield "the service gets its directory: a new one, a mounted disk, or that of version 0.5"
+    assert not re.search("^(DynamicUser|StateDirectory|ProtectSystem=strict)", UNIT.read_text(), re.MULTILINE)
+    prepare_directory(folder / "new", "true")
+    prepare_directory(folder / "disk", "mkdir /var/lib/keelkv; mount -t tmpfs tmpfs /var/lib/keelkv")
+    link = "install -d -m 700 /var/lib/private; ln -s private/keelkv /var/lib/keelkv"
+    prepare_directory(folder / "emptied", link)
+    assert prepare_directory(folder / "old", link + "; install -d -o 61234 /var/lib/private/keelkv") == 61234
+
+
+def prepare_directory(folder: Path, before: str) -> int:
+    """Runs the commands of keelkv-prepare.service twice, in a system of their own. Returns the id of the new user."""
+    commands = re.findall(r"^ExecStart=(.*)", PREPARING_UNIT.read_text().replace("\\\n", ""), re.MULTILINE)
+    script = [before, *(command.replace("$$", "$").replace("%%", "%") for command in commands * 2),
+              'test "$(stat -Lc %U:%a /var/lib/keelkv)" = keelkv:700', "id -u keelkv"]
+    folder.mkdir()
+    (folder / "passwd").write_text("root:x:0:0::/:/bin/sh\n")
+    system = [word for name in ("/usr", "/bin", "/lib", "/lib64") for word in ("--ro-bind-try", name, name)]
+    return int(run("bwrap", *system, "--bind", folder, "/etc", "--dir", "/var/lib", "--proc", "/proc", "--dev", "/dev",
+                   "sh", "-ec", "\n".join(script)))
 
 
 @contextlib.contextmanager
@@ -77,11 +105,11 @@ def kubernetes(folder: Path) -> Iterator[str]:
     with api_server(folder):
         run("kubectl", "label", "namespace", "default", "pod-security.kubernetes.io/enforce=restricted")
         run("kubectl", "create", "serviceaccount", "default")
-        for manifests in (render(), render(OTHER_VALUES)):
+        for manifests in (render(), render(OTHER_VALUES), render("--set=resources.limits.memory=0.5G"),
+                          render("--set=certificateIssuer.name=ca", "--show-only=templates/statefulset.yaml")):
             submit(manifests)
             # The server validates a pod more thoroughly than its template.
-            (pod,) = (each["spec"]["template"] for each in yaml.safe_load_all(manifests)
-                      if each["kind"] == "StatefulSet")
+            pod = find("StatefulSet", manifests)["spec"]["template"]
             pod["metadata"]["name"] = "kv-0"
             pod["spec"]["volumes"].append({"name": "data", "persistentVolumeClaim": {"claimName": "data-kv-0"}})
             submit(json.dumps({"apiVersion": "v1", "kind": "Pod"} | pod))
@@ -96,3 +124,18 @@ def kubernetes(folder: Path) -> Iterator[str]:
         run("helm", "upgrade", "kv", CHART, "--reuse-values", "--set=replicas=5,image.tag=next")
         run("helm", "uninstall", "kv")
         assert run("kubectl", "get", "secret", "kv", "--output=json") == secret
+
+        yield "releases of version 0.5 keep their objects, also as a dependency"
+        run("git", "-C", ROOT, "-c", f"safe.directory={ROOT}", "archive", f"--output={folder}/old.tar", RELEASE_0_5,
+            "packaging/helm")
+        run("tar", "-xf", folder / "old.tar", "-C", folder)
+        old = folder / "packaging/helm/keelkv"
+        objects = ["kubectl", "get", "statefulsets,services,configmaps", "--output=jsonpath={..metadata.uid}"]
+        for release, chart_with in (("kv", lambda chart: chart), ("shop", lambda chart: application(folder, chart))):
+            run("helm", "install", release, chart_with(old))
+            before = run(*objects)
+            for flag in ("--reuse-values", "--reset-values"):
+                run("helm", "upgrade", release, chart_with(CHART), flag)
+                assert run(*objects) == before
+        run("kubectl", "create", "service", "clusterip", "live", "--tcp=80")
+        assert "fullnameOverride" in run("helm", "install", "live", application(folder), "--take-ownership", fails=True)

@@ -4,17 +4,21 @@
 replicas: 3
 
 # The name of the cluster and its objects; by default the release's. It cannot change later.
+# Set it if this chart is a dependency, because the application's objects may have the release's name.
 fullnameOverride: ""
 
 image:
-  repository: keelkv
-  tag: ""  # by default the chart's appVersion
+  repository: keelkv  # may include a tag or a digest
+  tag: ""  # or a digest; by default the chart's appVersion
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
 # The Secret with the files of packaging/make-secrets; by default it has the cluster's name. The chart generates no
 # secret, because `helm template` would generate another one each time.
 existingSecret: ""
+# An issuer of cert-manager, such as {name: my-ca, kind: ClusterIssuer}. The chart then requests a certificate for each
+# pod, and the Secret above needs only `token` and `password`.
+certificateIssuer: {}
 # TLS on every port. Without it, only the network policy protects the peer port. Choose before the first start.
 tls: true
 # Lets only the cluster's own pods reach the peer port. Not every network plugin enforces it.
@@ -30,7 +34,7 @@ storage:
   size: 10Gi
   className: ""
 
-# keelkv takes a little less than half of the memory limit for data.
+# keelkv takes a little less than half of the memory limit for data. These two requests follow a lower limit.
 resources:
   requests: {cpu: 250m, memory: 1Gi}
   limits: {memory: 1Gi}

@@ -18,3 +18,5 @@ data:
   KEELKV_CLUSTER: {{ join "," $members }}
   # The last name also finds pods that `kubectl scale` has added.
   KEELKV_JOIN: {{ join "," $admins }},{{ $peers }}:{{ .Values.ports.admin }}
+  # With the usual ndots:5, the resolver first tries that name in each search domain, where a wildcard record may answer.
+  RES_OPTIONS: "ndots:3"

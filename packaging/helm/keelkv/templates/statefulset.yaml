@@ -1,7 +1,9 @@
 {{- include "keelkv.validate" . }}
 {{- $selector := include "keelkv.selector" . | fromYaml }}
-{{- $scheme := ternary "HTTPS" "HTTP" .Values.tls }}
-{{- $settings := mergeOverwrite (dict "name" (include "keelkv.name" $) "data" "/var/lib/keelkv/data") (.Values.settings | default dict) -}}
+{{- $settings := include "keelkv.settings" . | fromJson }}
+{{- $speaksTls := and .Values.tls (ne (get $settings "tls-mode" | trim | lower) "off") }}
+{{- $scheme := ternary "HTTPS" "HTTP" $speaksTls }}
+{{- $secret := .Values.existingSecret | default (include "keelkv.name" $) -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -50,12 +52,15 @@ spec:
           {{- end }}
       containers:
         - name: server
-          image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+          image: {{ include "keelkv.image" . | quote }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
-          {{- range $key, $value := pick .Values "command" "args" "resources" }}
+          {{- range $key, $value := pick .Values "command" "args" }}
           {{- if $value }}
           {{ $key }}: {{ toJson $value }}
           {{- end }}
+          {{- end }}
+          {{- if .Values.resources }}
+          resources: {{ include "keelkv.resources" . }}
           {{- end }}
           envFrom:
             - configMapRef: {name: {{ include "keelkv.name" . }}-members}
@@ -72,12 +77,13 @@ spec:
             - {name: KEELCTL_TOKEN_FILE, value: /etc/keelkv/token}
             {{- if .Values.tls }}
             - {name: KEELKV_TLS_DIR, value: /etc/keelkv}
+            {{- end }}
+            {{- if $speaksTls }}
             - {name: KEELCTL_TLS_DIR, value: /etc/keelkv}
             {{- end }}
             {{- range $flag, $value := $settings }}
             - name: KEELKV_{{ upper $flag | replace "-" "_" }}
-              {{- /* Without toJson, 8000000 would become 8e+06. */}}
-              value: {{ kindIs "string" $value | ternary $value (toJson $value) | quote }}
+              value: {{ quote $value }}
             {{- end }}
             {{- range .Values.env }}
             - {{ toJson . }}
@@ -113,9 +119,25 @@ spec:
             - {name: tmp, mountPath: /tmp}
       volumes:
         - name: secrets
-          secret:
-            secretName: {{ .Values.existingSecret | default (include "keelkv.name" $) | quote }}
+          {{- if .Values.certificateIssuer }}
+          projected:
             defaultMode: 0440
+            sources:
+              # Of two files with one name, the later counts. So the Secret with the password may bring its own ca.crt.
+              - secret: {name: {{ include "keelkv.name" . }}-0-tls, optional: true, items: [{key: ca.crt, path: ca.crt}]}
+              - secret: {name: {{ quote $secret }}}
+              # All pods have the same template. It has room for nine, so that scaling restarts no pod.
+              {{- range until (max 9 (int .Values.replicas) | int) }}
+              - secret:
+                  name: {{ include "keelkv.name" $ }}-{{ . }}-tls
+                  optional: true
+                  items: [{key: tls.crt, path: node-{{ add1 . }}.crt}, {key: tls.key, path: node-{{ add1 . }}.key}]
+              {{- end }}
+          {{- else }}
+          secret:
+            secretName: {{ quote $secret }}
+            defaultMode: 0440
+          {{- end }}
         - {name: tmp, emptyDir: {}}
   volumeClaimTemplates:
     - apiVersion: v1
