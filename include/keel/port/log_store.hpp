@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <string_view>
 #include <vector>
 
 #include "keel/base/latency.hpp"
@@ -99,6 +100,17 @@ class LogStore {
   // damage is not in this entry alone), `compacted`, `not_found`, `io`, `unsupported`.
   virtual void replace(Entry /*entry*/, Completion<void> done) {
     done(fail(ErrorCode::unsupported, "this log store cannot replace a single entry"));
+  }
+
+  // Whether the store has `set_aside`. Without it, an operator must move the store aside before a removed node can
+  // join again with Start::join_or_found. Called instead of `open`.
+  [[nodiscard]] virtual bool can_set_aside() const { return false; }
+  // Keeps all that the store has under a name that begins with `prefix`, in place of an earlier copy with that name.
+  // The next store that is opened here is new, and may have another owner. Called instead of `open`; may block. Durable
+  // when it returns. After a crash it is called again, and must then complete the copy, and not replace it by an empty
+  // one. Errors: `io`, `locked`, `unsupported`.
+  virtual Result<void> set_aside(std::string_view /*prefix*/) {
+    return fail(ErrorCode::unsupported, "this log store cannot set its data aside");
   }
 };
 

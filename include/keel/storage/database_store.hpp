@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <string_view>
 #include <utility>
 
 #include "keel/port/durable_machine.hpp"
@@ -102,6 +103,9 @@ class DatabaseLog : public LogStore {
   void close() override;
   [[nodiscard]] bool can_replace() const override { return true; }
   void replace(Entry entry, Completion<void> done) override;
+  [[nodiscard]] bool can_set_aside() const override { return true; }
+  // The application's state in the same database goes with the log.
+  Result<void> set_aside(std::string_view prefix) override;
 
  private:
   friend struct StorePlace;

@@ -3,7 +3,7 @@
 //
 //   multi/both_logs.hpp    a host lacks one of its two logs
 //   plan_preparation       refuses nothing, but the work that it names can fail
-//   start/start_steps.hpp  with Start::join_or_found: the store from `make_log` would have to be emptied
+//   start/start_steps.hpp  with Start::join_or_found: a store without LogStore::set_aside would have to be emptied
 //   genesis.hpp            the options and the other members name no cluster to found or join
 //   data_directory.hpp     the directory is locked, has another owner or format, or has no intact identity
 //   plan_opening           the directory does not fit its empty log

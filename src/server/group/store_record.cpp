@@ -116,6 +116,11 @@ Result<FoundRecord> read_store_record(Disk& disk, std::optional<std::string_view
 
 bool waits_to_join(ByteView notes) { return notes_in(notes).acknowledged == unknown_end; }
 
+bool shows_data(const StoreRecord& record) {
+  const auto notes = record.notes.empty() ? Notes() : decode_notes(record.notes);
+  return record.end.index > Index(1) || !notes || notes->founding != 0;
+}
+
 bool is_new_store(const Recovered& store, const StoreRecord& record) {
   if (store.notes.empty()) return store.last == Index();
   return waits_to_join(store.notes) && are_of_two_directories(notes_in(store.notes), notes_in(record.notes));

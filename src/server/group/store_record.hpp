@@ -62,6 +62,8 @@ struct FoundRecord {
 
 // Whether these notes are of a node that no leader has accepted yet, so that it has promised nothing.
 [[nodiscard]] bool waits_to_join(ByteView notes);
+// Whether the store has had more than the genesis, or has belonged to a cluster that was founded.
+[[nodiscard]] bool shows_data(const StoreRecord& record);
 // Whether the store is a new one that may come to replace the recorded one: it is empty, or its node waits to join.
 [[nodiscard]] bool is_new_store(const Recovered& store, const StoreRecord& record);
 

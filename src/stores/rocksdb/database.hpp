@@ -17,6 +17,7 @@ class RocksdbDatabase final : public StateDatabase {
   [[nodiscard]] const std::filesystem::path& path() const override { return options_.directory; }
   [[nodiscard]] DatabaseKind kind() const override { return DatabaseKind::rocksdb; }
   Result<bool> open() override;
+  Result<void> set_aside(std::string_view prefix) override;
 
   void begin(Face face) override { face_ = face; }
   bool commit() override;

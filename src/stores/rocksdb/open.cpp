@@ -355,8 +355,12 @@ Result<void> find_families(OpenRocksdb& open) {
 
 Result<void> check_unused(const std::filesystem::path& directory) {
   std::error_code none;
-  for (const auto& each : std::filesystem::directory_iterator(directory, none)) {
-    if (may_precede_database(each.path().filename().string())) continue;
+  const std::vector<std::filesystem::directory_entry> found(std::filesystem::directory_iterator(directory, none), {});
+  // A database that was set aside leaves its folders behind, such as a `wal_dir` or a checkpoint.
+  const bool has_copy =
+      std::ranges::any_of(found, [](const auto& each) { return each.path().native().ends_with(name_of_copy); });
+  for (const auto& each : found) {
+    if (may_precede_database(each.path().filename().string()) || (has_copy && each.is_directory(none))) continue;
     return fail(ErrorCode::invalid,
                 fmt::format("{} has files, but not the file CURRENT of a RocksDB database: use another directory or, "
                             "if there was one, treat this node's data as lost (docs/guide/troubleshooting.md)",

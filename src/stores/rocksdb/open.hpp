@@ -8,6 +8,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <thread>
 #include <vector>
 
@@ -36,6 +37,8 @@ struct SafeOptions {
 
 // Likewise for DB::Open.
 [[nodiscard]] Error error_of_opening(const rocksdb::Status& status, const std::filesystem::path& path);
+// Ends the name of the folder, in the database's directory, that has the files of a database that was set aside.
+inline constexpr std::string_view name_of_copy = "rocksdb-copy";
 // For a directory without the file CURRENT. RocksDB would begin a new database among the files of one that has lost it.
 // Error: `invalid`.
 [[nodiscard]] Result<void> check_unused(const std::filesystem::path& directory);

@@ -1,10 +1,13 @@
 #include "stores/storage/database/database.hpp"
 
+#include <sys/stat.h>
+
 #include <algorithm>
 #include <exception>
 #include <new>
 
 #include "core/base/try.hpp"
+#include "stores/storage/disk/posix_io.hpp"
 
 namespace keel {
 
@@ -39,6 +42,39 @@ Result<void> Load::take(ByteView piece) {
 
 Result<void> Load::end() {
   return rest_.empty() ? Result<void>() : fail(ErrorCode::corrupt, "the snapshot ends within a record");
+}
+
+Result<void> move_durably(const std::filesystem::path& from, const std::filesystem::path& to) {
+  std::error_code failed;
+  std::filesystem::rename(from, to, failed);
+  if (failed == std::errc::no_such_file_or_directory) return {};
+  int reason = failed ? failed.value() : sync_directory(to.parent_path());
+  if (reason == 0 && from.parent_path() != to.parent_path()) reason = sync_directory(from.parent_path());
+  return reason == 0 ? Result<void>() : file_error("set aside", from, reason);
+}
+
+// The journal goes last, and that of the earlier copy first, so no copy ever has the journal of another database. A
+// symbolic link stays, and leads to a new file.
+Result<void> LogDatabase::set_aside(std::string_view prefix) {
+  constexpr int most_links = 40;
+  std::error_code failed;
+  std::filesystem::path file = path();
+  for (int links = 0; links < most_links && std::filesystem::is_symlink(file, failed); ++links)
+    file = file.parent_path() / std::filesystem::read_symlink(file, failed);
+  const std::string copy = file.parent_path() / (std::string(prefix) + file.filename().string());
+  const std::uintmax_t size = std::filesystem::file_size(file, failed);
+  if (failed && failed != std::errc::no_such_file_or_directory) return file_error("set aside", file, failed.value());
+  if (!failed && size > 0) {
+    for (const char* suffix : {"-wal", "-shm"}) {
+      std::filesystem::remove(copy + suffix, failed);
+      if (failed) return file_error("remove", copy + suffix, failed.value());
+    }
+    KEEL_TRY(move_durably(file, copy));
+  }
+  for (const char* suffix : {"-wal", "-shm"})
+    KEEL_TRY(move_durably(file.string() + suffix, copy + suffix));
+  if (file != path()) ::mknod(file.c_str(), S_IFREG | 0600, 0);  // opening the database reports any error
+  return {};
 }
 
 void LogDatabase::append_all(std::span<const Entry> entries) {

@@ -90,6 +90,8 @@ class LogDatabase {
   // transaction is committed. Everything found is durable afterwards: the process before may have been killed before
   // its last sync.
   virtual Result<bool> open() = 0;
+  // As LogStore::set_aside. The default renames one file, and the journal that SQLite may have beside it.
+  virtual Result<void> set_aside(std::string_view prefix);
   // A database that keeps its error elsewhere overrides both of these, and does not use `has_failed`.
   [[nodiscard]] virtual Result<void> status() const { return status_; }
   virtual void fail(Error error) {
@@ -161,6 +163,9 @@ class StateDatabase : public LogDatabase {
  private:
   std::atomic<std::uint64_t> commands_begun_ = 0;
 };
+
+// Renames a file or a folder, if it exists. That is durable when this returns. Error: `io`.
+[[nodiscard]] Result<void> move_durably(const std::filesystem::path& from, const std::filesystem::path& to);
 
 // Half of the free space of the disk with this file, because a database later copies what it writes.
 [[nodiscard]] Space disk_space(const std::filesystem::path& file);

@@ -25,6 +25,8 @@ void DatabaseLog::read(IndexRange range, std::size_t max_bytes, Completion<std::
 
 void DatabaseLog::replace(Entry entry, Completion<void> done) { rounds_->replace(std::move(entry), std::move(done)); }
 
+Result<void> DatabaseLog::set_aside(std::string_view prefix) { return std::exchange(rounds_, {})->set_aside(prefix); }
+
 StorePlace StorePlace::of(const LogStore& store) {
   const auto* const log = dynamic_cast<const DatabaseLog*>(&store);
   return log == nullptr ? StorePlace() : log->rounds_->place();

@@ -83,6 +83,11 @@ Result<Recovered> LogRounds::open(const LogIdentity& owner) {
   return recovered;
 }
 
+Result<void> LogRounds::set_aside(std::string_view prefix) {
+  KEEL_TRY(lock());
+  return db_->set_aside(prefix);
+}
+
 Result<void> LogRounds::lock() {
   const std::string name = db_->path().string() + "-lock";
   lock_ = PrivateDescriptor::open([&] { return ::open(name.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600); });

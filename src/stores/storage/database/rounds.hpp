@@ -31,6 +31,7 @@ class LogRounds : public std::enable_shared_from_this<LogRounds> {
   // DatabaseStore::log_on.
   void use_worker(Executor* worker) { worker_ = worker; }
   Result<Recovered> open(const LogIdentity& owner);
+  Result<void> set_aside(std::string_view prefix);  // instead of `open`
 
   void write(WriteBatch batch, Completion<void> done);
   void read(IndexRange range, std::size_t max_bytes, Completion<std::vector<Entry>> done);
