@@ -4,6 +4,8 @@
 
 #include <CLI/CLI.hpp>
 
+#include "keel/replica/report.hpp"
+
 namespace keelctl {
 
 // The action that the command line selects. Returns the exit status.
@@ -30,5 +32,8 @@ void add_tls_commands(CLI::App& app, Chosen& chosen);
 void add_cert_commands(CLI::App& app, Chosen& chosen);
 void add_cert_check_command(CLI::App& cert, Chosen& chosen);
 void add_cert_revoke_command(CLI::App& cert, Chosen& chosen);
+
+// For `members` and `status`. Prints nothing if no id is held out.
+void print_held_ids(const keel::NodeReport& report);
 
 }  // namespace keelctl

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "core/raft/holds.hpp"
 #include "keel/base/json.hpp"
 #include "keel/raft/configuration.hpp"
 #include "keel/wire/envelope.hpp"
@@ -133,6 +134,7 @@ std::string access_text(const keel::AccessList& access) {
   std::vector<std::string> revoked;
   revoked.reserve(access.revoked.size());
   for (const keel::Revocation& each : access.revoked) {
+    if (keel::is_hold(each)) continue;
     revoked.push_back(fmt::format(
         "{} until {}", each.user.empty() ? fmt::format("node {}", each.node.value()) : "user " + printable(each.user),
         time_text(each.issued_until)));
@@ -141,6 +143,8 @@ std::string access_text(const keel::AccessList& access) {
   if (access.requires_tls) parts.emplace_back("requires TLS");
   if (!users.empty()) parts.push_back(fmt::format("users {}", fmt::join(users, ", ")));
   if (!revoked.empty()) parts.push_back(fmt::format("revoked {}", fmt::join(revoked, ", ")));
+  for (const keel::NodeId id : access.held_ids())
+    parts.push_back(fmt::format("node {} held out", id.value()));
   return fmt::format("{}", fmt::join(parts, "; "));
 }
 

@@ -1,11 +1,12 @@
-// keelctl members shows the members of a running cluster; remove, promote, demote, move and priority change them. New
-// members add themselves: keelkv --join. keelctl transfer changes the leader.
+// keelctl members shows the members of a running cluster; remove, promote, demote, move and priority change them, and
+// admit takes back a hold. New members add themselves: keelkv --join. keelctl transfer changes the leader.
 #include <algorithm>
 #include <cctype>
 #include <cstdio>
 #include <vector>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "common/command_line.hpp"
 #include "core/base/text.hpp"
@@ -29,6 +30,7 @@ struct MembersFlags {
   std::string address;
   std::uint64_t priority = 0;
   bool witness = false;
+  bool hold = false;
   bool gives_role = false;  // set by the command
 };
 
@@ -48,6 +50,8 @@ int show(const AdminFlags& flags) {
     if (each.wanted_role) state += fmt::format(", joins as a {}", *each.wanted_role);
     say_line(flags.json ? to_json(each) : fmt::format(row, each.id, each.role, each.priority, each.address, state));
   }
+  if (flags.json && report->held) say_line(JsonObject().add("held", *report->held).text());
+  if (!flags.json) print_held_ids(*report);
   return 0;
 }
 
@@ -78,6 +82,26 @@ bool is_running_member(std::uint64_t id, const keel::Result<keel::NodeReport>& r
          });
 }
 
+// Scripts read the standard output. `before` is from before the removal, and may be from a node that lags.
+void explain_removal(std::uint64_t id, bool holds, const AdminAnswer& answer, const keel::NodeReport& before) {
+  std::vector<std::uint64_t> others;
+  for (const keel::MemberReport& each : before.members) {
+    if (each.id != id) others.push_back(each.id);
+  }
+  const bool was_member = is_true_in(answer.fields, "changed") && (!holds || others.size() < before.members.size());
+  std::fflush(stdout);
+  if (!was_member)
+    fmt::print(stderr, "keelctl: node {} is not a member; the members are {}\n", id, fmt::join(others, ", "));
+  if (holds || (before.held && std::ranges::count(*before.held, id) > 0)) {
+    fmt::print(stderr, "keelctl: node {0} is held out: it cannot join until you run 'keelctl admit {0}'\n", id);
+  } else if (was_member) {
+    fmt::print(stderr,
+               "keelctl: this removal does not hold: with join-or-found, node {0} joins again at its next start. To "
+               "keep it out, run 'keelctl remove {0} --hold'\n",
+               id);
+  }
+}
+
 // Returns when the changes are in force. A role for an unknown id is refused, because it would add a member without an
 // address.
 int change(const MembersFlags& asked, const std::string& wanted) {
@@ -97,10 +121,13 @@ int change(const MembersFlags& asked, const std::string& wanted) {
     }
   }
   const std::string changes = fmt::format("{} {}", *id, wanted);
-  const bool may_return = wanted == "none" && is_running_member(*id, nodes->report(*member));
-  const int status =
-      say_done(nodes->ask(*member, "/members", JsonObject().add("changes", changes).text()), flags, changes);
-  if (status == 0 && may_return) {
+  if (!wanted.starts_with("none"))
+    return say_done(nodes->ask(*member, "/members", JsonObject().add("changes", changes).text()), flags, changes);
+  const auto before = nodes->report(*member);
+  const AdminAnswer answer = nodes->ask(*member, "/members", JsonObject().add("changes", changes).text());
+  const int status = say_done(answer, flags, changes);
+  if (status == 0 && before) explain_removal(*id, asked.hold, answer, *before);
+  if (status == 0 && !asked.hold && is_running_member(*id, before)) {
     fmt::print(
         stderr,
         "keelctl: warning: node {} still runs. With join-or-found it tries to join again when it restarts, or at "
@@ -138,17 +165,26 @@ MembersCommand add_command(CLI::App& app, Chosen& chosen, const char* name, cons
 
 }  // namespace
 
+void print_held_ids(const keel::NodeReport& report) {
+  if (report.held) say_line(fmt::format("held out until 'keelctl admit': {}", fmt::join(*report.held, ", ")));
+}
+
 void add_members_commands(CLI::App& app, Chosen& chosen) {
   const auto asked = std::make_shared<AdminFlags>();
   CLI::App* const members = app.add_subcommand("members", "Show the members of a running cluster");
   add_admin_flags(*members, *asked);
   members->footer("New members add themselves: keelkv --join.");
   members->callback([asked, &chosen] { chosen = [asked] { return show(*asked); }; });
-  add_command(app, chosen, "remove", "Remove a node, dead or alive, or cancel its join",
-              [](const MembersFlags&) { return std::string("none"); })
-      .app.footer(
-          "This revokes all certificates issued for the id so far, even if it is no member.\n"
-          "After a mistyped id, issue a new certificate for that id.");
+  const auto remove = add_command(app, chosen, "remove", "Remove a node, dead or alive, or cancel its join",
+                                  [](const MembersFlags& of) { return std::string(of.hold ? "none hold" : "none"); });
+  remove.app.add_flag("--hold,--permanent", remove.flags->hold,
+                      "Keep this id out until keelctl admit, even if its server restarts");
+  remove.app.footer(
+      "Without --hold, a node with join-or-found joins again at its next start.\n"
+      "This revokes all certificates issued for the id so far, even if it is no member.\n"
+      "After a mistyped id, issue a new certificate for that id.");
+  add_command(app, chosen, "admit", "Let a node join again that was removed with --hold",
+              [](const MembersFlags&) { return std::string("admit"); });
   const auto promote = add_command(app, chosen, "promote", "Make a learner or witness a voter",
                                    [](const MembersFlags&) { return std::string("voter"); });
   const auto demote =

@@ -75,10 +75,13 @@ void warn_if_revoked(const NodeTlsFlags& flags, const keel::ReplicaOptions& node
 }
 
 void explain_access(const keel::AccessList& access) {
-  if (!access.users.empty() || !access.revoked.empty()) {
+  const std::size_t held = access.held_ids().size();
+  if (!access.users.empty() || access.revoked.size() > held) {
     say_line(fmt::format("The new cluster keeps the old one's users ({}) and revocations ({}).", access.users.size(),
-                         access.revoked.size()));
+                         access.revoked.size() - held));
   }
+  if (held > 0)
+    say_line("Ids that were held out stay so, unless they are among the first members: see keelctl members.");
   if (access.requires_tls)
     say_line("It requires TLS: start the node with --tls-dir and a certificate for its name, or with --tls-mode off.");
 }

@@ -623,6 +623,9 @@ typedef struct keel_member_change {
   int64_t role;  // a keel_member_role; KEEL_MEMBER_NONE removes the member
   int has_priority;
   int priority;  // 0 to 255; the member with the highest should lead. Members begin with 100
+  // 1 holds the id out of the cluster, so that its server does not return by itself. Set it with KEEL_MEMBER_NONE, or
+  // alone for an id that is not a member. -1, set alone, takes the hold back.
+  int64_t hold;
 } keel_member_change;
 
 // Makes an array of changes, all at once. Unless `expected` is 0, keel_status::members_index must still have that

@@ -143,7 +143,7 @@ class Check(Structure):
 
 class MemberChange(Sized):
     _fields_ = _fields(struct_size=c_size_t, id=c_uint64, address=c_char_p, role=c_int64, has_priority=c_int,
-                       priority=c_int)
+                       priority=c_int, hold=c_int64)
 
 
 class UserChange(Sized):

@@ -72,18 +72,24 @@ class StateCheck:
 
 @dataclasses.dataclass(frozen=True)
 class MemberChange:
-    """What is None stays as it is. The role "none" removes the member."""
+    """What is None stays as it is. The role "none" removes the member.
+
+    `hold=True` keeps the id out of the cluster, so that its server does not return by itself. Set it with the role
+    "none", or alone for an id that is not a member. `hold=False`, set alone, takes that back.
+    """
     id: int
     role: MemberRole | None = None
     address: str | None = None
     priority: int | None = None  # 0 to 255; the member with the highest should lead
+    hold: bool | None = None
 
 
 def change_of(change: MemberChange) -> _abi.MemberChange:
     return _abi.MemberChange(id=as_number(change.id, "id"), address=as_text(change.address, "address"),
                              role=0 if change.role is None else as_choice(change.role, MemberRole, "role") + 1,
                              has_priority=change.priority is not None,
-                             priority=as_number(change.priority, "priority", 8))
+                             priority=as_number(change.priority, "priority", 8),
+                             hold=0 if change.hold is None else 1 if change.hold else -1)
 
 
 def _word(choices: Any, position: int) -> Any:

@@ -24,6 +24,7 @@ MemberChange change_of(const keel_member_change& given) {
   if (given.address != nullptr) change.address = given.address;
   if (given.has_priority != 0)
     change.priority = static_cast<std::uint8_t>(number_between(given.priority, 0, 255, "priority"));
+  if (number_between(given.hold, -1, 1, "hold") != 0) change.hold = given.hold > 0;
   return change;
 }
 

@@ -1,6 +1,4 @@
 """Replicas whose options never change."""
-import shutil
-
 import keel
 from sole import LONG, Sole
 
@@ -11,7 +9,7 @@ class Echo(keel.SqliteStore):
 
 
 class ForLife(Sole):
-    def test_one_thread_opens_all_and_a_removed_database_is_refused(self) -> None:
+    def test_one_thread_opens_all_and_a_removed_database_is_set_aside(self) -> None:
         ports = [self.reserve_address() for _ in range(3)]
 
         def start(id: int) -> keel.Replica:
@@ -23,7 +21,9 @@ class ForLife(Sole):
         first, _, third = start(1), start(2), start(3)
         third.submit("a", timeout=LONG)
         third.close()
-        first.change_members([keel.MemberChange(3, role="none")], timeout=LONG)
-        self.assertRaisesRegex(keel.InvalidError, "was removed.*move that database", start, 3)
-        shutil.rmtree(self.folder / "3")
+        first.change_members([keel.MemberChange(3, role="none", hold=True)], timeout=LONG)
+        self.assertRaisesRegex(keel.DeniedError, "held out", first.change_members,
+                               [keel.MemberChange(3, role="learner")], timeout=LONG)
+        first.change_members([keel.MemberChange(3, hold=False)], timeout=LONG)
         self.assertEqual(start(3).submit("b", timeout=LONG).text, "b")
+        self.assertTrue((self.folder / "3" / "removed.state.db").exists())

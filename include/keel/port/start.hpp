@@ -13,7 +13,8 @@ enum class Start : std::uint8_t {
   existing,     // never: it neither votes nor leads before the leader of a cluster has sent it the log
   // For a Replica or Host that keeps its options for life. It asks the admin ports in `join_through`, and joins if one
   // has a cluster. It founds the cluster only if all of them, and all first members, answer that they have none.
-  // Otherwise it waits, after `open` has returned. A member that was removed sets its data aside, and joins again.
+  // Otherwise it waits, after `open` has returned. A member that was removed sets its data aside, and joins again,
+  // unless its id is held out (MemberChange::hold).
   join_or_found,
 };
 

@@ -41,7 +41,7 @@ struct Revocation {
   std::string user = {};  // or this. With a `removed_at` of 1, a prefix and `*`: a full list has merged names
   WallTime issued_until = {};
   // The entry that began to remove the node. The member that it removes keeps its certificate until it has left. 0: at
-  // once.
+  // once. 1 with a node: this is no revocation, but Keel's record of a hold (AccessList::held_ids).
   Index removed_at = {};
 
   bool operator==(const Revocation&) const = default;
@@ -54,6 +54,8 @@ struct AccessList {
   bool requires_tls = false;  // no member speaks plain text, or starts without certificates: see TlsMode
 
   [[nodiscard]] const User* find(std::string_view name) const;
+  // The ids that are held out of the cluster (MemberChange::hold), ascending.
+  [[nodiscard]] std::vector<NodeId> held_ids() const;
   bool operator==(const AccessList&) const = default;
 };
 
@@ -61,6 +63,7 @@ inline constexpr std::size_t max_user_name_bytes = 64;
 inline constexpr std::size_t max_passwords = 4;             // of one user
 inline constexpr std::size_t max_users_bytes = 128u << 10;  // all names, hashes and rules, and 8 bytes for each user
 inline constexpr std::size_t max_revocations = 1024;        // of nodes, and as many of users
+inline constexpr std::size_t max_held_ids = 256;            // each also counts as the revocation of a node
 
 // Both fail with `invalid` and say what is wrong.
 [[nodiscard]] Result<void> validate(const AccessList& access);

@@ -94,6 +94,7 @@ struct NodeReport {
   std::optional<std::string> log_holder = {};
   std::optional<std::string> results_changed = {};         // what this node's release has changed, and what to do
   std::optional<std::uint64_t> used_machine_version = {};  // only while it is below `cluster_machine_version`
+  std::optional<std::vector<std::uint64_t>> held = {};     // the ids that are held out, if there are any
 
   bool operator==(const NodeReport&) const = default;
 };

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "core/base/try.hpp"
+#include "core/raft/holds.hpp"
 
 namespace keel {
 namespace {
@@ -101,7 +102,8 @@ void merge_nodes(AccessList& access, const Configuration& members) {
   const auto count = static_cast<std::size_t>(std::ranges::count_if(access.revoked, is_of_node));
   if (count <= max_revocations) return;
   const auto rank = [&](const Revocation& each) {
-    return std::tuple(!is_of_node(each), !is_merged(each), members.find(each.node) != nullptr, each.issued_until);
+    return std::tuple(!is_of_node(each) || is_hold(each), !is_merged(each), members.find(each.node) != nullptr,
+                      each.issued_until);
   };
   Revocation merged{.node = all_non_members};
   for (std::size_t left = count; left >= max_revocations; --left) {
@@ -226,6 +228,9 @@ void fit_revocations(AccessList& access, const Configuration& members, std::set<
 }
 
 void keep_newcomers_revoked(Configuration& next, const Configuration& before) {
+  for (const Member& member : next.members) {
+    if (before.find(member.id) == nullptr) take_back_hold(next.access, member.id);
+  }
   const auto merged = std::ranges::find(next.access.revoked, all_non_members, &Revocation::node);
   if (merged == next.access.revoked.end()) return;
   const WallTime until = merged->issued_until;

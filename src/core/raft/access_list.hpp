@@ -29,6 +29,7 @@ void revoke_leaving(AccessList& access, const Member& member, WallTime issued_un
 // `in_use`: users whose certificates are spared if possible, as are those of the listed users.
 void fit_revocations(AccessList& access, const Configuration& members, std::set<std::string> in_use = {});
 // Gives each new member its own copy of the revocation of `all_non_members`, which would otherwise end for that id.
+// Ends its hold: only a restore or a recovery can have made a member of such an id, and the operator has named it there.
 void keep_newcomers_revoked(Configuration& next, const Configuration& before);
 inline constexpr NodeId all_non_members{std::numeric_limits<std::uint64_t>::max()};
 [[nodiscard]] bool is_merged(const Revocation& revocation);

@@ -10,6 +10,7 @@
 #include "core/base/try.hpp"
 #include "core/raft/access_list.hpp"
 #include "core/raft/bytes.hpp"
+#include "core/raft/holds.hpp"
 #include "core/raft/settings_bytes.hpp"
 #include "keel/base/assert.hpp"
 #include "keel/raft/options.hpp"
@@ -194,6 +195,7 @@ void join(Member& member, const MemberChange& change, Index index) {
 }
 
 Result<void> apply(Configuration& next, const MemberChange& change, Index index) {
+  if (changes_only_hold(change)) return {};
   const std::string who = "member " + std::to_string(change.id.value());
   if (change.directory && next.format_level < format_with_directories) {
     return fail(ErrorCode::wrong_version, who +
@@ -206,6 +208,7 @@ Result<void> apply(Configuration& next, const MemberChange& change, Index index)
   if (member == next.members.end() || member->id != change.id) {
     if (!change.directory && change.role.value_or(MemberRole::none) == MemberRole::none)
       return bad(who + " does not exist");
+    if (is_held_out(next, change.id)) return fail(ErrorCode::denied, why_held_out(change.id));
     member = next.members.insert(member, {.id = change.id, .added = index});
   }
   if (change.directory) {
@@ -223,6 +226,7 @@ Result<void> apply(Configuration& next, const MemberChange& change, Index index)
 // One machine that counts as two members makes the cluster look safer than it is. A pair that shares an address already
 // may still lose a vote or leave.
 Result<void> check_address(const Configuration& next, const MemberChange& change) {
+  if (changes_only_hold(change)) return {};
   const Member& member = *next.find(change.id);
   const bool gains_vote = has_vote(member.role) && !has_vote(member.old_role);
   if (member.role == MemberRole::none || member.address.empty() || !(change.address || gains_vote)) return {};
@@ -325,6 +329,7 @@ Result<Configuration> joint_configuration(const Configuration& current, std::spa
   if (next.format_level < current.format_level) {
     return bad("the format level is " + std::to_string(current.format_level) + " and can only rise");
   }
+  KEEL_TRY(change_holds(next, changes));
   next.joint = true;
   for (Member& member : next.members)
     member.old_role = member.role;

@@ -48,8 +48,8 @@ Payload encode(const RequestedChange& change) {
   const std::size_t head_size = bytes.size();
   bytes.resize(head_size + change.members.size() * max_change_bytes);
   wire::Writer out(bytes.data() + head_size);
-  for (const auto& [id, role, address, data, priority, directory] :
-       change.members) {  // all fields, so that none is forgotten
+  for (const auto& [id, role, address, data, priority, directory, hold] :
+       change.members) {  // all fields, so that none is forgotten; a hold travels in the access list
     const auto cut = [](const std::optional<std::string>& text) {
       return text ? std::optional(text->substr(0, max_name_bytes + 1)) : std::nullopt;
     };

@@ -8,6 +8,7 @@
 
 #include "core/base/timeout.hpp"
 #include "core/raft/access_list.hpp"
+#include "core/raft/holds.hpp"
 #include "node/state/forwards.hpp"
 
 namespace keel {
@@ -87,6 +88,8 @@ void MemberChanges::change(std::vector<MemberChange> changes, ChangeOptions chan
   }
   if (auto good = validate(change.cluster.access.value_or(AccessList())); !good) return refuse(good.error());
   if (change_forwarder.can_forward()) {
+    if (std::ranges::any_of(changes, [](const MemberChange& one) { return one.hold.has_value(); }))
+      return forward_holds(std::move(changes), std::move(change), std::move(done));
     return change_forwarder.forward({.expected = change.expected.value_or(Index()),
                                      .timeout = change.timeout,
                                      .changes = encode({std::move(changes), change.cluster})},
@@ -115,6 +118,29 @@ void MemberChanges::change(std::vector<MemberChange> changes, ChangeOptions chan
     if (asks_learners) raft.expire(Timer::heartbeat);
     run();
   });
+}
+
+// A forwarded change has no field for a hold. So this node sends the access list that results, and names the
+// configuration from which it has made that list. If this node lags, the caller tries again.
+void MemberChanges::forward_holds(std::vector<MemberChange> changes, ChangeOptions change, Completion<Index> done) {
+  const Error lags{ErrorCode::no_leader, "the members are changing, or this node lags; try again"};
+  if (is_changing(raft)) return node.refuse(std::move(done), lags);
+  Configuration next = *raft.configurations().current();
+  next.access = change.cluster.access.value_or(next.access);
+  next.format_level = std::max(next.format_level, change.cluster.format_level.value_or(0));
+  if (auto good = change_holds(next, changes); !good) return node.refuse(std::move(done), good.error());
+  std::erase_if(changes, changes_only_hold);
+  change.cluster.access = std::move(next.access);
+  const Index known = raft.configurations().changed_at();
+  if (change.expected > known) return node.refuse(std::move(done), lags);
+  change_forwarder.forward({.expected = change.expected.value_or(known),
+                            .timeout = change.timeout,
+                            .changes = encode({std::move(changes), change.cluster})},
+                           [lags, repeats = !change.expected, done = std::move(done)](Result<Index> made) mutable {
+                             if (repeats && !made && made.error().code == ErrorCode::conflict)
+                               made = std::unexpected(lags);
+                             done(std::move(made));
+                           });
 }
 
 // The changes that add the new voters as learners first. Empty if the new voters are all members already.

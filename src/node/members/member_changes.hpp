@@ -56,6 +56,7 @@ class MemberChanges : private MemberChangesNeeds {
   [[nodiscard]] bool is_judged_by_old_list(NodeId peer, std::uint64_t tag) const;
 
  private:
+  void forward_holds(std::vector<MemberChange> changes, ChangeOptions change, Completion<Index> done);
   [[nodiscard]] std::vector<MemberChange> new_learners(const MembershipChange& change) const;
   [[nodiscard]] ClusterChange with_revocations(const MembershipChange& change, const Records& known) const;
   [[nodiscard]] ChangeEnd advance(MembershipChange& change);

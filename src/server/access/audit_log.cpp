@@ -1,6 +1,7 @@
 #include "server/access/audit_log.hpp"
 
 #include <algorithm>
+#include <iterator>
 #include <tuple>
 #include <utility>
 
@@ -8,6 +9,7 @@
 
 #include "core/base/text.hpp"
 #include "core/raft/access_list.hpp"
+#include "core/raft/holds.hpp"
 #include "runtime/tls/context.hpp"
 #include "server/access/rights.hpp"
 
@@ -24,7 +26,7 @@ std::vector<Revocation> only_in(const AccessList& one, const AccessList& other) 
   for (const Revocation& each : other.revoked)
     known.insert(key(each));
   std::vector<Revocation> rest = one.revoked;
-  std::erase_if(rest, [&](const Revocation& each) { return known.contains(key(each)); });
+  std::erase_if(rest, [&](const Revocation& each) { return is_hold(each) || known.contains(key(each)); });
   return rest;
 }
 
@@ -65,6 +67,12 @@ void AuditLog::changes(const AccessList& before, const AccessList& after) {
                        has_new_password ? ", with other passwords" : "", state_of(user)));
   }
   if (before.revoked != after.revoked) {
+    std::vector<NodeId> ids;
+    const std::vector<NodeId> held = after.held_ids();
+    std::ranges::set_symmetric_difference(before.held_ids(), held, std::back_inserter(ids));
+    for (const NodeId id : ids)
+      change(fmt::format("node {} is {}", id.value(),
+                         std::ranges::binary_search(held, id) ? "held out" : "not held out any more"));
     const std::vector<Revocation> added = only_in(after, before);
     for (const Revocation& each : only_in(before, after)) {
       const auto replaces = [&](const Revocation& other) {

@@ -12,6 +12,7 @@
 #include "core/base/try.hpp"
 #include "core/base/units.hpp"
 #include "core/base/words.hpp"
+#include "core/raft/holds.hpp"
 #include "runtime/net/address.hpp"
 #include "server/admin/hex.hpp"
 
@@ -50,7 +51,7 @@ Result<MemberChange> parse_one(std::string_view text) {
   const auto wrong = [text](std::string_view advice = {}) {
     return fail(ErrorCode::invalid, fmt::format("'{}' is not a change: expected ID ROLE ADDRESS, such as '4 voter "
                                                 "10.0.0.4:7101'; the role is voter, learner, witness or none; or "
-                                                "ID priority=N, with N from 0 to 255{}",
+                                                "ID priority=N, with N from 0 to 255; or ID none hold; or ID admit{}",
                                                 excerpt(text), advice));
   };
   const std::vector<std::string_view> words = words_of(text);
@@ -64,6 +65,9 @@ Result<MemberChange> parse_one(std::string_view text) {
       change.priority = priority;
     } else if (const auto directory = directory_in(word); directory && !change.directory) {
       change.directory = directory;
+    } else if (const bool holds = typed::same_name(word, "hold");
+               (holds || typed::same_name(word, "admit")) && !change.hold) {
+      change.hold = holds;
     } else if (!change.address && word.contains(':')) {
       KEEL_ASSIGN(const auto address, net::Address::parse_typed(word));
       change.address = fmt::format("{}:{}", word.substr(0, word.rfind(':')), address.port);  // no leading 0
@@ -89,6 +93,8 @@ Result<std::vector<MemberChange>> parse_member_changes(std::string_view text) {
 
 bool is_in_force(const MemberChange& change, const Configuration& configuration) {
   if (configuration.joint || change.directory) return false;
+  if (change.hold && *change.hold != is_held_out(configuration, change.id)) return false;
+  if (changes_only_hold(change)) return true;
   const Member* const member = configuration.find(change.id);
   if (member == nullptr) return change.role == MemberRole::none;
   const bool has_role = !change.role || (change.role == member->role && member->wanted_role == MemberRole::none);

@@ -90,6 +90,7 @@ void for_each_field(Report& report, Field&& field) {
   field("space", report.space);
   field("log_holder", report.log_holder);
   field("used_machine_version", report.used_machine_version);
+  field("held", report.held);
 }
 
 namespace {

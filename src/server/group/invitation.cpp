@@ -1,10 +1,13 @@
 #include "server/group/invitation.hpp"
 
+#include <algorithm>
 #include <chrono>
+#include <iterator>
 
 #include <fmt/format.h>
 
 #include "core/base/try.hpp"
+#include "core/raft/holds.hpp"
 #include "keel/base/json.hpp"
 #include "runtime/net/address.hpp"
 #include "runtime/tls/directory.hpp"
@@ -28,6 +31,7 @@ constexpr auto retry_pause = std::chrono::milliseconds(200);
 std::string Invitation::json() const {
   Configuration shown = members;
   shown.access = {};
+  std::ranges::copy_if(members.access.revoked, std::back_inserter(shown.access.revoked), is_hold);
   shown.schema.clear();
   JsonObject json;
   if (has_restrictions) {

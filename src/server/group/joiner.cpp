@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "core/raft/holds.hpp"
 #include "keel/base/json.hpp"
 #include "server/admin/admin_call.hpp"
 #include "server/admin/configuration_text.hpp"
@@ -121,6 +122,7 @@ void Joiner::request_invitation() {
     election_timeout_ = std::max(invitation->members.settings.election_timeout.value_or(Duration()),
                                  parts_.node.raft().options().election_timeout);
     if (invitation->leader == nobody) return tell(std::string(waiting)), try_next_port();
+    if (is_held_out(invitation->members, id_)) return tell(why_held_out(id_)), try_next_port();
     const Index changed_at = invitation->members.changed_at;
     are_members_new_ = changed_at > std::exchange(members_index_, changed_at);
     if (invitation->members.format_level >= format_with_directories) return request_join();

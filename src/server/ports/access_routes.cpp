@@ -7,6 +7,7 @@
 
 #include "core/base/try.hpp"
 #include "core/raft/access_list.hpp"
+#include "core/raft/holds.hpp"
 #include "keel/base/json.hpp"
 #include "server/admin/command_body.hpp"
 
@@ -82,7 +83,7 @@ std::string AccessRoutes::json() const {
       return other.node == each.node && other.user == each.user && other.issued_until > each.issued_until;
     };
     // A node may have two revocations; only the later one is listed.
-    if (each.node != nobody && std::ranges::any_of(access.revoked, is_later)) continue;
+    if (is_hold(each) || (each.node != nobody && std::ranges::any_of(access.revoked, is_later))) continue;
     JsonObject& json = revoked.emplace_back();
     each.node != nobody ? json.add("node", each.node.value()) : json.add("user", each.user);
     json.add("issued_until_ms", each.issued_until.time_since_epoch().count())

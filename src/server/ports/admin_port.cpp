@@ -7,6 +7,7 @@
 
 #include "core/base/byte_text.hpp"
 #include "core/base/try.hpp"
+#include "core/raft/holds.hpp"
 #include "keel/base/json.hpp"
 #include "node/node_internals.hpp"
 #include "server/admin/backup_offer.hpp"
@@ -499,6 +500,8 @@ std::string Admin::why_not_ready(const NodeStatus& status) const {
   if (!status.not_ready) return parts_.groups == nullptr ? "" : parts_.groups->why_not_ready();
   if (parts_.seeker != nullptr && !parts_.seeker->summary().empty()) return parts_.seeker->summary();
   const Raft& raft = node_.raft();
+  if (raft.leader() == nobody && !status.is_joining && is_held_out(*status.members, raft.options().id))
+    return why_held_out(raft.options().id) + ", and restart it";
   if (raft.leader() == nobody && (raft.was_removed() || (!raft.is_member() && !raft.lacks_entries())))
     return "no leader known, and this node is not a member";
   return std::string(describe(status.readiness));  // the error may name the leader's address

@@ -106,6 +106,8 @@ NodeReport report_of(const NodeView& view) {
     report.tls = view.requires_tls ? "required" : "optional";
     report.certificate_expires_ms = static_cast<std::uint64_t>(view.certificate_expires->time_since_epoch().count());
   }
+  for (const NodeId id : status.members->access.held_ids())
+    (report.held ? *report.held : report.held.emplace()).push_back(id.value());
   report.members_index = status.members_index.value();
   for (const Member& member : status.members->members)
     report.members.push_back(report_of(member, view));

@@ -17,6 +17,19 @@ Completion<ChangeDone> with_absent(std::vector<NodeId> absent, Completion<Change
   };
 }
 
+// Drops the removal of nodes that are not members, and keeps their holds. Returns whether it has changed anything.
+bool drop_removals(std::vector<MemberChange>& changes, const std::vector<NodeId>& absent) {
+  const auto is_needless = [&](const MemberChange& each) {
+    return each.role == MemberRole::none && std::ranges::count(absent, each.id) > 0;
+  };
+  const bool has_any = std::ranges::any_of(changes, is_needless);
+  for (MemberChange& each : changes) {
+    if (is_needless(each) && each.hold) each = {.id = each.id, .hold = each.hold};
+  }
+  std::erase_if(changes, is_needless);
+  return has_any;
+}
+
 // Some of the changes may be in force, and the others still wanted.
 void drop_what_is_in_force(GroupCore& group, const Executor& clock, std::vector<MemberChange> changes,
                            const ChangeOptions& options, const Error& refusal, Completion<ChangeDone> done) {
@@ -26,12 +39,14 @@ void drop_what_is_in_force(GroupCore& group, const Executor& clock, std::vector<
   const Configuration& current = *known.current();
   std::vector<NodeId> absent;
   for (const MemberChange& each : changes) {
-    if (each.role == MemberRole::none && is_in_force(each, current)) absent.push_back(each.id);
+    if (each.role == MemberRole::none && each.hold != false && is_in_force({.id = each.id, .role = each.role}, current))
+      absent.push_back(each.id);
   }
+  const bool had_removals = drop_removals(changes, absent);
   const auto dropped = std::erase_if(changes, [&](const MemberChange& each) { return is_in_force(each, current); });
   if (changes.empty() && is_in_force(options.cluster, current))
     return done(ChangeDone{.members_index = known.changed_at(), .was_in_force = true, .absent = std::move(absent)});
-  if (dropped == 0) return done(std::unexpected(refusal));
+  if (dropped == 0 && !had_removals) return done(std::unexpected(refusal));
   change_unless_in_force(group, clock, std::move(changes), options, with_absent(std::move(absent), std::move(done)));
 }
 
@@ -96,9 +111,7 @@ void change_hosts(GroupAdmin& groups, GroupCore& catalogue, const Executor& cloc
     if (!absent) return done(std::unexpected(absent.error()));
     options.timeout -= clock.now() - began;
     if (!options.expected) {
-      std::erase_if(changes, [&](const MemberChange& each) {
-        return each.role == MemberRole::none && std::ranges::count(*absent, each.id) > 0;
-      });
+      drop_removals(changes, *absent);
       done = with_absent(*absent, std::move(done));
     }
     if (changes.empty() && options.cluster == ClusterChange{})

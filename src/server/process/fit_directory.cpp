@@ -9,6 +9,7 @@
 
 #include "core/base/byte_text.hpp"
 #include "core/base/try.hpp"
+#include "core/raft/holds.hpp"
 #include "keel/storage/read_only_disk.hpp"
 #include "node/identity/founding_number.hpp"
 #include "node/identity/peers.hpp"
@@ -24,16 +25,33 @@ namespace {
 
 constexpr Duration longest_first_survey = std::chrono::seconds(1);
 constexpr std::size_t max_answer_file_bytes = 1u << 20;
+// A store from `make_log` is never deleted, because its path may have changed since a start has decided to discard it.
+constexpr std::string_view discarded_prefix = "removed.unused.";
 
 // The program may keep other files in the directory, and may have them open. The identity stays too.
 bool is_data_file(std::string_view name) {
   return is_log_file(name) || is_set_aside(name) || snapshot_number(name) || name == SoleVoterMark::file_name ||
-         name.starts_with(prefix_of_shared_log) || name == mark_file;
+         name.starts_with(prefix_of_shared_log) || name == mark_file || name == moved_log_file ||
+         name == store_end_file;
 }
 
 std::string removed_name(std::string_view name) { return fmt::format("{}{}", removed_prefix, name); }
 
-Result<void> empty_out(Platform& waiting, StartingDirectory& directory, const std::filesystem::path& path, bool keeps) {
+bool is_older_copy(std::string_view name) {
+  return name == removed_name(folder_of_ranges) ||
+         (name.starts_with(removed_prefix) && is_data_file(name.substr(removed_prefix.size())));
+}
+
+// Null unless the log is in a store from `make_log` that can be set aside.
+std::unique_ptr<LogStore> movable_store(StartingDirectory& directory, const ReplicaOptions& options) {
+  auto store = options.make_log ? options.make_log(directory.executor(), directory.owner()) : nullptr;
+  return store != nullptr && store->can_set_aside() ? std::move(store) : nullptr;
+}
+
+Result<void> empty_out(Platform& waiting, StartingDirectory& directory, const ReplicaOptions& options, bool keeps) {
+  const std::filesystem::path& path = options.directory;
+  if (const auto store = movable_store(directory, options))
+    KEEL_TRY(store->set_aside(keeps ? removed_prefix : discarded_prefix));
   Disk& disk = directory.disk();
   KEEL_ASSIGN(const auto names, disk.list());
   for (const std::string& name : names) {
@@ -72,7 +90,7 @@ class DirectoryFitter {
     if (directory_ == nullptr) return fitted;
     if (fitted.genesis.cluster_id() != directory_->owner().cluster) {
       KEEL_TRY(refit(best_ ? Misfit::other_cluster : Misfit::other_list, fitted.genesis, survey, log));
-    } else if (best_ && best_->verdict != MemberVerdict::unknown) {
+    } else if (best_ && best_->verdict != MemberVerdict::unknown && !is_held_out(best_->cluster.members, asker_.id)) {
       fitted.has_verdict = true;
       if (best_->verdict == MemberVerdict::removed) KEEL_TRY(refit(Misfit::removed, fitted.genesis, survey, log));
     }
@@ -84,6 +102,7 @@ class DirectoryFitter {
     Contents contents = Contents::nothing;
     std::uint64_t founding = 0;
     std::optional<Configurations> members = {};
+    bool is_new = false;  // nothing was ever written to it
   };
 
   // A new verdict comes first, because the node may have been added again since.
@@ -125,7 +144,7 @@ class DirectoryFitter {
   }
 
   // Empty if the log cannot be read. The start itself then reports what is wrong.
-  std::optional<Inspected> inspect_log(const DirectoryFiles& files) {
+  std::optional<Inspected> inspect_log(const DirectoryFiles& files, const std::optional<StoreRecord>& record) {
     if (!options_.make_log && !files.has_log) return Inspected();
     ReadOnlyDisk disk(directory_->disk());
     Executor& executor = waiting_.executor();
@@ -133,9 +152,10 @@ class DirectoryFitter {
         options_.make_log ? options_.make_log(executor, directory_->owner())
                           : std::make_unique<WriteAheadLog>(disk, executor, WriteAheadLogOptions{.salt_seed = 1},
                                                             directory_->owner());
-    const auto log = store->open();
+    auto log = store->open();
     if (!log) return std::nullopt;
     store->close();
+    if (record && !is_new_store(*log, *record) && !judge_store(*log, *record)) return std::nullopt;
     const auto notes = log->notes.empty() ? Notes() : decode_notes(log->notes);
     if (!notes) return std::nullopt;
     const bool has_lost_entries = log->acknowledged.index > Index(1) || log->doubt.end == LogEnd::lost ||
@@ -145,7 +165,8 @@ class DirectoryFitter {
       if (auto members = Configurations::recover(*log)) found.members = std::move(*members);
       return found;
     }
-    return Inspected{notes->joining || log->last == Index() ? Contents::nothing : Contents::vote};
+    return Inspected{.contents = notes->joining || log->last == Index() ? Contents::nothing : Contents::vote,
+                     .is_new = log->last == Index() && log->notes.empty()};
   }
 
   [[nodiscard]] bool was_removed(const Inspected& own) const {
@@ -157,14 +178,21 @@ class DirectoryFitter {
   Result<void> refit(Misfit misfit, const Genesis& genesis, SurveyGroups survey, const EventLog& log) {
     Disk& disk = directory_->disk();
     KEEL_ASSIGN(auto names, disk.list());
+    std::optional<StoreRecord> record;
+    if (options_.make_log) {
+      KEEL_ASSIGN(auto read, read_store_record(disk));
+      record = std::move(read.record);
+    }
+    if (record && !shows_data(*record)) std::erase(names, moved_log_file);  // a blank node has that file too
     const DirectoryFiles files = classify_files(names);
-    const bool uses_store = options_.make_log != nullptr;
     // Most such starts are those of a cluster that has grown, and should not read the log twice.
-    if (misfit == Misfit::other_list && (uses_store || !files.sign_of_data.empty())) return {};
-    const auto found = inspect_log(files);
+    if (misfit == Misfit::other_list && !files.sign_of_data.empty()) return {};
+    const auto found = inspect_log(files, record);
     if (!found || (misfit == Misfit::removed && !was_removed(*found))) return {};
-    std::erase_if(names, [](const std::string& name) { return !name.starts_with(removed_prefix); });
-    KEEL_ASSIGN(const Reuse reuse, plan_reuse(misfit, found->contents, !names.empty(), uses_store));
+    std::erase_if(names, [](const std::string& name) { return !is_older_copy(name); });
+    const bool is_store_fixed = options_.make_log && (misfit == Misfit::other_list || !found->is_new) &&
+                                movable_store(*directory_, options_) == nullptr;
+    KEEL_ASSIGN(const Reuse reuse, plan_reuse(misfit, found->contents, !names.empty(), is_store_fixed));
     if (reuse == Reuse::keep) return {};
     if (found->contents < Contents::part && (!files.sign_of_data.empty() || has_groups(survey))) {
       return fail(ErrorCode::invalid,
@@ -173,7 +201,7 @@ class DirectoryFitter {
     }
     if (reuse == Reuse::set_aside) return set_aside(names, log);
     KEEL_TRY(disk.replace_now(discarding_file, {}));
-    KEEL_TRY(empty_out(waiting_, *directory_, options_.directory, false));
+    KEEL_TRY(empty_out(waiting_, *directory_, options_, false));
     return assign_data_directory(disk, {genesis.cluster_id(), options_.cluster, directory_->owner().group, asker_.id});
   }
 
@@ -185,15 +213,16 @@ class DirectoryFitter {
 
   Result<void> set_aside(const std::vector<std::string>& older_copy, const EventLog& log) {
     log.write(LogSubject::membership, LogLevel::warn,
-              fmt::format("this node was removed from the cluster, and joins again. Its old data is kept in {}*, "
+              fmt::format("this node was removed from the cluster, and joins again. Its old data is kept in {}*{}, "
                           "which you may delete when it is ready, or earlier if the disk is too full for that",
-                          (options_.directory / removed_prefix).string()));
+                          (options_.directory / removed_prefix).string(),
+                          options_.make_log ? " and under such a name at its database" : ""));
     for (const std::string& name : older_copy) {
-      if (name == removed_name(folder_of_ranges)) KEEL_TRY(waiting_.remove_folder(options_.directory / name));
-      if (is_data_file(name.substr(removed_prefix.size()))) KEEL_TRY(directory_->remove(name));
+      KEEL_TRY(name == removed_name(folder_of_ranges) ? waiting_.remove_folder(options_.directory / name)
+                                                      : directory_->remove(name));
     }
     KEEL_TRY(directory_->disk().replace_now(setting_aside_file, {}));
-    return empty_out(waiting_, *directory_, options_.directory, true);
+    return empty_out(waiting_, *directory_, options_, true);
   }
 
   Platform& waiting_;
@@ -224,7 +253,7 @@ Result<void> finish_emptying(Platform& platform, const ReplicaOptions& options) 
   KEEL_ASSIGN(const auto names, directory->disk().list());  // another process may have had the lock until now
   const bool keeps = std::ranges::count(names, setting_aside_file) > 0;
   if (!keeps && std::ranges::count(names, discarding_file) == 0) return {};
-  return empty_out(*waiting, *directory, options.directory, keeps);
+  return empty_out(*waiting, *directory, options, keeps);
 }
 
 Result<void> drop_answer(Platform& platform, const ReplicaOptions& options) {

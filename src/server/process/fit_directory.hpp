@@ -15,7 +15,7 @@ inline constexpr std::string_view removed_prefix = "removed.";
 struct FittedDirectory {
   Genesis genesis;           // for an empty log
   bool sees_leader = false;  // of a cluster to join
-  bool has_verdict = false;  // that leader has said whether this node is a member
+  bool has_verdict = false;  // that leader has said whether this node is a member, and it is not held out
 };
 
 // Asks the admin ports once, for a second at most. Then empties a directory that does not fit, as `plan_reuse` decides.

@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "core/base/byte_text.hpp"
+#include "core/raft/holds.hpp"
 #include "node/identity/newcomer.hpp"
 #include "node/node_internals.hpp"
 #include "server/admin/hex.hpp"
@@ -188,14 +189,17 @@ void ClusterSeeker::end_round() {
   if (found.verdict == MemberVerdict::member || newcomer_.is_apart()) wants_verdict_ = false;
   const bool is_removed = wants_verdict_ && found.witness != nullptr &&
                           proves_removal(*found.witness, self.id, node_.raft().configurations());
+  const bool is_held = found.newest != nullptr && is_held_out(*found.newest, self.id);
   const StartStep step = plan_step({.stage = newcomer_.stage(),
                                     .cluster = found.cluster,
                                     .agreement = follow_agreement(found),
                                     .is_lowest = self.genesis.configuration.members.front().id == self.id,
                                     .is_expected = !found.offered.empty(),
                                     .has_lost_founders = found.has_lost_founders,
-                                    .is_removed = is_removed});
+                                    .is_removed = is_removed,
+                                    .is_held_out = is_held});
   take(step, found);
+  if (is_held) explain_hold();
 }
 
 void ClusterSeeker::follow_holders(const std::vector<PortAnswer>& answers, const Asker& self) {
@@ -276,6 +280,11 @@ void ClusterSeeker::start_again(const Findings& found) {
        fmt::format("this node must start again to join, with the same options: it has learned only now that {}",
                    found.cluster == ClusterSeen::with_other_genesis ? "its cluster began with other members"
                                                                     : "it was removed from the cluster")});
+}
+
+void ClusterSeeker::explain_hold() {
+  reason_ = summary_ = why_held_out(node_.raft().options().id);
+  if (std::exchange(logged_, reason_) != reason_) parts_.log.write(LogSubject::membership, LogLevel::warn, reason_);
 }
 
 // Servers that start together wait for a moment, which is no reason for a warning.

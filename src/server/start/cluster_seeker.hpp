@@ -57,6 +57,7 @@ class ClusterSeeker {
   void take(StartStep step, const Findings& found);
   void start_again(const Findings& found);
   void explain_wait(const Findings& found);
+  void explain_hold();
 
   const Parts parts_;
   const std::vector<AdminTarget> ports_;

@@ -41,7 +41,10 @@ void weigh_cluster(const PortAnswer& answer, const Asker& asker, Findings& found
   const ClusterSeen seen = standing.has_leader() ? with_leader : ClusterSeen::leaderless;
   if (seen > found.cluster) found.witness = &standing;
   found.cluster = std::max(found.cluster, seen);
-  if (seen != ClusterSeen::with_leader || !may_be_same_founding(standing.founding, asker.founding)) return;
+  if (!standing.has_leader() || !may_be_same_founding(standing.founding, asker.founding)) return;
+  if (found.newest == nullptr || standing.cluster.members.changed_at > found.newest->changed_at)
+    found.newest = &standing.cluster.members;
+  if (!is_same) return;
   found.ports_to_join.push_back(answer.port);
   if (standing.verdict == MemberVerdict::unknown || found.verdict == MemberVerdict::member) return;
   found.verdict = standing.verdict;
@@ -110,7 +113,7 @@ StartStep plan_step(const StepFacts& facts) {
   const bool can_join = facts.cluster == ClusterSeen::with_leader;
   const bool has_nobody_data = facts.cluster == ClusterSeen::none && facts.agreement != Agreement::none;
 
-  if (facts.stage == StartStage::writing) return StartStep::wait;
+  if (facts.stage == StartStage::writing || facts.is_held_out) return StartStep::wait;
   if (facts.is_removed) return StartStep::start_again;
   if (facts.stage == StartStage::member) return StartStep::wait;
   if (facts.cluster == ClusterSeen::with_other_genesis) return StartStep::start_again;
@@ -125,11 +128,11 @@ StartStep plan_step(const StepFacts& facts) {
 }
 
 // Discarding a vote is like losing the disk: the directory comes back as another one, which must join.
-Result<Reuse> plan_reuse(Misfit misfit, Contents contents, bool has_copy, bool uses_store) {
+Result<Reuse> plan_reuse(Misfit misfit, Contents contents, bool has_copy, bool is_store_fixed) {
   const bool has_entries = contents >= Contents::part;
   if (misfit == Misfit::removed ? contents == Contents::nothing : has_entries) return Reuse::keep;
-  if (uses_store && misfit == Misfit::other_list) return Reuse::keep;
-  if (uses_store) {
+  if (is_store_fixed && misfit == Misfit::other_list) return Reuse::keep;
+  if (is_store_fixed) {
     return fail(ErrorCode::invalid,
                 fmt::format("this node {}, and Keel cannot empty the database that has its log: move that database "
                             "and the files of this directory aside, and start again to join",

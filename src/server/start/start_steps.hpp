@@ -57,6 +57,8 @@ struct Findings {
   std::vector<std::string> obstacles = {};  // why a cluster may exist
   std::set<NodeId> silent = {};             // first members without a clear answer
   std::set<NodeId> undecided = {};          // servers without data that are not blank, or do not agree
+  // The newest members that a node with a leader has shown. They decide whether the asker is held out.
+  const Configuration* newest = nullptr;
 };
 // The result refers to `answers`.
 [[nodiscard]] Findings weigh_answers(const std::vector<PortAnswer>& answers, const Asker& asker);
@@ -75,6 +77,7 @@ struct StepFacts {
   bool is_expected = false;        // Findings::offered
   bool has_lost_founders = false;  // those that remain are no majority
   bool is_removed = false;         // before this start
+  bool is_held_out = false;
 };
 
 enum class StartStep : std::uint8_t {
@@ -103,7 +106,8 @@ enum class Misfit : std::uint8_t {
 };
 
 enum class Reuse : std::uint8_t { keep, discard, set_aside };
-// `has_copy`: the directory has data that was set aside before. Error: `invalid`.
-[[nodiscard]] Result<Reuse> plan_reuse(Misfit misfit, Contents contents, bool has_copy, bool uses_store);
+// `has_copy`: the directory has data that was set aside before. `is_store_fixed`: the log is in a store that cannot be
+// set aside. Error: `invalid`.
+[[nodiscard]] Result<Reuse> plan_reuse(Misfit misfit, Contents contents, bool has_copy, bool is_store_fixed);
 
 }  // namespace keel

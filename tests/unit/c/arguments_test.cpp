@@ -90,7 +90,8 @@ TEST(CArguments, ARefusedCallHasNoOutputAndNoCallback) {
   EXPECT_EQ(code_of(keel_replica_backup_async(replica.get(), nullptr, nullptr, never, nullptr)), KEEL_INVALID);
   EXPECT_EQ(code_of(keel_replica_change_user_async(replica.get(), nullptr, nullptr, never, nullptr)), KEEL_INVALID);
   EXPECT_EQ(code_of(keel_session_open(replica.get(), nullptr, nullptr)), KEEL_INVALID);
-  EXPECT_EQ(code_of(replica.change_members({{0, 1, nullptr, 0, 1, 256}})), KEEL_INVALID);
+  EXPECT_EQ(code_of(replica.change_members({{0, 1, nullptr, 0, 1, 256, 0}})), KEEL_INVALID);
+  EXPECT_EQ(code_of(replica.change_members({{0, 9, nullptr, 0, 0, 0, 2}})), KEEL_INVALID);
   EXPECT_EQ(code_of(replica.submit("x", {Duration(-1)})), KEEL_INVALID);
   EXPECT_EQ(sole.read(replica), "");
 }
@@ -113,6 +114,36 @@ TEST(CArguments, StructsOfOlderAndNewerProgramsWork) {
   EXPECT_EQ(read(&newer), 0);
   newer.added = 1;
   EXPECT_EQ(read(&newer), KEEL_UNSUPPORTED);
+}
+
+// Where today's first element has `hold`, this array has the size of its second element.
+TEST(CArguments, AnArrayOfMemberChangesWithoutHoldWorks) {
+  struct ChangeOfRelease05 {
+    std::size_t struct_size;
+    std::uint64_t id;
+    const char* address;
+    std::int64_t role;
+    int has_priority;
+    int priority;
+  };
+  Sole sole;
+  Replica replica = sole.open();
+  replica.submit("ready", patient).value();
+  const keel::test::ReservedPort port;
+  const std::string address = "127.0.0.1:" + std::to_string(port.number());
+  const ChangeOfRelease05 changes[] = {{sizeof(ChangeOfRelease05), 1, nullptr, 0, 1, 200},
+                                       {sizeof(ChangeOfRelease05), 2, address.c_str(), KEEL_MEMBER_LEARNER, 1, 7}};
+  const auto* const given = reinterpret_cast<const keel_member_change*>(changes);
+  int code = 0;
+  wait_until([&] {  // the node may still be recording its format level
+    return (code = code_of(keel_replica_change_members(replica.get(), given, 2, 0, nullptr, nullptr))) != KEEL_CONFLICT;
+  });
+  ASSERT_EQ(code, 0);
+  const Status status = replica.status().value();
+  ASSERT_EQ(status->member_count, 2u);
+  EXPECT_EQ(status->members[0]->priority, 200);
+  EXPECT_EQ(status->members[1]->priority, 7);
+  EXPECT_EQ(status->members[1]->address, address);
 }
 
 }  // namespace

@@ -146,8 +146,8 @@ TEST(CFeatures, AReplicaJoinsAndIsChanged) {
   EXPECT_EQ(second.read(*joiner), "before");
   EXPECT_TRUE(has_logged);
 
-  const std::vector<keel_member_change> changes = {{0, 1, nullptr, 0, 1, 200},
-                                                   {0, 2, nullptr, KEEL_MEMBER_LEARNER, 1, 7}};
+  const std::vector<keel_member_change> changes = {{0, 1, nullptr, 0, 1, 200, 0},
+                                                   {0, 2, nullptr, KEEL_MEMBER_LEARNER, 1, 7, 0}};
   wait_until([&] { return code_of(founder.change_members(changes, 1, patient)) == KEEL_CONFLICT; });
   wait_until([&] { return founder.change_members(changes, 0, patient) || member_is(KEEL_MEMBER_LEARNER, 7); });
   wait_until([&] { return member_is(KEEL_MEMBER_LEARNER, 7); });

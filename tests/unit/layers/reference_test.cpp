@@ -153,6 +153,9 @@ TEST(Reference, GivesTheLimitsThatTheCodeHas) {
       {"bytes of a password", {"src/server/access/passwords.hpp", "max_password_bytes"}},
       {"revoked users, and likewise revoked nodes, before Keel [merges revocations](access.md#taking-access-away)",
        {"include/keel/raft/access.hpp", "max_revocations"}},
+      {"ids that are [held out](../guide/membership.md#replace-a-server-by-one-with-another-id), each of which counts "
+       "as a revoked node",
+       {"include/keel/raft/access.hpp", "max_held_ids"}},
       {"TLS handshakes in progress at one port", {"src/runtime/tls/acceptor.hpp", "max_handshakes"}},
       {"TLS handshakes in progress from one host", {"src/runtime/tls/acceptor.hpp", "max_handshakes_of_host"}},
       {"bytes of a handshake", {"src/runtime/tls/tls_stream.hpp", "max_bytes"}},

@@ -3,7 +3,9 @@
 
 #include <algorithm>
 #include <chrono>
+#include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -15,6 +17,7 @@
 #include "replica_farm.hpp"
 #include "server/offline/survivor.hpp"
 #include "sim/groups/host_farm.hpp"
+#include "sim/operator/machine_stack.hpp"
 
 namespace keel::test {
 
@@ -22,11 +25,20 @@ using namespace std::chrono_literals;
 
 enum class ServerKind : std::uint8_t { replica, host };
 
+// The state machine of a replica. Each command is a key.
+struct FleetProgram {
+  std::unique_ptr<StateMachine> machine;
+  std::function<bool(const std::string& key)> has_once;
+
+  [[nodiscard]] StateMachine& outermost() const { return *machine; }
+};
+
 // Runs either as a replica, in `process`, or as a host, whose group is its catalogue.
-struct FleetServer : ReplicaServer<Counters> {
+struct FleetServer : ReplicaServer<FleetProgram> {
   using ReplicaServer::ReplicaServer;
   std::string published = {};  // the address of its name
   std::unique_ptr<sim::HostFarm::Process> host = {};
+  sim::MachineFiles files;  // a part of its volume
 
   [[nodiscard]] bool is_up() const { return process || host; }
   [[nodiscard]] sim::SimPlatform& platform() const { return process ? process->platform : host->platform; }
@@ -45,14 +57,37 @@ struct FleetServer : ReplicaServer<Counters> {
   }
 };
 
+// May set the server's `make_log`.
+using MakeProgram = std::function<FleetProgram(FleetServer&, sim::SimPlatform&)>;
+
+inline FleetProgram program_in_memory(FleetServer& /*server*/, sim::SimPlatform& /*platform*/) {
+  auto counters = std::make_unique<Counters>();
+  auto has_once = [&state = *counters](const std::string& key) { return state.get(key) == "1"; };
+  return {std::move(counters), has_once};
+}
+
+// A user's DurableMachine, beside a write-ahead log.
+inline FleetProgram program_with_files(FleetServer& server, sim::SimPlatform& platform) {
+  const auto count = [](sim::KeyValues& keys, const Command& command) {
+    keys.put(command.text(), keys.get(command.text()) + "1");
+    return Reply();
+  };
+  server.files.lose_unsynced();
+  return {std::make_unique<sim::FileKeyMachine>(server.files, nullptr, sim::Random(platform.random_number()), count),
+          [&files = server.files](const std::string& key) { return files.contents().keys.get(key) == "1"; }};
+}
+
 // Server N has the name kv-N, and the name kv has the addresses of all.
 class Fleet : public ReplicaFarm<FleetServer> {
  public:
-  Fleet(ServerKind kind, std::uint64_t first, std::uint64_t seed = 1, net::MemoryFabric::Options network = {})
-      : ReplicaFarm({.make_machine = [](auto&, auto&) { return std::make_unique<Counters>(); },
-                     .tune = tune,
-                     .network = network,
-                     .longest_block = 30s}),
+  Fleet(ServerKind kind, std::uint64_t first, std::uint64_t seed = 1, net::MemoryFabric::Options network = {},
+        const MakeProgram& make = program_in_memory)
+      : ReplicaFarm(
+            {.make_machine = [make](auto& server,
+                                    auto& platform) { return std::make_unique<FleetProgram>(make(server, platform)); },
+             .tune = tune,
+             .network = network,
+             .longest_block = 30s}),
         kind_(kind),
         seed_(seed) {
     while (size() < first)
@@ -100,6 +135,7 @@ class Fleet : public ReplicaFarm<FleetServer> {
     kill(id);
     for (const std::string& name : at(id).computer.media.files())
       at(id).computer.media.erase(name);
+    at(id).files.copy_from(sim::MachineFiles());
   }
   // Replaces the server's data by that of a new cluster, as `keelctl recover` does.
   Result<void> recover(std::uint64_t id) {
@@ -119,6 +155,12 @@ class Fleet : public ReplicaFarm<FleetServer> {
   Result<Index> remove(std::uint64_t id, std::uint64_t through = 1) {
     return change({.id = NodeId(id), .role = MemberRole::none}, through);
   }
+  Result<Index> remove_and_hold(std::uint64_t id, std::uint64_t through = 1) {
+    return change({.id = NodeId(id), .role = MemberRole::none, .hold = true}, through);
+  }
+  Result<Index> admit(std::uint64_t id, std::uint64_t through = 1) {
+    return change({.id = NodeId(id), .hold = false}, through);
+  }
   Result<Index> change(const MemberChange& wanted, std::uint64_t through = 1) {
     return await<Index>(
         [&](auto done) { at(through).calls().change_members({wanted}, {.timeout = 3s}, std::move(done)); });
@@ -137,7 +179,7 @@ class Fleet : public ReplicaFarm<FleetServer> {
   }
   bool has(std::uint64_t id, std::uint64_t key) {
     if (at(id).host) return at(id).host->host.parts().catalogue.state().groups.contains(GroupId(key));
-    return at(id).process->machine.get(std::to_string(key)) == "1";
+    return at(id).process->machine.has_once(std::to_string(key));
   }
 
   [[nodiscard]] bool is_whole() const { return std::ranges::all_of(servers_, &Server::is_ready_voter); }
@@ -158,10 +200,11 @@ class Fleet : public ReplicaFarm<FleetServer> {
     return is_whole();
   }
   // The status and the body of an admin port's reply.
-  std::string ask(std::uint64_t id, std::string_view target) {
+  std::string ask(std::uint64_t id, std::string_view target, std::optional<std::string_view> body = {}) {
     sim::Computer computer(environment_, "10.99.0.1", sim::Random(1));
     sim::SimPlatform platform(computer);
-    const auto reply = call_admin(platform, {{at(id).computer.host, "9101"}}, target, {}, 5s);
+    const auto reply = call_admin(
+        platform, {{at(id).computer.host, "9101", body ? std::string(sim::simulated_token) : ""}}, target, body, 5s);
     return reply ? fmt::format("{} {}", reply->status, reply->body) : reply.error().message;
   }
 

@@ -59,10 +59,18 @@ TEST(StartSteps, EachRoundHasOneStep) {
   });
 }
 
+TEST(StartSteps, AServerThatIsHeldOutOnlyWaits) {
+  for (const StartStage stage : {StartStage::blank, StartStage::founder, StartStage::joiner, StartStage::member}) {
+    for (const ClusterSeen cluster : {ClusterSeen::with_leader, ClusterSeen::with_other_genesis})
+      EXPECT_EQ(plan_step({.stage = stage, .cluster = cluster, .is_removed = true, .is_held_out = true}),
+                StartStep::wait);
+  }
+}
+
 TEST(StartSteps, OnlyARemovalTouchesData) {
   // clang-format off
   const DecisionTable table(
-       "misfit        contents        store  copy", {
+       "misfit        contents        fixed  copy", {
       {"list|cluster  part|data       *      *   ", "keep"},
       {"list|cluster  nothing|vote    no     *   ", "discard"},
       {"list          nothing|vote    yes    *   ", "keep"},
@@ -78,7 +86,7 @@ TEST(StartSteps, OnlyARemovalTouchesData) {
   table.check([](const DecisionTable::Case& is) -> std::string {
     const auto reuse = plan_reuse(named<Misfit>(is.at("misfit"), {"list", "cluster", "removed"}),
                                   named<Contents>(is.at("contents"), {"nothing", "vote", "part", "data"}),
-                                  is.at("copy") == "yes", is.at("store") == "yes");
+                                  is.at("copy") == "yes", is.at("fixed") == "yes");
     if (!reuse) return DecisionTable::text_of(reuse.error());
     return std::array{"keep", "discard", "set aside"}.at(std::to_underlying(*reuse));
   });
