@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <bit>
+#include <cstdint>
 #include <span>
 
 namespace keel::detail {
@@ -18,18 +19,36 @@ bool has_member_between(const Layout& layout, std::size_t begin, std::size_t end
   return end - begin >= std::min(layout.alignment, std::size_t{1} << std::countr_zero(end));
 }
 
+// An object with vtables begins with a pointer to the first. Those of its other base classes follow that one closely.
+bool is_vtable_pointer(const Layout& layout, std::size_t offset) {
+  constexpr std::uintptr_t max_distance = 16'384;
+  const auto word_at = [&](std::size_t place) {
+    std::uintptr_t word = 0;
+    std::memcpy(&word, static_cast<const char*>(layout.object_with_vtables) + place, sizeof word);
+    return word;
+  };
+  return layout.object_with_vtables != nullptr && word_at(offset) - word_at(0) < max_distance;
+}
+
+bool has_member_besides_vtables(const Layout& layout, std::size_t begin, std::size_t end) {
+  constexpr std::size_t size = sizeof(void*);
+  for (std::size_t word = (begin + size - 1) / size * size; word + size <= end; word += size) {
+    if (!is_vtable_pointer(layout, word)) continue;
+    if (has_member_between(layout, begin, word)) return true;
+    begin = word + size;
+  }
+  return has_member_between(layout, begin, end);
+}
+
 }  // namespace
 
-// Each base class may bring a pointer to a vtable, which looks like a member. None comes after the last member.
 bool Layout::has_member_outside(const std::multimap<std::size_t, std::size_t>& ranges) const {
-  if (has_vtables && ranges.empty()) return false;
   std::size_t end = 0;
   for (const auto& [offset, bytes] : ranges) {
-    const bool may_be_vtable = has_vtables && offset >= end + sizeof(void*) && offset < end + (3 * sizeof(void*));
-    if (!may_be_vtable && has_member_between(*this, end, offset)) return true;
+    if (has_member_besides_vtables(*this, end, offset)) return true;
     end = std::max(end, offset + bytes);
   }
-  return has_member_between(*this, end, size);
+  return has_member_besides_vtables(*this, end, size);
 }
 
 }  // namespace keel::detail

@@ -104,7 +104,8 @@ void SchemaValue::add_enumerator(std::string_view function, std::size_t number) 
 }
 
 std::uint32_t SchemaValue::newest_version() const {
-  std::uint32_t newest = type_ == "*" || is_incomplete_ ? std::numeric_limits<std::uint32_t>::max() : since_;
+  const bool is_incomplete = type_ == "*" || hidden_ > HiddenFields::repeated_locals;
+  std::uint32_t newest = is_incomplete ? std::numeric_limits<std::uint32_t>::max() : since_;
   for (const SchemaValue& part : parts_)
     newest = std::max(newest, part.newest_version());
   return newest;
@@ -153,14 +154,26 @@ void SchemaValue::write(std::string& text, const SchemaValue* owner, std::size_t
                         name_.substr(owner->name_.size() + 1), since_);
   }
   if (!title_.empty()) note("title", title_);
-  if (is_open_) {
-    for (const SchemaValue& part : parts_)
-      note("open", part.type_);
-  }
-  if (is_incomplete_) note("open", "*");
+  write_doubts(text);
   auto ranks = ranks_of_fields();
   for (const SchemaValue& part : parts_)
     part.write(text, this, ranks[&part]);
+}
+
+// Where the record of an earlier release may have more fields of this struct, or fewer.
+void SchemaValue::write_doubts(std::string& text) const {
+  const auto note = [&](std::string_view kind, const std::string& name, std::string_view words, std::uint32_t since) {
+    text += fmt::format("{}\t{}\t{}\t{}\t{}\t\t\n", kind, name, words, since, name_);
+  };
+  if (hidden_ == HiddenFields::any) note("open", name_, "*", since_);
+  const SchemaValue* first_unsure = nullptr;
+  std::size_t position = 0;
+  for (const SchemaValue& field : parts_) {
+    if (hidden_ == HiddenFields::repeated_members) note("open", name_, field.type_, since_);
+    if (hidden_ == HiddenFields::repeated_locals) note("local", name_, field.type_, since_);
+    if (first_unsure_.contains(position++)) first_unsure = &field;
+    if (first_unsure != nullptr) note("unsure", field.name_, first_unsure->name_, first_unsure->since_);
+  }
 }
 
 void SchemaValue::write_warnings(std::string& text, std::uint32_t newest) const {

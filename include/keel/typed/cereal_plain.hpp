@@ -82,15 +82,21 @@ template <class T>
 concept Listable = false;
 #endif
 
-// It has the bytes and the schema that a `serialize` would give, which lists all members in one call.
+// It has the bytes and the schema that a `serialize` would give, which lists all members in one call. Listable comes
+// last, because its test may not compile for a type that has its own functions.
 template <class T>
-concept PlainStruct = (KeelNumber<T> || Listable<T>) && !HasOwnFunctions<T>;
+concept PlainStruct = (KeelNumber<T> || (std::is_class_v<T> && std::is_aggregate_v<T>)) && !HasOwnFunctions<T> &&
+                      (KeelNumber<T> || Listable<T>);
 
 // The archives themselves know wrappers such as base_class. A client may have a type that it only loads.
 template <class T>
 concept KnownToArchives = std::is_empty_v<T> || (name_of_type<T>().starts_with("cereal::")) ||
                           (cereal::traits::detail::count_output_serializers<T, ArchiveWriter>::value > 0) ||
                           (cereal::traits::detail::count_input_serializers<T, ArchiveReader>::value > 0);
+
+template <class T>
+concept StandardContainer = (name_of_type<T>().starts_with("std::")) && requires { typename T::value_type; } &&
+                            std::is_object_v<typename T::value_type>;
 
 // Reports a type that no archive could store, where cereal would print pages. The result is a std::bool_constant.
 template <class T, class... Within>
@@ -104,6 +110,11 @@ auto check_storable() {
   } else if constexpr (requires { typename T::hasher; }) {
     unordered_container<T, Within...>();
     return std::false_type();
+  } else if constexpr (sizeof...(Within) > 0 && is_instance_of<T, std::pair>) {
+    return std::conjunction<decltype(check_storable<std::remove_const_t<typename T::first_type>, Within...>()),
+                            decltype(check_storable<typename T::second_type, Within...>())>();
+  } else if constexpr (sizeof...(Within) > 0 && StandardContainer<T> && KnownToArchives<T>) {
+    return check_storable<typename T::value_type, Within...>();
   } else if constexpr (KnownToArchives<T>) {
     return std::true_type();
   } else if constexpr (std::ranges::borrowed_range<T>) {
@@ -121,39 +132,54 @@ inline constexpr bool is_storable = decltype(check_storable<T, Within...>())::va
 template <std::size_t Position>
 struct AnyMember {
   template <class Member>
-  operator Member() const;  // NOLINT(google-explicit-constructor)
+  operator Member() const {  // NOLINT(google-explicit-constructor)
+    std::unreachable();      // Clang wants a body if the member's type has no linkage
+  }
 };
 
-// Boost.PFR counts each element of a C array as a member. Unlike braces, parentheses then take fewer values.
+inline constexpr std::size_t max_members = 100;  // of Boost.PFR
+
+// Counts each element of a C array as a member. Boost.PFR's own count does not compile for some containers.
 template <class T, std::size_t... Positions>
-consteval bool has_c_array(std::index_sequence<Positions...> /*positions*/) {
-  return sizeof...(Positions) > 1 && requires { T{AnyMember<Positions>()...}; } &&
-         !requires { T(AnyMember<Positions>()...); };
+consteval auto positions_of_members() {
+  constexpr std::size_t count = sizeof...(Positions);
+  if constexpr (count <= max_members && requires { T{AnyMember<Positions>()..., AnyMember<count>()}; }) {
+    return positions_of_members<T, Positions..., count>();
+  } else {
+    return std::index_sequence<Positions...>();
+  }
+}
+template <class T>
+using MemberPositions = decltype(positions_of_members<T>());
+
+template <std::size_t Position, class T>
+constexpr auto& member_at(T& value) {
+  constexpr std::integral_constant<std::size_t, MemberPositions<T>::size()> count;
+  if constexpr (requires { boost::pfr::detail::tie_as_tuple(value, count); }) {
+    return boost::pfr::detail::sequence_tuple::get<Position>(boost::pfr::detail::tie_as_tuple(value, count));
+  } else {
+    return boost::pfr::get<Position>(value);
+  }
 }
 
-template <class T>
-consteval bool can_list_members() {
-  constexpr std::size_t max_size = 65'536;  // Boost.PFR's time to compile grows with the size
-  constexpr std::size_t max_members = 100;
-  if constexpr (sizeof(T) > max_size) {
-    return false;
-  } else if constexpr (boost::pfr::tuple_size_v<T> > max_members) {
-    return false;
-  } else {
-    return !has_c_array<T>(std::make_index_sequence<boost::pfr::tuple_size_v<T>>());
-  }
+// Unlike braces, parentheses take no values for the elements of a C array.
+template <class T, std::size_t... Positions>
+consteval bool can_list_members(std::index_sequence<Positions...> /*positions*/) {
+  constexpr std::size_t count = sizeof...(Positions);
+  return count == 1 || (count > 1 && count <= max_members && requires { T(AnyMember<Positions>()...); });
 }
 
 template <class T, std::size_t... Positions>
 auto check_each_member(std::index_sequence<Positions...> /*positions*/) {
-  return std::bool_constant<(is_storable<boost::pfr::tuple_element_t<Positions, T>, T> && ...)>();
+  return std::bool_constant<(
+      is_storable<std::remove_reference_t<decltype(member_at<Positions>(std::declval<T&>()))>, T> && ...)>();
 }
 
 // Like check_storable.
 template <class T>
 auto check_members() {
-  if constexpr (can_list_members<T>()) {
-    return check_each_member<T>(std::make_index_sequence<boost::pfr::tuple_size_v<T>>());
+  if constexpr (can_list_members<T>(MemberPositions<T>())) {
+    return check_each_member<T>(MemberPositions<T>());
   } else {
     missing_serialize_for_members<T>();
     return std::false_type();
@@ -177,9 +203,9 @@ std::vector<const char*> member_names() {
   if constexpr (decltype(check_members<T>())::value) {
     return []<std::size_t... Positions>(std::index_sequence<Positions...> /*positions*/) {
       constexpr std::array names = {
-          function_name_with<std::addressof(boost::pfr::get<Positions>(unconstructed<T>.value))>()...};
+          function_name_with<std::addressof(member_at<Positions>(unconstructed<T>.value))>()...};
       return std::vector<const char*>(names.begin(), names.end());
-    }(std::make_index_sequence<boost::pfr::tuple_size_v<T>>());
+    }(MemberPositions<T>());
   }
   return {};
 }
@@ -188,8 +214,8 @@ template <Listable T>
 void archive_members(auto& archive, T& value) {
   if constexpr (decltype(check_members<T>())::value) {
     [&]<std::size_t... Positions>(std::index_sequence<Positions...> /*positions*/) {
-      archive(boost::pfr::get<Positions>(value)...);
-    }(std::make_index_sequence<boost::pfr::tuple_size_v<T>>());
+      archive(member_at<Positions>(value)...);
+    }(MemberPositions<T>());
   }
 }
 #endif

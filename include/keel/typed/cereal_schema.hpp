@@ -121,11 +121,7 @@ class Describer {
   template <class... Fields>
   void add_call(const Fields&... fields) {
     (add_field(fields, 1), ...);
-    switch (run().end_call(tag_of_call<Fields...>)) {
-      case SerializeRun::Next::more: return;
-      case SerializeRun::Next::end_function: throw FunctionEnds();
-      case SerializeRun::Next::end_value: throw ValueEnds();
-    }
+    if (run().end_call(tag_of_call<Fields...>) == SerializeRun::Next::end) throw InputEnds();
   }
 
  private:
@@ -135,12 +131,8 @@ class Describer {
     SchemaValue* value;
     SerializeRun run;
   };
-  struct ValueEnds : cereal::Exception {
-    ValueEnds() : Exception("the data ends too early") {}
-  };
-  // After the function of a base class, that of the derived one continues.
-  struct FunctionEnds : cereal::Exception {
-    FunctionEnds() : Exception("the data ends too early") {}
+  struct InputEnds : cereal::Exception {
+    InputEnds() : Exception("the data ends too early") {}
   };
 
   static constexpr std::size_t max_values = 8192;  // more than a recorded schema can have
@@ -184,7 +176,8 @@ class Describer {
       try {
         if (how == SerializeRun::As::load) LoadingDescriber(*this).run(fields);
         if (how == SerializeRun::As::save) SavingDescriber(*this).run(fields);
-      } catch (const FunctionEnds&) {  // NOLINT(bugprone-empty-catch)
+      } catch (const std::exception&) {
+        if (!run().has_ended_function()) throw;
       }
       run().end_function();
     }
@@ -226,11 +219,11 @@ class Describer {
     into.set_title(name_of_type<T>());
     try {
       add_fields_of(value);
-    } catch (const ValueEnds&) {  // NOLINT(bugprone-empty-catch)
+    } catch (const InputEnds&) {  // NOLINT(bugprone-empty-catch)
     }
     if constexpr (PlainStruct<T>) {
       into.set_member_names(member_names<T>());
-    } else {
+    } else if constexpr (!std::is_empty_v<T>) {
       if (run().has_skipped_member(layout_of<T>())) into.set_skips_member();
     }
   }

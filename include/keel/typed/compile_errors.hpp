@@ -42,8 +42,8 @@ missing_serialize();
 
 template <class Struct>
 __attribute__((unavailable(
-    "this struct needs a function void serialize(auto& archive), because it has a C array (use std::array), over 100 "
-    "members, or over 64 KiB"))) void
+    "this struct needs a function void serialize(auto& archive), because it has a C array (use std::array) or over "
+    "100 members"))) void
 missing_serialize_for_members();
 
 template <class Type, class... Within>

@@ -32,7 +32,7 @@ struct Layout {
   std::size_t size = 0;
   std::size_t alignment = 1;
   bool has_padding = true;
-  bool has_vtables = false;
+  const void* object_with_vtables = nullptr;    // null if the class has none
   std::size_t end_of_members = 0;               // 0 if the compiler does not tell
   std::vector<unsigned char> member_bits = {};  // for each byte; empty if the compiler does not tell
 
@@ -43,12 +43,11 @@ struct Layout {
 
 template <class T>
 Layout layout_of() {
-  Layout layout{.size = sizeof(T),
-                .alignment = alignof(T),
-                .has_padding = !std::has_unique_object_representations_v<T>,
-                .has_vtables = std::is_polymorphic_v<T>};
+  Layout layout{
+      .size = sizeof(T), .alignment = alignof(T), .has_padding = !std::has_unique_object_representations_v<T>};
 #ifdef __clang__
-  if (__datasizeof(T) < sizeof(T)) layout.end_of_members = __datasizeof(T);
+  // For a struct as C has them, this size includes the padding at the end.
+  if (!std::is_trivially_default_constructible_v<T>) layout.end_of_members = __datasizeof(T);
 #else
   constexpr std::size_t max_size = 4096;  // GCC emits code for each piece of padding
   if constexpr (sizeof(T) <= max_size && !std::is_abstract_v<T>) {

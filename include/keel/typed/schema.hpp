@@ -1,16 +1,27 @@
 // Writes the schema of a typed machine in C++. Only Keel's own headers use what is declared here.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <list>
 #include <map>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 
 namespace keel::detail {
+
+// The fields of a struct that may follow those which Keel has seen. An earlier release may have recorded them.
+enum class HiddenFields : std::uint8_t {
+  none,
+  repeated_locals,   // local variables, with the type of a seen field
+  never_recorded,    // fields after a local variable, which no release could see
+  repeated_members,  // any with the type of a seen field
+  any,
+};
 
 // A command, the state, or a value within one. Values have no names in the bytes, so the schema names them by position:
 //
@@ -32,10 +43,10 @@ class SchemaValue {
   void set_title(std::string_view type_name);
   // The struct's `serialize` leaves out a member.
   void set_skips_member() { skips_member_ = true; }
-  // The cluster may have recorded a local variable after the added fields, of the same type as one of them.
-  void set_open() { is_open_ = true; }
-  // More fields may follow those that were added, of any type and version.
-  void set_incomplete() { is_incomplete_ = true; }
+  void hide(HiddenFields hidden) { hidden_ = std::max(hidden_, hidden); }
+  // An earlier release may have recorded none of the fields that are added from now on, because it ran code of a base
+  // class that refused the default value.
+  void mark_unsure() { first_unsure_.insert(parts_.size()); }
   void set_label(std::string_view label);
   // Of a plain struct's fields. Each is the compiler's name of a function whose argument is the member's address.
   void set_member_names(const std::vector<const char*>& functions);
@@ -55,6 +66,7 @@ class SchemaValue {
  private:
   SchemaValue& add(const std::string& suffix);
   void write(std::string& text, const SchemaValue* owner, std::size_t rank) const;
+  void write_doubts(std::string& text) const;
   [[nodiscard]] std::string shape() const;
   [[nodiscard]] std::map<const SchemaValue*, std::size_t> ranks_of_fields() const;
 
@@ -69,8 +81,8 @@ class SchemaValue {
   std::string enumerators_;
   std::string title_;
   bool skips_member_ = false;
-  bool is_open_ = false;
-  bool is_incomplete_ = false;
+  HiddenFields hidden_ = HiddenFields::none;
+  std::set<std::size_t> first_unsure_;  // positions in `parts_`
   const void* place_ = nullptr;
   std::list<SchemaValue> parts_;
   std::map<std::uint32_t, std::size_t> field_counts_;  // by version

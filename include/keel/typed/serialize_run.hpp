@@ -29,6 +29,7 @@ class SerializeShape {
   void add_call(const void* tag, std::size_t fields, std::size_t bytes) {
     bytes_of_calls_.emplace(tag, bytes);
     has_single_field_ = has_single_field_ || fields == 1;
+    largest_call_ = std::max(largest_call_, bytes);
     if (direction_ != Direction::unused) direction_ = Direction::other;
   }
   void add_question(bool is_about_loading) {
@@ -37,20 +38,22 @@ class SerializeShape {
   }
 
   [[nodiscard]] Direction direction() const { return direction_; }
+  [[nodiscard]] std::size_t different_calls() const { return bytes_of_calls_.size(); }
+  [[nodiscard]] std::size_t bytes_of_largest_call() const { return largest_call_; }
   [[nodiscard]] bool has_call_with_single_field() const { return has_single_field_; }
   // Before `main` the shape may still be empty, and then any call may be missing.
   [[nodiscard]] bool has_only(const Calls& made) const {
     return made.size() == bytes_of_calls_.size() &&
            std::ranges::all_of(made, [this](const void* call) { return bytes_of_calls_.contains(call); });
   }
-  // Whether a call is still missing, or one could be repeated with members in the `unarchived` bytes.
-  [[nodiscard]] bool may_call_after(const Calls& made, std::size_t unarchived) const {
-    return !has_only(made) ||
-           std::ranges::any_of(bytes_of_calls_, [unarchived](const auto& call) { return call.second <= unarchived; });
+  // Whether a call could be repeated with members in the `unarchived` bytes.
+  [[nodiscard]] bool may_repeat(std::size_t unarchived) const {
+    return std::ranges::any_of(bytes_of_calls_, [unarchived](const auto& call) { return call.second <= unarchived; });
   }
 
  private:
   std::map<const void*, std::size_t> bytes_of_calls_;
+  std::size_t largest_call_ = 0;
   bool has_single_field_ = false;
   Direction direction_ = Direction::unused;
 };
@@ -61,19 +64,19 @@ enum class Origin : std::uint8_t { real, made_up };
 enum class Reach : std::uint8_t { last_call, first_call };
 
 // The `serialize` of one value, with those of its base classes. A real value is saved. For a made-up one, no code that
-// is meant for a loaded value may run, and none that is meant for a saved one:
+// is meant for a loaded value may run, and none that is meant for a saved one, such as the `else` of `is_loading`:
 //
-//   the function names                      it runs as   until
-//   neither is_loading nor is_saving        a load       no further call of the archive can follow
-//   only is_loading, after all its calls    a save       no further call of the archive can follow
-//   either of them anywhere else            a load       its first call
+//   the function names                                it runs as   until
+//   neither is_loading nor is_saving                  a load       no further call of the archive can follow
+//   only is_loading, after several different calls    a save       it has made each of these calls once
+//   either of them in any other way                   a load       its first call
 //
 // An exception from the archive then ends it, as for short input. A `noexcept` function cannot be ended, so it runs to
-// its end in the first two rows, and not at all in the third. Fields that stay hidden are not checked.
+// its end in the first row, and not at all in the others. Fields that stay hidden are not checked.
 class SerializeRun {
  public:
   enum class As : std::uint8_t { load, save, not_at_all };
-  enum class Next : std::uint8_t { more, end_function, end_value };
+  enum class Next : std::uint8_t { more, end };
 
   // `value` learns whether fields stay hidden, and must outlive this object.
   SerializeRun(const void* address, std::size_t size, Origin origin, Reach reach, SchemaValue& value);
@@ -88,6 +91,8 @@ class SerializeRun {
   void add_vtable() { has_vtables_ = true; }
   void lose_track() { knows_members_ = false; }
   [[nodiscard]] Next end_call(const void* tag);
+  // Whether `end_call` has ended only the innermost function. That of a derived class then continues.
+  [[nodiscard]] bool has_ended_function() const { return functions_.back().is_ended; }
   void end_function();
 
   [[nodiscard]] Origin origin() const { return origin_; }
@@ -97,17 +102,20 @@ class SerializeRun {
   [[nodiscard]] bool has_skipped_member(Layout layout) const;
 
  private:
+  enum class Until : std::uint8_t { no_call_can_follow, each_call, first_call };
   struct Function {
     const SerializeShape* shape;
     std::size_t end;  // `bytes_archived_` once the function has archived all bytes of its class
-    bool ends_at_first_call;
+    Until until;
     SerializeShape::Calls made = {};
+    bool is_ended = false;
   };
 
   bool add_member(const void* address, std::size_t size);
-  void hide_rest();
+  [[nodiscard]] Until end_of(const SerializeShape& shape) const;
+  Next end_value(HiddenFields hidden);
 
-  std::uintptr_t address_;
+  const void* address_;
   std::size_t size_;
   Origin origin_;
   Reach reach_;

@@ -27,7 +27,7 @@ bool is_absent_founder(const Member& member, const Configuration& cluster, const
 }
 
 SchemaKeeper::SchemaKeeper(const SchemaKeeperNeeds& needs, std::uint32_t own) : SchemaKeeperNeeds(needs), own_(own) {
-  const SchemaComparison comparison = compare();
+  const SchemaComparison comparison(stack.schema->describe(), "", 1);  // of the release alone, whatever is recorded
   hash_ = comparison.hash(own);
   newest_mark_ = comparison.newest_mark();
   slips_.assign(comparison.warnings().begin(), comparison.warnings().end());

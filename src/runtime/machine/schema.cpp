@@ -17,8 +17,8 @@
 namespace keel {
 namespace {
 
-constexpr std::array<std::string_view, 9> schema_kinds = {"part",      "required", "attribute", "spare",  "sees",
-                                                          "exception", "open",     "title",     "warning"};
+constexpr std::array<std::string_view, 11> schema_kinds = {
+    "part", "required", "attribute", "spare", "sees", "exception", "open", "local", "unsure", "title", "warning"};
 constexpr std::size_t max_problems_shown = 10;
 
 std::vector<std::string_view> split_at(char separator, std::string_view text) {
@@ -41,6 +41,17 @@ bool pattern_covers(std::string_view pattern, std::string_view text) {
   return text == pattern || text.substr(0, text.find('=')) == pattern;
 }
 
+// `add` contains itself, `add(item)` and `add.1`, but not `address`.
+bool is_within(std::string_view part, std::string_view name) {
+  return name == part || (name.starts_with(part) && std::string_view("(.[|:").contains(name[part.size()]));
+}
+
+// 0 unless the word is a rank, such as "member=2".
+std::size_t rank_in(std::string_view word) {
+  constexpr std::string_view prefix = "member=";
+  return word.starts_with(prefix) ? number_or_zero<std::size_t>(word.substr(prefix.size())) : 0;
+}
+
 }  // namespace
 
 SchemaUse use_by(std::string_view call, const detail::MachineSchema& schema, const std::vector<SchemaLine>& triggers) {
@@ -59,6 +70,7 @@ SchemaUse use_by(std::string_view call, const detail::MachineSchema& schema, con
 }
 
 SchemaComparison::SchemaComparison(std::string_view own, std::string_view recorded, std::uint32_t used) : used_(used) {
+  std::vector<SchemaLine> unsure;
   for (const std::string_view line : split_at('\n', own)) {
     const auto words = split_at('\t', line);
     const auto kind = std::ranges::find(schema_kinds, words[0]);
@@ -72,7 +84,9 @@ SchemaComparison::SchemaComparison(std::string_view own, std::string_view record
                       std::string(words[6])};
     switch (parsed.kind) {
       case SchemaLine::Kind::exception: exceptions_.push_back(std::move(parsed.name)); break;
-      case SchemaLine::Kind::open: open_.push_back(std::move(parsed)); break;
+      case SchemaLine::Kind::open:
+      case SchemaLine::Kind::local: open_.push_back(std::move(parsed)); break;
+      case SchemaLine::Kind::unsure: unsure.push_back(std::move(parsed)); break;
       case SchemaLine::Kind::title: titles_.emplace(std::move(parsed.name), std::move(parsed.types)); break;
       case SchemaLine::Kind::warning: warnings_.insert(std::move(parsed.types)); break;
       default: own_.push_back(std::move(parsed));
@@ -86,6 +100,32 @@ SchemaComparison::SchemaComparison(std::string_view own, std::string_view record
     part.since = number_or_zero<std::uint32_t>(words[2]);
     for (const std::string_view type : split_at(' ', words[1]))
       part.types.emplace(type, Index(number_or_zero<std::uint64_t>(words[3])));
+  }
+  drop_unrecorded(unsure);
+  adopt_recorded_ranks();
+}
+
+// The stored data has these fields, although the release that made the record could not see them.
+void SchemaComparison::drop_unrecorded(const std::vector<SchemaLine>& unsure) {
+  for (const SchemaLine& field : unsure) {
+    if (field.since > used_ || !recorded_.contains(field.owner) || recorded_.contains(field.types)) continue;
+    std::erase_if(own_, [&](const SchemaLine& line) { return is_within(field.name, line.name); });
+  }
+}
+
+// A rank counts the fields of one shape that are declared before a field. The record may count hidden ones too.
+void SchemaComparison::adopt_recorded_ranks() {
+  for (SchemaLine& line : own_) {
+    const auto field = recorded_.find(line.name);
+    if (rank_in(line.types) == 0 || field == recorded_.end()) continue;
+    const std::string_view owner = std::string_view(line.name).substr(0, line.name.rfind('.'));
+    const auto hides_members = [&](const SchemaLine& open) {
+      return open.kind == SchemaLine::Kind::open && open.name == owner;
+    };
+    if (std::ranges::none_of(open_, hides_members)) continue;
+    for (const auto& word : field->second.types) {
+      if (rank_in(word.first) > rank_in(line.types)) line.types = word.first;
+    }
   }
 }
 
@@ -104,12 +144,8 @@ std::uint64_t SchemaComparison::hash(std::uint32_t version) const {
   return std::max<std::uint64_t>(sum, 1);
 }
 
-// `add` stands for `add(item)` and `add.1` too, but not for `address`.
 bool SchemaComparison::is_excepted(std::string_view name) const {
-  return std::ranges::any_of(exceptions_, [name](const std::string& exception) {
-    return name == exception ||
-           (name.starts_with(exception) && std::string_view("(.[|:").contains(name[exception.size()]));
-  });
+  return std::ranges::any_of(exceptions_, [name](const std::string& exception) { return is_within(exception, name); });
 }
 
 std::uint32_t SchemaComparison::newest_mark() const {
@@ -119,17 +155,17 @@ std::uint32_t SchemaComparison::newest_mark() const {
   return newest;
 }
 
-// Whether the part is a field that an open struct has not described, or is within such a field. With a type, only a
-// local variable can be hidden, and the record gives no rank to one.
+// Whether the part is a field that an open struct has not described, or is within such a field. The record gives no
+// rank to a local variable.
 bool SchemaComparison::is_out_of_sight(std::string_view name) const {
   return std::ranges::any_of(open_, [&](const SchemaLine& owner) {
     if (!name.starts_with(owner.name + '.')) return false;
     const auto field = recorded_.find(name.substr(0, name.find_first_of(".[|:", owner.name.size() + 1)));
     if (field == recorded_.end() || std::ranges::binary_search(own_, field->first, {}, &SchemaLine::name)) return false;
     const auto& words = field->second.types;
-    const auto is_rank = [](const auto& word) { return word.first.starts_with("member="); };
-    return owner.types == "*" ||
-           (words.contains(split_at(' ', owner.types).front()) && std::ranges::none_of(words, is_rank));
+    const auto is_rank = [](const auto& word) { return rank_in(word.first) != 0; };
+    if (owner.kind == SchemaLine::Kind::local && std::ranges::any_of(words, is_rank)) return false;
+    return owner.types == "*" || words.contains(split_at(' ', owner.types).front());
   });
 }
 

@@ -18,7 +18,19 @@ namespace keel {
 
 // One line of MachineSchema::describe.
 struct SchemaLine {
-  enum class Kind : std::uint8_t { part, required, attribute, spare, sees, exception, open, title, warning };
+  enum class Kind : std::uint8_t {
+    part,
+    required,
+    attribute,
+    spare,
+    sees,
+    exception,
+    open,
+    local,
+    unsure,
+    title,
+    warning
+  };
 
   Kind kind = Kind::part;
   std::string name;
@@ -81,6 +93,8 @@ class SchemaComparison {
   };
   using Parts = std::map<std::string, Part, std::less<>>;
 
+  void drop_unrecorded(const std::vector<SchemaLine>& unsure);
+  void adopt_recorded_ranks();
   [[nodiscard]] bool is_excepted(std::string_view name) const;
   [[nodiscard]] bool is_out_of_sight(std::string_view name) const;
   [[nodiscard]] bool is_new(const SchemaLine& line) const;

@@ -137,6 +137,10 @@ class ThreadedMachine::Impl {
 
   Index applied() {
     if (lane_ == nullptr) throw std::logic_error(without_node().error().message);
+    if (!helpers_.empty()) {
+      const auto fits = check_use(describe_machine(inner_, inner_.machine_traits()), MachineUse::query_threads);
+      if (!fits) throw std::logic_error(fits.error().message);
+    }
     const Index index = inner_.applied();
     // The probe is deferred, because `values` may still be called on this thread.
     known_.must_probe = !stays_;
@@ -283,7 +287,7 @@ class ThreadedMachine::Impl {
       Task ended = [this, lane, caller, is_shared] {
         caller->is_claimed = false;
         lane->answer([this, caller] {
-          queries_.erase(std::ranges::find(queries_, caller));
+          queries_.front() == caller ? queries_.pop_front() : (void)std::erase(queries_, caller);
           std::exchange(caller->then, nullptr)();
         });
         if (!is_shared) lane->end([] {});

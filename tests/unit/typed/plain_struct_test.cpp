@@ -177,6 +177,35 @@ TEST(PlainStruct, CountsAsALevel) {
   EXPECT_FALSE(CerealCodec::ForCalls::decode(std::string(200, '\1') + '\0', 1, tree));
 }
 
+struct Owning {
+  std::array<std::string, 2> names;
+  std::vector<std::unique_ptr<int>> numbers;
+  std::optional<std::unique_ptr<int>> spare;
+};
+
+TEST(PlainStruct, MayHoldArraysAndWhatCanOnlyBeMoved) {
+  Owning owning;
+  owning.names[1] = "second";
+  owning.numbers.push_back(std::make_unique<int>(7));
+  Owning loaded;
+  ASSERT_TRUE(CerealCodec::decode(bytes_of(owning), 1, loaded));
+  EXPECT_EQ(loaded.names, owning.names);
+  EXPECT_EQ(*loaded.numbers.at(0), 7);
+}
+
+struct AnyNumber {
+  AnyNumber() = default;
+  constexpr AnyNumber(auto number) : value(static_cast<int>(+number)) {}  // NOLINT(google-explicit-constructor)
+  int value = 2;
+  void serialize(auto& archive) { archive(value); }
+};
+struct BeginsWithAnyNumber {
+  AnyNumber number;
+  void serialize(auto& archive) { archive(number); }
+};
+
+TEST(PlainStruct, IsNotTriedForATypeWithAFunction) { EXPECT_EQ(bytes_of(BeginsWithAnyNumber()), bytes_of(2)); }
+
 struct Stamp {
   Index index;
   std::map<NodeId, Term> terms;

@@ -203,36 +203,33 @@ struct Account {
     EXPECT_FALSE(Archive::is_loading::value && owner.empty());
   }
 };
-struct Savings : Account<int> {
-  bool is_locked = false;
-  void serialize(auto& archive) { archive(cereal::base_class<Account<int>>(this), is_locked); }
-};
 
-template <bool IsSwapped>
 struct Stamped {
   std::int64_t id = 0;
   std::int64_t at = 0;
   template <class Archive>
   void serialize(Archive& archive) {
-    archive(IsSwapped ? at : id);
-    archive(IsSwapped ? id : at);
+    archive(id);
+    archive(at);
     EXPECT_FALSE(Archive::is_loading::value && id == 0);
   }
 };
-struct Owned : Stamped<false> {
+struct Owned : Stamped {
   std::string owner;
-  void serialize(auto& archive) { archive(cereal::base_class<Stamped<false>>(this), owner); }
+  void serialize(auto& archive) { archive(cereal::base_class<Stamped>(this), owner); }
 };
 
-TEST(TypedSchema, CountsCallsOfOneTypeBeforeTheCodeThatFollowsALoad) {
-  EXPECT_THAT((refusal<Stamped<false>, Stamped<true>>()), HasSubstr("have changed places"));
-  EXPECT_THAT(schema_of<Owned>(), HasSubstr("required\tput.3\tstring"));
+// The compiler does not tell a repeated call from the end of the calls.
+TEST(TypedSchema, LeavesRepeatedCallsUncheckedIfCodeForALoadMayFollow) {
+  const std::string record = "put\tstruct\t1\t0\nput.1\tint64 member=1\t1\t0\nput.2\tint64 member=2\t1\t0\n";
+  EXPECT_TRUE(SchemaComparison(schema_of<Stamped>(), record, 1).check(1));
+  EXPECT_FALSE(SchemaComparison(schema_of<Stamped>(), record + "put.3\tstring\t1\t0\n", 1).check(1));
+  EXPECT_TRUE(SchemaComparison(schema_of<Owned>(), record + "put.3\tstring\t1\t0\n", 1).check(1));
 }
 
 TEST(TypedSchema, ChecksAllCallsBeforeTheCodeThatFollowsALoad) {
   EXPECT_THAT((refusal<Account<std::int64_t>, Account<std::uint64_t>>()), HasSubstr("put.2 was 'int64'"));
   EXPECT_THAT((refusal<Account<std::int64_t>, Account<bool>>()), HasSubstr("put.2 is gone"));
-  EXPECT_THAT(schema_of<Savings>(), HasSubstr("required\tput.3\tbool"));
 }
 
 // Keel 0.5 has recorded these types with all their fields.
@@ -270,8 +267,9 @@ TEST(TypedSchema, FitsTheRecordOfEachFormOfSerialize) {
     EXPECT_TRUE(checked) << form.name << ": " << checked.error().message;
 
     const std::string own = SchemaComparison(form.schema, "", 1).extended(SchemaComparison::Scope::all, 1, Index());
-    const bool sees_all = form.code == forms::Code::none || form.code == forms::Code::after;
-    if (sees_all || form.calls == forms::Calls::one) {
+    const bool repeats_no_call = form.calls == forms::Calls::different || form.calls == forms::Calls::conditional;
+    if (form.code == forms::Code::none || form.calls == forms::Calls::one ||
+        (form.code == forms::Code::after && repeats_no_call)) {
       EXPECT_EQ(own, released) << form.name;
     }
   }

@@ -59,6 +59,20 @@ struct Inherits : std::pair<int, int> {
   std::string note;
 };
 
+template <int Number>
+struct Interface {
+  virtual ~Interface() = default;
+};
+struct FirstOfVirtual : Interface<1> {
+  std::int64_t lost = 0, kept = 0;
+  void serialize(auto& archive) { archive(kept); }
+};
+struct LastOfThree {
+  std::string name;
+  std::int32_t count = 0, lost = 0;
+  void serialize(auto& archive) { archive(name, count); }
+};
+
 TEST(SkippedMember, IsNamedAtAnyDepth) {
   EXPECT_THAT(warnings_about<Sales>(), ElementsAre(HasSubstr("skipped::Sales leaves out a member")));
   EXPECT_THAT(warnings_about<Flagged>(), ElementsAre(HasSubstr("Flagged leaves out")));
@@ -66,6 +80,8 @@ TEST(SkippedMember, IsNamedAtAnyDepth) {
   EXPECT_THAT(warnings_about<Inherits>(), ElementsAre(HasSubstr("Inherits leaves out")));
   EXPECT_THAT((warnings_about<Private<std::string, double, bool>>()), ElementsAre(HasSubstr("Private<")));
   EXPECT_THAT((warnings_about<Private<int, int, std::int64_t>>()), ElementsAre(HasSubstr("Private<")));
+  EXPECT_THAT(warnings_about<FirstOfVirtual>(), ElementsAre(HasSubstr("FirstOfVirtual leaves out")));
+  EXPECT_THAT(warnings_about<LastOfThree>(), ElementsAre(HasSubstr("LastOfThree leaves out")));
 #ifndef __clang__  // which does not tell this from padding
   EXPECT_THAT((warnings_about<Private<bool, bool, std::string>>()), ElementsAre(HasSubstr("Private<")));
 #endif
@@ -132,7 +148,19 @@ struct Cached {
   void serialize(auto& archive) { archive(samples, not_stored(counts)); }
 };
 
+struct ManyInterfaces : Interface<1>, Interface<2>, Interface<3> {
+  std::int64_t number = 0;
+  void serialize(auto& archive) { archive(number); }
+};
+struct LateInterface : Sized, Named {};
+struct WithEmptyMember {
+  std::string name;
+  std::monostate nothing;
+  void serialize(auto& archive) { archive(name, nothing); }
+};
+
 TEST(SkippedMember, IsNotFoundInACorrectType) {
+  EXPECT_THAT((warnings_about<std::tuple<ManyInterfaces, LateInterface, WithEmptyMember>>()), IsEmpty());
   EXPECT_THAT(warnings_about<Virtual>(), IsEmpty());
   EXPECT_THAT(warnings_about<Padded>(), IsEmpty());
   EXPECT_THAT(warnings_about<Conditional>(), IsEmpty());
