@@ -116,7 +116,7 @@ extern "C" keel_error* keel_replica_submit_async(keel_replica* replica, const vo
 extern "C" keel_error* keel_replica_submit_to(keel_replica* replica, keel_queue* queue,
                                               const keel_submission* commands) {
   return submit_to(replica, queue, commands, [&](std::string_view command, CallOptions options, Ticket ticket) {
-    host_of(replica->owner->replica()).group().calls().submit(command, options.timeout, std::move(ticket));
+    host_of(replica->owner->replica()).group().calls().submit(command, options, std::move(ticket));
   });
 }
 

@@ -19,6 +19,8 @@ void NodeInternals::watch_readiness(Node& node, std::function<void(bool)> watche
 
 bool NodeInternals::report_readiness(Node& node) { return node.impl_->report_readiness(); }
 
+bool NodeInternals::runs(const Node& node) { return node.impl_->runs(); }
+
 DeadlineHold& NodeInternals::deadline_hold(Node& node) { return node.impl_->deadline_hold(); }
 
 NodeId NodeInternals::hand_over(Node& node, TransferReason reason, const succession::Preference& preference) {

@@ -26,6 +26,8 @@ class NodeInternals {
   static void watch_readiness(Node& node, std::function<void(bool is_ready)> watcher);
   // Calls that watcher now, and returns what it was told.
   static bool report_readiness(Node& node);
+  // False once the node has failed or begun to stop.
+  [[nodiscard]] static bool runs(const Node& node);
   // As Runtime::deadline_hold.
   [[nodiscard]] static DeadlineHold& deadline_hold(Node& node);
   // As HandOver::request.

@@ -181,8 +181,8 @@ void CallQueue::wait_for_room(Completion<void> done) {
 
 Instant CallQueue::deadline_after(Duration timeout) const { return executor_.now() + bounded_timeout(timeout); }
 
-void CallQueue::submit(std::string_view command, const CallOptions& options, Completion<Applied> done, Answers* answers,
-                       Context context) {
+void CallQueue::submit(std::string_view command, const CallOptions& options, Completion<Applied>&& done,
+                       Answers* answers, Context&& context) {
   if (answers == nullptr) {
     if (!admit(command.size(), done)) return;
   } else if (Result<void> admitted = enter(command.size()); !admitted) {

@@ -48,8 +48,8 @@ class CallQueue {
 
   // The following calls are safe from any thread. They are documented at keel::Replica.
   // With `answers`, which must outlive the queue's calls, `done` is passed there instead of being called.
-  void submit(std::string_view command, const CallOptions& options, Completion<Applied> done,
-              Answers* answers = nullptr, Context context = {});
+  void submit(std::string_view command, const CallOptions& options, Completion<Applied>&& done,
+              Answers* answers = nullptr, Context&& context = {});
   void submit(std::string_view command, Duration timeout, Completion<Applied> done, Answers* answers = nullptr,
               Context context = {}) {
     submit(command, CallOptions{timeout}, std::move(done), answers, std::move(context));
@@ -132,7 +132,7 @@ class CallQueue {
   bool is_opening_session_ = false;
   std::shared_ptr<Session> shared_session_;  // null until a command needs it, and again when it has expired
   std::optional<Error> opening_error_;       // of the last attempt to open it
-  Retries awaiting_session_{executor_};      // apart from `retries_`, so that later commands do not overtake these
+  Retries awaiting_session_{executor_};      // or for a number; in `retries_` they could hold up what they wait for
 
   const std::shared_ptr<CallBatcher> batcher_ = std::make_shared<CallBatcher>(executor_);
 };

@@ -41,7 +41,7 @@ Result<void> GroupCore::start(const ReplicaOptions& options, const ReplicaSettin
   if (options.exactly_once) calls_.share_session();
   MemberData& own = member_data_.emplace(executor_, options.member_data);
   NodeInternals::watch_readiness(*node_, [this, &node = *node_, &own](bool is_ready) {
-    view_.update(node.raft(), is_ready, own.of_leader(node.raft()));
+    view_.update(node, is_ready, own.of_leader(node.raft()));
     if (is_ready && !calls_.is_closed()) own.record(node);
   });
   mark_ = std::make_unique<SoleVoterMark>(platform_, disk, options.directory, *node_);

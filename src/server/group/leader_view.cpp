@@ -1,11 +1,14 @@
 #include "server/group/leader_view.hpp"
 
+#include "node/node_internals.hpp"
+
 namespace keel {
 
 // The leader comes first, so whoever sees that the node is ready also finds a leader.
-void LeaderView::update(const Raft& raft, bool is_ready, std::string_view leader_data) {
+void LeaderView::update(const Node& node, bool is_ready, std::string_view leader_data) {
+  const Raft& raft = node.raft();
   const std::scoped_lock lock(mutex_);
-  if (raft.leader() == nobody) {
+  if (raft.leader() == nobody || !NodeInternals::runs(node)) {  // a stopped Raft keeps its last leader
     leader_.reset();
   } else {
     KnownLeader& known = leader_ ? *leader_ : leader_.emplace();  // keeps the memory of its strings

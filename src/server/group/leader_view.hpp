@@ -5,7 +5,7 @@
 #include <optional>
 #include <string_view>
 
-#include "keel/raft/raft.hpp"
+#include "keel/node/node.hpp"
 #include "keel/replica/known_leader.hpp"
 
 namespace keel {
@@ -14,7 +14,7 @@ namespace keel {
 class LeaderView {
  public:
   // On the node's executor.
-  void update(const Raft& raft, bool is_ready, std::string_view leader_data);
+  void update(const Node& node, bool is_ready, std::string_view leader_data);
 
   // From any thread.
   [[nodiscard]] std::optional<KnownLeader> leader() const;

@@ -54,8 +54,11 @@ class CallQueue::Call : public Retry {
     waiting.add(std::move(self), refusal_->code == ErrorCode::overloaded);
   }
   [[nodiscard]] Error last_refusal() {
+    return last_refusal({ErrorCode::overloaded, "this replica was too busy to start the call"});
+  }
+  [[nodiscard]] Error last_refusal(Error if_none) {
     if (queue_.closed_) return {ErrorCode::stopping, "this replica is closing"};
-    Error why = refusal_.value_or(Error{ErrorCode::overloaded, "this replica was too busy to start the call"});
+    Error why = refusal_.value_or(std::move(if_none));
     if (!is_hopeless_) why.message = "timed out; last error: " + why.message;
     return why;
   }

@@ -50,8 +50,8 @@ class CallQueue::Session {
   SessionNumbers numbers_;
 };
 
-// A command of a session, or a request to open one. A command keeps its number in all attempts, so it can be repeated
-// even if its outcome is unknown.
+// A command of a session, or a request to open one. A command that may have been applied keeps its number in all
+// attempts, so it can be repeated.
 class CallQueue::SessionCall final : public Call {
  public:
   struct Request {
@@ -76,17 +76,19 @@ class CallQueue::SessionCall final : public Call {
   void again(std::unique_ptr<Retry> self) override {
     if (request_.is_shared && !number_) {
       request_.session = queue().shared_session_;
-      if (request_.session == nullptr) return await_session(std::move(self));
+      if (request_.session == nullptr && !is_session_out_of_room()) return await_session(std::move(self));
     }
-    SubmitOptions options{.kind = EntryKind::session,
+    const bool opens = request_.session == nullptr && !request_.is_shared;
+    SubmitOptions options{.kind = opens ? EntryKind::session : EntryKind::command,
                           .context = request_.context,
                           .expected_term = request_.expected_term,
                           .deadline = deadline()};
     if (Session* const session = request_.session.get()) {
       if (!number_) number_ = session->numbers().begin();
-      if (!number_)
-        return refused(std::move(self), {ErrorCode::overloaded, "the session waits for an earlier command"});
-      options.kind = EntryKind::command;
+      if (!number_) {
+        return refused(std::move(self), {ErrorCode::overloaded, "the session waits for an earlier command"},
+                       queue().awaiting_session_);
+      }
       options.session = session->id();
       options.sequence = session->numbers().sequence_of(*number_);
     }
@@ -95,21 +97,37 @@ class CallQueue::SessionCall final : public Call {
                     end_attempt(std::move(self), std::move(result));
                   });
   }
-  void give_up(std::unique_ptr<Retry> /*self*/) override { finish(std::unexpected(last_refusal())); }
+  void give_up(std::unique_ptr<Retry> /*self*/) override {
+    if (!request_.is_shared || queue().shared_session_ != nullptr) return finish(std::unexpected(last_refusal()));
+    finish(std::unexpected(last_refusal({ErrorCode::no_leader, "this replica's session is not open yet"})));
+  }
 
  private:
+  // A full disk refuses a new session sooner than a command that frees space, and the caller has no other way to submit
+  // that command. So each command then gets one attempt without a session.
+  [[nodiscard]] bool is_session_out_of_room() {
+    const std::optional<Error>& why = queue().opening_error_;
+    return why && why->code == ErrorCode::overloaded;
+  }
+
   void await_session(std::unique_ptr<Retry> self) {
     const std::optional<Error> why = queue().opening_error_;
     if (why && !is_retryable(why->code)) return finish(std::unexpected(*why));
     queue().open_shared_session();
-    refused(std::move(self), why.value_or(Error{ErrorCode::no_leader, "this replica's session is not open yet"}),
-            queue().awaiting_session_);
+    if (why) return refused(std::move(self), *why, queue().awaiting_session_);
+    queue().awaiting_session_.add(std::move(self), false);
   }
 
   void end_attempt(std::unique_ptr<Retry> self, Result<Applied> result) {
+    const bool is_unprotected = request_.is_shared && request_.session == nullptr;
+    if (is_unprotected && (result || outcome_of(result.error().code) == Outcome::unknown))
+      return finish(std::move(result));
     if (result) return take_reply(std::move(self), reply_in(std::move(*result)));
     const ErrorCode code = result.error().code;
     is_uncertain_ = is_uncertain_ || (outcome_of(code) == Outcome::unknown);
+    // Later commands may pass while this one waits for room. Its number would keep their replies in the table, and stop
+    // the session after `max_session_window` of them.
+    if (code == ErrorCode::overloaded && !is_uncertain_) release_number();
     if (is_retryable(code, request_.expected_term) || has_expired(code) || code == ErrorCode::leadership_lost)
       return refused(std::move(self), std::move(result).error());
     finish(std::move(result));
@@ -168,8 +186,8 @@ void CallQueue::open_shared_session() {
     Error& why = opening_error_.emplace(std::move(opened).error());
     why.message = "cannot open this replica's session: " + why.message;
     if (outcome_of(why.code) == Outcome::unknown) why.code = ErrorCode::no_leader;  // no command is in the log
-    if (is_retryable(why.code)) return;
-    awaiting_session_.retry_all();  // which ends them
+    if (is_retryable(why.code) && why.code != ErrorCode::overloaded) return;
+    awaiting_session_.retry_all();  // each command ends, or tries without a session
     opening_error_.reset();
   });
 }

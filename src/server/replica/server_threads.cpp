@@ -102,6 +102,7 @@ bool ServerThreads::wait_for_loop(const std::shared_future<void>& done) {
 }
 
 void ServerThreads::on_stopped() {
+  if (watchdog_ && !platform_.owns_loop()) watchdog_->stop();  // the caller's loop has no work for this server any more
   backups_.stop();
   release_server([this] {
     is_released_ = true;

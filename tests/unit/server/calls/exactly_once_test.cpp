@@ -36,13 +36,16 @@ class ExactlyOnce : public Diaries {
     fabric_.cut(first.computer.host, server.computer.host);
     Outcome outcome = begin(server, "b", {.timeout = 50s});
     EXPECT_TRUE(run_until([&] { return first.process->machine.text().size() > before; }));
+    heal_by_snapshot(first);
+    return outcome;
+  }
+  void heal_by_snapshot(Server& first) {
     run_for(5s);  // the leader keeps its log for a follower that has answered lately
     for (const char* command : {"c", "d", "e"}) {
       submit(first, command);
       must(take_snapshot(first));
     }
     heal();
-    return outcome;
   }
 };
 
@@ -111,6 +114,74 @@ TEST_F(ExactlyOnce, ClosingEndsTheCommandsThatWaitForTheSession) {
   run_for(10ms);
   close(server);
   EXPECT_EQ(end(waiting), "stopping");
+}
+
+class ExactlyOnceOnFullDisks : public ExactlyOnce {
+ protected:
+  // A log looks at its free space regularly only if that was low at its start.
+  void found_on_small_disks(std::uint64_t count) {
+    found(count);
+    run_for(5s);
+    leave_free(16U << 20);
+    for (Server& server : servers_)
+      start(server);
+    must(wait_until_ready(leader()));
+  }
+  // Leaves space for commands that free some, but none for a new session.
+  void fill_disks() {
+    leave_free(7U << 20);
+    const std::uint64_t eighth = NodeOptions().min_free_bytes / 8;
+    EXPECT_THAT(leader().node().status().log.free_bytes,
+                testing::AllOf(testing::Gt(6 * eighth), testing::Lt(7 * eighth)));
+  }
+  void enlarge_disks() { leave_free(1U << 30); }
+
+ private:
+  void leave_free(std::uint64_t bytes) {
+    for (Server& server : servers_)
+      server.computer.media.set_capacity(server.computer.media.used_bytes() + bytes);
+    run_for(5s);
+  }
+};
+
+TEST_F(ExactlyOnceOnFullDisks, ACommandThatFreesSpaceNeedsNoNewSession) {
+  found_on_small_disks(3);
+  fill_disks();
+  EXPECT_EQ(submit(leader(), "a", {.timeout = 1s}), "overloaded");
+  EXPECT_EQ(submit(leader(), "-"), "-");
+  EXPECT_EQ(submit(follower(), "-"), "--");
+  EXPECT_EQ(leader().process->machine.last_sequence(), 0U);
+  enlarge_disks();
+  EXPECT_EQ(submit(leader(), "b"), "--b");
+  EXPECT_NE(leader().process->machine.last_sequence(), 0U) << "the session opens as soon as it fits";
+}
+
+TEST_F(ExactlyOnceOnFullDisks, ACommandWithoutASessionIsNotRepeated) {
+  found_on_small_disks(3);
+  fill_disks();
+  Server& first = leader();
+  const Server& server = follower();
+  const Index before = first.node().raft().log().last().index;
+  const Outcome outcome = begin(server, "-", {.timeout = 50s});
+  ASSERT_TRUE(run_until([&] { return first.node().raft().log().last().index > before; }));
+  fabric_.cut(first.computer.host, server.computer.host);
+  enlarge_disks();
+  heal_by_snapshot(first);
+  EXPECT_EQ(end(outcome), "leadership_lost");
+  EXPECT_EQ(submit(server, "f"), "-cdef");
+}
+
+TEST_F(ExactlyOnceOnFullDisks, ACommandThatWaitsForRoomDoesNotHoldBackTheSession) {
+  found_on_small_disks(1);
+  const Server& server = leader();
+  ASSERT_EQ(submit(server, "a"), "a");
+  fill_disks();
+  const Outcome waiting = begin(server, "b", {.timeout = 50s});
+  run_for(105ms);
+  EXPECT_EQ(submit(server, "-"), "a-");
+  EXPECT_EQ(server.process->machine.last_sequence() & max_session_window, 0U) << "no earlier reply is kept";
+  enlarge_disks();
+  EXPECT_EQ(end(waiting), "a-b");
 }
 
 class ExpectedTerm : public ExactlyOnce, public testing::WithParamInterface<bool> {};

@@ -21,12 +21,17 @@ Error error_of(const Result<T>& result) {
   return result ? Error{} : result.error();
 }
 
-// Appends each command to a text, and replies with the text. The command "+" also sets a timer.
+// Appends each command to a text, and replies with the text. The command "+" also sets a timer, and "-" counts as one
+// that frees space.
 class Diary final : public SimpleMachine {
  public:
   Reply execute(const Command& command) override {
     if (command.text() == "+") (void)command.schedule("later", command.time() + std::chrono::hours(1));
+    last_sequence_ = command.envelope.sequence;
     return text_.append(command.text());
+  }
+  [[nodiscard]] bool frees_space(ByteView command) const override {
+    return command.size() == 1 && command[0] == std::byte{'-'};
   }
   [[nodiscard]] std::optional<std::string> save() const override { return text_; }
   bool load(std::string_view state) override {
@@ -34,9 +39,11 @@ class Diary final : public SimpleMachine {
     return true;
   }
   [[nodiscard]] const std::string& text() const { return text_; }
+  [[nodiscard]] std::uint64_t last_sequence() const { return last_sequence_; }
 
  private:
   std::string text_;
+  std::uint64_t last_sequence_ = 0;
 };
 
 // Whole replicas with a Diary, on virtual time.

@@ -97,6 +97,7 @@ TEST_F(TypedServer, SubmitsExactlyOnceAndKnowsItsLeaderInACallback) {
   EXPECT_TRUE(replica.transfer_leadership(NodeId(1), patient).get());
   replica.close();
   EXPECT_FALSE(replica.is_ready());
+  EXPECT_FALSE(replica.leader());
   EXPECT_EQ(error_of(replica.wait_until_ready().get()).code, ErrorCode::stopping);
 }
 
@@ -188,6 +189,25 @@ TEST_F(TypedServer, QueryThreadsAreRefusedWhereTheyWouldHaveNoEffect) {
   EXPECT_THAT(error_of(Replica::open(options_, threaded)).message, HasSubstr("query_threads"));
   options_.query_threads = 257;
   EXPECT_THAT(error_of(Replica::open(options_, till_)).message, HasSubstr("at most 256"));
+}
+
+TEST_F(TypedServer, QueryThreadsOfAWrapperHaveTheSameLimits) {
+  ThreadedMachine inner(till_);
+  ThreadedMachine outer(inner, std::size_t{2});
+  EXPECT_THAT(error_of(Replica::open(options_, outer)).message, HasSubstr("query_threads"));
+}
+
+TEST_F(TypedServer, ACommandThatWaitsForTheSessionLearnsThatTheMachineHasFailed) {
+  options_.sessions = SessionLimits();
+  options_.exactly_once = true;
+  {
+    Replica first = open();
+    ASSERT_FALSE(typed(first, till_).submit(Sell{0}, patient).get());
+  }
+  Replica replica = Replica::open(options_, till_).value();
+  (void)replica.wait_until_ready(patient).get();
+  EXPECT_THAT(error_of(typed(replica, till_).submit(Sell{1}, patient).get()).message,
+              HasSubstr("state machine has failed"));
 }
 
 TEST_F(TypedServer, AnExceptionNamesItsCommandOnEitherThread) {
