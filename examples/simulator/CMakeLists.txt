@@ -1,5 +1,5 @@
-# Tests of your own state machine in the simulator: a scripted one, random runs that find a planted bug, whole
-# replicas with an operator, and hosts with many groups.
+# Tests of your own state machine in the simulator: a typed one, a scripted one, random runs that find a planted bug,
+# whole replicas with an operator, and hosts with many groups.
 cmake_minimum_required(VERSION 3.25)
 project(simulator LANGUAGES CXX)
 
@@ -18,7 +18,12 @@ add_test(NAME bank COMMAND bank_test)
 add_test(NAME operator COMMAND operator_test)
 set_tests_properties(counter bank operator PROPERTIES TIMEOUT 240)
 
-if(TARGET keel::keel)  # hosts need a Keel built with Asio
+if(TARGET keel::keel)  # typed machines and hosts need a Keel built with Asio
+  add_executable(shop_test shop_test.cpp)
+  target_link_libraries(shop_test PRIVATE keel::sim keel::keel)
+  add_test(NAME shop COMMAND shop_test)
+  add_test(NAME forgetful_shop COMMAND shop_test forget)
+  set_tests_properties(forgetful_shop PROPERTIES PASS_REGULAR_EXPRESSION "a field is not saved.*the query 'sales'")
   add_executable(groups_test groups_test.cpp)
   target_link_libraries(groups_test PRIVATE keel::sim)
   add_test(NAME groups COMMAND groups_test)

@@ -5,7 +5,6 @@
 #include <optional>
 #include <string>
 
-#include "keel/port/session_machine.hpp"
 #include "keel/port/simple_machine.hpp"
 #include "keel/sim/random_run.hpp"
 
@@ -29,26 +28,19 @@ class Tickets final : public SimpleMachine {
   std::uint64_t last_ = 0;
 };
 
-// The simulator owns one object for each start of a node. A base class makes both machines before the wrapper refers to them.
-struct Machines {
-  Tickets tickets;
-  SessionMachine sessions{tickets};
-};
-struct Service : Machines, ForwardingMachine {
-  Service() : ForwardingMachine(sessions) {}
-};
-
 }  // namespace
 
 int main() {
   sim::RunOptions options;
-  options.machine = [](NodeId) { return std::make_unique<Service>(); };
+  options.machine = [](NodeId) { return std::make_unique<Tickets>(); };
+  options.sessions = true;
+  options.replays = true;
   options.command = [](sim::Random&) { return std::string("next"); };
   options.check_machine = [](StateMachine& machine) {
-    return dynamic_cast<Service&>(machine).tickets.last() > 0 ? "" : "no ticket was handed out";
+    return dynamic_cast<Tickets&>(machine).last() > 0 ? "" : "no ticket was handed out";
   };
   for (std::uint64_t seed = 1; seed <= 5; ++seed) {
-    const sim::RunReport report = sim::run_seed(seed, *sim::find_profile("operator"), options);
+    const sim::RunReport report = sim::run_seed(seed, "operator", options);
     if (report.failed) {
       std::cerr << "seed " << seed << ": " << report.text << "\n";
       return 1;

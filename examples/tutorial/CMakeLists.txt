@@ -2,9 +2,8 @@
 cmake_minimum_required(VERSION 3.25)
 project(tutorial LANGUAGES CXX)
 
-find_package(keel REQUIRED COMPONENTS typed)
-find_package(cereal REQUIRED)
-link_libraries(keel::typed cereal::cereal)
+find_package(keel REQUIRED)
+link_libraries(keel::keel)
 add_executable(lock_server server.cpp)
 add_executable(lock_client client.cpp)
 

@@ -8,6 +8,7 @@
 #include "keel/storage/write_ahead_log.hpp"
 #include "node/state/old_log_store.hpp"
 #include "runtime/port/function_source.hpp"
+#include "sim/machine/users_machine.hpp"
 
 namespace keel::sim {
 namespace {
@@ -220,7 +221,7 @@ Result<std::unique_ptr<Node>> Host::start_node() {
 void Host::make_machine() {
   const auto applied = std::bind_front(&World::on_applied, &world_, id_);
   const auto reached = [this](Index up_to, StateMachine& inner) {
-    if (const auto* state = dynamic_cast<const Digestible*>(&inner))
+    if (const auto* state = dynamic_cast<const Digestible*>(&without_sessions(inner)))
       world_.checks_.reached(id_, up_to, state->digest());
   };
   const auto make = [&] {

@@ -7,6 +7,7 @@
 #include "keel/base/assert.hpp"
 #include "sim/digest.hpp"
 #include "sim/host.hpp"
+#include "sim/machine/users_machine.hpp"
 
 namespace keel::sim {
 namespace {
@@ -213,7 +214,7 @@ Node& World::node(NodeArg node) const {
 
 StateMachine& World::machine(NodeArg node) const {
   (void)this->node(node);
-  return host(node).machine().inner();
+  return without_sessions(host(node).machine().inner());
 }
 
 NodeOptions& World::options(NodeArg node) { return host(node).options(); }

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <concepts>
 #include <cstdint>
 #include <functional>
 #include <string>
@@ -61,6 +62,21 @@ struct RunOptions {
   bool uses_timers = false;
   // For keel-sim: makes the stores that keel::sim does not link (StoreKind).
   const Databases* databases = nullptr;
+
+  // Puts a SessionMachine around `machine`, as ReplicaOptions::sessions does, and lets the clients of every profile
+  // repeat their commands in sessions. `answer` and the checks still get your own machine.
+  bool sessions = false;
+  // Makes a query for `answer`. Clients then ask queries, and all nodes must give the same answers in the end. A profile
+  // with `whole_replicas` asks them only in the replays. Setting this turns `replays` on.
+  std::function<std::string(Random&)> query = {};
+  std::function<std::string(StateMachine&, std::string_view query)> answer = {};
+  // Before the cluster starts, gives the same commands and queries to several machines, and names the cause if they
+  // differ. One machine gets nothing else ("determinism"), two get fewer or more queries ("queries"), and two load a
+  // snapshot as often as is affordable ("saved state"). The first run of each class of machine may wait for a second, so
+  // that a real clock shows. Only for a machine whose state is in memory, and which replies before `apply` returns.
+  bool replays = false;
+  // Turns a reply or an answer into text for a failure; an empty text shows the bytes. `name` is that of a typed call.
+  std::function<std::string(std::string_view name, std::string_view reply)> show_reply = {};
 };
 
 // How a run ended.
@@ -79,5 +95,16 @@ struct RunReport {
 [[nodiscard]] RunReport run_schedule(const Schedule& schedule, const RunOptions& options = {});
 // Runs the schedule that `draw_schedule` draws from this seed.
 [[nodiscard]] RunReport run_seed(std::uint64_t seed, const Profile& profile, const RunOptions& options = {});
+
+namespace detail {
+[[nodiscard]] RunReport run_seed_by_name(std::uint64_t seed, std::string_view profile, const RunOptions& options);
+}  // namespace detail
+
+// Runs a seed with the profile of this name. If there is none, the run fails by the check "options", and lists the
+// names. A template, so that a list in braces still means a Profile.
+template <std::convertible_to<std::string_view> Name>
+[[nodiscard]] RunReport run_seed(std::uint64_t seed, const Name& profile, const RunOptions& options = {}) {
+  return detail::run_seed_by_name(seed, profile, options);
+}
 
 }  // namespace keel::sim

@@ -12,6 +12,7 @@
 #include "keel/port/simple_machine.hpp"
 #include "keel/port/snapshot_source.hpp"
 #include "keel/port/threaded_machine.hpp"
+#include "runtime/machine/stack.hpp"
 #include "sim/digest.hpp"
 
 namespace keel::sim {
@@ -186,7 +187,7 @@ void FileKeyMachine::commit(Index applied, const Values& values) {
 
 MachineRecipe recipe_of(const Schedule& schedule, const RunOptions& options) {
   MachineRecipe recipe{.parts = schedule.machine,
-                       .sessions = schedule.sessions && !options.machine,
+                       .sessions = options.sessions || (schedule.sessions && !options.machine),
                        .disk_latency = (schedule.world.sync_latency + schedule.world.sync_jitter) / 2,
                        .make_users_machine = options.machine,
                        .make_database = {}};
@@ -208,7 +209,7 @@ MachineStack::MachineStack(const MachineRecipe& recipe, Needs needs)
       store_thread_(needs.executor, recipe.disk_latency, needs.random.fork(2)) {
   add_store(recipe, needs);
   if (recipe.parts.thread == ThreadPlace::inside) wrap<ThreadedMachine>(machine_thread_);
-  if (recipe.sessions) wrap<SessionMachine>();
+  if (recipe.sessions && !has_sessions(outermost())) wrap<SessionMachine>();
   if (recipe.parts.wrapper) wrap<ForwardingMachine>();
   if (recipe.parts.thread == ThreadPlace::outside) wrap<ThreadedMachine>(machine_thread_);
 }

@@ -1,11 +1,14 @@
 #include "keel/sim/random_run.hpp"
 
 #include <algorithm>
+#include <ranges>
 
 #include <fmt/format.h>
 
 #include "keel/sim/history.hpp"
 #include "keel/sim/register_machine.hpp"
+#include "sim/machine/replay_checks.hpp"
+#include "sim/machine/users_machine.hpp"
 #include "sim/random/storm.hpp"
 #include "sim/random/workload.hpp"
 #include "sim/runs.hpp"
@@ -16,6 +19,7 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr std::uint64_t search_budget = 5'000'000;  // tries for one key's history
+constexpr int final_queries = 100;
 
 // One run, phase by phase.
 class Run {
@@ -61,8 +65,10 @@ class Run {
     if (options.uses_timers) world.durable_machine = false;
     if (schedule.automatic_start || options.uses_timers) world.node.start = Start::automatic;
     world.machine = options.machine;
-    if (schedule.sessions && !options.machine)
+    if ((schedule.sessions || options.sessions) && !options.machine)
       world.machine = [](NodeId) { return std::make_unique<SessionRegisters>(); };
+    if (options.sessions && options.machine)
+      world.machine = [make = options.machine](NodeId id) { return with_sessions(make(id)); };
     world.make_log = options.make_log;
     world.make_gate = options.make_gate;
     world.tail = options.tail;
@@ -148,6 +154,7 @@ class Run {
     check_identities(members);
     run_own_check(members);
     compare_machines(members);
+    if (options_.query) compare_answers(members);
     if (const std::string wrong = workload_.broken_promise(); !wrong.empty()) world_.fail("clients", wrong);
     if (options_.command) return;
     if (auto judged = check_linearizable(workload_.history(), search_budget); !judged) {
@@ -191,6 +198,26 @@ class Run {
     }
   }
 
+  void compare_answers(const std::vector<NodeId>& members) {
+    Random random(schedule_.seed);
+    StateMachine& first = world_.machine(members.front());
+    for (int asked = 0; asked < final_queries; ++asked) {
+      const std::string query = options_.query(random);
+      const std::string expected = answer_of(options_, first, query);
+      for (const NodeId id : members | std::views::drop(1)) {
+        const std::string answer = answer_of(options_, world_.machine(id), query);
+        if (answer == expected) continue;
+        const std::string name = name_of_call(first, query);
+        world_.fail("equal answers",
+                    fmt::format("nodes {} and {} have had the same commands, but the second one's answer to the query "
+                                "{} {}: a field is not saved, a query changes the state, or the machine is not "
+                                "deterministic",
+                                members.front().value(), id.value(), call_text(name, query),
+                                contrast(options_, name, answer, expected)));
+      }
+    }
+  }
+
   const Schedule& schedule_;
   const RunOptions& options_;
   World world_;
@@ -198,15 +225,30 @@ class Run {
   Workload workload_;
 };
 
+RunReport report_of_violation(std::uint64_t seed, const Violation& violation) {
+  RunReport report;
+  report.seed = seed;
+  report.failed = true;
+  report.check = violation.check;
+  report.text = Failed(violation.check, violation.text).what();
+  return report;
+}
+
+std::optional<Violation> check_before_run(std::uint64_t seed, const RunOptions& options) {
+  if (!options.replays && !options.query) return std::nullopt;
+  if (!options.machine) return Violation{"options", "replays and queries need a state machine: set `machine`"};
+  if (!options.command) return Violation{"options", "there are no commands: set `command`, or give typed_options one"};
+  if (options.query && !options.answer) return Violation{"options", "`query` is set, but `answer` is not"};
+  if (options.setup) options.setup();
+  return check_replays(seed, options);
+}
+
 }  // namespace
 
 #ifndef KEEL_SIM_WITH_REPLICAS
-RunReport run_operator(const Schedule& /*schedule*/, const RunOptions& /*options*/) {
-  RunReport report;
-  report.failed = true;
-  report.check = "options";
-  report.text = Failed(report.check, "whole replicas need a Keel that is built with KEEL_WITH_ASIO").what();
-  return report;
+RunReport run_operator(const Schedule& schedule, const RunOptions& /*options*/) {
+  return report_of_violation(schedule.seed,
+                             {"options", "whole replicas need a Keel that is built with KEEL_WITH_ASIO"});
 }
 #endif
 
@@ -214,7 +256,19 @@ RunReport run_seed(std::uint64_t seed, const Profile& profile, const RunOptions&
   return run_schedule(draw_schedule(seed, profile), options);
 }
 
+RunReport detail::run_seed_by_name(std::uint64_t seed, std::string_view profile, const RunOptions& options) {
+  if (const Profile* found = find_profile(profile)) return run_seed(seed, *found, options);
+  std::string names;
+  for (const std::vector<Profile>* list : {&profiles(), &replica_profiles()}) {
+    for (const Profile& each : *list)
+      names += fmt::format("{}{}", names.empty() ? "" : ", ", each.name);
+  }
+  return report_of_violation(seed,
+                             {"options", fmt::format("unknown profile '{}': expected one of {}", profile, names)});
+}
+
 RunReport run_schedule(const Schedule& schedule, const RunOptions& options) {
+  if (const auto wrong = check_before_run(schedule.seed, options)) return report_of_violation(schedule.seed, *wrong);
   if (options.setup) options.setup();
   RunReport report = schedule.whole_replicas ? run_operator(schedule, options) : judge<Run>(schedule, options);
   report.seed = schedule.seed;

@@ -7,6 +7,7 @@
 
 #include "keel/port/session_machine.hpp"
 #include "runtime/machine/stack.hpp"
+#include "sim/machine/users_machine.hpp"
 
 namespace keel::sim {
 namespace {
@@ -34,7 +35,7 @@ Workload::Workload(World& world, const Schedule& schedule, const RunOptions& opt
     clients = std::max(clients, plan.client);
   open_.resize(clients + 1);
   const std::vector<NodeId> running = world.running();
-  if (schedule.sessions && !running.empty() && has_sessions(world.machine(running.front())))
+  if (options.sessions || (schedule.sessions && !running.empty() && has_sessions(world.machine(running.front()))))
     sessions_.resize(clients + 1);
 }
 
@@ -67,7 +68,7 @@ void Workload::act(const PlannedOperation& plan) {
   operations_.push_back({.plan = &plan, .what = make(plan), .called = world_.now()});
   operations_[operation].what.interval.called = ++moment_;
   open(plan) = operation + 1;
-  const bool is_read = plan.call == RegisterCall::get && !options_.command && !plan.logged;
+  const bool is_read = plan.call == RegisterCall::get && (!options_.command || options_.query) && !plan.logged;
   if (!is_read && !sessions_.empty()) operations_[operation].number = ++sessions_[plan.client].commands;
   is_read ? send_read(operation, node) : send_command(operation, node);
   world_.timeline().post(0, world_.now() + 2 * plan.patience, [this, operation] { gave_up(operation); });
@@ -90,13 +91,23 @@ RegisterOperation Workload::make(const PlannedOperation& plan) const {
   return operation;
 }
 
+Random Workload::random_for(const PlannedOperation& plan) const {
+  return Random(schedule_.seed ^ (std::uint64_t{plan.client} << 32) ^ plan.number);
+}
+
 void Workload::send_read(std::size_t operation, NodeId node) {
   Record& record = operations_[operation];
   const PlannedOperation& plan = *record.plan;
   ReadOptions options{.level = plan.level, .max_age = plan.age};
   if (options_.reads != ReadLevel::linearizable) options.level = options_.reads;
   if (plan.deadline) options.timeout = plan.patience;
-  const World::Query query = [key = record.what.key](StateMachine& machine) { return value_in(machine, key); };
+  World::Query query = [key = record.what.key](StateMachine& machine) { return value_in(machine, key); };
+  if (options_.query) {
+    Random random = random_for(plan);
+    query = [&run = options_, bytes = options_.query(random)](StateMachine& machine) {
+      return answer_of(run, machine, bytes);
+    };
+  }
   record.read = world_.post_read(node, options, query, [this, operation] { ended(operation); });
 }
 
@@ -112,7 +123,7 @@ void Workload::send_command(std::size_t operation, NodeId node) {
     options.session = sessions_[plan.client].id;
     options.sequence = session_sequence(record.number, record.number);
   }
-  Random random(schedule_.seed ^ (std::uint64_t{plan.client} << 32) ^ plan.number);
+  Random random = random_for(plan);
   const std::string command = options_.command ? options_.command(random) : text_of(record.what);
   record.attempts.push_back(
       world_.post_command(node, command, std::move(options), [this, operation] { ended(operation); }));

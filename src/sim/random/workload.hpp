@@ -70,6 +70,7 @@ class Workload {
   void next();
   void act(const PlannedOperation& plan);
   [[nodiscard]] RegisterOperation make(const PlannedOperation& plan) const;
+  [[nodiscard]] Random random_for(const PlannedOperation& plan) const;  // the same for each attempt
   void send_read(std::size_t operation, NodeId node);
   void send_command(std::size_t operation, NodeId node);
   void ended(std::size_t operation);
