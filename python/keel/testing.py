@@ -1,4 +1,4 @@
-"""Runs a state machine in a unit test, without ports, threads or waiting."""
+"""Tests a state machine without a cluster: `Replica` runs it in a unit test, and `simulate` looks for its slips."""
 import contextlib
 import math
 import shutil
@@ -18,10 +18,11 @@ from ._machine import Machine
 from ._submitter import Submitter
 from ._testing_run import TERM, Entry, Run, Saved
 from ._testing_schema import ClusterSchema
+from ._testing_simulate import simulate
 from ._testing_timers import Timer
 from ._threads import Future
 
-__all__ = ["Replica"]
+__all__ = ["Replica", "simulate"]
 
 T = TypeVar("T")
 _MAX_COMMAND_BYTES = 8 << 20  # the default of max_entry_bytes

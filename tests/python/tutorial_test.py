@@ -23,6 +23,7 @@ class Tutorial(Sole):
 
     def test_the_unit_test_passes(self):
         self.example["test_expiry"]()
+        self.example["test_nodes_would_agree"]()
 
     @unittest.skipUnless(shutil.which("gunicorn"), "needs gunicorn")
     def test_each_new_worker_of_gunicorn_uses_the_preloaded_client(self):
