@@ -1,4 +1,4 @@
-// keelctl: the operator's tool for Keel's data directories and for keelkv.
+// keelctl: the operator's tool for the clusters of any program that uses Keel.
 #include "keelctl/program.hpp"
 
 int main(int argc, char** argv) { return keelctl::run_program(argc, argv); }

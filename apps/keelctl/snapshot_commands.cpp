@@ -1,15 +1,20 @@
-// keelctl snapshot: lists and checks the snapshots of a node that does not run.
+// keelctl snapshot: makes running nodes save a snapshot, and lists and checks those of a stopped node.
+#include <algorithm>
 #include <filesystem>
 
 #include <fmt/format.h>
 
+#include "common/command_line.hpp"
+#include "core/base/try.hpp"
 #include "hosts/offline/backup_directory.hpp"
 #include "keel/asio/run.hpp"
+#include "keel/base/json.hpp"
 #include "keel/storage/file_snapshot_store.hpp"
 #include "keel/storage/snapshot_file.hpp"
 #include "keelctl/cluster_commands.hpp"
 #include "keelctl/commands.hpp"
 #include "keelctl/entry_text.hpp"
+#include "keelctl/groups_command.hpp"
 #include "keelctl/output.hpp"
 #include "keelctl/stopped_node.hpp"
 
@@ -91,11 +96,74 @@ int look_at_snapshots(const std::string& directory, bool verify) {
   return found->damaged.empty() ? 0 : found_problem;
 }
 
+struct SaveFlags {
+  AdminFlags admin;
+  std::uint64_t group = 0;
+  keel::Duration timeout = std::chrono::minutes(1);
+};
+
+// A local backup begins with a snapshot, so this needs no route of its own, and works with nodes of older releases.
+Result<std::string> save_on(const AdminNodes& nodes, std::size_t node, const SaveFlags& flags) {
+  KEEL_ASSIGN(const keel::NodeReport report, nodes.report(node));
+  if (report.groups && flags.group == 0)
+    return keel::fail(ErrorCode::invalid, fmt::format("node {} is a host: name a group with --group", report.id));
+  keel::JsonObject request;
+  request.add("local", true).add("without_gate_data", true);
+  request.add("timeout_ms", std::chrono::ceil<std::chrono::milliseconds>(flags.timeout).count());
+  if (flags.group != 0) request.add("group", flags.group);
+  const AdminAnswer saved = nodes.ask(node, "/backup", request.text(), (2 * flags.timeout) + std::chrono::seconds(3));
+  KEEL_TRY(saved.text);
+  const std::uint64_t index = saved.number("index");
+  const std::uint64_t bytes = saved.number("bytes");
+  if (flags.admin.json) return keel::JsonObject().add("id", report.id).add("index", index).add("bytes", bytes).text();
+  return fmt::format("node {} has a snapshot at entry {}, {}", report.id, index, size_text(bytes));
+}
+
+bool lacks_group(const AdminNodes& nodes, std::size_t host, std::uint64_t group) {
+  const AdminAnswer here = nodes.ask(host, fmt::format("/groups?only=here&limit=1&after={}", group - 1));
+  const auto found = here.objects("groups");
+  return here.text && (found.empty() || word_in(found.front(), "id") != std::to_string(group));
+}
+
+// One node at a time, because a node may answer nobody while it saves.
+int save_snapshots(const SaveFlags& flags) {
+  const auto nodes = AdminNodes::of(flags.admin);
+  if (!nodes) return print_error(nodes.error());
+  if (flags.group != 0) {
+    if (const auto any = choose_hosts_of(*nodes, flags.group); !any) return print_error(any.error());
+  }
+  int status = 0;
+  for (std::size_t node = 0; node < nodes->size(); ++node) {
+    if (flags.group != 0 && lacks_group(*nodes, node, flags.group)) continue;
+    const auto saved = save_on(*nodes, node, flags);
+    if (saved) {
+      say_line(*saved);
+    } else {
+      if (flags.admin.json) say_line(keel::JsonObject().add("error", saved.error().message).text());
+      status = std::max(status, print_error(saved.error()));
+    }
+  }
+  return status;
+}
+
+void add_save_command(CLI::App& snapshot, Chosen& chosen) {
+  const auto flags = std::make_shared<SaveFlags>();
+  CLI::App& command = *snapshot.add_subcommand("save", "Make each running node in --admin save a snapshot now");
+  add_admin_flags(command, flags->admin);
+  command.add_option("--group", flags->group, "For hosts: the group whose replicas save one")
+      ->check(keel::apps::whole_number(1))
+      ->option_text("ID");
+  add_patience_flag(command, flags->timeout)->description("How long to wait for one node; default: 60");
+  command.callback([flags, &chosen] { chosen = [flags] { return save_snapshots(*flags); }; });
+}
+
 }  // namespace
 
 void add_snapshot_commands(CLI::App& app, Chosen& chosen) {
   CLI::App* const snapshot =
-      app.add_subcommand("snapshot", "List or check a stopped node's snapshots")->require_subcommand(1);
+      app.add_subcommand("snapshot", "Save a snapshot now, or list or check those of a stopped node")
+          ->require_subcommand(1);
+  add_save_command(*snapshot, chosen);
   const auto add = [&](const char* name, const char* help, bool verify) {
     const auto directory = std::make_shared<std::string>();
     CLI::App* const command = snapshot->add_subcommand(name, help);

@@ -20,6 +20,7 @@ namespace keelctl {
 namespace {
 
 constexpr auto watch_interval = std::chrono::seconds(1);
+constexpr std::uint64_t notable_silence_ms = 1000;
 
 struct StatusFlags {
   AdminFlags admin;
@@ -42,11 +43,16 @@ std::string line(std::string_view node, std::string_view role, std::string_view 
 
 std::string lag_of(const MemberReport& member) { return member.lag ? fmt::format("{}", *member.lag) : "-"; }
 
+// `not_ready` is also told to callers without credentials, so it leaves out why a node has failed.
+std::string state_of(const NodeReport& node) {
+  return node.failure ? "failed: " + *node.failure : node.not_ready.value_or("ready");
+}
+
 std::string line_of(const NodeReport& node, const NodeReport& leader) {
   const auto known = std::ranges::find(leader.members, node.id, &MemberReport::id);
   return line(fmt::format("{}", node.id), node.role, fmt::format("{}", node.term), fmt::format("{}", node.commit),
               known == leader.members.end() ? "-" : lag_of(*known), size_text(node.log_bytes + node.snapshot_bytes),
-              size_text(node.log_free_bytes), node.version, node.not_ready.value_or("ready"));
+              size_text(node.log_free_bytes), node.version, state_of(node));
 }
 
 // The report of the leader, which knows most about the other nodes; without a leader, the first successful report.
@@ -112,15 +118,29 @@ std::string mixed_histories(const Nodes& nodes) {
   return text + " stop those from before the restore or recovery";
 }
 
-// Reports differing states and differing state machine versions. Prints nothing if there are none.
+// Prints nothing for a state machine that has only ever had one version, or for the catalogue of hosts.
+void print_rollback(const Nodes& nodes) {
+  std::uint64_t needed = 1;
+  std::uint64_t newest = 1;
+  for (const auto& node : nodes) {
+    if (!node || node->groups) continue;
+    needed = std::max(needed, node->used_machine_version.value_or(node->cluster_machine_version));
+    newest = std::max({newest, node->machine_version, node->cluster_machine_version});
+  }
+  if (needed < newest) {
+    say_line(fmt::format("rollback to version {0} of the state machine: yes, the data needs only version {0}", needed));
+  } else if (needed > 1) {
+    say_line(
+        fmt::format("rollback to version {} of the state machine: no, the data needs version {}", needed - 1, needed));
+  }
+}
+
+// Reports differing states, and the versions of the state machine.
 void print_machines(const Nodes& nodes) {
   const NodeReport& leader = best_informed(nodes);
   if (states_differ(leader))
     say_line(fmt::format("states differ at entry {}: run keelctl verify", leader.check_index.value_or(0)));
-  if (leader.used_machine_version) {
-    say_line(fmt::format("all members have version {} of the state machine; the data needs only version {}",
-                         leader.cluster_machine_version, *leader.used_machine_version));
-  }
+  print_rollback(nodes);
   for (const auto& node : nodes) {
     if (!node || node->machine_version == leader.cluster_machine_version) continue;
     say_line(fmt::format("node {} has version {} of the state machine; the cluster uses version {}", node->id,
@@ -128,7 +148,12 @@ void print_machines(const Nodes& nodes) {
   }
 }
 
-// For each use of disk space, what it may still take on each node, and who keeps more of a log than its node needs.
+// Whether some use has less room left than the reserve at which it is refused.
+bool is_short_of_space(const keel::Result<NodeReport>& node) {
+  return node && std::ranges::any_of(node->space, [](const auto& row) { return row.room_bytes <= row.floor_bytes; });
+}
+
+// For each use of disk space, what it may still take on each node.
 void print_space(const Nodes& nodes) {
   std::string heading = fmt::format("{:<21}", "disk space left for");
   std::vector<std::string> lines;
@@ -144,6 +169,10 @@ void print_space(const Nodes& nodes) {
   if (!lines.empty()) say("\n" + heading);
   for (const std::string& each : lines)
     say_line(each);
+}
+
+// Who keeps more of a log than its node needs.
+void print_log_holders(const Nodes& nodes) {
   for (const auto& node : nodes) {
     if (node && node->log_holder)
       say_line(fmt::format("node {} keeps its log from entry {} for {}", node->id, node->first, *node->log_holder));
@@ -163,19 +192,49 @@ void print_json(const Nodes& nodes) {
   }
 }
 
+// Why the cluster cannot count on this member; empty if nothing shows. `witness` is the node that knows most.
+std::string trouble_of(const MemberReport& member, const NodeReport& witness, const Nodes& nodes) {
+  const auto own = std::ranges::find_if(nodes, [&](const auto& node) { return node && node->id == member.id; });
+  const bool is_silent = member.connected == false || member.silent_ms.value_or(0) >= notable_silence_ms;
+  if (own == nodes.end() && is_silent) return "is down or unreachable";
+  if (own != nodes.end() && (*own)->failure) return "has failed: " + *(*own)->failure;
+  if (witness.leader != witness.id) return {};  // without a leader, no node is ready
+  if (is_silent && member.id != witness.id) return "does not answer the leader";
+  if (own != nodes.end() && (*own)->not_ready) return "is not ready: " + *(*own)->not_ready;
+  if (member.replication.value_or("pipeline") != "pipeline") return "is catching up";
+  return own != nodes.end() && is_short_of_space(*own) ? "is short of disk space" : "";
+}
+
+// The troubles of the voters other than `id`, each followed by "; ".
+std::string troubles_without(std::uint64_t id, const NodeReport& witness, const Nodes& nodes) {
+  std::string text;
+  for (const MemberReport& member : witness.members) {
+    if (member.id == id || member.role == "learner") continue;
+    if (const std::string trouble = trouble_of(member, witness, nodes); !trouble.empty())
+      text += fmt::format("node {} {}; ", member.id, trouble);
+  }
+  return text;
+}
+
+std::string why_needed(const NodeReport& leader, bool names_troubles) {
+  if (leader.groups) return "the catalogue or a group needs it for its majority, or for a change in progress";
+  const auto learners = std::ranges::count(leader.members, "learner", &MemberReport::role);
+  if (names_troubles || std::ssize(leader.members) - learners < 3) return "no majority would remain without it";
+  return "too few of the other voters are up to date and have space to spare";
+}
+
 // A node can be stopped only if the leader confirms it.
-int say_if_can_stop(const NodeReport& leader, const std::vector<std::uint64_t>& not_serving, std::uint64_t id,
-                    bool json) {
+int say_if_can_stop(const Nodes& nodes, const std::vector<std::uint64_t>& not_serving, std::uint64_t id, bool json) {
+  const NodeReport& leader = best_informed(nodes);
   const auto member = std::ranges::find(leader.members, id, &MemberReport::id);
   if (member == leader.members.end())
     return print_error({keel::ErrorCode::not_found, fmt::format("node {} is not a member", id)});
   bool can_stop = member->can_stop.value_or(false);
   std::string why = "no leader has answered; name all admin ports in --admin";
   if (leader.leader == leader.id) why = "the leader's version does not say; check that every other voter is up to date";
-  if (member->can_stop)
-    why = can_stop        ? "a majority remains without it"
-          : leader.groups ? "the catalogue or a group needs it for its majority, or for a change in progress"
-                          : "too few of the other voters are up to date and have space to spare";
+  const std::string troubles = troubles_without(id, leader, nodes);
+  if (member->can_stop) why = why_needed(leader, !troubles.empty());
+  why = can_stop ? "a majority remains without it" : troubles + why;
   if (const std::uint64_t host = host_that_needs(id, not_serving); can_stop && host != 0) {
     can_stop = false;
     why = fmt::format("some groups cannot serve on host {}: see keelctl groups", host);
@@ -194,16 +253,18 @@ int show(const AdminNodes& admin, const StatusFlags& flags) {
     return print_error(most_useful_error(nodes));
   warn_of_bad_files(admin, nodes);
   const auto not_serving = best_informed(nodes).groups ? hosts_that_cannot_serve(admin) : std::vector<std::uint64_t>();
-  if (flags.can_stop != 0) return say_if_can_stop(best_informed(nodes), not_serving, flags.can_stop, flags.admin.json);
+  if (flags.can_stop != 0) return say_if_can_stop(nodes, not_serving, flags.can_stop, flags.admin.json);
   if (flags.admin.json) {
     print_json(nodes);
   } else {
     print_table(nodes);
     print_redundancy(best_informed(nodes), not_serving);
+    print_held_ids(best_informed(nodes));
     print_machines(nodes);
     if (const std::string mixed = mixed_histories(nodes); !mixed.empty()) say_line(mixed);
     if (const std::string tls = tls_summary(nodes); !tls.empty()) say_line(tls);
-    print_space(nodes);
+    if (std::ranges::any_of(nodes, is_short_of_space)) print_space(nodes);
+    print_log_holders(nodes);
   }
   const bool is_well = std::ranges::all_of(nodes, [](const auto& node) { return node && node->ready; });
   return is_well && mixed_histories(nodes).empty() ? 0 : found_problem;

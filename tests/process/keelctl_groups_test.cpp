@@ -24,6 +24,9 @@ TEST_F(KeelctlGroups, CreatesMovesBacksUpImportsShowsAndRemovesThem) {
   EXPECT_EQ(hosts_[0].group(8)->submit("a", patient_).get().value().reply, "2");
   EXPECT_THAT(tool({"groups", "--all"}), AllOf(testing::ContainsRegex("7  2,3 .*8  1,2,3"), Not(HasSubstr("\x1b"))));
   EXPECT_THAT(tool({"verify", "--group", "8"}), AllOf(StartsWith("0"), Not(HasSubstr("catalogue"))));
+  EXPECT_THAT(tool({"snapshot", "save"}), AllOf(StartsWith("2"), HasSubstr("--group")));
+  EXPECT_THAT(tool({"snapshot", "save", "--group", "7"}),
+              AllOf(StartsWith("0 node 2 has a snapshot"), HasSubstr("node 3 has"), Not(HasSubstr("node 1"))));
   EXPECT_THAT(tool({"verify"}), HasSubstr("their catalogue"));
   EXPECT_THAT(tool({"status", "--can-stop", "3"}), StartsWith("1 node 3 must not"));
   EXPECT_THAT(tool({"groups", "--json"}), HasSubstr(R"({"host":3,"in_cluster":2,"here":2)"));

@@ -339,6 +339,7 @@ TEST(Keelctl, SaysWhatIsWrongWithItsArguments) {
   EXPECT_EQ(complaint({"snapshot", "list", empty}),
             "keelctl: " + empty + ": not a data directory of Keel: it has no file 'identity'\n");
   EXPECT_THAT(complaint({}), HasSubstr("keelctl: A subcommand is required\n"));
+  EXPECT_THAT(complaint({}), HasSubstr("Watch a cluster:\n  status "));
   EXPECT_THAT(complaint({"log", "dump"}), HasSubstr("keelctl: DIR is required\n"));
   EXPECT_THAT(complaint({"log", "dump", empty, "--from", "0"}),
               HasSubstr("keelctl: --from: invalid value '0': expected a whole number from 1 to "));

@@ -98,8 +98,10 @@ TEST_F(AdminCluster, KeelctlShowsTheClusterAndMovesItsLeadership) {
   EXPECT_THAT(status.out, ContainsRegex("^ node  role +term +commit +lag +disk +free  version   state\n"
                                         "    1  (leader|follower) .* ready\n    2  .* ready\n    3  .* ready\n"
                                         "\nfailures tolerated: [01]\ncan be stopped now"));
-  EXPECT_THAT(status.out,
-              ContainsRegex("\ndisk space left for +node 1 +node 2 +node 3\n.*\n  command( +[0-9.]+ [MG]B){3}\n"));
+  EXPECT_THAT(status.out, testing::Not(HasSubstr("disk space left")));
+  const Ended saved = keelctl({"snapshot", "save"});
+  EXPECT_EQ(saved.status, 0) << saved.err;
+  EXPECT_THAT(saved.out, ContainsRegex("^(node [123] has a snapshot at entry [0-9]+, [0-9.]+ k?B\n){3}$"));
   const Ended members = keelctl({"members"});
   EXPECT_EQ(members.status, 0) << members.err;
   EXPECT_THAT(members.out, ContainsRegex("^ node  role     priority  address +state\n"
@@ -166,6 +168,20 @@ TEST_F(AdminCluster, RepeatingAChangeSucceeds) {
   const Ended again = keelctl({"remove", id});
   EXPECT_EQ(again.status, 0) << again.err;
   EXPECT_EQ(again.out, "done: " + id + " none (already so; nothing was changed)\n");
+}
+
+TEST_F(AdminCluster, RemoveSaysWhichKindItHasMade) {
+  const std::string id = std::to_string((leader_ + 1) % 3 + 1);
+  const Ended mistyped = keelctl({"remove", "9"});
+  EXPECT_EQ(mistyped.status, 0);
+  EXPECT_THAT(mistyped.err, HasSubstr("node 9 is not a member; the members are 1, 2, 3"));
+  EXPECT_THAT(keelctl({"remove", id}).err, HasSubstr("this removal does not hold"));
+  EXPECT_THAT(keelctl({"remove", id, "--hold"}).err, HasSubstr("until you run 'keelctl admit " + id + "'"));
+  EXPECT_THAT(keelctl({"remove", id}).err, AllOf(HasSubstr("not a member"), HasSubstr("is held out")));
+  for (const char* command : {"members", "status"})
+    EXPECT_THAT(keelctl({command}).out, HasSubstr("held out until 'keelctl admit': " + id)) << command;
+  EXPECT_EQ(keelctl({"admit", id}).out, "done: " + id + " admit\n");
+  EXPECT_THAT(keelctl({"members"}).out, testing::Not(HasSubstr("held out")));
 }
 
 TEST_F(AdminCluster, AMemberCanBeNamedByItsHost) {

@@ -75,7 +75,8 @@ TEST_F(KeelkvMachines, FounderWithoutItsDiskStartsNoSecondCluster) {
   EXPECT_TRUE(keelctl_says({"status", "--can-stop", "2"}, 0, "node 2 can be stopped now"));
   lose_disk(0);
   EXPECT_TRUE(keelctl_says({"status", "--json"}, 1, R"("failures_tolerated":0,"can_stop":false)"));
-  EXPECT_TRUE(keelctl_says({"status", "--can-stop", "2"}, 1, "too few of the other voters"));
+  EXPECT_TRUE(keelctl_says({"status", "--can-stop", "2"}, 1,
+                           "must not be stopped now: node 1 is down or unreachable; no majority would remain"));
 
   const Ended existing = run_node(0, {"--start", "existing"});
   EXPECT_EQ(existing.status, 1);
