@@ -14,12 +14,14 @@ import runs
 import sandbox
 import surroundings
 import tools
+import units
 import values
 
 PARTS = {part.__name__.replace("_", "-"): part for part in (
     tools.files, tools.kubernetes, runs.chart, runs.without_tls, runs.founding, runs.growing, runs.shrinking,
     runs.compose, runs.systemd, values.values, surroundings.clients, surroundings.cert_manager, surroundings.copying,
-    surroundings.memory)}
+    surroundings.memory, units.units)}
+ONLY_IF_NAMED = {"units"}  # it needs to create a cgroup
 
 
 def main(programs: str, *names: str) -> None:
@@ -35,7 +37,7 @@ def main(programs: str, *names: str) -> None:
     os.environ.update(HOME=str(work), KEEL_BIN=f"{work}/bin", PATH=f"{work}/bin:{os.environ['PATH']}")
     sandbox.make_network()
     began = time.monotonic()
-    for name in dict.fromkeys(names or PARTS):
+    for name in dict.fromkeys(names or (name for name in PARTS if name not in ONLY_IF_NAMED)):
         (work / name).mkdir()
         try:
             for step in PARTS[name](work / name):

@@ -54,7 +54,8 @@ def files(folder: Path) -> Iterator[str]:
     run("systemd-analyze", "security", "--offline=true", "--threshold=20", unit)
 
     yield "the service gets its directory: a new one, a mounted disk, or that of version 0.5"
-    assert not re.search("^(DynamicUser|StateDirectory|ProtectSystem=strict)", UNIT.read_text(), re.MULTILINE)
+    assert not re.search("^(DynamicUser|StateDirectory)", UNIT.read_text(), re.MULTILINE)
+    assert "\nProtectSystem=strict\n" in UNIT.read_text()
     prepare_directory(folder / "new", "true")
     prepare_directory(folder / "disk", "mkdir /var/lib/keelkv; mount -t tmpfs tmpfs /var/lib/keelkv")
     link = "install -d -m 700 /var/lib/private; ln -s private/keelkv /var/lib/keelkv"
@@ -69,9 +70,11 @@ def prepare_directory(folder: Path, before: str) -> int:
               'test "$(stat -Lc %U:%a /var/lib/keelkv)" = keelkv:700', "id -u keelkv"]
     folder.mkdir()
     (folder / "passwd").write_text("root:x:0:0::/:/bin/sh\n")
+    (folder / "systemctl").write_text('#!/bin/sh\n[ "$3" != User ] || echo keelkv\n')  # no systemd runs here
+    (folder / "systemctl").chmod(0o755)
     system = [word for name in ("/usr", "/bin", "/lib", "/lib64") for word in ("--ro-bind-try", name, name)]
     return int(run("bwrap", *system, "--bind", folder, "/etc", "--dir", "/var/lib", "--proc", "/proc", "--dev", "/dev",
-                   "sh", "-ec", "\n".join(script)))
+                   "--setenv", "PATH", "/etc:/usr/bin:/bin", "sh", "-ec", "\n".join(script)))
 
 
 @contextlib.contextmanager
