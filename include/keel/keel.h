@@ -450,6 +450,9 @@ typedef struct keel_replica_options {
   // With `records_results`: keeps this replica unready if its release gives other results than the leader's, until
   // `keelctl accept-release`.
   int64_t hold_differing_release;
+  // Keeps a copy of the directory that runs under other host names from calling the original's cluster. Set it only if
+  // `members` always has every member's current address.
+  int64_t isolate_copies;
 } keel_replica_options;
 
 // Starts a replica. The machine's functions may be called before this returns. Blocks, for a few seconds at most

@@ -130,7 +130,7 @@ class Replica(Owner):
                  metrics: Callable[[Metrics], object] | None = None, recipes: bool | None = None,
                  min_election_voters: int | None = None, closing_snapshot_time: float | None = None,
                  release: str | None = None, own_address: str | None = None,
-                 hold_differing_release: bool = False) -> None:
+                 hold_differing_release: bool = False, isolate_copies: bool = False) -> None:
         """Blocks, for a few seconds at most besides reading the log. Times are in seconds; None selects the default.
 
         machine: a new object, because it gets the log from the last snapshot on.
@@ -143,6 +143,8 @@ class Replica(Owner):
         min_election_voters (a majority of the first members): a floor under the number of voters, fixed at founding.
         join_through: admin ports of a running cluster, which this replica joins. `members` need only have itself.
         own_address: where the others reach this replica, if it is not in `members`.
+        isolate_copies: a copy of the directory under other host names does not call the original's cluster. Set it
+            only if `members` always has every member's current address.
         listen: for the other members, if not at this member's own address.
         election_timeout (1 s), heartbeat_interval (0.1 s): a silent leader is replaced after one to two timeouts.
         lease: allows reads with level="lease". It becomes a shared setting, unless the cluster has one.
@@ -176,6 +178,7 @@ class Replica(Owner):
             join_through=admin_ports, join_through_count=len(admin_ports),
             listen=as_text(listen, "listen"),
             own_address=as_text(own_address, "own_address"),
+            isolate_copies=as_flag(isolate_copies, "isolate_copies"),
             election_timeout_ms=as_milliseconds(election_timeout, "election_timeout"),
             heartbeat_interval_ms=as_milliseconds(heartbeat_interval, "heartbeat_interval"),
             lease_ms=as_milliseconds(lease, "lease", _abi.NONE),

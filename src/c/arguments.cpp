@@ -113,6 +113,7 @@ ReplicaOptions options_of(const keel_replica_options& given) {
   options.join_through = texts_of(given.join_through, given.join_through_count, "join_through");
   options.release = text_or_empty(given.release);
   options.hold_differing_release = given.hold_differing_release != 0;
+  options.isolate_copies = given.isolate_copies != 0;
   options.listen = text_or_empty(given.listen);
   options.start = enum_of(given.start, Start::join_or_found, "start");
   options.own_address = text_or_empty(given.own_address);

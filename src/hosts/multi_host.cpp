@@ -107,7 +107,8 @@ Result<void> MultiHost::open_catalogue() {
                      .tls = options_.tls,
                      .authorize = options_.authorize,
                      .max_machine_stall = options_.max_machine_stall,
-                     .own_address = options_.own_address},
+                     .own_address = options_.own_address,
+                     .isolate_copies = options_.isolate_copies},
                     catalogue_);
 }
 

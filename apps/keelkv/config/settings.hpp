@@ -40,6 +40,7 @@ struct KvSettings {
   std::vector<HostPort> join;           // admin ports of an existing cluster; empty: this node founds one
   std::vector<Member> first_cluster;    // `cluster` as it was at the cluster's first start; empty: unchanged since
   std::optional<HostPort> own_address;  // needed if this node is not in `cluster`
+  bool isolate_copies = false;
   std::optional<HostPort> bind;
   HostPort listen;
   std::optional<HostPort> advertise;

@@ -40,6 +40,10 @@ std::vector<Setting> make_table() {
        usual, set_join, show_join},
       {"own-address", "HOST:PORT", "Where peers reach this node, if it is not in --cluster; it then needs --join",
        usual, set_own_address, [](const S& s) { return s.own_address ? to_string(*s.own_address) : std::string(); }},
+      {"isolate-copies", "YES|NO",
+       "Keep a copy of the data directory that runs under other host names from calling the original's cluster; only "
+       "if --cluster always has every member's current address",
+       usual, yes_or_no(&S::isolate_copies), shown_yes_or_no(&S::isolate_copies)},
       {"bind", "HOST:PORT",
        "Where to listen for peers, if not on this node's address in --cluster (behind NAT, in a container)", usual,
        set_bind, [](const S& s) { return s.bind ? to_string(*s.bind) : std::string(); }},

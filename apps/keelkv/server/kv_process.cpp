@@ -281,6 +281,7 @@ ReplicaOptions KvProcess::replica_options() {
                          .heartbeat_interval = settings_.heartbeat};
   options.start = settings_.start;
   if (settings_.own_address) options.own_address = settings_.address_for_peers();
+  options.isolate_copies = settings_.isolate_copies;
   options.admin = admin_options();
   options.tls = {.directory = settings_.tls_dir, .mode = settings_.tls_mode};
   options.observer = &failures_;

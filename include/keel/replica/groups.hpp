@@ -177,6 +177,8 @@ struct HostOptions {
   std::string own_address = {};
   // As ReplicaOptions::hold_differing_release, for the groups that record their results.
   bool hold_differing_release = false;
+  // As ReplicaOptions::isolate_copies, with `hosts` in place of `members`.
+  bool isolate_copies = false;
 };
 
 // For Host::create_group and Host::import_group.

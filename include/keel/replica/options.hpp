@@ -155,6 +155,10 @@ struct ReplicaOptions {
   // nothing, not even a cache. 0: one at a time. Error with a database store, a SpeculativeMachine or a ThreadedMachine
   // of your own: `invalid`.
   std::size_t query_threads = 0;
+  // Keeps a copy of the directory that runs elsewhere, such as in another namespace, from calling the original's
+  // cluster. The replica counts as such a copy if `members` and `join_through` name no host of the first members, and
+  // then distrusts the addresses in its log. Set this only if `members` always has every member's current address.
+  bool isolate_copies = false;
 };
 
 }  // namespace keel

@@ -56,7 +56,7 @@ Result<void> ServerCore::open(ReplicaOptions options, StateMachine& machine) {
   node.add_observer(*guard_);
   if (peer_access_) peer_access_->watch(*peers_.hub);
   prefer_changed_addresses(options.members);
-  if (options.start == Start::join_or_found) {  // only then do the options say where the whole cluster is
+  if (options.isolate_copies) {
     std::vector<std::string> named = options.join_through;
     for (const auto& [id, address] : options.members)
       named.push_back(address);

@@ -1,6 +1,7 @@
 // A copy of a data directory that runs elsewhere, such as in a staging system, has the addresses of the original's
 // cluster in its log. If it called them, they would take it for the member that has moved, and then refuse the original
-// forever. So a node whose options name none of the hosts on which its cluster began is wary of recorded addresses.
+// forever. So with ReplicaOptions::isolate_copies, a node whose options name none of the hosts on which its cluster
+// began is wary of recorded addresses. That needs an option, because a cluster that is being moved looks the same.
 //
 //   the log        1=kv-0.prod  2=kv-1.prod  3=kv-2.prod
 //   the options    1=kv-0.test  2=kv-1.test                 node 1 calls kv-1.test, and node 3 only if that calls first
@@ -50,8 +51,8 @@ std::string TcpHub::unrecorded_address_of(const Member& member) {
   if (const TcpInbound* connection = connection_from(member.id)) return connection->reached_at();
   log(LogLevel::warn, fmt::format("distrusted {}", member.id.value()),
       fmt::format("not calling node {} at {}: this data directory may be a copy, because it was used at {}, and the "
-                  "options name neither host. If this node has moved, record that with 'keelctl move', or list node "
-                  "{} among its members",
+                  "options name neither host. If this node has moved, record that with 'keelctl move', list node "
+                  "{} among its members, or turn `isolate_copies` off",
                   member.id.value(), member.address, own_address_, member.id.value()));
   return {};
 }

@@ -231,7 +231,8 @@ class Fleet : public ReplicaFarm<FleetServer> {
                               .admin = given.admin,
                               .log = given.log,
                               .segment_bytes = 64u << 10,
-                              .own_address = given.own_address};
+                              .own_address = given.own_address,
+                              .isolate_copies = given.isolate_copies};
     each.host = std::make_unique<sim::HostFarm::Process>(each.computer, options);
     return wait_for<void>(each.platform().runner(), [&](auto done) { each.host->host.open(std::move(done)); });
   }

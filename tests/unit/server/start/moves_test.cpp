@@ -1,0 +1,71 @@
+// Servers that get other names, and copies of their volumes that run under other names.
+#include <string>
+#include <string_view>
+
+#include <gtest/gtest.h>
+
+#include "fleet.hpp"
+
+namespace keel::test {
+namespace {
+
+class OtherNames : public testing::TestWithParam<ServerKind>, public Fleet {
+ protected:
+  OtherNames() : Fleet(GetParam(), 3) {}
+  void SetUp() override { ASSERT_TRUE(start({1, 2, 3}) && becomes_whole() && write(1, 7)); }
+  void TearDown() override { EXPECT_FALSE(HasFailure()) << log(); }
+
+  // Server N gets the name `own`-N, and its options call the others `others`-N.
+  bool start_as(std::uint64_t id, std::string_view own, std::string_view others) {
+    ReplicaOptions& options = at(id).options;
+    for (auto& [member, address] : options.members)
+      address = fmt::format("{}-{}:7101", member == id ? own : others, member);
+    options.own_address = options.members.at(id);
+    options.join_through = {fmt::format("{}:9101", others)};
+    if (!start_unnamed(id)) return false;
+    fabric().set_name(fmt::format("{}-{}", own, id), {at(id).computer.host});
+    return true;
+  }
+  bool record_address(std::uint64_t id) {
+    return change({.id = NodeId(id), .address = at(id).options.own_address}).has_value();
+  }
+};
+
+INSTANTIATE_TEST_SUITE_P(Kind, OtherNames, testing::Values(ServerKind::replica, ServerKind::host),
+                         [](const auto& kind) { return kind.param == ServerKind::host ? "host" : "replica"; });
+
+TEST_P(OtherNames, AClusterMovesOneServerAtATimeAndStaysWhole) {
+  for (std::uint64_t id = 1; id <= 3; ++id)
+    ASSERT_TRUE(start_as(id, "new", "new") && becomes_whole()) << id;
+  EXPECT_TRUE(write(1, 8));
+}
+
+TEST_P(OtherNames, TwoServersThatHaveMovedAgainFindEachOtherAtTheirRecordedAddresses) {
+  for (std::uint64_t id = 1; id <= 3; ++id)
+    ASSERT_TRUE(start_as(id, "new", "new"));
+  ASSERT_TRUE(becomes_whole() && record_address(1) && record_address(2) && record_address(3));
+  for (std::uint64_t id = 2; id <= 3; ++id) {
+    ASSERT_TRUE(start_as(id, "third", "new") && run_until([&] { return at(1).is_ready_voter(); }));
+    run_for(5s);
+    ASSERT_TRUE(record_address(id));
+    run_for(1s);
+  }
+  kill(1);
+  ASSERT_TRUE(start_as(2, "third", "new") && start_as(3, "third", "new"));
+  run_for(10s);
+  EXPECT_TRUE(write(2, 8));
+}
+
+TEST_P(OtherNames, AnIsolatedCopyDoesNotLockTheOriginalOut) {
+  kill(3);
+  const sim::SimMedia original = at(3).computer.media.copy(1);
+  at(3).options.isolate_copies = true;
+  ASSERT_TRUE(start_as(3, "test", "test"));
+  EXPECT_FALSE(run_until([&] { return at(3).node().raft().leader() != nobody; }, 10s));
+  kill(3);
+  at(3).computer.media = original.copy(2);
+  EXPECT_TRUE(start_as(3, "kv", "kv") && becomes_whole() && has(3, 7));
+}
+
+}  // namespace
+}  // namespace keel::test
