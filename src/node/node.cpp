@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "core/base/timeout.hpp"
+#include "core/raft/holds.hpp"
 #include "keel/base/assert.hpp"
 #include "node/impl.hpp"
 
@@ -83,6 +84,7 @@ void Node::transfer_leadership(NodeId target, Completion<void> done) {
 
 void Node::change_members(std::vector<MemberChange> changes, ChangeOptions options, Completion<Index> done) {
   if (!accepts_call(*on_own_thread(impl_), done)) return;
+  if (options.cluster.access && impl_->runs()) keep_holds(*options.cluster.access, *raft().configurations().current());
   impl_->jobs().member_changes.change(std::move(changes), options, std::move(done));
 }
 

@@ -29,7 +29,9 @@ Result<void> check_hold(const MemberChange& change, const Configuration& before)
 
 }  // namespace
 
-bool is_hold(const Revocation& revocation) { return revocation.node != nobody && revocation.removed_at == Index(1); }
+bool is_hold(const Revocation& revocation) {
+  return revocation.node != nobody && revocation == hold_of(complement_of(revocation.node));
+}
 
 std::vector<NodeId> AccessList::held_ids() const {
   std::vector<NodeId> ids;
@@ -74,6 +76,14 @@ Result<void> change_holds(Configuration& next, std::span<const MemberChange> cha
   }
   fit_revocations(next.access, next);
   return {};
+}
+
+void keep_holds(AccessList& access, const Configuration& current) {
+  const std::size_t given = access.revoked.size();
+  for (const NodeId id : current.access.held_ids()) {
+    if (!has_hold(access, id)) access.revoked.push_back(hold_of(id));
+  }
+  if (access.revoked.size() > given) fit_revocations(access, current);
 }
 
 void take_back_hold(AccessList& access, NodeId id) { std::erase(access.revoked, hold_of(id)); }

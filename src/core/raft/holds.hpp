@@ -24,6 +24,9 @@ namespace keel {
 // Makes and takes back the holds that the changes name. `next` still has the members from before the changes.
 // Errors: `invalid`, `wrong_version`, `too_large`.
 [[nodiscard]] Result<void> change_holds(Configuration& next, std::span<const MemberChange> changes);
+// Adds the holds that a caller's new access list lacks. A program may replace that list, or drop its old revocations,
+// without knowing of holds.
+void keep_holds(AccessList& access, const Configuration& current);
 void take_back_hold(AccessList& access, NodeId id);
 
 }  // namespace keel

@@ -108,6 +108,19 @@ TEST_P(HeldRemoval, ThroughTwoFollowersAtOnceLosesNeither) {
   EXPECT_THAT(held_at(1), ElementsAre(NodeId(11), NodeId(12), NodeId(13), NodeId(14)));
 }
 
+TEST_P(HeldRemoval, OutlastsAProgramThatReplacesTheAccessList) {
+  kill(4);
+  ASSERT_TRUE(remove_and_hold(4));
+  for (std::uint64_t id = 1; id <= 3; ++id) {
+    run_for(1s);
+    const AccessList wanted{.users = {{.name = fmt::format("user{}", id)}}};
+    ASSERT_TRUE(await<Index>(
+        [&](auto done) { at(id).calls().change_members({}, {.cluster = {.access = wanted}}, std::move(done)); }));
+  }
+  EXPECT_TRUE(start({4}) && stays_out(4));
+  EXPECT_EQ(at(1).node().status().members->access.users.at(0).name, "user3");
+}
+
 Configuration three_members(std::uint32_t level) {
   return {.members = {{.id = NodeId(1)}, {.id = NodeId(2)}, {.id = NodeId(3)}}, .format_level = level};
 }
