@@ -11,6 +11,7 @@
 
 #include "fleet.hpp"
 #include "seeds.hpp"
+#include "vote_tap.hpp"
 
 namespace keel::test {
 
@@ -49,6 +50,13 @@ class RandomStarts {
   [[nodiscard]] const std::string& log() const { return fleet_.log(); }
 
  private:
+  // A vote when it was first seen.
+  struct SeenVote {
+    NodeId vote;
+    Index last;  // of the voter's log
+    Instant at;
+  };
+
   std::uint64_t any() { return 1 + random_.below(fleet_.size()); }
 
   std::uint64_t progress() {
@@ -64,7 +72,8 @@ class RandomStarts {
   void start(std::uint64_t id) {
     const auto& troubles = fleet_.at(id).computer.media.troubles();
     const std::uint64_t cuts = troubles.power_cuts;
-    voted_at_.erase(id);
+    seen_votes_.erase(id);
+    tap_votes(id);
     const auto opened = fleet_.start_unnamed(id);
     EXPECT_TRUE(opened || troubles.power_cuts > cuts) << opened.error().message;
     if (random_.chance(0.7) || (id > first_ && fleet_.at(id).published.empty())) fleet_.publish(id);
@@ -190,24 +199,41 @@ class RandomStarts {
         for (const auto& [other, held] : holds_)
           EXPECT_EQ(held, founding) << id << " is in a second cluster, while " << other << " has data";
       }
-      check_vote(id, founding);
+      look_at_vote(id, founding);
     }
   }
 
-  // A vote is in memory before it is durable, and is sent only after that. A crash in between may take it back. So a
-  // vote binds its node once the candidate leads, or the node has had the time and the power to write it.
-  void check_vote(std::uint64_t id, std::uint64_t founding) {
+  // A host takes no transport from its user, so only the votes of a replica are seen as they leave.
+  void tap_votes(std::uint64_t id) {
+    const auto [tap, is_new] = taps_.try_emplace(id, [this, id](std::uint64_t founding, HardState sent) {
+      if (founding != 0) check_vote(id, founding, sent, true);
+    });
+    if (!is_new) return;
+    add_tuning(fleet_.at(id).options, [&own = tap->second](ReplicaSettings& settings) {
+      settings.wrap = [&own](Transport& tcp) -> Transport& { return own.wrap(tcp); };
+    });
+  }
+
+  // A vote is in memory before it is durable or sent, and until then a crash may take it back. Writes become durable in
+  // order, so a later entry that is durable shows that the vote is. A host's vote also binds after the time to write it.
+  void look_at_vote(std::uint64_t id, std::uint64_t founding) {
     const Fleet::Server& each = fleet_.at(id);
-    const HardState state = each.node().raft().hard_state();
-    if (state.vote == nobody) return;
+    const RaftStatus status = each.node().raft().status();
+    if (status.vote == nobody) return;
+    const Instant now = each.platform().executor().now();
+    const SeenVote first =
+        seen_votes_[id].try_emplace(status.term, SeenVote{status.vote, status.last, now}).first->second;
+    EXPECT_EQ(first.vote, status.vote) << id << " has changed its vote in term " << status.term.value();
+    const bool had_time = kind_ == ServerKind::host && each.platform().has_power() && now >= first.at + 50ms;
+    check_vote(id, founding, {status.term, status.vote}, status.stable > first.last || had_time);
+  }
+
+  void check_vote(std::uint64_t id, std::uint64_t founding, HardState state, bool binds) {
     const std::tuple election{founding, id, state.term};
     if (const auto earlier = votes_.find(election); earlier != votes_.end()) {
       EXPECT_EQ(earlier->second, state.vote) << id << " has voted twice in term " << state.term.value();
     }
-    const Instant now = each.platform().executor().now();
-    const Instant first_seen = voted_at_[id].try_emplace(state.term, now).first->second;
-    if (each.platform().has_power() && (each.node().raft().leader() == state.vote || now >= first_seen + 50ms))
-      votes_.try_emplace(election, state.vote);
+    if (binds) votes_.try_emplace(election, state.vote);
   }
 
   bool may_be_stuck() {
@@ -260,7 +286,8 @@ class RandomStarts {
   std::pair<NodeId, Index> held_;  // the id that is held out for certain, and since which entry
   std::vector<std::pair<std::string, std::string>> cuts_;
   std::map<std::tuple<std::uint64_t, std::uint64_t, Term>, NodeId> votes_;
-  std::map<std::uint64_t, std::map<Term, Instant>> voted_at_;  // when a server's vote was first seen, since its start
+  std::map<std::uint64_t, std::map<Term, SeenVote>> seen_votes_;  // of each server, since its start
+  std::map<std::uint64_t, VoteTap> taps_;
   std::uint64_t last_key_ = 0;
   std::vector<std::pair<std::uint64_t, std::uint64_t>> written_;  // the cluster's number, and the key
   Fleet fleet_;
