@@ -7,6 +7,7 @@
 #include <variant>
 
 #include "keel/port/transport.hpp"
+#include "keel/raft/write.hpp"
 
 namespace keel::test {
 
