@@ -177,7 +177,9 @@ void SchemaValue::write_doubts(std::string& text) const {
 }
 
 void SchemaValue::write_warnings(std::string& text, std::uint32_t newest) const {
-  const auto warn = [&](const std::string& sentence) { text += fmt::format("warning\t\t{}\t1\t\t\t\n", sentence); };
+  const auto warn = [&](const std::string& sentence) {
+    text += fmt::format("warning\t\t{}\t1\t\t{}\t\n", sentence, command_);
+  };
   if (skips_member_) {
     warn(
         fmt::format("the serialize function of {} leaves out a member, whose value is lost at a restart or on its way "

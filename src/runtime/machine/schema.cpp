@@ -88,7 +88,10 @@ SchemaComparison::SchemaComparison(std::string_view own, std::string_view record
       case SchemaLine::Kind::local: open_.push_back(std::move(parsed)); break;
       case SchemaLine::Kind::unsure: unsure.push_back(std::move(parsed)); break;
       case SchemaLine::Kind::title: titles_.emplace(std::move(parsed.name), std::move(parsed.types)); break;
-      case SchemaLine::Kind::warning: warnings_.insert(std::move(parsed.types)); break;
+      case SchemaLine::Kind::warning:
+        if (!parsed.command.empty()) slip_in_command_ = parsed.types;
+        warnings_.insert(std::move(parsed.types));
+        break;
       default: own_.push_back(std::move(parsed));
     }
   }

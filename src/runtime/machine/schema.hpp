@@ -64,6 +64,8 @@ class SchemaComparison {
   [[nodiscard]] Result<void> check(std::uint32_t version) const;
   // The slips that the release has found in its own types.
   [[nodiscard]] const std::set<std::string>& warnings() const { return warnings_; }
+  // One of those that is about a command; empty if none is.
+  [[nodiscard]] const std::string& slip_in_command() const { return slip_in_command_; }
   // The highest version with which the release marks a part.
   [[nodiscard]] std::uint32_t newest_mark() const;
   // The lines by which a call needs a record first: new parts, and commands that see an unused version.
@@ -108,6 +110,7 @@ class SchemaComparison {
   std::vector<SchemaLine> open_;                            // the structs that may have further fields of these types
   std::map<std::string, std::string, std::less<>> titles_;  // the names of C++ structs, by part
   std::set<std::string> warnings_;
+  std::string slip_in_command_;
   Parts recorded_;
   std::uint32_t used_;
 };

@@ -50,14 +50,16 @@ std::string subject_of(const Place& place, const Observation& seen) {
   return {};
 }
 
-// What a node would warn about when it starts, such as the struct whose `serialize` leaves out a member. That alone is no
-// failure, because the member may be a harmless cache.
-std::string warnings_about(StateMachine& machine) {
+SchemaComparison schema_of(StateMachine& machine) {
   const auto* schema = machine.machine_traits().parts.schema;
-  if (schema == nullptr) return {};
-  const SchemaComparison comparison(schema->describe(), "", 1);
+  return {schema == nullptr ? "" : schema->describe(), "", 1};
+}
+
+// What a node would warn about when it starts, such as the struct whose `serialize` leaves out a member. In the state,
+// that alone is no failure, because the member may be a harmless cache.
+std::string warnings_about(const SchemaComparison& schema) {
   std::string text;
-  for (const std::string& warning : comparison.warnings())
+  for (const std::string& warning : schema.warnings())
     text += "\nwarning: " + warning;
   return text;
 }
@@ -175,10 +177,14 @@ namespace keel::sim {
 
 std::optional<Violation> check_replays(std::uint64_t seed, const RunOptions& options) {
   const std::unique_ptr<StateMachine> sample = options.machine(NodeId(1));
+  const SchemaComparison schema = replay::schema_of(*sample);
+  // No replay could show this, because every machine gets the same incomplete command.
+  if (!schema.slip_in_command().empty())
+    return Violation{"commands", "a field of a command does not reach the nodes: " + schema.slip_in_command()};
   const bool has_threads = !sample->machine_traits().parts.workers.empty();
   if (!sample->state_is_in_memory() || sample->wants_appended() || has_threads) return std::nullopt;
   auto slip = replay::Examination(seed, options, *sample).find_slip();
-  if (slip && slip->check == "saved state") slip->text += replay::warnings_about(*sample);
+  if (slip && slip->check == "saved state") slip->text += replay::warnings_about(schema);
   return slip;
 }
 

@@ -187,6 +187,22 @@ TEST(TypedRun, NamesTheNestedStructThatLeavesOutAField) {
               AllOf(StartsWith("saved state: a field is not saved"), HasSubstr("Shelf leaves out a member")));
 }
 
+struct Discount {
+  std::uint64_t item = 0;
+  std::uint64_t percent = 0;
+  void serialize(auto& archive) { archive(item); }
+};
+struct Discounts {
+  std::uint64_t sum = 0;
+  void execute(const Discount& discount) { sum += discount.percent; }
+};
+
+TEST(TypedRun, NamesACommandThatLeavesOutAField) {
+  using Machine = TypedMachine<TypedApi<CerealCodec, 1, TypedCommand<"discount", Discount>>, Discounts>;
+  EXPECT_THAT(run_seed(1, "calm", typed_options<Machine>(Discount{1, 7})).text,
+              AllOf(StartsWith("commands: a field of a command"), HasSubstr("Discount leaves out a member")));
+}
+
 TEST(TypedRun, NamesWhatDependsOnTheNode) {
   const auto names_reply = AllOf(StartsWith("determinism: "), HasSubstr("the reply to the command 'sell'"));
   EXPECT_THAT(verdict_on<WholeSeconds>(), names_reply);

@@ -80,7 +80,7 @@ Result<void> WriteAheadLog::Log::check_options() const {
     return bad("first_segment_bytes", options_.first_segment_bytes, "4096 and above, a multiple of 4096");
   if (options_.max_log_bytes / 3 < options_.segment_bytes) {
     return bad("max_log_bytes", options_.max_log_bytes,
-               fmt::format("{}, three segments, and above", 3 * options_.segment_bytes));
+               fmt::format("{} and above, which is three times segment_bytes", 3 * options_.segment_bytes));
   }
   return {};
 }
