@@ -4,12 +4,14 @@
 
 #include "core/base/try.hpp"
 #include "keel/storage/memory_log_store.hpp"
+#include "node/identity/peers.hpp"
 #include "node/node_internals.hpp"
 #include "runtime/machine/stack.hpp"
 #include "server/group/genesis.hpp"
 #include "server/group/invitation.hpp"
 #include "server/group/recorded_log.hpp"
 #include "stores/storage/catalogue_group.hpp"
+#include "stores/storage/wal/wal_format.hpp"
 
 namespace keel {
 namespace {
@@ -25,6 +27,24 @@ GenesisFit fit_of_genesis(const GroupCore::Parts& parts) {
   return parts.genesis->cluster_id() == parts.identity.cluster ? GenesisFit::same : GenesisFit::other;
 }
 
+// Empty if they cannot be read, which the node reports when it starts.
+std::vector<std::byte> stored_notes(Disk& disk, const ReplicaOptions& options) {
+  if (options.make_log) return read_store_record(disk).value_or(FoundRecord()).record.value_or(StoreRecord()).notes;
+  const auto file = disk.open(notes_file_name);
+  if (!file) return {};
+  const auto copy = disk.read_now(**file, 0, notes_copy_distance).value_or(std::vector<std::byte>());
+  return decode_notes_copy(copy).value_or(NotesCopy()).notes;
+}
+
+// A node without a snapshot may gain sessions. But its first session stops each member that has none yet, and members do
+// not tell each other whether they have them. A node with a snapshot has got its sessions from a restore.
+Result<void> check_first_session(const Node& node) {
+  if (node.raft().configurations().current()->members.size() == 1 || node.status().snapshot != Index()) return {};
+  return fail(ErrorCode::invalid,
+              "this replica last ran without sessions, and with `exactly_once` it would stop each member that still "
+              "does: first start every member with `sessions` alone, and then add `exactly_once`");
+}
+
 }  // namespace
 
 Result<void> GroupCore::start(const ReplicaOptions& options, const ReplicaSettings& settings, Parts parts) {
@@ -32,7 +52,10 @@ Result<void> GroupCore::start(const ReplicaOptions& options, const ReplicaSettin
   closing_snapshot_time_ = options.closing_snapshot_time;
   const StateMachine& machine = parts.machine;
   Disk& disk = parts.disk;
+  const bool shares_new_sessions =
+      options.exactly_once && decode_notes(stored_notes(disk, options)).value_or(Notes()).stack.lacks_sessions;
   Result<void> started = start_node(options, settings, std::move(parts));
+  if (started && shares_new_sessions) started = check_first_session(*node_);
   if (started && options.join_through.empty()) started = check_members(node_->raft(), options);
   if (started) started = check_same_floor(*node_->raft().genesis(), options);
   if (!started) return in_directory(options, std::move(started).error());

@@ -8,6 +8,7 @@
 #include "core/base/byte_text.hpp"
 #include "core/base/try.hpp"
 #include "keel/port/session_machine.hpp"
+#include "runtime/machine/catching.hpp"
 #include "runtime/machine/session_numbers.hpp"
 #include "runtime/machine/stack.hpp"
 #include "server/group/queued_call.hpp"
@@ -77,6 +78,7 @@ class CallQueue::SessionCall final : public Call {
     if (request_.is_shared && !number_) {
       request_.session = queue().shared_session_;
       if (request_.session == nullptr && !is_session_out_of_room()) return await_session(std::move(self));
+      if (request_.session == nullptr && !frees_space()) return refused(std::move(self), *queue().opening_error_);
     }
     const bool opens = request_.session == nullptr && !request_.is_shared;
     SubmitOptions options{.kind = opens ? EntryKind::session : EntryKind::command,
@@ -104,10 +106,18 @@ class CallQueue::SessionCall final : public Call {
 
  private:
   // A full disk refuses a new session sooner than a command that frees space, and the caller has no other way to submit
-  // that command. So each command then gets one attempt without a session.
+  // that command. So such a command then gets one attempt without a session. The others wait, because a leader that is
+  // only busy gives the same error.
   [[nodiscard]] bool is_session_out_of_room() {
     const std::optional<Error>& why = queue().opening_error_;
     return why && why->code == ErrorCode::overloaded;
+  }
+
+  // A machine on a busy thread says yes only once for each question, and the node must get that answer too.
+  [[nodiscard]] bool frees_space() {
+    if (!frees_space_)
+      (void)catching([&] { frees_space_ = queue().machine_->frees_space(as_bytes(request_.command)); });
+    return frees_space_;
   }
 
   void await_session(std::unique_ptr<Retry> self) {
@@ -162,6 +172,7 @@ class CallQueue::SessionCall final : public Call {
   Answers* const answers_;
   std::optional<std::uint64_t> number_;
   bool is_uncertain_ = false;
+  bool frees_space_ = false;
 };
 
 std::unique_ptr<Retry> CallQueue::shared_session_call(std::string_view command, Instant deadline,
@@ -187,7 +198,7 @@ void CallQueue::open_shared_session() {
     why.message = "cannot open this replica's session: " + why.message;
     if (outcome_of(why.code) == Outcome::unknown) why.code = ErrorCode::no_leader;  // no command is in the log
     if (is_retryable(why.code) && why.code != ErrorCode::overloaded) return;
-    awaiting_session_.retry_all();  // each command ends, or tries without a session
+    awaiting_session_.retry_all();  // each command ends, waits for room, or tries without a session
     opening_error_.reset();
   });
 }

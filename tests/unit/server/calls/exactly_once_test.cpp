@@ -1,7 +1,10 @@
 // ReplicaOptions::exactly_once, CallOptions::expected_term, and sessions that a restore adds, on virtual time.
+#include <map>
 #include <vector>
 
+#include "core/base/byte_text.hpp"
 #include "fixtures.hpp"
+#include "image_store.hpp"
 #include "server/offline/restore.hpp"
 #include "snapshot_bytes.hpp"
 
@@ -114,6 +117,114 @@ TEST_F(ExactlyOnce, ClosingEndsTheCommandsThatWaitForTheSession) {
   run_for(10ms);
   close(server);
   EXPECT_EQ(end(waiting), "stopping");
+}
+
+TEST_F(ExactlyOnce, ABusyLeaderGetsNoCommandWithoutASession) {
+  const std::string large(4000, 'x');
+  start_founders(3, [&](ReplicaOptions& options) {
+    options.sessions = SessionLimits();
+    options.exactly_once = true;
+    add_tuning(options, [&](ReplicaSettings& settings) {
+      // After `large` there is room for one letter, but not for a new session.
+      settings.node.raft.max_entry_bytes = large.size();
+      settings.node.raft.max_uncommitted_bytes = large.size() + (2 * Log::entry_overhead) + 1;
+    });
+  });
+  run_for(5s);
+  Server& server = leader();
+  set_isolated(server, true);
+  server.node().submit(as_bytes(large), {}, {});
+  const Outcome outcome = begin(server, "a");
+  run_for(30ms);
+  heal();
+  EXPECT_TRUE(end(outcome) == large + "a");
+  EXPECT_NE(server.process->machine.last_sequence(), 0U);
+}
+
+// The parameter says whether the log is in a store from `make_log`.
+class ExactlyOnceLater : public ExactlyOnce, public testing::WithParamInterface<bool> {};
+INSTANTIATE_TEST_SUITE_P(Logs, ExactlyOnceLater, testing::Bool());
+
+TEST_P(ExactlyOnceLater, IsRefusedUntilTheReplicaHasRunWithSessions) {
+  start_founders(3, [](ReplicaOptions& options) {
+    if (!GetParam()) return;
+    options.make_log = [image = std::make_shared<LogImage>()](Executor& executor, const LogIdentity&) {
+      return std::make_unique<ImageStore>(executor, image);
+    };
+  });
+  ASSERT_EQ(submit(leader(), "a"), "a");
+  run_for(5s);
+  Server& first = servers_.front();
+  first.options.sessions = SessionLimits();
+  first.options.exactly_once = true;
+  for (int attempt = 0; attempt < 2; ++attempt)
+    ASSERT_THAT(error_of(try_start(first)).message, HasSubstr("first start every member with `sessions`"));
+  EXPECT_EQ(submit(leader(), "b"), "ab");
+
+  for (const bool exactly_once : {false, true}) {
+    for (Server& server : servers_) {
+      server.options.sessions = SessionLimits();
+      server.options.exactly_once = exactly_once;
+      start(server);
+      must(wait_until_ready(server));
+      run_for(1s);
+    }
+  }
+  EXPECT_EQ(submit(first, "c"), "abc");
+  EXPECT_NE(first.process->machine.last_sequence(), 0U);
+}
+
+TEST_F(ExactlyOnce, AnOnlyMemberGetsItTogetherWithSessions) {
+  start_founders(1);
+  Server& server = leader();
+  ASSERT_EQ(submit(server, "a"), "a");
+  run_for(5s);
+  server.options.sessions = SessionLimits();
+  server.options.exactly_once = true;
+  start(server);
+  EXPECT_EQ(submit(server, "b"), "ab");
+}
+
+// Half of the commands are in the replicas' own sessions, and half in sessions that their callers have opened.
+TEST_F(ExactlyOnce, OverloadAndPartitionsRepeatAndLoseNothing) {
+  start_founders(3, [](ReplicaOptions& options) {
+    options.sessions = SessionLimits();
+    options.exactly_once = true;
+    add_tuning(options, [](ReplicaSettings& settings) { settings.node.max_waiting_commands = 3; });
+  });
+  using Session = std::shared_ptr<CallQueue::Session>;
+  std::vector<Session> sessions;
+  for (const Server& server : servers_) {
+    sessions.push_back(
+        must(await<Session>([&](Completion<Session> done) { server.calls().open_session(30s, std::move(done)); })));
+  }
+  sim::Random random(1);
+  std::map<std::string, Outcome> outcomes;
+  for (int round = 0; round < 40; ++round) {
+    for (int count = 0; count < 20; ++count) {
+      const std::string command = fmt::format("<{}>", outcomes.size());
+      const std::size_t place = random.below(size());
+      if (count % 2 == 0) {
+        outcomes[command] = begin(servers_[place], command, {.timeout = 200s});
+        continue;
+      }
+      const Outcome outcome = outcomes[command] = std::make_shared<Outcome::element_type>();
+      servers_[place].calls().submit(sessions[place], command, 200s,
+                                     [outcome](Result<Applied> result) { *outcome = std::move(result); });
+    }
+    run_for(random.between(Duration(), Duration(10ms)));
+    set_isolated(servers_[random.below(size())], true);
+    run_for(random.between(Duration(), Duration(3s)));
+    must(take_snapshot(servers_[random.below(size())]));
+    heal();
+  }
+  for (const auto& [command, outcome] : outcomes)
+    ASSERT_THAT(end(outcome), testing::EndsWith(command));
+  const std::string text = submit(leader(), "");
+  for (const auto& [command, outcome] : outcomes) {
+    EXPECT_TRUE(text.starts_with(end(outcome))) << command;
+    EXPECT_EQ(text.find(command), text.rfind(command)) << command;
+  }
 }
 
 class ExactlyOnceOnFullDisks : public ExactlyOnce {

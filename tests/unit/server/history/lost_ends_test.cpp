@@ -1,28 +1,11 @@
 // Logs that come back with less than they had, in a store from `make_log` and in the write-ahead log.
 #include "damaged_media.hpp"
 #include "histories.hpp"
-#include "keel/storage/memory_log_store.hpp"
+#include "image_store.hpp"
 #include "server/group/store_record.hpp"
 
 namespace keel::test {
 namespace {
-
-// A store that is meant to last, and that like a database knows nothing about what it has lost.
-class ImageStore final : public LogStore {
- public:
-  ImageStore(Executor& executor, std::shared_ptr<LogImage> image) : log_(executor, std::move(image)) {}
-
-  Result<Recovered> open() override { return log_.open(); }
-  void write(WriteBatch batch, Completion<void> done) override { log_.write(std::move(batch), std::move(done)); }
-  void read(IndexRange range, std::size_t max_bytes, Completion<std::vector<Entry>> done) override {
-    log_.read(range, max_bytes, std::move(done));
-  }
-  [[nodiscard]] LogStats stats() const override { return log_.stats(); }
-  void close() override { log_.close(); }
-
- private:
-  MemoryLogStore log_;
-};
 
 class LostEnd : public Histories {
  protected:
