@@ -1,9 +1,11 @@
-"""Replays a script in other processes, because only there do strings get other hashes, and sets another order."""
+"""Replays a script in other processes, because only there do sets get another order, and clocks another day."""
 import contextlib
+import gc
 import os
 import pickle
 import subprocess
 import sys
+import time
 import types
 from pathlib import Path
 from typing import Callable, Collection
@@ -12,6 +14,8 @@ from ._machine import Machine
 from ._testing_replay import Call, Player, Record
 
 _PROCESSES = 6  # a set of two strings has the same order in each with a probability of one half
+_TIME_ZONES = ("WEST+12", "EAST-14")  # their dates always differ
+_LATER_SECONDS = 400 * 86_400 + 3_660  # another year, month, day, hour and minute
 _JOB_VARIABLE = "KEEL_TESTING_JOB"
 _MAIN_NAME = "__keel_main__"  # so that the script's `if __name__ == "__main__"` is false
 
@@ -37,8 +41,9 @@ def replay_elsewhere(make: Callable[[], Machine], script: list[Call], saves_afte
     with contextlib.ExitStack() as stack:
         children = {
             seed: stack.enter_context(subprocess.Popen(
-                command, env={**environment, "PYTHONHASHSEED": str(seed)}, stdin=subprocess.DEVNULL,
-                stdout=subprocess.DEVNULL, stderr=stack.enter_context(open(f"{job}.{seed}.log", "wb"))))
+                command, env={**environment, "PYTHONHASHSEED": str(seed), "TZ": _TIME_ZONES[seed % 2]},
+                stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL,
+                stderr=stack.enter_context(open(f"{job}.{seed}.log", "wb"))))
             for seed in range(1, _PROCESSES + 1)}
     try:
         return [pickle.loads(Path(f"{job}.{seed}").read_bytes()) for seed in children]
@@ -56,8 +61,9 @@ def serve() -> None:
     job = Path(os.environ[_JOB_VARIABLE])
     _, pickled, script, saves_after = pickle.loads(job.read_bytes())
     make = pickle.loads(pickled)
-    for value in vars(sys.modules["__main__"]).values():
-        if isinstance(value, type) and value.__module__ == _MAIN_NAME:
+    sys.modules["__main__"].__name__ = "__main__"
+    for value in gc.get_objects():
+        if issubclass(type(value), (type, types.FunctionType)) and getattr(value, "__module__", "") == _MAIN_NAME:
             value.__module__ = "__main__"  # a snapshot may name it
     record = Player(make, job.parent, saves_after).play(script)
     Path(f"{job}.{os.environ['PYTHONHASHSEED']}").write_bytes(pickle.dumps(record))
@@ -65,6 +71,9 @@ def serve() -> None:
 
 
 def main() -> None:
+    seconds, nanoseconds = time.time, time.time_ns
+    time.time = lambda: seconds() + _LATER_SECONDS
+    time.time_ns = lambda: nanoseconds() + _LATER_SECONDS * 10**9
     if path := pickle.loads(Path(os.environ[_JOB_VARIABLE]).read_bytes())[0]:
         module = sys.modules["__main__"] = sys.modules[_MAIN_NAME] = types.ModuleType(_MAIN_NAME)
         module.__file__ = path

@@ -78,8 +78,8 @@ class _Examination:
         ended = time.time()
         if found := self._replay(Change.NONE) or self._replay_elsewhere() or self._replay_in_later_second(ended):
             return (f"the state machine is not deterministic, so nodes would differ: when a second machine gets the "
-                    f"same calls, {found}. Use no clock but self.command.time, no random numbers, no class or global "
-                    "variables, no id() or hash(), and sort a set before you loop over it")
+                    f"same calls, {found}. Use no clock but self.command.time, no local time zone, no random numbers, "
+                    "no class or global variables, no id() or hash(), and sort a set before you loop over it")
         for change, verb in ((Change.NO_QUERIES, "left out"), (Change.MORE_QUERIES, "repeated")):
             if found := self._replay(change):
                 return (f"{self._guilty_query(change)} changes the state: when it is {verb}, {found}. Only one node "
@@ -154,7 +154,8 @@ def simulate(machine: Callable[[], Machine], *steps: Step, seed: int = 1, count:
                               lambda bank, random: bank.balance(random.choice("abc")))
 
     Further machines then get the same calls: with fewer and more queries, with a snapshot between the commands, a
-    second later, and in other processes. Those import the machine's module, as `multiprocessing` does.
+    second later, and in other processes. Those import the machine's module, as `multiprocessing` does, and have other
+    time zones and a later `time.time`.
     """
     if is_child():
         with contextlib.suppress(AttributeError):

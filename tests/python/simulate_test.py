@@ -1,4 +1,5 @@
 """keel.testing.simulate names the cause of each usual slip, and lets correct machines pass."""
+import datetime
 import functools
 import os
 import random as unseeded
@@ -105,6 +106,16 @@ class WholeSeconds(Shop):
         return int(time.time())
 
 
+class WholeDays(Shop):
+    def on_sale(self, item: str) -> int:
+        return int(time.time()) // 86_400
+
+
+class LocalDate(Shop):
+    def on_sale(self, item: str) -> int:
+        return datetime.datetime.now().day
+
+
 class Dice(Shop):
     def on_sale(self, item: str) -> int:
         return unseeded.randrange(6)
@@ -156,6 +167,33 @@ class Names(keel.TypedMachine):
         return set(names).pop()
 keel.testing.simulate(Names, lambda names, random: names.first(random.sample("abcdef", 3)), count=20)
 """
+PICKLING_SCRIPT = """
+import collections, pickle
+import keel.testing
+def new_row():
+    return Rows.Row()
+class Rows(keel.Machine):
+    class Row:
+        count = 0
+    def __init__(self):
+        self.rows = collections.defaultdict(new_row)
+    def execute(self, command):
+        self.rows[command.data].count += 1
+        return b""
+    def save(self):
+        return pickle.dumps(self.rows)
+    def load(self, state):
+        self.rows = pickle.loads(state)
+keel.testing.simulate(Rows, lambda rows, random: rows.submit(random.choice("abc")), count=20)
+"""
+
+
+def errors_of(source: str) -> str:
+    with tempfile.TemporaryDirectory() as folder:
+        script = Path(folder, "script.py")
+        script.write_text(source)
+        return subprocess.run([sys.executable, script], capture_output=True, text=True, check=False,
+                              env={**os.environ, "PYTHONPATH": str(Path(keel.__file__).parents[1])}).stderr
 
 
 class Simulate(unittest.TestCase):
@@ -175,7 +213,7 @@ class Simulate(unittest.TestCase):
             simulate(functools.partial(Plain, False), use_plain, count=50)
 
     def test_a_reply_that_depends_on_the_node_is_named(self) -> None:
-        for machine in (WholeSeconds, Dice, ClassCounter, SetOrder):
+        for machine in (WholeSeconds, WholeDays, LocalDate, Dice, ClassCounter, SetOrder):
             self.fails(machine, "not deterministic.*the reply to the command 'sell'")
 
     def test_a_query_that_changes_the_state_is_named(self) -> None:
@@ -183,12 +221,10 @@ class Simulate(unittest.TestCase):
         self.fails(CountsReports, "the query 'report' changes the state: when it is repeated")
 
     def test_a_machine_in_the_main_script_runs_in_other_processes(self) -> None:
-        with tempfile.TemporaryDirectory() as folder:
-            script = Path(folder, "script.py")
-            script.write_text(SCRIPT)
-            ended = subprocess.run([sys.executable, script], capture_output=True, text=True, check=False,
-                                   env={**os.environ, "PYTHONPATH": str(Path(keel.__file__).parents[1])})
-        self.assertRegex(ended.stderr, "not deterministic.*in another process")
+        self.assertRegex(errors_of(SCRIPT), "not deterministic.*in another process")
+
+    def test_a_snapshot_may_name_the_classes_and_functions_of_the_main_script(self) -> None:
+        self.assertEqual(errors_of(PICKLING_SCRIPT), "")
 
     def test_a_skipped_check_gives_a_warning(self) -> None:
         with self.assertWarnsRegex(UserWarning, "the order of sets is not checked"):
