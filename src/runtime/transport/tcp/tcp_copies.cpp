@@ -1,7 +1,9 @@
 // A copy of a data directory that runs elsewhere, such as in a staging system, has the addresses of the original's
 // cluster in its log. If it called them, they would take it for the member that has moved, and then refuse the original
 // forever. So with ReplicaOptions::isolate_copies, a node whose options name none of the hosts on which its cluster
-// began is wary of recorded addresses. That needs an option, because a cluster that is being moved looks the same.
+// began calls only the hosts that its options name, and the members that have called it. Nothing in the log lifts that
+// rule, because copies can form a majority and change their log. The rule needs an option, because a cluster that is
+// being moved looks the same.
 //
 //   the log        1=kv-0.prod  2=kv-1.prod  3=kv-2.prod
 //   the options    1=kv-0.test  2=kv-1.test                 node 1 calls kv-1.test, and node 3 only if that calls first
@@ -37,10 +39,11 @@ void TcpHub::keep_to(std::span<const std::string> named, std::span<const Member>
   update_peers();
 }
 
+// The name of a headless service also stands for its pods, POD.SERVICE, which `kubectl scale` adds to no list.
 bool TcpHub::distrusts_address_of(const Member& member) const {
-  if (named_hosts_.empty() || named_hosts_.contains(comparable_host(member.address))) return false;
-  const bool runs_elsewhere = !own_address_.empty() && !named_hosts_.contains(comparable_host(own_address_));
-  return runs_elsewhere || options_.fallback_addresses.contains(member.id);
+  if (named_hosts_.empty()) return false;
+  const std::string host = comparable_host(member.address);
+  return !named_hosts_.contains(host) && !named_hosts_.contains(host.substr(host.find('.') + 1));
 }
 
 // Empty if neither the options nor the member itself have given one.
@@ -50,10 +53,11 @@ std::string TcpHub::unrecorded_address_of(const Member& member) {
   if (const auto told = callers_.find(member.id); told != callers_.end()) return told->second;
   if (const TcpInbound* connection = connection_from(member.id)) return connection->reached_at();
   log(LogLevel::warn, fmt::format("distrusted {}", member.id.value()),
-      fmt::format("not calling node {} at {}: this data directory may be a copy, because it was used at {}, and the "
-                  "options name neither host. If this node has moved, record that with 'keelctl move', list node "
-                  "{} among its members, or turn `isolate_copies` off",
-                  member.id.value(), member.address, own_address_, member.id.value()));
+      fmt::format(
+          "not calling node {0} at {1}: this data directory may be a copy, because the options name neither that "
+          "host nor one on which the cluster began. If it is no copy, list node {0} among the members, or turn "
+          "`isolate_copies` off",
+          member.id.value(), member.address));
   return {};
 }
 

@@ -211,6 +211,25 @@ TEST_F(CopyElsewhere, DoesNotFallBackOnTheRecordedAddressOfAListedMember) {
   EXPECT_FALSE(is_heard(copy)) << "the copied cluster has recorded this node's new address";
 }
 
+TEST_F(CopyElsewhere, CallsNoUnlistedMemberAfterTheCopiesHaveRecordedItsNewAddress) {
+  TwinMachine copy(fabric_, time_, 2, "10.1.0.2");
+  copy.keep_to({"10.1.0.2:1"});
+  auto moved = twins_members();
+  moved[1].address = "10.1.0.2:1";
+  copy.set_members(moved);
+  EXPECT_FALSE(is_heard(copy));
+}
+
+TEST_F(CopyElsewhere, CallsAnUnlistedPodOfAServiceThatItsOptionsName) {
+  fabric_.set_name("kv-0.peers.new", {"10.0.0.1"});
+  TwinMachine moved(fabric_, time_, 2, "10.1.0.2");
+  moved.keep_to({"10.1.0.2:1", "peers.new:9101"});
+  auto members = twins_members();
+  members[0].address = "kv-0.peers.new:1";
+  moved.set_members(members);
+  EXPECT_TRUE(is_heard(moved));
+}
+
 TEST_F(CopyElsewhere, IsAMemberThatHasMovedIfItsOptionsNameAFirstMembersHost) {
   TwinMachine moved(fabric_, time_, 2, "10.1.0.2");
   moved.keep_to({"10.1.0.2:1", "10.0.0.1:9101"});
