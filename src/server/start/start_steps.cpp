@@ -8,6 +8,7 @@
 
 #include "core/base/text.hpp"
 #include "node/identity/founding_number.hpp"
+#include "runtime/net/same_address.hpp"
 
 namespace keel {
 namespace {
@@ -64,7 +65,10 @@ bool lacks_majority(const Founders& founders, const Founders& present) {
 bool is_related(const Standing& standing, const Asker& asker) {
   const auto is_listed = [&](const Member& member) {
     const auto listed = asker.members.find(member.id.value());
-    return listed != asker.members.end() && listed->second == member.address;
+    if (listed == asker.members.end()) return false;
+    const auto given = net::Address::parse(listed->second);
+    const auto recorded = net::Address::parse(member.address);
+    return given && recorded && net::is_same_address(*given, *recorded);
   };
   const Invitation& cluster = standing.cluster;
   const bool is_recovered_caller = cluster.members.history.parent != 0 && asker.callers.contains(standing.id);

@@ -56,6 +56,15 @@ TEST_P(OtherNames, TwoServersThatHaveMovedAgainFindEachOtherAtTheirRecordedAddre
   EXPECT_TRUE(write(2, 8));
 }
 
+TEST_P(OtherNames, AnEmptyServerJoinsAlthoughItsListSpellsTheNamesDifferently) {
+  FleetServer& fourth = add(3);
+  for (std::uint64_t id = 1; id <= 3; ++id) {
+    fourth.options.members.at(id) = fmt::format("KV-{}.:7101", id);
+    fabric().set_name(fmt::format("KV-{}.", id), {at(id).computer.host});
+  }
+  EXPECT_TRUE(start({4}) && becomes_whole() && has(4, 7));
+}
+
 TEST_P(OtherNames, AnIsolatedCopyDoesNotLockTheOriginalOut) {
   kill(3);
   const sim::SimMedia original = at(3).computer.media.copy(1);
