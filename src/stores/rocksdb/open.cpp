@@ -210,6 +210,12 @@ bool is_reserved(std::string_view name) {
          name == rocksdb::kPersistentStatsColumnFamilyName;
 }
 
+// The rest of a name that begins with `prefix` and a number.
+std::optional<std::string_view> after_number(std::string_view name, std::string_view prefix) {
+  const std::size_t end = std::min(name.find_first_not_of("0123456789", prefix.size()), name.size());
+  return name.starts_with(prefix) && end > prefix.size() ? std::optional(name.substr(end)) : std::nullopt;
+}
+
 // What RocksDB creates before CURRENT, which names the database's first manifest.
 bool may_precede_database(const std::string& name) {
   return name == "LOCK" || name == "IDENTITY" || name.starts_with("LOG") || name == "MANIFEST-000001" ||
@@ -353,14 +359,28 @@ Result<void> find_families(OpenRocksdb& open) {
 
 }  // namespace
 
+bool is_rocksdb_data(std::string_view name) {
+  constexpr std::array<std::string_view, 6> endings{".log", ".sst", ".sst.trash", ".blob", ".blob.trash", ".parity"};
+  const auto ending = after_number(name, "");
+  return ending && std::ranges::count(endings, *ending) > 0;
+}
+
+bool is_rocksdb_file(std::string_view name) {
+  return is_rocksdb_data(name) || name == "CURRENT" || name == "IDENTITY" || name == "LOCK" || name == "LOG" ||
+         after_number(name, "LOG.old.") == "" || after_number(name, "") == ".dbtmp" ||
+         after_number(name, "MANIFEST-") == "" || after_number(name, "MANIFEST-") == synced_sizes_suffix ||
+         after_number(name, "OPTIONS-") == "" || after_number(name, "OPTIONS-") == ".dbtmp";
+}
+
 Result<void> check_unused(const std::filesystem::path& directory) {
   std::error_code none;
   const std::vector<std::filesystem::directory_entry> found(std::filesystem::directory_iterator(directory, none), {});
-  // A database that was set aside leaves its folders behind, such as a `wal_dir` or a checkpoint.
+  // A database that was set aside leaves behind what is not its own, such as a checkpoint or the program's files.
   const bool has_copy =
       std::ranges::any_of(found, [](const auto& each) { return each.path().native().ends_with(name_of_copy); });
   for (const auto& each : found) {
-    if (may_precede_database(each.path().filename().string()) || (has_copy && each.is_directory(none))) continue;
+    const std::string name = each.path().filename();
+    if (may_precede_database(name) || (has_copy && !is_rocksdb_file(name))) continue;
     return fail(ErrorCode::invalid,
                 fmt::format("{} has files, but not the file CURRENT of a RocksDB database: use another directory or, "
                             "if there was one, treat this node's data as lost (docs/guide/troubleshooting.md)",

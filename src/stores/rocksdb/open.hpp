@@ -39,6 +39,10 @@ struct SafeOptions {
 [[nodiscard]] Error error_of_opening(const rocksdb::Status& status, const std::filesystem::path& path);
 // Ends the name of the folder, in the database's directory, that has the files of a database that was set aside.
 inline constexpr std::string_view name_of_copy = "rocksdb-copy";
+// Whether the file is a write-ahead log, a table or a blob, or belongs to one. Such files may have their own directory.
+[[nodiscard]] bool is_rocksdb_data(std::string_view name);
+// Whether RocksDB or this store creates a file with this name. Any other file may be the program's.
+[[nodiscard]] bool is_rocksdb_file(std::string_view name);
 // For a directory without the file CURRENT. RocksDB would begin a new database among the files of one that has lost it.
 // Error: `invalid`.
 [[nodiscard]] Result<void> check_unused(const std::filesystem::path& directory);

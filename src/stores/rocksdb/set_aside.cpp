@@ -17,15 +17,13 @@
 namespace keel {
 namespace {
 
-// Outside the database's own directory, other files may be the program's.
+// The program's own files stay, because the next copy replaces this one.
 Result<std::vector<std::filesystem::path>> files_in(const std::filesystem::path& directory, bool is_own) {
   std::vector<std::filesystem::path> files;
   std::error_code failed;
   for (const auto& each : std::filesystem::directory_iterator(directory, failed)) {
     const std::string name = each.path().filename();
-    const bool is_numbered = name.find_first_not_of("0123456789") == name.find('.') && !name.starts_with('.');
-    const bool is_data = is_numbered && (name.ends_with(".log") || name.contains(".sst") || name.ends_with(".blob"));
-    if (std::error_code ignored; !each.is_directory(ignored) && (is_own || is_data)) files.push_back(each.path());
+    if (is_own ? is_rocksdb_file(name) : is_rocksdb_data(name)) files.push_back(each.path());
   }
   if (failed && failed != std::errc::no_such_file_or_directory) return file_error("list", directory, failed.value());
   return files;

@@ -5,6 +5,7 @@
 #include <filesystem>
 #include <fstream>
 #include <memory>
+#include <set>
 #include <string>
 
 #include <gmock/gmock.h>
@@ -246,7 +247,7 @@ TEST_P(SettingAside, LeavesASymbolicLinkInPlace) {
   EXPECT_TRUE(store_of(1)->open());
 }
 
-TEST(SettingRocksdbAside, LeavesTheFoldersInItsDirectoryAndOpensBesideThem) {
+TEST(SettingRocksdbAside, LeavesTheProgramsFilesInItsDirectoryAndOpensBesideThem) {
   const TemporaryDirectory folder;
   const fs::path place = folder.path() / "state";
   SystemPlatform platform;
@@ -256,7 +257,16 @@ TEST(SettingRocksdbAside, LeavesTheFoldersInItsDirectoryAndOpensBesideThem) {
   };
   ASSERT_TRUE(store_of(1)->open());
   fs::create_directory(place / "checkpoint");
+  const std::set<std::string> programs{"notes.txt", "LOGINS", "OPTIONS-1.txt", "1.sst.saved", "2024.csv"};
+  for (const std::string& name : programs)
+    std::ofstream(place / name) << "the only copy";
+  std::ofstream(place / "000007.parity") << "of a table";
   ASSERT_TRUE(store_of(1)->set_aside("old."));
+  std::set<std::string> left;
+  for (const auto& each : fs::directory_iterator(place)) {
+    if (!each.is_directory()) left.insert(each.path().filename());
+  }
+  EXPECT_EQ(left, programs);
   EXPECT_TRUE(store_of(2)->open());
   EXPECT_TRUE(fs::exists(place / "checkpoint") && fs::exists(place / "wal/old.rocksdb-copy"));
   fs::remove(place / "CURRENT");
