@@ -150,7 +150,10 @@ int say_done(const AdminAnswer& answer, const AdminFlags& flags, std::string_vie
   const auto* const changed = answer.fields.if_contains("changed");
   const bool was_in_force = changed != nullptr && *changed == false;
   std::string_view note = was_in_force ? " (already so; nothing was changed)" : "";
-  if (answer.fields.contains("revoked")) note = " (already so; revoked the certificates of this non-member)";
+  if (answer.fields.contains("revoked")) {
+    note = was_in_force ? " (already so; revoked the certificates of this non-member)"
+                        : " (revoked the certificates of this non-member)";
+  }
   say_line(flags.json ? *answer.text : fmt::format("done: {}{}", changes, note));
   return 0;
 }

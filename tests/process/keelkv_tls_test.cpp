@@ -295,6 +295,11 @@ TEST_F(KeelkvTlsUsers, CurlAndKeelctlGetInWithACertificateOrAPassword) {
   EXPECT_TRUE(ends_with(2, "is empty", root({"user", "set", "eve", "--new-password-file", path("empty")})));
 }
 
+TEST_F(KeelkvTlsUsers, ANewHoldOfANonMemberIsAChange) {
+  EXPECT_TRUE(ends_with(0, "done: 9 none hold (revoked the certificates", root({"remove", "9", "--hold"})));
+  EXPECT_TRUE(ends_with(0, "done: 9 none hold (already so; ", root({"remove", "9", "--hold"})));
+}
+
 TEST_F(KeelkvTlsUsers, RestoreWarnsOfARevokedCertificate) {
   made({"cert", "node", certs_, "--id", "9"});
   ASSERT_TRUE(ends_with(0, "done", root({"cert", "revoke", "--of-node", "9"})));
