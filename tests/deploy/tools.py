@@ -133,6 +133,8 @@ def kubernetes(folder: Path) -> Iterator[str]:
             "packaging/helm")
         run("tar", "-xf", folder / "old.tar", "-C", folder)
         old = folder / "packaging/helm/keelkv"
+        variables = [set(re.findall(r"KEELKV_\w+", run("helm", "template", "kv", each))) for each in (old, CHART)]
+        assert variables[1] <= variables[0], "a pod that still runs 0.5 does not start with an unknown variable"
         objects = ["kubectl", "get", "statefulsets,services,configmaps", "--output=jsonpath={..metadata.uid}"]
         for release, chart_with in (("kv", lambda chart: chart), ("shop", lambda chart: application(folder, chart))):
             run("helm", "install", release, chart_with(old))

@@ -89,6 +89,15 @@ TEST_F(ContainerSettings, WhatKubernetesSaysOfServicesIsIgnored) {
   EXPECT_EQ(shown("id", {"KEELKV_VERSION=1", "KEELKV=/bin/keelkv", "PATH=/bin", ""}), "2");
 }
 
+TEST_F(ContainerSettings, TheChartsVariableIsolatesCopiesUnlessTheSettingIsGiven) {
+  const std::string of_chart = "KEEL_ISOLATE_COPIES=yes";
+  EXPECT_FALSE(parsed({}).value().isolate_copies);
+  EXPECT_TRUE(parsed({of_chart}).value().isolate_copies);
+  EXPECT_TRUE(parsed({of_chart, "KEELKV_ISOLATE_COPIES="}).value().isolate_copies);
+  EXPECT_FALSE(parsed({of_chart, "KEELKV_ISOLATE_COPIES=no"}).value().isolate_copies);
+  EXPECT_FALSE(parsed({of_chart}, {"--isolate-copies=no"}).value().isolate_copies);
+}
+
 TEST_F(ContainerSettings, AnUnknownVariableGetsAWarning) {
   const auto warnings = [](const std::string& entry) { return parsed({entry}).value().warnings; };
   EXPECT_THAT(warnings("KEELKV_HARTBEAT=1s"),
