@@ -22,8 +22,9 @@ struct LogIdentity {
 struct WriteAheadLogOptions {
   // The size of one file of the log: 4 KiB to 1 GiB, a multiple of 4 KiB.
   std::uint64_t segment_bytes = 64u << 20;
-  // At this size `stats().free_bytes` is 0. The log still accepts writes, so that a vote never fails for lack of a few
-  // hundred bytes.
+  // The most that the log's files may take: at least three times `segment_bytes`. Near this size, a node refuses
+  // commands until a snapshot has freed space. The log itself only reports that `stats().free_bytes` is 0, and still
+  // accepts writes, so that a vote never fails for lack of a few hundred bytes.
   std::uint64_t max_log_bytes = ~std::uint64_t{0};
   // How many of the files freed by compaction are kept for reuse as they are, which costs neither zeros nor reads. But
   // in such a file, damage to the last record before a crash looks like a torn write (docs/reference/guarantees.md).
