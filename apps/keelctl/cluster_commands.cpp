@@ -110,10 +110,13 @@ int restore_hosts(const AdminFlags& admin, const std::string& directory, const k
   NamedHostPorts ports(*nodes);
   const auto restored = keel::restore_cluster(ports, directory, options, say_step);
   if (!restored) return print_error(restored.error());
+  for (const std::string& why : restored->left_out)
+    say_step("not restored: " + why);
   const std::string skipped = restored->damaged == 0 ? "" : fmt::format(", apart from {} skipped", restored->damaged);
-  say_line(fmt::format("{}: the restore is complete{}. The backup has {} groups; {} were restored now, {}", directory,
-                       skipped, restored->in_backup, restored->restored, size_text(restored->bytes)));
-  return restored->damaged == 0 ? 0 : found_problem;
+  const std::string outcome = restored->left_out.empty() ? "is complete" + skipped : "has left out data";
+  say_line(fmt::format("{}: the restore {}. The backup has {} groups; {} were restored now, {}", directory, outcome,
+                       restored->in_backup, restored->restored, size_text(restored->bytes)));
+  return restored->damaged == 0 && restored->left_out.empty() ? 0 : found_problem;
 }
 
 int verify_backup_of_hosts(const std::string& directory) {

@@ -136,7 +136,7 @@ void add_restore_command(CLI::App& app, Chosen& chosen) {
       "Run it for every node, with the same FILE and the same flags but --id. Then start the nodes with that id, name "
       "and cluster. Once the cluster has started, do not restore a node again: let it join with an empty directory.\n"
       "For hosts, run it once without DIR, and repeat it after an interruption. --tls-dir then has your certificate.\n"
-      "Exit status: 0 all is restored; 1 a file is damaged, or was skipped; 2 any other error.");
+      "Exit status: 0 all is restored; 1 a file is damaged, or data was left out; 2 any other error.");
   command->callback(
       [options, command, &chosen] { chosen = [options, command] { return restore_either(*command, *options); }; });
 }

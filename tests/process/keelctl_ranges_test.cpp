@@ -142,6 +142,9 @@ TEST_F(KeelctlRanges, BacksUpAndRestoresAllGroups) {
       tool({"groups", "import", "9", backup_ + "7", "--host", "1", "--voters", "1", "--begin", "b", "--end", "c"}),
       StartsWith("0"));
   EXPECT_EQ(hosts_[0].group(9)->submit("list b", patient_).get().value().reply, "b,");
+  ASSERT_TRUE(hosts_[0].create_group({.id = 10, .voters = {1}, .range = KeyRange{"", "b"}}).get());
+  EXPECT_THAT(tool({"restore", backup_, "--missing"}),
+              AllOf(StartsWith("1"), HasSubstr("not restored: the cluster has group 10"), Not(HasSubstr("complete"))));
 
   EXPECT_THAT(offline({"snapshot", "verify", backup_}), AllOf(StartsWith("0"), HasSubstr("2 groups: no damage")));
   for (const auto& file : std::filesystem::directory_iterator(backup_)) {

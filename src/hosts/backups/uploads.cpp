@@ -23,7 +23,7 @@ std::unexpected<Error> upload_is_replaced(GroupId group) {
 
 bool is_import_of(const Listing& listing, const RestoreRequest& request) {
   const LogBase& base = request.backup.snapshot.base;
-  return listing.origin.parent == GroupId() && listing.origin.range == request.group.range &&
+  return listing.origin.parent == GroupId() && !listing.was_merged() && listing.origin.range == request.group.range &&
          fenced_position(base.position, request.fencing) == listing.birth.position && listing.birth.time == base.time;
 }
 

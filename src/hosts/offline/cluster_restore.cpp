@@ -11,6 +11,7 @@
 #include "hosts/formats/key_bounds.hpp"
 #include "hosts/formats/range_format.hpp"
 #include "hosts/offline/backup_directory.hpp"
+#include "hosts/offline/restore_journal.hpp"
 #include "server/admin/hex.hpp"
 
 namespace keel {
@@ -18,12 +19,16 @@ namespace {
 
 constexpr std::size_t max_spreading = 8;  // groups whose other voters are still getting their state
 constexpr Duration longest_part = std::chrono::minutes(1);
+constexpr std::string_view use_only_missing =
+    "use `ClusterRestoreOptions::only_missing` to restore only what this cluster lacks";
 
 // A group of the manifest whose file was found intact.
 struct CheckedGroup {
   SavedGroup saved;
   LogBase base;
   LogPosition birth;  // of its import
+
+  [[nodiscard]] std::uint64_t mark() const { return RestoreJournal::mark_of(saved, birth); }
 };
 
 struct CheckedBackup {
@@ -81,11 +86,14 @@ bool is_restored_from(const InventoryGroup& listed, const CheckedGroup& group) {
   return listed.parent == 0 && listed.birth == group.birth && listed.birth_time == time && has_keys;
 }
 
-std::unexpected<Error> is_in_the_way(std::string_view what) {
-  return fail(ErrorCode::exists,
-              fmt::format("{}, so nothing was restored. Restore into a new cluster, whose program creates no group, or "
-                          "use `ClusterRestoreOptions::only_missing` to restore only what this cluster lacks",
-                          what));
+using GroupsById = std::map<std::uint64_t, const InventoryGroup*>;
+
+// The result has a parent only if that was merged, replaced or removed. Otherwise it was created or imported.
+const InventoryGroup& oldest_ancestor_of(const InventoryGroup& group, const GroupsById& all) {
+  const InventoryGroup* oldest = &group;
+  while (all.contains(oldest->parent) && all.at(oldest->parent)->created < oldest->created)
+    oldest = all.at(oldest->parent);
+  return *oldest;
 }
 
 class ClusterRestore {
@@ -112,7 +120,12 @@ class ClusterRestore {
 
   Result<void> plan();
   Result<void> plan_ranges(const Inventory& cluster);
+  Result<multi::KeySet> find_imported_keys(const GroupsById& ranges, std::set<std::uint64_t>& imports);
   Result<void> plan_other_group(const CheckedGroup& group);
+  Result<void> meet_other(const InventoryGroup& listed, const InventoryGroup& ancestor, const Inventory& cluster);
+  [[nodiscard]] bool began_empty(const InventoryGroup& ancestor, const Inventory& cluster) const;
+  [[nodiscard]] std::unexpected<Error> refuse(std::string_view why, std::string_view other_way) const;
+  void record(const CheckedGroup& group, const std::optional<KeyRange>& keys, std::uint64_t id);
   void take_over(const InventoryGroup& listed, const CheckedGroup& group);
   [[nodiscard]] Result<void> check_fits(const Inventory& cluster) const;
   [[nodiscard]] Result<BackupDirectory::State> open(const Step& step) const;
@@ -125,6 +138,8 @@ class ClusterRestore {
   const std::vector<CheckedGroup> groups_;
   const ClusterRestoreOptions& options_;
   const ReportStep& report_;
+  std::optional<RestoreJournal> journal_;  // empty until the cluster has told its history
+  bool has_warned_ = false;                // that the journal cannot be written
   std::vector<Step> steps_;
   std::deque<Spreading> spreading_;
   std::map<std::uint64_t, std::uint64_t> sent_bytes_;  // by host
@@ -140,73 +155,154 @@ Result<void> ClusterRestore::run() {
     const SavedGroup& saved = step.group->saved;
     const auto id = upload(step);
     if (!id) {
-      return fail(id.error().code,
+      // A split or merge can make the plan out of date.
+      return fail(id.error().code == ErrorCode::exists ? ErrorCode::conflict : id.error().code,
                   fmt::format("cannot restore {}: {}", name_of_group(saved.id, step.keys), id.error().message));
     }
     spreading_.push_back({*id, saved.bytes});
     totals_.bytes += saved.bytes;
     report_(fmt::format("[{}/{}] restored {}", ++totals_.restored, all, name_of_group(*id, step.keys)));
   }
-  return await_all_but(0);
+  KEEL_TRY(await_all_but(0));
+  if (steps_.empty()) return {};
+  KEEL_TRY(plan());  // only the cluster can say that nothing is missing
+  if (steps_.empty()) return {};
+  return fail(ErrorCode::conflict, fmt::format("{} has gone since it was restored: repeat the restore",
+                                               name_of_group(steps_.front().id, steps_.front().keys)));
 }
 
 Result<void> ClusterRestore::plan() {
   steps_.clear();
   spreading_.clear();
+  totals_.left_out.clear();
   for (const CheckedGroup& group : groups_) {
     if (!group.saved.keys) KEEL_TRY(plan_other_group(group));
   }
   KEEL_ASSIGN(const auto cluster, hosts_.list(0, false));
+  const auto history = parse_hex_number(cluster.history);
+  if (!history) return fail(ErrorCode::failed, "unexpected reply: is this a Keel host?");
+  if (!journal_) journal_.emplace(directory_.path(), *history);
   KEEL_TRY(plan_ranges(cluster));
   return check_fits(cluster);
 }
 
-// A restored range may have split since, so its keys are those that it began with.
+// The keys that no range has are restored. All others must have come from this backup: through splits from one of its
+// imports, or, where a merge has cut that line, from keys that it is known to have imported.
 Result<void> ClusterRestore::plan_ranges(const Inventory& cluster) {
-  std::multimap<LogPosition, const CheckedGroup*> by_birth;
-  for (const CheckedGroup& group : groups_) {
-    if (group.saved.keys) by_birth.emplace(group.birth, &group);
-  }
-  multi::KeySet restored;
+  GroupsById ranges;
   multi::KeySet taken;
   for (const InventoryGroup& listed : cluster.groups) {
-    if (listed.keys) taken.add(*listed.keys);
-    for (auto [each, end] = by_birth.equal_range(listed.birth); each != end; ++each) {
-      if (!is_restored_from(listed, *each->second)) continue;
-      restored.add(*listed.first_keys);
-      take_over(listed, *each->second);
-    }
+    if (!listed.keys || (listed.is_unborn && listed.parent != 0)) continue;  // the parent still has those keys
+    ranges.emplace(listed.id, &listed);
+    taken.add(*listed.keys);
   }
+  std::set<std::uint64_t> imports;
+  KEEL_ASSIGN(const auto imported, find_imported_keys(ranges, imports));
   multi::KeySet wanted;
   for (const CheckedGroup& group : groups_) {
     if (!group.saved.keys) continue;
-    for (const KeyRange& keys : restored.gaps_in(*group.saved.keys))
-      wanted.add(keys);
-    for (KeyRange& keys :
-         options_.only_missing ? taken.gaps_in(*group.saved.keys) : restored.gaps_in(*group.saved.keys))
+    wanted.add(*group.saved.keys);
+    for (KeyRange& keys : taken.gaps_in(*group.saved.keys))
       steps_.push_back({&group, group.saved.id, std::move(keys)});
   }
-  for (const InventoryGroup& listed : cluster.groups) {
-    if (!options_.only_missing && listed.keys && wanted.has_any_of(*listed.keys))
-      return is_in_the_way("the cluster has " + name_of_group(listed.id, listed.keys));
+  for (const auto& [id, listed] : ranges) {
+    const InventoryGroup& ancestor = oldest_ancestor_of(*listed, ranges);
+    if (imports.contains(ancestor.id)) continue;
+    const KeyRange keys = listed->keys.value_or(KeyRange());
+    const std::vector<KeyRange> others = ancestor.parent == 0 ? std::vector{keys} : imported.gaps_in(keys);
+    if (std::ranges::any_of(others, [&](const KeyRange& each) { return wanted.has_any_of(each); }))
+      KEEL_TRY(meet_other(*listed, ancestor, cluster));
   }
   return {};
+}
+
+// Adds the ids of this backup's imports that are still listed to `imports`. An import that was given up leaves no removed
+// id behind.
+Result<multi::KeySet> ClusterRestore::find_imported_keys(const GroupsById& ranges, std::set<std::uint64_t>& imports) {
+  std::multimap<LogPosition, const InventoryGroup*> by_birth;
+  for (const auto& [id, listed] : ranges)
+    by_birth.emplace(listed->birth, listed);
+  multi::KeySet imported;
+  for (const CheckedGroup& group : groups_) {
+    if (!group.saved.keys) continue;
+    for (auto [each, end] = by_birth.equal_range(group.birth); each != end; ++each) {
+      const InventoryGroup& listed = *each->second;
+      if (!listed.first_keys || !is_restored_from(listed, group)) continue;
+      imports.insert(listed.id);
+      imported.add(*listed.first_keys);
+      record(group, listed.first_keys, listed.id);  // the earlier attempt may have had another copy of the directory
+      take_over(listed, group);
+    }
+    const auto id = journal_ ? journal_->group_of(group.mark()) : std::nullopt;
+    if (!id || ranges.contains(*id)) continue;
+    KEEL_ASSIGN(const auto found, hosts_.ask_any({.id = *id}));
+    if (found.was_removed) imported.add(*group.saved.keys);
+  }
+  return imported;
 }
 
 Result<void> ClusterRestore::plan_other_group(const CheckedGroup& group) {
   const std::uint64_t id = group.saved.id;
   KEEL_ASSIGN(const auto found, hosts_.ask_any({.id = id}));
-  if (found.groups.empty() && !found.was_removed) {
+  if (!found.groups.empty()) {
+    const InventoryGroup& listed = found.groups.front();
+    if (!is_restored_from(listed, group)) return meet_other(listed, listed, found);
+    take_over(listed, group);
+  } else if (!found.was_removed) {
     steps_.push_back({&group, id, std::nullopt});
-  } else if (!found.groups.empty() && is_restored_from(found.groups.front(), group)) {
-    take_over(found.groups.front(), group);
-  } else if (!options_.only_missing) {
-    return is_in_the_way(fmt::format("the cluster {} another group {}", found.was_removed ? "has had" : "has", id));
-  } else if (found.was_removed) {
-    report_(fmt::format("group {} was removed, and an id is never used again: `keelctl groups import` takes {}", id,
-                        (directory_.path() / group.saved.file).string()));
+  } else if (options_.only_missing) {
+    totals_.left_out.push_back(
+        fmt::format("group {} was removed, and an id is never used again: `keelctl groups import` takes {}", id,
+                    (directory_.path() / group.saved.file).string()));
+  } else {
+    return refuse(fmt::format("the cluster has had another group {}", id), use_only_missing);
   }
   return {};
+}
+
+// For a group that has keys or an id of the backup, but did not get them from it. With `only_missing`, it may stand in for
+// the backup's group if it continues that one, or one from another backup.
+Result<void> ClusterRestore::meet_other(const InventoryGroup& listed, const InventoryGroup& ancestor,
+                                        const Inventory& cluster) {
+  const std::string what = "the cluster has " + name_of_group(listed.id, listed.keys);
+  if (!listed.is_unborn && !began_empty(ancestor, cluster))
+    return options_.only_missing ? Result<void>() : refuse(what, use_only_missing);
+  const std::string why = what + (listed.is_unborn ? ", which is being imported" : ", which has nothing from a backup");
+  const std::string remove =
+      listed.keys
+          ? fmt::format("run `keelctl groups remove {}` if you need none of its keys, and restore again", listed.id)
+          : "import the backup's group under another id with `keelctl groups import`";
+  if (!options_.only_missing) return refuse(why, remove);
+  totals_.left_out.push_back(fmt::format("{}: {}", why, remove));
+  return {};
+}
+
+// Whether the data of the ancestor's descendants began neither with a backup, nor with a group that this backup has saved.
+// A line that was cut is judged by its terms, which a restore raises.
+bool ClusterRestore::began_empty(const InventoryGroup& ancestor, const Inventory& cluster) const {
+  const BackupManifest& manifest = *directory_.manifest();
+  const bool is_saved_cluster = cluster.history == manifest.history;
+  if (ancestor.parent != 0)
+    return !is_saved_cluster && !options_.fencing.keep_position && ancestor.birth.term < Term(fencing_term_step);
+  return ancestor.birth == LogPosition() &&
+         (!is_saved_cluster || std::ranges::count(manifest.groups, ancestor.id, &SavedGroup::id) == 0);
+}
+
+std::unexpected<Error> ClusterRestore::refuse(std::string_view why, std::string_view other_way) const {
+  return fail(ErrorCode::exists,
+              fmt::format("{}, so {}. Restore into a new cluster, whose program creates no group, or {}", why,
+                          totals_.restored == 0 ? "nothing was restored" : "the restore has stopped", other_way));
+}
+
+// A part of a saved range is restored only beside other ranges, so the journal has just the whole ones.
+void ClusterRestore::record(const CheckedGroup& group, const std::optional<KeyRange>& keys, std::uint64_t id) {
+  if (!journal_ || !keys || keys != group.saved.keys) return;
+  const Result<void> added = journal_->add(group.mark(), id);
+  if (added || std::exchange(has_warned_, true)) return;
+  report_(
+      fmt::format("warning: {}. If this restore is interrupted, repeating it may need "
+                  "`ClusterRestoreOptions::only_missing`",
+                  added.error().message));
 }
 
 // For a group that an earlier attempt has begun.
@@ -274,6 +370,7 @@ Result<std::uint64_t> ClusterRestore::upload(const Step& step) {
     if (begun || begun.error().code != ErrorCode::overloaded) break;
   }
   KEEL_ASSIGN(auto reply, std::move(begun));
+  record(*step.group, step.keys, reply.id);  // before the group has its state, and so before it can be merged
   for (std::uint64_t offset = 0; reply.upload != 0;) {
     std::string part;
     while (part.size() < max_restore_body_bytes) {
@@ -288,9 +385,14 @@ Result<std::uint64_t> ClusterRestore::upload(const Step& step) {
   return reply.id;
 }
 
+// A range is merged only after all its voters have got it. The last plan notices a group that was removed.
 Result<void> ClusterRestore::await_all_but(std::size_t count) {
-  for (; spreading_.size() > count; spreading_.pop_front())
-    KEEL_TRY(hosts_.await_replicas(spreading_.front().id, spreading_.front().bytes, false));
+  for (; spreading_.size() > count; spreading_.pop_front()) {
+    const auto [id, bytes] = spreading_.front();
+    const auto spread = hosts_.await_replicas(id, bytes, false);
+    if (!spread && !hosts_.ask_any({.id = id}).value_or(Inventory()).was_removed)
+      return std::unexpected(spread.error());
+  }
   return {};
 }
 
