@@ -2,6 +2,7 @@
 // the client port of keelkv (keelkv/server/backup.hpp). For all groups of hosts, see cluster_commands.hpp.
 #include <algorithm>
 #include <charconv>
+#include <future>
 #include <tuple>
 #include <utility>
 
@@ -22,6 +23,7 @@
 #include "keelkv/resp/resp_client.hpp"
 #include "runtime/tls/blocking.hpp"
 #include "server/admin/compat/refusal_texts.hpp"
+#include "server/replica/admin_client.hpp"
 
 namespace keelctl {
 namespace {
@@ -203,14 +205,22 @@ bool lacks_leader(const Result<BackupInfo>& copied) {
   return !copied && (copied.error().code == ErrorCode::no_leader || copied.error().code == ErrorCode::timed_out);
 }
 
-// Tries the group's next host after `corrupt`, because data that is damaged on one host may be intact on another.
+// Tries the group's next host after `corrupt`, because data that is damaged on one host may be intact on another. It does
+// so too if a host falls silent.
 Result<BackupInfo> copy_group(const AdminNodes& nodes, const BackupFlags& flags, const keel::BackupProgress& progress) {
   const auto hosts = choose_hosts_of(nodes, flags.backup.group, flags.backup.whole_log);
   if (!hosts) return std::unexpected(hosts.error());
   Result<BackupInfo> copied;
   for (const std::size_t host : *hosts) {
-    copied = keel::back_up_through(nodes.address(host), flags.file, flags.backup, progress);
-    if (copied || copied.error().code != ErrorCode::corrupt) break;
+    bool is_silent = false;
+    const auto send = [&](std::string_view target, std::string_view change, keel::Duration timeout) {
+      const keel::Duration silence = host == hosts->back() ? timeout : keel::Duration(usual_patience);
+      auto reply = keel::ask_admin_while_alive(nodes.address(host), target, change, timeout, silence);
+      is_silent = !reply && reply.error().code == ErrorCode::timed_out;
+      return reply;
+    };
+    copied = keel::back_up_by(send, nodes.address(host), flags.file, flags.backup, progress);
+    if (copied || (copied.error().code != ErrorCode::corrupt && !is_silent)) break;
   }
   if (lacks_leader(copied) && !flags.backup.whole_log)
     copied.error().message += "; if the group has lost its majority, use --whole-log";
@@ -232,17 +242,36 @@ int copy_into_file(const BackupFlags& flags,
   return 0;
 }
 
+using AskedReports = std::vector<std::shared_future<Result<keel::NodeReport>>>;
+
+// The first host that answers decides, so a silent one costs no time.
+bool is_any_a_host(const AskedReports& asked) {
+  for (bool is_open = true; std::exchange(is_open, false);) {
+    for (const auto& report : asked) {
+      const bool has_ended = report.wait_for(1ms) == std::future_status::ready;
+      if (has_ended && report.get() && report.get()->groups) return true;
+      is_open = is_open || !has_ended;
+    }
+  }
+  return false;
+}
+
 int back_up_node(const AdminNodes& nodes, const BackupFlags& flags) {
-  const auto reports = nodes.reports();
-  const auto node = choose_node(reports, flags.backup.local);
-  if (!node) return print_error(node.error());
-  if (reports[*node] && reports[*node]->groups) {
+  AskedReports asked;
+  for (std::size_t each = 0; each < nodes.size(); ++each)
+    asked.emplace_back(std::async(std::launch::async, [&nodes, each] { return nodes.report(each); }));
+  if (is_any_a_host(asked)) {
     if (flags.backup.local)
       return print_error({ErrorCode::invalid, "for hosts, --local needs --group; without a majority, use --whole-log"});
     keel::ClusterBackupOptions options = flags.of_hosts;
     options.whole_log = flags.backup.whole_log;
     return back_up_hosts(nodes, flags.file, options);
   }
+  std::vector<Result<keel::NodeReport>> reports;
+  for (const auto& report : asked)
+    reports.push_back(report.get());
+  const auto node = choose_node(reports, flags.backup.local);
+  if (!node) return print_error(node.error());
   return copy_into_file(flags, [&](const keel::BackupProgress& progress) {
     auto copied = keel::back_up_through(nodes.address(*node), flags.file, flags.backup, progress);
     if (lacks_leader(copied) && !flags.backup.local) copied.error().message += local_advice;

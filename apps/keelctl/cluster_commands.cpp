@@ -11,6 +11,7 @@
 #include "hosts/formats/range_format.hpp"
 #include "hosts/offline/group_recovery.hpp"
 #include "keelctl/output.hpp"
+#include "server/replica/admin_client.hpp"
 
 namespace keelctl {
 namespace {
@@ -24,14 +25,15 @@ class NamedHostPorts final : public keel::HostPorts {
     return fmt::format("{}:{}", nodes_.address(port).host, nodes_.address(port).port);
   }
   keel::Result<keel::AdminReply> post(std::size_t port, std::string_view target, std::string_view body,
-                                      keel::Duration timeout) override {
-    return keel::ask_admin(nodes_.address(port), target, body, timeout);
+                                      keel::Duration timeout, keel::Duration silence) override {
+    return keel::ask_admin_while_alive(nodes_.address(port), target, body, timeout, silence);
   }
   keel::Result<keel::BackupInfo> back_up(std::size_t port, const std::filesystem::path& file,
-                                         const keel::BackupOptions& options) override {
+                                         const keel::BackupOptions& options, keel::Duration silence) override {
+    const auto send = [&](auto target, auto body, auto timeout) { return post(port, target, body, timeout, silence); };
     Progress bar("copying");
-    return keel::back_up_through(nodes_.address(port), file, options,
-                                 [&](std::uint64_t done, std::uint64_t total) { bar.show(done, total); });
+    return keel::back_up_by(send, nodes_.address(port), file, options,
+                            [&](std::uint64_t done, std::uint64_t total) { bar.show(done, total); });
   }
   [[nodiscard]] keel::Instant now() const override {
     return keel::Instant(std::chrono::steady_clock::now().time_since_epoch());

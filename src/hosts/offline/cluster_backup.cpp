@@ -28,14 +28,16 @@ std::optional<LogPosition> last_of_majority(const InventoryGroup& group, const R
   return std::nullopt;
 }
 
+bool is_any_well(const ReplicasByHost& replicas) {
+  return std::ranges::any_of(replicas, [](const auto& each) { return !each.second.has_problem; });
+}
+
 // Followers come first, to keep load off the leader. A replica with a problem may differ from the others, so it is used
 // only if all have one.
 std::vector<std::uint64_t> hosts_to_copy_from(const ReplicasByHost& replicas) {
-  const auto is_well = [](const auto& each) { return !each.second.has_problem; };
-  const bool is_any_well = std::ranges::any_of(replicas, is_well);
   std::vector<std::uint64_t> hosts;
   for (const auto& each : replicas) {
-    if (is_well(each) || !is_any_well)
+    if (!each.second.has_problem || !is_any_well(replicas))
       hosts.insert(each.second.leader == each.first ? hosts.end() : hosts.begin(), each.first);
   }
   return hosts;
@@ -60,8 +62,9 @@ class ClusterBackup {
 
   Result<void> save_last_range_in(std::vector<KeyRange>& unsaved);
   Result<void> save_other_group(std::uint64_t id);
+  ReplicasByHost find_replicas(const InventoryGroup& group);
   Result<Copy> copy(const InventoryGroup& group);
-  Result<Copy> download(const std::vector<std::uint64_t>& sources, const BackupOptions& options);
+  Result<Copy> download(const InventoryGroup& group, const std::vector<std::uint64_t>& sources, bool whole_log);
   void record(const InventoryGroup& group, const Copy& copy, const std::optional<KeyRange>& keys);
 
   ReachedHosts& hosts_;
@@ -133,7 +136,7 @@ Result<void> ClusterBackup::save_other_group(std::uint64_t id) {
   return {};
 }
 
-Result<ClusterBackup::Copy> ClusterBackup::copy(const InventoryGroup& group) {
+ReplicasByHost ClusterBackup::find_replicas(const InventoryGroup& group) {
   ReplicasByHost replicas;
   for (const std::uint64_t host : group.voters) {
     if (!hosts_.all().contains(host)) continue;
@@ -141,6 +144,13 @@ Result<ClusterBackup::Copy> ClusterBackup::copy(const InventoryGroup& group) {
     if (there && !there->groups.empty() && there->groups.front().replica)
       replicas.emplace(host, *there->groups.front().replica);
   }
+  return replicas;
+}
+
+Result<ClusterBackup::Copy> ClusterBackup::copy(const InventoryGroup& group) {
+  ReplicasByHost replicas = find_replicas(group);
+  // A host that was dropped may be back with a better replica.
+  if (!replicas.empty() && !is_any_well(replicas) && hosts_.connect()) replicas = find_replicas(group);
   if (replicas.empty()) {
     return fail(ErrorCode::not_found,
                 fmt::format("no named host has {}: name all admin ports, and see `keelctl groups`",
@@ -150,7 +160,7 @@ Result<ClusterBackup::Copy> ClusterBackup::copy(const InventoryGroup& group) {
     const std::string file = BackupDirectory::name_for(manifest_.history, group.id, *last, false);
     if (auto state = directory_.check(file)) return Copy{file, std::move(*state), true};
   }
-  auto saved = download(hosts_to_copy_from(replicas), {.group = group.id});
+  auto saved = download(group, hosts_to_copy_from(replicas), false);
   if (saved) return saved;
   const bool has_majority = std::ranges::any_of(replicas, [](const auto& each) { return each.second.has_majority; });
   return fail(saved.error().code,
@@ -158,11 +168,13 @@ Result<ClusterBackup::Copy> ClusterBackup::copy(const InventoryGroup& group) {
                           has_majority ? "" : "; it has no majority: see `keelctl groups recover`"));
 }
 
-Result<ClusterBackup::Copy> ClusterBackup::download(const std::vector<std::uint64_t>& sources,
-                                                    const BackupOptions& options) {
+// A range is saved on other threads, but another kind of group may block its host's loop, and would block the next one too.
+Result<ClusterBackup::Copy> ClusterBackup::download(const InventoryGroup& group,
+                                                    const std::vector<std::uint64_t>& sources, bool whole_log) {
+  const BackupOptions options{.group = group.id, .whole_log = whole_log};
   Result<BackupInfo> made;
   for (const std::uint64_t host : sources) {
-    if (made = hosts_.back_up(host, directory_.incoming(), options); made) break;
+    if (made = hosts_.back_up(host, directory_.incoming(), options, group.keys && host != sources.back()); made) break;
   }
   if (!made) return std::unexpected(made.error());
   const std::string file =
@@ -197,7 +209,7 @@ Result<void> ClusterBackup::save_survivors() {
     if (group.is_unborn && found->best.empty()) continue;
     Result<Copy> saved = fail(ErrorCode::not_found, "no named host has its state");
     const auto attempt = [&, &sources = found->best] {
-      saved = download(sources, {.group = group.id, .whole_log = true});
+      saved = download(group, sources, true);
       return saved ? Result<void>() : std::unexpected(saved.error());
     };
     if (found->best.empty() || !hosts_.insist(attempt)) {
@@ -275,7 +287,8 @@ Result<std::string> history_of_cluster(ReachedHosts& hosts) {
 
 Result<ClusterBackupTotals> back_up_cluster(HostPorts& ports, const std::filesystem::path& directory,
                                             const ClusterBackupOptions& options, const ReportStep& report) {
-  ReachedHosts hosts(ports, options.patience, options.whole_log);
+  ReachedHosts hosts(ports, options.patience,
+                     options.whole_log ? ReachedHosts::Purpose::salvage : ReachedHosts::Purpose::backup);
   KEEL_TRY(hosts.connect());
   auto history = options.whole_log ? hosts.first().history : history_of_cluster(hosts);
   if (!history) {

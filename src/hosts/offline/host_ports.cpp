@@ -16,6 +16,7 @@ namespace {
 
 constexpr Duration longest_local_answer = std::chrono::seconds(10);
 constexpr Duration longest_fresh_answer = std::chrono::seconds(30);
+constexpr Duration brief_silence = std::chrono::seconds(2);
 constexpr Duration pause_before_retry = std::chrono::seconds(1);
 constexpr Duration pause_between_looks = std::chrono::milliseconds(50);
 constexpr std::uint64_t slowest_transfer = 1u << 20;  // bytes per second
@@ -48,12 +49,24 @@ std::string name_of_group(std::uint64_t id, const std::optional<KeyRange>& keys)
   return fmt::format("group {}{}", id, keys ? " with the keys " + multi::describe(*keys) : "");
 }
 
+Duration ReachedHosts::allowed_silence(bool is_replaceable) const {
+  return is_replaceable && purpose_ == Purpose::backup ? brief_silence : std::max(patience_ / 2, longest_local_answer);
+}
+
+Result<std::size_t> ReachedHosts::port_of(std::uint64_t host) const {
+  const std::size_t port = port_of_.at(host);
+  if (dropped_.contains(port)) return std::unexpected(dropped_.at(port));
+  return port;
+}
+
 Result<std::string> ReachedHosts::post(std::size_t port, std::string_view target, std::string_view body,
-                                       Duration timeout) {
+                                       Duration timeout, Duration silence) {
   const auto at_port = [&](ErrorCode code, std::string_view why) {
     return fail(code, fmt::format("{}: {}", ports_.name(port), why));
   };
-  auto reply = ports_.post(port, target, body, timeout);
+  auto reply = ports_.post(port, target, body, timeout, silence);
+  if (!reply && reply.error().code == ErrorCode::timed_out)
+    dropped_.emplace(port, at_port(ErrorCode::timed_out, reply.error().message).error());
   // A host that is killed closes the connection without a reply, which says nothing about its data.
   if (!reply)
     return at_port(reply.error().code == ErrorCode::corrupt ? ErrorCode::io : reply.error().code,
@@ -65,11 +78,18 @@ Result<std::string> ReachedHosts::post(std::size_t port, std::string_view target
 }
 
 Result<void> ReachedHosts::connect() {
+  Result<void> connected = connect_within(allowed_silence(true));
+  if (connected || dropped_.empty() || purpose_ != Purpose::backup) return connected;
+  return connect_within(allowed_silence(false));
+}
+
+Result<void> ReachedHosts::connect_within(Duration silence) {
+  dropped_.clear();
   std::map<std::uint64_t, Inventory> found;
   std::map<std::uint64_t, std::size_t> ports;
   std::optional<Error> problem;
   for (std::size_t port = 0; port < ports_.size(); ++port) {
-    const auto json = post(port, inventory_path, to_json(InventoryQuery{.local = true}), longest_local_answer);
+    const auto json = post(port, inventory_path, to_json(InventoryQuery{.local = true}), longest_local_answer, silence);
     auto host = json ? parse_inventory(*json) : std::unexpected(json.error());
     if (!host) {
       if (!problem || may_end_by_itself(problem->code)) problem = host.error();
@@ -77,7 +97,7 @@ Result<void> ReachedHosts::connect() {
     }
     const auto other =
         std::ranges::find_if(found, [&](const auto& each) { return are_of_two_clusters(each.second, *host); });
-    if (other != found.end() && !may_be_salvaged_) {
+    if (other != found.end() && purpose_ != Purpose::salvage) {
       return fail(ErrorCode::invalid, fmt::format("{} and {} are hosts of different clusters: name only one cluster's",
                                                   ports_.name(ports.at(other->first)), ports_.name(port)));
     }
@@ -92,20 +112,29 @@ Result<void> ReachedHosts::connect() {
 }
 
 Result<Inventory> ReachedHosts::ask(std::uint64_t host, const InventoryQuery& query) {
-  KEEL_ASSIGN(const auto json, post(port_of_.at(host), inventory_path, to_json(query),
-                                    query.local ? longest_local_answer : longest_fresh_answer));
+  KEEL_ASSIGN(const auto port, port_of(host));
+  const auto could_answer = [&](const auto& each) { return each.first != host && port_of(each.first).has_value(); };
+  KEEL_ASSIGN(const auto json,
+              post(port, inventory_path, to_json(query), query.local ? longest_local_answer : longest_fresh_answer,
+                   allowed_silence(std::ranges::any_of(hosts_, could_answer))));
   return parse_inventory(json);
 }
 
 Result<CopyReply> ReachedHosts::send(std::uint64_t host, std::string_view target, std::string_view body,
                                      Duration timeout) {
-  KEEL_ASSIGN(const auto json, post(port_of_.at(host), target, body, timeout));
+  KEEL_ASSIGN(const auto port, port_of(host));
+  KEEL_ASSIGN(const auto json, post(port, target, body, timeout, allowed_silence(false)));
   return parse_copy_reply(json);
 }
 
+// A host that is cut off from the others answers, but would make each group wait for a leader.
 Result<BackupInfo> ReachedHosts::back_up(std::uint64_t host, const std::filesystem::path& file,
-                                         const BackupOptions& options) {
-  return ports_.back_up(port_of_.at(host), file, options);
+                                         const BackupOptions& options, bool is_replaceable) {
+  KEEL_ASSIGN(const auto port, port_of(host));
+  Result<BackupInfo> made = ports_.back_up(port, file, options, allowed_silence(is_replaceable));
+  if (!made && (made.error().code == ErrorCode::timed_out || made.error().code == ErrorCode::no_leader))
+    dropped_.emplace(port, made.error());
+  return made;
 }
 
 Result<Inventory> ReachedHosts::ask_any(const InventoryQuery& query) {

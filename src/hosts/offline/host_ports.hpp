@@ -19,11 +19,11 @@ class HostPorts {
 
   [[nodiscard]] virtual std::size_t size() const = 0;
   [[nodiscard]] virtual std::string name(std::size_t port) const = 0;
-  // These two are as `ask_admin` and `back_up_through`.
-  virtual Result<AdminReply> post(std::size_t port, std::string_view target, std::string_view body,
-                                  Duration timeout) = 0;
-  virtual Result<BackupInfo> back_up(std::size_t port, const std::filesystem::path& file,
-                                     const BackupOptions& options) = 0;
+  // These two are as `ask_admin_while_alive`, and as `back_up_by` with that call.
+  virtual Result<AdminReply> post(std::size_t port, std::string_view target, std::string_view body, Duration timeout,
+                                  Duration silence) = 0;
+  virtual Result<BackupInfo> back_up(std::size_t port, const std::filesystem::path& file, const BackupOptions& options,
+                                     Duration silence) = 0;
   [[nodiscard]] virtual Instant now() const = 0;
   virtual void pause(Duration time) = 0;
 };
@@ -31,13 +31,19 @@ class HostPorts {
 // Gets a line for people after each step of a long task.
 using ReportStep = std::function<void(const std::string& line)>;
 
-// The hosts that answer at those ports, by their ids.
+// The hosts that answer at those ports, by their ids. A host that has kept a call waiting in vain is dropped: further
+// calls to it fail at once, until the next `connect`.
 class ReachedHosts {
  public:
-  // `patience`: how long `insist` and `await_replicas` wait. `may_be_salvaged` accepts hosts of different clusters,
-  // because each salvaged host is a cluster of its own.
-  ReachedHosts(HostPorts& ports, Duration patience, bool may_be_salvaged = false)
-      : ports_(ports), patience_(patience), may_be_salvaged_(may_be_salvaged) {}
+  enum class Purpose : std::uint8_t {
+    change,
+    backup,   // any replica will do, so a silent host is soon dropped for another
+    salvage,  // accepts hosts of different clusters, because each salvaged host is a cluster of its own
+  };
+
+  // `patience`: how long `insist` and `await_replicas` wait. A host that is needed may be silent for half as long.
+  ReachedHosts(HostPorts& ports, Duration patience, Purpose purpose = Purpose::change)
+      : ports_(ports), patience_(patience), purpose_(purpose) {}
 
   // Asks all ports. Errors: that of a port if no host answers; `invalid` if they are of different clusters.
   [[nodiscard]] Result<void> connect();
@@ -49,8 +55,9 @@ class ReachedHosts {
   [[nodiscard]] Result<Inventory> ask(std::uint64_t host, const InventoryQuery& query);
   [[nodiscard]] Result<CopyReply> send(std::uint64_t host, std::string_view target, std::string_view body,
                                        Duration timeout);
+  // `is_replaceable`: another host could do it, and the save does not keep this one from answering.
   [[nodiscard]] Result<BackupInfo> back_up(std::uint64_t host, const std::filesystem::path& file,
-                                           const BackupOptions& options);
+                                           const BackupOptions& options, bool is_replaceable);
   // Asks one host after the other, until one answers.
   [[nodiscard]] Result<Inventory> ask_any(const InventoryQuery& query);
   // All pages, from this host or, for 0, from any. A group that splits meanwhile may appear without its child.
@@ -64,14 +71,18 @@ class ReachedHosts {
   [[nodiscard]] Result<InventoryGroup> await_replicas(std::uint64_t group, std::uint64_t bytes, bool only_running);
 
  private:
+  [[nodiscard]] Result<void> connect_within(Duration silence);
+  [[nodiscard]] Duration allowed_silence(bool is_replaceable) const;
+  [[nodiscard]] Result<std::size_t> port_of(std::uint64_t host) const;
   [[nodiscard]] Result<std::string> post(std::size_t port, std::string_view target, std::string_view body,
-                                         Duration timeout);
+                                         Duration timeout, Duration silence);
 
   HostPorts& ports_;
   const Duration patience_;
-  const bool may_be_salvaged_;
+  const Purpose purpose_;
   std::map<std::uint64_t, Inventory> hosts_;
   std::map<std::uint64_t, std::size_t> port_of_;
+  std::map<std::size_t, Error> dropped_;  // by port
   std::uint64_t last_answering_ = 0;
   Instant progressed_at_;
 };

@@ -1,5 +1,5 @@
 // Requests to an admin port that block, for tools.
-#include "keel/replica/admin_client.hpp"
+#include "server/replica/admin_client.hpp"
 
 #include <fmt/format.h>
 
@@ -10,6 +10,7 @@
 #include "server/admin/admin_call.hpp"
 #include "server/admin/backup_offer.hpp"
 #include "server/group/invitation.hpp"
+#include "server/group/watched_call.hpp"
 #include "server/replica/system_platform.hpp"
 
 namespace keel {
@@ -20,7 +21,8 @@ constexpr Duration longest_piece = std::chrono::seconds(30);
 
 class AdminBackupSource final : public BackupSource {
  public:
-  AdminBackupSource(const AdminAddress& address, const BackupOptions& options) : address_(address), options_(options) {}
+  AdminBackupSource(const SendToAdmin& send, const AdminAddress& address, const BackupOptions& options)
+      : send_(send), address_(address), options_(options) {}
 
   Result<BackupInfo> begin() override {
     const auto timeout = std::chrono::ceil<std::chrono::milliseconds>(std::max(options_.timeout, Duration()));
@@ -48,7 +50,7 @@ class AdminBackupSource final : public BackupSource {
     return options_.group == 0 ? JsonObject() : JsonObject().add("group", options_.group);
   }
   Result<std::string> post(std::string_view target, const JsonObject& request, Duration timeout) const {
-    auto reply = ask_admin(address_, target, request.text(), timeout);
+    auto reply = send_(target, request.text(), timeout);
     if (!reply) {
       const ErrorCode code = reply.error().code;
       return at_node(code == ErrorCode::timed_out || code == ErrorCode::denied ? code : ErrorCode::io,
@@ -74,27 +76,48 @@ class AdminBackupSource final : public BackupSource {
     return fail(code, fmt::format("{}:{}: {}", address_.host, address_.port, what));
   }
 
+  const SendToAdmin& send_;
   const AdminAddress& address_;
   const BackupOptions& options_;
 };
+
+Result<AdminTarget> target_for_caller(Executor& executor, const AdminAddress& address) {
+  AdminAddress numbered = address;
+  if (const auto port = net::port_of_service(address.port)) numbered.port = std::to_string(*port);
+  KEEL_ASSIGN(const auto context, client::load_for_caller(address.tls, address.user, !address.token.empty(),
+                                                          !address.password.empty(), executor.wall_now()));
+  return AdminTarget{numbered, protect_blocking(executor, context, address.host)};
+}
 
 }  // namespace
 
 Result<AdminReply> ask_admin(const AdminAddress& address, std::string_view target,
                              std::optional<std::string_view> change, Duration timeout) {
-  AdminAddress numbered = address;
-  if (const auto port = net::port_of_service(address.port)) numbered.port = std::to_string(*port);
   SystemPlatform platform;
-  KEEL_ASSIGN(const auto context, client::load_for_caller(address.tls, address.user, !address.token.empty(),
-                                                          !address.password.empty(), platform.executor().wall_now()));
-  return call_admin(platform, {numbered, protect_blocking(platform.executor(), context, address.host)}, target, change,
-                    timeout);
+  KEEL_ASSIGN(const auto port, target_for_caller(platform.executor(), address));
+  return call_admin(platform, port, target, change, timeout);
 }
 
+Result<AdminReply> ask_admin_while_alive(const AdminAddress& address, std::string_view target, std::string_view change,
+                                         Duration timeout, Duration silence) {
+  SystemPlatform platform;
+  KEEL_ASSIGN(const auto port, target_for_caller(platform.executor(), address));
+  return call_admin_while_alive(platform, port, target, change, timeout, silence);
+}
+
+Result<BackupInfo> back_up_by(const SendToAdmin& send, const AdminAddress& address, const std::filesystem::path& path,
+                              const BackupOptions& options, const BackupProgress& progress) {
+  AdminBackupSource source(send, address, options);
+  return write_backup(source, path, progress);
+}
+
+// This call has no other node to turn to, and a state machine that saves on the node's loop keeps the port silent.
 Result<BackupInfo> back_up_through(const AdminAddress& address, const std::filesystem::path& path,
                                    const BackupOptions& options, const BackupProgress& progress) {
-  AdminBackupSource source(address, options);
-  return write_backup(source, path, progress);
+  const auto send = [&address](std::string_view target, std::string_view change, Duration timeout) {
+    return ask_admin(address, target, change, timeout);
+  };
+  return back_up_by(send, address, path, options, progress);
 }
 
 }  // namespace keel

@@ -2,6 +2,8 @@
 #pragma once
 
 #include "hosts/offline/host_ports.hpp"
+#include "server/group/watched_call.hpp"
+#include "server/replica/admin_client.hpp"
 #include "virtual_ranges.hpp"
 
 namespace keel::test {
@@ -15,29 +17,38 @@ class VirtualPorts final : public HostPorts {
 
   [[nodiscard]] std::size_t size() const override { return hosts_.size(); }
   [[nodiscard]] std::string name(std::size_t port) const override { return VirtualHosts::address_of(port + 1); }
-  Result<AdminReply> post(std::size_t port, std::string_view target, std::string_view body,
-                          Duration /*timeout*/) override {
+  Result<AdminReply> post(std::size_t port, std::string_view target, std::string_view body, Duration timeout,
+                          Duration silence) override {
     if (before_call) before_call(target);
-    if (!hosts_.runs(port + 1)) return fail(ErrorCode::io, "connection refused");
-    sim::Computer computer(hosts_.environment(), VirtualHosts::address_of(199), sim::Random(1));
-    sim::SimPlatform platform(computer);
-    return call_admin(platform, {{name(port), "9101", std::string(sim::simulated_token)}}, target, body, 20s);
+    return send(port, target, body, timeout, silence);
   }
-  Result<BackupInfo> back_up(std::size_t port, const std::filesystem::path& file,
-                             const BackupOptions& options) override {
+  Result<BackupInfo> back_up(std::size_t port, const std::filesystem::path& file, const BackupOptions& options,
+                             Duration silence) override {
+    source = port + 1;
     if (before_call) before_call("/backup");
-    if (!hosts_.runs(port + 1)) return fail(ErrorCode::io, "connection refused");
-    sim::GroupBackup source(hosts_, port + 1, options.group, options);
-    return write_backup(source, file);
+    const auto each = [&](auto target, auto body, auto timeout) { return send(port, target, body, timeout, silence); };
+    return back_up_by(each, address_of(port), file, options);
   }
   [[nodiscard]] Instant now() const override { return Instant(hosts_.now().time_since_epoch()); }
   void pause(Duration time) override { hosts_.run_for(time); }
 
   std::function<void(std::string_view target)> before_call;
+  std::uint64_t source = 0;  // of the last download
   std::string lines;
   const ReportStep report = [this](const std::string& line) { lines += line + "\n"; };
 
  private:
+  [[nodiscard]] AdminAddress address_of(std::size_t port) const {
+    return {name(port), "9101", std::string(sim::simulated_token)};
+  }
+  Result<AdminReply> send(std::size_t port, std::string_view target, std::string_view body, Duration timeout,
+                          Duration silence) {
+    if (!hosts_.runs(port + 1)) return fail(ErrorCode::io, "connection refused");
+    sim::Computer computer(hosts_.environment(), VirtualHosts::address_of(199), sim::Random(1));
+    sim::SimPlatform platform(computer);
+    return call_admin_while_alive(platform, {address_of(port)}, target, body, timeout, silence);
+  }
+
   VirtualHosts& hosts_;
 };
 
