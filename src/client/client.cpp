@@ -108,7 +108,9 @@ class Client::Core final : public std::enable_shared_from_this<Core> {
     const auto call = [this](client::Request request, Duration timeout, Completion<client::Answer> done) {
       groups().call(std::move(request), timeout, std::move(done));
     };
-    return client::KeyConsumerCore::follow(consumers_, {log_of, call}, std::move(keys), std::move(options));
+    const std::uint64_t seed = (std::uint64_t{std::random_device()()} << 32) | std::random_device()();
+    return client::KeyConsumerCore::follow(consumers_, {log_of, call, connector_, seed}, std::move(keys),
+                                           std::move(options));
   }
   // Gives up the caller's reference.
   static void end(std::shared_ptr<Core> core);

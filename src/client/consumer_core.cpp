@@ -17,24 +17,24 @@
 namespace keel::client {
 
 Consumer ConsumerHub::follow(Index from, FollowOptions options, MakeSource make_source,
-                             std::shared_ptr<const Index> still_needed) {
-  return Consumer(make(from, std::move(options), std::move(make_source), std::move(still_needed)));
+                             const ConsumerCheckpoint& past) {
+  return Consumer(make(from, std::move(options), std::move(make_source), past));
 }
 
 // A consumer that takes splits learns from them where the keys of a merged range continue.
 Consumer ConsumerHub::follow_group(GroupId group, Index from, FollowOptions options, MakeSource make_source) {
   const bool needs_range = group.value() > first_automatic_id && !options.delivers_splits;
-  auto consumer = make(from, std::move(options), std::move(make_source), nullptr);
+  auto consumer = make(from, std::move(options), std::move(make_source), {});
   Task announce = [consumer] { consumer->keep_announcing(); };
   if (needs_range) (void)post(announce);
   return Consumer(std::move(consumer));
 }
 
 std::shared_ptr<ConsumerCore> ConsumerHub::make(Index from, FollowOptions options, MakeSource make_source,
-                                                std::shared_ptr<const Index> still_needed) {
+                                                const ConsumerCheckpoint& past) {
   if (!make_source) make_source = make_source_;
-  auto consumer = std::make_shared<ConsumerCore>(shared_from_this(), from, std::move(options), std::move(make_source),
-                                                 std::move(still_needed));
+  auto consumer =
+      std::make_shared<ConsumerCore>(shared_from_this(), from, std::move(options), std::move(make_source), past);
   add(consumer);
   return consumer;
 }
@@ -149,14 +149,14 @@ bool hold_may_succeed_later(ErrorCode code) {
 }  // namespace
 
 ConsumerCore::ConsumerCore(std::shared_ptr<ConsumerHub> hub, Index from, FollowOptions options,
-                           ConsumerHub::MakeSource make_source, std::shared_ptr<const Index> still_needed)
+                           ConsumerHub::MakeSource make_source, const ConsumerCheckpoint& past)
     : hub_(std::move(hub)),
       make_source_(std::move(make_source)),
       options_(within_bounds(std::move(options))),
-      still_needed_(std::move(still_needed)),
       position_(std::max(from, Index(1))),
       history_(options_.history),
-      needed_(position_.load()) {}
+      needed_(position_.load()),
+      past_(past) {}
 
 HistoryId ConsumerCore::history() const {
   const std::scoped_lock lock(mutex_);
@@ -257,9 +257,8 @@ void ConsumerCore::begin(Wanted wanted) {
 
 void ConsumerCore::step() {
   if (wanted_ == Wanted::release) return hold(Index());
-  const Index needed = still_needed_ == nullptr ? needed_ : std::min(needed_, *still_needed_);
-  const bool is_due = held_ == Index() || needed < held_ || (needed > held_ && now() >= hold_at_);
-  if (!options_.name.empty() && is_due) return hold(needed);
+  const bool is_due = held_ == Index() || needed_ < held_ || (needed_ > held_ && now() >= hold_at_);
+  if (!options_.name.empty() && is_due) return hold(needed_);
   if (wanted_ == Wanted::batch) return read_batch();
   source_->read_snapshot(snapshot_, std::max(position(), first_available_), options_.max_bytes, time_left(),
                          later<SnapshotBytes>([this](Result<SnapshotBytes> piece) {

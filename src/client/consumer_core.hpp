@@ -15,57 +15,6 @@
 
 namespace keel::client {
 
-// Tracks the consumers of one replica or client, and gives them access to its executor. The consumers share ownership
-// of the hub, and so may outlive the replica or client.
-class ConsumerHub : public std::enable_shared_from_this<ConsumerHub> {
- public:
-  // Called on the executor, when a consumer first needs its source.
-  using MakeSource = std::function<std::unique_ptr<LogSource>()>;
-  // A consumer of either kind.
-  class Member {
-   public:
-    virtual ~Member() = default;
-    // On the executor. Ends the pending call, and leaves the hub.
-    virtual void end() = 0;
-  };
-
-  // The hub must be owned by a shared_ptr.
-  explicit ConsumerHub(Executor& executor, MakeSource make_source = {})
-      : executor_(executor), make_source_(std::move(make_source)) {}
-
-  // From any thread. `make_source` replaces the hub's own. The consumer's name holds the log from `*still_needed` on,
-  // even if the consumer has come further. Only the executor may change that index.
-  [[nodiscard]] Consumer follow(Index from, FollowOptions options = {}, MakeSource make_source = {},
-                                std::shared_ptr<const Index> still_needed = {});
-  // Likewise, for a program's consumer of one group. That consumer keeps a range from being merged.
-  [[nodiscard]] Consumer follow_group(GroupId group, Index from, FollowOptions options, MakeSource make_source = {});
-  // From any thread.
-  void add(const std::shared_ptr<Member>& consumer);
-  // From any thread. False if the hub has stopped; `task` is then left as it is.
-  [[nodiscard]] bool post(Task& task);
-
-  // On the executor. Ends the calls of all consumers, and destroys their sources. The owner must call this.
-  void stop();
-
-  // For consumers, on the executor and before `stop`.
-  [[nodiscard]] Executor& executor() const { return executor_; }
-  void remove(const std::shared_ptr<Member>& consumer);
-
- private:
-  using Consumers = std::list<std::shared_ptr<Member>>;
-
-  [[nodiscard]] std::shared_ptr<ConsumerCore> make(Index from, FollowOptions options, MakeSource make_source,
-                                                   std::shared_ptr<const Index> still_needed);
-
-  Executor& executor_;
-  const MakeSource make_source_;
-
-  std::mutex mutex_;  // guards the members below
-  bool is_stopped_ = false;
-  Consumers consumers_;  // the oldest first, so that they end in the same order in every run
-  std::unordered_map<const Member*, Consumers::iterator> places_;
-};
-
 // Decides whether a new history contains all commands that a consumer has received.
 //
 // The consumer reads its last command again in the new history. If the history has inherited that entry from its
@@ -95,6 +44,56 @@ class ConsumerCheckpoint {
   std::optional<Fingerprint> last_;
 };
 
+// Tracks the consumers of one replica or client, and gives them access to its executor. The consumers share ownership
+// of the hub, and so may outlive the replica or client.
+class ConsumerHub : public std::enable_shared_from_this<ConsumerHub> {
+ public:
+  // Called on the executor, when a consumer first needs its source.
+  using MakeSource = std::function<std::unique_ptr<LogSource>()>;
+  // A consumer of either kind.
+  class Member {
+   public:
+    virtual ~Member() = default;
+    // On the executor. Ends the pending call, and leaves the hub.
+    virtual void end() = 0;
+  };
+
+  // The hub must be owned by a shared_ptr.
+  explicit ConsumerHub(Executor& executor, MakeSource make_source = {})
+      : executor_(executor), make_source_(std::move(make_source)) {}
+
+  // From any thread. `make_source` replaces the hub's own. `past`: what the caller has got before `from`.
+  [[nodiscard]] Consumer follow(Index from, FollowOptions options = {}, MakeSource make_source = {},
+                                const ConsumerCheckpoint& past = {});
+  // Likewise, for a program's consumer of one group. That consumer keeps a range from being merged.
+  [[nodiscard]] Consumer follow_group(GroupId group, Index from, FollowOptions options, MakeSource make_source = {});
+  // From any thread.
+  void add(const std::shared_ptr<Member>& consumer);
+  // From any thread. False if the hub has stopped; `task` is then left as it is.
+  [[nodiscard]] bool post(Task& task);
+
+  // On the executor. Ends the calls of all consumers, and destroys their sources. The owner must call this.
+  void stop();
+
+  // For consumers, on the executor and before `stop`.
+  [[nodiscard]] Executor& executor() const { return executor_; }
+  void remove(const std::shared_ptr<Member>& consumer);
+
+ private:
+  using Consumers = std::list<std::shared_ptr<Member>>;
+
+  [[nodiscard]] std::shared_ptr<ConsumerCore> make(Index from, FollowOptions options, MakeSource make_source,
+                                                   const ConsumerCheckpoint& past);
+
+  Executor& executor_;
+  const MakeSource make_source_;
+
+  std::mutex mutex_;  // guards the members below
+  bool is_stopped_ = false;
+  Consumers consumers_;  // the oldest first, so that they end in the same order in every run
+  std::unordered_map<const Member*, Consumers::iterator> places_;
+};
+
 // The error for a consumer at `position` of the history `own`, which cannot go on in the history `next`.
 [[nodiscard]] Error other_history_error(const HistoryRecord& next, HistoryId own, Index position);
 
@@ -112,7 +111,7 @@ class ConsumerCore final : public ConsumerHub::Member, public std::enable_shared
   using Call = std::variant<Completion<FollowedBatch>, Completion<SnapshotPiece>, Completion<void>>;
 
   ConsumerCore(std::shared_ptr<ConsumerHub> hub, Index from, FollowOptions options, ConsumerHub::MakeSource make_source,
-               std::shared_ptr<const Index> still_needed);
+               const ConsumerCheckpoint& past);
 
   // From any thread.
   void call(Call call);
@@ -150,7 +149,6 @@ class ConsumerCore final : public ConsumerHub::Member, public std::enable_shared
   const std::shared_ptr<ConsumerHub> hub_;
   const ConsumerHub::MakeSource make_source_;
   const FollowOptions options_;
-  const std::shared_ptr<const Index> still_needed_;  // may be null
   std::atomic<Index> position_;
 
   mutable std::mutex mutex_;  // guards the next three members

@@ -79,6 +79,13 @@ Result<LogPart> decode_log_part(std::string_view body) {
   return part;
 }
 
+Result<LogPart> decode_log_part_from(Index from, std::string_view body) {
+  auto part = decode_log_part(body);
+  if (part && (part->next < from || (!part->commands.empty() && part->commands.front().index < from)))
+    return fail(ErrorCode::corrupt, "the server has sent earlier commands than it was asked for");
+  return part;
+}
+
 std::string encode_body(const SnapshotBytes& piece) {
   std::string body(snapshot_head_size, '\0');
   writer_of(body)(piece.place.index, piece.place.checksum, piece.place.offset, piece.is_last);

@@ -9,6 +9,8 @@
 // `corrupt`.
 namespace keel::client {
 
+inline constexpr Index after_every_log{std::uint64_t{1} << 62};
+
 // The body of each of the three kinds of requests. Each uses some of the fields.
 struct FollowRequest {
   Index from;  // the next entry that the consumer needs
@@ -25,6 +27,8 @@ struct FollowRequest {
 [[nodiscard]] Result<FollowRequest> decode_follow_request(std::string_view body);
 // The commands share one copy of the body.
 [[nodiscard]] Result<LogPart> decode_log_part(std::string_view body);
+// Likewise, for the answer to a request for the entries from `from` on.
+[[nodiscard]] Result<LogPart> decode_log_part_from(Index from, std::string_view body);
 [[nodiscard]] Result<SnapshotBytes> decode_snapshot_bytes(std::string_view body);
 
 }  // namespace keel::client

@@ -96,7 +96,7 @@ inline constexpr std::size_t max_body_bytes = wire::max_payload_bytes;
 // Maximum number of unanswered requests per connection. Their bodies have at most Welcome::max_request_bytes together.
 // The server pauses reading from a client that sends more.
 inline constexpr std::size_t max_requests = 1000;
-inline constexpr std::size_t max_consumer_requests = 2;  // unanswered per connection; more are refused
+inline constexpr std::size_t max_consumer_requests = 2;  // unanswered per connection, apart from a group's holds
 inline constexpr std::size_t max_batch_overhead = 64;   // beyond `max_body_bytes`, for a batch with the largest command
 inline constexpr std::size_t max_overhead_bytes = 128;  // of a frame, besides texts and body
 

@@ -26,10 +26,8 @@ void RemoteSource::ask(RequestKind kind, const FollowRequest& request, Duration 
 
 void RemoteSource::read(Index from, std::size_t max_bytes, Duration wait, Duration timeout, Completion<LogPart> done) {
   const auto decode = [from, is_of_group = group_ != GroupId()](const Answer& answer) -> Result<LogPart> {
-    auto part = decode_log_part(answer.body);
+    auto part = decode_log_part_from(from, answer.body);
     if (part) part->hides_splits = is_of_group && !check_extended(answer);
-    if (part && (part->next < from || (!part->commands.empty() && part->commands.front().index < from)))
-      return fail(ErrorCode::corrupt, "the server has sent earlier commands than it was asked for");
     return part;
   };
   ask(RequestKind::follow, {from, bounded(max_bytes), wait}, timeout, decode, std::move(done));
@@ -37,9 +35,9 @@ void RemoteSource::read(Index from, std::size_t max_bytes, Duration wait, Durati
 
 // A request that does not ask for splits is all that a client of 0.4 sends, so the hosts take that as the sign.
 void RemoteSource::announce() {
-  constexpr Index after_the_log{std::uint64_t{1} << 62};
-  connector_->call({.kind = RequestKind::follow, .body = encode_body(FollowRequest{after_the_log, 1}), .group = group_},
-                   std::chrono::seconds(10), [](const Result<Answer>&) {});
+  connector_->call(
+      {.kind = RequestKind::follow, .body = encode_body(FollowRequest{after_every_log, 1}), .group = group_},
+      std::chrono::seconds(10), [](const Result<Answer>&) {});
 }
 
 void RemoteSource::hold(const std::string& name, Index from, Duration timeout, Completion<void> done) {

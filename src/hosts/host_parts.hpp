@@ -65,7 +65,8 @@ struct HostParts {
   RemovalWatch removals{{view, links, reconciler, std::bind_front(log_line, LogLevel::warn)}};
   HostReporter reporter{{view, links, log, common.ranges}};
   Placer placer{{view, management, reporter, log_line}};
-  RangeMerger merger{{view, management, log_line}};
+  NameKeeper names{{view, reporter}};
+  RangeMerger merger{{view, management, names, log_line}};
   Imports imports{view, platform.worker_kind(), management, reconciler};
   HostVersions versions{{executor, options, catalogue, catalogue_calls, reconciler, links, loops, common.format}};
   LogBackups log_backups{options, log, reconciler, loops};

@@ -207,6 +207,7 @@ void MultiHost::tick() {
   const GroupLoop::Totals totals = parts_->loops.totals();
   links_.set_troubles({is_stalled || core_.group().node().raft().is_stalled() || parts_->loops.stalled() > 0,
                        totals.has_given_up, totals.has_last_copy});
+  parts_->names.tick();
   parts_->reporter.tick();
   parts_->merger.tick();
   heartbeat();

@@ -31,6 +31,15 @@ Index SharedNode::follow_mark() const {
   return is_full || holds.table().contains(std::string(follow_mark_name)) ? holds.applied_entry() : Index();
 }
 
+const std::map<std::string, Index>& SharedNode::names() const { return impl_.jobs().holds.table(); }
+
+std::optional<Index> SharedNode::first_held() const { return impl_.jobs().holds.first_needed(); }
+
+void SharedNode::inherit_hold(Index first) {
+  impl_.jobs().holds.inherit(first);
+  impl_.wake();
+}
+
 bool SharedNode::is_trusted() const { return impl_.jobs().state.trust().is_trusted(); }
 
 // A restarted replica does not know yet which era the rest of its log belongs to.

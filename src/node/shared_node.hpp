@@ -33,6 +33,11 @@ class SharedNode {
   [[nodiscard]] bool take_consumer_activity();
   // The entry with the latest table of named consumers, if that has `follow_mark_name` or no room for it; otherwise 0.
   [[nodiscard]] Index follow_mark() const;
+  // The named consumers, each with the first entry that it needs. They include `follow_mark_name`.
+  [[nodiscard]] const std::map<std::string, Index>& names() const;
+  // As Holds::first_needed and Holds::inherit.
+  [[nodiscard]] std::optional<Index> first_held() const;
+  void inherit_hold(Index first);
 
   // As StateTrust::is_trusted.
   [[nodiscard]] bool is_trusted() const;

@@ -7,6 +7,7 @@
 
 #include "client/follow_protocol.hpp"
 #include "client/groups/known_hosts.hpp"
+#include "client/groups/poll_protocol.hpp"
 #include "client/groups/range_protocol.hpp"
 #include "client/groups/range_state.hpp"
 #include "client/groups/span_protocol.hpp"
@@ -57,6 +58,10 @@ void read_bodies(std::string_view body) {
   fuzz::was_accepted = question || ranges;
   if (const auto span = client::decode_span_question(body)) check(client::encode_body(*span) == body);
   if (const auto answer = client::decode_span_answer(body)) check(client::encode_body(*answer) == body);
+  if (const auto poll = client::decode_poll(body)) check(client::encode_body(*poll) == body);
+  if (const auto news = client::decode_poll_answer(body)) check(client::encode_body(*news) == body);
+  if (const auto name = client::decode_name_question(body)) check(client::encode_body(*name) == body);
+  if (const auto groups = client::decode_named_groups(body)) check(client::encode_body(*groups) == body);
   read_state(body);
   const ByteView bytes = std::as_bytes(std::span(body));
   if (const auto table = decode_hold_table(bytes)) check(std::ranges::equal(encode_hold_table(*table), bytes));

@@ -41,7 +41,8 @@ struct KeyFollowOptions {
   std::vector<RangePosition> positions = {};
   // If commands are no longer in the log, the consumer delivers the present state of their keys instead of an error.
   bool loads_state = false;
-  // As in FollowOptions, for each range. The child of a split gets the name when the consumer reaches that split.
+  // As in FollowOptions, for all ranges that have the keys, also those that splits and merges make while the consumer is
+  // away. Give each consumer a name of its own.
   std::string name = {};
   // How long `next` waits for a new command before it returns an empty batch.
   Duration wait = std::chrono::seconds(10);
@@ -61,6 +62,9 @@ struct KeyBatch {
   // The positions that have changed, also in a batch that has nothing else. Store them with the batch's effects. Each
   // replaces the stored ones whose keys it overlaps.
   std::vector<RangePosition> positions = {};
+  // Those of the consumer's keys that the range had when it executed `commands`, which have changed no others. So apply
+  // a command that calls `erase_range` only to these.
+  KeyRange keys = {};
 
   [[nodiscard]] bool is_empty() const { return commands.empty() && cleared.empty() && pairs.empty(); }
 };
@@ -71,8 +75,8 @@ struct KeyBatch {
 //   auto consumer = client.for_range({"a", "m"}).follow({.key_of = key_of, .positions = stored});
 //   while (auto batch = consumer.next().get()) export_and_store(batch->commands, batch->positions);
 //
-// It has a connection for each range, and reads one batch of each ahead. Beyond 64 ranges, they take turns. The rules
-// for threads and lifetimes are those of a Consumer.
+// It has one connection to each host, and reads about `max_bytes` of each ahead. Hosts of Keel 0.5 need one for each
+// range, and beyond 64 ranges those take turns. The rules for threads and lifetimes are those of a Consumer.
 class KeyConsumer {
  public:
   // Only for Client::Keys::follow.

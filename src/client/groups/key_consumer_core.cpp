@@ -1,10 +1,56 @@
 #include "client/groups/key_consumer_core.hpp"
 
+#include <algorithm>
 #include <type_traits>
 #include <utility>
 
+#include <fmt/format.h>
+
+#include "client/groups/span_protocol.hpp"
+#include "core/base/text.hpp"
+#include "core/base/try.hpp"
+#include "node/state/hold_table.hpp"
+
 namespace keel::client {
 namespace {
+
+Result<void> check_key_options(const KeyFollowOptions& options) {
+  if (!options.key_of)
+    return fail(ErrorCode::invalid, "KeyFollowOptions::key_of is empty: the consumer needs the key of each command");
+  if (options.wait < Duration() || options.timeout <= Duration() || options.max_bytes == 0)
+    return fail(ErrorCode::invalid, "KeyFollowOptions::timeout and max_bytes must be more than 0, and wait not less");
+  return options.name.empty() ? Result<void>() : validate_consumer_name(options.name);
+}
+
+// Positions that cover exactly these keys, ascending. Error: `invalid` keys or options.
+Result<std::vector<RangePosition>> first_positions(const KeyRange& keys, const KeyFollowOptions& options) {
+  KEEL_TRY(check_span(keys));
+  KEEL_TRY(check_key_options(options));
+  std::vector<RangePosition> given = options.positions;
+  for (RangePosition& each : given) {
+    if (each.group == 0 && each.next > Index(1))
+      return fail(ErrorCode::invalid, fmt::format("the position for '{}' names no group", excerpt(each.keys.begin)));
+    if (each.next == Index()) each.group = 0;
+    each.keys = each.keys.intersection(keys);
+  }
+  std::erase_if(given, [](const RangePosition& each) { return each.keys.is_empty(); });
+  std::ranges::sort(given, [](const auto& one, const auto& other) { return one.keys.begin < other.keys.begin; });
+
+  std::vector<RangePosition> all;
+  std::optional<std::string> next = keys.begin;  // the first key that `all` lacks
+  for (RangePosition& each : given) {
+    if (!next || each.keys.begin < *next) {
+      return fail(ErrorCode::invalid,
+                  fmt::format("two positions have the key '{}': a new position must replace those that it overlaps",
+                              excerpt(each.keys.begin)));
+    }
+    if (*next < each.keys.begin) all.push_back({{*next, each.keys.begin}});
+    next = each.keys.end == keys.end ? std::nullopt : std::optional(each.keys.end);
+    all.push_back(std::move(each));
+  }
+  if (next) all.push_back({{*next, keys.end}});
+  return all;
+}
 
 void refuse_key_call(KeyConsumerCore::Call& call, const Error& why) {
   std::visit(

@@ -12,6 +12,9 @@ struct RangeFormat {
 
   static auto parts(wire::Of<RangeQuestion> auto& each) { return std::tie(each.needs_fresh, each.key); }
   static auto parts(wire::Of<FoundRange> auto& each) { return std::tie(each.group, each.begin, each.end); }
+  static auto parts(wire::Of<NameQuestion> auto& each) {
+    return std::tie(each.wants_all, each.name, each.keys.begin, each.keys.end);
+  }
   static bool is_valid(const FoundRange& each) {
     return each.group != GroupId() && (each.end.empty() || each.begin < each.end);
   }
@@ -35,10 +38,14 @@ Result<Body> decode_range_body(std::string_view text) {
 
 }  // namespace
 
+std::string encode_body(const NameQuestion& question) { return encode_range_body(question); }
+std::string encode_body(const NamedGroups& groups) { return encode_range_body(groups); }
 std::string encode_body(const RangeQuestion& question) { return encode_range_body(question); }
 std::string encode_body(const FoundRanges& ranges) { return encode_range_body(ranges); }
 
 Result<RangeQuestion> decode_range_question(std::string_view body) { return decode_range_body<RangeQuestion>(body); }
 Result<FoundRanges> decode_found_ranges(std::string_view body) { return decode_range_body<FoundRanges>(body); }
+Result<NameQuestion> decode_name_question(std::string_view body) { return decode_range_body<NameQuestion>(body); }
+Result<NamedGroups> decode_named_groups(std::string_view body) { return decode_range_body<NamedGroups>(body); }
 
 }  // namespace keel::client

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "client/protocol.hpp"
+#include "keel/base/key_range.hpp"
 
 namespace keel::client {
 
@@ -39,10 +40,25 @@ struct FoundRange {
 // The range with the key, and some of those after it, ascending.
 using FoundRanges = std::vector<FoundRange>;
 
+// A question with this Request::sequence asks where a consumer's name may be.
+inline constexpr std::uint64_t sequence_of_name_questions = 2;
+struct NameQuestion {
+  std::string name;
+  KeyRange keys;
+  // Asks for all groups that have had any of the keys. Otherwise only for those that have none of them any more, and are
+  // known to have the name.
+  bool wants_all = false;
+};
+using NamedGroups = std::vector<GroupId>;
+
+[[nodiscard]] std::string encode_body(const NameQuestion& question);
+[[nodiscard]] std::string encode_body(const NamedGroups& groups);
 [[nodiscard]] std::string encode_body(const RangeQuestion& question);
 [[nodiscard]] std::string encode_body(const FoundRanges& ranges);
 // Error: `corrupt`.
 [[nodiscard]] Result<RangeQuestion> decode_range_question(std::string_view body);
 [[nodiscard]] Result<FoundRanges> decode_found_ranges(std::string_view body);
+[[nodiscard]] Result<NameQuestion> decode_name_question(std::string_view body);
+[[nodiscard]] Result<NamedGroups> decode_named_groups(std::string_view body);
 
 }  // namespace keel::client

@@ -6,6 +6,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -27,6 +28,26 @@ struct DiskReport {
   bool operator==(const DiskReport&) const = default;
 };
 
+// What the names of consumers need of a host's ranges: see NameKeeper.
+struct NameReport {
+  static constexpr std::size_t max_lagging = 512;
+
+  struct Name {
+    GroupId group;
+    std::string name = {};
+    Index first = {};  // the first entry that it needs
+
+    bool operator==(const Name&) const = default;
+  };
+
+  bool is_known = false;  // the host has looked at all its replicas, and `lagging` is complete
+  std::vector<Name> lagging = {};
+  // For each of HostReport::sizes, the first entry that a name needs and the replica has; 0: none. Empty if that is not known.
+  std::vector<Index> first_held = {};
+
+  bool operator==(const NameReport&) const = default;
+};
+
 struct HostReport {
   static constexpr std::size_t max_sizes = 256;
   static constexpr std::size_t max_addresses = 2;
@@ -40,7 +61,8 @@ struct HostReport {
 
   std::vector<std::string> client_addresses = {};  // at which clients may reach the host
   DiskReport disk = {};
-  std::vector<Size> sizes = {};  // of some of the host's replicas; the next report continues after them
+  std::vector<Size> sizes = {};          // of some of the host's replicas; the next report continues after them
+  std::optional<NameReport> names = {};  // from a host of 0.6 that has ranges; left out otherwise
 
   bool operator==(const HostReport&) const = default;
 };

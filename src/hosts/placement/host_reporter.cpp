@@ -56,6 +56,12 @@ void HostReporter::set_client_port(std::string bound, bool has_tls) {
   has_tls_ = has_tls;
 }
 
+void HostReporter::set_names(std::vector<NameReport::Name> lagging, std::map<GroupId, Index> first_held) {
+  names_ = {.is_known = lagging.size() <= NameReport::max_lagging, .lagging = std::move(lagging)};
+  if (!names_.is_known) names_.lagging.resize(NameReport::max_lagging);
+  first_held_ = std::move(first_held);
+}
+
 // A host that has gone back to a release without reports must not be judged by its last one.
 const HostReport* HostReporter::report_of(NodeId host) const {
   const auto found = reports_.find(host);
@@ -73,8 +79,12 @@ std::uint64_t HostReporter::own_bytes() const {
 }
 
 void HostReporter::take(NodeId host, HostReport report) {
-  for (const auto& [group, bytes] : std::exchange(report.sizes, {})) {
-    if (const Listing* const listing = needs_.catalogue.find(group)) sizes_.set(*listing, host, bytes);
+  const std::vector<HostReport::Size> sizes = std::exchange(report.sizes, {});
+  const auto held = report.names ? std::exchange(report.names->first_held, {}) : std::vector<Index>(sizes.size());
+  for (std::size_t place = 0; place < sizes.size(); ++place) {
+    const Listing* const listing = needs_.catalogue.find(sizes[place].group);
+    if (listing != nullptr) sizes_.set(*listing, host, sizes[place].bytes);
+    if (listing != nullptr && place < held.size()) sizes_.set_first_held(*listing, host, held[place]);
   }
   reports_.insert_or_assign(host, std::move(report));
 }
@@ -85,6 +95,11 @@ void HostReporter::send(std::vector<HostReport::Size> sizes) {
   HostReport report{.disk = disk_, .sizes = std::move(sizes)};
   if (const Member* const member = hosts.find(self))
     report.client_addresses = client_addresses_of(needs_.options.clients.listen, bound_, member->address, has_tls_);
+  if (needs_.ranges != nullptr) report.names = names_;
+  for (std::size_t place = 0; report.names && first_held_ && place < report.sizes.size(); ++place) {
+    const auto held = first_held_->find(report.sizes[place].group);
+    report.names->first_held.push_back(held == first_held_->end() ? Index() : held->second);
+  }
   needs_.sender.report(report);
   std::erase_if(reports_, [&](const auto& each) { return hosts.find(each.first) == nullptr; });
   take(self, std::move(report));

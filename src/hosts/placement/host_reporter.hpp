@@ -28,6 +28,8 @@ class HostReporter {
 
   // Call this before the first tick, with the address to which the port for clients is bound.
   void set_client_port(std::string bound, bool has_tls);
+  // For the following reports. `first_held` is as in NameReport, by group.
+  void set_names(std::vector<NameReport::Name> lagging, std::map<GroupId, Index> first_held);
   // Call once per heartbeat interval, before the HostHeartbeat.
   void tick();
 
@@ -58,6 +60,8 @@ class HostReporter {
   std::string bound_;
   bool has_tls_ = false;
   DiskReport disk_;
+  NameReport names_;
+  std::optional<std::map<GroupId, Index>> first_held_;
   std::map<NodeId, HostReport> reports_;
   ReplicaSizes sizes_;
   std::map<GroupId, std::pair<Stamp, std::uint64_t>> measured_;  // this host's ranges

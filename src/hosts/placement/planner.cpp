@@ -393,9 +393,9 @@ bool Planning::may_even_out() const {
          (!knows_disks_ || unmeasured_ <= catalogue_.groups.size() / groups_per_unmeasured);
 }
 
-// For a move that only evens out.
+// For a move that only evens out. A new replica begins with a snapshot, so it lacks what a named consumer still needs.
 bool Planning::is_worth_moving(const Listing& listing, NodeId from, const PlacementHost& to) {
-  if (departures_.contains({listing.origin.group, to.id})) return false;
+  if (departures_.contains({listing.origin.group, to.id}) || sizes_.is_last_with_held_log(listing, from)) return false;
   const std::uint64_t weight = replica_on(listing, from).weight;
   const DiskLoad& source = site(from).disk;
   const bool may_be_swing = relieved_.contains(to.id) && source.share() <= tolerated_swing * to.disk.share();

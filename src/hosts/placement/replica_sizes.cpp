@@ -21,7 +21,25 @@ void ReplicaSizes::set(const Listing& listing, NodeId host, std::uint64_t bytes)
       reports, [&](const auto& each) { return each.first != source && !listing.holders.contains(each.first); });
 }
 
+void ReplicaSizes::set_first_held(const Listing& listing, NodeId host, Index first) {
+  if (first == Index() && !first_held_.contains(listing.origin.group)) return;
+  std::map<NodeId, Index>& held = first_held_[listing.origin.group];
+  if (std::exchange(held[host], first) != first) ++version_;
+  std::erase_if(held,
+                [&](const auto& each) { return each.second == Index() || !listing.holders.contains(each.first); });
+}
+
+bool ReplicaSizes::is_last_with_held_log(const Listing& listing, NodeId host) const {
+  const auto found = first_held_.find(listing.origin.group);
+  if (found == first_held_.end() || !found->second.contains(host)) return false;
+  return std::ranges::none_of(found->second, [&](const auto& other) {
+    return other.first != host && other.second <= found->second.at(host) &&
+           std::ranges::binary_search(listing.voters, other.first);
+  });
+}
+
 void ReplicaSizes::forget_removed(const Listings& catalogue) {
+  std::erase_if(first_held_, [&](const auto& each) { return !catalogue.groups.contains(each.first); });
   std::erase_if(groups_, [&](const auto& each) { return !catalogue.groups.contains(each.first); });
 }
 

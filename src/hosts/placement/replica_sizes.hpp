@@ -22,6 +22,8 @@ class ReplicaSizes {
 
   // Also forgets the sizes of the group's former replicas, apart from the source of a move whose target has reported none.
   void set(const Listing& listing, NodeId host, std::uint64_t bytes);
+  // As in NameReport.
+  void set_first_held(const Listing& listing, NodeId host, Index first);
   void forget_removed(const Listings& catalogue);
   // Rises with each change.
   [[nodiscard]] std::uint64_t version() const { return version_; }
@@ -33,12 +35,15 @@ class ReplicaSizes {
   // What the replica counts for when disks are evened out. That is 0 for a group that is no range: its machine may have
   // files that Keel does not see, and its snapshots come and go.
   [[nodiscard]] std::uint64_t weight_on(const Listing& listing, NodeId host) const;
+  // Whether this replica has entries that a named consumer needs, and no other voter has them.
+  [[nodiscard]] bool is_last_with_held_log(const Listing& listing, NodeId host) const;
 
  private:
   using Reports = std::vector<std::pair<NodeId, std::uint64_t>>;
 
   std::uint64_t negligible_bytes_ = usual_negligible_bytes;
-  std::map<GroupId, Reports> groups_;  // none is empty
+  std::map<GroupId, Reports> groups_;                      // none is empty
+  std::map<GroupId, std::map<NodeId, Index>> first_held_;  // without the zeros
   std::uint64_t version_ = 0;
 };
 

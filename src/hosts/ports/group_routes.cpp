@@ -163,10 +163,15 @@ std::string GroupRoutes::why_not_ready() const {
 // A host that still has replicas is refused: removing two such hosts could cost a group its majority.
 void GroupRoutes::prepare_removal(std::vector<NodeId> hosts, Duration timeout, Completion<std::vector<NodeId>> done) {
   if (host_ == nullptr) return done(not_running());
-  host_->placer.empty(hosts, timeout, [this, hosts, done = std::move(done)](const Result<void>& emptied) mutable {
+  auto retire = [this, hosts, done = std::move(done)](const Result<void>& emptied) mutable {
     if (!emptied) return done(std::unexpected(emptied.error()));
     host_ == nullptr ? done(not_running()) : host_->management.prepare_removal(std::move(hosts), std::move(done));
-  });
+  };
+  host_->merger.remove_stranded(
+      hosts, timeout, [this, hosts, timeout, retire = std::move(retire)](const Result<void>& removed) mutable {
+        if (!removed || host_ == nullptr) return retire(removed);
+        host_->placer.empty(hosts, timeout, std::move(retire));
+      });
 }
 
 void GroupRoutes::change(const AdminRequest& request, Completion<void> done) {

@@ -32,6 +32,12 @@ const Listing* parent_with(std::string_view key, const Origin& child, const Cata
 
 }  // namespace
 
+void GroupService::serve(HostParts* host) {
+  host_ = host;
+  if (const auto earlier = std::exchange(polls_, nullptr)) earlier->stop();
+  if (host != nullptr) polls_ = std::make_shared<RangePolls>(host->view, std::bind_front(&GroupService::handle, this));
+}
+
 void GroupService::handle(client::Request request, Reply reply) {
   const std::uint64_t id = request.id;
   if (client::asks_for_hosts(request)) return reply({.id = id, .body = list_hosts()});
@@ -41,7 +47,10 @@ void GroupService::handle(client::Request request, Reply reply) {
         id, {ErrorCode::invalid,
              "this server is a keel::Host: name a group with Client::group, or a key with Client::for_key"}));
   if (host_ == nullptr) return reply(not_running_answer(id));
-  if (client::asks_for_range(request) && client::is_extended(request)) return find_ancestor(request, std::move(reply));
+  if (client::is_poll(request)) return polls_->serve(request, std::move(reply));
+  if (client::asks_for_range(request) && request.sequence == client::sequence_of_name_questions)
+    return find_name(request, std::move(reply));
+  if (client::asks_for_range(request) && client::is_extended(request)) return find_ancestors(request, std::move(reply));
   if (client::asks_for_range(request)) return find_ranges(request, std::move(reply));
   const GroupId group = request.group;
   const Duration timeout = request.timeout;
@@ -87,20 +96,41 @@ void GroupService::find_ranges(const client::Request& request, Reply reply) {
 }
 
 // Only a current catalogue knows the ancestors. If one was removed, the log of the oldest one that is left shows a consumer that commands are missing.
-void GroupService::find_ancestor(const client::Request& request, Reply reply) {
+void GroupService::find_ancestors(const client::Request& request, Reply reply) {
   auto question = client::decode_range_question(request.body);
   if (!question) return reply(refusal_for(request.id, {ErrorCode::invalid, question.error().message}));
   auto answer = [this, id = request.id, key = question->key,
                  reply = std::move(reply)](const Result<HostParts::Ranges>& found) mutable {
     if (!found) return reply(refusal_for(id, found.error()));
     if (host_ == nullptr) return reply(not_running_answer(id));
-    const Origin* oldest = &found->front()->origin;
-    while (const Listing* const parent = parent_with(key, *oldest, host_->catalogue))
-      oldest = &parent->origin;
-    const client::FoundRanges first{{oldest->group, oldest->range->begin, oldest->range->end}};
-    reply({.id = id, .position = client::extended_answer, .body = client::encode_body(first)});
+    client::FoundRanges ancestors;
+    for (HostParts::Ranges next = *found; !next.empty() && ancestors.size() < ranges_per_answer;) {
+      const Origin* oldest = &next.front()->origin;
+      while (const Listing* const parent = parent_with(key, *oldest, host_->catalogue))
+        oldest = &parent->origin;
+      key = ancestors.emplace_back(client::FoundRange{oldest->group, oldest->range->begin, oldest->range->end}).end;
+      next = host_->catalogue.ranges().from(key, 1);
+      if (key.empty()) break;
+    }
+    reply({.id = id, .position = client::extended_answer, .body = client::encode_body(ancestors)});
   };
   host_->find_ranges(std::move(question->key), 1, true, request.timeout, std::move(answer));
+}
+
+// A release must not miss a group, so it needs a current catalogue.
+void GroupService::find_name(const client::Request& request, Reply reply) {
+  auto question = client::decode_name_question(request.body);
+  if (!question) return reply(refusal_for(request.id, {ErrorCode::invalid, question.error().message}));
+  if (!question->wants_all)
+    return reply(
+        {.id = request.id, .body = client::encode_body(host_->names.groups_of(question->keys, question->name))});
+  host_->catalogue_calls.read(
+      {.timeout = std::min(request.timeout / 2, host_->options.election_timeout)},
+      [this, id = request.id, keys = question->keys, reply = std::move(reply)](const Result<ReadPoint>& fresh) mutable {
+        if (host_ == nullptr) return reply(not_running_answer(id));
+        if (!fresh) return reply(refusal_for(id, {ErrorCode::no_leader, "the catalogue has no leader"}));
+        reply({.id = id, .body = client::encode_body(host_->names.groups_of(keys, std::nullopt))});
+      });
 }
 
 // This copy of the catalogue may lag, so a group that it has never listed is reported as missing only after a

@@ -2,6 +2,7 @@
 
 #include "client/service.hpp"
 #include "hosts/host_parts.hpp"
+#include "hosts/ports/range_polls.hpp"
 
 namespace keel::multi {
 
@@ -10,7 +11,7 @@ namespace keel::multi {
 class GroupService final : public client::Responder {
  public:
   // `host` is null while the host does not run.
-  void serve(HostParts* host) { host_ = host; }
+  void serve(HostParts* host);
 
   void handle(client::Request request, Reply reply) override;
   [[nodiscard]] NodeId leader() const override { return nobody; }
@@ -20,11 +21,13 @@ class GroupService final : public client::Responder {
  private:
   [[nodiscard]] std::string list_hosts() const;
   void find_ranges(const client::Request& request, Reply reply);
-  void find_ancestor(const client::Request& request, Reply reply);
+  void find_ancestors(const client::Request& request, Reply reply);
+  void find_name(const client::Request& request, Reply reply);
   void redirect_client(std::uint64_t id, GroupId group, Duration timeout, Reply reply);
   [[nodiscard]] client::Answer hint_for(std::uint64_t id, GroupId group) const;
 
   HostParts* host_ = nullptr;
+  std::shared_ptr<RangePolls> polls_;  // null like `host_`
 };
 
 }  // namespace keel::multi

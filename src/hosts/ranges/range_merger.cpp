@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <limits>
+#include <ranges>
 #include <utility>
 
 #include <fmt/format.h>
@@ -120,7 +121,7 @@ bool RangeMerger::is_safe_to_merge(const Listing& range, Index on_all) const {
 }
 
 // Any replica may end the group, which may have lost its majority. A consumer that is still in a merged parent will come
-// here next, so the parents go first. A host that has replicas of all ancestors knows more about the consumers than this one.
+// here next, so the parents go first.
 void RangeMerger::remove_if_unused(const Listing& merged, Watch& watch) {
   const GroupId id = merged.origin.group;
   const Instant now = needs_.executor.now();
@@ -130,53 +131,40 @@ void RangeMerger::remove_if_unused(const Listing& merged, Watch& watch) {
     return listing != nullptr && listing->was_merged();
   };
   if (now < watch.next_look || waits_too(merged.origin.parent) || waits_too(merged.origin.second_parent)) return;
-  watch.next_look = now + patience();
   const std::size_t kept = needs_.catalogue.state().groups.size() - needs_.catalogue.count_in_use();
-  std::vector<Path> paths = kept > most_kept_for_consumers ? std::vector<Path>() : paths_to(merged);
-  const auto sees_all = [&](NodeId host) {
-    return needs_.links.is_up(host) && std::ranges::all_of(paths, [&](const Path& each) {
-             return std::ranges::binary_search(needs_.catalogue.find(each.group)->voters, host);
-           });
-  };
-  if (!sees_all(needs_.links.self()) && std::ranges::any_of(merged.voters, sees_all)) return;
-  std::erase_if(paths, [this](const Path& each) { return needs_.reconciler.find(each.group) == nullptr; });
-  remove_unless_followed(id, std::move(paths));
-}
-
-// The group itself, and each ancestor up to the split that leads towards it.
-std::vector<RangeMerger::Path> RangeMerger::paths_to(const Listing& merged) const {
-  std::vector<Path> paths{{merged.origin.group, Index(std::numeric_limits<std::uint64_t>::max())}};
-  for (const Listing* child = &merged; const Listing* const parent = needs_.catalogue.find(child->origin.parent);
-       child = parent) {
-    if (parent->origin.created >= child->origin.created) break;
-    paths.push_back({parent->origin.group, child->birth.position.index});
-  }
-  return paths;
-}
-
-void RangeMerger::remove_unless_followed(GroupId id, std::vector<Path> paths) {
-  if (paths.empty()) {
+  if (kept > most_kept_for_consumers || needs_.names.is_unused(id)) {
+    watch.next_look = now + patience();
     return needs_.management.record({.kind = Request::Kind::remove, .group = id}, CallOptions().timeout,
                                     [](const Result<void>&) {});
   }
-  const Path path = paths.back();
-  paths.pop_back();
-  const auto name_consumer = [path](HostedGroup& replica, Completion<std::string> done) {
-    const NodeStatus status = replica.node()->status();
-    for (const auto& [name, first] : status.consumers) {
-      if (first <= path.up_to) return done(name);
-    }
-    done("");
-  };
-  auto then = [this, id, paths = std::move(paths)](const Result<std::string>& consumer) mutable {
-    if (!consumer || !watches_.contains(id)) return;
-    if (consumer->empty()) return remove_unless_followed(id, std::move(paths));
-    if (std::exchange(watches_.at(id).has_warned, true)) return;
-    needs_.log(LogLevel::warn, fmt::format("group {0} was merged, and stays until the consumer '{1}' has read it. If "
-                                           "that consumer is gone for good, run `keelctl groups remove {0}`",
-                                           id.value(), excerpt(*consumer)));
-  };
-  needs_.loops.ask<std::string>(path.group, name_consumer, std::move(then));
+  const std::string name = needs_.names.name_that_keeps(id);
+  if (name.empty() || std::exchange(watch.has_warned, true)) return;
+  needs_.log(LogLevel::warn, fmt::format("group {0} was merged, and stays until the consumer '{1}' has read it. If "
+                                         "that consumer is gone for good, run `keelctl groups remove {0}`",
+                                         id.value(), excerpt(name)));
+}
+
+void RangeMerger::remove_stranded(const Hosts& hosts, Duration timeout, Completion<void> done) {
+  const auto is_up = [this](NodeId host) { return needs_.links.is_up(host); };
+  const auto is_lost = [&](NodeId host) { return !is_up(host) && std::ranges::count(hosts, host) > 0; };
+  const auto& groups = needs_.catalogue.state().groups;
+  const auto stranded = std::ranges::find_if(groups, [&](const auto& each) {
+    const Listing& listing = each.second;
+    const auto votes = [&](const auto& holder) {
+      return is_up(holder.first) && !(listing.is_moving() && holder.first == listing.moved_to);
+    };
+    return listing.was_merged() && std::ranges::any_of(listing.holders | std::views::keys, is_lost) &&
+           2 * std::ranges::count_if(listing.holders, votes) <= std::ssize(listing.voters);
+  });
+  if (stranded == groups.end()) return done({});
+  needs_.log(LogLevel::warn,
+             fmt::format("removing the merged group {}, which has lost its majority: a consumer that has "
+                         "not read it needs `loads_state`",
+                         stranded->first.value()));
+  needs_.management.record({.kind = Request::Kind::remove, .group = stranded->first}, timeout,
+                           [this, hosts, timeout, done = std::move(done)](Result<void> removed) mutable {
+                             removed ? remove_stranded(hosts, timeout, std::move(done)) : done(std::move(removed));
+                           });
 }
 
 }  // namespace keel::multi

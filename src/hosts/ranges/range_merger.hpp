@@ -4,9 +4,9 @@
 #include <map>
 #include <optional>
 #include <string>
-#include <vector>
 
 #include "hosts/catalogue/management.hpp"
+#include "hosts/ranges/name_keeper.hpp"
 
 namespace keel::multi {
 
@@ -31,12 +31,16 @@ class RangeMerger {
 
   struct Needs : HostView {
     Management& management;
+    const NameKeeper& names;
     std::function<void(LogLevel, const std::string&)> log;
   };
   explicit RangeMerger(Needs needs) : needs_(std::move(needs)) {}
 
   // Call once per heartbeat interval.
   void tick();
+  // Removes the merged groups that would have no majority without these hosts, which are down and about to be removed.
+  // Such a group cannot move, and has no keys to recover.
+  void remove_stranded(const Hosts& hosts, Duration timeout, Completion<void> done);
 
  private:
   // What the leader's loop has last found out about a range.
@@ -47,11 +51,6 @@ class RangeMerger {
     Instant probed_at = Instant::min();
     bool is_empty = false;  // as of `probed`
     Index on_all = {};      // the last entry that every replica is known to have
-  };
-  // A consumer that needs an entry of `group` up to `up_to` has yet to read a certain merged group.
-  struct Path {
-    GroupId group;
-    Index up_to;
   };
   struct Watch {
     Usage usage = {};
@@ -65,8 +64,6 @@ class RangeMerger {
   void report_if_empty(GroupId id, const Usage& usage);
   [[nodiscard]] bool is_safe_to_merge(const Listing& range, Index on_all) const;
   void remove_if_unused(const Listing& merged, Watch& watch);
-  [[nodiscard]] std::vector<Path> paths_to(const Listing& merged) const;
-  void remove_unless_followed(GroupId id, std::vector<Path> paths);
   [[nodiscard]] Duration patience() const;
 
   const Needs needs_;

@@ -109,6 +109,7 @@ class GroupLoop final : private HostedGroup::Listener {
   [[nodiscard]] std::size_t leads() const { return balancer_.leads(); }
   [[nodiscard]] ClosingSnapshots& closing() { return closing_; }
 
+  [[nodiscard]] const HostedGroups& groups() const { return groups_; }
   void add(std::shared_ptr<HostedGroup> group);
   // Must not be called from a callback of the replica that is removed. `is_moved`: the group lives on elsewhere.
   void remove(GroupId id, bool is_moved);

@@ -214,9 +214,21 @@ Result<void> HostedGroup::start_node() {
   shared_node_.emplace(*node_, shared_.turns, shared_.transport, budgeted,
                        HostMemory{&budgeted, log, machine_->addresses(), {this, &machine_}});
   NodeInternals::advise_accepting_with(*node_, shared_.acceptance.next_number());
+  if (first_entry_of_child() != Index()) shared_node_->inherit_hold(first_entry_of_child());
   budgeted.serve(*raft_);
   notice_history_.last = raft_->log().last().index;
   return {};
+}
+
+Index HostedGroup::first_entry_of_child() const {
+  const bool is_child = is_range() && label_.origin.parent != GroupId() && label_.birth != Birth();
+  return is_child ? label_.birth.position.index.next() : Index();
+}
+
+void HostedGroup::set_awaited(bool is_awaited) {
+  if (node() == nullptr) return;
+  is_awaited_ = is_awaited;
+  shared_node_->inherit_hold(is_awaited ? first_entry_of_child() : Index());
 }
 
 void HostedGroup::repair(const shared::SharedLog::Loss& loss) {

@@ -161,6 +161,12 @@ class HostedGroup final : private Observer {
   void on_split_outcome(Index created, const SplitFacts& facts) { judge_.on_outcome(created, facts); }
   // As FollowMark::is_in_force. Requires that this replica leads.
   [[nodiscard]] bool is_followed() { return follow_mark_.is_in_force(*node_, *shared_node()); }
+  // For the founder of a range that was split off or merged, the entry with which its log began; otherwise 0.
+  [[nodiscard]] Index first_entry_of_child() const;
+  // Whether such a replica keeps its log for a consumer: see NameKeeper. It does so from each start on, until it is told
+  // otherwise.
+  [[nodiscard]] bool is_awaited() const { return is_awaited_; }
+  void set_awaited(bool is_awaited);
   // Answers a client. Requires that `node()` is not null.
   void handle(client::Request request, Completion<client::Answer> done);
 
@@ -200,6 +206,7 @@ class HostedGroup final : private Observer {
   const Label label_;
   const GroupInfo info_ = label_.origin.info();
   Instant next_raise_{};
+  bool is_awaited_ = true;
   Index proposed_split_;  // Origin::created of the split whose entry is submitted and not yet applied
   Error why_stopped_{};   // set before `state_` becomes `stopped`
 

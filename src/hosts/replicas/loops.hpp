@@ -79,6 +79,7 @@ class Loops {
   // `stop` and `release` follow the rules of HostedGroup::stop and HostedGroup::retire. `report` hears what
   // remains on all loops together, and last of all that nothing does.
   void stop();
+  [[nodiscard]] bool is_stopped() const { return is_stopped_; }
   void release(const std::function<void(Remains)>& report);
 
  private:

@@ -6,8 +6,11 @@
 namespace keel {
 
 std::optional<Index> Holds::first_needed() const {
-  if (table().empty()) return std::nullopt;
-  return std::ranges::min_element(table(), {}, &HoldTable::value_type::second)->second;
+  std::optional<Index> first;
+  if (inherited_ > raft.log().base().index) first = inherited_;
+  for (const auto& [name, from] : table())
+    first = std::min(first.value_or(from), from);
+  return first;
 }
 
 Index Holds::latest_entry() const { return has_proposed() ? proposed_at_.index : metadata.notes().holds_at; }

@@ -26,6 +26,9 @@ class Holds : private HoldsNeeds {
   [[nodiscard]] const HoldTable& table() const { return metadata.notes().holds; }
   // The first entry that some consumer needs.
   [[nodiscard]] std::optional<Index> first_needed() const;
+  // Holds the log from `first` on, for consumers that are still in an earlier group, until that entry is lost. 0 ends the
+  // hold. It is not stored.
+  void inherit(Index first) { inherited_ = first; }
   // The entry with the latest table that this node has applied or proposed; 0: there has never been one.
   [[nodiscard]] Index latest_entry() const;
 
@@ -52,6 +55,7 @@ class Holds : private HoldsNeeds {
 
   LogPosition proposed_at_;
   HoldTable proposed_;
+  Index inherited_;
   bool is_unwritten_ = false;
   Index durable_at_ = metadata.notes().holds_at;
   std::vector<std::pair<Index, Task>> waiting_;  // one for each read of a snapshot that is being saved

@@ -153,8 +153,9 @@ std::string Retention::holder() const {
   if (point_.base != raft.log().base().index) return {};
   if (point_.holder == LogHolder::machine) return "the state machine";
   if (point_.holder == LogHolder::receiver) return "a node that catches up after a snapshot";
-  if (point_.holder != LogHolder::consumer || holds.table().empty()) return {};
-  return "the consumer " + std::ranges::min_element(holds.table(), {}, &HoldTable::value_type::second)->first;
+  if (point_.holder != LogHolder::consumer || !holds.first_needed()) return {};
+  const auto named = std::ranges::find(holds.table(), *holds.first_needed(), &HoldTable::value_type::second);
+  return named == holds.table().end() ? "a consumer of an earlier range" : "the consumer " + named->first;
 }
 
 bool Retention::compact(const LogBase& recoverable, const ForProgram& kept) {

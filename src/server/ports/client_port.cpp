@@ -10,6 +10,7 @@
 
 #include "client/credentials.hpp"
 #include "client/frame_connection.hpp"
+#include "client/groups/poll_protocol.hpp"
 #include "client/groups/range_protocol.hpp"
 #include "client/groups/span_protocol.hpp"
 #include "client/known_history.hpp"
@@ -207,15 +208,19 @@ Result<void> ClientPort::Connection::authorize(const client::Request& request) {
   if (request.kind == Kind::hold)
     name = client::decode_follow_request(request.body).value_or(client::FollowRequest()).name;
   const std::string_view text = client::is_of_consumer(request.kind) ? name : client::text_in(request);
-  const AccessRequest asked{caller_, right.kind, text, request.group.value()};
+  AccessRequest asked{caller_, right.kind, text, request.group.value()};
   const bool is_keels_own = request.kind == Kind::session || client::asks_for_range(request);
   auto allowed = is_keels_own ? check_role(caller_, right.role) : port_.parts_.guard.authorize(asked, right.role);
+  const auto poll = client::is_poll(request) ? client::poll_in(request).value_or(client::Poll()) : client::Poll();
+  for (auto each = poll.ranges.begin(); allowed && each != poll.ranges.end(); ++each) {
+    asked.group = each->group.value();
+    allowed = port_.parts_.guard.authorize(asked, right.role);
+  }
   if (!allowed) {
     port_.parts_.guard.audit().refusal(
         client_port_name, login_.from,
         fmt::format("a {} of {}{}: {}", right.name, who_is(caller_),
-                    request.group == GroupId() ? "" : fmt::format(" in group {}", request.group.value()),
-                    allowed.error().message));
+                    asked.group == 0 ? "" : fmt::format(" in group {}", asked.group), allowed.error().message));
   }
   return allowed;
 }
@@ -321,7 +326,8 @@ void ClientPort::Connection::serve(client::Request request, Pending pending) {
     return refuse(ErrorCode::no_leader, why);
   if (request.group != GroupId() && !serves_groups())
     return refuse(ErrorCode::invalid, "this server is no keel::Host, and has no groups");
-  if (pending.is_of_consumer && pending_of_consumers_ > client::max_consumer_requests)
+  const bool is_hold_of_group = request.kind == client::RequestKind::hold && serves_groups();  // its answer is empty
+  if (pending.is_of_consumer && !is_hold_of_group && pending_of_consumers_ > client::max_consumer_requests)
     return refuse(ErrorCode::overloaded, "earlier requests of this consumer are pending");
   port_.service_.handle(std::move(request), [weak = weak_from_this(), pending](client::Answer answer) {
     if (const auto self = weak.lock()) static_cast<Connection&>(*self).served(pending, std::move(answer));

@@ -49,8 +49,9 @@ struct GroupClient {
   }
   KeyConsumer follow(KeyRange span, KeyFollowOptions options) {
     const auto log_of = [this](GroupId group) { return std::make_unique<client::RemoteSource>(connector, group); };
-    return client::KeyConsumerCore::follow(consumers, {log_of, std::bind_front(&client::GroupRouter::call, &router)},
-                                           std::move(span), std::move(options));
+    return client::KeyConsumerCore::follow(
+        consumers, {log_of, std::bind_front(&client::GroupRouter::call, &router), connector, computer.random.next()},
+        std::move(span), std::move(options));
   }
 
   Computer computer;

@@ -1,7 +1,7 @@
 // Consumers of ranges and of keys, across splits.
-#include <set>
+#include "virtual_consumers.hpp"
 
-#include "virtual_ranges.hpp"
+#include <set>
 
 namespace keel::test {
 namespace {
@@ -30,83 +30,7 @@ class WatchedSource final : public client::LogSource {
   Index& needed_;
 };
 
-class RangeConsumers : public RangesTest {
- protected:
-  using Values = std::map<std::string, std::string>;
-
-  // The log keeps all commands of a test, unless `log_bytes` is small.
-  void begin(std::uint64_t hosts = 3, std::uint64_t split_bytes = 0, std::uint64_t log_bytes = 64u << 20) {
-    found(hosts, [=](HostOptions& options) {
-      with_ranges(split_bytes)(options);
-      if (log_bytes != 0) options.log_bytes = log_bytes;
-    });
-    ASSERT_TRUE(create(new_range(1)));
-    client_ = &add_client(true);
-  }
-  static std::string key_in(std::string_view command) {
-    return std::string(command.substr(4, command.find(' ', 4) - 4));
-  }
-  // It goes on from what `take` has stored.
-  KeyConsumer follow(const KeyRange& keys, KeyFollowOptions options = {}) {
-    if (!options.key_of) options.key_of = key_in;
-    options.positions = stored_;
-    options.wait = {};
-    return client_->follow(keys, std::move(options));
-  }
-  // Applies one batch to `got_`, where each key has the words after it in its commands. Returns whether it had anything.
-  Result<bool> take(KeyConsumer& consumer) {
-    const auto batch = wait<KeyBatch>([&](auto done) { consumer.next(std::move(done)); });
-    if (!batch) return std::unexpected(batch.error());
-    for (const KeyRange& keys : batch->cleared)
-      std::erase_if(got_, [&](const auto& each) { return keys.contains(each.first); });
-    for (const auto& [key, value] : batch->pairs)
-      got_[key] += "=" + value.substr(0, 3);
-    for (const FollowedCommand& command : batch->commands) {
-      const std::string key = key_in(command.text());
-      got_[key] += command.is_timer() ? " timer" : command.text().substr(4 + key.size(), 4);
-    }
-    for (const RangePosition& position : batch->positions) {
-      std::erase_if(stored_, [&](const auto& each) { return !each.keys.intersection(position.keys).is_empty(); });
-      stored_.push_back(position);
-    }
-    return !batch->is_empty();
-  }
-  // Returns the name of the first error.
-  std::string take_all(KeyConsumer& consumer) {
-    run_for(1s);
-    Result<bool> has_more = true;
-    while (has_more.value_or(false))
-      has_more = take(consumer);
-    return has_more ? "" : std::string(to_string(has_more.error().code));
-  }
-  void write(const std::string& key, const std::string& value) {
-    ASSERT_EQ(run(*client_, key, fmt::format("set {} {}", key, value)), "");
-  }
-  // All that a consumer of a group gets, until an empty batch.
-  std::string words_of(Consumer consumer) {
-    for (std::string words; words.size() < 200;) {
-      const auto batch = wait<FollowedBatch>([&](auto done) { consumer.next(std::move(done)); });
-      if (batch && batch->empty()) return words;
-      if (!batch) words += fmt::format("{} ", to_string(batch.error().code));
-      for (const FollowedCommand& command : batch.value_or(FollowedBatch()))
-        words +=
-            command.is_split() ? fmt::format("{}>{} ", command.text(), command.child) : key_in(command.text()) + " ";
-    }
-    return "no end";
-  }
-  std::set<std::uint64_t> groups_with_names() {
-    run_for(1s);
-    std::set<std::uint64_t> groups;
-    for (const GroupStatus& group : list(1).groups) {
-      if (!replica(1, group.info.id)->node()->status().consumers.empty()) groups.insert(group.info.id);
-    }
-    return groups;
-  }
-
-  Remote* client_ = nullptr;
-  Values got_;
-  std::vector<RangePosition> stored_;
-};
+class RangeConsumers : public KeyConsumerTest {};
 INSTANTIATE_TEST_SUITE_P(Threads, RangeConsumers, one_thread_and_three);
 
 TEST_P(RangeConsumers, OfOneGroupAreToldOfASplit) {
@@ -282,7 +206,8 @@ TEST_P(RangeConsumers, AskForASnapshotThatTheLogContinues) {
   Index needed;
   const auto log_of = [&](GroupId group) { return std::make_unique<WatchedSource>(client_->connector, group, needed); };
   KeyConsumer consumer = client::KeyConsumerCore::follow(
-      client_->consumers, {log_of, std::bind_front(&client::GroupRouter::call, &client_->router)}, {},
+      client_->consumers,
+      {log_of, std::bind_front(&client::GroupRouter::call, &client_->router), client_->connector, 1}, {},
       {.key_of = key_in, .loads_state = true, .wait = {}});
   EXPECT_EQ(take_all(consumer), "");
   EXPECT_GT(needed, Index(2));
@@ -310,10 +235,10 @@ TEST_P(RangeConsumers, HoldTheLogFromThePositionsThatTheirCallerHasGot) {
   EXPECT_GT(held(), before);
 }
 
-class ConsumersOfManyRanges : public RangeConsumers {};
+class ConsumersOfManyRanges : public KeyConsumerTest {};
 INSTANTIATE_TEST_SUITE_P(Threads, ConsumersOfManyRanges, testing::Values(std::size_t{1}));
 
-TEST_P(ConsumersOfManyRanges, LetThemTakeTurnsAndPassOneThatIsDown) {
+TEST_P(ConsumersOfManyRanges, PassOneThatIsDown) {
   found(3, [](HostOptions& options) {
     with_ranges()(options);
     options.log_bytes = 64u << 20;
@@ -332,6 +257,52 @@ TEST_P(ConsumersOfManyRanges, LetThemTakeTurnsAndPassOneThatIsDown) {
   EXPECT_TRUE(poll_until([&] { return take(consumer).has_value() && got_.size() == 69; }));
   start(2);
   EXPECT_TRUE(poll_until([&] { return take(consumer).has_value() && got_ == expected; }));
+}
+
+TEST_P(ConsumersOfManyRanges, NeedOneConnectionToEachHostAndGetACommandAtOnce) {
+  found(4, with_ranges());
+  client_ = &add_client(true);
+  for (std::uint64_t id = 100; id < 300; ++id) {
+    const KeyRange keys{std::to_string(id), std::to_string(id + 1)};
+    ASSERT_TRUE(create(new_range(id, keys, {1 + (id % 2), 3, 4})));
+  }
+  KeyConsumer consumer = client_->follow({"100", "300"}, {.key_of = key_in, .wait = 5s});
+  ASSERT_FALSE(take(consumer).value());
+  for (std::uint64_t id = 100; id < 300; id += 19) {
+    const std::string key = std::to_string(id);
+    ASSERT_EQ(run(3, id, "set " + key + " 1"), "");
+    const sim::SimTime written = now();
+    ASSERT_TRUE(take(consumer).value());
+    EXPECT_EQ(got_[key], " 1");
+    EXPECT_LT(now() - written, 50ms);
+  }
+  for (std::uint64_t id = 1; id <= 4; ++id)
+    EXPECT_THAT(ask(id, "/metrics"), testing::ContainsRegex("\nkeel_clients(\\{[^}]*\\})? [012]\n")) << id;
+}
+
+// The consumer then reads each range by itself, as it does with hosts of 0.5.
+TEST_P(RangeConsumers, GetNothingFromARangeThatAuthorizeRefusesAndGoOnWithTheOthers) {
+  found(3, [](HostOptions& options) {
+    with_ranges()(options);
+    options.authorize = [](const AccessRequest& request) {
+      return request.kind != AccessRequest::Kind::follow || request.group != 5;
+    };
+  });
+  client_ = &add_client(true);
+  Values expected;
+  for (std::uint64_t id = 1; id < 9; ++id) {
+    const std::string key = std::to_string(id);
+    ASSERT_TRUE(create(new_range(id, {key, std::to_string(id + 1)})));
+    write(key, "1");
+    if (id != 5) expected[key] = " 1";
+  }
+  KeyConsumer consumer = follow({"1", "9"});
+  std::set<ErrorCode> errors;
+  for (const sim::SimTime end = now() + 2 * client::RangePoller::time_without_polls; now() < end; run_for(500ms)) {
+    if (const Result<bool> taken = take(consumer); !taken) errors.insert(taken.error().code);
+  }
+  EXPECT_EQ(errors, std::set{ErrorCode::denied});
+  EXPECT_EQ(got_, expected);
 }
 
 TEST_P(RangeConsumers, NameWrongUseAndLoseNothingIfKeyOfThrows) {
