@@ -23,7 +23,7 @@ if(NOT KEEL_WITH_SQLITE)
   list(FILTER examples EXCLUDE REGEX "/bank/")
 endif()
 if(NOT KEEL_WITH_ROCKSDB)
-  list(FILTER examples EXCLUDE REGEX "/examples/(disk|shards)/")
+  list(FILTER examples EXCLUDE REGEX "/examples/(copy|disk|shards)/")
 endif()
 # The compilers of ./dev newest do not see Debian's headers.
 find_file(KEEL_HTTPLIB httplib.h PATHS ${CMAKE_CXX_IMPLICIT_INCLUDE_DIRECTORIES} NO_DEFAULT_PATH)
