@@ -14,7 +14,7 @@ build_commit() {
 # Configures each time, which also detects a newly installed gRPC.
 build_for_bench() {
   cmake --preset release -DKEEL_WITH_{ROCKSDB,LMDB}=ON -DCMAKE_UNITY_BUILD=ON -DCMAKE_UNITY_BUILD_BATCH_SIZE=0 >/dev/null &&
-    compile release keel-bench keelkv
+    compile release keel-bench keelkv keelctl
 }
 
 # Only the comparisons with etcd and Redis need the packages in [bench]. Without these, keel-bench skips them.

@@ -37,7 +37,7 @@ struct ClusterPlan {
   Server server = Server::member;  // what the processes run, and what kind of host open_host makes
   std::uint64_t local = 0;  // the caller opens so many servers itself, from id 1 on; the others get a process each
   std::size_t threads = 1;  // of a host
-  bool has_admin = false;   // each local server has an admin port
+  bool has_admin = false;   // each local server, and each range_host, has an admin port
 
   // The rest is for members.
   // wal, sqlite, rocksdb or lmdb. In sqlite and rocksdb, each command also updates a row or key. sessions: wal, and a

@@ -22,8 +22,12 @@ inline constexpr std::uint64_t keys_per_mib = (1u << 20) / CommandMaker::filled_
 // Three hosts with ranges.
 class RangeHosts {
  public:
-  explicit RangeHosts(const RunOptions& options, Server server = Server::range_host)
-      : cluster_({.folder = options.folder, .server = server, .local = 1, .threads = options.threads}) {}
+  explicit RangeHosts(const RunOptions& options, Server server = Server::range_host, bool has_admin = false)
+      : cluster_({.folder = options.folder,
+                  .server = server,
+                  .local = 1,
+                  .threads = options.threads,
+                  .has_admin = has_admin}) {}
 
   // Ids count up from 1. Returns this host's replicas.
   Groups create(std::uint64_t count, bool are_ranges, const std::vector<std::uint64_t>& voters = {1, 2, 3});

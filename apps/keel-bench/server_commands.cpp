@@ -45,14 +45,17 @@ std::vector<std::string> command_for(const Seat& seat) {
   const std::string id = std::to_string(seat.id);
   const std::string ports = fmt::format("{}", fmt::join(seat.ports, ","));
   if (plan.server != Server::member) {
-    return {plan.program,
-            "group-server",
-            id,
-            seat.data,
-            ports,
-            fmt::format("--threads={}", plan.threads),
-            fmt::format("--kind={}", static_cast<int>(plan.server)),
-            fmt::format("--client-port={}", seat.client_port)};
+    std::vector<std::string> words{plan.program,
+                                   "group-server",
+                                   id,
+                                   seat.data,
+                                   ports,
+                                   fmt::format("--threads={}", plan.threads),
+                                   fmt::format("--kind={}", static_cast<int>(plan.server)),
+                                   fmt::format("--client-port={}", seat.client_port)};
+    if (plan.server == Server::range_host && plan.has_admin)
+      words.push_back(fmt::format("--admin-port={}", seat.admin_port));
+    return words;
   }
   std::vector<std::string> words{plan.program, "member",   "--id",   id,
                                  "--ports",    ports,      "--data", seat.data,
@@ -79,6 +82,7 @@ void add_server_commands(CLI::App& app) {
   server->add_option("folder", seat->data)->required();
   server->add_option("ports", seat->ports)->delimiter(',')->required();
   server->add_option("--threads", seat->plan.threads);
+  server->add_option("--admin-port", seat->admin_port);
   server->add_option("--client-port", seat->client_port);
   server->add_option_function<int>("--kind",
                                    [seat](int kind) { seat->plan.server = static_cast<bench::Server>(kind); });

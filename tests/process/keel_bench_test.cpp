@@ -90,13 +90,15 @@ TEST_F(KeelBench, MeasuresSustainedLoads) {
 }
 
 TEST_F(KeelBench, MeasuresRanges) {
-  ChildProcess bench({KEEL_APP_KEEL_BENCH, "groups", "--only=writes,split,move,size", "--ranges=3", "--data-mib=1",
-                      "--split-mib=1", "--move-mib=1", "--runs=1", "--seconds=0.01", "--folder", data()});
+  ChildProcess bench({KEEL_APP_KEEL_BENCH, "groups", "--only=writes,split,move,backup,size", "--ranges=3",
+                      "--data-mib=1", "--split-mib=1", "--move-mib=1", "--runs=1", "--seconds=0.01", "--folder",
+                      data()});
   EXPECT_EQ(bench.wait(soon()), std::optional(0)) << bench.err().text();
   const std::string lines = all_of(bench.out());
   EXPECT_THAT(lines, ContainsRegex("groups in memory, 1 of each, 256 in flight: [0-9]"));
   EXPECT_THAT(lines, ContainsRegex("writes to a key of the child: [0-9]"));
   EXPECT_THAT(lines, ContainsRegex("while one of 1 MiB moves / usual: [0-9]"));
+  EXPECT_THAT(lines, ContainsRegex("one host of three freezes during it / none: [0-9]"));
   EXPECT_THAT(lines, ContainsRegex("memory of a host with 1 MiB in 3 ranges: [1-9]"));
   EXPECT_THAT(lines, ContainsRegex("read of each range: [0-9]"));
   EXPECT_TRUE(std::filesystem::is_empty(data()));
