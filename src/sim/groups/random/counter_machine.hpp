@@ -50,6 +50,7 @@ class CounterMachine final : public SimpleMachine, public Splittable {
     bool has_digest = false;
     std::function<Fate()> fate = {};
     bool records_results = false;
+    std::function<void(std::uint64_t write, const KeyRange&)> executed_in = {};  // only for ranges
   };
   explicit CounterMachine(Hooks hooks) : hooks_(std::move(hooks)) {}
 

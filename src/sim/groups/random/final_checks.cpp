@@ -228,6 +228,26 @@ void check_background_work_ends(HostsScene& scene) {
   if (site.shape().has_ranges || site.shape().has_placement) check_automation_rests(site);
 }
 
+void check_copy(HostsScene& scene, KeyFollower& follower) {
+  HostSite& site = scene.site;
+  const auto what_differs = [&]() -> std::string {
+    const std::optional<KeyRange> keys = follower.keys_to_compare();
+    if (!keys) return {};
+    std::map<std::string, std::uint64_t> stored;
+    for (const ListedGroup& group : scene.admin.groups()) {
+      if (!group.range) continue;
+      for (const auto& [key, value] : stored_in(site, group.voters.front(), group.range->intersection(*keys)))
+        stored[key] = count_of(key, value);
+    }
+    if (stored != follower.copy()) return fmt::format("a consumer has {}, and the ranges {}", follower.copy(), stored);
+    site.journal().count("consumers: copies compared");
+    return {};
+  };
+  follower.start();
+  site.await("consumers", what_differs);
+  follower.stop();
+}
+
 void check_group_states(HostsScene& scene) {
   HostSite& site = scene.site;
   std::map<std::string, std::uint64_t> counts;

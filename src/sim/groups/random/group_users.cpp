@@ -23,12 +23,19 @@ void GroupUsers::start() {
     call_soon();
   if (!site_.shape().has_consumers) return;
   follow_soon();
-  key_follower_.start(clients_.back());
+  follow_keys(std::nullopt, "");
+}
+
+KeyFollower& GroupUsers::follow_keys(std::optional<KeyRange> keys, std::string name) {
+  KeyFollower& follower = key_followers_.emplace_back(site_, admin_, clients_.back(), std::move(keys), std::move(name));
+  follower.start();
+  return follower;
 }
 
 void GroupUsers::stop() {
   is_stopped_ = true;
-  key_follower_.stop();
+  for (KeyFollower& each : key_followers_)
+    each.stop();
   reader_.consumer.reset();
 }
 

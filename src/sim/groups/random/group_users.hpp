@@ -18,7 +18,14 @@ class GroupUsers {
   void set_paused(bool is_paused) { is_paused_ = is_paused; }
   void set_consumer_paused(bool is_paused) {
     is_consumer_paused_ = is_paused;
-    key_follower_.set_paused(is_paused);
+    for (KeyFollower& each : key_followers_)
+      each.set_paused(is_paused);
+  }
+  // Starts another consumer of keys. The arguments are those of KeyFollower.
+  KeyFollower& follow_keys(std::optional<KeyRange> keys, std::string name);
+  // Null unless the seed has consumers.
+  [[nodiscard]] KeyFollower* first_key_follower() {
+    return site_.shape().has_consumers ? &key_followers_.front() : nullptr;
   }
   // Begins no calls for these keys, until the next call of `avoid`.
   void avoid(std::vector<std::string> keys) { avoided_ = std::move(keys); }
@@ -66,7 +73,7 @@ class GroupUsers {
   std::vector<std::string> avoided_;
   std::deque<GroupClient> clients_;
   Reader reader_;
-  KeyFollower key_follower_{site_, admin_};
+  std::deque<KeyFollower> key_followers_;
 };
 
 }  // namespace keel::sim

@@ -83,6 +83,7 @@ CounterMachine::Hooks HostSite::hooks_for(std::uint64_t id, const GroupInfo& gro
   };
   if (group.is_copy) return hooks;
   hooks.executed = std::bind_front(&KeyLedger::executed, &ledger_, group.id);
+  hooks.executed_in = std::bind_front(&KeyLedger::set_range_of, &ledger_);
   hooks.fate = [this, replica = std::pair(id, group.id)] {
     const auto fate = fates_.extract(replica);
     if (!fate) return CounterMachine::Fate::works;

@@ -83,6 +83,9 @@ void work_beside_dead_disk(HostsScene& scene);
 void fail_all_replicas(HostsScene& scene);
 void merge_empty_ranges(HostsScene& scene);
 
+// Lets the consumer catch up, which must make its copy equal to the ranges, and then stops it.
+void check_copy(HostsScene& scene, KeyFollower& follower);
+
 // The checks at the end, when the hosts have settled and nobody calls.
 void check_background_work_ends(HostsScene& scene);
 void check_group_states(HostsScene& scene);

@@ -190,6 +190,7 @@ class HostsRun {
     check_background_work_ends(scene_);
     admin_.set_automation_paused(true);  // the end of a host's probation could still begin a move
     admin_.settle();
+    if (KeyFollower* const follower = users_.first_key_follower()) check_copy(scene_, *follower);
     check_disk_use(site_);
     check_group_states(scene_);
     // The groups must fall asleep even on slow disks, or with one full disk.
@@ -254,12 +255,12 @@ std::vector<std::string> hosts_must_reach(std::uint64_t seeds) {
     names.push_back(fmt::format("incidents: {}", incident.name));
   for (const Incident& incident : staged_incidents)
     names.push_back(fmt::format("incidents: {}", incident.name));
-  names.insert(names.end(),
-               {"abandoned: moves to a dead host", "abandoned: splits without a majority",
-                "abandoned: splits that most machines refuse", "abandoned: changes of removed groups",
-                "abandoned: splits that cannot be decided", "lost files: put back", "lost files: the host joins again",
-                "hosts: old machines started", "hosts: writes refused on full disks",
-                "hosts: replicas that lose another machine", "changes: import done", "changes: merge done"});
+  names.insert(names.end(), {"abandoned: moves to a dead host", "abandoned: splits without a majority",
+                             "abandoned: splits that most machines refuse", "abandoned: changes of removed groups",
+                             "abandoned: splits that cannot be decided", "lost files: put back",
+                             "lost files: the host joins again", "hosts: old machines started",
+                             "hosts: writes refused on full disks", "hosts: replicas that lose another machine",
+                             "changes: import done", "changes: merge done", "consumers: copies compared"});
   return names;
 }
 

@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "keel/base/key_range.hpp"
 #include "keel/follow.hpp"
 #include "sim/groups/random/counter_machine.hpp"
 #include "sim/operator/journal.hpp"
@@ -28,6 +29,9 @@ class KeyLedger {
   std::uint64_t begin_write(const KeyWrite& write);
   // An empty reply means that a range has refused the key. Another may then execute the write.
   void executed(std::uint64_t group, Index index, const KeyWrite& write, const Reply& reply);
+  // A range with these keys has executed the write.
+  void set_range_of(std::uint64_t write, const KeyRange& keys) { ranges_[write] = keys; }
+  [[nodiscard]] const KeyRange& range_of(std::uint64_t write) const { return ranges_.at(write); }
   void answered(const KeyWrite& write, const Result<Reply>& reply);
   // `seen`: Key::seen when the read began.
   void read(const std::string& key, std::uint64_t seen, const Result<Reply>& reply);
@@ -62,6 +66,7 @@ class KeyLedger {
   Journal& journal_;
   std::vector<Write> writes_{1};  // by number, which begins at 1
   std::map<std::string, Key> keys_;
+  std::map<std::uint64_t, KeyRange> ranges_;  // by write
   // The number and the reply of each group's writes.
   std::map<std::uint64_t, std::map<Index, std::pair<std::uint64_t, Reply>>> logs_;
 };

@@ -50,6 +50,7 @@ RangeOptions counting_ranges(std::function<CounterMachine::Hooks(const GroupInfo
     std::string value = batch.get(key).value_or("");
     if (!batch.status() && batch.status().error().code == ErrorCode::failed) return Reply();  // nobody gets this reply
     Reply reply = count_in_value(value, command, hooks, batch.range().contains(key));
+    if (hooks.executed_in && !reply.empty()) hooks.executed_in(KeyWrite::parse(command.text()).number, batch.range());
     batch.put(key, value);
     return reply;
   };
