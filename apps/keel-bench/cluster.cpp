@@ -32,22 +32,20 @@ Cluster::Cluster(ClusterPlan plan)
       folder_(plan_.folder),
       ports_(value_or_throw(held_.take(3))),
       admin_ports_(value_or_throw(held_.take(3))),
-      client_port_(value_or_throw(held_.take(1)).front()) {
+      client_ports_(value_or_throw(held_.take(3))) {
   if (plan_.has_tls) value_or_throw(make_certificates(seat(1).tls_directory, "bench"));
   for (std::uint64_t id = plan_.local + 1; id <= 3; ++id)
     start(id);
 }
 
 Seat Cluster::seat(std::uint64_t id) const {
-  // A benchmark needs a Client only for ranges that have no replica in its own process.
-  const bool has_clients = plan_.server == Server::range_host && id == 3 && id > plan_.local;
   return {.plan = plan_,
           .id = id,
           .ports = ports_,
           .data = folder_.path() / std::to_string(id),
           .tls_directory = plan_.has_tls ? folder_.path() / "certs" : "",
           .admin_port = plan_.has_admin ? admin_ports_.at(id - 1) : 0,
-          .client_port = has_clients ? client_port_ : 0};
+          .client_port = plan_.server == Server::range_host ? client_ports_.at(id - 1) : 0};
 }
 
 std::vector<Seat> Cluster::local_seats() const {

@@ -86,7 +86,7 @@ class Cluster {
   demo::HeldPorts held_;
   const std::vector<int> ports_;
   const std::vector<int> admin_ports_;
-  const int client_port_;
+  const std::vector<int> client_ports_;
   std::array<std::optional<Process>, 3> processes_;
 };
 

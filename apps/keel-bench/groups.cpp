@@ -239,6 +239,7 @@ void measure_groups(const GroupOptions& options) {
   if (wants("split")) measure_range_split(options, options.sizes);
   if (wants("move")) measure_range_move(options, options.sizes);
   if (wants("backup")) measure_range_backup(options, options.sizes);
+  if (wants("follow")) measure_range_follow(options, options.sizes);
   if (wants("size")) measure_range_size(options, options.sizes);
   if (wants("queue")) measure_range_queue(options, options.sizes);
   if (wants("erase")) measure_range_erase(options, options.sizes);
@@ -257,8 +258,8 @@ void add_groups_bench(CLI::App& app) {
       ->add_option("--only", options->only,
                    "Run only these parts: groups in memory, their threads, or one of the others, which measure ranges")
       ->delimiter(',')
-      ->check(CLI::IsMember({"in-memory", "threads", "writes", "split", "move", "backup", "size", "queue", "erase",
-                             "balance", "cold-reads"}));
+      ->check(CLI::IsMember({"in-memory", "threads", "writes", "split", "move", "backup", "follow", "size", "queue",
+                             "erase", "balance", "cold-reads"}));
   add_setting(groups, "--ranges", options->sizes.ranges, "Number of ranges")->check(CLI::Range(1, 10'000));
   const auto add_size = [groups](const std::string& flag, std::uint64_t& mib, const std::string& help) {
     groups->add_option(flag, mib, help)->check(CLI::Range(1, 1 << 20))->capture_default_str();

@@ -23,6 +23,7 @@ void measure_range_writes(const RunOptions& options, const RangeSizes& sizes);
 void measure_range_split(const RunOptions& options, const RangeSizes& sizes);
 void measure_range_move(const RunOptions& options, const RangeSizes& sizes);
 void measure_range_backup(const RunOptions& options, const RangeSizes& sizes);
+void measure_range_follow(const RunOptions& options, const RangeSizes& sizes);
 void measure_range_queue(const RunOptions& options, const RangeSizes& sizes);
 void measure_range_erase(const RunOptions& options, const RangeSizes& sizes);
 void measure_range_balance(const RunOptions& options, const RangeSizes& sizes);

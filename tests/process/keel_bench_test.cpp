@@ -114,6 +114,15 @@ TEST_F(KeelBench, MeasuresDeletionsAndColdReadsOfRanges) {
   EXPECT_THAT(lines, ContainsRegex("that take 10 ms / usual: [0-9]"));
 }
 
+TEST_F(KeelBench, MeasuresAConsumerOfRanges) {
+  ChildProcess bench(
+      {KEEL_APP_KEEL_BENCH, "groups", "--only=follow", "--ranges=20", "--runs=1", "--seconds=0.1", "--folder", data()});
+  EXPECT_EQ(bench.wait(soon()), std::optional(0)) << bench.err().text();
+  const std::string lines = all_of(bench.out());
+  EXPECT_THAT(lines, ContainsRegex("a consumer of 20 ranges to three hosts: [1-6];"));
+  EXPECT_THAT(lines, ContainsRegex("writes per second: [0-9]"));
+}
+
 TEST_F(KeelBench, MeasuresKeelkvAndWritesTableJsonAndPicture) {
   auto words = command("kv");
   words.insert(words.end(), {"--clients", "1,8", "--pipeline", "4", "--against",
