@@ -104,6 +104,8 @@ struct SimMedia::State {
   }
   Result<void> write(SimInode& inode, std::string_view name, std::uint64_t offset, ByteView bytes,
                      std::optional<DiskOp> fails) {
+    // The first block must be read if the write begins inside it.
+    if (offset % block_size != 0 && inode.is_unreadable(offset, 1)) return refuse(DiskOp::write, name, broken);
     if (!fails) {
       inode.write(offset, bytes);
       inode.sync();
@@ -126,7 +128,7 @@ struct SimMedia::State {
   }
   Result<BlockPtr> read(const SimInode& inode, std::string_view name, std::uint64_t offset, std::size_t size,
                         bool fails) {
-    if (fails) return refuse(DiskOp::read, name, broken);
+    if (fails || inode.is_unreadable(offset, size)) return refuse(DiskOp::read, name, broken);
     const std::uint64_t left = offset < inode.size() ? inode.size() - offset : 0;
     BlockPtr block(Block::make(static_cast<std::size_t>(std::min<std::uint64_t>(size, left))));
     inode.read(offset, {block->data(), block->size()});
@@ -214,6 +216,12 @@ void SimMedia::flip(std::string_view name, std::uint64_t offset, unsigned bit) {
   inode.read(offset, {&byte, 1});
   byte ^= std::byte{1} << bit;
   inode.write(offset, {&byte, 1});
+}
+
+void SimMedia::set_unreadable(std::string_view name, std::uint64_t offset, bool unreadable) {
+  SimInode& inode = state_->inode(name);
+  KEEL_ASSERT(offset < inode.size(), "a test spoils a block that is there");
+  inode.set_unreadable(offset, unreadable);
 }
 
 void SimMedia::fail(DiskOp op, std::uint64_t nth) { state_->faults[slot(op)].at.insert(state_->begun[slot(op)] + nth); }

@@ -24,7 +24,8 @@ bool all_zero(ByteView bytes) {
 
 }  // namespace
 
-SimInode::SimInode(const SimInode& other) : size_(other.size_), unsynced_(other.unsynced_) {
+SimInode::SimInode(const SimInode& other)
+    : size_(other.size_), unsynced_(other.unsynced_), unreadable_(other.unreadable_) {
   for (const auto& [number, page] : other.pages_) {
     pages_.emplace(number, std::make_unique<Page>(*page));
   }
@@ -32,6 +33,7 @@ SimInode::SimInode(const SimInode& other) : size_(other.size_), unsynced_(other.
 
 void SimInode::store(std::uint64_t offset, ByteView bytes) {
   split(page_size, offset, bytes, [this](std::uint64_t at, ByteView part) {
+    if (part.size() == page_size) unreadable_.erase(at / page_size);
     auto page = pages_.find(at / page_size);
     if (page == pages_.end()) {
       if (all_zero(part)) return;
@@ -55,6 +57,15 @@ void SimInode::write_unsynced(std::uint64_t offset, ByteView bytes, bool lost) {
     found->second.lost = lost;
     store(at, part);
   });
+}
+
+void SimInode::set_unreadable(std::uint64_t offset, bool unreadable) {
+  unreadable ? (void)unreadable_.insert(offset / page_size) : (void)unreadable_.erase(offset / page_size);
+}
+
+bool SimInode::is_unreadable(std::uint64_t offset, std::uint64_t size) const {
+  const auto page = unreadable_.lower_bound(offset / page_size);
+  return size > 0 && page != unreadable_.end() && *page * page_size < offset + size;
 }
 
 void SimInode::sync() {

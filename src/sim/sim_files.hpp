@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <unordered_map>
 
@@ -32,6 +33,9 @@ class SimInode {
   void write_unsynced(std::uint64_t offset, ByteView bytes, bool lost);
   void read(std::uint64_t offset, std::span<std::byte> into) const;
   void sync();
+  // These concern whole pages. A write heals those that it covers.
+  void set_unreadable(std::uint64_t offset, bool unreadable);
+  [[nodiscard]] bool is_unreadable(std::uint64_t offset, std::uint64_t size) const;
 
   // Power loss: each unsynced sector may return to its old contents. Returns how many did.
   std::uint64_t lose_unsynced(Random& random);
@@ -48,6 +52,7 @@ class SimInode {
   std::uint64_t size_ = 0;
   std::unordered_map<std::uint64_t, std::unique_ptr<Page>> pages_;  // missing pages are zero
   std::map<std::uint64_t, Unsynced> unsynced_;                      // by sector
+  std::set<std::uint64_t> unreadable_;                              // pages
 };
 
 // How much of a write survives a power cut. `scattered`: some sectors survive although earlier ones do not.

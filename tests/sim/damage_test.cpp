@@ -20,11 +20,11 @@ using namespace std::chrono_literals;
 // bytes have their turn.
 constexpr std::uint64_t stride = 5;
 
-WorldOptions small_directories(bool snapshots) {
+WorldOptions small_directories(bool snapshots, std::uint64_t segment_bytes) {
   WorldOptions options;
   options.keep_events = true;
   options.tail = 0;
-  options.segment_bytes = 4096;
+  options.segment_bytes = segment_bytes;
   options.snapshot_part_bytes = 4096;
   options.node.snapshot_log_bytes = snapshots ? 1500 : 1u << 30;
   options.bootstrapped = false;
@@ -34,8 +34,9 @@ WorldOptions small_directories(bool snapshots) {
 // The directories of a cluster that has been switched off, and what the checks know about it.
 class SwitchedOff {
  public:
-  explicit SwitchedOff(bool snapshots) : snapshots_(snapshots), checks_(3) {
-    World world(small_directories(snapshots));
+  explicit SwitchedOff(bool snapshots, std::uint64_t segment_bytes = 4096)
+      : snapshots_(snapshots), segment_bytes_(segment_bytes), checks_(3) {
+    World world(small_directories(snapshots, segment_bytes));
     world.elect(1);
     for (int i = 0; i < commands; ++i) {
       const std::string command = "k" + std::to_string(i) + "=" + std::to_string(i) + std::string(100, '.');
@@ -54,15 +55,16 @@ class SwitchedOff {
 
   [[nodiscard]] const SimMedia& disk(NodeId id) const { return disks_[static_cast<std::size_t>(id.value()) - 1]; }
 
-  // Switches the cluster on with one flipped bit in the directory of node 3. Returns whether the node noticed it.
-  [[nodiscard]] bool heals(const std::string& file, std::uint64_t at, unsigned bit) const {
-    World world(small_directories(snapshots_));
+  // Switches the cluster on with one flipped bit in the directory of node 3, or else an unreadable sector. Returns
+  // whether the node noticed it.
+  [[nodiscard]] bool heals(const std::string& file, std::uint64_t at, std::optional<unsigned> bit) const {
+    World world(small_directories(snapshots_, segment_bytes_));
     for (const NodeId id : world.all()) {
       world.crash(id);
       world.replace_disk(id, disk(id).copy(at));
     }
     world.checks() = checks_;
-    world.disk(3).flip(file, at, bit);
+    bit ? world.disk(3).flip(file, at, *bit) : world.disk(3).set_unreadable(file, at);
     world.checks().expect(NodeId(3), Trouble::storage_rots);
     for (const NodeId id : world.all())
       world.restart(id);
@@ -84,6 +86,7 @@ class SwitchedOff {
  private:
   static constexpr int commands = 24;
   bool snapshots_;
+  std::uint64_t segment_bytes_;
   std::vector<SimMedia> disks_;
   SafetyChecks checks_;
 };
@@ -125,6 +128,21 @@ TEST_P(FlippedBit, AnywhereInOneDirectoryHeals) {
   }
   std::cout << cases << " flipped bits, " << noticed << " of them noticed, all healed\n";
   EXPECT_GT(noticed * stride, 1000u);
+}
+
+TEST_P(FlippedBit, AndAnUnreadableSectorHealAlike) {
+  int noticed = 0;
+  for (const std::uint64_t segment_bytes : {4096u, 16'384u}) {
+    const SwitchedOff cluster(GetParam(), segment_bytes);
+    for (const std::string& file : cluster.disk(NodeId(3)).files()) {
+      const std::uint64_t step = file == notes_file_name ? notes_copy_distance : 4096;
+      for (std::uint64_t at = 0; at < cluster.disk(NodeId(3)).size(file) && !HasFailure(); at += step) {
+        SCOPED_TRACE(file + " byte " + std::to_string(at));
+        noticed += cluster.heals(file, at, std::nullopt) ? 1 : 0;
+      }
+    }
+  }
+  EXPECT_GT(noticed, 2);
 }
 
 }  // namespace

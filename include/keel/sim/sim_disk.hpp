@@ -46,6 +46,9 @@ class SimMedia {
   void put(std::string_view name, ByteView contents);
   void erase(std::string_view name);
   void flip(std::string_view name, std::uint64_t offset, unsigned bit);
+  // Reads of the block of 4 KiB with this offset fail, as at a bad sector, until a write replaces the whole block or
+  // `unreadable` is false. `heal` does not end that.
+  void set_unreadable(std::string_view name, std::uint64_t offset, bool unreadable = true);
 
   // Makes the nth operation of this kind from now fail, once. A failed write has stored some of its sectors or none (a
   // short write). After a failed sync the written data can be read, but a crash may lose it even if a later sync

@@ -1,6 +1,7 @@
 #include "hosts/log/log_mark.hpp"
 
 #include "core/base/try.hpp"
+#include "stores/storage/disk/bad_sectors.hpp"
 #include "stores/storage/fields.hpp"
 #include "stores/storage/wal/wal_format.hpp"
 
@@ -42,7 +43,7 @@ Result<LogMark> read_mark(Disk& directory, ClusterId cluster) {
   const auto file = directory.open(mark_file);
   if (!file && file.error().code == ErrorCode::not_found) return {};
   if (!file) return std::unexpected(file.error());
-  KEEL_ASSIGN(const auto bytes, directory.read_now(**file, 0, mark_file_bytes));
+  KEEL_ASSIGN(const auto bytes, read_past_bad_sectors(directory, **file, 0, mark_file_bytes));
   return decode_mark(bytes, cluster);
 }
 

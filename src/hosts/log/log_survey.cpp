@@ -12,6 +12,7 @@
 #include "hosts/log/shared_format.hpp"
 #include "keel/storage/log_check.hpp"
 #include "keel/wire/frame.hpp"
+#include "stores/storage/disk/bad_sectors.hpp"
 #include "stores/storage/wal/wal_votes_and_notes.hpp"
 
 namespace keel::shared {
@@ -35,7 +36,7 @@ Result<void> EntrySearch::run() {
     KEEL_ASSIGN(auto opened, disk_.open(name));
     File& file = *files_.emplace_back(std::move(opened));
     KEEL_ASSIGN(const auto size, disk_.size(file));
-    KEEL_ASSIGN(const auto bytes, disk_.read_now(file, 0, size));
+    KEEL_ASSIGN(const auto bytes, read_past_bad_sectors(disk_, file, 0, size));
     search(file, bytes);
   }
   return {};
@@ -96,7 +97,8 @@ const EntrySearch::Found* EntrySearch::find(Index index) const {
 
 Result<std::vector<std::byte>> EntrySearch::read(Index index) {
   const Found* const found = find(index);
-  return found == nullptr ? std::vector<std::byte>() : disk_.read_now(*found->file, found->offset, found->bytes);
+  return found == nullptr ? std::vector<std::byte>()
+                          : read_past_bad_sectors(disk_, *found->file, found->offset, found->bytes);
 }
 
 Result<void> LogSurvey::run() {

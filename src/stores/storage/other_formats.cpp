@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "core/base/try.hpp"
+#include "stores/storage/disk/bad_sectors.hpp"
 #include "stores/storage/fields.hpp"
 #include "stores/storage/wal/wal_errors.hpp"
 #include "stores/storage/wal/wal_format.hpp"
@@ -20,7 +21,7 @@ Result<std::vector<std::byte>> read_part(Disk& disk, std::string_view name, std:
   auto file = disk.open(name);
   if (!file && file.error().code == ErrorCode::not_found) return {};
   if (!file) return std::unexpected(std::move(file.error()));
-  return disk.read_now(**file, offset, size);
+  return read_past_bad_sectors(disk, **file, offset, size);
 }
 
 // Whether the segment's first record was written by release 0.1; empty if that record is missing or damaged. Salt, size

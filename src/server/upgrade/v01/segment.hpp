@@ -37,7 +37,9 @@ class SegmentFile {
 
  private:
   SegmentFile(Disk& disk, std::unique_ptr<File> file, std::uint64_t size, std::uint64_t sequence)
-      : file_(std::move(file)), reader_(disk, *file_, size), sequence_(sequence) {}
+      : file_(std::move(file)), reader_(disk, *file_, size), sequence_(sequence) {
+    reader_.refuse_bad_sectors();  // one could pass for a torn write, and the upgrade removes this file
+  }
 
   Result<std::optional<Footer>> read_footer();
   Result<bool> has_intact_frames(std::uint64_t offset, const RecordHead& head, const LogIdentity& owner);

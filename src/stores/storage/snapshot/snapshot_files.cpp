@@ -7,6 +7,7 @@
 
 #include "core/base/try.hpp"
 #include "core/wire/checksum.hpp"
+#include "stores/storage/disk/bad_sectors.hpp"
 #include "stores/storage/snapshot/source_piece.hpp"
 #include "stores/storage/wal/wal_errors.hpp"
 
@@ -18,7 +19,7 @@ using Damage = std::string;
 
 Result<SnapshotHead> read_head(Disk& disk, const std::string& name) {
   KEEL_ASSIGN(auto file, disk.open(name));
-  KEEL_ASSIGN(auto bytes, disk.read_now(*file, 0, max_snapshot_head));
+  KEEL_ASSIGN(auto bytes, read_past_bad_sectors(disk, *file, 0, max_snapshot_head));
   auto head = decode_snapshot_head(bytes);
   if (!head) return wrong(name, head.error());
   return head;
@@ -196,8 +197,27 @@ void SnapshotReader::load(Slot& slot, const Place& place) {
   slot = {place, nullptr, true};
   disk_.read_file(snapshot_part_name(place.snapshot->number, place.part + 1),
                   place.snapshot->head.part_size(place.part), [self = weak_from_this(), &slot](Result<BlockPtr> bytes) {
-                    if (const auto reader = self.lock()) reader->loaded(slot, std::move(bytes));
+                    const auto reader = self.lock();
+                    if (reader == nullptr) return;
+                    if (!bytes && may_be_bad_sector(bytes.error().message))
+                      return reader->probe(slot, bytes.error(), 0);
+                    reader->loaded(slot, std::move(bytes));
                   });
+}
+
+// As a SectorProbe, with the snapshot's head as the witness: steps 0 and 2 read the head, and step 1 the part again.
+void SnapshotReader::probe(Slot& slot, Error why, int step) {
+  const StoredSnapshot& snapshot = *slot.place.snapshot;
+  auto next = [self = weak_from_this(), &slot, why = std::move(why), step](const Result<BlockPtr>& bytes) {
+    const auto reader = self.lock();
+    if (reader == nullptr) return;
+    if (bytes.has_value() == (step == 1)) return reader->loaded(slot, std::unexpected(why));
+    if (step < 2) return reader->probe(slot, why, step + 1);
+    reader->loaded(slot, fail(ErrorCode::corrupt, why.message + ": this part of a snapshot has a bad sector"));
+  };
+  if (step != 1) return disk_.read_file(snapshot_name(snapshot.number), 1, std::move(next));
+  disk_.read_file(snapshot_part_name(snapshot.number, slot.place.part + 1), snapshot.head.part_size(slot.place.part),
+                  std::move(next));
 }
 
 void SnapshotReader::loaded(Slot& slot, Result<BlockPtr> bytes) {

@@ -73,6 +73,7 @@ class SnapshotReader : public std::enable_shared_from_this<SnapshotReader> {
   void work();
   void read_ahead(const Place& place);
   void load(Slot& slot, const Place& place);
+  void probe(Slot& slot, Error why, int step);
   void loaded(Slot& slot, Result<BlockPtr> bytes);
   void answer(Request request, Result<std::vector<std::byte>> result);
 

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "core/base/try.hpp"
+#include "stores/storage/disk/bad_sectors.hpp"
 #include "stores/storage/wal/wal_recovery.hpp"
 #include "stores/storage/wal/wal_scan.hpp"
 
@@ -57,7 +58,7 @@ class LogChecker {
   }
 
   Result<void> check_header(const Segment& segment) {
-    KEEL_ASSIGN(const auto bytes, disk_.read_now(*segment.file, 0, segment_prefix));
+    KEEL_ASSIGN(const auto bytes, read_past_bad_sectors(disk_, *segment.file, 0, segment_prefix));
     for (std::size_t at = 0; at < bytes.size(); at += sector_bytes) {
       if (!decode_segment_header(ByteView(bytes).subspan(at, sector_bytes)))
         note(segment, at, no_entries, "one of the two copies of the header is damaged");

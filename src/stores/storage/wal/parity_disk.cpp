@@ -5,6 +5,8 @@
 
 #include "core/base/try.hpp"
 #include "keel/base/assert.hpp"
+#include "stores/storage/disk/bad_sectors.hpp"
+#include "stores/storage/disk/posix_io.hpp"
 
 namespace keel {
 namespace {
@@ -22,14 +24,15 @@ void ReadRepair::set_trailer(std::uint64_t sequence, DiskBuffer trailer) {
 
 void ReadRepair::read(File& file, std::uint64_t offset, std::size_t size, Completion<BlockPtr> done) {
   const auto known = segments_.find(segment_sequence(file.name()).value_or(0));
-  if (known == segments_.end() || known->second.patches.empty()) return disk_.read(file, offset, size, std::move(done));
-  disk_.read(file, offset, size,
-             [offset, patches = known->second.patches, done = std::move(done)](Result<BlockPtr> block) mutable {
-               for (const Patch& patch : patches) {
-                 if (block) apply_patch(patch, offset, {(*block)->data(), (*block)->size()});
-               }
-               done(std::move(block));
-             });
+  auto patch_up = [offset, patches = known == segments_.end() ? std::vector<Patch>() : known->second.patches,
+                   done = std::move(done)](Result<BlockPtr> block, const BadSectors&) mutable {
+    for (const Patch& patch : patches) {
+      if (block) apply_patch(patch, offset, {(*block)->data(), (*block)->size()});
+    }
+    done(std::move(block));
+  };
+  const auto exists = [weak = weak_from_this()] { return !weak.expired(); };
+  read_past_bad_sectors(disk_, file, offset, size, exists, std::move(patch_up));
 }
 
 void ReadRepair::restore(std::shared_ptr<File> file, Task then) {
@@ -50,7 +53,7 @@ void ReadRepair::read_next() {
   read(*search.file, offset, size, [weak = weak_from_this(), file = search.file, size](const Result<BlockPtr>& block) {
     const auto self = weak.lock();
     if (self == nullptr) return;
-    block && (*block)->size() == size ? self->take({(*block)->data(), size}) : self->finish({});
+    block && (*block)->size() == size ? self->take({(*block)->data(), size}) : self->finish({}, !block);
   });
 }
 
@@ -64,10 +67,10 @@ void ReadRepair::take(ByteView bytes) {
 }
 
 // Each column has its own checksum, so its patch is right even if another column has too much damage.
-void ReadRepair::finish(const std::vector<Patch>& patches) {
+void ReadRepair::finish(const std::vector<Patch>& patches, bool has_disk_failed) {
   Search& search = searches_.front();
   if (const auto known = segments_.find(search.stored.sequence); known != segments_.end()) {
-    known->second.is_hopeless = patches.empty();
+    known->second.is_hopeless = patches.empty() && !has_disk_failed;
     for (const Patch& patch : patches)
       report_(search.file->name(), known->second.patches.emplace_back(patch));
   }
@@ -124,6 +127,12 @@ Result<void> ParityDisk::restore_segment(const std::string& name, SealedSegments
   for (const Patch& patch : found.restored) {
     KEEL_TRY(overwrite(*file, patch));
     note_restored(name, patch);
+    if (patch.bytes.size() < bad_sector_bytes) continue;
+    // A bad sector may take the write, and still be unreadable.
+    shown_[name].push_back(patch);
+    const ByteView records =
+        ByteView(patch.bytes).first(std::min<std::uint64_t>(bad_sector_bytes, found.trailer->end - patch.offset));
+    reads_->add_patch(found.trailer->sequence, {patch.offset, {records.begin(), records.end()}});
   }
   if (const auto at = found.trailer_at) shown_[name].push_back({*at, std::vector<std::byte>(trailer_bytes)});
   checked_[name] = found;
@@ -139,6 +148,7 @@ void ParityDisk::note_restored(const std::string& name, const Patch& patch) {
 
 // Writes the whole block around the patch, because a partial write may put zeros into the rest of its block.
 Result<void> ParityDisk::overwrite(File& file, const Patch& patch) {
+  if (patch.bytes.size() == parity_bytes) return write_now(file, patch.offset, patch.bytes);
   const std::uint64_t offset = patch.offset / parity_bytes * parity_bytes;
   KEEL_ASSIGN(auto block, read_now(file, offset, parity_bytes));
   apply_patch(patch, offset, block);
@@ -151,18 +161,23 @@ Result<void> ParityDisk::protect(const Segment& segment, bool is_open) {
   File& file = *segment.file;
   ParityCheck found = std::move(checked_[file.name()]);
   checked_.erase(file.name());
-  shown_.erase(file.name());
   durable_->segment = std::max(durable_->segment, segment.sequence());
   if (is_open && !segment.header.recycled) {
     KEEL_TRY(overwrite(file, {0, encode_as_recycled(segment.header)}));
+    shown_.erase(file.name());
+    reads_->forget(segment.sequence());
     found = {};
   }
   const bool is_protected = found.protected_end == segment.records_end;
   if (found.trailer) reads_->set_trailer(segment.sequence(), buffer_with(*found.trailer));
-  if (is_protected && !is_open) return {};
+  if (is_protected && !is_open) return shown_.erase(file.name()), Result<void>();
   SegmentParity parity = is_protected ? found.parity.value_or(SegmentParity()) : SegmentParity();
-  FileReader reader(disk_, file, segment.records_end);
+  FileReader reader(*this, file, segment.records_end);
   KEEL_TRY(parity.read_until(reader, segment.records_end));
+  shown_.erase(file.name());
+  if (!reader.bad_sectors().empty()) {  // parity would later put the rubbish in place of a sector that works again
+    return is_open ? fail(ErrorCode::io, file.name() + ": the disk cannot read a sector") : Result<void>();
+  }
   if (is_open) open_[file.name()] = {segment.header, parity};
   if (is_protected) return {};
   const DiskBuffer trailer = buffer_with(parity.trailer(segment.header.salt, segment.sequence()));
@@ -177,12 +192,17 @@ Result<void> ParityDisk::write_parity_file(std::uint64_t sequence, ByteView trai
   return !written && written.error().code == ErrorCode::overloaded ? Result<void>() : written;
 }
 
+// A bad sector fails the read, unless a patch covers all of it.
 Result<std::vector<std::byte>> ParityDisk::read_now(File& file, std::uint64_t offset, std::size_t size) {
-  auto bytes = disk_.read_now(file, offset, size);
-  if (const auto patches = shown_.find(file.name()); bytes && patches != shown_.end()) {
-    for (const Patch& patch : patches->second)
-      apply_patch(patch, offset, *bytes);
+  const auto patches = shown_.find(file.name());
+  if (patches == shown_.end()) return disk_.read_now(file, offset, size);
+  BadSectors bad;
+  KEEL_ASSIGN(auto bytes, read_past_bad_sectors(disk_, file, offset, size, &bad));
+  for (const Patch& patch : patches->second) {
+    apply_patch(patch, offset, bytes);
+    if (patch.bytes.size() >= bad_sector_bytes) bad.erase(patch.offset);
   }
+  if (!bad.empty()) return file_error("read", file.name(), EIO);
   return bytes;
 }
 

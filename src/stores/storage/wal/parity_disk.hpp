@@ -24,9 +24,10 @@ class ReadRepair : public std::enable_shared_from_this<ReadRepair> {
 
   // The encoded trailer of all that is durable in this segment.
   void set_trailer(std::uint64_t sequence, DiskBuffer trailer);
+  void add_patch(std::uint64_t sequence, Patch patch) { segments_[sequence].patches.push_back(std::move(patch)); }
   void forget(std::uint64_t sequence) { segments_.erase(sequence); }
 
-  // As Disk::read, with the restored sectors.
+  // As Disk::read, with the restored sectors, and rubbish for other bad ones. `done` must keep the file open.
   void read(File& file, std::uint64_t offset, std::size_t size, Completion<BlockPtr> done);
   // Reads this segment twice. `then` runs afterwards, perhaps at once, whether or not anything was restored.
   void restore(std::shared_ptr<File> file, Task then);
@@ -47,7 +48,7 @@ class ReadRepair : public std::enable_shared_from_this<ReadRepair> {
 
   void read_next();
   void take(ByteView bytes);
-  void finish(const std::vector<Patch>& patches);
+  void finish(const std::vector<Patch>& patches, bool has_disk_failed = false);
 
   Disk& disk_;
   const Report report_;

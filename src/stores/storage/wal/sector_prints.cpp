@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "core/base/try.hpp"
+#include "stores/storage/disk/bad_sectors.hpp"
 #include "stores/storage/fields.hpp"
 
 namespace keel {
@@ -14,7 +15,7 @@ Result<std::shared_ptr<const SectorPrints>> SectorPrints::load(Disk& disk, File&
   if (file_size != header.size) return nullptr;
   const std::uint64_t offset = offset_in(header.size);
   const auto size = static_cast<std::size_t>(offset / sector_bytes * sizeof(std::uint32_t));
-  KEEL_ASSIGN(auto bytes, disk.read_now(file, offset, size + sizeof(std::uint64_t)));
+  KEEL_ASSIGN(auto bytes, read_past_bad_sectors(disk, file, offset, size + sizeof(std::uint64_t)));
   if (!checks_out(bytes, header.salt)) return nullptr;
   bytes.resize(size);
   auto prints = std::make_shared<SectorPrints>(header.salt);

@@ -2,9 +2,11 @@
 
 #include <algorithm>
 #include <cstring>
+#include <ranges>
 
 #include "core/base/try.hpp"
 #include "core/wire/bytes.hpp"
+#include "stores/storage/disk/bad_sectors.hpp"
 #include "stores/storage/fields.hpp"
 
 namespace keel {
@@ -165,6 +167,8 @@ class ParityChecker {
     if (const auto separate = read_parity_file()) try_trailer(*separate, {});
     if (const auto kept = accept(spare); kept && !fits && try_trailer(*kept, {})) found_.protected_end = 0;
     if (failure_) return std::unexpected(*failure_);
+    for (const std::uint64_t sector : reader_.bad_sectors())
+      join_patches_of(sector);
     return found_;
   }
 
@@ -176,7 +180,7 @@ class ParityChecker {
   }
 
   std::vector<std::byte> read(File& file, std::uint64_t offset, std::size_t size) {
-    auto bytes = disk_.read_now(file, offset, size);
+    auto bytes = read_past_bad_sectors(disk_, file, offset, size);
     return has_worked(bytes) ? std::move(*bytes) : std::vector<std::byte>();
   }
 
@@ -208,8 +212,34 @@ class ParityChecker {
         if (auto trailer = accept(next); trailer && trailer_offset(trailer->end) == at) return trailer;
       }
       before.add(bytes->first(parity_bytes));
+      if (auto trailer = reader_.has_bad_sector(at, at + 1) ? recognize(before, next) : std::nullopt) return trailer;
     }
     return std::nullopt;
+  }
+
+  // If the records end with a block, only the rest of their trailer shows that the bad sector after them hides no record.
+  [[nodiscard]] std::optional<Trailer> recognize(const SegmentParity& records, ByteView found) const {
+    const Trailer trailer = records.trailer(salt_.value_or(0), sequence_);
+    std::vector<std::byte> expected(trailer_bytes);
+    encode(trailer, expected);
+    const bool fits = std::ranges::equal(found.subspan(parity_bytes), ByteView(expected).subspan(parity_bytes));
+    return fits ? std::optional(trailer) : std::nullopt;
+  }
+
+  // A bad sector gets one patch for its whole block. The last block is padded only if no later record can be in it.
+  void join_patches_of(std::uint64_t sector) {
+    const auto is_inside = [sector](const Patch& patch) {
+      return patch.offset / parity_bytes == sector / parity_bytes;
+    };
+    Patch whole{sector, {}};
+    for (const Patch& patch : found_.restored | std::views::filter(is_inside))
+      whole.bytes.insert(whole.bytes.end(), patch.bytes.begin(), patch.bytes.end());
+    const std::uint64_t end = sector + whole.bytes.size();
+    const bool ends_records = end == found_.protected_end && (sealed_at_ || found_.trailer_at == trailer_offset(end));
+    if (whole.bytes.empty() || (whole.bytes.size() < parity_bytes && !ends_records)) return;
+    whole.bytes.resize(parity_bytes);
+    std::erase_if(found_.restored, is_inside);
+    found_.restored.push_back(std::move(whole));
   }
 
   std::optional<Trailer> read_parity_file() {

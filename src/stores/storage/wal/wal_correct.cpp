@@ -4,6 +4,7 @@
 
 #include "core/base/try.hpp"
 #include "keel/wire/frame.hpp"
+#include "stores/storage/disk/bad_sectors.hpp"
 #include "stores/storage/wal/wal_scan.hpp"
 
 namespace keel {
@@ -90,7 +91,7 @@ class BitCorrector {
 Result<std::size_t> correct_segment(Disk& disk, const std::string& name) {
   KEEL_ASSIGN(const auto file, disk.open(name));
   KEEL_ASSIGN(const auto size, disk.size(*file));
-  KEEL_ASSIGN(const auto prefix, disk.read_now(*file, 0, segment_prefix));
+  KEEL_ASSIGN(const auto prefix, read_past_bad_sectors(disk, *file, 0, segment_prefix));
   const auto header = decode_segment_header(prefix);
   if (!header || header->size != size) return 0;
   return BitCorrector(disk, *file, *header).run();

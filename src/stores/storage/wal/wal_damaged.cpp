@@ -114,6 +114,7 @@ Result<LogEnd> judge_open_segment(Disk& disk, const Surveyed& tail, std::uint64_
   FileReader reader(disk, *tail.file, tail.size);
   KEEL_TRY(reader.hide_old_bytes(*tail.header));
   KEEL_ASSIGN(const auto after, reader.at(end, record_fixed));
+  if (reader.has_bad_sector(end, end + record_fixed)) return LogEnd::lost;
   return judge_log_end(
       reader, *tail.header,
       {.offset = end,

@@ -4,6 +4,7 @@
 
 #include "keel/base/assert.hpp"
 #include "keel/wire/frame.hpp"
+#include "stores/storage/disk/bad_sectors.hpp"
 #include "stores/storage/wal/damaged_entry.hpp"
 #include "stores/storage/wal/wal_correct.hpp"
 #include "stores/storage/wal/wal_log.hpp"
@@ -62,13 +63,14 @@ class WriteAheadLog::Log::Reading : public std::enable_shared_from_this<Reading>
     file_ = segment->file;
     chunk_at_ = at_.offset;
     least_ = least;
-    log_->disk_.read(*file_, at_.offset, size, [self = shared_from_this()](Result<BlockPtr> block) {
-      if (self->log_->closed_) return;
+    const auto is_open = [log = log_.get()] { return !log->closed_; };
+    auto take = [self = shared_from_this()](Result<BlockPtr> block, const BadSectors&) {
       if (!block) return self->end(std::unexpected(std::move(block.error())));
       if (self->log_->segment(self->at_.segment) == nullptr) return self->compacted();  // the file may be recycled
       self->chunk_ = std::move(*block);
       self->walk();
-    });
+    };
+    read_past_bad_sectors(log_->disk_, *file_, at_.offset, size, is_open, std::move(take));
   }
 
   void walk() {

@@ -8,6 +8,7 @@
 
 #include "core/base/try.hpp"
 #include "keel/wire/frame.hpp"
+#include "stores/storage/disk/bad_sectors.hpp"
 #include "stores/storage/fields.hpp"
 #include "stores/storage/log_base.hpp"
 #include "stores/storage/other_formats.hpp"
@@ -42,8 +43,8 @@ class Recovery {
     using Step = Result<void> (Recovery::*)();
     for (const Step step :
          {&Recovery::read_votes, &Recovery::find_segments, &Recovery::find_tail, &Recovery::walk_back,
-          &Recovery::replay, &Recovery::load_configurations, &Recovery::judge_tail_end, &Recovery::rewrite_end,
-          &Recovery::pad_next_header, &Recovery::read_notes, &Recovery::settle_vote}) {
+          &Recovery::replay, &Recovery::load_configurations, &Recovery::judge_tail_end, &Recovery::heal_free_space,
+          &Recovery::rewrite_end, &Recovery::pad_next_header, &Recovery::read_notes, &Recovery::settle_vote}) {
       KEEL_TRY((this->*step)());
     }
     report();
@@ -94,7 +95,7 @@ class Recovery {
     }
     KEEL_ASSIGN(auto size, disk_.size(*found.file));
     found.file_size = size;
-    KEEL_ASSIGN(auto bytes, disk_.read_now(*found.file, 0, segment_prefix + min_segment));
+    KEEL_ASSIGN(auto bytes, read_past_bad_sectors(disk_, *found.file, 0, segment_prefix + min_segment));
     auto header = decode_segment_header(bytes);
     if (!header && header.error().code != ErrorCode::corrupt) return wrong(name, header.error());
     if (header && header->sequence == sequence) {
@@ -134,7 +135,7 @@ class Recovery {
     if (found.file_size < min_segment) return std::nullopt;
     std::size_t size = min_segment;
     for (int attempt = 0; attempt < 2; ++attempt) {
-      KEEL_ASSIGN(auto bytes, disk_.read_now(*found.file, found.file_size - size, size));
+      KEEL_ASSIGN(auto bytes, read_past_bad_sectors(disk_, *found.file, found.file_size - size, size));
       const auto claimed = footer_size(bytes);
       if (!claimed || *claimed > found.file_size - segment_prefix) return std::nullopt;
       if (*claimed <= size) {
@@ -265,9 +266,17 @@ class Recovery {
   Result<void> read_through(Found& found, std::optional<std::uint64_t> chain) {
     KEEL_ASSIGN(auto scan, scan_segment(disk_, *found.file, *found.header, std::nullopt));
     const bool is_tail = found.header->sequence == tail_;
+    if (is_tail) KEEL_TRY(check_end_is_readable(found, scan));
     Result<void> good = is_tail ? cut_tail(found, scan) : chain ? end_at(found, scan, *chain) : Result<void>{};
     found.scan = std::move(scan);
     return good;
+  }
+
+  // A bad sector must not pass for a torn write, which is cut off: it may have acknowledged records, and be readable later.
+  [[nodiscard]] Result<void> check_end_is_readable(const Found& found, const Scan& scan) const {
+    const bool is_confirmed = log_.vote.segment == tail_ && log_.vote.offset >= scan.end;
+    if (!scan.is_end_unreadable && (is_confirmed || !scan.is_last_record_unreadable)) return {};
+    return corrupt(found.name(), scan.end, "the disk cannot read a sector where the records end");
   }
 
   // Decides what a damaged end of the last segment is:
@@ -391,7 +400,7 @@ class Recovery {
   Result<void> load_configurations() {
     for (KnownConfiguration& each : log_.state.configurations()) {
       const Segment& segment = log_.segments[static_cast<std::size_t>(each.segment - first_)];
-      KEEL_ASSIGN(auto bytes, disk_.read_now(*segment.file, each.offset, each.size));
+      KEEL_ASSIGN(auto bytes, read_past_bad_sectors(disk_, *segment.file, each.offset, each.size));
       const BlockPtr block(Block::make(bytes.size()));
       std::ranges::copy(bytes, block->data());
       auto entry = wire::decode_frame(*block, 0, block->size());
@@ -422,6 +431,16 @@ class Recovery {
     KEEL_TRY(reader.hide_old_bytes(*tail.header));
     KEEL_ASSIGN(const auto judged, judge_log_end(reader, *tail.header, seen));
     log_.report.doubt.end = judged;
+    return {};
+  }
+
+  // The footer may begin in a bad sector, and a write of only a part of that sector would fail.
+  Result<void> heal_free_space() {
+    if (tail_ == 0) return {};
+    const Found& tail = found_.at(tail_);
+    for (const std::uint64_t sector : tail.scan->bad_sectors) {
+      if (sector >= end()) KEEL_TRY(disk_.write_now(*tail.file, sector, std::vector<std::byte>(bad_sector_bytes)));
+    }
     return {};
   }
 

@@ -34,6 +34,7 @@ struct RecoveredLog {
 // Reads the directory and decides what the log contains; the comment on WriteAheadLog has the table of decisions.
 // Afterwards everything found is durable. For this it writes
 //  - the last record (or header and footer) again, unchanged,
+//  - zeros into bad sectors after the last record,
 //  - both copies in `notes`,
 //  - the older slot of `vote`, with the newest vote and the end of the log that was found.
 // Errors: as WriteAheadLog::open.

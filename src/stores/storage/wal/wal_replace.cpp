@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "keel/base/assert.hpp"
+#include "stores/storage/disk/bad_sectors.hpp"
 #include "stores/storage/wal/wal_log.hpp"
 
 namespace keel {
@@ -48,11 +49,17 @@ void WriteAheadLog::Log::write_replacement() {
   const std::uint64_t first = copy->place.offset / replaced_block * replaced_block;
   const std::uint64_t used = copy->place.offset + copy->entry.payload.frame().size() - first;
   const auto size = static_cast<std::size_t>((used + replaced_block - 1) / replaced_block * replaced_block);
-  auto write = [weak = weak_from_this(), copy, end, file = holder->file, first, size](Result<BlockPtr> blocks) {
+  const auto is_open = [weak = weak_from_this()] {
     const auto log = weak.lock();
-    if (log == nullptr || log->closed_) return;
+    return log != nullptr && !log->closed_;
+  };
+  auto write = [weak = weak_from_this(), copy, end, file = holder->file, first, used, size](Result<BlockPtr> blocks,
+                                                                                            const BadSectors& bad) {
+    const auto log = weak.lock();
     if (!blocks) return end(std::unexpected(std::move(blocks.error())));
     if ((*blocks)->size() != size) return end(keel::fail(ErrorCode::corrupt, file->name() + " is too short"));
+    if (!bad.empty() && (*bad.begin() < copy->place.offset || *bad.rbegin() + bad_sector_bytes > first + used))
+      return end(keel::fail(ErrorCode::corrupt, file->name() + " has a bad sector that reaches beyond the entry"));
     Payload bytes = Payload::with_size(size);
     std::copy_n((*blocks)->data(), size, bytes.mutable_bytes().data());
     std::ranges::copy(copy->entry.payload.frame(), bytes.mutable_bytes().data() + (copy->place.offset - first));
@@ -62,7 +69,7 @@ void WriteAheadLog::Log::write_replacement() {
       end(written);
     });
   };
-  disk_.read(*holder->file, first, size, std::move(write));
+  read_past_bad_sectors(disk_, *holder->file, first, size, is_open, std::move(write));
 }
 
 }  // namespace keel

@@ -9,6 +9,7 @@
 #include "core/wire/bytes.hpp"
 #include "keel/storage/read_only_disk.hpp"
 #include "keel/wire/frame.hpp"
+#include "stores/storage/disk/bad_sectors.hpp"
 #include "stores/storage/wal/wal_recovery.hpp"
 #include "stores/storage/wal/wal_scan.hpp"
 
@@ -112,7 +113,7 @@ Result<std::vector<Entry>> LogSalvage::read(IndexRange range, std::size_t max_by
   for (; place != places_.end() && place->entry.index == range.first + entries.size(); ++place) {
     total += place->size;
     if (place->entry.index > range.last || (total > max_bytes && !entries.empty())) break;
-    KEEL_ASSIGN(const auto bytes, disk_->read_now(*files_[place->file], place->offset, place->size));
+    KEEL_ASSIGN(const auto bytes, read_past_bad_sectors(*disk_, *files_[place->file], place->offset, place->size));
     if (bytes.size() != place->size) break;
     const BlockPtr block(Block::make(bytes.size()));
     std::ranges::copy(bytes, block->data());

@@ -32,6 +32,7 @@ class Scanner {
     KEEL_TRY(new_bytes_.hide_old_bytes(header_));
     KEEL_TRY(find_torn_tail(scan));
     KEEL_TRY(judge_end(scan));
+    KEEL_TRY(note_bad_sectors(scan));
     return scan;
   }
 
@@ -140,6 +141,22 @@ class Scanner {
     return {};
   }
 
+  // A segment with a bad sector gets no more records, because its parity would include the rubbish.
+  Result<void> note_bad_sectors(Scan& scan) {
+    scan.bad_sectors = reader_.bad_sectors();
+    scan.bad_sectors.insert(new_bytes_.bad_sectors().begin(), new_bytes_.bad_sectors().end());
+    if (scan.bad_sectors.empty()) return {};
+    scan.torn_tail = true;
+    KEEL_ASSIGN(const auto next, reader_.at(scan.end, record_fixed));
+    const auto extent = record_extent(next, header_.salt);
+    const bool has_salt = next.size() >= 8 && wire::load<std::uint64_t>(next.data()) == header_.salt;
+    const std::uint64_t head_bytes = extent ? extent->head_size : has_salt ? record_fixed : 8;
+    scan.is_end_unreadable = reader_.has_bad_sector(scan.end, scan.end + head_bytes);
+    scan.is_last_record_unreadable =
+        !scan.records.empty() && reader_.has_bad_sector(scan.records.back().offset, scan.end);
+    return {};
+  }
+
   // Whether a record was written at `offset` and none of its sectors is missing.
   Result<bool> has_all_sectors(std::uint64_t offset) {
     auto bytes = reader_.at(offset, record_fixed);
@@ -176,7 +193,9 @@ Result<ByteView> FileReader::at(std::uint64_t offset, std::size_t size) {
   if (offset < begin_ || offset + size > begin_ + held_.size()) {
     const std::uint64_t from = offset / sector_bytes * sector_bytes;
     const std::uint64_t to = SectorPrints::end_of_block(offset + std::max<std::uint64_t>(size, window));
-    KEEL_ASSIGN(auto bytes, disk_.read_now(file_, from, static_cast<std::size_t>(std::min(to, size_) - from)));
+    const auto wanted = static_cast<std::size_t>(std::min(to, size_) - from);
+    KEEL_ASSIGN(auto bytes, refuses_bad_sectors_ ? disk_.read_now(file_, from, wanted)
+                                                 : read_past_bad_sectors(disk_, file_, from, wanted, &bad_sectors_));
     held_ = std::move(bytes);
     begin_ = from;
     clear_old_sectors();
@@ -185,6 +204,11 @@ Result<ByteView> FileReader::at(std::uint64_t offset, std::size_t size) {
     }
   }
   return ByteView(held_).subspan(static_cast<std::size_t>(offset - begin_), size);
+}
+
+bool FileReader::has_bad_sector(std::uint64_t begin, std::uint64_t end) const {
+  const auto first = bad_sectors_.lower_bound(begin / bad_sector_bytes * bad_sector_bytes);
+  return first != bad_sectors_.end() && *first < end;
 }
 
 Result<void> FileReader::hide_old_bytes(const SegmentHeader& header) {

@@ -5,12 +5,13 @@
 #include <vector>
 
 #include "keel/port/disk.hpp"
+#include "stores/storage/disk/bad_sectors.hpp"
 #include "stores/storage/wal/sector_prints.hpp"
 #include "stores/storage/wal/wal_format.hpp"
 
 namespace keel {
 
-// Buffered reads during `open`: sequential access reads each byte about once.
+// Buffered reads during `open`: sequential access reads each byte about once. A bad sector reads as rubbish.
 class FileReader {
  public:
   FileReader(Disk& disk, File& file, std::uint64_t size) : disk_(disk), file_(file), size_(size) {}
@@ -19,6 +20,12 @@ class FileReader {
   Result<ByteView> at(std::uint64_t offset, std::size_t size);
   // If the segment has prints, all that is left of the file's earlier use reads as zeros from now on. Errors: `io`.
   Result<void> hide_old_bytes(const SegmentHeader& header);
+  // From now on a bad sector fails the read.
+  void refuse_bad_sectors() { refuses_bad_sectors_ = true; }
+  // The bad sectors that were met so far, also in reading ahead.
+  [[nodiscard]] const BadSectors& bad_sectors() const { return bad_sectors_; }
+  // Whether one of those overlaps the bytes from `begin` on and before `end`.
+  [[nodiscard]] bool has_bad_sector(std::uint64_t begin, std::uint64_t end) const;
   [[nodiscard]] const SectorPrints* prints() const { return prints_.get(); }
   [[nodiscard]] bool shows_old_bytes(const SegmentHeader& header) const { return header.recycled && !prints_; }
 
@@ -32,6 +39,8 @@ class FileReader {
   std::uint64_t begin_ = 0;
   std::vector<std::byte> held_;
   std::shared_ptr<const SectorPrints> prints_;
+  BadSectors bad_sectors_;
+  bool refuses_bad_sectors_ = false;
 };
 
 struct ScannedRecord {
@@ -51,6 +60,9 @@ struct Scan {
   // Bytes after `end` that certainly belong to a torn write, from the first to the last; both 0 if there are none.
   std::uint64_t torn_begin = 0;
   std::uint64_t torn_end = 0;
+  BadSectors bad_sectors;
+  bool is_last_record_unreadable = false;  // it has a bad sector
+  bool is_end_unreadable = false;          // a bad sector may hide the head of a further record
 };
 
 // `chain`: checksum of the record head before this segment's first; without it, the first record's own value is

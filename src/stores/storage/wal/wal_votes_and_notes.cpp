@@ -3,6 +3,7 @@
 #include <array>
 
 #include "core/base/try.hpp"
+#include "stores/storage/disk/bad_sectors.hpp"
 #include "stores/storage/other_formats.hpp"
 #include "stores/storage/wal/wal_errors.hpp"
 
@@ -17,7 +18,7 @@ Result<RecoveredVotes> recover_votes(Disk& disk, const LogIdentity& identity) {
   std::size_t intact = 0;
   std::array<std::vector<std::byte>, 2> slots;
   for (std::size_t slot = 0; slot < 2; ++slot) {
-    KEEL_ASSIGN(auto bytes, disk.read_now(**file, slot * vote_slot_distance, sector_bytes));
+    KEEL_ASSIGN(auto bytes, read_past_bad_sectors(disk, **file, slot * vote_slot_distance, sector_bytes));
     slots.at(slot) = std::move(bytes);
     const auto found = decode_vote_slot(slots.at(slot));
     if (!found && found.error().code != ErrorCode::corrupt) return wrong(vote_file_name, found.error());
@@ -64,7 +65,7 @@ Result<RecoveredNotes> recover_notes(Disk& disk, const LogIdentity& identity, bo
   std::size_t place = 0;
   std::array<std::vector<std::byte>, 2> copies;
   for (std::size_t copy = 0; copy < 2; ++copy) {
-    KEEL_ASSIGN(auto bytes, disk.read_now(**file, copy * notes_copy_distance, notes_copy_distance));
+    KEEL_ASSIGN(auto bytes, read_past_bad_sectors(disk, **file, copy * notes_copy_distance, notes_copy_distance));
     copies.at(copy) = std::move(bytes);
     auto found = decode_notes_copy(copies.at(copy));
     if (!found && found.error().code != ErrorCode::corrupt) return wrong(notes_file_name, found.error());

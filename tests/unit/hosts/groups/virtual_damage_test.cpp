@@ -63,6 +63,19 @@ TEST_P(GroupDamage, EachHostRepairsAnotherEntryFromThePeers) {
   EXPECT_EQ(get(1, 1, key_of(10)), "1") << "the repair is durable";
 }
 
+TEST_P(GroupDamage, AHostStartsWithAnUnreadableSectorInAnyFileButItsIdentity) {
+  found_with_long_logs();
+  write_all(false);
+  sim::SimMedia& media = server(2).computer.media;
+  for (const std::string& name : media.files()) {
+    SCOPED_TRACE(name);
+    kill_all();
+    if (name != "identity" && std::ranges::count(media.files(), name) > 0) media.set_unreadable(name, 0);
+    ASSERT_NO_FATAL_FAILURE(expect_all_writes());
+    run_for(5s);
+  }
+}
+
 TEST_P(GroupDamage, AFlippedBitCostsOneEntryOfThoseThatWereWrittenTogether) {
   found_with_long_logs();
   write_all(true);

@@ -13,6 +13,7 @@
 #include "keel/sim/random.hpp"
 #include "seeds.hpp"
 #include "shared_disk.hpp"
+#include "stores/storage/wal/segment_parity.hpp"
 
 namespace keel::test {
 namespace {
@@ -298,6 +299,45 @@ TEST(SharedLog, ADamagedSectorOrBlockCostsNothingWhereverItIs) {
       }
     }
   }
+}
+
+TEST(SharedLog, AnUnreadableSectorCostsNothingWhereverItIs) {
+  for (std::uint64_t seed = 1; seed <= seed_count(4); ++seed) {
+    SharedLife life(seed);
+    sim::SimMedia& media = life.shared.media;
+    ASSERT_TRUE(life.shared.open());
+    life.run(seed % 4 < 2 ? 30 : 400);
+    life.settle(seed % 2 == 0);
+    const MediaFiles whole = files_of(media);
+    for (const auto& [name, bytes] : whole) {
+      for (std::size_t block = 0; block < bytes.size() && !HasFailure(); block += name == "notes" ? 102'400 : 4096) {
+        SCOPED_TRACE(fmt::format("seed {}: byte {} of {}", seed, block, name));
+        life.shared.crash();
+        replace_files(media, whole);
+        media.set_unreadable(name, block);
+        life.reopen_and_check();
+      }
+    }
+  }
+}
+
+TEST(SharedLog, StartsWithAnUnreadableTrailerRightAfterItsLastRecord) {
+  SharedDisk shared;
+  ASSERT_TRUE(shared.open());
+  sim::Random random(1);
+  Trailer last{.end = 1};
+  std::vector<std::byte> label;
+  while (last.end % 4096 != 0) {
+    label.resize(random.between(1, 200));
+    ASSERT_TRUE(
+        shared.wait<void>([&](Completion<void> done) { shared.log->begin_group(GroupId(1), label, std::move(done)); }));
+    last = decode_trailer(shared.log->mark(0, {}).trailer).value();
+  }
+  shared.crash();
+  shared.media.set_unreadable(segment_name(last.sequence), last.end);
+  const auto opened = shared.open();
+  ASSERT_TRUE(opened) << opened.error().message;
+  EXPECT_EQ(shared.log->groups().at(GroupId(1)).label().size(), label.size());
 }
 
 // A power cut may tear the parity, and release 0.3 wrote none.

@@ -240,6 +240,20 @@ TEST(FileSnapshotStore, ReportsAFailedReadAndTriesAgain) {
   EXPECT_THAT(damaged.error().message, HasSubstr("snapshot-00000001.part-000002"));
 }
 
+TEST(FileSnapshotStore, TakesABadSectorForDamageButNotAFailedDisk) {
+  SimMedia media(1);
+  SnapshotLife life(media);
+  ASSERT_TRUE(life.open());
+  ASSERT_TRUE(life.save(Index(1), 2'000));
+  media.fail_all(DiskOp::read, true);
+  EXPECT_EQ(life.read(Index(1)).error().code, ErrorCode::io);
+  media.heal();
+  media.set_unreadable("snapshot-00000001.part-000002", 0);
+  EXPECT_EQ(life.read(Index(1)).error().code, ErrorCode::corrupt);
+  media.set_unreadable("snapshot-00000001.part-000002", 0, false);
+  EXPECT_TRUE(life.read(Index(1)));
+}
+
 TEST(FileSnapshotStore, UsesItsReserveOnlyWhileTheLimitIsLowered) {
   SimMedia media(1);
   SnapshotLife life(media, {.part_bytes = 1'000, .reserve_bytes = 10'000});
