@@ -1,6 +1,8 @@
 #include "stores/rocksdb/empty_spans.hpp"
 
 #include <algorithm>
+#include <iterator>
+#include <utility>
 
 namespace keel {
 
@@ -10,7 +12,7 @@ EmptySpans::Write::Write(EmptySpans& spans, const Changes& changes) : spans_(spa
   if (spans_.spans_.empty() && spans_.searches_.empty()) return;
   for (const RangeDatabase::Change& change : changes_) {
     if (change.kind != RangeDatabase::Change::Kind::put) continue;
-    spans_.end_span_at(change.key);
+    spans_.split_at(change.key);
     for (Search* const search : spans_.searches_)
       search->note_put(change.key);
   }
@@ -21,16 +23,34 @@ EmptySpans::Write::~Write() {
   spans_.writes_.erase(std::ranges::find(spans_.writes_, &changes_));
 }
 
-// The caller holds `mutex_`.
-void EmptySpans::end_span_at(const std::string& key) {
-  auto span = spans_.upper_bound(key);
-  if (span == spans_.begin() || key >= (--span)->second.end) return;
-  span->second.end = key;
-  if (span->first == key) spans_.erase(span);
+// The caller of this function and the next two holds `mutex_`.
+EmptySpans::Spans::iterator EmptySpans::first_from(std::string_view key) {
+  const auto next = spans_.upper_bound(key);
+  return next != spans_.begin() && key < std::prev(next)->second.end ? std::prev(next) : next;
 }
 
-EmptySpans::Search::Search(EmptySpans& spans, const RangeDatabase::Span& span)
-    : spans_(spans), begin_(span.begin), end_(span.end) {
+void EmptySpans::split_at(const std::string& key) {
+  const auto span = first_from(key);
+  if (span == spans_.end() || key < span->first) return;
+  Empty rest{std::exchange(span->second.end, key), span->second.sequence, span->second.hides_keys};
+  if (span->first == key) spans_.erase(span);
+  if (rest.hides_keys && key + '\0' < rest.end) limit_parts(spans_.emplace(key + '\0', std::move(rest)).first);
+}
+
+// The parts of a span are neighbours with the same sequence number. The one whose bounds have the longest common prefix
+// probably hides the fewest keys.
+void EmptySpans::limit_parts(Spans::iterator part) {
+  const auto is_other = [&](const auto& each) { return each.second.sequence != part->second.sequence; };
+  const auto first = std::find_if(std::make_reverse_iterator(part), spans_.rend(), is_other).base();
+  const auto last = std::find_if(part, spans_.end(), is_other);
+  if (std::distance(first, last) <= max_parts && spans_.size() <= max_spans) return;
+  const auto common_prefix = [](const auto& each) {
+    return std::ranges::mismatch(each.first, each.second.end).in1 - each.first.begin();
+  };
+  spans_.erase(std::ranges::max_element(first, last, {}, common_prefix));
+}
+
+EmptySpans::Search::Search(EmptySpans& spans, const RangeDatabase::Span& span) : spans_(spans), span_(span) {
   const std::scoped_lock lock(spans_.mutex_);
   spans_.searches_.push_back(this);
   for (const Changes* const changes : spans_.writes_) {
@@ -46,31 +66,44 @@ EmptySpans::Search::~Search() {
 }
 
 void EmptySpans::Search::note_put(const std::string& key) {
-  if (key >= begin_ && key < end_) end_ = key;
+  if (key >= span_.begin && key < span_.end) puts_.push_back(key);
 }
 
 std::string EmptySpans::Search::begin_for(std::uint64_t sequence) const {
-  const auto span = spans_.find(begin_, sequence);
-  return span ? span->end : begin_;
-}
-
-std::optional<RangeDatabase::Span> EmptySpans::find(std::string_view key, std::uint64_t sequence) {
-  const std::scoped_lock lock(mutex_);
-  auto span = spans_.upper_bound(key);
-  if (span == spans_.begin() || (--span)->second.sequence > sequence || key >= span->second.end) return std::nullopt;
-  return RangeDatabase::Span{span->first, span->second.end};
-}
-
-void EmptySpans::Search::found_empty(std::string_view end, std::uint64_t sequence) {
   const std::scoped_lock lock(spans_.mutex_);
-  end = std::min<std::string_view>(end, end_);
-  if (end <= begin_) return;
-  auto& all = spans_.spans_;
-  spans_.end_span_at(begin_);
-  all.erase(all.lower_bound(begin_), all.lower_bound(end));
-  if (all.size() == max_spans)
+  const auto span = spans_.first_from(span_.begin);
+  const bool is_inside = span != spans_.spans_.end() && span->first <= span_.begin;
+  return is_inside && span->second.sequence <= sequence ? span->second.end : span_.begin;
+}
+
+std::optional<RangeDatabase::Span> EmptySpans::find_next(std::string_view key, bool is_forward,
+                                                         std::uint64_t sequence) {
+  const auto first_of = [sequence](auto begin, auto end) -> std::optional<RangeDatabase::Span> {
+    const auto span = std::find_if(begin, end, [&](const auto& each) { return each.second.sequence <= sequence; });
+    if (span == end) return std::nullopt;
+    return RangeDatabase::Span{span->first, span->second.end};
+  };
+  const std::scoped_lock lock(mutex_);
+  return is_forward ? first_of(first_from(key), spans_.end())
+                    : first_of(std::make_reverse_iterator(spans_.upper_bound(key)), spans_.rend());
+}
+
+// The new span replaces what it overlaps of the others.
+void EmptySpans::Search::record(std::string_view end, std::uint64_t sequence, bool hides_keys) {
+  if (end <= span_.begin) return;
+  const std::scoped_lock lock(spans_.mutex_);
+  Spans& all = spans_.spans_;
+  for (auto old = spans_.first_from(span_.begin); old != all.end() && old->first < end;) {
+    hides_keys = hides_keys || old->second.hides_keys;
+    if (old->second.end > end) all.emplace(end, old->second);
+    old->second.end = span_.begin;
+    old = old->first < span_.begin ? std::next(old) : all.erase(old);
+  }
+  while (all.size() >= max_spans)
     all.erase(std::ranges::min_element(all, {}, [](const auto& each) { return each.second.sequence; }));
-  all.emplace(begin_, Empty{std::string(end), sequence});
+  all.emplace(span_.begin, Empty{std::string(end), sequence, hides_keys});
+  for (const std::string& key : puts_)
+    spans_.split_at(key);
 }
 
 }  // namespace keel

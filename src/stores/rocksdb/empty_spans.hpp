@@ -22,6 +22,11 @@ namespace keel {
 //   a scan from "q/" first finds "q/500"   ["q/", "q/500")
 //   a put of "q/900"                       no change
 //   a put of "q/200"                       ["q/", "q/200")
+//
+// A span that was erased as a whole may hide millions of keys on either side of a put, so both of its parts stay:
+//
+//   ["q/", "r") is erased                  ["q/", "r")
+//   a put of "q/200"                       ["q/", "q/200") and ["q/200\0", "r")
 class EmptySpans {
  public:
   using Changes = RangeDatabase::Changes;
@@ -51,32 +56,42 @@ class EmptySpans {
     [[nodiscard]] std::string begin_for(std::uint64_t sequence) const;
     // Records that there is no key before `end`. The search must have read a state that has all writes which had ended at
     // the construction, and whose sequence number is at most `sequence`.
-    void found_empty(std::string_view end, std::uint64_t sequence);
+    void found_empty(std::string_view end, std::uint64_t sequence) { record(end, sequence, false); }
+    // Likewise, after the whole span was erased.
+    void erased(std::uint64_t sequence) { record(span_.end, sequence, true); }
 
    private:
     friend class EmptySpans;
     void note_put(const std::string& key);
+    void record(std::string_view end, std::uint64_t sequence, bool hides_keys);
 
     EmptySpans& spans_;
-    const std::string& begin_;
-    std::string end_;  // of the span, or its lowest key that was put meanwhile
+    const RangeDatabase::Span& span_;
+    std::vector<std::string> puts_;  // into the span, meanwhile
   };
 
-  // The span with this key, if it is empty in the state with this sequence number and in all later ones.
-  [[nodiscard]] std::optional<RangeDatabase::Span> find(std::string_view key, std::uint64_t sequence);
+  // The first span that a scan from this key on meets, of those that are empty in the state with this sequence number.
+  [[nodiscard]] std::optional<RangeDatabase::Span> find_next(std::string_view key, bool is_forward,
+                                                             std::uint64_t sequence);
 
  private:
   static constexpr std::size_t max_spans = 1024;
+  static constexpr std::ptrdiff_t max_parts = 16;  // of one erased span
 
   struct Empty {
     std::string end;
     std::uint64_t sequence;
+    bool hides_keys;  // it includes a span that was erased as a whole
   };
+  using Spans = std::map<std::string, Empty, std::less<>>;
 
-  void end_span_at(const std::string& key);
+  // The span with this key, or else the next one.
+  [[nodiscard]] Spans::iterator first_from(std::string_view key);
+  void split_at(const std::string& key);
+  void limit_parts(Spans::iterator part);
 
   std::mutex mutex_;
-  std::map<std::string, Empty, std::less<>> spans_;  // by their first keys; they do not overlap
+  Spans spans_;  // by their first keys; they do not overlap
   std::vector<const Changes*> writes_;
   std::vector<Search*> searches_;
 };

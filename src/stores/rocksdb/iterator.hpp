@@ -2,22 +2,29 @@
 
 #include <rocksdb/db.h>
 
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <optional>
-#include <string>
+#include <string_view>
+
+#include "stores/storage/database/range_database.hpp"
 
 namespace keel {
 
-// If the key is in a span that is known to be erased: the end of that span, or its first key for a scan that goes
-// backward.
-using FindErasedBound = std::function<std::optional<std::string>(const rocksdb::Slice& key, bool is_forward)>;
+// What lets an iterator skip the keys under the tombstone of a span. Only for keys in the order of their bytes.
+struct SkipHints {
+  // The first span that a scan from this key on meets, of those that are known to be empty.
+  std::function<std::optional<RangeDatabase::Span>(std::string_view key, bool is_forward)> next_empty;
+  // Counts each attempt of this thread to open or read a table of the database.
+  std::uint64_t (*table_accesses)() = nullptr;
+};
 
 // Use this in place of DB::NewIterator. Before version 8.7, RocksDB's own iterator may leave out the keys of a damaged
-// file, and report success. The result reports every error, and keeps the direction of its last seek. It
-// then needs a lookup for each key under the tombstone of a span, unless `find_bound` lets it skip them.
+// file, and report success. The result reports every error, and keeps the direction of its last seek. Without `hints`,
+// it then needs a lookup for each key under the tombstone of a span.
 [[nodiscard]] std::unique_ptr<rocksdb::Iterator> checked_iterator(rocksdb::DB& db, const rocksdb::ReadOptions& options,
                                                                   rocksdb::ColumnFamilyHandle* family,
-                                                                  FindErasedBound find_bound = {});
+                                                                  SkipHints hints = {});
 
 }  // namespace keel

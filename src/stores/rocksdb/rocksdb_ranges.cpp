@@ -35,6 +35,7 @@
 #include "stores/rocksdb/open.hpp"
 #include "stores/rocksdb/opened_into.hpp"
 #include "stores/rocksdb/table_file.hpp"
+#include "stores/rocksdb/table_reads.hpp"
 #include "stores/rocksdb/table_scrubber.hpp"
 #include "stores/storage/database/range_database.hpp"
 
@@ -124,7 +125,7 @@ std::uint64_t seek_and_count(rocksdb::Iterator& at, const std::string& key) {
   return skipped() - before;
 }
 
-// Exists while the tombstone of a span is written, and so learns of the puts that the span must end at.
+// Exists while the tombstone of a span is written, and so learns of the puts that divide the span.
 struct ErasedSpan {
   ErasedSpan(EmptySpans& all, const RangeDatabase::Change& change)
       : span{change.key, change.value}, search(all, span) {}
@@ -318,12 +319,11 @@ rocksdb::ReadOptions RocksdbRanges::without_damage_outside(rocksdb::ReadOptions 
 std::unique_ptr<rocksdb::Iterator> RocksdbRanges::iterate(const rocksdb::ReadOptions& options, const Span& span) const {
   const std::uint64_t sequence =
       options.snapshot == nullptr ? db_->GetLatestSequenceNumber() : options.snapshot->GetSequenceNumber();
-  const auto find_bound = [this, sequence](const rocksdb::Slice& key, bool is_forward) -> std::optional<std::string> {
-    const std::optional<Span> empty = empty_spans_.find(key.ToStringView(), sequence);
-    if (!empty) return std::nullopt;
-    return is_forward ? empty->end : empty->begin;
+  const auto next_empty = [this, sequence](std::string_view key, bool is_forward) {
+    return empty_spans_.find_next(key, is_forward, sequence);
   };
-  return checked_iterator(*db_, without_damage_outside(options, span), db_->DefaultColumnFamily(), find_bound);
+  return checked_iterator(*db_, without_damage_outside(options, span), db_->DefaultColumnFamily(),
+                          {next_empty, table_accesses});
 }
 
 std::unique_ptr<rocksdb::Iterator> RocksdbRanges::seek(const rocksdb::ReadOptions& options, const Span& span) const {
@@ -359,7 +359,7 @@ Result<void> RocksdbRanges::write(const Changes& changes) {
   const EmptySpans::Write announced(empty_spans_, changes);
   KEEL_TRY(check(db_->Write(unlogged, &batch)));
   for (ErasedSpan& each : erased)
-    each.search.found_empty(each.span.end, db_->GetLatestSequenceNumber());
+    each.search.erased(db_->GetLatestSequenceNumber());
   unflushed_bytes_ += bytes;  // too much after a flush, until the next `watch_disk`
   const auto is_hot = [](const Change& change) { return change.key.starts_with(hot_keys); };
   if (!has_changed_ && !std::ranges::all_of(changes, is_hot)) has_changed_ = true;

@@ -207,11 +207,15 @@ rocksdb::Status TableFile::blank_damaged_blocks(const std::vector<Span>& kept) {
   return write_patches(*env_->GetFileSystem(), path_, blanks);
 }
 
+// Adjacent patches become one write, because only a write of the whole sector heals a bad one.
 rocksdb::Status write_patches(rocksdb::FileSystem& files, const std::string& path, const TableFile::Patches& patches) {
   std::unique_ptr<rocksdb::FSRandomRWFile> file;
   if (auto opened = files.NewRandomRWFile(path, {}, &file, nullptr); !opened.ok()) return opened;
-  for (const auto& [offset, block] : patches) {
-    if (auto written = file->Write(offset, block, {}, nullptr); !written.ok()) return written;
+  for (auto next = patches.begin(); next != patches.end();) {
+    auto [offset, bytes] = *next;
+    while (++next != patches.end() && next->first == offset + bytes.size())
+      bytes += next->second;
+    if (auto written = file->Write(offset, bytes, {}, nullptr); !written.ok()) return written;
   }
   if (auto synced = file->Sync({}, nullptr); !synced.ok()) return synced;
   return file->Close({}, nullptr);

@@ -7,6 +7,7 @@
 
 #include "core/wire/checksum.hpp"
 #include "stores/rocksdb/table_file.hpp"
+#include "stores/rocksdb/table_reads.hpp"
 
 namespace keel {
 namespace {
@@ -23,9 +24,12 @@ std::string TableParity::path_of(std::uint64_t table) const {
 }
 
 bool TableParity::read(const std::string& path, std::uint64_t offset, std::size_t piece_bytes,
-                       const std::function<void(ByteView)>& take) const {
+                       OnBadSector on_bad_sector, const std::function<void(ByteView)>& take) const {
   std::unique_ptr<rocksdb::FSRandomAccessFile> file;
-  if (!target()->NewRandomAccessFile(path, {}, &file, nullptr).ok()) return false;
+  const rocksdb::IOStatus opened = on_bad_sector == OnBadSector::fail
+                                       ? target()->NewRandomAccessFile(path, {}, &file, nullptr)
+                                       : open_table(*target(), path, {}, file);
+  if (!opened.ok()) return false;
   std::string buffer(piece_bytes, '\0');
   for (rocksdb::Slice piece; file->Read(offset, piece_bytes, {}, &piece, buffer.data(), nullptr).ok();
        offset += piece_bytes) {
@@ -38,20 +42,20 @@ bool TableParity::read(const std::string& path, std::uint64_t offset, std::size_
 std::optional<Trailer> TableParity::stored_for(const std::string& table) const {
   std::optional<Trailer> stored;
   const auto decode = [&](ByteView bytes) { stored = decode_trailer(bytes); };
-  return read(parity_of(table), 0, trailer_bytes + 1, decode) ? stored : std::nullopt;
+  return read(parity_of(table), 0, trailer_bytes + 1, OnBadSector::fail, decode) ? stored : std::nullopt;
 }
 
 std::optional<std::uint64_t> TableParity::checksum_of_footer(const std::string& table, std::uint64_t end) const {
   std::optional<std::uint64_t> checksum;
   const auto take = [&](ByteView footer) { checksum = wire::checksum_of(footer); };
   const std::uint64_t footer = end - std::min<std::uint64_t>(end, table_footer_bytes);
-  return read(table, footer, parity_bytes, take) ? checksum : std::nullopt;
+  return read(table, footer, parity_bytes, OnBadSector::read_rubbish, take) ? checksum : std::nullopt;
 }
 
 void TableParity::protect(const std::string& table) {
   forget(table);
   SegmentParity parity;
-  if (!read(table, 0, table_piece_bytes, [&](ByteView bytes) { parity.add(bytes); })) return;
+  if (!read(table, 0, table_piece_bytes, OnBadSector::fail, [&](ByteView bytes) { parity.add(bytes); })) return;
   const std::optional<std::uint64_t> footer = checksum_of_footer(table, parity.end());
   if (!footer) return;
   std::string bytes(trailer_bytes, '\0');
@@ -79,12 +83,14 @@ bool TableParity::restore(const std::string& table) {
   const std::scoped_lock one_at_a_time(restoring_);
   if (const std::scoped_lock lock(mutex_); beyond_repair_.contains(table)) return false;
   const std::optional<Trailer> stored = stored_for(table);
+  const auto read_into = [&](auto& sums) {
+    return read(table, 0, table_piece_bytes, OnBadSector::read_rubbish, [&](ByteView bytes) { sums.add(bytes); });
+  };
   SegmentParity found;
-  if (!stored || !read(table, 0, table_piece_bytes, [&](ByteView bytes) { found.add(bytes); })) return false;
+  if (!stored || !read_into(found)) return false;
   SectorSearch search(*stored, found);
   if (search.is_complete()) return false;
-  if (found.end() == stored->end && !read(table, 0, table_piece_bytes, [&](ByteView bytes) { search.add(bytes); }))
-    return false;
+  if (found.end() == stored->end && !read_into(search)) return false;
   TableFile::Patches patches;
   for (const auto& [offset, bytes] : search.patches())
     patches[offset].assign(reinterpret_cast<const char*>(bytes.data()), bytes.size());
@@ -103,9 +109,10 @@ std::vector<std::string> TableParity::take_restored() {
 rocksdb::IOStatus TableParity::NewRandomAccessFile(const std::string& path, const rocksdb::FileOptions& options,
                                                    std::unique_ptr<rocksdb::FSRandomAccessFile>* file,
                                                    rocksdb::IODebugContext* debug) {
-  const std::optional<Trailer> stored = path.ends_with(".sst") ? stored_for(path) : std::nullopt;
+  if (!path.ends_with(".sst")) return target()->NewRandomAccessFile(path, options, file, debug);
+  const std::optional<Trailer> stored = stored_for(path);
   if (stored && checksum_of_footer(path, stored->end) != stored->salt) restore(path);
-  return target()->NewRandomAccessFile(path, options, file, debug);
+  return open_table(*target(), path, options, *file);
 }
 
 }  // namespace keel

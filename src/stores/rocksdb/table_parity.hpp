@@ -22,6 +22,8 @@ namespace keel {
 // "000012.parity" is a Trailer for "000012.sst". Its salt is the checksum of the table's last 64 bytes. The file is not
 // synced, because a table without it only lacks this protection, until the scrub has read that table.
 //
+// Tables that are opened through this file system return rubbish for a bad sector, which is then damage like any other.
+//
 // Any thread may call any function. All but `take_restored` block. Tables are named by their paths.
 class TableParity final : public rocksdb::FileSystemWrapper {
  public:
@@ -49,11 +51,13 @@ class TableParity final : public rocksdb::FileSystemWrapper {
                                         rocksdb::IODebugContext* debug) override;
 
  private:
+  enum class OnBadSector : std::uint8_t { fail, read_rubbish };
+
   [[nodiscard]] std::optional<Trailer> stored_for(const std::string& table) const;
   [[nodiscard]] std::optional<std::uint64_t> checksum_of_footer(const std::string& table, std::uint64_t end) const;
   // Passes on the file's bytes from `offset` on, in pieces of `piece_bytes`. Returns whether it has reached the end.
   [[nodiscard]] bool read(const std::string& path, std::uint64_t offset, std::size_t piece_bytes,
-                          const std::function<void(ByteView)>& take) const;
+                          OnBadSector on_bad_sector, const std::function<void(ByteView)>& take) const;
 
   const std::filesystem::path folder_;
   std::mutex restoring_;  // held during `restore`

@@ -7,6 +7,7 @@
 #include <set>
 #include <sstream>
 
+#include "bad_sector_files.hpp"
 #include "hosts/ranges/range_access.hpp"
 #include "hosts/ranges/range_snapshot.hpp"
 #include "hosts/ranges/range_upkeep.hpp"
@@ -185,6 +186,92 @@ TEST_F(RocksdbUpkeep, ReloadsWhatIsTooMuchForParity) {
   EXPECT_EQ(repair(30), std::set<std::uint64_t>{1});
 }
 
+class RocksdbBadSector : public RocksdbUpkeep {
+ protected:
+  void SetUp() override {
+    configure_ = [this](rocksdb::Options& options) { options.env = env_.get(); };
+    fill(30);
+  }
+  void TearDown() override {
+    upkeep_.reset();
+    table_.reset();
+  }
+
+  const std::shared_ptr<test::BadSectorFiles> files_ = std::make_shared<test::BadSectorFiles>();
+  const std::unique_ptr<rocksdb::Env> env_ = rocksdb::NewCompositeEnv(files_);
+};
+
+TEST_F(RocksdbBadSector, IsRestoredAnywhereInATable) {
+  ASSERT_TRUE(table_->write({{Kind::put, key(1, 0), "in a table of one sector"}}) && table_->flush(table_->writes()));
+  for (const std::filesystem::path& table : tables_in(path_)) {
+    const std::string whole = bytes_of_table(table);
+    for (std::size_t at = 0; at < whole.size(); at += at + 80'000 < whole.size() ? 65'536 : 4096) {
+      for (const bool restarts : {false, true}) {
+        SCOPED_TRACE(fmt::format("byte {} of {}, restart: {}", at, whole.size(), restarts));
+        files_->spoil(table, at);
+        if (restarts) {
+          ASSERT_NO_FATAL_FAILURE(open());
+        }
+        ASSERT_TRUE(scrub_all());
+        ASSERT_EQ(files_->bad_sectors(), 0u);
+        ASSERT_TRUE(bytes_of_table(table) == whole);
+        ASSERT_THAT(table_->database().take_restored(), testing::SizeIs(1));
+      }
+    }
+  }
+}
+
+TEST_F(RocksdbBadSector, BeyondParityCostsOneReload) {
+  files_->spoil(largest_table(), 40'960);
+  files_->spoil(largest_table(), 45'056);
+  EXPECT_EQ(repair(30), std::set<std::uint64_t>{1});
+}
+
+TEST_F(RocksdbBadSector, OfALastCopyIsKeptAndGetsNoParity) {
+  const std::filesystem::path table = largest_table();
+  const std::string whole = bytes_of_table(table);
+  remove(parity_beside(table));
+  files_->spoil(table, 40'960);
+  for (int run = 0; run < 70; ++run)
+    ASSERT_TRUE(upkeep_->run(true));
+  EXPECT_EQ(table_->damaged().size(), 1u);
+  EXPECT_FALSE(exists(parity_beside(table)));
+  files_->heal();
+  for (int run = 0; run < 70; ++run)
+    ASSERT_TRUE(upkeep_->run(true));
+  EXPECT_TRUE(table_->damaged().empty());
+  EXPECT_TRUE(bytes_of_table(table) == whole);
+}
+
+TEST_F(RocksdbBadSector, IsNotAssumedWhenAllReadsFailOrOnlyOne) {
+  files_->fail_reads(1);
+  EXPECT_EQ(table_->database().get(key(1, 1)), noise("1/1", 4000));
+  files_->fail_reads(1'000'000);
+  EXPECT_TRUE(scrub_all());
+  const auto read = table_->database().get(key(2, 20));
+  ASSERT_FALSE(read);
+  EXPECT_EQ(read.error().code, ErrorCode::io);
+  files_->heal();
+  EXPECT_THAT(table_->database().watch_damage(), testing::IsEmpty());
+  EXPECT_THAT(table_->database().take_restored(), testing::IsEmpty());
+  EXPECT_EQ(keys_of(2), 30);
+}
+
+// The disk fails at each read of the scan in turn.
+TEST_F(RocksdbBadSector, DoesNotHideAKeyAmongErasedOnes) {
+  ASSERT_TRUE(table_->write({{Kind::erase_span, key(1, 0), key(3, 30)}}) && table_->flush(table_->writes()));
+  const RangeDatabase::Span all{stored_key(RangeTag::data, 1), key(3, 30)};
+  ASSERT_TRUE(table_->write({{Kind::put, key(2, 20), noise("late", 20'000)}}));
+  for (int reads = 0; reads < 60; ++reads) {
+    open();
+    files_->fail_reads(1'000'000, reads);
+    int keys = 0;
+    const auto scanned = table_->database().scan(all, [&](std::string_view, std::string_view) { return ++keys, true; });
+    files_->heal();
+    EXPECT_TRUE(scanned ? keys == 1 : reads < 59) << reads;
+  }
+}
+
 TEST_F(RocksdbUpkeep, KeepsOneParityFileForEachTable) {
   fill(30);
   const std::filesystem::path table = largest_table();
@@ -345,6 +432,51 @@ TEST_F(RocksdbUpkeep, ScansSkipAnErasedSpanWithoutALookupForEachKey) {
   rocksdb::SetPerfLevel(rocksdb::kEnableCount);
 }
 
+// Counts the work of scans across an erased span.
+class RocksdbErasedSpan : public RocksdbUpkeep {
+ protected:
+  void SetUp() override {
+    fill(3000, 10);
+    rocksdb::SetPerfLevel(rocksdb::kEnableTime);  // the database turns off only the usual level
+  }
+  void TearDown() override { rocksdb::SetPerfLevel(rocksdb::kEnableCount); }
+
+  void expect_cheap_scans(int keys, std::uint64_t lookups_per_key) {
+    const rocksdb::PerfContext& counters = *rocksdb::get_perf_context();
+    for (const auto order : {RangeDatabase::Order::ascending, RangeDatabase::Order::descending}) {
+      rocksdb::get_perf_context()->Reset();
+      int found = 0;
+      const auto count = [&](std::string_view, std::string_view) { return ++found, true; };
+      EXPECT_TRUE((*table_->view())->read(span_of(RangeTag::data, 2), order, count));
+      EXPECT_EQ(found, keys);
+      EXPECT_LE(counters.get_from_memtable_count, lookups_per_key * static_cast<std::uint64_t>(keys + 1));
+      EXPECT_LT(counters.next_on_memtable_count + counters.prev_on_memtable_count, 1000u);
+    }
+  }
+};
+
+TEST_F(RocksdbErasedSpan, IsSkippedOnBothSidesOfPutsEvenInMemory) {
+  RangeDatabase::Changes again;
+  for (int number = 0; number < 3000; ++number)
+    again.push_back({Kind::put, key(2, number), ""});
+  ASSERT_TRUE(table_->write(again));
+  ASSERT_TRUE(table_->write({{Kind::erase_span, key(2, 0), key(2, 3000)}, {Kind::put, key(2, 1500), ""}}));
+  expect_cheap_scans(1, 1);
+  for (int number = 0; number < 40; ++number)
+    ASSERT_TRUE(table_->write({{Kind::put, key(2, number), ""}}));
+  expect_cheap_scans(41, 1);
+}
+
+TEST_F(RocksdbErasedSpan, IsSkippedAfterARestart) {
+  ASSERT_TRUE(table_->write({{Kind::erase_span, key(2, 0), key(2, 3000)}}));
+  open();
+  expect_cheap_scans(0, 4);
+  ASSERT_TRUE(table_->write({{Kind::put, key(2, 0), ""}, {Kind::put, key(2, 1500), ""}}));
+  expect_cheap_scans(2, 4);
+  open();
+  expect_cheap_scans(2, 4);
+}
+
 TEST_F(RocksdbUpkeep, ScansAgreeWithAModelAmongManyTombstones) {
   fill(0);
   Random random(1);
@@ -376,6 +508,13 @@ TEST_F(RocksdbUpkeep, ScansAgreeWithAModelAmongManyTombstones) {
     ASSERT_EQ(std::exchange(first, ""), first_in(keys)) << step;
     ASSERT_TRUE((*view)->scan(span, take));
     ASSERT_EQ(first, first_in(viewed)) << step;
+    if (step % 10 != 9) continue;
+    for (const auto order : {RangeDatabase::Order::ascending, RangeDatabase::Order::descending}) {
+      std::set<std::string> all;
+      const auto add = [&](std::string_view found, std::string_view) { return all.emplace(found).second; };
+      ASSERT_TRUE((*table_->view())->read(span_of(RangeTag::data, 1), order, add));
+      ASSERT_EQ(all, keys) << step;
+    }
   }
 }
 
