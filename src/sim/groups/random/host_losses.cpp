@@ -131,7 +131,9 @@ void flip_any_bits(HostsScene& scene) {
   if (shape.has_ranges && shape.disk_bytes == 0) damage_keys_on(scene.site, hosts);  // a reload needs space
   for (const std::uint64_t id : hosts) {
     if (scene.random.chance(0.8)) scene.site.crash(id);
-    flip_bit_at(scene.site, id, any_place(scene.site.disk(id), scene.random));
+    const DiskPlace place = any_place(scene.site.disk(id), scene.random);
+    flip_bit_at(scene.site, id, place);
+    if (scene.site.runs(id)) scene.beyond_parity.emplace(id, place.file);  // only a start repairs the file
   }
 }
 
@@ -178,6 +180,32 @@ void zero_host_sector(HostsScene& scene) {
   if (!scene.beyond_parity.contains({id, place.file}) || scene.site.try_start(id)) return;
   scene.site.tell(id, "is refused, and gets its sector back");
   disk.put(place.file, before);
+}
+
+// The sector is in the shared log, which has parity, or in a file of the catalogue, which the other hosts have too. A
+// running host may stop if it writes a part of the sector. As above, older damage may keep the host from starting.
+void spoil_host_sector(HostsScene& scene) {
+  const std::uint64_t id = scene.site.any_host();
+  SimMedia& disk = scene.site.disk(id);
+  DiskPlace place = any_place(disk, scene.random);
+  if (scene.random.chance(0.4)) {
+    std::vector<std::string> files = disk.files();
+    std::erase_if(files, [&](const std::string& name) { return name == identity_file_name || disk.size(name) == 0; });
+    place.file = scene.random.pick(files);
+    place.offset = scene.random.below(disk.size(place.file));
+  }
+  const bool has_older_damage = scene.beyond_parity.contains({id, place.file});
+  if (has_older_damage || scene.random.chance(0.6)) scene.site.crash(id);
+  if (scene.site.runs(id)) scene.site.expect_failure(id);
+  scene.site.tell(id, fmt::format("cannot read the sector with byte {} of {}", place.offset, place.file));
+  disk.set_unreadable(place.file, place.offset);
+  if (scene.site.runs(id)) {
+    scene.site.pass_up_to(3s);
+    scene.site.crash(id);
+  }
+  if (!has_older_damage || scene.site.try_start(id)) return;
+  scene.site.tell(id, "is refused, and can read its sector again");
+  disk.set_unreadable(place.file, place.offset, false);
 }
 
 // If the host starts without the files, it must recover by itself. A refused start must not cause further damage.

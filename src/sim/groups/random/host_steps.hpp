@@ -12,7 +12,7 @@ struct HostsScene {
   GroupUsers& users;
   std::function<void()> strike;  // with one of the seed's faults
   Random& random = site.random();
-  std::set<std::pair<std::uint64_t, std::string>> beyond_parity = {};  // hosts and files that got two damaged blocks
+  std::set<std::pair<std::uint64_t, std::string>> beyond_parity = {};  // hosts and files that may be damaged
   std::uint64_t dead_member = 0;  // a host that was given up, and has not been removed
 };
 
@@ -52,6 +52,7 @@ void change_host_priority(HostsScene& scene, std::uint64_t id);
 void flip_any_bits(HostsScene& scene);
 void damage_entries_everywhere(HostsScene& scene);
 void zero_host_sector(HostsScene& scene);
+void spoil_host_sector(HostsScene& scene);
 void lose_host_files(HostsScene& scene);
 void replace_host_disk(HostsScene& scene);
 void lose_disk_during_rebuild(HostsScene& scene);

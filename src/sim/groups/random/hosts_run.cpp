@@ -42,6 +42,7 @@ struct Incident {
 // These happen beside placement, automatic splits and lasting hardships.
 constexpr auto open_incidents = std::to_array<Incident>({{"flipped bits", flip_any_bits},
                                                          {"zeroed sector", zero_host_sector},
+                                                         {"unreadable sector", spoil_host_sector},
                                                          {"lost files", lose_host_files},
                                                          {"lost disk", replace_host_disk},
                                                          {"replaced machine boots", boot_replaced_host},
