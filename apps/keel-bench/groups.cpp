@@ -243,6 +243,7 @@ void measure_groups(const GroupOptions& options) {
   if (wants("size")) measure_range_size(options, options.sizes);
   if (wants("queue")) measure_range_queue(options, options.sizes);
   if (wants("erase")) measure_range_erase(options, options.sizes);
+  if (wants("scan")) measure_range_scan(options, options.sizes);
   if (wants("balance")) measure_range_balance(options, options.sizes);
   if (wants("cold-reads")) measure_range_cold_reads(options, options.sizes);
 }
@@ -259,7 +260,7 @@ void add_groups_bench(CLI::App& app) {
                    "Run only these parts: groups in memory, their threads, or one of the others, which measure ranges")
       ->delimiter(',')
       ->check(CLI::IsMember({"in-memory", "threads", "writes", "split", "move", "backup", "follow", "size", "queue",
-                             "erase", "balance", "cold-reads"}));
+                             "scan", "erase", "balance", "cold-reads"}));
   add_setting(groups, "--ranges", options->sizes.ranges, "Number of ranges")->check(CLI::Range(1, 10'000));
   const auto add_size = [groups](const std::string& flag, std::uint64_t& mib, const std::string& help) {
     groups->add_option(flag, mib, help)->check(CLI::Range(1, 1 << 20))->capture_default_str();
@@ -273,6 +274,8 @@ void add_groups_bench(CLI::App& app) {
   add_setting(groups, "--erased-seconds", options->sizes.erased_seconds,
               "Seconds in which erased keys may free their space")
       ->check(CLI::NonNegativeNumber);
+  add_setting(groups, "--erased-keys", options->sizes.erased_keys, "Keys that are erased before the scan")
+      ->check(CLI::Range(1, 1'000'000'000));
   add_setting(groups, "--groups", options->groups, "Number of groups in memory")->check(CLI::Range(100, 100'000));
   add_setting(groups, "--commands", options->commands,
               "Commands for each of a tenth of the groups before a restart; 0: skip that");

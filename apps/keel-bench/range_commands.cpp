@@ -14,6 +14,7 @@ namespace {
 constexpr char writes_pairs = 'w';
 constexpr char exchanges_pairs = 'x';
 constexpr char erases_pairs = 'e';
+constexpr char erases_range = 'r';
 constexpr char takes_first_pair = 't';
 constexpr std::size_t pair_key_bytes = 16;
 constexpr std::size_t pair_head_bytes = pair_key_bytes + 2;
@@ -80,6 +81,14 @@ std::string CommandMaker::erase(std::uint64_t group, std::uint64_t first, std::u
   return command;
 }
 
+std::string CommandMaker::fill_small(std::uint64_t group, std::uint64_t first, std::uint64_t count) {
+  std::string command = erase(group, first, count);
+  command.front() = writes_pairs;
+  return command;
+}
+
+std::string CommandMaker::erase_all() { return {erases_range}; }
+
 std::string CommandMaker::add_and_take(std::string_view key) {
   std::string command = write(key);
   command.front() = takes_first_pair;
@@ -93,6 +102,7 @@ keel::RangeOptions range_options() {
       if (command.text().front() == exchanges_pairs) reply = batch.get(key).value_or("");
       command.text().front() == erases_pairs ? batch.erase(key) : batch.put(key, value);
     });
+    if (command.text().front() == erases_range) batch.erase_range(batch.range().begin, batch.range().end);
     if (command.text().front() == takes_first_pair) batch.erase(batch.scan(batch.range().begin, "", 1).at(0).first);
     return reply;
   };

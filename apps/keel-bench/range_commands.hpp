@@ -31,6 +31,10 @@ class CommandMaker {
   [[nodiscard]] std::string fill(std::uint64_t group, std::uint64_t first, std::uint64_t count);
   // Erases so many consecutive keys, one by one. Only for ranges.
   [[nodiscard]] static std::string erase(std::uint64_t group, std::uint64_t first, std::uint64_t count);
+  // Like `fill`, with empty values.
+  [[nodiscard]] static std::string fill_small(std::uint64_t group, std::uint64_t first, std::uint64_t count);
+  // Erases all keys of a range at once.
+  [[nodiscard]] static std::string erase_all();
   // Writes one key, and erases the first of the range. Only for ranges.
   [[nodiscard]] std::string add_and_take(std::string_view key);
   [[nodiscard]] std::uint64_t number_below(std::uint64_t end) { return random_() % end; }

@@ -15,6 +15,7 @@ struct RangeSizes {
   bool has_one_copy = false;  // only one host stores `data_mib`, for disks that cannot hold it three times
   std::uint64_t jobs = 300'000;
   double erased_seconds = 120;  // how long the hosts get to free the space of erased keys
+  std::uint64_t erased_keys = 2'000'000;
 };
 
 // A host's memory and its restart, with a tenth of the data and with all of it.
@@ -26,6 +27,7 @@ void measure_range_backup(const RunOptions& options, const RangeSizes& sizes);
 void measure_range_follow(const RunOptions& options, const RangeSizes& sizes);
 void measure_range_queue(const RunOptions& options, const RangeSizes& sizes);
 void measure_range_erase(const RunOptions& options, const RangeSizes& sizes);
+void measure_range_scan(const RunOptions& options, const RangeSizes& sizes);
 void measure_range_balance(const RunOptions& options, const RangeSizes& sizes);
 void measure_range_cold_reads(const RunOptions& options, const RangeSizes& sizes);
 

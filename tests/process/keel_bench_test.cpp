@@ -123,6 +123,13 @@ TEST_F(KeelBench, MeasuresAConsumerOfRanges) {
   EXPECT_THAT(lines, ContainsRegex("writes per second: [0-9]"));
 }
 
+TEST_F(KeelBench, MeasuresAScanAfterErasing) {
+  ChildProcess bench({KEEL_APP_KEEL_BENCH, "groups", "--only=scan", "--ranges=3", "--erased-keys=1000", "--runs=1",
+                      "--folder", data()});
+  EXPECT_EQ(bench.wait(soon()), std::optional(0)) << bench.err().text();
+  EXPECT_THAT(all_of(bench.out()), ContainsRegex("erasing 1000 keys / of an empty range: [0-9]"));
+}
+
 TEST_F(KeelBench, MeasuresKeelkvAndWritesTableJsonAndPicture) {
   auto words = command("kv");
   words.insert(words.end(), {"--clients", "1,8", "--pipeline", "4", "--against",
