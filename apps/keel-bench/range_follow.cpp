@@ -34,7 +34,7 @@ int connections_to(int port) {
   std::ifstream table("/proc/net/tcp");
   int count = 0;
   for (std::string line; std::getline(table, line);)
-    count += line.find(fmt::format(":{:04X} 01 ", port)) == std::string::npos ? 0 : 1;
+    count += line.contains(fmt::format(":{:04X} 01 ", port)) ? 1 : 0;
   return count;
 }
 
