@@ -100,6 +100,7 @@ class Scanner {
       const auto word = wire::load<std::uint64_t>(bytes.data() + i);
       if (word == 0) continue;
       const std::uint64_t place = offset + i;
+      if (reader_.has_bad_sector(place, place + 1) || new_bytes_.has_bad_sector(place, place + 1)) continue;
       // A damaged footer also has the salt, in its last bytes.
       const bool is_salt = word == header_.salt && place + footer_trailer != reader_.size();
       scan.torn_tail = scan.torn_tail || word == ~header_.salt;  // a trailer that fits no records: see ParityDisk

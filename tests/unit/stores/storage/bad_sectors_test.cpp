@@ -119,10 +119,12 @@ TEST_F(LogWithBadSector, TakesACopyOfTheEntryAroundIt) {
   EXPECT_TRUE(life.read_all());
 }
 
-TEST_F(LogWithBadSector, WritesItsFooterThere) {
+TEST_F(LogWithBadSector, AfterItsEndHasNoTornWriteAndTakesItsFooter) {
+  media_.set_unreadable(segment_, 40'000);
   media_.set_unreadable(segment_, segment_bytes - 1);
   WalLife life(media_, segment_bytes);
   ASSERT_TRUE(life.open());
+  EXPECT_FALSE(life.found.recovered.torn_tail);
   for (std::uint64_t index = 5; index < 12; ++index)
     ASSERT_TRUE(life.write(large(index))) << index;
 }
