@@ -90,13 +90,15 @@ TEST_F(KeelBench, MeasuresSustainedLoads) {
 }
 
 TEST_F(KeelBench, MeasuresRanges) {
-  ChildProcess bench({KEEL_APP_KEEL_BENCH, "groups", "--only=writes,split,move,size", "--ranges=3", "--data-mib=1",
-                      "--split-mib=1", "--move-mib=1", "--runs=1", "--seconds=0.01", "--folder", data()});
+  ChildProcess bench({KEEL_APP_KEEL_BENCH, "groups", "--only=writes,split,move,backup,size", "--ranges=3",
+                      "--data-mib=1", "--split-mib=1", "--move-mib=1", "--runs=1", "--seconds=0.01", "--folder",
+                      data()});
   EXPECT_EQ(bench.wait(soon()), std::optional(0)) << bench.err().text();
   const std::string lines = all_of(bench.out());
   EXPECT_THAT(lines, ContainsRegex("groups in memory, 1 of each, 256 in flight: [0-9]"));
   EXPECT_THAT(lines, ContainsRegex("writes to a key of the child: [0-9]"));
   EXPECT_THAT(lines, ContainsRegex("while one of 1 MiB moves / usual: [0-9]"));
+  EXPECT_THAT(lines, ContainsRegex("one host of three freezes during it / none: [0-9]"));
   EXPECT_THAT(lines, ContainsRegex("memory of a host with 1 MiB in 3 ranges: [1-9]"));
   EXPECT_THAT(lines, ContainsRegex("read of each range: [0-9]"));
   EXPECT_TRUE(std::filesystem::is_empty(data()));
@@ -110,6 +112,22 @@ TEST_F(KeelBench, MeasuresDeletionsAndColdReadsOfRanges) {
   EXPECT_THAT(lines, ContainsRegex("after 200 jobs / after 2: [0-9]"));
   EXPECT_THAT(lines, ContainsRegex("1 MiB were erased key by key: [0-9]"));
   EXPECT_THAT(lines, ContainsRegex("that take 10 ms / usual: [0-9]"));
+}
+
+TEST_F(KeelBench, MeasuresAConsumerOfRanges) {
+  ChildProcess bench(
+      {KEEL_APP_KEEL_BENCH, "groups", "--only=follow", "--ranges=20", "--runs=1", "--seconds=0.1", "--folder", data()});
+  EXPECT_EQ(bench.wait(soon()), std::optional(0)) << bench.err().text();
+  const std::string lines = all_of(bench.out());
+  EXPECT_THAT(lines, ContainsRegex("a consumer of 20 ranges to three hosts: [1-6];"));
+  EXPECT_THAT(lines, ContainsRegex("writes per second: [0-9]"));
+}
+
+TEST_F(KeelBench, MeasuresAScanAfterErasing) {
+  ChildProcess bench({KEEL_APP_KEEL_BENCH, "groups", "--only=scan", "--ranges=3", "--erased-keys=1000", "--runs=1",
+                      "--folder", data()});
+  EXPECT_EQ(bench.wait(soon()), std::optional(0)) << bench.err().text();
+  EXPECT_THAT(all_of(bench.out()), ContainsRegex("erasing 1000 keys / of an empty range: [0-9]"));
 }
 
 TEST_F(KeelBench, MeasuresKeelkvAndWritesTableJsonAndPicture) {
