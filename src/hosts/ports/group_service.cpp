@@ -21,6 +21,10 @@ client::Answer not_running_answer(std::uint64_t id) {
   return refusal_for(id, {ErrorCode::stopping, "this host is starting or closing"});
 }
 
+Error hold_is_late() {
+  return {ErrorCode::no_leader, "this host has paused, so the request may be out of date; try again"};
+}
+
 // The parent that had this key; null if there is none, or it was removed.
 const Listing* parent_with(std::string_view key, const Origin& child, const Catalogue& catalogue) {
   for (const GroupId id : {child.second_parent, child.parent}) {
@@ -52,11 +56,15 @@ void GroupService::handle(client::Request request, Reply reply) {
     return find_name(request, std::move(reply));
   if (client::asks_for_range(request) && client::is_extended(request)) return find_ancestors(request, std::move(reply));
   if (client::asks_for_range(request)) return find_ranges(request, std::move(reply));
+  const bool is_hold = request.kind == client::RequestKind::hold && host_->options.ranges;
+  if (is_hold && host_->names.has_just_woken()) return reply(refusal_for(id, hold_is_late()));
+  const Instant latest = is_hold ? host_->executor.now() + NameKeeper::longest_delay_of_hold : Instant::max();
   const GroupId group = request.group;
   const Duration timeout = request.timeout;
   host_->loops.ask<client::Answer>(
       group,
-      [request = std::move(request)](HostedGroup& replica, Completion<client::Answer> done) mutable {
+      [request = std::move(request), latest](HostedGroup& replica, Completion<client::Answer> done) mutable {
+        if (latest != Instant::max() && replica.executor().now() > latest) return done(std::unexpected(hold_is_late()));
         replica.handle(std::move(request), std::move(done));
       },
       [this, id, group, timeout, reply = std::move(reply)](Result<client::Answer> answer) mutable {

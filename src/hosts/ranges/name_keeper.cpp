@@ -42,9 +42,15 @@ void NameKeeper::Findings::add(Findings other) {
   is_complete = is_complete && other.is_complete;
 }
 
+bool NameKeeper::has_just_woken() const {
+  const Instant earlier = needs_.executor.now() - longest_delay_of_hold;
+  return next_tick_ < earlier || woke_at_ > earlier;
+}
+
 // The answers of the loops arrive before the survey ends.
 void NameKeeper::tick() {
   const Instant now = needs_.executor.now();
+  if (std::exchange(next_tick_, now + needs_.options.heartbeat_interval) < now - longest_delay_of_hold) woke_at_ = now;
   if (!needs_.options.ranges || now < next_look_ || needs_.loops.stalled() > 0 ||
       !needs_.reconciler.splits().has_caught_up())
     return;

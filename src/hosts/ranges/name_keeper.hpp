@@ -31,6 +31,11 @@ class NameKeeper {
   // Call once per heartbeat interval.
   void tick();
 
+  // A client soon turns away from a silent host. The request for a name that it has left there must not run when the host
+  // wakes up, because it could bring back a name that was released meanwhile.
+  static constexpr Duration longest_delay_of_hold = std::chrono::milliseconds(500);
+  [[nodiscard]] bool has_just_woken() const;
+
   // Whether this merged group is known to have no consumer that is in it, or on its way to it.
   [[nodiscard]] bool is_unused(GroupId merged) const { return unused_.contains(merged); }
   // Such a consumer; empty if none is known.
@@ -61,6 +66,8 @@ class NameKeeper {
 
   const Needs needs_;
   Instant next_look_ = Instant::min();
+  Instant next_tick_ = Instant::max();
+  Instant woke_at_ = Instant::min();
   std::multimap<GroupId, NameReport::Name> lagging_;  // on all hosts that are up
   std::map<GroupId, Use> used_;                       // the ranges that are awaited, and merged ones with a name
   std::set<GroupId> unused_;

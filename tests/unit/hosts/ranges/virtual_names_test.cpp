@@ -140,6 +140,23 @@ TEST_P(NamesOfConsumers, AreReleasedEverywhereByAConsumerWithoutPositions) {
   EXPECT_THAT(groups_with_names(), testing::IsEmpty());
 }
 
+TEST_P(NamesOfConsumers, AreNotBroughtBackByARequestThatHasWaitedInAFrozenHost) {
+  begin();
+  make_leader(2, 1);
+  const auto line = client_->connector.make_for_host(server(1).options.clients.listen);
+  ASSERT_TRUE(wait<client::Answer>([&](auto done) { line->call({}, 1s, std::move(done)); }));
+  server(1).process->on_each_thread(&sim::SimExecutor::pause);
+  line->call({.kind = client::RequestKind::hold,
+              .body = client::encode_body(client::FollowRequest{.from = Index(1), .name = "job"}),
+              .group = GroupId(1)},
+             3s, [](const Result<client::Answer>&) {});
+  run_for(900ms);
+  server(1).process->on_each_thread(&sim::SimExecutor::resume);
+  run_for(5s);
+  EXPECT_THAT(groups_with_names(), testing::IsEmpty());
+  line->close();
+}
+
 TEST_P(NamesOfConsumers, KeepNoLostHostInTheCluster) {
   begin(5);
   merge_while_away();
