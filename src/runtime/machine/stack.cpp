@@ -99,7 +99,7 @@ Result<void> check_use(const MachineStack& machine, MachineUse use) {
 
 Error no_sessions_error() {
   return {ErrorCode::unsupported,
-          "the state machine has no sessions: set `ReplicaOptions::sessions` on every replica, which adds a "
+          "the state machine has no sessions: open every replica with `ReplicaOptions::sessions`, which adds a "
           "SessionMachine; a cluster that has data gets them through a backup and a restore"};
 }
 
