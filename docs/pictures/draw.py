@@ -35,6 +35,7 @@ def text(x: int, y: int, content: str, style: str = "") -> str:
 
 def draw_chart() -> None:
     rows = [row for row in json.load(sys.stdin)["rows"] if row["load"] == "64 in flight"]
+    rows = [row for row in rows if not row["who"].startswith("limit")]
     rates: dict[str, float] = {row["who"]: row["median"]["per_second"] for row in rows}
     parts = [text(20, 28, "Sustained commands per second on three durable nodes, 64 in flight", 'font-weight="bold"')]
     for number, (who, rate) in enumerate(sorted(rates.items(), key=lambda each: -each[1])):
