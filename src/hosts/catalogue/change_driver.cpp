@@ -14,6 +14,7 @@ namespace {
 constexpr int patience_without_founders = 10;
 constexpr int patience_with_founders = 120;
 constexpr int patience_without_reports = 600;  // all state machines may have failed, or still be saving a large child
+constexpr int patience_before_abstaining = 2;
 
 std::unexpected<Error> not_now() { return fail(ErrorCode::no_leader, "not now"); }
 
@@ -388,6 +389,21 @@ bool ChangeDriver::abort_needless_recovery(const Listing& imported) {
   return true;
 }
 
+// The caller gets the error of the refusal that ends a split. A replica whose release keeps it from making the child says
+// "try again", which must not hide the error of machines that would refuse the split in any case.
+bool ChangeDriver::lets_others_answer_first(const Listing& child, const Error& refusal) {
+  if (refusal.code != ErrorCode::no_quorum) return false;
+  const Instant now = needs_.executor.now();
+  Pause& pause = pause_of(child.origin);
+  pause.abstained = std::min(pause.abstained, now);
+  const auto may_answer = [&](NodeId host) {
+    return host != needs_.links.self() && needs_.links.works(host) &&
+           !std::ranges::binary_search(child.born_on, host) && !needs_.catalogue.has_refused(host, child.origin.group);
+  };
+  return now < pause.abstained + patience_before_abstaining * needs_.options.election_timeout &&
+         std::ranges::any_of(child.origin.founders, may_answer);
+}
+
 void ChangeDriver::report_birth(const Listing& child) {
   const Origin& origin = child.origin;
   const NodeId self(needs_.options.id);
@@ -397,7 +413,8 @@ void ChangeDriver::report_birth(const Listing& child) {
     request.from = self;
     const bool is_known =
         needs_.catalogue.has_refused(self, origin.group) || std::ranges::binary_search(child.born_on, self);
-    if (!is_known && std::ranges::binary_search(origin.founders, self) && begin(goal)) report(goal, request);
+    const bool is_founder = std::ranges::binary_search(origin.founders, self);
+    if (!is_known && is_founder && !lets_others_answer_first(child, *refusal) && begin(goal)) report(goal, request);
   }
   const std::optional<Birth> birth = needs_.reconciler.birth_of(origin);
   const Goal goal{origin.group, Request::Kind::born, origin.created};

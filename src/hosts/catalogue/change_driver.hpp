@@ -37,8 +37,9 @@ class ChangeDriver {
   struct Pause {
     Index created;
     Instant listed;
-    Instant began;          // when the first report of a founder was seen
-    Instant last_possible;  // when a majority of the founders last seemed able to make the child
+    Instant began;                       // when the first report of a founder was seen
+    Instant last_possible;               // when a majority of the founders last seemed able to make the child
+    Instant abstained = Instant::max();  // when this host found that it cannot vouch for its replica's state
   };
 
   void declare_sessions();
@@ -55,6 +56,7 @@ class ChangeDriver {
   void drive_merge(const Origin& child);
   void abort_split_if_overdue(const Listing& child);
   [[nodiscard]] bool abort_needless_recovery(const Listing& imported);
+  [[nodiscard]] bool lets_others_answer_first(const Listing& child, const Error& refusal);
   void report_birth(const Listing& child);
   void report_import(const Goal& goal, const Request& born, const Origin& origin);
 
