@@ -8,6 +8,7 @@
 void add_core_bench(CLI::App& app);
 void add_node_bench(CLI::App& app);
 void add_sustained_bench(CLI::App& app);
+void add_ratios_bench(CLI::App& app);
 void add_catchup_bench(CLI::App& app);
 void add_check_bench(CLI::App& app);
 void add_c_bench(CLI::App& app);

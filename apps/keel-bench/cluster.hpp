@@ -45,6 +45,7 @@ struct ClusterPlan {
   std::string store = "wal";
   unsigned spin_us = 0;  // see keel::run
   bool has_tls = false;
+  unsigned round_trip_us = 0;  // between the members, for those of a LoadedCluster
   std::string program = built_program("keel-bench");
 };
 

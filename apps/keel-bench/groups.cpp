@@ -14,6 +14,7 @@
 #include "keel-bench/ranges.hpp"
 #include "keel-bench/replicas.hpp"
 #include "keel-bench/stats.hpp"
+#include "keel/raft/random.hpp"
 
 namespace bench::groups {
 namespace {
@@ -82,6 +83,28 @@ class GroupBench {
     const std::array times{(used(1) - before[0]) / commands, (used(2) - before[1]) / commands};
     settle(host_);
     return times;
+  }
+
+  // A round begins when all groups sleep. Each load is measured after a warm-up that wakes most of its groups.
+  void compare_busy_groups() {
+    create_up_to(options_.groups);
+    keel::Random random(1);
+    const auto rate_in = [&](std::size_t count) {
+      const Submit submit = [&](Window& window) {
+        all_.at(random.below(count)).submit(command_, patient, window.completion());
+      };
+      keep_in_flight(submit, 256, for_seconds(options_.seconds, 2 * count));
+      return rate_of(submit, 256, options_.seconds);
+    };
+    std::vector<double> few;
+    std::vector<double> many;
+    for (int round = 0; round < options_.rounds; ++round) {
+      settle(host_);
+      few.push_back(rate_in(all_.size() / 10));
+      many.push_back(rate_in(all_.size()));
+    }
+    fmt::print("{} busy groups / {}, 256 in flight: {}; aim: at least 0.6\n", all_.size(), all_.size() / 10,
+               ratio_in_words(many, few, "commands/s"));
   }
 
  private:
@@ -234,6 +257,7 @@ void measure_groups(const GroupOptions& options) {
   };
   if (wants("in-memory") && options.commands > 0) GroupBench(options).measure_used_restart();
   if (wants("in-memory")) GroupBench(options).run();
+  if (wants("busy")) GroupBench(options).compare_busy_groups();
   if (wants("threads")) measure_shared_thread(options);
   if (wants("writes")) measure_range_writes(options, options.sizes);
   if (wants("split")) measure_range_split(options, options.sizes);
@@ -256,11 +280,10 @@ void add_groups_bench(CLI::App& app) {
   CLI::App* groups = app.add_subcommand(
       "groups", "Three hosts with many groups: idle cost, throughput, failover, fairness, and ranges on disk");
   groups
-      ->add_option("--only", options->only,
-                   "Run only these parts: groups in memory, their threads, or one of the others, which measure ranges")
+      ->add_option("--only", options->only, "Run only these parts; all but in-memory, busy and threads measure ranges")
       ->delimiter(',')
-      ->check(CLI::IsMember({"in-memory", "threads", "writes", "split", "move", "backup", "follow", "size", "queue",
-                             "scan", "erase", "balance", "cold-reads"}));
+      ->check(CLI::IsMember({"in-memory", "busy", "threads", "writes", "split", "move", "backup", "follow", "size",
+                             "queue", "scan", "erase", "balance", "cold-reads"}));
   add_setting(groups, "--ranges", options->sizes.ranges, "Number of ranges")->check(CLI::Range(1, 10'000));
   const auto add_size = [groups](const std::string& flag, std::uint64_t& mib, const std::string& help) {
     groups->add_option(flag, mib, help)->check(CLI::Range(1, 1 << 20))->capture_default_str();

@@ -16,8 +16,9 @@ struct LoadPlan {
   double rate = 0;             // commands per second; 0: each answer makes the next command due
   double seconds = 30;
   std::uint64_t commands = 0;  // ends the load before its time; 0: no limit
-  std::uint64_t keys = 1;
+  std::uint64_t keys = 1;      // 0: all commands are equal, for members without state
   std::size_t command_bytes = 256;
+  double read_share = 0;  // of the calls are linearizable reads in place of commands
 };
 
 // Decides when the commands of a load are due, and measures their answers. It has no clock or thread.

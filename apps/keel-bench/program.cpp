@@ -16,6 +16,7 @@ int run_program(int argc, char** argv) {
   add_core_bench(app);
   add_node_bench(app);
   add_sustained_bench(app);
+  add_ratios_bench(app);
   add_catchup_bench(app);
   add_check_bench(app);
   add_c_bench(app);

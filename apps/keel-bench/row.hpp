@@ -33,7 +33,8 @@ struct Sample {
   // A Row does not report these.
   std::uint64_t commands = 0;
   double seconds = 0;
-  double leader_bytes = 0;  // that the leader writes to its disk, per command
+  double leader_cpu_us = 0;  // per command, with the load that its process makes
+  double leader_bytes = 0;   // that the leader writes to its disk, per command
 
   void add_failures(std::uint64_t number, const std::string& first);
 };

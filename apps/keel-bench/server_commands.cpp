@@ -19,7 +19,8 @@ namespace bench {
 namespace {
 
 void serve_as_member(const Seat& seat) {
-  if (seat.plan.store == "map" || seat.plan.store == "snapshot-map") sustained::run_map_member(seat);
+  if (seat.plan.store.starts_with("limit")) sustained::run_limit_member(seat);
+  if (seat.plan.store.ends_with("map") || seat.plan.store == "stateless") sustained::run_replica_member(seat);
   if (seat.plan.store == "libraft") sustained::run_libraft_member(seat);
   std::exit(run_member(seat));
 }
@@ -61,6 +62,7 @@ std::vector<std::string> command_for(const Seat& seat) {
                                  "--ports",    ports,      "--data", seat.data,
                                  "--store",    plan.store, "--spin", std::to_string(plan.spin_us)};
   if (plan.has_tls) words.insert(words.end(), {"--tls-dir", seat.tls_directory});
+  if (plan.round_trip_us > 0) words.push_back(fmt::format("--round-trip={}", plan.round_trip_us));
   return words;
 }
 
@@ -73,6 +75,7 @@ void add_server_commands(CLI::App& app) {
   member->add_option("--ports", seat->ports)->delimiter(',')->required();
   member->add_option("--data", seat->data)->required();
   member->add_option("--spin", seat->plan.spin_us);
+  member->add_option("--round-trip", seat->plan.round_trip_us);
   member->add_option("--store", seat->plan.store);
   member->add_option("--tls-dir", seat->tls_directory);
   member->callback([seat] { bench::serve_as_member(*seat); });

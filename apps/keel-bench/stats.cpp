@@ -3,6 +3,9 @@
 #include <algorithm>
 #include <bit>
 #include <cmath>
+#include <functional>
+
+#include <fmt/format.h>
 
 namespace bench {
 
@@ -42,6 +45,14 @@ double Histogram::quantile(double share) const {
     if (seen >= std::max<std::uint64_t>(rank, 1)) return middle_of(slot);
   }
   return 0;
+}
+
+std::string ratio_in_words(const std::vector<double>& ones, const std::vector<double>& bases, std::string_view unit) {
+  std::vector<double> ratios(ones.size());
+  std::ranges::transform(ones, bases, ratios.begin(), std::divides());
+  return fmt::format("{:.2f} (min {:.2f}, max {:.2f}; {:.1f} and {:.1f} {})", median(ratios).value_or(0),
+                     std::ranges::min(ratios), std::ranges::max(ratios), median(ones).value_or(0),
+                     median(bases).value_or(0), unit);
 }
 
 }  // namespace bench

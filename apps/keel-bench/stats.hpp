@@ -5,12 +5,18 @@
 #include <chrono>
 #include <cstdint>
 #include <optional>
+#include <string>
+#include <string_view>
 #include <vector>
 
 namespace bench {
 
 // The median. For an even number of values, the mean of the two in the middle. Empty if there are no values.
 [[nodiscard]] std::optional<double> median(std::vector<double> values);
+
+// The median of the rounds' ratios, their range, and the medians of both figures. Each vector has one value per round.
+[[nodiscard]] std::string ratio_in_words(const std::vector<double>& ones, const std::vector<double>& bases,
+                                         std::string_view unit);
 
 // The results of so many calls of `run`, sorted by their `per_second`.
 [[nodiscard]] auto sorted_runs(int runs, const auto& run) {

@@ -1,7 +1,6 @@
 // Measures what users with state get: long runs of three durable processes with default options, and so with snapshots.
 #include <algorithm>
 #include <array>
-#include <chrono>
 #include <cstdint>
 #include <cstdio>
 #include <cstdlib>
@@ -11,7 +10,6 @@
 #include <stdexcept>
 #include <string>
 #include <string_view>
-#include <thread>
 #include <vector>
 
 #include <fmt/format.h>
@@ -19,10 +17,9 @@
 #include "keel-bench/bench.hpp"
 #include "keel-bench/interrupt.hpp"
 #include "keel-bench/libraft_member.hpp"
-#include "keel-bench/members.hpp"
+#include "keel-bench/loaded_cluster.hpp"
 #include "keel-bench/report.hpp"
 #include "keel-bench/rounds.hpp"
-#include "keel-bench/sustained_lines.hpp"
 #include "keel-bench/sustained_member.hpp"
 
 namespace bench::sustained {
@@ -54,91 +51,31 @@ struct Variant {
   const char* p99_aim = "";
 };
 constexpr Variant tiny{.flag = "tiny", .name = "tiny state", .store = "map"};
+constexpr Variant snapshot_map{.flag = "snapshot-map",
+                               .name = "SnapshotMap",
+                               .store = "snapshot-map",
+                               .is_large = true,
+                               .p99_aim = "aim: at most 2.6"};
+constexpr Variant libraft{.flag = "libraft", .name = "libraft, tiny state", .store = "libraft", .is_keel = false};
+constexpr Variant limit_map{
+    .flag = "limit-map", .name = "limit, map", .store = "limit-map", .is_keel = false, .is_large = true};
 // The tiny state comes first, because it sets the half load of all.
 constexpr std::array variants{
     tiny,
-    Variant{.flag = "libraft", .name = "libraft, tiny state", .store = "libraft", .is_keel = false},
+    libraft,
     Variant{.flag = "map", .name = "std::map", .store = "map", .is_large = true, .pause_aim = "aim: at most 2.3"},
-    Variant{.flag = "snapshot-map",
-            .name = "SnapshotMap",
-            .store = "snapshot-map",
-            .is_large = true,
-            .p99_aim = "aim: at most 2.6"},
+    snapshot_map,
+    limit_map,
 };
 
 constexpr std::uint64_t tiny_keys = 100;
-// Further commands of a fixed rate wait in the benchmark, where their time counts too.
-constexpr std::size_t most_in_flight = 8192;
-
-enum class Caller : std::uint8_t { leader, client };
-
-// The members of one variant in one round.
-class LoadedCluster {
- public:
-  LoadedCluster(const Variant& variant, const std::string& folder)
-      : members_({.folder = folder, .store = variant.store}) {}
-
-  // The load stays in the process that leads at its beginning, as an application's callers would.
-  Sample run(const LoadPlan& plan, Caller caller) {
-    const int leader = wait_for_leader();
-    const Statuses before = statuses();
-    const double others_before = busy_cpu() - own_cpu();
-    Sample sample =
-        caller == Caller::client
-            ? load_through_client({before[0].client_address, before[1].client_address, before[2].client_address}, plan)
-            : parse_line<Sample>(members_.process(leader).ask(line_of("load", plan), plan.seconds + 60));
-    if (sample.commands < std::max<std::uint64_t>(plan.commands, 1)) {
-      throw std::runtime_error(fmt::format("only {} commands succeeded in {:.0f} s. {}", sample.commands,
-                                           sample.seconds, sample.first_failure));
-    }
-    const Statuses after = statuses();
-    const auto added = [&](double MemberStatus::* count) { return sum(after, count) - sum(before, count); };
-    const auto commands = static_cast<double>(sample.commands);
-    const double cpu = added(&MemberStatus::cpu_seconds);
-    sample.cpu_us = cpu * 1e6 / commands;
-    sample.other_load = std::max(0.0, busy_cpu() - own_cpu() - others_before - cpu) / (sample.seconds * cores());
-    sample.written_per_byte =
-        added(&MemberStatus::written_bytes) / (3 * commands * static_cast<double>(plan.command_bytes));
-    sample.snapshots = added(&MemberStatus::snapshots) / 3;
-    sample.hand_overs = added(&MemberStatus::hand_overs);
-    sample.unplanned_elections = added(&MemberStatus::unplanned_elections);
-    return sample;
-  }
-
-  // Of all members since their start, and so also between the loads.
-  double total(double MemberStatus::* count) {
-    wait_for_leader();
-    return sum(statuses(), count);
-  }
-
- private:
-  using Statuses = std::array<MemberStatus, 3>;
-
-  static double sum(const Statuses& all, double MemberStatus::* count) {
-    return all[0].*count + all[1].*count + all[2].*count;
-  }
-  MemberStatus status_of(int id) { return parse_line<MemberStatus>(members_.process(id).ask("status\n")); }
-  Statuses statuses() { return {status_of(1), status_of(2), status_of(3)}; }
-
-  int wait_for_leader() {
-    for (int tries = 0; tries < 3000; ++tries) {
-      for (int id = 1; id <= 3; ++id) {
-        if (status_of(id).leads) return id;
-      }
-      std::this_thread::sleep_for(std::chrono::milliseconds(10));
-    }
-    throw std::runtime_error("no leader within 30 s");
-  }
-
-  ThreeMembers members_;
-};
 
 class SustainedRounds {
  public:
   SustainedRounds(const SustainedOptions& options, Report& report) : options_(options), report_(report) {}
 
   void run(const Variant& variant) {
-    LoadedCluster cluster(variant, options_.folder);
+    LoadedCluster cluster({.folder = options_.folder, .store = variant.store});
     const std::uint64_t large_keys = keys_in(options_.megabytes, options_.plan.command_bytes);
     LoadPlan plan = options_.plan;
     plan.keys = variant.is_large ? large_keys : tiny_keys;
@@ -171,6 +108,11 @@ class SustainedRounds {
   void add_ratios(const Variant& variant) {
     const std::string who = name_of(variant);
     const Row* const full = find(report_, who, full_load());
+    if (variant.flag == limit_map.flag) {
+      return add_rate_ratio(report_.ratios,
+                            fmt::format("{} / limit with that map: commands per second", name_of(snapshot_map)),
+                            find(report_, name_of(snapshot_map), full_load()), full, "aim: at least 0.62");
+    }
     if (!variant.is_keel)
       return add_rate_ratio(report_.ratios, fmt::format("Keel / {}: commands per second", who),
                             find(report_, tiny.name, full_load()), full, "");
@@ -194,7 +136,8 @@ class SustainedRounds {
       const auto note = [&](const char* text) {
         report_.notes.push_back(fmt::format("{}, {}: {}", row.who, row.load, text));
       };
-      if (std::ranges::any_of(row.runs, [](const Sample& each) { return each.snapshots < 1.0; }))
+      const auto lacks_snapshot = [](const Sample& each) { return each.snapshots < 1.0; };
+      if (row.who != name_of(limit_map) && std::ranges::any_of(row.runs, lacks_snapshot))
         note("a run had less than one snapshot per member; raise --seconds");
       if (row.load == half_load() && row.least < 0.95 * rate_)
         note("a run fell behind this rate, so its latencies are lower bounds");
@@ -245,7 +188,7 @@ void run_sustained(const SustainedOptions& options) {
   std::vector<Variant> chosen;
   for (const Variant& variant : variants) {
     if (!options.has_variant(variant.flag)) continue;
-    if (variant.is_keel || built_with_libraft()) {
+    if (variant.flag != libraft.flag || built_with_libraft()) {
       chosen.push_back(variant);
     } else {
       report.notes.emplace_back("skipped libraft: keel-bench was built without it (Debian: libraft-dev, libuv1-dev)");
@@ -258,7 +201,7 @@ void run_sustained(const SustainedOptions& options) {
       try {
         rounds.run(variant);
       } catch (const std::runtime_error& error) {
-        if (variant.is_keel || !check_interrupt()) throw;
+        if (variant.flag != libraft.flag || !check_interrupt()) throw;
         report.notes.push_back(fmt::format("libraft did not finish round {}: {}", round, error.what()));
       }
     }

@@ -33,7 +33,7 @@ inline auto fields_of(MemberStatus& s) {
                   s.client_address);
 }
 inline auto fields_of(LoadPlan& p) {
-  return std::tie(p.in_flight, p.rate, p.seconds, p.commands, p.keys, p.command_bytes);
+  return std::tie(p.in_flight, p.rate, p.seconds, p.commands, p.keys, p.command_bytes, p.read_share);
 }
 inline auto fields_of(Sample& s) {
   return std::tie(s.commands, s.seconds, s.per_second, s.p50_us, s.p99_us, s.longest_pause_ms, s.failures,

@@ -1,4 +1,4 @@
-// Keel's side of the sustained benchmark: a typed machine with a map, and the load on it.
+// The members of a LoadedCluster, which are replicas or a LimitModel, and the load on them.
 #pragma once
 
 #include <cstddef>
@@ -11,8 +11,9 @@
 
 namespace bench::sustained {
 
-// Runs a member that speaks the lines of sustained_lines.hpp, and ends the process at the end of its input.
-[[noreturn]] void run_map_member(const Seat& seat);
+// These run a member that speaks the lines of sustained_lines.hpp, and end the process at the end of its input.
+[[noreturn]] void run_replica_member(const Seat& seat);  // the stores map, snapshot-map and stateless
+[[noreturn]] void run_limit_member(const Seat& seat);    // the stores limit and limit-map
 
 // Runs a load on such members through a new Client. Throws std::runtime_error after a signal.
 [[nodiscard]] Sample load_through_client(const std::vector<std::string>& servers, const LoadPlan& plan);

@@ -89,6 +89,31 @@ TEST_F(KeelBench, MeasuresSustainedLoads) {
   EXPECT_TRUE(std::filesystem::is_empty(data()));
 }
 
+TEST_F(KeelBench, ComparesASnapshotMapWithTheLimit) {
+  ChildProcess bench({KEEL_APP_KEEL_BENCH, "sustained", "--only=snapshot-map,limit-map", "--loads=full", "--runs=1",
+                      "--seconds=0.2", "--mb=0.1", "--folder", data()});
+  EXPECT_EQ(bench.wait(soon()), std::optional(0)) << bench.err().text();
+  // An election on a busy machine fails some commands, and leaves their ratio out.
+  EXPECT_THAT(all_of(bench.out()), ContainsRegex("limit with that map: commands per second +[0-9]|commands failed"));
+}
+
+TEST_F(KeelBench, ComparesMixedCallsWithWritesAndReplicasWithTheLimit) {
+  ChildProcess bench({KEEL_APP_KEEL_BENCH, "ratios", "--runs=1", "--seconds=0.2", "--warm-up=0.2", "--folder", data()});
+  EXPECT_EQ(bench.wait(soon()), std::optional(0)) << bench.err().text();
+  const std::string lines = all_of(bench.out());
+  for (const std::string what : {"only writes, Client, 64 in flight", "only writes, Replica, 64 in flight",
+                                 "limit, 64 in flight", "round trip of 0.5 ms", "time at 10,000 per second"})
+    EXPECT_THAT(lines, ContainsRegex(what + ": [0-9]"));
+  EXPECT_TRUE(std::filesystem::is_empty(data()));
+}
+
+TEST_F(KeelBench, ComparesManyBusyGroupsWithFew) {
+  ChildProcess bench(
+      {KEEL_APP_KEEL_BENCH, "groups", "--only=busy", "--groups=100", "--runs=1", "--seconds=0.01", "--folder", data()});
+  EXPECT_EQ(bench.wait(soon()), std::optional(0)) << bench.err().text();
+  EXPECT_THAT(all_of(bench.out()), ContainsRegex("100 busy groups / 10, 256 in flight: [0-9]"));
+}
+
 TEST_F(KeelBench, MeasuresRanges) {
   ChildProcess bench({KEEL_APP_KEEL_BENCH, "groups", "--only=writes,split,move,backup,size", "--ranges=3",
                       "--data-mib=1", "--split-mib=1", "--move-mib=1", "--runs=1", "--seconds=0.01", "--folder",

@@ -174,7 +174,8 @@ const std::vector<Reserved>& reserved_texts() {
            R"(beast::tcp_stream|(^|[^\w>])::(socket|socketpair|connect|bind|listen|accept4?|(send|recv)(msg|to|from)?|)"
            R"(shutdown|[gs]etsockopt|getaddrinfo|gethostbyname)\()"),
        // The benchmark measures the machine and loads servers without Keel's code; the demo holds ports that it never uses.
-       std::regex(R"(src/runtime/net/.+|apps/keel-bench/(limits|resp_load)\.cpp|apps/keel-demo/held_ports\.cpp)"),
+       std::regex(
+           R"(src/runtime/net/.+|apps/keel-bench/(limits|limit_model|loopback|resp_load)\.cpp|apps/keel-demo/held_ports\.cpp)"),
        "only src/runtime/net may use sockets and look up names"},
       {{"<openssl/"},
        std::regex("#include <openssl/"),
