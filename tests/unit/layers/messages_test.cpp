@@ -60,6 +60,8 @@ TEST(MessageTexts, AreReadOnlyWhereNoTypeCanServe) {
       "src/stores/rocksdb/open.cpp",
       "src/stores/sqlite/connection.cpp",
       "src/stores/sqlite/connection.cpp",
+      // RocksDB and a program's own `Disk` pass on the system's reason for a failed read only as its text.
+      "src/stores/storage/disk/bad_sectors.cpp",
       // The first word of a Redis error is its code.
       "apps/keelkv/commands/kv_machine.cpp",
       // The client protocol has only the code `invalid` and a text for a command that the state machine cannot read.
