@@ -88,10 +88,12 @@ class Client::Core final : public std::enable_shared_from_this<Core> {
     watchdog_.start();
   }
   void read(Address to, client::Request request, Duration timeout, Completion<client::Answer> done) {
-    batcher_->add_urgent(
-        [this, to = std::move(to), request = std::move(request), timeout, done = std::move(done)]() mutable {
-          route(std::move(to), std::move(request), timeout, std::move(done));
-        });
+    const ReadLevel level = request.level;
+    auto task = [this, to = std::move(to), request = std::move(request), timeout, done = std::move(done)]() mutable {
+      auto then = counted(request.level, std::move(done));
+      route(std::move(to), std::move(request), timeout, std::move(then));
+    };
+    batcher_->add_read(level, std::move(task));
   }
   void read_span(client::SpanQuestion span, client::Request request, Duration timeout, Completion<RangeAnswer> done) {
     batcher_->add_urgent(
@@ -130,6 +132,13 @@ class Client::Core final : public std::enable_shared_from_this<Core> {
   using Batch = std::vector<Submission>;
 
   void start(Submission& submission);
+  [[nodiscard]] Completion<client::Answer> counted(ReadLevel level, Completion<client::Answer> done) {
+    if (!CallBatcher::holds_reads_of(level)) return done;
+    return [this, done = std::move(done)](Result<client::Answer>&& answer) mutable {
+      batcher_->answered();
+      done(std::move(answer));
+    };
+  }
   void route(Address&& to, client::Request&& request, Duration timeout, Completion<client::Answer>&& done);
   void close();
   client::GroupRouter& groups() {

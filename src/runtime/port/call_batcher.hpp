@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "keel/port/calls.hpp"
 #include "keel/port/executor.hpp"
 #include "keel/raft/ring.hpp"
 
@@ -19,6 +20,8 @@ namespace keel {
 // first to come back would start a write alone. So new commands wait here until those in flight are answered, and as
 // many have arrived again. If that takes too long, or further commands follow a group that seemed complete, the callers
 // evidently do not wait for their answers, and waiting is suspended for a while. A single caller never waits.
+//
+// A linearizable read counts as a command here. It needs a round trip too, and would otherwise split each batch.
 class CallBatcher : public std::enable_shared_from_this<CallBatcher> {
  public:
   static constexpr Duration longest_gap = std::chrono::microseconds(100);  // without an answer or an arrival
@@ -47,6 +50,9 @@ class CallBatcher : public std::enable_shared_from_this<CallBatcher> {
     run_ = run + 1;
     note_arrival(1, lock);
   }
+  // From any thread. The caller must report the read as `answered` if `holds_reads_of` its level.
+  void add_read(ReadLevel level, Task task) { add(std::move(task), holds_reads_of(level) ? 1 : 0); }
+  [[nodiscard]] static bool holds_reads_of(ReadLevel level) { return level == ReadLevel::linearizable; }
   // From any thread. Neither this task nor any before it waits.
   void add_urgent(Task task) { add(std::move(task), 0); }
 

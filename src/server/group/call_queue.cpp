@@ -115,12 +115,16 @@ class CallQueue::QueryCall final : public Call {
     node().read(options_, [this, self = std::move(self)](Result<Index> ready) mutable {
       if (ready) return ask_machine(std::move(self), {*ready, node().log_time()});
       if (may_read_again(ready.error().code)) return refused(std::move(self), ready.error());
-      answer<void>(done_, std::unexpected(std::move(ready).error()));
+      end(std::unexpected(std::move(ready).error()));
     });
   }
-  void give_up(std::unique_ptr<Retry>) override { answer<void>(done_, std::unexpected(last_refusal())); }
+  void give_up(std::unique_ptr<Retry>) override { end(std::unexpected(last_refusal())); }
 
  private:
+  void end(Result<void>&& result) {
+    if (done_ && CallBatcher::holds_reads_of(options_.level)) count_answer();
+    answer<void>(done_, std::move(result));
+  }
   // Most machines run the query at once. They need no timer, and the caller's callback is not timed as a part of the
   // query.
   void ask_machine(std::unique_ptr<Retry> self, ReadPoint point) {
@@ -136,7 +140,7 @@ class CallQueue::QueryCall final : public Call {
     if (const auto owned = std::move(returned_)) return finish();
     timer_ = queue().executor_.at(deadline(), [this] {
       if (is_claimed_.exchange(true)) return;  // the query may refer to the caller's variables
-      answer<void>(done_, fail(ErrorCode::timed_out, "timed out while the state machine was busy with earlier calls"));
+      end(fail(ErrorCode::timed_out, "timed out while the state machine was busy with earlier calls"));
     });
   }
   // An exception of the caller's callback goes to the loop, and must not count as the machine's.
@@ -148,8 +152,8 @@ class CallQueue::QueryCall final : public Call {
     }
   }
   void finish() {
-    if (is_claimed_) return answer<void>(done_, {});
-    answer<void>(done_, fail(ErrorCode::failed, "the state machine failed before the query ran"));
+    if (is_claimed_) return end({});
+    end(fail(ErrorCode::failed, "the state machine failed before the query ran"));
   }
 
   const ReadOptions options_;
@@ -262,7 +266,8 @@ void CallQueue::read(ReadOptions options, Completion<ReadPoint> done) {
 
 void CallQueue::query(ReadOptions options, std::move_only_function<void(ReadPoint)> query, Completion<void> done) {
   if (!admit(0, done)) return;
-  post(starter(std::make_unique<QueryCall>(*this, with_deadline(options), std::move(query), std::move(done))));
+  auto call = std::make_unique<QueryCall>(*this, with_deadline(options), std::move(query), std::move(done));
+  batcher_->add_read(options.level, starter(std::move(call)));
 }
 
 Task CallQueue::starter(std::unique_ptr<Retry> call) {

@@ -62,7 +62,7 @@ class CallQueue::Call : public Retry {
     if (!is_hopeless_) why.message = "timed out; last error: " + why.message;
     return why;
   }
-  // Call this before a command gets its result.
+  // Call this before a call that the batcher counts gets its result.
   void count_answer() { queue_.batcher_->answered(); }
   // Completes the call exactly once.
   template <class T>

@@ -66,6 +66,42 @@ TEST_F(BatchedCommands, AreRetriedUntilALeaderIsKnown) {
   EXPECT_LT(all.value().at(0).value().position, all.value().at(1).value().position);
 }
 
+// The callers come back one after another, as threads do.
+TEST_F(BatchedCommands, AreNotSplitByALinearizableRead) {
+  found(1);
+  const Server& server = leader();
+  begin(server, 4);
+  run_until([&] { return outcomes() == "aaaa"; });
+  bool has_read = false;
+  const auto read = [&](ReadLevel level) {
+    server.calls().query({.level = level}, [&](ReadPoint) { has_read = true; }, [](const Result<void>&) {});
+    run_for(10us);
+  };
+  begin(server, 1);
+  read(ReadLevel::linearizable);
+  EXPECT_FALSE(has_read);
+  begin(server, 2);
+  run_until([&] { return outcomes() == "aaaaaaa" && has_read; });
+  has_read = false;
+  read(ReadLevel::local);
+  EXPECT_TRUE(has_read);
+}
+
+TEST_F(BatchedCommands, DoNotDelayTheReadsOfASingleCaller) {
+  found(1);
+  const Server& server = leader();
+  for (std::size_t round = 1; round <= 5; ++round) {
+    begin(server, 1);
+    run_until([&] { return outcomes() == std::string(round, 'a'); });
+    for (int count = 0; count < 3; ++count) {
+      bool is_done = false;
+      server.calls().query({}, [](ReadPoint) {}, [&](const Result<void>&) { is_done = true; });
+      run_for(10us);
+      ASSERT_TRUE(is_done);
+    }
+  }
+}
+
 TEST_F(BatchedCommands, AreAllAnsweredWhenTheirQueueIsDestroyed) {
   int stopped = 0;
   {
