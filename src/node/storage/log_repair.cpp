@@ -175,7 +175,7 @@ void LogRepair::replace_entries() {
   if (damaged_.empty()) return;
   if (damaged_.forget_outside(raft.log())) applier.data_arrived();
   if (damaged_.is_time_to_ask(raft)) ask_for_entry(damaged_.first());
-  if (damaged_.should_give_up_on_copy(raft) &&
+  if (damaged_.should_give_up_on_copy(raft) && !may_have_last_copies() &&
       !applier.is_applying()) {  // the batch may have the entry, from an earlier read
     const Index first = damaged_.first();
     const Error why = damaged_.why();
@@ -188,6 +188,15 @@ void LogRepair::replace_entries() {
     }
   }
   raft.suspend_campaigns(damaged_.has_uncommitted(raft));
+}
+
+// Whether this leader would drop committed entries that no successor is known to have. Nobody could lead after that.
+bool LogRepair::may_have_last_copies() const {
+  const auto* const leader = std::get_if<Leader>(&raft.role_state());
+  if (leader == nullptr || damaged_.first() <= applier.position()) return false;
+  return std::ranges::none_of(leader->peers, [this](const Progress& peer) {
+    return raft.cluster().can_lead(peer.id) && peer.match >= raft.commit();
+  });
 }
 
 // Peers of version 0.2 are not asked, because they would pass the request to its gate.
@@ -212,6 +221,9 @@ bool LogRepair::handle_request(NodeId from, const DataRequest& request) {
     node.wake();
   };
   const Index index(request.offset);
+  // A leader's denial makes the peer drop all later entries at once, and this log may yet turn out to need one of them.
+  const bool replays = raft.role() == RoleName::leader && !raft.log().has({raft.term(), applier.position()});
+  if (replays && index < raft.log().first()) return true;
   if (index < raft.log().first() || index > raft.log().stable()) {
     answer(fail(index < raft.log().first() ? ErrorCode::compacted : ErrorCode::not_found, ""));
   } else if (entries_served_ < max_entries_served) {

@@ -29,7 +29,8 @@ namespace keel {
 //
 // An entry that was never committed may exist on no other node. So while such an entry may be among the damaged ones,
 // the node does not campaign, and acknowledges nothing. If there is a leader and still no copy, the node gives up the
-// entry and all later ones, and gets them like any follower that lags.
+// entry and all later ones, and gets them like any follower that lags. A leader does that only once a peer that can lead
+// has all committed entries.
 
 // The damaged entries of one log, and how long their repair has taken. The lowest is repaired first.
 class EntryRepair {
@@ -123,6 +124,7 @@ class LogRepair : private LogRepairNeeds {
  private:
   bool repair_entry(Index index, const Error& why);
   void replace_entries();
+  [[nodiscard]] bool may_have_last_copies() const;
   void ask_for_entry(Index index);
   void give_up_entries(Index first, const Error& why);
 

@@ -48,6 +48,8 @@ TEST(GroupStorms, NoticeStaleReads) {
     ASSERT_LT(++seed, 50u);
 }
 
+TEST(RareSeedsOfHosts, RepairsOfDamageOnAllReplicasLeaveOneThatCanLead) { run_storms(2225, 1); }
+
 TEST(RareSeedsOfHosts, ARangeThatGrowsWhileItIsMeasuredIsSplit) {
   const sim::RunReport report = sim::run_hosts(5948);
   EXPECT_FALSE(report.failed) << report.text;

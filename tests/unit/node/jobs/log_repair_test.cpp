@@ -360,6 +360,30 @@ TEST_F(LogRepairTest, ALeaderDoesNotGiveUpAnEntryAtOnce) {
   EXPECT_EQ(last(), 10u);
 }
 
+TEST_F(LogRepairTest, ALeaderKeepsItsEntriesUntilAPeerHasAllThatAreCommitted) {
+  begin();
+  commit(9);
+  win_election();
+  find_damage(6);
+  pass(1min);
+  run(repair());
+  ASSERT_EQ(last(), 10u);
+  acknowledge(2);
+  run(repair());
+  EXPECT_EQ(last(), 5u);
+}
+
+TEST_F(LogRepairTest, ALeaderDeniesACompactedEntryOnlyWhenItHasReadItsOwnLog) {
+  begin({.last = 9, .applied = 4, .base = 4});
+  win_election();
+  serve(4);
+  EXPECT_TRUE(sent<DataPart>().empty());
+  acknowledge(2);
+  apply();
+  serve(4);
+  EXPECT_EQ(sent<DataPart>().size(), 1u);
+}
+
 TEST_F(LogRepairTest, TheApplierGoesOnWhenTheDamagedEntryHasLeftTheLog) {
   begin();
   commit(8);
