@@ -62,6 +62,8 @@ void read_bodies(std::string_view body) {
   if (const auto news = client::decode_poll_answer(body)) check(client::encode_body(*news) == body);
   if (const auto name = client::decode_name_question(body)) check(client::encode_body(*name) == body);
   if (const auto groups = client::decode_named_groups(body)) check(client::encode_body(*groups) == body);
+  if (const auto places = client::decode_merge_question(body)) check(client::encode_body(*places) == body);
+  if (const auto merges = client::decode_merge_answer(body)) check(client::encode_body(*merges) == body);
   read_state(body);
   const ByteView bytes = std::as_bytes(std::span(body));
   if (const auto table = decode_hold_table(bytes)) check(std::ranges::equal(encode_hold_table(*table), bytes));

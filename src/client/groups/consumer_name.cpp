@@ -50,6 +50,10 @@ void ConsumerName::record_again(std::uint64_t group) {
 
 bool ConsumerName::lets_read(std::uint64_t group) const { return marks_.at(group).lets_read; }
 
+std::optional<Error> ConsumerName::take_refusal(std::uint64_t group) {
+  return std::exchange(marks_.at(group).refusal, std::nullopt);
+}
+
 // A host of 0.5 calls the question `invalid`, and knows of no groups.
 void ConsumerName::ask_for_groups(bool wants_all, Duration timeout, Completion<NamedGroups> done) {
   const NameQuestion question{needs_.name, needs_.keys, wants_all};
@@ -160,7 +164,7 @@ void ConsumerName::sent(std::uint64_t group, Index first, const Result<Answer>& 
   if (has_worked || is_temporary(answer.error().code)) {
     mark.lets_read = true;
   } else if (!mark.lets_read && first != Index()) {
-    refusal_ = answer.error();
+    mark.refusal = answer.error();
   }
   if (is_ending_ && mark.has_failed) release_result_ = std::unexpected(answer.error());
 }

@@ -47,8 +47,8 @@ class ConsumerName : public std::enable_shared_from_this<ConsumerName> {
 
   // Whether the group has the name, or cannot record it for now. A group without a majority may still be readable.
   [[nodiscard]] bool lets_read(std::uint64_t group) const;
-  // Why a group has refused the name; each refusal is returned once.
-  [[nodiscard]] std::optional<Error> take_refusal() { return std::exchange(refusal_, std::nullopt); }
+  // Why the group has refused the name; each refusal is returned once.
+  [[nodiscard]] std::optional<Error> take_refusal(std::uint64_t group);
   // Whether nothing is under way that a program should wait for before it ends.
   [[nodiscard]] bool is_settled() const { return awaited_calls_ == 0 && !runs_soon_; }
 
@@ -62,6 +62,7 @@ class ConsumerName : public std::enable_shared_from_this<ConsumerName> {
     Index last_command = {};
     Index last_split = {};
     std::vector<std::uint64_t> children = {};
+    std::optional<Error> refusal = {};
     Instant next_call = Instant::min();
     bool is_busy = false;
     bool has_failed = false;  // the last call
@@ -90,7 +91,6 @@ class ConsumerName : public std::enable_shared_from_this<ConsumerName> {
   std::size_t calls_ = 0;
   std::size_t awaited_calls_ = 0;                  // the first attempts among them, and the first question
   std::size_t max_calls_ = max_consumer_requests;  // hosts of 0.5 take no more
-  std::optional<Error> refusal_;
   ScopedTimer next_run_{needs_.executor};
   ScopedTimer next_question_{needs_.executor};
   bool runs_soon_ = false;

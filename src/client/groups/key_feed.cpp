@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <exception>
 #include <iterator>
+#include <type_traits>
 #include <utility>
 
 #include <fmt/format.h>
@@ -30,8 +31,14 @@ Result<FoundRanges> ranges_in(const Result<Answer>& answer, const std::string& k
   return found;
 }
 
-bool is_other_history(HistoryId one, HistoryId other) {
-  return one.number != 0 && other.number != 0 && one.number != other.number;
+// A host before 0.6 cannot decode the question. Only its words tell that from refused credentials, which are `invalid` too.
+Result<MergeAnswer> merges_in(const Result<Answer>& answer, std::size_t places) {
+  if (!answer && answer.error().message.ends_with("malformed message about ranges")) return MergeAnswer(places);
+  if (!answer) return std::unexpected(answer.error());
+  KEEL_ASSIGN(auto merges, decode_merge_answer(answer->body));
+  if (merges.size() != places)
+    return fail(ErrorCode::corrupt, "a server has answered for other ranges than were named");
+  return merges;
 }
 
 }  // namespace
@@ -81,9 +88,10 @@ template <class T>
 auto KeyFeed::when_asked(void (KeyFeed::*take)(Part&, T), Part& part) {
   return [this, take, weak = part.weak_from_this()](T result) {
     if (weak.expired()) return;
-    arrived_.emplace_back([this, take, weak, result = std::move(result)]() mutable {
+    Task task = [this, take, weak, result = std::move(result)]() mutable {
       if (const auto alive = weak.lock()) (this->*take)(*alive, std::move(result));
-    });
+    };
+    arrived_.push_back({std::move(task), std::is_same_v<T, RangePoller::News>});
     proceed_later();
   };
 }
@@ -98,25 +106,28 @@ void KeyFeed::proceed_later() {
   (void)hub_->post(task);
 }
 
-// Hosts are asked only while the caller waits and all answers are taken, so the feed reads one answer of each ahead at
-// most. A range that never runs out of other keys' commands, or does not answer, delays an empty batch by half the
-// timeout at most.
+// Hosts are polled only while the caller waits and their answers are taken, so the feed reads one answer of each ahead at
+// most. Polls do not wait for other results, because a part that reads alone may have one ready for every call. A range
+// that never runs out of other keys' commands, or does not answer, delays an empty batch by half the timeout at most.
 void KeyFeed::proceed() {
   if (!done_) return;
-  if (auto refusal = name_ == nullptr ? std::nullopt : name_->take_refusal()) result_ = std::unexpected(*refusal);
+  const bool had_news = std::ranges::any_of(arrived_, &Arrival::is_from_poll);
   while (!result_) {
     start_calls();
     if (arrived_.empty()) break;
-    Task take = std::move(arrived_.front());
+    Task take = std::move(arrived_.front().take);
     arrived_.pop_front();
     take();
   }
+  if (result_ && !had_news) send_polls();
   const Instant patience_ends = wait_ends_ + bounded_timeout(options_.timeout) / 2;
   if (result_ || now() >= patience_ends || (now() >= wait_ends_ && is_quiet())) return finish();
-  poller_->send(std::clamp(wait_ends_ - now(), shortest_poll, ConsumerCore::longest_poll));
+  send_polls();
   if (!end_of_wait_.is_set())
     end_of_wait_.at(now() < wait_ends_ ? wait_ends_ : patience_ends, [this] { proceed_later(); });
 }
+
+void KeyFeed::send_polls() { poller_->send(std::clamp(wait_ends_ - now(), shortest_poll, ConsumerCore::longest_poll)); }
 
 // A program may end after an empty batch, so the name must have left the ranges that it has read.
 bool KeyFeed::is_quiet() const {
@@ -144,6 +155,8 @@ void KeyFeed::start_calls() {
       if (const auto part = each.lock()) start_call(*part);
     }
   }
+  while (!to_ask_.empty())
+    ask_for_merges();
 }
 
 void KeyFeed::give_turns() {
@@ -167,8 +180,13 @@ void KeyFeed::start_call(Part& part) {
   if (part.needs_state() && !part.has_turn) return to_load_.push_back(part.weak_from_this());
   if (part.at.group == 0) return look_up(part);
   if (!part.needs_state()) join_neighbours(part);
-  if (name_ != nullptr && !name_->lets_read(part.at.group)) return waiting_.push_back(part.weak_from_this());
+  if (name_ != nullptr && !name_->lets_read(part.at.group)) {
+    std::optional<Error> refusal = name_->take_refusal(part.at.group);
+    return refusal ? when_asked(&KeyFeed::take_error, part)(std::move(*refusal))
+                   : waiting_.push_back(part.weak_from_this());
+  }
   if (part.needs_state()) return read_alone(part);
+  if (!part.merge && part.at.keys != keys_) return to_ask_.push_back(part.weak_from_this());
   const bool waits = must_wait(part);
   if (!waits && must_load(part)) {
     part.lost_in = part.at.group;
@@ -196,6 +214,27 @@ void KeyFeed::look_up(Part& part) {
                 options_.timeout, when_asked(&KeyFeed::take_ranges, part));
 }
 
+void KeyFeed::ask_for_merges() {
+  MergeQuestion places;
+  std::vector<Completion<MergeFacts>> takers;
+  for (; !to_ask_.empty() && places.size() < max_places_in_question; to_ask_.pop_front()) {
+    const auto part = to_ask_.front().lock();
+    if (part == nullptr) continue;
+    places.push_back({GroupId(part->at.group), part->at.next});
+    takers.emplace_back(when_asked(&KeyFeed::take_merge, *part));
+  }
+  if (places.empty()) return;
+  sources_.call({.kind = RequestKind::read,
+                 .sequence = sequence_of_merge_questions,
+                 .body = encode_body(places),
+                 .group = range_directory},
+                options_.timeout, [takers = std::move(takers)](const Result<Answer>& answer) mutable {
+                  const Result<MergeAnswer> merges = merges_in(answer, takers.size());
+                  for (std::size_t place = 0; place < takers.size(); ++place)
+                    takers[place](merges ? Result<MergeFacts>((*merges)[place]) : std::unexpected(merges.error()));
+                });
+}
+
 void KeyFeed::read_alone(Part& part) {
   const RangePosition& at = part.at;
   // Another host may still have a snapshot that ends before the log which was too short.
@@ -216,7 +255,7 @@ void KeyFeed::read_alone(Part& part) {
 void KeyFeed::take_ranges(Part& part, Result<Answer> answer) {
   const Result<FoundRanges> found = ranges_in(answer, part.at.keys.begin, !part.needs_state());
   if (!found) return take_error(part, found.error());
-  part.is_stuck = false;
+  part.has_no_range = false;
   idle_.push_back(part.weak_from_this());
   if (part.needs_state()) {
     take_whole_range(part, {found->front().begin, found->front().end});
@@ -230,13 +269,18 @@ void KeyFeed::take_ranges(Part& part, Result<Answer> answer) {
   }
 }
 
+void KeyFeed::take_merge(Part& part, Result<MergeFacts> merge) {
+  if (!merge) return take_error(part, std::move(merge).error());
+  part.merge = std::move(*merge);
+  idle_.push_back(part.weak_from_this());
+}
+
 void KeyFeed::take_news(Part& part, RangePoller::News news) {
   if (!news.part && !news.needs_own_reader) return take_error(part, std::move(news.part).error());
-  if (news.merge.birth != Index()) part.merge = std::move(news.merge);
   const HistoryId own = part.at.history;
   const HistoryId answered = news.history.id;
   part.needs_own_reader = news.needs_own_reader || is_other_history(own, answered);
-  if (part.needs_own_reader || must_wait(part) || must_load(part)) return idle_.push_back(part.weak_from_this());
+  if (part.needs_own_reader || must_wait(part)) return idle_.push_back(part.weak_from_this());
   take_log(part, std::move(*news.part), answered.number == 0 || answered.rank < own.rank ? own : answered);
 }
 
@@ -271,7 +315,7 @@ void KeyFeed::take_log(Part& part, LogPart read, HistoryId history) {
   if (last) part.past.got(*last);
   if (name_ != nullptr && last) name_->note_command(part.at.group, last->index);
   if (name_ != nullptr && is_other_history(part.at.history, history)) name_->record_again(part.at.group);
-  part.is_stuck = false;
+  part.has_no_range = false;
   if (std::exchange(part.at.next, read.next) != read.next) changed(part);
   if (std::exchange(part.at.history, history) != history) changed(part);
   if (is_split) take_split(part, commands.front());
@@ -330,7 +374,8 @@ void KeyFeed::take_piece(Part& part, Result<SnapshotPiece> piece) {
   if (name_ != nullptr) name_->note_split(part.at.group, piece->index, 0);  // the state may include splits
 }
 
-// A load that fails begins again, after those of the other parts.
+// A load that fails begins again, after those of the other parts. An outage fails the calls of many parts, and the caller
+// hears of it once: a part whose call had begun by then tries again. A range that stays down fails the new call too.
 void KeyFeed::take_error(Part& part, Error why) {
   const bool has_lost_log =
       part.at.group != 0 && (why.code == ErrorCode::compacted || why.code == ErrorCode::not_found);
@@ -339,8 +384,11 @@ void KeyFeed::take_error(Part& part, Error why) {
     part.first_available = Index(why.first_available);
   }
   const bool loads = part.needs_state() || (has_lost_log && options_.loads_state);
-  const bool is_reported = !loads || (!has_lost_log && why.code != ErrorCode::wrong_range);
-  part.is_stuck = is_reported && !is_temporary(why.code);
+  const bool is_outage = is_temporary(why.code) && why.code != ErrorCode::failed;
+  const bool is_solved_by_load = loads && (has_lost_log || why.code == ErrorCode::wrong_range);
+  const bool is_reported = is_outage ? part.asked_in > outage_in_ : !is_solved_by_load;
+  part.has_no_range = is_reported && why.code == ErrorCode::not_found;
+  if (is_reported && is_outage) outage_in_ = calls_;
   if (is_reported) {
     why.message =
         fmt::format("the keys from '{}' on{}: {}{}", excerpt(part.at.keys.begin),

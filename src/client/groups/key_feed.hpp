@@ -26,7 +26,8 @@ namespace keel::client {
 //   [m, z) in group 2 at 13    gets that command when its client repeats it
 //
 // A command may change all keys of its range, so no two parts may read the same log. After a merge, the part that
-// arrives first waits for the other, and they become one. A part that loads a state takes all keys of that range.
+// arrives first waits for the other, and they become one. So a part asks the hosts whether it is at a merge before its
+// first read in a group. A part that loads a state takes all keys of that range.
 //
 // A RangePoller reads the logs. A part has a Consumer, and so a connection, of its own only for a snapshot, after an
 // error that another replica may not have, in another history, and with hosts of 0.5.
@@ -63,13 +64,13 @@ class KeyFeed : public std::enable_shared_from_this<KeyFeed> {
     RangePosition at;
     RangePoller::Route route;
     ConsumerCheckpoint past;
-    MergeFacts merge;  // of its group, once a host has told
+    std::optional<MergeFacts> merge;  // empty until a host has answered for its group
     std::optional<Consumer> consumer;
     RangeStateReader state;
     bool has_turn = false;  // to load, or else to follow with `consumer`
     bool needs_own_reader = false;
     bool is_passive = false;     // the poller has it, or it waits for another part
-    bool is_stuck = false;       // its last error will not pass, so no other part waits for it
+    bool has_no_range = false;   // its range was removed, so no other part waits for it
     std::uint64_t asked_in = 0;  // the call of `next` in which its own last call began
     std::uint64_t quiet_in = 0;  // the last call of `next` in which the part had nothing new
     // The group whose log has last lacked the part's commands, and its Error::first_available.
@@ -77,9 +78,14 @@ class KeyFeed : public std::enable_shared_from_this<KeyFeed> {
     Index first_available;
 
     [[nodiscard]] bool needs_state() const { return at.next == Index(); }
-    [[nodiscard]] bool is_at_merge() const { return merge.birth != Index() && at.next == merge.birth.next(); }
+    [[nodiscard]] bool is_at_merge() const { return merge && merge->first != Index() && at.next == merge->first; }
   };
   using Queue = std::deque<std::weak_ptr<Part>>;
+  // The result of one call.
+  struct Arrival {
+    Task take;
+    bool is_from_poll;
+  };
 
   // Which part has which keys: key_feed_parts.cpp.
   Part& add_part(RangePosition at);
@@ -91,6 +97,7 @@ class KeyFeed : public std::enable_shared_from_this<KeyFeed> {
   void acknowledge();
   [[nodiscard]] std::vector<Part*> others_with(const KeyRange& keys, const Part& part) const;
   [[nodiscard]] std::vector<Part*> neighbours_in_group(const Part& part) const;
+  [[nodiscard]] static bool is_other_history(HistoryId one, HistoryId other);
   void join_neighbours(Part& part);
   [[nodiscard]] bool must_wait(const Part& part) const;
   [[nodiscard]] bool must_load(const Part& part) const;
@@ -103,14 +110,17 @@ class KeyFeed : public std::enable_shared_from_this<KeyFeed> {
   [[nodiscard]] auto when_asked(void (KeyFeed::*take)(Part&, T), Part& part);
   void proceed_later();
   void proceed();
+  void send_polls();
   [[nodiscard]] bool is_quiet() const;
   void finish();
   void start_calls();
   void give_turns();
   void start_call(Part& part);
   void look_up(Part& part);
+  void ask_for_merges();
   void read_alone(Part& part);
   void take_ranges(Part& part, Result<Answer> answer);
+  void take_merge(Part& part, Result<MergeFacts> merge);
   void take_news(Part& part, RangePoller::News news);
   void take_own_read(Part& part, Result<FollowedBatch> commands);
   void take_log(Part& part, LogPart read, HistoryId history);
@@ -133,15 +143,17 @@ class KeyFeed : public std::enable_shared_from_this<KeyFeed> {
 
   Queue idle_;       // these are ready for their next call
   Queue waiting_;    // these wait for another part, or for the name
+  Queue to_ask_;     // these may be at a merge
   Queue to_follow_;  // these wait for a turn with a Consumer
   Queue to_load_;    // each snapshot takes space on its host, so only one is read at a time
   std::size_t own_readers_ = 0;
   bool is_loading_ = false;
-  std::deque<Task> arrived_;  // each takes the result of one call
+  std::deque<Arrival> arrived_;
 
   Completion<KeyBatch> done_;
   std::optional<Result<KeyBatch>> result_;  // for `done_`
   std::uint64_t calls_ = 0;
+  std::uint64_t outage_in_ = 0;  // the last call that has ended because a range was out of reach
   Instant wait_ends_;
   ScopedTimer end_of_wait_{hub_->executor()};
   bool proceeds_soon_ = false;

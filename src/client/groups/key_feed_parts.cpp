@@ -39,7 +39,7 @@ void KeyFeed::move_to(Part& part, std::uint64_t group) {
   part.at.group = group;
   part.route.history.reset();
   part.past.forget();
-  part.merge = {};
+  part.merge.reset();
   part.consumer.reset();
   part.needs_own_reader = false;
   changed(part);
@@ -97,9 +97,15 @@ std::vector<KeyFeed::Part*> KeyFeed::neighbours_in_group(const Part& part) const
   return found;
 }
 
+// A position that has not been read yet, or that a program has stored without its history, fits every history.
+bool KeyFeed::is_other_history(HistoryId one, HistoryId other) {
+  return one.number != 0 && other.number != 0 && one.number != other.number;
+}
+
 void KeyFeed::join_neighbours(Part& part) {
   for (Part* const other : neighbours_in_group(part)) {
-    if (other->at.next != part.at.next || other->at.history.number != part.at.history.number) continue;
+    if (other->at.next != part.at.next || is_other_history(other->at.history, part.at.history)) continue;
+    if (part.at.history.number == 0) part.at.history = other->at.history;
     const KeyRange& own = part.at.keys;
     const KeyRange& its = other->at.keys;
     KeyRange both = its.begin < own.begin ? KeyRange{its.begin, own.end} : KeyRange{own.begin, its.end};
@@ -109,17 +115,21 @@ void KeyFeed::join_neighbours(Part& part) {
   }
 }
 
-// The indexes of a key never go back, so a part that has not passed a range's birth is in one of its ancestors. Two parts
-// are in the same log only with positions that 0.5 has stored, or that the user has put together.
+// A part that has not looked up its group may turn out to be in an ancestor. Two parts are in the same log only with
+// positions that 0.5 has stored, or that the user has put together.
 bool KeyFeed::must_wait(const Part& part) const {
-  const auto is_behind = [&](const Part* other) { return other->at.next < part.at.next && !other->is_stuck; };
+  const auto is_behind = [&](const Part* other) { return other->at.next < part.at.next && !other->has_no_range; };
+  const auto may_come_here = [&](const Part* other) {
+    const GroupId group(other->at.group);
+    return is_behind(other) && (group == GroupId() || std::ranges::binary_search(part.merge->ancestors, group));
+  };
   return std::ranges::any_of(neighbours_in_group(part), is_behind) ||
-         (part.is_at_merge() && std::ranges::any_of(others_with(part.merge.keys, part), is_behind));
+         (part.is_at_merge() && std::ranges::any_of(others_with(part.merge->keys, part), may_come_here));
 }
 
 // The other keys of a merged range have skipped its log, whose commands for them may have changed this part's keys too.
 bool KeyFeed::must_load(const Part& part) const {
-  return options_.loads_state && part.is_at_merge() && part.at.keys != part.merge.keys.intersection(keys_);
+  return options_.loads_state && part.is_at_merge() && part.at.keys != part.merge->keys.intersection(keys_);
 }
 
 // Another part may have a share of the range after a merge. What else that part has must be loaded too.

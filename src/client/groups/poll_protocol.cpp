@@ -19,9 +19,8 @@ struct PollFormat {
   static auto parts(wire::Of<Poll> auto& each) {
     return std::tie(each.consumer, each.max_bytes, each.wait, each.ranges);
   }
-  static auto parts(wire::Of<MergeFacts> auto& each) { return std::tie(each.keys.begin, each.keys.end, each.birth); }
   static auto parts(wire::Of<RangeNews> auto& each) {
-    return std::tie(each.group, each.from, each.leader, each.has_failed, each.code, each.body, each.merge);
+    return std::tie(each.group, each.from, each.leader, each.has_failed, each.code, each.body);
   }
   static bool is_valid(const Poll& each) {
     return !each.ranges.empty() && each.ranges.front().group != GroupId() &&

@@ -10,7 +10,6 @@
 #include <vector>
 
 #include "client/protocol.hpp"
-#include "keel/base/key_range.hpp"
 
 namespace keel::client {
 
@@ -33,12 +32,6 @@ struct Poll {
   std::vector<PolledRange> ranges = {};  // by ascending group
 };
 
-// How a range began, if it has replaced two others.
-struct MergeFacts {
-  KeyRange keys = {};
-  Index birth = {};  // its log begins after this entry; 0: the range did not begin with a merge
-};
-
 // The answer that a follow request for one range would have got.
 struct RangeNews {
   GroupId group;
@@ -47,7 +40,6 @@ struct RangeNews {
   bool has_failed = false;
   ErrorCode code = ErrorCode::invalid;  // if it has failed
   std::string body = {};                // a LogPart, or the error's message
-  MergeFacts merge = {};
 };
 // Empty: none of the ranges had anything new. Otherwise the ranges that are left out may have something too.
 using PollAnswer = std::vector<RangeNews>;

@@ -60,12 +60,15 @@ void RangePoller::wake_at(Instant when) {
   wake_.at(when, [this] { changed_(); });
 }
 
-// A range stays with a host until it has news, so it waits a moment for the first connection to its leader.
+// A range stays with a host until it has news, so it waits a moment for the first connection to its leader. Nothing
+// is tried while the caller pauses, so a pause uses up only a part of the timeout.
 void RangePoller::place(Watch watch) {
   const auto route = watch.route.lock();
   const Instant now = executor_.now();
   if (route == nullptr) return;
   if (now < watch.due && route->failures > 0) return unplaced_.push_back(std::move(watch));
+  if (route->failures > 0)
+    route->failing_since += std::max(now - watch.due - (bounded_timeout(options_.timeout) / 4), Duration());
   const auto server = lines_.choose(route->host, route->turn.value_or(first_server_));
   if (!server && lines_.all_refuse()) return give_up(std::move(watch), lines_.trouble());
   if (!server) return try_elsewhere(std::move(watch), first_server_, lines_.trouble());
@@ -81,11 +84,12 @@ void RangePoller::place(Watch watch) {
   share.watches.emplace(key, std::move(watch));
 }
 
-// The log of another history may end before a position, and would then seem quiet.
+// The log of another history may end before a position, and would then seem quiet. Two addresses may lead to the same host,
+// where polls with the same number would keep ending each other.
 void RangePoller::send_to(std::size_t server, Duration wait) {
   Share& share = shares_[server];
   const HistoryId history = client_.history().current().id;
-  Poll poll{id_, static_cast<std::uint32_t>(std::min(options_.max_bytes, max_batch_bytes)), wait};
+  Poll poll{id_ + server, static_cast<std::uint32_t>(std::min(options_.max_bytes, max_batch_bytes)), wait};
   poll.ranges.reserve(share.watches.size());
   for (auto each = share.watches.begin(); each != share.watches.end();) {
     const Watch& watch = each->second;
@@ -145,7 +149,7 @@ void RangePoller::take(std::size_t server, const RangeNews& news) {
   route->history = history.id;
   route->failures = 0;
   const bool needs_own_reader = !part;
-  watch.done({std::move(part), needs_own_reader, history, news.merge});
+  watch.done({std::move(part), needs_own_reader, history});
 }
 
 // The next host answers in any case, which ends the count of failures.
@@ -169,6 +173,7 @@ void RangePoller::try_elsewhere(Watch watch, std::size_t next_server, const Erro
 
 void RangePoller::give_up(Watch watch, Error why) {
   refused_until_ = executor_.now() + time_without_polls;
+  if (const auto route = watch.route.lock()) route->failures = 0;
   watch.done({std::unexpected(std::move(why)), true});
 }
 

@@ -37,7 +37,6 @@ class RangePoller {
     // A Consumer must read this range, because only that compares the replicas and works with every host.
     bool needs_own_reader = false;
     HistoryRecord history = {};
-    MergeFacts merge = {};
   };
   using Done = std::move_only_function<void(News)>;
   struct Options {

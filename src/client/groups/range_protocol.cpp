@@ -15,6 +15,10 @@ struct RangeFormat {
   static auto parts(wire::Of<NameQuestion> auto& each) {
     return std::tie(each.wants_all, each.name, each.keys.begin, each.keys.end);
   }
+  static auto parts(wire::Of<PlaceInLog> auto& each) { return std::tie(each.group, each.next); }
+  static auto parts(wire::Of<MergeFacts> auto& each) {
+    return std::tie(each.first, each.keys.begin, each.keys.end, each.ancestors);
+  }
   static bool is_valid(const FoundRange& each) {
     return each.group != GroupId() && (each.end.empty() || each.begin < each.end);
   }
@@ -38,6 +42,8 @@ Result<Body> decode_range_body(std::string_view text) {
 
 }  // namespace
 
+std::string encode_body(const MergeQuestion& question) { return encode_range_body(question); }
+std::string encode_body(const MergeAnswer& answer) { return encode_range_body(answer); }
 std::string encode_body(const NameQuestion& question) { return encode_range_body(question); }
 std::string encode_body(const NamedGroups& groups) { return encode_range_body(groups); }
 std::string encode_body(const RangeQuestion& question) { return encode_range_body(question); }
@@ -47,5 +53,7 @@ Result<RangeQuestion> decode_range_question(std::string_view body) { return deco
 Result<FoundRanges> decode_found_ranges(std::string_view body) { return decode_range_body<FoundRanges>(body); }
 Result<NameQuestion> decode_name_question(std::string_view body) { return decode_range_body<NameQuestion>(body); }
 Result<NamedGroups> decode_named_groups(std::string_view body) { return decode_range_body<NamedGroups>(body); }
+Result<MergeQuestion> decode_merge_question(std::string_view body) { return decode_range_body<MergeQuestion>(body); }
+Result<MergeAnswer> decode_merge_answer(std::string_view body) { return decode_range_body<MergeAnswer>(body); }
 
 }  // namespace keel::client

@@ -51,6 +51,23 @@ struct NameQuestion {
 };
 using NamedGroups = std::vector<GroupId>;
 
+// A question with this Request::sequence asks which of a consumer's positions are at the first entry of a merged range.
+inline constexpr std::uint64_t sequence_of_merge_questions = 3;
+inline constexpr std::size_t max_places_in_question = 128;
+struct PlaceInLog {
+  GroupId group;
+  Index next;
+};
+using MergeQuestion = std::vector<PlaceInLog>;
+struct MergeFacts {
+  Index first = {};  // the range's first entry; 0: the place is not at a merge
+  KeyRange keys = {};
+  std::vector<GroupId> ancestors = {};  // ascending: those from which a consumer can still get here
+};
+using MergeAnswer = std::vector<MergeFacts>;  // one for each place
+
+[[nodiscard]] std::string encode_body(const MergeQuestion& question);
+[[nodiscard]] std::string encode_body(const MergeAnswer& answer);
 [[nodiscard]] std::string encode_body(const NameQuestion& question);
 [[nodiscard]] std::string encode_body(const NamedGroups& groups);
 [[nodiscard]] std::string encode_body(const RangeQuestion& question);
@@ -60,5 +77,7 @@ using NamedGroups = std::vector<GroupId>;
 [[nodiscard]] Result<FoundRanges> decode_found_ranges(std::string_view body);
 [[nodiscard]] Result<NameQuestion> decode_name_question(std::string_view body);
 [[nodiscard]] Result<NamedGroups> decode_named_groups(std::string_view body);
+[[nodiscard]] Result<MergeQuestion> decode_merge_question(std::string_view body);
+[[nodiscard]] Result<MergeAnswer> decode_merge_answer(std::string_view body);
 
 }  // namespace keel::client

@@ -1,6 +1,7 @@
 #include "hosts/ports/group_service.hpp"
 
 #include <algorithm>
+#include <set>
 
 #include <fmt/format.h>
 
@@ -34,12 +35,28 @@ const Listing* parent_with(std::string_view key, const Origin& child, const Cata
   return nullptr;
 }
 
+client::MergeFacts merge_at(const client::PlaceInLog& place, const Catalogue& catalogue) {
+  const Listing* const range = catalogue.find(place.group);
+  if (range == nullptr || !range->origin.is_merge() || place.next != range->birth.position.index.next()) return {};
+  std::set<GroupId> ancestors;
+  for (std::vector<const Listing*> open{range}; !open.empty();) {
+    const Origin& child = open.back()->origin;
+    open.pop_back();
+    for (const GroupId id : {child.parent, child.second_parent}) {
+      const Listing* const parent = catalogue.find(id);
+      if (parent != nullptr && ancestors.insert(id).second) open.push_back(parent);
+    }
+  }
+  return {place.next, range->origin.range.value_or(KeyRange()), {ancestors.begin(), ancestors.end()}};
+}
+
 }  // namespace
 
 void GroupService::serve(HostParts* host) {
   host_ = host;
   if (const auto earlier = std::exchange(polls_, nullptr)) earlier->stop();
-  if (host != nullptr) polls_ = std::make_shared<RangePolls>(host->view, std::bind_front(&GroupService::handle, this));
+  if (host != nullptr)
+    polls_ = std::make_shared<RangePolls>(host->executor, std::bind_front(&GroupService::handle, this));
 }
 
 void GroupService::handle(client::Request request, Reply reply) {
@@ -54,6 +71,8 @@ void GroupService::handle(client::Request request, Reply reply) {
   if (client::is_poll(request)) return polls_->serve(request, std::move(reply));
   if (client::asks_for_range(request) && request.sequence == client::sequence_of_name_questions)
     return find_name(request, std::move(reply));
+  if (client::asks_for_range(request) && request.sequence == client::sequence_of_merge_questions)
+    return find_merges(request, std::move(reply));
   if (client::asks_for_range(request) && client::is_extended(request)) return find_ancestors(request, std::move(reply));
   if (client::asks_for_range(request)) return find_ranges(request, std::move(reply));
   const bool is_hold = request.kind == client::RequestKind::hold && host_->options.ranges;
@@ -139,6 +158,29 @@ void GroupService::find_name(const client::Request& request, Reply reply) {
         if (!fresh) return reply(refusal_for(id, {ErrorCode::no_leader, "the catalogue has no leader"}));
         reply({.id = id, .body = client::encode_body(host_->names.groups_of(keys, std::nullopt))});
       });
+}
+
+// How a range began never changes, so a copy of the catalogue that has all these births need not be current.
+void GroupService::find_merges(const client::Request& request, Reply reply) {
+  auto places = client::decode_merge_question(request.body);
+  if (!places || places->size() > client::max_places_in_question)
+    return reply(refusal_for(request.id, {ErrorCode::invalid, "malformed question about merges"}));
+  const bool knows_all = std::ranges::all_of(*places, [this](const client::PlaceInLog& each) {
+    const Listing* const listing = host_->catalogue.find(each.group);
+    return listing == nullptr ? host_->catalogue.state().removed.contains(each.group) : !listing->is_unborn;
+  });
+  auto answer = [this, id = request.id, places = std::move(*places),
+                 reply = std::move(reply)](const Result<ReadPoint>& fresh) mutable {
+    if (host_ == nullptr) return reply(not_running_answer(id));
+    if (!fresh) return reply(refusal_for(id, {ErrorCode::no_leader, "the catalogue has no leader"}));
+    client::MergeAnswer merges;
+    for (const client::PlaceInLog& each : places)
+      merges.push_back(merge_at(each, host_->catalogue));
+    reply({.id = id, .body = client::encode_body(merges)});
+  };
+  if (knows_all) return answer(ReadPoint());
+  const Duration patience = host_->reaches_catalogue_majority() ? host_->options.election_timeout : Duration();
+  host_->catalogue_calls.read({.timeout = std::min(request.timeout / 2, patience)}, std::move(answer));
 }
 
 // This copy of the catalogue may lag, so a group that it has never listed is reported as missing only after a

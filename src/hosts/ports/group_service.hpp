@@ -23,6 +23,7 @@ class GroupService final : public client::Responder {
   void find_ranges(const client::Request& request, Reply reply);
   void find_ancestors(const client::Request& request, Reply reply);
   void find_name(const client::Request& request, Reply reply);
+  void find_merges(const client::Request& request, Reply reply);
   void redirect_client(std::uint64_t id, GroupId group, Duration timeout, Reply reply);
   [[nodiscard]] client::Answer hint_for(std::uint64_t id, GroupId group) const;
 

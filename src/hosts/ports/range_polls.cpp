@@ -35,7 +35,7 @@ void RangePolls::serve(const client::Request& request, Reply reply) {
   auto poll = client::poll_in(request);
   if (!poll) return reply({.id = request.id, .error = ErrorCode::invalid, .body = poll.error().message});
   const auto self = shared_from_this();
-  const auto pending = std::make_shared<Pending>(host_.executor);
+  const auto pending = std::make_shared<Pending>(executor_);
   pending->poll = std::move(*poll);
   pending->poll.max_bytes = std::clamp<std::uint32_t>(pending->poll.max_bytes, 1, client::max_batch_bytes);
   pending->id = request.id;
@@ -45,7 +45,7 @@ void RangePolls::serve(const client::Request& request, Reply reply) {
   const std::size_t first = Random(request.id ^ pending->poll.consumer).next() % ranges.size();
   for (std::size_t step = 0; step < ranges.size(); ++step) {
     const std::size_t place = (first + step) % ranges.size();
-    const bool is_quiet = !ranges[place].needs_answer && watched_.contains({ranges[place].group, ranges[place].from});
+    const bool is_quiet = !ranges[place].needs_answer && is_known_quiet(ranges[place]);
     is_quiet ? void(pending->is_quiet[place] = true) : pending->unread.push_back(place);
   }
   pending->end_of_wait.after(std::min(pending->poll.wait, longest_wait_of_poll), [this, &own = *pending] {
@@ -76,7 +76,7 @@ void RangePolls::advance(Pending& pending) {
 
 void RangePolls::read(Pending& pending, std::size_t place) {
   const client::PolledRange& range = pending.poll.ranges[place];
-  pending.reading.emplace(place, host_.executor.now());
+  pending.reading.emplace(place, executor_.now());
   const std::size_t shares = std::min(pending.reading.size() + pending.unread.size(), reads_per_poll);
   ask_(read_of(range.group, range.from, std::max<std::size_t>(pending.poll.max_bytes / shares, 1), Duration()),
        [this, weak = pending.weak_from_this(), place](client::Answer answer) {
@@ -95,38 +95,36 @@ void RangePolls::take_read(Pending& pending, std::size_t place, client::Answer a
   } else {
     pending.is_quiet[place] = true;
   }
-  if (has_nothing && watched_.emplace(range.group, range.from).second) watch({range.group, range.from});
+  if (has_nothing && !watched_.contains({range.group, range.from})) watch({range.group, range.from});
   advance(pending);
 }
 
 void RangePolls::end_slow_reads(Pending& pending) {
   std::erase_if(pending.reading, [&](const auto& each) {
-    if (host_.executor.now() < each.second + patience_with_read) return false;
+    if (executor_.now() < each.second + patience_with_read) return false;
     add_news(pending, each.first, {.error = ErrorCode::timed_out, .body = "a host is slow to read the log"});
     return true;
   });
   advance(pending);
 }
 
-// A consumer must know of a merge before it takes a command of the new range. What does not fit comes with the next poll.
-void RangePolls::add_news(Pending& pending, std::size_t place, client::Answer answer) const {
+// What does not fit comes with the next poll.
+void RangePolls::add_news(Pending& pending, std::size_t place, client::Answer answer) {
   const client::PolledRange& range = pending.poll.ranges[place];
-  client::MergeFacts merge;
-  const Listing* const listing = host_.catalogue.find(range.group);
-  if (listing != nullptr && !listing->is_unborn) {
-    if (listing->origin.is_merge()) merge = {listing->origin.range.value_or(KeyRange()), listing->birth.position.index};
-  } else if (const auto replica = host_.reconciler.find(range.group);
-             !answer.error && replica != nullptr && replica->label().origin.is_merge()) {
-    answer = {.error = ErrorCode::no_leader, .body = "this host's catalogue does not know yet how the range began"};
-  }
-  const std::size_t bytes = answer.body.size() + merge.keys.begin.size() + merge.keys.end.size();
-  pending.bytes += bytes;
+  pending.bytes += answer.body.size();
   if (!pending.news.empty() && pending.bytes > 2 * client::max_batch_bytes) return;
   pending.news.push_back({range.group, range.from, answer.leader, answer.error.has_value(),
-                          answer.error.value_or(ErrorCode::invalid), std::move(answer.body), std::move(merge)});
+                          answer.error.value_or(ErrorCode::invalid), std::move(answer.body)});
+}
+
+// A read that is overdue proves nothing: its loop may be blocked, while other hosts go on.
+bool RangePolls::is_known_quiet(const client::PolledRange& range) const {
+  const auto found = watched_.find({range.group, range.from});
+  return found != watched_.end() && executor_.now() <= found->second;
 }
 
 void RangePolls::watch(Position position) {
+  watched_[position] = executor_.now() + time_of_watch;
   ask_(read_of(position.first, position.second, 1, time_of_watch),
        [weak = weak_from_this(), position](const client::Answer& answer) {
          if (const auto self = weak.lock()) self->end_watch(position, answer);

@@ -5,12 +5,10 @@
 #include <functional>
 #include <map>
 #include <memory>
-#include <set>
 #include <utility>
 
 #include "client/groups/poll_protocol.hpp"
 #include "client/service.hpp"
-#include "hosts/catalogue/management.hpp"
 #include "runtime/port/scoped_timer.hpp"
 
 namespace keel::multi {
@@ -25,8 +23,8 @@ class RangePolls : public std::enable_shared_from_this<RangePolls> {
  public:
   using Reply = client::Responder::Reply;
   // `ask` serves a follow request for one group.
-  RangePolls(const HostView& host, std::function<void(client::Request, Reply)> ask)
-      : host_(host), ask_(std::move(ask)) {}
+  RangePolls(Executor& executor, std::function<void(client::Request, Reply)> ask)
+      : executor_(executor), ask_(std::move(ask)) {}
 
   void serve(const client::Request& request, Reply reply);
   // Ends all polls. Nothing may be called afterwards.
@@ -56,15 +54,16 @@ class RangePolls : public std::enable_shared_from_this<RangePolls> {
   void read(Pending& pending, std::size_t place);
   void take_read(Pending& pending, std::size_t place, client::Answer answer);
   void end_slow_reads(Pending& pending);
-  void add_news(Pending& pending, std::size_t place, client::Answer answer) const;
+  static void add_news(Pending& pending, std::size_t place, client::Answer answer);
+  [[nodiscard]] bool is_known_quiet(const client::PolledRange& range) const;
   void watch(Position position);
   void end_watch(Position position, const client::Answer& answer);
   void finish(Pending& pending);
 
-  const HostView host_;
+  Executor& executor_;
   const std::function<void(client::Request, Reply)> ask_;
   std::map<std::uint64_t, std::shared_ptr<Pending>> polls_;  // by consumer
-  std::set<Position> watched_;
+  std::map<Position, Instant> watched_;                      // when each waiting read is due to end
 };
 
 }  // namespace keel::multi

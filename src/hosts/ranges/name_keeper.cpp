@@ -4,6 +4,7 @@
 #include <memory>
 #include <utility>
 
+#include "client/follow_protocol.hpp"
 #include "node/state/hold_table.hpp"
 
 namespace keel::multi {
@@ -166,14 +167,18 @@ std::string NameKeeper::name_that_keeps(GroupId merged) const {
 std::vector<GroupId> NameKeeper::groups_of(const KeyRange& keys, const std::optional<std::string>& name) const {
   const auto overlaps = [&](const std::optional<KeyRange>& own) { return own && !own->intersection(keys).is_empty(); };
   std::set<GroupId> found;
-  for (const auto& [id, each] : lagging_) {
-    const Listing* const listing = each.name == name ? needs_.catalogue.find(id) : nullptr;
-    if (listing != nullptr && overlaps(listing->origin.range) && (listing->was_merged() || !overlaps(listing->range)))
-      found.insert(id);
-  }
-  if (name) return {found.begin(), found.end()};
+  const auto add_if_name_lags = [&](GroupId id, Index last_with_keys) {
+    for (auto [each, end] = lagging_.equal_range(id); each != end; ++each) {
+      if (each->second.name == name && each->second.first <= last_with_keys) found.insert(id);
+    }
+  };
   for (const auto& [id, listing] : needs_.catalogue.state().groups) {
-    if (!listing.is_unborn && overlaps(listing.origin.range)) found.insert(id);
+    if (listing.is_unborn || !overlaps(listing.origin.range)) continue;
+    if (!name) found.insert(id);
+    if (listing.was_merged() && overlaps(listing.range)) add_if_name_lags(id, client::after_every_log);
+    const Listing* const parent = listing.origin.is_merge() ? nullptr : needs_.catalogue.find(listing.origin.parent);
+    if (parent != nullptr && !overlaps(parent->range))
+      add_if_name_lags(parent->origin.group, listing.birth.position.index);
   }
   return {found.begin(), found.end()};
 }

@@ -40,7 +40,8 @@ class NameKeeper {
   [[nodiscard]] bool is_unused(GroupId merged) const { return unused_.contains(merged); }
   // Such a consumer; empty if none is known.
   [[nodiscard]] std::string name_that_keeps(GroupId merged) const;
-  // The groups that have had some of these keys. With a name, only those in which it lags and that have none of them now.
+  // The groups that have had some of these keys. With a name, only those that had some at the name's position, and have
+  // none now. So the name of a consumer of other keys stays, even if it is the same.
   [[nodiscard]] std::vector<GroupId> groups_of(const KeyRange& keys, const std::optional<std::string>& name) const;
 
  private:

@@ -213,6 +213,23 @@ TEST_P(RangeConsumers, AskForASnapshotThatTheLogContinues) {
   EXPECT_GT(needed, Index(2));
 }
 
+// A host of 0.5 takes every question with a sequence for the one about ancestors.
+TEST_P(RangeConsumers, GoOnIfTheHostsDoNotKnowTheQuestionsAboutMergesAndNames) {
+  begin();
+  ASSERT_TRUE(split(1, {.child = 2, .key = "m"}));
+  write("a", "1");
+  write("x", "1");
+  const auto log_of = [&](GroupId group) { return std::make_unique<client::RemoteSource>(client_->connector, group); };
+  const auto call = [&](client::Request request, Duration timeout, Completion<client::Answer> done) {
+    request.sequence = std::min<std::uint64_t>(request.sequence, 1);
+    client_->router.call(std::move(request), timeout, std::move(done));
+  };
+  KeyConsumer consumer = client::KeyConsumerCore::follow(client_->consumers, {log_of, call, client_->connector, 1}, {},
+                                                         {.key_of = key_in, .name = "job", .wait = {}});
+  EXPECT_EQ(take_all(consumer), "");
+  EXPECT_EQ(got_, (Values{{"a", " 1"}, {"x", " 1"}}));
+}
+
 TEST_P(RangeConsumers, HoldTheLogFromThePositionsThatTheirCallerHasGot) {
   begin();
   write("a", "1");
@@ -278,6 +295,99 @@ TEST_P(ConsumersOfManyRanges, NeedOneConnectionToEachHostAndGetACommandAtOnce) {
   }
   for (std::uint64_t id = 1; id <= 4; ++id)
     EXPECT_THAT(ask(id, "/metrics"), testing::ContainsRegex("\nkeel_clients(\\{[^}]*\\})? [012]\n")) << id;
+}
+
+TEST_P(RangeConsumers, LeaveAHostWhoseThreadIsBlocked) {
+  if (GetParam() == 1) GTEST_SKIP() << "the host has no loops of its own";
+  begin();
+  make_leader(1, 1);
+  KeyConsumer consumer = follow({});
+  ASSERT_EQ(take_all(consumer), "");
+  ASSERT_FALSE(take(consumer).value());
+  for (sim::LaggingLoop& loop : server(1).process->loops)
+    loop.timers().pause();
+  run_for(10s);
+  ASSERT_EQ(run(2, 1, "set a 1"), "");
+  EXPECT_EQ(take_all(consumer), "");
+  EXPECT_EQ(got_, (Values{{"a", " 1"}}));
+  for (sim::LaggingLoop& loop : server(1).process->loops)
+    loop.timers().resume();
+}
+
+TEST_P(ConsumersOfManyRanges, GoOnIfTwoRangesKeepFailingAndTheCallerPausesAfterEachCall) {
+  found(3, with_ranges());
+  client_ = &add_client(true);
+  for (const std::uint64_t id : {1, 2, 3})
+    ASSERT_TRUE(create(new_range(id, {std::to_string(id), std::to_string(id + 1)})));
+  KeyConsumer consumer = follow({"1", "4"});
+  ASSERT_EQ(take_all(consumer), "");
+  ASSERT_TRUE(remove(1));
+  ASSERT_TRUE(remove(2));
+  for (const std::string value : {"1", "2", "3", "4"}) {
+    write("3", value);
+    for (int call = 0; call < 10; ++call, run_for(1s))
+      (void)take(consumer);
+  }
+  EXPECT_EQ(got_, (Values{{"3", " 1 2 3 4"}}));
+}
+
+TEST_P(ConsumersOfManyRanges, ReportAnOutageOnceAndNotForEachRange) {
+  found(3, with_ranges());
+  client_ = &add_client(true);
+  for (std::uint64_t id = 10; id < 40; ++id)
+    ASSERT_TRUE(create(new_range(id, {std::to_string(id), std::to_string(id + 1)})));
+  KeyConsumer consumer = client_->follow({"10", "40"}, {.key_of = key_in});
+  ASSERT_FALSE(take(consumer).value());
+  for (const std::uint64_t id : {1, 2, 3})
+    kill(id);
+  ASSERT_TRUE(poll_until([&] { return !take(consumer); }, 5min));
+  restart_all();
+  run_for(10s);
+  write("39", "1");
+  int errors = 0;
+  for (; !take(consumer); run_for(1s))
+    ASSERT_LT(++errors, 100);
+  EXPECT_EQ(errors, 0);
+  EXPECT_EQ(got_, (Values{{"39", " 1"}}));
+}
+
+// The request for the other range is still pending when the batch arrives, and fails while nobody calls.
+TEST_P(ConsumersOfManyRanges, DoNotTakeAPauseOfTheCallerForAnOutage) {
+  begin();
+  ASSERT_TRUE(split(1, {.child = 2, .key = "m"}));
+  for (const std::uint64_t id : {1, 2})
+    make_leader(id, id);
+  KeyConsumer consumer = follow({});
+  ASSERT_EQ(take_all(consumer), "");
+  write("x", "1");
+  ASSERT_TRUE(take(consumer).value());
+  restart_all();
+  run_for(1min);
+  write("a", "1");
+  EXPECT_EQ(take_all(consumer), "");
+  EXPECT_EQ(got_, (Values{{"a", " 1"}, {"x", " 1"}}));
+}
+
+// As behind a load balancer. The range whose leader is out of reach may be read through another address than the other one.
+TEST_P(ConsumersOfManyRanges, WaitQuietlyIfSeveralAddressesLeadToOneHost) {
+  const auto reads = std::make_shared<std::size_t>();
+  found(3, [reads](HostOptions& options) {
+    with_ranges()(options);
+    if (options.id != 1) options.clients.listen.clear();
+    options.authorize = [reads](const AccessRequest&) { return ++*reads > 0; };
+  });
+  for (const std::uint64_t id : {1, 2}) {
+    ASSERT_TRUE(create(new_range(id, {std::to_string(id), std::to_string(id + 1)})));
+    make_leader(id, id);
+    server(id + 1).options.clients.listen = server(1).options.clients.listen;
+  }
+  client_ = &add_client(true);
+  for (int count = 0; count < 5; ++count) {
+    KeyConsumer consumer = client_->follow({"1", "3"}, {.key_of = key_in, .wait = 3s});
+    *reads = 0;
+    ASSERT_FALSE(take(consumer).value());
+    EXPECT_LT(*reads, 50u);
+  }
 }
 
 // The consumer then reads each range by itself, as it does with hosts of 0.5.

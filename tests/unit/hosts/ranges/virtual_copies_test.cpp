@@ -23,10 +23,13 @@ class KeyCopies : public KeyConsumerTest {
 
   // The ranges from h and from p on can be merged, and the consumer has read both.
   void begin_with_two_ranges(const KeyFollowOptions& options) {
-    found(3, [](HostOptions& each) {
+    found(3, [denied = denied_](HostOptions& each) {
       with_ranges()(each);
       each.ranges->execute = execute_or_cut;
       each.log_bytes = 64u << 20;
+      each.authorize = [denied](const AccessRequest& request) {
+        return request.kind != AccessRequest::Kind::follow || !denied->contains(request.group);
+      };
     });
     ASSERT_TRUE(create(new_range(1)));
     client_ = &add_client(true);
@@ -66,7 +69,7 @@ class KeyCopies : public KeyConsumerTest {
   }
   // With a new consumer for each few batches.
   void catch_up(KeyFollowOptions options, int batches_per_consumer = 1000) {
-    options.max_bytes = 100;
+    options.max_bytes = max_bytes_;
     run_for(1s);
     KeyConsumer consumer = follow({"h", ""}, options);
     for (int count = 1;; ++count) {
@@ -80,8 +83,28 @@ class KeyCopies : public KeyConsumerTest {
     }
   }
 
+  // One consumer reads while `authorize` refuses it this group, and goes on after that.
+  void catch_up_after_refusals(std::uint64_t group, std::size_t errors) {
+    denied_->insert(group);
+    KeyConsumer consumer = follow({"h", ""}, {.name = "copy", .max_bytes = 100});
+    for (int count = 0; count < 1000; ++count) {
+      const auto batch = wait<KeyBatch>([&](auto done) { consumer.next(std::move(done)); });
+      if (!batch) {
+        ASSERT_EQ(batch.error().code, ErrorCode::denied);
+        if (--errors == 0) denied_->clear();
+        run_for(20ms);
+        continue;
+      }
+      apply(*batch);
+      if (batch->is_empty() && denied_->empty()) return;
+    }
+    FAIL() << "the consumer has not caught up";
+  }
+
+  const std::shared_ptr<std::set<std::uint64_t>> denied_ = std::make_shared<std::set<std::uint64_t>>();
   const Values after_cut_{{"j", "2"}, {"y", "2"}};
   Values copy_;
+  std::size_t max_bytes_ = 100;
 };
 INSTANTIATE_TEST_SUITE_P(Threads, KeyCopies, one_thread_and_three);
 
@@ -97,6 +120,38 @@ TEST_P(KeyCopies, StayExactIfTheUpperRangeReachesAMergeFirstAndTheConsumerRestar
   begin_with_two_ranges({.name = "copy"});
   merge_and_cut("i");
   catch_up({.name = "copy"}, 3);
+  EXPECT_EQ(copy_, after_cut_);
+}
+
+// It restarts while one position is at the merge. The first batch of the merged range then has the command that erases.
+TEST_P(KeyCopies, StayExactIfTheProgramDoesNotStoreTheHistory) {
+  begin_with_two_ranges({.name = "copy"});
+  merge_and_cut("x");
+  KeyConsumer consumer = follow({"h", ""}, {.name = "copy", .max_bytes = 100});
+  while (consumer.positions().front().group == automatic_id(1))
+    apply(wait<KeyBatch>([&](auto done) { consumer.next(std::move(done)); }).value());
+  stored_ = consumer.positions();
+  consumer.close();
+  ASSERT_EQ(stored_.back().group, automatic_id(2));
+  for (RangePosition& each : stored_)
+    each.history = {};
+  max_bytes_ = 1u << 20;
+  catch_up({.name = "copy"});
+  EXPECT_EQ(copy_, after_cut_);
+}
+
+// Each range is then read by itself.
+TEST_P(KeyCopies, StayExactIfAHostHasJustRefusedAPoll) {
+  begin_with_two_ranges({.name = "copy"});
+  merge_and_cut("x");
+  catch_up_after_refusals(automatic_id(2), 1);
+  EXPECT_EQ(copy_, after_cut_);
+}
+
+TEST_P(KeyCopies, StayExactIfOneParentOfAMergeIsRefusedForAWhile) {
+  begin_with_two_ranges({.name = "copy"});
+  merge_and_cut("x");
+  catch_up_after_refusals(automatic_id(2), 200);
   EXPECT_EQ(copy_, after_cut_);
 }
 
@@ -117,6 +172,27 @@ TEST_P(KeyCopies, StayExactIfOneParentOfAMergeIsGoneAndTheRangeWasSplitAgain) {
   ASSERT_TRUE(remove(automatic_id(1)));
   catch_up({.loads_state = true, .name = "copy"});
   EXPECT_EQ(copy_, after_cut_);
+}
+
+TEST_P(KeyCopies, ThatLoadNoStateGoOnWithTheOtherKeysIfOneParentOfAMergeIsGone) {
+  begin_with_two_ranges({.name = "copy"});
+  merge_and_cut("x");
+  ASSERT_TRUE(remove(automatic_id(2)));
+  KeyConsumer consumer = follow({"h", ""}, {.name = "copy"});
+  EXPECT_TRUE(poll_until([&] { return take(consumer).has_value() && got_.contains("j"); }));
+  EXPECT_EQ(take_all(consumer), "not_found");
+}
+
+// The new range has lower indexes than the merge, but does not lead to it.
+TEST_P(KeyCopies, DoNotWaitAtAMergeForARangeThatWasCreatedLater) {
+  begin_with_two_ranges({.name = "copy"});
+  merge_and_cut("x");
+  ASSERT_TRUE(split(list(1).groups.back().info.id, {.child = 2, .key = "p"}));
+  ASSERT_TRUE(remove(2));
+  ASSERT_TRUE(create(new_range(3, {"p"})));
+  ASSERT_TRUE(remove(automatic_id(2)));
+  catch_up({.loads_state = true, .name = "copy"});
+  EXPECT_EQ(copy_, (Values{{"j", "2"}}));
 }
 
 TEST_P(KeyCopies, JoinTwoPositionsInOneLogAndGetEachCommandOnce) {

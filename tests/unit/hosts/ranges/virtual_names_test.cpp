@@ -81,6 +81,32 @@ TEST_P(NamesOfConsumers, KeepNoChildWithOtherKeysOnceTheyHavePassedItsSplit) {
   EXPECT_FALSE(has_whole_log(1, 2));
 }
 
+TEST_P(NamesOfConsumers, AreNotTakenAwayByAConsumerOfOtherRangesWithTheSameName) {
+  begin();
+  ASSERT_TRUE(split(1, {.child = 2, .key = "m"}));
+  run_job({"m", ""});
+  run_job({"m", ""});
+  write("a", "1");
+  run_job({"", "m"});
+  run_job({"", "m"});
+  ASSERT_TRUE(split(1, {.child = 3, .key = "f"}));
+  run_for(5s);
+  ASSERT_EQ(groups_with_names(), (std::set<std::uint64_t>{1, 2}));
+  run_job({"m", ""});
+  EXPECT_EQ(groups_with_names(), (std::set<std::uint64_t>{1, 2}));
+}
+
+TEST_P(NamesOfConsumers, LeaveAParentWhoseSplitAnEarlierRunHasRead) {
+  begin();
+  run_job({"m", ""});
+  ASSERT_TRUE(split(1, {.child = 2, .key = "m"}));
+  run_job({"m", ""});
+  run_for(5s);
+  ASSERT_EQ(groups_with_names(), (std::set<std::uint64_t>{1, 2}));
+  run_job({"m", ""});
+  EXPECT_EQ(groups_with_names(), (std::set<std::uint64_t>{2}));
+}
+
 TEST_P(NamesOfConsumers, KeepTheLastReplicaWithTheirCommandsWhilePlacementEvensOut) {
   found(3, [](HostOptions& options) {
     with_ranges()(options);
@@ -184,6 +210,25 @@ TEST_P(NamesOfConsumers, ThatAreRefusedMakeEachCallFail) {
   for (int call = 0; call < 3; ++call)
     EXPECT_EQ(take_all(consumer), "denied");
   EXPECT_THAT(got_, testing::IsEmpty());
+}
+
+TEST_P(NamesOfConsumers, ThatOneRangeRefusesHoldUpNoOtherRange) {
+  found(3, [](HostOptions& options) {
+    with_ranges()(options);
+    options.authorize = [](const AccessRequest& request) {
+      return request.kind != AccessRequest::Kind::hold || request.group != 1;
+    };
+  });
+  client_ = &add_client(true);
+  for (const std::uint64_t id : {1, 2})
+    ASSERT_TRUE(create(new_range(id, {std::to_string(id), std::to_string(id + 1)})));
+  KeyConsumer consumer = follow({"1", "3"}, {.name = "job"});
+  for (const std::string value : {"1", "2", "3"}) {
+    write("2", value);
+    for (int call = 0; call < 10; ++call, run_for(2s))
+      (void)take(consumer);
+  }
+  EXPECT_EQ(got_, (Values{{"2", " 1 2 3"}}));
 }
 
 }  // namespace
