@@ -11,11 +11,13 @@
 #include <bit>
 #include <charconv>
 #include <cstring>
+#include <filesystem>
 #include <limits>
 #include <optional>
 #include <utility>
 
 #include "stores/rocksdb/env_with_files.hpp"
+#include "stores/storage/disk/bad_sectors.hpp"
 
 namespace keel {
 namespace {
@@ -207,15 +209,24 @@ rocksdb::Status TableFile::blank_damaged_blocks(const std::vector<Span>& kept) {
   return write_patches(*env_->GetFileSystem(), path_, blanks);
 }
 
-// Adjacent patches become one write, because only a write of the whole sector heals a bad one.
+// Adjacent patches become one write, because only a write of the whole sector heals a bad one. Linux makes no exception for
+// the last sector of a file, so a write that reaches it is padded, and the file is cut back at once.
 rocksdb::Status write_patches(rocksdb::FileSystem& files, const std::string& path, const TableFile::Patches& patches) {
   std::unique_ptr<rocksdb::FSRandomRWFile> file;
   if (auto opened = files.NewRandomRWFile(path, {}, &file, nullptr); !opened.ok()) return opened;
+  std::error_code failed;
+  const std::uint64_t size = std::filesystem::file_size(path, failed);
+  const std::size_t rest = size % bad_sector_bytes;
   for (auto next = patches.begin(); next != patches.end();) {
     auto [offset, bytes] = *next;
     while (++next != patches.end() && next->first == offset + bytes.size())
       bytes += next->second;
-    if (auto written = file->Write(offset, bytes, {}, nullptr); !written.ok()) return written;
+    const bool needs_padding = !failed && rest != 0 && offset + bytes.size() == size && bytes.size() >= rest;
+    if (needs_padding) bytes.append(bad_sector_bytes - rest, '\0');
+    rocksdb::Status written = file->Write(offset, bytes, {}, nullptr);
+    if (needs_padding) std::filesystem::resize_file(path, size, failed);
+    if (needs_padding && failed) return rocksdb::Status::IOError(path, failed.message());
+    if (!written.ok()) return written;
   }
   if (auto synced = file->Sync({}, nullptr); !synced.ok()) return synced;
   return file->Close({}, nullptr);

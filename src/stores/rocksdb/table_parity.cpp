@@ -8,6 +8,7 @@
 #include "core/wire/checksum.hpp"
 #include "stores/rocksdb/table_file.hpp"
 #include "stores/rocksdb/table_reads.hpp"
+#include "stores/storage/disk/bad_sectors.hpp"
 
 namespace keel {
 namespace {
@@ -78,18 +79,31 @@ void TableParity::delete_orphans() {
   }
 }
 
+// The parity may be that of an earlier table with this number, but no whole table ends in a zero.
+bool TableParity::cut_padding(const std::string& table, std::uint64_t end) {
+  const std::uint64_t padded = (end + bad_sector_bytes - 1) / bad_sector_bytes * bad_sector_bytes;
+  std::error_code failed;
+  if (padded == end || std::filesystem::file_size(table, failed) != padded) return false;
+  bool ends_in_zero = false;
+  const auto take = [&](ByteView last) { ends_in_zero = last.back() == std::byte{0}; };
+  if (!read(table, padded - 1, bad_sector_bytes, OnBadSector::fail, take) || !ends_in_zero) return false;
+  std::filesystem::resize_file(table, end, failed);
+  return !failed;
+}
+
 // Each patch is proven by its own checksum, so those that were found are written even if other damage stays.
 bool TableParity::restore(const std::string& table) {
   const std::scoped_lock one_at_a_time(restoring_);
   if (const std::scoped_lock lock(mutex_); beyond_repair_.contains(table)) return false;
   const std::optional<Trailer> stored = stored_for(table);
+  const bool was_padded = stored && cut_padding(table, stored->end);
   const auto read_into = [&](auto& sums) {
     return read(table, 0, table_piece_bytes, OnBadSector::read_rubbish, [&](ByteView bytes) { sums.add(bytes); });
   };
   SegmentParity found;
   if (!stored || !read_into(found)) return false;
   SectorSearch search(*stored, found);
-  if (search.is_complete()) return false;
+  if (search.is_complete()) return was_padded;
   if (found.end() == stored->end && !read_into(search)) return false;
   TableFile::Patches patches;
   for (const auto& [offset, bytes] : search.patches())

@@ -55,6 +55,8 @@ class TableParity final : public rocksdb::FileSystemWrapper {
 
   [[nodiscard]] std::optional<Trailer> stored_for(const std::string& table) const;
   [[nodiscard]] std::optional<std::uint64_t> checksum_of_footer(const std::string& table, std::uint64_t end) const;
+  // Returns whether the table had padding, which a crash in `write_patches` leaves.
+  bool cut_padding(const std::string& table, std::uint64_t end);
   // Passes on the file's bytes from `offset` on, in pieces of `piece_bytes`. Returns whether it has reached the end.
   [[nodiscard]] bool read(const std::string& path, std::uint64_t offset, std::size_t piece_bytes,
                           OnBadSector on_bad_sector, const std::function<void(ByteView)>& take) const;

@@ -1,9 +1,11 @@
 #include "stores/rocksdb/table_reads.hpp"
 
+#include <algorithm>
 #include <array>
 #include <cstring>
 #include <filesystem>
 #include <optional>
+#include <span>
 #include <utility>
 
 #include "stores/storage/disk/bad_sectors.hpp"
@@ -27,6 +29,16 @@ std::optional<ByteView> read_from_device(rocksdb::FSRandomAccessFile& file, std:
   return std::as_bytes(std::span(into.bytes).first(block.size()));
 }
 
+// Rubbish in a footer would pass for the format of a later RocksDB, whereas zeros count as damage.
+void blank_unreadable_footer(std::span<char> bytes, std::uint64_t offset, std::uint64_t file_bytes,
+                             const BadSectors& bad) {
+  constexpr std::uint64_t footer_bytes = 64;
+  for (std::uint64_t at = std::max(offset, file_bytes - std::min(file_bytes, footer_bytes)); at < offset + bytes.size();
+       ++at) {
+    if (bad.contains(at / bad_sector_bytes * bad_sector_bytes)) bytes[at - offset] = 0;
+  }
+}
+
 class TableWithBadSectors final : public rocksdb::FSRandomAccessFileOwnerWrapper {
  public:
   TableWithBadSectors(std::unique_ptr<rocksdb::FSRandomAccessFile> file, rocksdb::FileSystem& files, std::string path)
@@ -46,6 +58,7 @@ class TableWithBadSectors final : public rocksdb::FSRandomAccessFileOwnerWrapper
                                                  : read_from_device(*target(), *next, *buffer));
     if (probe.has_disk_failed() || probe.bytes().empty()) return read;
     std::memcpy(scratch, probe.bytes().data(), probe.bytes().size());
+    blank_unreadable_footer({scratch, probe.bytes().size()}, offset, file_bytes, probe.bad_sectors());
     *result = {scratch, probe.bytes().size()};
     return rocksdb::IOStatus::OK();
   }

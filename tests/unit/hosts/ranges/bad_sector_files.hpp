@@ -13,7 +13,7 @@
 
 namespace keel::test {
 
-// As in Linux, a write heals a sector only if it covers all that the file has of that sector.
+// As in Linux, a write heals a sector only if it covers all of it, even at the end of a file.
 class BadSectorFiles final : public rocksdb::FileSystemWrapper {
  public:
   BadSectorFiles() : FileSystemWrapper(rocksdb::FileSystem::Default()) {}
@@ -93,7 +93,7 @@ class BadSectorFiles final : public rocksdb::FileSystemWrapper {
   bool may_write(const std::string& path, std::uint64_t begin, std::uint64_t end) {
     const std::scoped_lock lock(mutex_);
     for (std::uint64_t at = begin / sector * sector; at < end; at += sector) {
-      const bool is_covered = at >= begin && (at + sector <= end || end == std::filesystem::file_size(path));
+      const bool is_covered = at >= begin && at + sector <= end;
       if (is_covered) bad_.erase({path, at});
       if (bad_.contains({path, at})) return false;
     }

@@ -227,6 +227,28 @@ TEST_F(RocksdbBadSector, BeyondParityCostsOneReload) {
   EXPECT_EQ(repair(30), std::set<std::uint64_t>{1});
 }
 
+TEST_F(RocksdbBadSector, InAFooterWithoutParityIsDamageAndNotALaterFormat) {
+  const std::filesystem::path table = largest_table();
+  upkeep_.reset();
+  table_.reset();
+  remove(parity_beside(table));
+  files_->spoil(table, file_size(table) - 1);
+  const auto opened = rocksdb_ranges(configure_)({path_, true, 64u << 20, 1u << 20});
+  ASSERT_FALSE(opened);
+  EXPECT_EQ(opened.error().code, ErrorCode::corrupt) << opened.error().message;
+}
+
+TEST_F(RocksdbBadSector, InTheLastSectorMayHaveLeftPaddingAtACrash) {
+  const std::filesystem::path table = largest_table();
+  const std::string whole = bytes_of_table(table);
+  upkeep_.reset();
+  table_.reset();
+  resize_file(table, (whole.size() + 4095) / 4096 * 4096);
+  ASSERT_NO_FATAL_FAILURE(open());
+  EXPECT_TRUE(bytes_of_table(table) == whole);
+  EXPECT_EQ(keys_of(1), 30);
+}
+
 TEST_F(RocksdbBadSector, OfALastCopyIsKeptAndGetsNoParity) {
   const std::filesystem::path table = largest_table();
   const std::string whole = bytes_of_table(table);
