@@ -209,7 +209,9 @@ Result<void> ClusterRestore::plan_ranges(const Inventory& cluster) {
     const InventoryGroup& ancestor = oldest_ancestor_of(*listed, ranges);
     if (imports.contains(ancestor.id)) continue;
     const KeyRange keys = listed->keys.value_or(KeyRange());
-    const std::vector<KeyRange> others = ancestor.parent == 0 ? std::vector{keys} : imported.gaps_in(keys);
+    // Imported keys may have been removed since, and have got a new range.
+    const bool may_be_imported = ancestor.parent != 0 && !began_empty(ancestor, cluster);
+    const std::vector<KeyRange> others = may_be_imported ? imported.gaps_in(keys) : std::vector{keys};
     if (std::ranges::any_of(others, [&](const KeyRange& each) { return wanted.has_any_of(each); }))
       KEEL_TRY(meet_other(*listed, ancestor, cluster));
   }

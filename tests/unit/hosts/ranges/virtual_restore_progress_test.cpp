@@ -145,6 +145,17 @@ TEST_F(RestoreProgress, NoCreatedRangeCountsAsHavingTheKeys) {
   EXPECT_THAT(outcome(), HasSubstr("`keelctl groups remove 3`"));
 }
 
+TEST_F(RestoreProgress, TheJournalDoesNotVouchForTheChildOfACreatedRange) {
+  ASSERT_EQ(outcome(), "7");
+  remove_all();
+  ASSERT_TRUE(new_.create(new_range(2)) && new_.split(2, {.child = 3, .key = "e"}) && new_.remove(2));
+  EXPECT_THAT(outcome(), HasSubstr("`keelctl groups remove 3`"));
+  EXPECT_THAT(outcome({.only_missing = true}), HasSubstr("left out: the cluster has group 3"));
+  ASSERT_TRUE(new_.remove(3));
+  EXPECT_EQ(outcome(), "3");
+  EXPECT_EQ(values_by_key(new_, "abex"), "1,1,1,1");
+}
+
 TEST_F(RestoreProgress, NamesWhatTheOldClusterCannotGetBack) {
   ASSERT_TRUE(old_.create({7, {1, 2, 3}}) && old_.add(1, 7, "k") == "1");
   back_up(directory_);
