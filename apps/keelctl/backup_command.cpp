@@ -11,6 +11,7 @@
 #include "client/credentials.hpp"
 #include "common/command_line.hpp"
 #include "core/base/words.hpp"
+#include "hosts/offline/host_ports.hpp"
 #include "keel/raft/configuration.hpp"
 #include "keel/replica/backup.hpp"
 #include "keelctl/admin_nodes.hpp"
@@ -205,16 +206,24 @@ bool lacks_leader(const Result<BackupInfo>& copied) {
   return !copied && (copied.error().code == ErrorCode::no_leader || copied.error().code == ErrorCode::timed_out);
 }
 
+// The save of a group that is not a range may keep its host silent, and would do the same to the next host.
+bool may_block_host(const AdminNodes& nodes, std::size_t host, std::uint64_t group) {
+  const auto found = nodes.ask(host, fmt::format("/groups?only=here&limit=1&after={}", group - 1)).objects("groups");
+  return !found.empty() && !found.front().contains("begin");
+}
+
 // Tries the group's next host after `corrupt`, because data that is damaged on one host may be intact on another. It does
-// so too if a host falls silent.
+// so too if a host falls silent or hangs while it saves a range.
 Result<BackupInfo> copy_group(const AdminNodes& nodes, const BackupFlags& flags, const keel::BackupProgress& progress) {
   const auto hosts = choose_hosts_of(nodes, flags.backup.group, flags.backup.whole_log);
   if (!hosts) return std::unexpected(hosts.error());
   Result<BackupInfo> copied;
   for (const std::size_t host : *hosts) {
+    const bool waits = host == hosts->back() || may_block_host(nodes, host, flags.backup.group);
     bool is_silent = false;
     const auto send = [&](std::string_view target, std::string_view change, keel::Duration timeout) {
-      const keel::Duration silence = host == hosts->back() ? timeout : keel::Duration(usual_patience);
+      if (!waits) timeout = std::min(timeout, keel::longest_replaceable_save(flags.backup));
+      const keel::Duration silence = waits ? timeout : keel::Duration(usual_patience);
       auto reply = keel::ask_admin_while_alive(nodes.address(host), target, change, timeout, silence);
       is_silent = !reply && reply.error().code == ErrorCode::timed_out;
       return reply;

@@ -29,8 +29,11 @@ class NamedHostPorts final : public keel::HostPorts {
     return keel::ask_admin_while_alive(nodes_.address(port), target, body, timeout, silence);
   }
   keel::Result<keel::BackupInfo> back_up(std::size_t port, const std::filesystem::path& file,
-                                         const keel::BackupOptions& options, keel::Duration silence) override {
-    const auto send = [&](auto target, auto body, auto timeout) { return post(port, target, body, timeout, silence); };
+                                         const keel::BackupOptions& options, keel::Duration timeout,
+                                         keel::Duration silence) override {
+    const auto send = [&](auto target, auto body, auto usual) {
+      return post(port, target, body, std::min(usual, timeout), silence);
+    };
     Progress bar("copying");
     return keel::back_up_by(send, nodes_.address(port), file, options,
                             [&](std::uint64_t done, std::uint64_t total) { bar.show(done, total); });

@@ -168,13 +168,17 @@ Result<ClusterBackup::Copy> ClusterBackup::copy(const InventoryGroup& group) {
                           has_majority ? "" : "; it has no majority: see `keelctl groups recover`"));
 }
 
-// A range is saved on other threads, but another kind of group may block its host's loop, and would block the next one too.
+// A range is saved on other threads, but another kind of group may block its host's loop. It would block the next host too,
+// and with it a majority.
 Result<ClusterBackup::Copy> ClusterBackup::download(const InventoryGroup& group,
                                                     const std::vector<std::uint64_t>& sources, bool whole_log) {
   const BackupOptions options{.group = group.id, .whole_log = whole_log};
+  using enum ReachedHosts::Substitute;
+  const auto for_last = group.voters.size() > 1 && !whole_log ? dropped : none;
   Result<BackupInfo> made;
   for (const std::uint64_t host : sources) {
-    if (made = hosts_.back_up(host, directory_.incoming(), options, group.keys && host != sources.back()); made) break;
+    const auto substitute = host == sources.back() ? for_last : next;
+    if (made = hosts_.back_up(host, directory_.incoming(), options, group.keys ? substitute : none); made) break;
   }
   if (!made) return std::unexpected(made.error());
   const std::string file =

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/timeout.hpp"
 #include "core/base/try.hpp"
 #include "core/wire/fields.hpp"
 #include "hosts/formats/range_format.hpp"
@@ -49,8 +50,13 @@ std::string name_of_group(std::uint64_t id, const std::optional<KeyRange>& keys)
   return fmt::format("group {}{}", id, keys ? " with the keys " + multi::describe(*keys) : "");
 }
 
+// A host saves one whole log at a time, so one that was given up would keep it from saving the next.
+Duration longest_replaceable_save(const BackupOptions& options) {
+  return options.whole_log ? longest_timeout : std::chrono::seconds(30);
+}
+
 Duration ReachedHosts::allowed_silence(bool is_replaceable) const {
-  return is_replaceable && purpose_ == Purpose::backup ? brief_silence : std::max(patience_ / 2, longest_local_answer);
+  return is_replaceable && purpose_ == Purpose::backup && !is_repeating_ ? brief_silence : longest_timeout;
 }
 
 Result<std::size_t> ReachedHosts::port_of(std::uint64_t host) const {
@@ -65,7 +71,7 @@ Result<std::string> ReachedHosts::post(std::size_t port, std::string_view target
     return fail(code, fmt::format("{}: {}", ports_.name(port), why));
   };
   auto reply = ports_.post(port, target, body, timeout, silence);
-  if (!reply && reply.error().code == ErrorCode::timed_out)
+  if (!reply && reply.error().code == ErrorCode::timed_out && purpose_ == Purpose::backup)
     dropped_.emplace(port, at_port(ErrorCode::timed_out, reply.error().message).error());
   // A host that is killed closes the connection without a reply, which says nothing about its data.
   if (!reply)
@@ -79,7 +85,7 @@ Result<std::string> ReachedHosts::post(std::size_t port, std::string_view target
 
 Result<void> ReachedHosts::connect() {
   Result<void> connected = connect_within(allowed_silence(true));
-  if (connected || dropped_.empty() || purpose_ != Purpose::backup) return connected;
+  if (connected || !has_dropped_in_haste()) return connected;
   return connect_within(allowed_silence(false));
 }
 
@@ -129,9 +135,13 @@ Result<CopyReply> ReachedHosts::send(std::uint64_t host, std::string_view target
 
 // A host that is cut off from the others answers, but would make each group wait for a leader.
 Result<BackupInfo> ReachedHosts::back_up(std::uint64_t host, const std::filesystem::path& file,
-                                         const BackupOptions& options, bool is_replaceable) {
+                                         const BackupOptions& options, Substitute substitute) {
   KEEL_ASSIGN(const auto port, port_of(host));
-  Result<BackupInfo> made = ports_.back_up(port, file, options, allowed_silence(is_replaceable));
+  const bool has_next = substitute == Substitute::next;
+  const bool is_replaceable = has_next || (substitute == Substitute::dropped && has_dropped_in_haste());
+  const Duration timeout = has_next ? longest_replaceable_save(options) : longest_timeout;
+  Result<BackupInfo> made =
+      ports_.back_up(port, file, options, timeout, is_replaceable ? brief_silence : longest_timeout);
   if (!made && (made.error().code == ErrorCode::timed_out || made.error().code == ErrorCode::no_leader))
     dropped_.emplace(port, made.error());
   return made;
@@ -163,9 +173,12 @@ Result<Inventory> ReachedHosts::list(std::uint64_t host, bool local) {
 
 Result<void> ReachedHosts::insist(const std::function<Result<void>()>& attempt) {
   note_progress();
+  is_repeating_ = false;
   while (true) {
     Result<void> result = attempt();
-    if (result || !may_end_by_itself(result.error().code) || ports_.now() >= progressed_at_ + patience_) return result;
+    const bool is_late = ports_.now() >= progressed_at_ + patience_ && !has_dropped_in_haste();
+    if (result || !may_end_by_itself(result.error().code) || is_late) return result;
+    is_repeating_ = true;
     ports_.pause(pause_before_retry);
     (void)connect();  // if no host answers, the next attempt says so
   }

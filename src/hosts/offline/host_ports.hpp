@@ -12,6 +12,9 @@
 
 namespace keel {
 
+// How long the save of a range may take while another host could do it. A host whose disk hangs still answers health checks.
+[[nodiscard]] Duration longest_replaceable_save(const BackupOptions& options);
+
 // Some admin ports and a clock, which are virtual in tests.
 class HostPorts {
  public:
@@ -19,11 +22,11 @@ class HostPorts {
 
   [[nodiscard]] virtual std::size_t size() const = 0;
   [[nodiscard]] virtual std::string name(std::size_t port) const = 0;
-  // These two are as `ask_admin_while_alive`, and as `back_up_by` with that call.
+  // These two are as `ask_admin_while_alive`, and as `back_up_by` with that call and no timeout above `timeout`.
   virtual Result<AdminReply> post(std::size_t port, std::string_view target, std::string_view body, Duration timeout,
                                   Duration silence) = 0;
   virtual Result<BackupInfo> back_up(std::size_t port, const std::filesystem::path& file, const BackupOptions& options,
-                                     Duration silence) = 0;
+                                     Duration timeout, Duration silence) = 0;
   [[nodiscard]] virtual Instant now() const = 0;
   virtual void pause(Duration time) = 0;
 };
@@ -31,8 +34,10 @@ class HostPorts {
 // Gets a line for people after each step of a long task.
 using ReportStep = std::function<void(const std::string& line)>;
 
-// The hosts that answer at those ports, by their ids. A host that has kept a call waiting in vain is dropped: further
-// calls to it fail at once, until the next `connect`.
+// The hosts that answer at those ports, by their ids. A host that has kept a backup waiting in vain is dropped: further
+// calls to it fail at once, until the next `connect`. A frozen host cannot be told from one whose loop a state machine
+// blocks, so a call ends before its timeout only if another host can take it over without harm. If that haste
+// makes an attempt of `insist` fail, the repetitions wait for each host that they need.
 class ReachedHosts {
  public:
   enum class Purpose : std::uint8_t {
@@ -41,7 +46,14 @@ class ReachedHosts {
     salvage,  // accepts hosts of different clusters, because each salvaged host is a cluster of its own
   };
 
-  // `patience`: how long `insist` and `await_replicas` wait. A host that is needed may be silent for half as long.
+  // Who could make a backup in place of a host.
+  enum class Substitute : std::uint8_t {
+    none,     // or the save may keep the host from answering, and would do the same to the next one
+    dropped,  // only a host that was dropped, if there is one
+    next,     // the caller will ask another host at once
+  };
+
+  // `patience`: how long `insist` and `await_replicas` wait.
   ReachedHosts(HostPorts& ports, Duration patience, Purpose purpose = Purpose::change)
       : ports_(ports), patience_(patience), purpose_(purpose) {}
 
@@ -55,9 +67,8 @@ class ReachedHosts {
   [[nodiscard]] Result<Inventory> ask(std::uint64_t host, const InventoryQuery& query);
   [[nodiscard]] Result<CopyReply> send(std::uint64_t host, std::string_view target, std::string_view body,
                                        Duration timeout);
-  // `is_replaceable`: another host could do it, and the save does not keep this one from answering.
   [[nodiscard]] Result<BackupInfo> back_up(std::uint64_t host, const std::filesystem::path& file,
-                                           const BackupOptions& options, bool is_replaceable);
+                                           const BackupOptions& options, Substitute substitute);
   // Asks one host after the other, until one answers.
   [[nodiscard]] Result<Inventory> ask_any(const InventoryQuery& query);
   // All pages, from this host or, for 0, from any. A group that splits meanwhile may appear without its child.
@@ -73,6 +84,7 @@ class ReachedHosts {
  private:
   [[nodiscard]] Result<void> connect_within(Duration silence);
   [[nodiscard]] Duration allowed_silence(bool is_replaceable) const;
+  [[nodiscard]] bool has_dropped_in_haste() const { return !dropped_.empty() && !is_repeating_; }
   [[nodiscard]] Result<std::size_t> port_of(std::uint64_t host) const;
   [[nodiscard]] Result<std::string> post(std::size_t port, std::string_view target, std::string_view body,
                                          Duration timeout, Duration silence);
@@ -85,6 +97,7 @@ class ReachedHosts {
   std::map<std::size_t, Error> dropped_;  // by port
   std::uint64_t last_answering_ = 0;
   Instant progressed_at_;
+  bool is_repeating_ = false;  // the first attempt of the latest `insist` has failed
 };
 
 // For people: group 7, or group 7 with the keys from "a" to "m".

@@ -23,10 +23,12 @@ class VirtualPorts final : public HostPorts {
     return send(port, target, body, timeout, silence);
   }
   Result<BackupInfo> back_up(std::size_t port, const std::filesystem::path& file, const BackupOptions& options,
-                             Duration silence) override {
+                             Duration timeout, Duration silence) override {
     source = port + 1;
     if (before_call) before_call("/backup");
-    const auto each = [&](auto target, auto body, auto timeout) { return send(port, target, body, timeout, silence); };
+    const auto each = [&](auto target, auto body, auto usual) {
+      return send(port, target, body, std::min(usual, timeout), silence);
+    };
     return back_up_by(each, address_of(port), file, options);
   }
   [[nodiscard]] Instant now() const override { return Instant(hosts_.now().time_since_epoch()); }

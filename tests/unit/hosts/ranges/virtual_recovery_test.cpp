@@ -101,11 +101,11 @@ TEST(GroupRecovery, AnImportCutsTheWholeLogOfARemovedSurvivorButNoOtherBackup) {
         hosts.wait<void>([&](auto done) { imports.add(group, folder.path() / name, {}, 20s, std::move(done)); });
     return made ? "imported" : to_string(made.error().code);
   };
-  ASSERT_TRUE(hosts.ports.back_up(2, folder.path() / "old", {.group = 1}, 10s));
+  ASSERT_TRUE(hosts.ports.back_up(2, folder.path() / "old", {.group = 1}, 1h, 10s));
   hosts.split_without_third();
   ASSERT_TRUE(hosts.move(2, {3, 4}) && hosts.move(2, {2, 5}));
   hosts.leave_only_third();
-  ASSERT_TRUE(hosts.ports.back_up(2, folder.path() / "whole", {.group = 1, .whole_log = true}, 10s));
+  ASSERT_TRUE(hosts.ports.back_up(2, folder.path() / "whole", {.group = 1, .whole_log = true}, 1h, 10s));
   ASSERT_TRUE(hosts.remove(1, 3));
   EXPECT_EQ(import({8, {3, 4, 5}}, "old"), "exists");
   EXPECT_EQ(import({8, {3, 4, 5}}, "whole"), "imported");
