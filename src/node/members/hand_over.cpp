@@ -124,11 +124,15 @@ NodeId HandOver::choose(TransferReason reason, const succession::Preference& pre
   succession::Preference current = preference;
   current.accepts = [&](NodeId id) { return !needs_take_over(id) && (!preference.accepts || preference.accepts(id)); };
   const NodeId best = succession::choose(reason, facts(), current);
-  const bool must_go = reason == TransferReason::asked || reason == TransferReason::refused ||
-                       (reason == TransferReason::unfit && own_fitness_ == Fitness::broken) ||
-                       (reason == TransferReason::drain && releases.has_only_other_releases());
+  const bool must_go =
+      reason == TransferReason::asked || reason == TransferReason::refused ||
+      (reason == TransferReason::unfit && (own_fitness_ == Fitness::broken || hangs_as_last_of_era())) ||
+      (reason == TransferReason::drain && releases.has_only_other_releases());
   return best == nobody && must_go ? succession::choose(reason, facts(), preference) : best;
 }
+
+// While a peer of the era's release is left, the command may only be slow in that release.
+bool HandOver::hangs_as_last_of_era() const { return health.why_hung() && releases.has_only_other_releases(); }
 
 bool HandOver::must_pass_over(NodeId peer) const {
   if (raft.role() != RoleName::leader || !needs_take_over(peer)) return false;
@@ -171,6 +175,19 @@ void HandOver::hand_over_if_unfit() {
   }
   if (own_fitness_ == Fitness::broken && may_ask_for_reports() && may_begin(TransferReason::unfit)) ask_for_reports();
   begin_for(TransferReason::unfit, {});
+  if (hangs_as_last_of_era() && !raft.log().has({raft.term(), raft.last_applied()})) give_up_replay();
+}
+
+// The peers cannot compare their states with that of a leader that replays, so they keep reporting that they load, and
+// this leader must rank below that. A peer whose state has a rank has applied all that this leader hangs in.
+void HandOver::give_up_replay() {
+  const auto has_replayed = [this](NodeId id) {
+    const MemberRelease* const report = releases.find(id);
+    return report != nullptr && report->rank >= StateRank::matching;
+  };
+  const Fitness own = std::exchange(own_fitness_, Fitness::broken);
+  begin_for(TransferReason::unfit, {.accepts = has_replayed});
+  own_fitness_ = own;
 }
 
 // For urgent reasons. For the others, the next regular heartbeat is early enough.

@@ -107,7 +107,9 @@ class HandOver : private HandOverNeeds {
  private:
   [[nodiscard]] Result<void> begin_transfer(NodeId& target);
   [[nodiscard]] NodeId choose(TransferReason reason, const succession::Preference& preference) const;
+  [[nodiscard]] bool hangs_as_last_of_era() const;
   void hand_over_if_unfit();
+  void give_up_replay();
   [[nodiscard]] bool may_ask_for_reports() const { return peer_fitness_.empty() && !asked_for_fitness_; }
   void ask_for_reports();
   NodeId begin_for(TransferReason reason, const succession::Preference& preference);

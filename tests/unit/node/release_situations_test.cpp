@@ -107,6 +107,24 @@ TEST_F(Releases, ARestartedNodeWaitsWhileItsLeaderDigests) {
   }
 }
 
+// While node 2 runs, the command may only be slow in the old release.
+TEST_F(Releases, ACanaryReplacesAHungLeaderOnlyIfNoOtherNodeOfItsReleaseIsLeft) {
+  run(3, Release::fixed);
+  wait(5s);
+  ASSERT_EQ(order(1, "b"), "stored");
+  wait(5s);
+  hang(1);
+  hang(2);
+  node(1).submit(bytes_of("c"), {}, {});
+  wait(1min);
+  EXPECT_EQ(leader(), 1u);
+  crash(2);
+  wait(30s);  // node 3 waits for the leader's digest, and then for node 2
+  ASSERT_EQ(leader(), 3u);
+  EXPECT_EQ(order(3, "d"), "stored");
+  EXPECT_EQ(read(3), "abcd");
+}
+
 TEST_F(Releases, AReleaseThatSavesOtherBytesReloadsOnce) {
   run(3, Release::new_format);
   wait(5s);

@@ -24,6 +24,9 @@ class OrderBook final : public SimpleMachine {
  public:
   explicit OrderBook(Release release) : release_(release) {}
 
+  void apply(std::span<Command> commands, Index up_to, Completion<Replies> done) override {
+    if (!hangs_) SimpleMachine::apply(commands, up_to, std::move(done));
+  }
   Reply execute(const Command& command) override {
     const bool refuses = release_ == Release::typo || (command.text().starts_with('x') && release_ != Release::fixed);
     if (!refuses && release_ != Release::forgetful) orders_ += command.text();
@@ -49,11 +52,14 @@ class OrderBook final : public SimpleMachine {
   void spoil() { orders_.clear(); }
   // The next digest never ends.
   void slow_down() { is_slow_ = true; }
+  // The next batch never ends.
+  void hang() { hangs_ = true; }
 
  private:
   Release release_;
   std::string orders_;
   bool is_slow_ = false;
+  bool hangs_ = false;
   Completion<StateDigest> digest_;
 };
 
@@ -99,6 +105,7 @@ class Releases : private OrderBooks, public Programs {
   const std::string& books_of(std::uint64_t id) { return books.at(id)->orders(); }
   void spoil(std::uint64_t id) { books.at(id)->spoil(); }
   void slow_down(std::uint64_t id) { books.at(id)->slow_down(); }
+  void hang(std::uint64_t id) { books.at(id)->hang(); }
   // What a local read sees; "-" if the node serves none within 10 ms.
   std::string read(std::uint64_t id) {
     const auto seen = std::make_shared<std::string>("-");

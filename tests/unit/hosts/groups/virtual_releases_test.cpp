@@ -14,12 +14,22 @@ enum class Program : std::uint8_t {
   throwing,
   never_saving,
   unrecorded,
+  renamed,  // is the first, under another name
+};
+
+// What goes wrong with the machines of one host.
+struct MachineTroubles {
+  bool hangs = false;  // in the next batch
+  bool refuses_splits = false;
 };
 
 class RecordingCounters final : public SimpleMachine, public Splittable {
  public:
-  explicit RecordingCounters(Program program) : program_(program) {}
+  RecordingCounters(Program program, MachineTroubles& troubles) : program_(program), troubles_(troubles) {}
 
+  void apply(std::span<Command> commands, Index up_to, Completion<Replies> done) override {
+    if (!std::exchange(troubles_.hangs, false)) SimpleMachine::apply(commands, up_to, std::move(done));
+  }
   Reply execute(const Command& command) override {
     if (program_ == Program::throwing) throw std::runtime_error("a typo");
     if (program_ == Program::doubling) (void)counters_.execute(command);
@@ -36,23 +46,29 @@ class RecordingCounters final : public SimpleMachine, public Splittable {
     return StateDigest{.value = std::hash<std::string>()(save().value_or(""))};
   }
   bool load(std::string_view state) override { return counters_.load(state); }
-  Result<std::unique_ptr<SnapshotSource>> split(const GroupInfo& info) override { return counters_.split(info); }
+  Result<std::unique_ptr<SnapshotSource>> split(const GroupInfo& info) override {
+    if (troubles_.refuses_splits) return fail(ErrorCode::invalid, "no keys to give away");
+    return counters_.split(info);
+  }
   [[nodiscard]] MachineTraits machine_traits() override { return {.records_results = program_ != Program::unrecorded}; }
 
  private:
   Program program_;
+  MachineTroubles& troubles_;
   Counters counters_;
 };
 
 class GroupReleases : public BackupTest {
  protected:
-  static void install(HostOptions& options, Program program) {
+  void install(HostOptions& options, Program program) {
     options.release = std::to_string(std::to_underlying(program));
-    options.make_machine = [program](const GroupInfo&) { return std::make_unique<RecordingCounters>(program); };
+    options.make_machine = [program, &troubles = troubles_[options.id]](const GroupInfo&) {
+      return std::make_unique<RecordingCounters>(program, troubles);
+    };
   }
   // Each group has counted "a" once.
   void begin(std::uint64_t groups, Program program = Program::first) {
-    found(3, [program](HostOptions& options) { install(options, program); });
+    found(3, [this, program](HostOptions& options) { install(options, program); });
     create_many(groups);
     for (std::uint64_t group = 1; group <= groups; ++group)
       ASSERT_EQ(add(1, group, "a"), "1");
@@ -119,6 +135,8 @@ class GroupReleases : public BackupTest {
   std::size_t snapshots_of(std::uint64_t id, std::uint64_t group) {
     return host(id).parts().log.groups().at(GroupId(group)).snapshots().size();
   }
+
+  std::map<std::uint64_t, MachineTroubles> troubles_;
 };
 
 INSTANTIATE_TEST_SUITE_P(Threads, GroupReleases, one_thread_and_three);
@@ -263,7 +281,7 @@ TEST_P(GroupReleases, RebuildsWithAReleaseThatThrowsLoseNothing) {
 }
 
 TEST_P(GroupReleases, PlacementMovesNothingForALeaderThatDiffersToo) {
-  found(4, [](HostOptions& options) {
+  found(4, [this](HostOptions& options) {
     install(options, Program::first);
     options.placement = PlacementOptions{.dead_after = 3s};
   });
@@ -314,6 +332,36 @@ TEST_P(GroupReleases, AChildRecordsItsFirstCommandAlthoughAHostIsDown) {
 }
 
 TEST_P(GroupReleases, ASplitDoesNotWaitLongForAReplicaThatDiffers) { expect_split_refused(Program::doubling); }
+
+// The leader's refusal and the canary's would end the split before the third host has answered.
+TEST_P(GroupReleases, ACanaryDoesNotHideTheErrorOfMachinesThatRefuseASplit) {
+  begin(1);
+  close(3);
+  restart(3, Program::doubling);
+  ASSERT_TRUE(gets_ready(3));
+  settle();
+  const std::uint64_t leader = leader_of(1);
+  ASSERT_EQ(add(leader, 1, "x"), "1");
+  troubles_[1].refuses_splits = troubles_[2].refuses_splits = true;
+  server(3 - leader).computer.media.slow_down(100ms);
+  server(3).computer.media.slow_down(10ms);
+  EXPECT_EQ(code_of(split(1, {2, "m"})), ErrorCode::invalid);
+}
+
+// The followers cannot compare their states with that of a leader that replays, so they never report that they serve.
+TEST_P(GroupReleases, ALeaderThatHangsInItsReplayGivesWayToANewRelease) {
+  begin(1);
+  const std::uint64_t hung = leader_of(1);
+  const std::uint64_t other = (hung % 3) + 1;
+  kill_all();
+  troubles_[hung].hangs = true;
+  for (const std::uint64_t id : {hung, other, (other % 3) + 1})
+    restart(id, id == hung ? Program::first : Program::renamed);
+  run_for(HostOptions().max_machine_stall);
+  ASSERT_EQ(replica(other, 1)->raft()->leader(), NodeId(hung));
+  EXPECT_TRUE(gets_ready(other));
+  EXPECT_EQ(add(other, 1, "a"), "2");
+}
 
 TEST_P(GroupReleases, TheWholeLogIsSavedWithoutASplitWhoseChildIsElsewhere) {
   begin(1);
