@@ -203,7 +203,7 @@ void MultiHost::tick() {
   if (!std::exchange(was_disk_stalled_, is_stalled) && is_stalled)
     on_line(LogSubject::log, LogLevel::warn, "the disk is not responding: handing over all leaderships");
   watch_catalogue();
-  parts_->loops.tick(parts_->management.is_draining() || is_stalled || misses_catalogue());
+  parts_->loops.tick(parts_->management.is_draining() || is_stalled || misses_catalogue(), is_stalled);
   if (parts_->management.is_draining() || is_stalled) hand_over_catalogue();
   const GroupLoop::Totals totals = parts_->loops.totals();
   links_.set_troubles({is_stalled || core_.group().node().raft().is_stalled() || parts_->loops.stalled() > 0,

@@ -4,6 +4,7 @@
 //   leaving   Raft: it steps down, or may not lead any longer     -
 //   asked     Node::transfer_leadership without a target          a voter with the same release of the program
 //             a Replica that closes                               likewise
+//             Balancer, if its disk hangs and `drain` finds none  as `drain`
 //             LeaderChoice                                        the best state, or the majority's release
 //   unfit     HandOver: broken, loading, full or damaged          the fittest, whatever its priority
 //   drain     Balancer, also while its Host closes                hosts that stay and keep up, then as `balance`

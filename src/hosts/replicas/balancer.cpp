@@ -67,7 +67,7 @@ std::size_t Balancer::follow_transfers() {
   return leaving;
 }
 
-void Balancer::tick(std::uint64_t on_other_loops, bool is_draining, Instant now) {
+void Balancer::tick(std::uint64_t on_other_loops, bool is_draining, bool is_disk_stalled, Instant now) {
   is_draining_ = is_draining;
   now_ = now;
   slow_senders_ = std::ranges::count_if(links_.peers(), [](const auto& peer) { return peer.second.is_heard_slowly; });
@@ -84,7 +84,10 @@ void Balancer::tick(std::uint64_t on_other_loops, bool is_draining, Instant now)
     const SharedNode& node = *group->shared_node();
     if (!is_draining_ && (node.owes_snapshot() || node.keeps_log_for_receiver())) continue;
     const TransferReason reason = is_draining_ ? TransferReason::drain : TransferReason::balance;
-    const NodeId successor = NodeInternals::hand_over(*group->node(), reason, preference(own));
+    NodeId successor = NodeInternals::hand_over(*group->node(), reason, preference(own));
+    // A drain takes only fit successors. But an idle leader writes nothing, so it never finds itself unfit.
+    if (successor == nobody && is_disk_stalled)
+      successor = NodeInternals::hand_over(*group->node(), TransferReason::asked, preference(own));
     if (successor == nobody) continue;
     links_.count_transfer(successor);
     successors_[scan_cursor_] = successor;

@@ -71,7 +71,8 @@ class Balancer {
   // Whether this loop leads only groups that have no other voter.
   [[nodiscard]] bool is_drained() const;
   // Call once per heartbeat interval. `on_other_loops` is the number of groups that this host leads on its other loops.
-  void tick(std::uint64_t on_other_loops, bool is_draining, Instant now);
+  // A host whose disk is stalled is also draining.
+  void tick(std::uint64_t on_other_loops, bool is_draining, bool is_disk_stalled, Instant now);
   // Call on each tick, for each leader that is awake. `free_bytes` are those of this host.
   void look_for_space(HostedGroup& group, std::uint64_t free_bytes, bool takes_commands);
 

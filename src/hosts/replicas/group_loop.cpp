@@ -200,7 +200,7 @@ void GroupLoop::tick(Tick tick) {
   quiescence_.campaign_after_restart(tick.allows_early_elections);
   quiescence_.tick(notices_.is_crowded());
   if (tick.balances || tick.is_draining)
-    balancer_.tick(tick.leads_on_other_loops, tick.is_draining, shared_.executor.now());
+    balancer_.tick(tick.leads_on_other_loops, tick.is_draining, tick.is_disk_stalled, shared_.executor.now());
   if (cache_bytes > cache_budget()) trim_caches();
 }
 

@@ -86,6 +86,7 @@ class GroupLoop final : private HostedGroup::Listener {
     PeerStates peers;
     std::uint64_t leads_on_other_loops = 0;
     bool is_draining = false;
+    bool is_disk_stalled = false;
     bool balances = false;  // the loops take turns, or each would even out the whole difference
     bool allows_early_elections = false;
   };

@@ -70,8 +70,11 @@ void Loops::deliver_notes(NodeId host, const HostHeartbeat& heartbeat) {
 
 // The host's heartbeats vouch for the sleeping leaders on a stalled loop too. So the other hosts must wake their
 // followers.
-void Loops::tick(bool is_draining) {
-  GroupLoop::Tick tick{.peers = {}, .is_draining = is_draining, .allows_early_elections = allows_early_elections_};
+void Loops::tick(bool is_draining, bool is_disk_stalled) {
+  GroupLoop::Tick tick{.peers = {},
+                       .is_draining = is_draining,
+                       .is_disk_stalled = is_disk_stalled,
+                       .allows_early_elections = allows_early_elections_};
   for (const auto& [id, peer] : links_.peers())
     tick.peers[id] = {.is_up = peer.is_up,
                       .is_draining = peer.last.is_draining,

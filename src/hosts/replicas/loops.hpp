@@ -54,7 +54,7 @@ class Loops {
   // Whether restarted replicas may campaign before their election timeout, from the next tick on.
   void set_early_elections(bool are_allowed) { allows_early_elections_ = are_allowed; }
   // Call once per heartbeat interval.
-  void tick(bool is_draining);
+  void tick(bool is_draining, bool is_disk_stalled);
   // Brings `totals` up to date, and with `publishes` the replicas' states too. Then runs `then`, perhaps at once. It
   // does not wait for a stalled loop.
   void survey(bool publishes, Task then);

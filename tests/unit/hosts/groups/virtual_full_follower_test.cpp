@@ -134,5 +134,25 @@ TEST_P(FullFollower, TheTargetOfAMoveTakesALargeCommandFromAFullMajority) {
   EXPECT_TRUE(move(1, {3, 4}));
 }
 
+TEST_P(FullFollower, TakesOverAnIdleGroupFromAHostWhoseDiskHangs) {
+  begin(3, 0);
+  for (const std::uint64_t id : {2, 3}) {
+    for (std::uint64_t bytes = 8 * segment; host(id).parts().log.ledger().fits(SpaceUse::leadership);
+         bytes -= segment / 4) {
+      restart_with_free_bytes(id, bytes);
+      run_for(3s);
+    }
+  }
+  ASSERT_EQ(add(2, 1, "a"), "1");
+  replica(2, 1)->node()->transfer_leadership(NodeId(1), [](const Result<void>&) {});
+  run_for(10s);
+  ASSERT_EQ(leader_of(1), 1u);
+  ASSERT_EQ(replica(1, 1)->shared_node()->fitness_of(NodeId(2)), Fitness::full);
+  server(1).computer.media.hang(true);
+  run_for(12s);
+  EXPECT_THAT(replica(2, 1)->raft()->leader().value(), testing::AnyOf(2u, 3u));
+  EXPECT_EQ(add(2, 1, "a"), "2");
+}
+
 }  // namespace
 }  // namespace keel::test
