@@ -255,6 +255,19 @@ class WorkBesideFault {
     return hosts;
   }
 
+  // If a group records its results, a split needs a majority that works and runs one release (docs/guide/releases.md).
+  [[nodiscard]] bool has_majority_for_split(const ListedGroup& group) const {
+    std::vector<std::string> releases;
+    for (const std::uint64_t id : healthy(group.voters)) {
+      const auto replica = site_.replica(id, group.info.id);
+      if (replica == nullptr || !replica->records_results()) return true;
+      releases.push_back(site_.server(id).options.release);
+    }
+    return std::ranges::any_of(releases, [&](const std::string& release) {
+      return std::ranges::count(releases, release) > std::ssize(group.voters) / 2;
+    });
+  }
+
   void write(const ListedGroup& group, const KeyWrite& command) {
     site_.await("availability", [&] {
       const auto reply = scene_.users.write(random_.pick(healthy(group.voters)), group.info.id, command, 2s);
@@ -283,8 +296,10 @@ class WorkBesideFault {
   void split(const ListedGroup& group) {
     if (!admin_.can_split(group)) return;
     const Result<void> result = admin_.result_of(admin_.split(group));
+    const bool lacks_majority =
+        !result && result.error().code == ErrorCode::no_quorum && !has_majority_for_split(group);
     // One end of a broken link may miss the catalogue's entries, and the other the group's.
-    if (faulty_.size() == 1) site_.require("changes end", "a split beside a faulty host", result);
+    if (faulty_.size() == 1 && !lacks_majority) site_.require("changes end", "a split beside a faulty host", result);
     const auto is_open = [&, id = healthy(group.voters).front()] {
       return site_.catalogue(id).groups.at(GroupId(group.info.id)).is_changing() ? "a split is not abandoned" : "";
     };
