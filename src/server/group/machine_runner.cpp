@@ -30,7 +30,7 @@ std::string_view state_in(std::string_view type) {
   int depth = 1;
   for (std::size_t at = opening.size(), begin = at; at < type.size() && depth > 0; ++at) {
     if (std::string_view("<({[").contains(type[at])) ++depth;
-    if (std::string_view(">)}]").contains(type[at])) --depth;
+    if (std::string_view(">)}]").contains(type[at])) depth--;
     if (depth > 1 || (depth == 1 && type[at] != ',')) continue;
     const std::string_view argument = typed::trimmed(type.substr(begin, at - begin));
     if (!argument.starts_with("keel::TypedApi<") && argument != "void") state = argument;
