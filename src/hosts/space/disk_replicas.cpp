@@ -44,6 +44,11 @@ SnapshotSlots::Use DiskReplicas::Replica::use_of_slot() const {
   return {node()->snapshot_bytes(), group_.machine().snapshot_reads(), node()->snapshot_receivers()};
 }
 
+// A snapshot replaces the state, and also a log that the replica has never been able to apply.
+bool DiskReplicas::Replica::would_free_space(std::uint64_t snapshot_bytes) const {
+  return node() != nullptr && (group_.raft()->last_applied() > Index(1) || group_.log_bytes() > snapshot_bytes);
+}
+
 bool DiskReplicas::Replica::is_receiving() const {
   return node() != nullptr && group_.node()->status().snapshot_bytes_wanted != 0;
 }
@@ -124,7 +129,7 @@ bool DiskReplicas::accept_snapshot(GroupId group, std::uint64_t bytes) {
   const bool was_accepted = incoming_.contains(group);
   if (was_accepted && replica.is_receiving()) return true;
   Incoming& incoming = incoming_of(group);
-  if (ledger_.admit({bytes, replica.bytes_received(), replica.has_applied()}, incoming.files)) {
+  if (ledger_.admit({bytes, replica.bytes_received(), replica.would_free_space(bytes)}, incoming.files)) {
     incoming.received = IdleWatch(executor_.now());
     return true;
   }

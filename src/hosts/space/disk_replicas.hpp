@@ -53,7 +53,7 @@ class DiskReplicas {
 
     [[nodiscard]] SharedNode* node() const { return group_.raft() == nullptr ? nullptr : group_.shared_node(); }
     [[nodiscard]] SnapshotSlots::Use use_of_slot() const;
-    [[nodiscard]] bool has_applied() const { return node() != nullptr && group_.raft()->last_applied() > Index(1); }
+    [[nodiscard]] bool would_free_space(std::uint64_t snapshot_bytes) const;
     [[nodiscard]] bool is_receiving() const;
     [[nodiscard]] std::uint64_t bytes_received() const;
     [[nodiscard]] bool has_snapshot_to_load() const;  // or one that was loaded, and is not dropped yet

@@ -388,5 +388,27 @@ TEST_P(RangeDiskSpace, WholeLogBackupOnAFullDiskFailsAndHoldsUpNoOther) {
   EXPECT_TRUE(other) << other.error().message;
 }
 
+// Host 3 has applied nothing, and the new leader cannot tell it that its log is committed.
+TEST_P(RangeDiskSpace, ASnapshotMayUseTheSpaceForMovesToReplaceALargerLog) {
+  found_range(3);
+  make_leader(1, 1);
+  for (sim::SimThread* const thread : server(3).process->platform.threads())
+    thread->hang(true);
+  for (int round = 0; round < 4; ++round)
+    fill_range(1, 1, "a", 3);
+  run_for(1s);
+  server(3).ranges.set_keeps_unflushed(false);
+  cut_power(3);
+  outlast_log(1, 1, "filler");
+  make_leader(2, 1);
+  outlast_log(2, 1, "filler");
+  server(3).ranges_take_space = true;
+  leave_free(3, 1'800'000);  // this takes about 1.6 MB with the space for moves, and 2.4 MB without
+  start(3);
+  ASSERT_TRUE(run_until([&] { return replica(3, 1) != nullptr && replica(3, 1)->raft() != nullptr; }));
+  ASSERT_GT(replica(3, 1)->log_bytes(), 1'000'000u);
+  EXPECT_TRUE(comes_to_store(3, 3));
+}
+
 }  // namespace
 }  // namespace keel::test
