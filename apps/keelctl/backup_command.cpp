@@ -11,7 +11,7 @@
 #include "client/credentials.hpp"
 #include "common/command_line.hpp"
 #include "core/base/words.hpp"
-#include "hosts/offline/host_ports.hpp"
+#include "hosts/offline/host_waits.hpp"
 #include "keel/raft/configuration.hpp"
 #include "keel/replica/backup.hpp"
 #include "keelctl/admin_nodes.hpp"
@@ -206,34 +206,55 @@ bool lacks_leader(const Result<BackupInfo>& copied) {
   return !copied && (copied.error().code == ErrorCode::no_leader || copied.error().code == ErrorCode::timed_out);
 }
 
-// The save of a group that is not a range may keep its host silent, and would do the same to the next host.
-bool may_block_host(const AdminNodes& nodes, std::size_t host, std::uint64_t group) {
-  const auto found = nodes.ask(host, fmt::format("/groups?only=here&limit=1&after={}", group - 1)).objects("groups");
-  return !found.empty() && !found.front().contains("begin");
+namespace waits = keel::waits;
+
+waits::Request request_for(const AdminNodes& nodes, std::size_t host, const keel::BackupOptions& backup) {
+  const auto found =
+      nodes.ask(host, fmt::format("/groups?only=here&limit=1&after={}", backup.group - 1)).objects("groups");
+  if (!found.empty() && !found.front().contains("begin")) return waits::Request::other;
+  return backup.whole_log ? waits::Request::range_log : waits::Request::range_state;
 }
 
+struct GroupCopy {
+  Result<BackupInfo> made;
+  bool was_cut_short = false;
+};
+
 // Tries the group's next host after `corrupt`, because data that is damaged on one host may be intact on another. It does
-// so too if a host falls silent or hangs while it saves a range.
-Result<BackupInfo> copy_group(const AdminNodes& nodes, const BackupFlags& flags, const keel::BackupProgress& progress) {
+// so too if a host falls silent or hangs.
+GroupCopy try_hosts_of_group(const AdminNodes& nodes, const BackupFlags& flags, const keel::BackupProgress& progress,
+                             waits::Attempt attempt) {
   const auto hosts = choose_hosts_of(nodes, flags.backup.group, flags.backup.whole_log);
-  if (!hosts) return std::unexpected(hosts.error());
-  Result<BackupInfo> copied;
+  if (!hosts) return {std::unexpected(hosts.error())};
+  GroupCopy copy;
   for (const std::size_t host : *hosts) {
-    const bool waits = host == hosts->back() || may_block_host(nodes, host, flags.backup.group);
+    const auto substitute = host == hosts->back() ? waits::Substitute::none : waits::Substitute::next;
+    const waits::Limits limits =
+        waits::limits_for(waits::Purpose::group_backup, request_for(nodes, host, flags.backup), substitute, attempt);
     bool is_silent = false;
     const auto send = [&](std::string_view target, std::string_view change, keel::Duration timeout) {
-      if (!waits) timeout = std::min(timeout, keel::longest_replaceable_save(flags.backup));
-      const keel::Duration silence = waits ? timeout : keel::Duration(usual_patience);
-      auto reply = keel::ask_admin_while_alive(nodes.address(host), target, change, timeout, silence);
+      auto reply = keel::ask_admin_while_alive(nodes.address(host), target, change, std::min(timeout, limits.timeout),
+                                               limits.silence);
       is_silent = !reply && reply.error().code == ErrorCode::timed_out;
       return reply;
     };
-    copied = keel::back_up_by(send, nodes.address(host), flags.file, flags.backup, progress);
-    if (copied || (copied.error().code != ErrorCode::corrupt && !is_silent)) break;
+    copy.made = keel::back_up_by(send, nodes.address(host), flags.file, flags.backup, progress);
+    if (is_silent && limits.may_cut_short()) copy.was_cut_short = true;
+    if (copy.made || (copy.made.error().code != ErrorCode::corrupt && !is_silent)) break;
   }
-  if (lacks_leader(copied) && !flags.backup.whole_log)
-    copied.error().message += "; if the group has lost its majority, use --whole-log";
-  return copied;
+  return copy;
+}
+
+Result<BackupInfo> copy_group(const AdminNodes& nodes, const BackupFlags& flags, const keel::BackupProgress& progress) {
+  GroupCopy copy;
+  for (std::optional attempt = waits::Attempt::first; attempt;
+       attempt = waits::attempt_after(*attempt, {.was_cut_short = copy.was_cut_short})) {
+    copy = try_hosts_of_group(nodes, flags, progress, *attempt);
+    if (copy.made) break;
+  }
+  if (lacks_leader(copy.made) && !flags.backup.whole_log)
+    copy.made.error().message += "; if the group has lost its majority, use --whole-log";
+  return copy.made;
 }
 
 // `copy` gets the function that shows the progress.

@@ -168,17 +168,18 @@ Result<ClusterBackup::Copy> ClusterBackup::copy(const InventoryGroup& group) {
                           has_majority ? "" : "; it has no majority: see `keelctl groups recover`"));
 }
 
-// A range is saved on other threads, but another kind of group may block its host's loop. It would block the next host too,
-// and with it a majority.
 Result<ClusterBackup::Copy> ClusterBackup::download(const InventoryGroup& group,
                                                     const std::vector<std::uint64_t>& sources, bool whole_log) {
   const BackupOptions options{.group = group.id, .whole_log = whole_log};
-  using enum ReachedHosts::Substitute;
-  const auto for_last = group.voters.size() > 1 && !whole_log ? dropped : none;
+  using enum waits::Request;
+  using enum waits::Substitute;
+  const auto of_range = whole_log ? range_log : range_state;
+  const auto for_last = group.voters.size() > 1 ? dropped : none;
   Result<BackupInfo> made;
   for (const std::uint64_t host : sources) {
     const auto substitute = host == sources.back() ? for_last : next;
-    if (made = hosts_.back_up(host, directory_.incoming(), options, group.keys ? substitute : none); made) break;
+    if (made = hosts_.back_up(host, directory_.incoming(), options, group.keys ? of_range : other, substitute); made)
+      break;
   }
   if (!made) return std::unexpected(made.error());
   const std::string file =
@@ -291,8 +292,7 @@ Result<std::string> history_of_cluster(ReachedHosts& hosts) {
 
 Result<ClusterBackupTotals> back_up_cluster(HostPorts& ports, const std::filesystem::path& directory,
                                             const ClusterBackupOptions& options, const ReportStep& report) {
-  ReachedHosts hosts(ports, options.patience,
-                     options.whole_log ? ReachedHosts::Purpose::salvage : ReachedHosts::Purpose::backup);
+  ReachedHosts hosts(ports, options.patience, options.whole_log ? waits::Purpose::salvage : waits::Purpose::backup);
   KEEL_TRY(hosts.connect());
   auto history = options.whole_log ? hosts.first().history : history_of_cluster(hosts);
   if (!history) {

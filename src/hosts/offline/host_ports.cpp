@@ -17,7 +17,6 @@ namespace {
 
 constexpr Duration longest_local_answer = std::chrono::seconds(10);
 constexpr Duration longest_fresh_answer = std::chrono::seconds(30);
-constexpr Duration brief_silence = std::chrono::seconds(2);
 constexpr Duration pause_before_retry = std::chrono::seconds(1);
 constexpr Duration pause_between_looks = std::chrono::milliseconds(50);
 constexpr std::uint64_t slowest_transfer = 1u << 20;  // bytes per second
@@ -50,13 +49,9 @@ std::string name_of_group(std::uint64_t id, const std::optional<KeyRange>& keys)
   return fmt::format("group {}{}", id, keys ? " with the keys " + multi::describe(*keys) : "");
 }
 
-// A host saves one whole log at a time, so one that was given up would keep it from saving the next.
-Duration longest_replaceable_save(const BackupOptions& options) {
-  return options.whole_log ? longest_timeout : std::chrono::seconds(30);
-}
-
-Duration ReachedHosts::allowed_silence(bool is_replaceable) const {
-  return is_replaceable && purpose_ == Purpose::backup && !is_repeating_ ? brief_silence : longest_timeout;
+Duration ReachedHosts::silence_for_question(bool has_substitute) const {
+  const auto substitute = has_substitute ? waits::Substitute::next : waits::Substitute::none;
+  return waits::limits_for(purpose_, waits::Request::question, substitute, attempt_).silence;
 }
 
 Result<std::size_t> ReachedHosts::port_of(std::uint64_t host) const {
@@ -71,7 +66,7 @@ Result<std::string> ReachedHosts::post(std::size_t port, std::string_view target
     return fail(code, fmt::format("{}: {}", ports_.name(port), why));
   };
   auto reply = ports_.post(port, target, body, timeout, silence);
-  if (!reply && reply.error().code == ErrorCode::timed_out && purpose_ == Purpose::backup)
+  if (!reply && reply.error().code == ErrorCode::timed_out && purpose_ == waits::Purpose::backup)
     dropped_.emplace(port, at_port(ErrorCode::timed_out, reply.error().message).error());
   // A host that is killed closes the connection without a reply, which says nothing about its data.
   if (!reply)
@@ -84,9 +79,9 @@ Result<std::string> ReachedHosts::post(std::size_t port, std::string_view target
 }
 
 Result<void> ReachedHosts::connect() {
-  Result<void> connected = connect_within(allowed_silence(true));
-  if (connected || !has_dropped_in_haste()) return connected;
-  return connect_within(allowed_silence(false));
+  Result<void> connected = connect_within(silence_for_question(true));
+  if (connected || dropped_.empty() || attempt_ != waits::Attempt::first) return connected;
+  return connect_within(silence_for_question(false));
 }
 
 Result<void> ReachedHosts::connect_within(Duration silence) {
@@ -103,7 +98,7 @@ Result<void> ReachedHosts::connect_within(Duration silence) {
     }
     const auto other =
         std::ranges::find_if(found, [&](const auto& each) { return are_of_two_clusters(each.second, *host); });
-    if (other != found.end() && purpose_ != Purpose::salvage) {
+    if (other != found.end() && purpose_ != waits::Purpose::salvage) {
       return fail(ErrorCode::invalid, fmt::format("{} and {} are hosts of different clusters: name only one cluster's",
                                                   ports_.name(ports.at(other->first)), ports_.name(port)));
     }
@@ -122,26 +117,26 @@ Result<Inventory> ReachedHosts::ask(std::uint64_t host, const InventoryQuery& qu
   const auto could_answer = [&](const auto& each) { return each.first != host && port_of(each.first).has_value(); };
   KEEL_ASSIGN(const auto json,
               post(port, inventory_path, to_json(query), query.local ? longest_local_answer : longest_fresh_answer,
-                   allowed_silence(std::ranges::any_of(hosts_, could_answer))));
+                   silence_for_question(std::ranges::any_of(hosts_, could_answer))));
   return parse_inventory(json);
 }
 
 Result<CopyReply> ReachedHosts::send(std::uint64_t host, std::string_view target, std::string_view body,
                                      Duration timeout) {
   KEEL_ASSIGN(const auto port, port_of(host));
-  KEEL_ASSIGN(const auto json, post(port, target, body, timeout, allowed_silence(false)));
+  KEEL_ASSIGN(const auto json, post(port, target, body, timeout, longest_timeout));
   return parse_copy_reply(json);
 }
 
 // A host that is cut off from the others answers, but would make each group wait for a leader.
 Result<BackupInfo> ReachedHosts::back_up(std::uint64_t host, const std::filesystem::path& file,
-                                         const BackupOptions& options, Substitute substitute) {
+                                         const BackupOptions& options, waits::Request request,
+                                         waits::Substitute substitute) {
   KEEL_ASSIGN(const auto port, port_of(host));
-  const bool has_next = substitute == Substitute::next;
-  const bool is_replaceable = has_next || (substitute == Substitute::dropped && has_dropped_in_haste());
-  const Duration timeout = has_next ? longest_replaceable_save(options) : longest_timeout;
-  Result<BackupInfo> made =
-      ports_.back_up(port, file, options, timeout, is_replaceable ? brief_silence : longest_timeout);
+  if (substitute == waits::Substitute::dropped && dropped_.empty()) substitute = waits::Substitute::none;
+  const waits::Limits limits = waits::limits_for(purpose_, request, substitute, attempt_);
+  Result<BackupInfo> made = ports_.back_up(port, file, options, limits.timeout, limits.silence);
+  if (!made && made.error().code == ErrorCode::timed_out && limits.may_cut_short()) was_cut_short_ = true;
   if (!made && (made.error().code == ErrorCode::timed_out || made.error().code == ErrorCode::no_leader))
     dropped_.emplace(port, made.error());
   return made;
@@ -173,12 +168,17 @@ Result<Inventory> ReachedHosts::list(std::uint64_t host, bool local) {
 
 Result<void> ReachedHosts::insist(const std::function<Result<void>()>& attempt) {
   note_progress();
-  is_repeating_ = false;
+  attempt_ = waits::Attempt::first;
   while (true) {
+    was_cut_short_ = false;
     Result<void> result = attempt();
-    const bool is_late = ports_.now() >= progressed_at_ + patience_ && !has_dropped_in_haste();
-    if (result || !may_end_by_itself(result.error().code) || is_late) return result;
-    is_repeating_ = true;
+    if (result) return result;
+    const bool is_late = ports_.now() >= progressed_at_ + patience_;
+    const auto next = waits::attempt_after(attempt_, {.may_pass = may_end_by_itself(result.error().code) && !is_late,
+                                                      .has_dropped = !dropped_.empty(),
+                                                      .was_cut_short = was_cut_short_});
+    if (!next) return result;
+    attempt_ = *next;
     ports_.pause(pause_before_retry);
     (void)connect();  // if no host answers, the next attempt says so
   }

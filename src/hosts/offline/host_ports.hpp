@@ -7,13 +7,11 @@
 #include <string>
 #include <vector>
 
+#include "hosts/offline/host_waits.hpp"
 #include "keel/replica/admin_client.hpp"
 #include "server/admin/group_copies.hpp"
 
 namespace keel {
-
-// How long the save of a range may take while another host could do it. A host whose disk hangs still answers health checks.
-[[nodiscard]] Duration longest_replaceable_save(const BackupOptions& options);
 
 // Some admin ports and a clock, which are virtual in tests.
 class HostPorts {
@@ -35,26 +33,11 @@ class HostPorts {
 using ReportStep = std::function<void(const std::string& line)>;
 
 // The hosts that answer at those ports, by their ids. A host that has kept a backup waiting in vain is dropped: further
-// calls to it fail at once, until the next `connect`. A frozen host cannot be told from one whose loop a state machine
-// blocks, so a call ends before its timeout only if another host can take it over without harm. If that haste
-// makes an attempt of `insist` fail, the repetitions wait for each host that they need.
+// calls to it fail at once, until the next `connect`. For the waits, see host_waits.hpp.
 class ReachedHosts {
  public:
-  enum class Purpose : std::uint8_t {
-    change,
-    backup,   // any replica will do, so a silent host is soon dropped for another
-    salvage,  // accepts hosts of different clusters, because each salvaged host is a cluster of its own
-  };
-
-  // Who could make a backup in place of a host.
-  enum class Substitute : std::uint8_t {
-    none,     // or the save may keep the host from answering, and would do the same to the next one
-    dropped,  // only a host that was dropped, if there is one
-    next,     // the caller will ask another host at once
-  };
-
   // `patience`: how long `insist` and `await_replicas` wait.
-  ReachedHosts(HostPorts& ports, Duration patience, Purpose purpose = Purpose::change)
+  ReachedHosts(HostPorts& ports, Duration patience, waits::Purpose purpose = waits::Purpose::change)
       : ports_(ports), patience_(patience), purpose_(purpose) {}
 
   // Asks all ports. Errors: that of a port if no host answers; `invalid` if they are of different clusters.
@@ -68,13 +51,15 @@ class ReachedHosts {
   [[nodiscard]] Result<CopyReply> send(std::uint64_t host, std::string_view target, std::string_view body,
                                        Duration timeout);
   [[nodiscard]] Result<BackupInfo> back_up(std::uint64_t host, const std::filesystem::path& file,
-                                           const BackupOptions& options, Substitute substitute);
+                                           const BackupOptions& options, waits::Request request,
+                                           waits::Substitute substitute);
   // Asks one host after the other, until one answers.
   [[nodiscard]] Result<Inventory> ask_any(const InventoryQuery& query);
   // All pages, from this host or, for 0, from any. A group that splits meanwhile may appear without its child.
   [[nodiscard]] Result<Inventory> list(std::uint64_t host, bool local);
 
   // Repeats the attempt after errors that may end by themselves, until it has made no progress for too long.
+  // After any error, it also repeats an attempt that has left out a host.
   [[nodiscard]] Result<void> insist(const std::function<Result<void>()>& attempt);
   void note_progress() { progressed_at_ = ports_.now(); }
   // Waits until the voters of an imported group have its state of so many bytes. With `only_running`, it does not wait
@@ -83,21 +68,21 @@ class ReachedHosts {
 
  private:
   [[nodiscard]] Result<void> connect_within(Duration silence);
-  [[nodiscard]] Duration allowed_silence(bool is_replaceable) const;
-  [[nodiscard]] bool has_dropped_in_haste() const { return !dropped_.empty() && !is_repeating_; }
+  [[nodiscard]] Duration silence_for_question(bool has_substitute) const;
   [[nodiscard]] Result<std::size_t> port_of(std::uint64_t host) const;
   [[nodiscard]] Result<std::string> post(std::size_t port, std::string_view target, std::string_view body,
                                          Duration timeout, Duration silence);
 
   HostPorts& ports_;
   const Duration patience_;
-  const Purpose purpose_;
+  const waits::Purpose purpose_;
   std::map<std::uint64_t, Inventory> hosts_;
   std::map<std::uint64_t, std::size_t> port_of_;
   std::map<std::size_t, Error> dropped_;  // by port
   std::uint64_t last_answering_ = 0;
   Instant progressed_at_;
-  bool is_repeating_ = false;  // the first attempt of the latest `insist` has failed
+  waits::Attempt attempt_ = waits::Attempt::first;  // of the latest `insist`
+  bool was_cut_short_ = false;                      // a save of that attempt
 };
 
 // For people: group 7, or group 7 with the keys from "a" to "m".
