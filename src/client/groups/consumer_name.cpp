@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "client/compat/unknown_question.hpp"
 #include "client/consumer_core.hpp"
 #include "client/follow_protocol.hpp"
 #include "client/pending_calls.hpp"
@@ -54,7 +55,13 @@ std::optional<Error> ConsumerName::take_refusal(std::uint64_t group) {
   return std::exchange(marks_.at(group).refusal, std::nullopt);
 }
 
-// A host of 0.5 calls the question `invalid`, and knows of no groups.
+bool ConsumerName::is_settled() const { return awaited_calls_ == 0 && !runs_soon_ && !is_missing_anywhere(); }
+
+bool ConsumerName::is_missing_anywhere() const {
+  return std::ranges::any_of(marks_, [](const auto& each) { return each.second.is_missing(); });
+}
+
+// A host of 0.5 knows of no groups.
 void ConsumerName::ask_for_groups(bool wants_all, Duration timeout, Completion<NamedGroups> done) {
   const NameQuestion question{needs_.name, needs_.keys, wants_all};
   needs_.call({.kind = RequestKind::read,
@@ -68,7 +75,7 @@ void ConsumerName::ask_for_groups(bool wants_all, Duration timeout, Completion<N
                 if (answer) {
                   done(decode_named_groups(answer->body));
                 } else {
-                  const bool is_old = answer.error().code == ErrorCode::invalid;
+                  const bool is_old = compat::is_unknown_question(answer.error());
                   done(is_old ? Result<NamedGroups>() : std::unexpected(answer.error()));
                 }
                 self->run_soon();
@@ -88,8 +95,7 @@ void ConsumerName::find_strays() {
 
 // What an earlier run has left may be all that holds the log for this one, until the name is at all its positions.
 void ConsumerName::adopt_strays() {
-  const auto is_missing = [](const auto& each) { return each.second.is_missing(); };
-  if (strays_.empty() || std::ranges::any_of(marks_, is_missing) || !needs_.knows_all_groups()) return;
+  if (strays_.empty() || is_missing_anywhere() || !needs_.knows_all_groups()) return;
   for (const GroupId group : std::exchange(strays_, {}))
     marks_.try_emplace(group.value());
 }

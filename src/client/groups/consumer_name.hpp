@@ -49,8 +49,8 @@ class ConsumerName : public std::enable_shared_from_this<ConsumerName> {
   [[nodiscard]] bool lets_read(std::uint64_t group) const;
   // Why the group has refused the name; each refusal is returned once.
   [[nodiscard]] std::optional<Error> take_refusal(std::uint64_t group);
-  // Whether nothing is under way that a program should wait for before it ends.
-  [[nodiscard]] bool is_settled() const { return awaited_calls_ == 0 && !runs_soon_; }
+  // Whether all groups have the name, and nothing is under way that a program should wait for before it ends.
+  [[nodiscard]] bool is_settled() const;
 
   // Removes the name from all groups that have had any of the keys. Afterwards, call only this function.
   void release(Completion<void> done);
@@ -75,6 +75,7 @@ class ConsumerName : public std::enable_shared_from_this<ConsumerName> {
     }
   };
 
+  [[nodiscard]] bool is_missing_anywhere() const;
   void ask_for_groups(bool wants_all, Duration timeout, Completion<NamedGroups> done);
   void find_strays();
   void adopt_strays();

@@ -8,6 +8,7 @@
 
 #include <fmt/format.h>
 
+#include "client/compat/unknown_question.hpp"
 #include "client/groups/span_protocol.hpp"
 #include "client/pending_calls.hpp"
 #include "core/base/text.hpp"
@@ -31,12 +32,12 @@ Result<FoundRanges> ranges_in(const Result<Answer>& answer, const std::string& k
   return found;
 }
 
-// A host before 0.6 cannot decode the question. Only its words tell that from refused credentials, which are `invalid` too.
+// A host of 0.5 names no merges.
 Result<MergeAnswer> merges_in(const Result<Answer>& answer, std::size_t places) {
-  if (!answer && answer.error().message.ends_with("malformed message about ranges")) return MergeAnswer(places);
+  if (!answer && compat::is_unknown_question(answer.error())) return MergeAnswer(places);
   if (!answer) return std::unexpected(answer.error());
   KEEL_ASSIGN(auto merges, decode_merge_answer(answer->body));
-  if (merges.size() != places)
+  if (merges.size() != places || std::ranges::none_of(merges, &MergeFacts::is_known))
     return fail(ErrorCode::corrupt, "a server has answered for other ranges than were named");
   return merges;
 }
@@ -271,7 +272,7 @@ void KeyFeed::take_ranges(Part& part, Result<Answer> answer) {
 
 void KeyFeed::take_merge(Part& part, Result<MergeFacts> merge) {
   if (!merge) return take_error(part, std::move(merge).error());
-  part.merge = std::move(*merge);
+  if (merge->is_known) part.merge = std::move(*merge);
   idle_.push_back(part.weak_from_this());
 }
 

@@ -17,7 +17,7 @@ struct RangeFormat {
   }
   static auto parts(wire::Of<PlaceInLog> auto& each) { return std::tie(each.group, each.next); }
   static auto parts(wire::Of<MergeFacts> auto& each) {
-    return std::tie(each.first, each.keys.begin, each.keys.end, each.ancestors);
+    return std::tie(each.first, each.keys.begin, each.keys.end, each.ancestors, each.is_known);
   }
   static bool is_valid(const FoundRange& each) {
     return each.group != GroupId() && (each.end.empty() || each.begin < each.end);

@@ -63,6 +63,7 @@ struct MergeFacts {
   Index first = {};  // the range's first entry; 0: the place is not at a merge
   KeyRange keys = {};
   std::vector<GroupId> ancestors = {};  // ascending: those from which a consumer can still get here
+  bool is_known = true;  // otherwise the consumer asks again. A host that knows none of the places refuses
 };
 using MergeAnswer = std::vector<MergeFacts>;  // one for each place
 

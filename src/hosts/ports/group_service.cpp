@@ -50,6 +50,19 @@ client::MergeFacts merge_at(const client::PlaceInLog& place, const Catalogue& ca
   return {place.next, range->origin.range.value_or(KeyRange()), {ancestors.begin(), ancestors.end()}};
 }
 
+// How a range began never changes, so a copy of the catalogue that has its birth need not be current. After a restart the
+// copy may be empty until the catalogue has a majority. A replica here can then still rule a merge out.
+client::MergeFacts known_merge_at(const client::PlaceInLog& place, const Catalogue& catalogue,
+                                  const ReplicaReconciler& replicas) {
+  const Listing* const listing = catalogue.find(place.group);
+  if (listing == nullptr ? catalogue.state().removed.contains(place.group) : !listing->is_unborn)
+    return merge_at(place, catalogue);
+  const auto replica = replicas.find(place.group);
+  if (replica == nullptr) return {.is_known = false};
+  const Index first = replica->first_entry_of_child();  // only the first replicas of a range know it
+  return {.is_known = !replica->label().origin.is_merge() || (first != Index() && place.next != first)};
+}
+
 }  // namespace
 
 void GroupService::serve(HostParts* host) {
@@ -160,15 +173,16 @@ void GroupService::find_name(const client::Request& request, Reply reply) {
       });
 }
 
-// How a range began never changes, so a copy of the catalogue that has all these births need not be current.
+// The client asks again for the places that this host does not know, and only then is the catalogue read.
 void GroupService::find_merges(const client::Request& request, Reply reply) {
   auto places = client::decode_merge_question(request.body);
   if (!places || places->size() > client::max_places_in_question)
     return reply(refusal_for(request.id, {ErrorCode::invalid, "malformed question about merges"}));
-  const bool knows_all = std::ranges::all_of(*places, [this](const client::PlaceInLog& each) {
-    const Listing* const listing = host_->catalogue.find(each.group);
-    return listing == nullptr ? host_->catalogue.state().removed.contains(each.group) : !listing->is_unborn;
-  });
+  client::MergeAnswer known;
+  for (const client::PlaceInLog& each : *places)
+    known.push_back(known_merge_at(each, host_->catalogue, host_->reconciler));
+  if (std::ranges::any_of(known, &client::MergeFacts::is_known))
+    return reply({.id = request.id, .body = client::encode_body(known)});
   auto answer = [this, id = request.id, places = std::move(*places),
                  reply = std::move(reply)](const Result<ReadPoint>& fresh) mutable {
     if (host_ == nullptr) return reply(not_running_answer(id));
@@ -178,7 +192,6 @@ void GroupService::find_merges(const client::Request& request, Reply reply) {
       merges.push_back(merge_at(each, host_->catalogue));
     reply({.id = id, .body = client::encode_body(merges)});
   };
-  if (knows_all) return answer(ReadPoint());
   const Duration patience = host_->reaches_catalogue_majority() ? host_->options.election_timeout : Duration();
   host_->catalogue_calls.read({.timeout = std::min(request.timeout / 2, patience)}, std::move(answer));
 }

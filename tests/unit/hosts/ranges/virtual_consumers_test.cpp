@@ -230,6 +230,52 @@ TEST_P(RangeConsumers, GoOnIfTheHostsDoNotKnowTheQuestionsAboutMergesAndNames) {
   EXPECT_EQ(got_, (Values{{"a", " 1"}, {"x", " 1"}}));
 }
 
+TEST_P(RangeConsumers, GoOnFromTheirPositionsWhileTheCatalogueHasNoMajority) {
+  begin(5);
+  ASSERT_TRUE(split(1, {.child = 2, .key = "m"}));
+  KeyConsumer consumer = follow({});
+  ASSERT_EQ(take_all(consumer), "");
+  for (const std::uint64_t id : {3, 4, 5})
+    kill(id);
+  for (const std::string value : {"1", "2"}) {
+    run_for(10s);
+    ASSERT_EQ(run(1, 1, "set a " + value), "");
+    ASSERT_EQ(run(1, 2, "set x " + value), "");
+    consumer = follow({});
+    EXPECT_EQ(take_all(consumer), "");
+    for (const std::uint64_t id : {1, 2}) {
+      cut_power(id);
+      start(id);
+    }
+  }
+  EXPECT_EQ(got_, (Values{{"a", " 1 2"}, {"x", " 1 2"}}));
+}
+
+// No host knows both the merged range and the one on host 2, and none that is up knows the last one.
+TEST_P(RangeConsumers, AskEachHostAboutItsOwnRangesIfAllHaveRestartedWithoutTheCatalogue) {
+  found(5, with_ranges());
+  client_ = &add_client(true);
+  ASSERT_TRUE(create(new_range(1, {"", "m"}, {1})));
+  ASSERT_TRUE(create(new_range(2, {"m", "y"}, {2})));
+  ASSERT_TRUE(create(new_range(3, {"y", ""}, {3})));
+  KeyConsumer consumer = follow({}, {.name = "job"});
+  ASSERT_EQ(take_all(consumer), "");
+  ASSERT_TRUE(split(1, {.child = automatic_id(1), .key = "c"}));
+  ASSERT_TRUE(split(automatic_id(1), {.child = automatic_id(2), .key = "f"}));
+  ASSERT_TRUE(poll_until([this] { return list(1).in_cluster == 4; }, 5min));
+  ASSERT_EQ(take_all(consumer), "");
+  consumer.close();
+  for (const std::string key : {"g", "x"})
+    write(key, "1");
+  for (const std::uint64_t id : {1, 2, 3, 4, 5})
+    cut_power(id);
+  start(1);
+  start(2);
+  consumer = follow({}, {.name = "job"});
+  const Values expected{{"g", " 1"}, {"x", " 1"}};
+  EXPECT_TRUE(poll_until([&] { return take(consumer).has_value() && got_ == expected; }));
+}
+
 TEST_P(RangeConsumers, HoldTheLogFromThePositionsThatTheirCallerHasGot) {
   begin();
   write("a", "1");

@@ -101,6 +101,31 @@ class KeyCopies : public KeyConsumerTest {
     FAIL() << "the consumer has not caught up";
   }
 
+  // One consumer reads all, and `meddle` gets its second question about merges, which the faster part asks at the merge.
+  void catch_up_with_odd_answer(KeyFollowOptions options, const client::ConsumerName::Call& meddle) {
+    const auto log_of = [&](GroupId group) {
+      return std::make_unique<client::RemoteSource>(client_->connector, group);
+    };
+    int questions = 0;
+    const auto call = [&](client::Request request, Duration timeout, Completion<client::Answer> done) {
+      if (request.sequence == client::sequence_of_merge_questions && ++questions == 2)
+        return meddle(std::move(request), timeout, std::move(done));
+      client_->router.call(std::move(request), timeout, std::move(done));
+    };
+    options.key_of = key_in;
+    options.positions = stored_;
+    options.wait = {};
+    options.max_bytes = max_bytes_;
+    KeyConsumer consumer =
+        client::KeyConsumerCore::follow(client_->consumers, {log_of, call, client_->connector, 1}, {"h", ""}, options);
+    for (int count = 0; count < 1000; ++count) {
+      const auto batch = wait<KeyBatch>([&](auto done) { consumer.next(std::move(done)); });
+      if (batch) apply(*batch);
+      if (batch && batch->is_empty()) return;
+    }
+    FAIL() << "the consumer has not caught up";
+  }
+
   const std::shared_ptr<std::set<std::uint64_t>> denied_ = std::make_shared<std::set<std::uint64_t>>();
   const Values after_cut_{{"j", "2"}, {"y", "2"}};
   Values copy_;
@@ -153,6 +178,45 @@ TEST_P(KeyCopies, StayExactIfOneParentOfAMergeIsRefusedForAWhile) {
   merge_and_cut("x");
   catch_up_after_refusals(automatic_id(2), 200);
   EXPECT_EQ(copy_, after_cut_);
+}
+
+TEST_P(KeyCopies, StayExactIfTheHostsRefuseTheClientAtAMerge) {
+  begin_with_two_ranges({.name = "copy"});
+  merge_and_cut("x");
+  catch_up_with_odd_answer({}, [](const client::Request&, Duration, Completion<client::Answer> done) {
+    done(fail(ErrorCode::invalid, "no server accepts this client"));
+  });
+  EXPECT_EQ(copy_, after_cut_);
+}
+
+// A host of 0.5 lets the first part pass the merge, and a newer one answers the second part.
+TEST_P(KeyCopies, ThatLoadStateBecomeExactAgainAmongHostsOfTwoReleases) {
+  begin_with_two_ranges({.name = "copy"});
+  merge_and_cut("x");
+  catch_up_with_odd_answer({.loads_state = true},
+                           [this](client::Request request, Duration timeout, Completion<client::Answer> done) {
+                             request.sequence = 1;
+                             client_->router.call(std::move(request), timeout, std::move(done));
+                           });
+  EXPECT_EQ(copy_, after_cut_);
+}
+
+// The range from t on is merged with one that a merge has made, or the other way round.
+TEST_P(KeyCopies, StayExactThroughTwoMergesInARowWithARestartAfterEveryOtherBatch) {
+  begin_with_two_ranges({.name = "copy"});
+  ASSERT_TRUE(split(automatic_id(2), {.child = automatic_id(3), .key = "t"}));
+  catch_up({.name = "copy"});
+  for (int count = 0; count < 20; ++count)
+    write("q", std::string(100, 'v'));
+  for (const std::string first : {"h", "p", "t"})
+    cut(first, "z");
+  ASSERT_TRUE(poll_until([this] { return list(1).in_cluster == 2; }, 10min));
+  for (const std::string key : {"j", "k", "q", "u", "y"})
+    write(key, "2");
+  cut("k", "v");
+  catch_up({.name = "copy"}, 2);
+  EXPECT_EQ(copy_, after_cut_);
+  EXPECT_EQ(stored_.size(), 1u);
 }
 
 TEST_P(KeyCopies, StayExactIfOneParentOfAMergeIsGone) {

@@ -107,6 +107,41 @@ TEST_P(NamesOfConsumers, LeaveAParentWhoseSplitAnEarlierRunHasRead) {
   EXPECT_EQ(groups_with_names(), (std::set<std::uint64_t>{2}));
 }
 
+// The range gets its leader at different moments after the first attempt to record the name has failed.
+TEST_P(NamesOfConsumers, AreRecordedBeforeAnEmptyBatchAlsoAfterALongElection) {
+  begin();
+  KeyConsumer consumer = follow({});
+  ASSERT_EQ(take_all(consumer), "");
+  for (int step = 0; step < 8; ++step) {
+    const std::string name = fmt::format("job-{}", step);
+    kill(2);
+    kill(3);
+    run_for(5s);
+    consumer = follow({}, {.name = name});
+    std::optional<Result<KeyBatch>> batch;
+    consumer.next([&](Result<KeyBatch> got) { batch = std::move(got); });
+    run_for(2s + (step * 400ms));
+    start(2);
+    start(3);
+    ASSERT_TRUE(run_until([&] { return batch.has_value(); }));
+    ASSERT_TRUE(*batch) << batch->error().message;
+    consumer.close();
+    run_for(5s);
+    EXPECT_TRUE(replica(1, 1)->node()->status().consumers.contains(name)) << name;
+  }
+}
+
+// Without positions, only the hosts know where the name is.
+TEST_P(NamesOfConsumers, AreNotReportedAsReleasedIfTheHostsRefuseTheClient) {
+  begin();
+  const auto refuse = [](const client::Request&, Duration, Completion<client::Answer> done) {
+    done(fail(ErrorCode::invalid, "no server accepts this client"));
+  };
+  KeyConsumer consumer = client::KeyConsumerCore::follow(client_->consumers, {{}, refuse, client_->connector, 1}, {},
+                                                         {.key_of = key_in, .name = "job"});
+  EXPECT_FALSE(wait<void>([&](auto done) { consumer.release(std::move(done)); }));
+}
+
 TEST_P(NamesOfConsumers, KeepTheLastReplicaWithTheirCommandsWhilePlacementEvensOut) {
   found(3, [](HostOptions& options) {
     with_ranges()(options);
