@@ -98,13 +98,16 @@ template <class T>
 concept StandardContainer = (name_of_type<T>().starts_with("std::")) && requires { typename T::value_type; } &&
                             std::is_object_v<typename T::value_type>;
 
+template <class T>
+concept PointerOrView = std::is_pointer_v<T> || (std::ranges::borrowed_range<T> && !KnownToArchives<T>);
+
 // Reports a type that no archive could store, where cereal would print pages. The result is a std::bool_constant.
 template <class T, class... Within>
 auto check_storable() {
   if constexpr (std::is_const_v<T>) {
     const_member<T, Within...>();
     return std::false_type();
-  } else if constexpr (std::is_pointer_v<T>) {
+  } else if constexpr (PointerOrView<T>) {
     pointer_or_view<T, Within...>();
     return std::false_type();
   } else if constexpr (requires { typename T::hasher; }) {
@@ -117,9 +120,6 @@ auto check_storable() {
     return check_storable<typename T::value_type, Within...>();
   } else if constexpr (KnownToArchives<T>) {
     return std::true_type();
-  } else if constexpr (std::ranges::borrowed_range<T>) {
-    pointer_or_view<T, Within...>();
-    return std::false_type();
   } else {
     missing_serialize<T, Within...>();
     return std::false_type();

@@ -114,7 +114,7 @@ class TypedMachine : public SimpleMachine {
 
   // For ClientPortOptions::answer: `[&](std::string_view query) { return machine.answer(query); }`.
   [[nodiscard]] std::string answer(std::string_view query) const {
-    return dispatch<false>(query, Api::version, [&]<class T>(const T& value) -> decltype(auto) {
+    return dispatch<false>(query, Api::version, [&]<class T>([[maybe_unused]] const T& value) -> decltype(auto) {
       if constexpr (requires { state_.answer(value); }) {
         return state_.answer(value);
       } else {
