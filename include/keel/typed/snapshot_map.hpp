@@ -1,6 +1,7 @@
 // A map for the large parts of a TypedMachine's state. See docs/guide/typed-commands.md.
 #pragma once
 
+#include <concepts>
 #include <cstddef>
 #include <functional>
 #include <initializer_list>
@@ -10,6 +11,7 @@
 #include <stdexcept>
 #include <utility>
 
+#include "keel/typed/entry_index.hpp"
 #include "keel/typed/snapshot_draft.hpp"
 
 namespace keel {
@@ -43,6 +45,9 @@ concept Transparent = requires { typename Less::is_transparent; };
 //
 // Keys must be copyable. A loop that only reads should use std::as_const, or it may encode the whole map.
 //
+// A large map whose keys are integers or std::string, in the default order, also keeps a hash table of its entries to
+// find them sooner. That takes 20 to 45 bytes per entry, and at most 32 MiB.
+//
 // This is no persistent tree, because that copies the nodes which a snapshot shares. Whether a reference survives the
 // next change would then depend on whether this replica is saving, and code that is right for a std::map could make
 // replicas differ. A library of such trees would also become a dependency of every user's build.
@@ -57,6 +62,7 @@ class SnapshotMap {
   struct Body {
     Map entries;
     std::weak_ptr<Frozen> frozen = {};  // a draft owns it, and may be destroyed on another thread
+    detail::EntryIndex<Map> index = {};
   };
 
  public:
@@ -115,7 +121,9 @@ class SnapshotMap {
 
   SnapshotMap() : SnapshotMap(Map()) {}
   explicit SnapshotMap(const Less& less) : SnapshotMap(Map(less)) {}
-  SnapshotMap(Map entries) : body_(std::make_unique<Body>(Body{std::move(entries)})) {}
+  SnapshotMap(Map entries) : body_(std::make_unique<Body>(Body{std::move(entries)})) {
+    body_->index.add_all(body_->entries);
+  }
   SnapshotMap(std::initializer_list<value_type> entries, const Less& less = Less()) : SnapshotMap(Map(entries, less)) {}
   template <std::input_iterator Input>
   SnapshotMap(Input first, Input last, const Less& less = Less()) : SnapshotMap(Map(first, last, less)) {}
@@ -146,7 +154,7 @@ class SnapshotMap {
 
   template <class Given = Key>
   [[nodiscard]] bool contains(const Sought<Given>& key) const {
-    return entries().contains(key);
+    return place_of(key) != body_->entries.end();
   }
   template <class Given = Key>
   [[nodiscard]] size_type count(const Sought<Given>& key) const {
@@ -154,11 +162,11 @@ class SnapshotMap {
   }
   template <class Given = Key>
   [[nodiscard]] iterator find(const Sought<Given>& key) {
-    return wrap(body_->entries.find(key));
+    return wrap(place_of(key));
   }
   template <class Given = Key>
   [[nodiscard]] const_iterator find(const Sought<Given>& key) const {
-    return entries().find(key);
+    return place_of(key);
   }
   template <class Given = Key>
   [[nodiscard]] iterator lower_bound(const Sought<Given>& key) {
@@ -185,7 +193,10 @@ class SnapshotMap {
     return entries().equal_range(key);
   }
 
-  const Value& at(const Key& key) const { return entries().at(key); }
+  const Value& at(const Key& key) const {
+    const auto known = body_->index.find(key);
+    return known ? (*known)->second : entries().at(key);
+  }
   Value& at(const Key& key) {
     const iterator found = find(key);
     if (found == end()) throw std::out_of_range("SnapshotMap::at: no such key");
@@ -196,10 +207,12 @@ class SnapshotMap {
 
   template <class... Arguments>
   std::pair<iterator, bool> try_emplace(const Key& key, Arguments&&... arguments) {
+    if (const auto known = body_->index.find(key)) return {wrap(*known), false};
     return note_insertion(body_->entries.try_emplace(key, std::forward<Arguments>(arguments)...));
   }
   template <class... Arguments>
   std::pair<iterator, bool> try_emplace(Key&& key, Arguments&&... arguments) {
+    if (const auto known = body_->index.find(key)) return {wrap(*known), false};
     return note_insertion(body_->entries.try_emplace(std::move(key), std::forward<Arguments>(arguments)...));
   }
   template <class... Arguments>
@@ -214,13 +227,11 @@ class SnapshotMap {
   }
   template <class Given = Value>
   std::pair<iterator, bool> insert_or_assign(const Key& key, Given&& value) {
-    before_assignment(key);
-    return note_insertion(body_->entries.insert_or_assign(key, std::forward<Given>(value)));
+    return assign(key, std::forward<Given>(value));
   }
   template <class Given = Value>
   std::pair<iterator, bool> insert_or_assign(Key&& key, Given&& value) {
-    before_assignment(key);
-    return note_insertion(body_->entries.insert_or_assign(std::move(key), std::forward<Given>(value)));
+    return assign(std::move(key), std::forward<Given>(value));
   }
   std::pair<iterator, bool> insert(const value_type& entry) { return try_emplace(entry.first, entry.second); }
   std::pair<iterator, bool> insert(value_type&& entry) { return try_emplace(entry.first, std::move(entry.second)); }
@@ -244,7 +255,7 @@ class SnapshotMap {
 
   node_type extract(const_iterator place) { return body_->entries.extract(before_erase(place)); }
   node_type extract(const Key& key) {
-    const auto found = entries().find(key);
+    const const_iterator found = place_of(key);
     return found == cend() ? node_type() : extract(found);
   }
   size_type erase(const Key& key) { return extract(key).empty() ? 0 : 1; }
@@ -264,6 +275,7 @@ class SnapshotMap {
   }
   void clear() noexcept {
     if (const auto frozen = std::exchange(body_->frozen, {}).lock()) frozen->inherit(body_->entries);
+    body_->index.clear();
     body_->entries.clear();
   }
   void swap(SnapshotMap& other) noexcept { body_.swap(other.body_); }
@@ -290,16 +302,29 @@ class SnapshotMap {
   [[nodiscard]] const Map& entries() const { return body_->entries; }
   [[nodiscard]] iterator wrap(Map::iterator place) { return {body_.get(), place}; }
 
+  template <class Given>
+  [[nodiscard]] Map::iterator place_of(const Given& key) const {
+    if constexpr (std::same_as<Given, Key>) {
+      if (const auto known = body_->index.find(key)) return *known;
+    }
+    return body_->entries.find(key);
+  }
+
+  // `try_emplace` leaves the value alone if the map has the key.
+  template <class GivenKey, class Given>
+  std::pair<iterator, bool> assign(GivenKey&& key, Given&& value) {
+    const auto result = try_emplace(std::forward<GivenKey>(key), std::forward<Given>(value));
+    if (!result.second) result.first->second = std::forward<Given>(value);  // NOLINT(bugprone-use-after-move)
+    return result;
+  }
   std::pair<iterator, bool> note_insertion(std::pair<typename Map::iterator, bool> result) {
+    if (result.second) body_->index.add(body_->entries, result.first);
     if (const auto frozen = body_->frozen.lock(); frozen && result.second) frozen->after_insert(result.first->first);
     return {wrap(result.first), result.second};
   }
-  void before_assignment(const Key& key) {
-    const auto frozen = body_->frozen.lock();
-    if (const auto found = frozen ? entries().find(key) : cend(); found != cend()) frozen->before_change(*found);
-  }
   const_iterator before_erase(const_iterator place) {
     if (const auto frozen = body_->frozen.lock()) frozen->before_erase(*place);
+    body_->index.remove(place);
     return place;
   }
 

@@ -208,5 +208,45 @@ TEST_F(SnapshotMapTest, LooksUpAndConvertsLikeAStdMap) {
   EXPECT_THROW(office_.cabinet().folders.at(1), std::out_of_range);
 }
 
+// A node that has left the map is kept, so an index that still knows it gives a wrong answer also without a sanitizer.
+template <class Key, class Less>
+void expect_large_map_like_std(const std::function<Key(std::uint64_t)>& key_of) {
+  constexpr std::uint64_t keys = 6 * detail::EntryIndex<std::map<Key, int>>::smallest_map;
+  SnapshotMap<Key, int, Less> map;
+  std::map<Key, int, Less> model;
+  std::vector<typename std::map<Key, int, Less>::node_type> gone;
+  std::mt19937_64 random(1);
+  for (int step = 1; step < 150'000; ++step) {
+    const Key key = key_of(random() % keys);
+    ASSERT_EQ(map.contains(key), model.contains(key)) << step;
+    ASSERT_TRUE(!model.contains(key) || (map.at(key) == model.at(key) && std::as_const(map).at(key) == model.at(key)));
+    switch (random() % 6) {
+      case 0: ASSERT_EQ(map[key] += step, model[key] += step); break;
+      case 1: ASSERT_EQ(map.insert_or_assign(key, step).second, model.insert_or_assign(key, step).second); break;
+      case 2: ASSERT_EQ(map.emplace(key, step).second, model.emplace(key, step).second); break;
+      case 3: ASSERT_EQ(map.try_emplace(Key(key), step).second, model.try_emplace(key, step).second); break;
+      case 4: ASSERT_EQ(map.erase(key), model.erase(key)); break;
+      default:
+        gone.push_back(map.extract(key));
+        model.erase(key);
+    }
+    if (step == 60'000) map = SnapshotMap<Key, int, Less>(map);
+    if (step == 80'000) {
+      map.erase(map.lower_bound(key), map.cend());
+      model.erase(model.lower_bound(key), model.cend());
+    }
+    if (step == 120'000) {
+      map.clear();
+      model.clear();
+    }
+  }
+  EXPECT_TRUE(std::ranges::equal(std::as_const(map), model));
+}
+
+TEST(LargeSnapshotMap, FindsWhatAStdMapFinds) {
+  expect_large_map_like_std<std::uint64_t, std::less<>>([](std::uint64_t number) { return number << 32u; });
+  expect_large_map_like_std<std::string, std::less<>>([](std::uint64_t number) { return std::to_string(number); });
+}
+
 }  // namespace
 }  // namespace keel::snapshot_map_test
