@@ -51,6 +51,7 @@ struct Node::Impl final : Runtime, private TurnQueue::Member {
   void apply_and_run_jobs();
   void run_jobs();
   void arm_timer(std::optional<Instant> of_jobs);
+  [[nodiscard]] bool is_timer_outdated();
   void cancel_timer() { executor().cancel(std::exchange(timer_, TimerId())); }
   [[nodiscard]] bool is_turn_due() const override { return pump_posted_ || in_turn_; }
   void end_work(const Error& why, ErrorCode waiting) override;
@@ -62,6 +63,7 @@ struct Node::Impl final : Runtime, private TurnQueue::Member {
   bool in_turn_ = false;
   bool checks_invariants_ = false;
   bool is_report_due_ = false;  // a steady turn must report the readiness too
+  bool is_timer_for_raft_ = false;
   TurnInput input_ = TurnInput::other;
   Instant jobs_rest_until_ = Instant::min();  // see Jobs::rest_until; no later than the timer
   TimerId timer_;

@@ -11,6 +11,7 @@ SharedNode::SharedNode(Node& node, TurnQueue& turns, SharedTransport& transport,
                        const HostMemory& memory)
     : impl_(*node.impl_), turns_(turns) {
   impl_.share_turns(turns);
+  impl_.raft().space_heartbeats();
   impl_.jobs().outbox.use(transport);
   impl_.jobs().output.use(log);
   impl_.jobs().output.use(turns.output_buffer());

@@ -60,7 +60,7 @@ void Node::Impl::pump() {
     work = run_turn();
   }
   guard_routine([this] { jobs_.outbox.flush(); });
-  if (work == Work::jobs || !steady().holds()) return plan_next_turn();
+  if (work == Work::jobs || !steady().holds() || is_timer_outdated()) return plan_next_turn();
   forget_own_time();
   if (work == Work::output) arm_timer(jobs_.submitter.next_deadline());
 }
@@ -182,13 +182,23 @@ void Node::Impl::run_jobs() {
   set_time_of_jobs(std::nullopt);
 }
 
-// Arms a single timer for the earliest deadline. A timer that is already armed for an earlier time is kept: its turn
-// finds nothing to do, and arms the next timer.
+// Whether the timer would soon wake a host's node in vain. Among thousands of nodes such a turn waits long for memory, so
+// it is cheaper to move the timer while the node is in the processor's cache.
+inline bool Node::Impl::is_timer_outdated() {
+  if (turns() == nullptr || !is_timer_for_raft_ || timer_ == TimerId()) return false;
+  const RaftOptions& times = raft().options();
+  return timer_at_ < raft().now() + (times.election_timeout / 2) &&
+         raft().next_deadline() > timer_at_ + (times.heartbeat_interval / 4);
+}
+
+// Arms a single timer for the earliest deadline. A timer that is already armed for an earlier time is usually kept: its
+// turn finds nothing to do, and arms the next timer.
 void Node::Impl::arm_timer(std::optional<Instant> of_jobs) {
   if (!runs()) return;
   const std::optional<Instant> next = earliest(raft().next_deadline(), of_jobs);
-  if (!next || (timer_ != TimerId() && timer_at_ <= *next)) return;
+  if (!next || (timer_ != TimerId() && timer_at_ <= *next && !is_timer_outdated())) return;
   cancel_timer();
+  is_timer_for_raft_ = next != of_jobs;
   timer_at_ = *next;
   jobs_rest_until_ = std::min(jobs_rest_until_, *next);
   timer_ = executor().at(*next, routine_while_running([this] {

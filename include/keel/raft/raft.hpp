@@ -192,6 +192,9 @@ class Raft {
   // for. Without leases, appends that all peers acknowledge also replace up to three heartbeats in a row. The deferral
   // ends with the leadership and with sleep. Other nodes ignore the call.
   void defer_commit_notices(bool defers);
+  // From now on, while notices are deferred and all peers answer, up to 0.4 election timeouts may pass between two
+  // messages to a peer, and before it learns of a commit. Heartbeats may then be 1.6 election timeouts apart.
+  void space_heartbeats() { spaces_heartbeats_ = true; }
   // The commits of the entries that the log has now are announced at once, because a follower waits for one of them.
   void hasten_commit_notices();
   // Drops applied entries from the cache until it has at most `bytes`.
@@ -339,6 +342,11 @@ class Raft {
   [[nodiscard]] int rank_without(NodeId leader) const;
   void campaign_in_fast_failover();
 
+  // spaced_heartbeats.cpp
+  [[nodiscard]] bool is_spacing(const Leader& leader) const { return spaces_heartbeats_ && leader.defers_notices; }
+  void announce_with_next_append(Leader& leader);
+  void postpone_heartbeat(Leader& leader);
+
   // sleep.cpp
   [[nodiscard]] bool has_nothing_in_progress() const;
   void fall_asleep();
@@ -477,6 +485,7 @@ class Raft {
   std::map<NodeId, Term> implausible_terms_;
   bool is_suspended_ = false;  // see suspend_campaigns
   bool is_asleep_ = false;
+  bool spaces_heartbeats_ = false;
   bool has_input_ = false;  // set by every input, cleared by take_output
   Role role_;
   Output out_;

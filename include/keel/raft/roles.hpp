@@ -119,6 +119,10 @@ struct Leader {
   Instant appended_at = {};         // when the last entry was appended
   unsigned skipped_heartbeats = 0;  // in a row, while notices are deferred
   Index settled_at = {};            // the entry of a configuration that needs no further step of this leader
+  // See Raft::space_heartbeats: when the peers were last sent the whole commit index, and whether the next heartbeat is
+  // later than usual because they have answered.
+  Instant announced_at = {};
+  bool has_postponed_heartbeat = false;
   bool operator==(const Leader&) const = default;
 
   [[nodiscard]] Progress* find(NodeId id);

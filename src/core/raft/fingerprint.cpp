@@ -126,13 +126,14 @@ std::uint64_t Raft::fingerprint() const {
 
 bool Raft::operator==(const Raft& other) const {
   const auto state = [](const Raft& raft) {
-    return std::tie(
-        raft.now_, raft.random_, raft.hard_state_, raft.log_, raft.writes_, raft.configurations_, raft.commit_,
-        raft.applied_, raft.apply_until_, raft.vote_floor_, raft.removed_at_, raft.election_due_, raft.promised_until_,
-        raft.promised_to_, raft.stalled_, raft.read_context_, raft.implausible_terms_, raft.behind_since_, raft.role_,
-        raft.doubt_, raft.present_, raft.waits_until_, raft.led_term_, raft.gave_way_until_, raft.write_time_,
-        raft.fallback_, raft.promise_limit_, raft.is_suspended_, raft.delayed_until_, raft.excused_until_,
-        raft.fast_campaigns_, raft.fast_failover_term_, raft.is_asleep_, raft.protected_, raft.priority_pause_);
+    return std::tie(raft.now_, raft.random_, raft.hard_state_, raft.log_, raft.writes_, raft.configurations_,
+                    raft.commit_, raft.applied_, raft.apply_until_, raft.vote_floor_, raft.removed_at_,
+                    raft.election_due_, raft.promised_until_, raft.promised_to_, raft.stalled_, raft.read_context_,
+                    raft.implausible_terms_, raft.behind_since_, raft.role_, raft.doubt_, raft.present_,
+                    raft.waits_until_, raft.led_term_, raft.gave_way_until_, raft.write_time_, raft.fallback_,
+                    raft.promise_limit_, raft.is_suspended_, raft.delayed_until_, raft.excused_until_,
+                    raft.fast_campaigns_, raft.fast_failover_term_, raft.is_asleep_, raft.protected_,
+                    raft.priority_pause_, raft.spaces_heartbeats_);
   };
   return options_.id == other.options_.id && options_.group == other.options_.group && state(*this) == state(other);
 }

@@ -5,6 +5,7 @@
 
 #include "core/raft/max_term.hpp"
 #include "core/raft/overloaded.hpp"
+#include "core/raft/spaced_heartbeats.hpp"
 #include "keel/base/assert.hpp"
 
 namespace keel {
@@ -217,6 +218,7 @@ void Raft::advance(Instant now) {
   const auto due = next_deadline();
   if (!due || now_ < *due) return;
   has_input_ = true;
+  if (auto* leader = std::get_if<Leader>(&role_)) excuse_postponement(*leader, options_, now_);
   if (now_ < excused_until_ && now_ >= election_due_ && role() == RoleName::follower && leader() != nobody)
     election_due_ = now_ + options_.heartbeat_interval + random_.below(options_.election_timeout);
   fall_back_if_due();

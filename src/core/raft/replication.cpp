@@ -8,6 +8,7 @@
 // a window can be missed.
 #include <algorithm>
 #include <limits>
+#include <utility>
 
 #include "keel/base/assert.hpp"
 #include "keel/raft/raft.hpp"
@@ -60,6 +61,7 @@ void Raft::append(EntryKind kind, Payload payload) {
   auto& leader = std::get<Leader>(role_);
   leader.uncommitted_bytes += Log::cost(entry);
   leader.appended_at = now_;
+  if (is_spacing(leader)) announce_with_next_append(leader);
   if (kind != EntryKind::command && kind < EntryKind::application) leader.prompt_until = entry.index;
   emit(EntriesAppended{{entry.index, entry.index}, hard_state_.term});
   writes_.append(entry);
@@ -209,7 +211,9 @@ void Raft::handle_append_reply(const Message& message, const AppendReply& reply)
   }
   if (!peer->on_accepted(reply.index)) return;
   report_state_change(*peer, before);
-  if (peer->match > commit_) maybe_commit(std::get<Leader>(role_));
+  auto& leader = std::get<Leader>(role_);
+  if (is_spacing(leader)) postpone_heartbeat(leader);
+  if (peer->match > commit_) maybe_commit(leader);
 }
 
 // The position of the peer's `match`. Empty if the log no longer knows the term: a wrong term would make the peer
@@ -242,9 +246,11 @@ void Raft::send_heartbeats(Leader& leader) {
 void Raft::handle_heartbeat_timer(Leader& leader) {
   leader.heartbeat_due = now_ + options_.heartbeat_interval;
   leader.skipped_heartbeats = 0;
+  leader.announced_at = now_;
   leader.losses +=
       std::erase_if(leader.peers, [&](const Progress& peer) { return peer.leaves && now_ >= *peer.leaves; });
-  leader.is_cut_off = lost_quorum(leader, now_ + options_.election_timeout / 2);
+  const bool was_silent_itself = std::exchange(leader.has_postponed_heartbeat, false);
+  leader.is_cut_off = !was_silent_itself && lost_quorum(leader, now_ + options_.election_timeout / 2);
   send_heartbeats(leader);
   time_round_trips(leader);
   for (Progress& peer : leader.peers) {
@@ -261,7 +267,7 @@ void Raft::handle_heartbeat_timer(Leader& leader) {
 // append, so no peer waits longer for a message than it would otherwise.
 bool Raft::skip_heartbeat(Leader& leader) {
   constexpr unsigned most_in_a_row = 3;
-  if (!leader.defers_notices || leader.skipped_heartbeats == most_in_a_row) return false;
+  if (!leader.defers_notices || spaces_heartbeats_ || leader.skipped_heartbeats == most_in_a_row) return false;
   const Instant next = leader.appended_at + options_.heartbeat_interval;
   if (next <= now_ || leader.is_cut_off || leader.transfer || options_.lease > Duration()) return false;
   // Even if no reply comes until then, this leader must not seem to be cut off.
@@ -288,6 +294,7 @@ void Raft::handle_heartbeat_reply(const Message& message, const HeartbeatReply& 
   if (reply.round > leader.round) return reject(message, RejectReason::malformed);
   peer->round = std::max(peer->round, reply.round);
   peer->is_fit = reply.fitness == Fitness::fit;
+  if (is_spacing(leader)) postpone_heartbeat(leader);
   if (reply.promise == Duration() || reply.promise < options_.lease) return;
   peer->promised_round = std::max(peer->promised_round, reply.round);
   extend_lease(leader);

@@ -7,8 +7,8 @@ namespace keel::multi {
 namespace {
 
 constexpr std::uint64_t ticks_for_a_note = 4;  // the follower's tick, its host's heartbeat, and their ways
-constexpr std::uint64_t prompt_ticks = 20;
-constexpr std::uint64_t deferred_ticks = 3;
+constexpr std::uint64_t prompt_ticks = 30;
+constexpr std::uint64_t crowded_ticks = 3;
 
 }  // namespace
 
@@ -18,7 +18,7 @@ void CommitNotices::look(const Raft& raft, SharedNode& node, History& history) {
   if (has_grown) {
     ++grown_;
     if (tick_ > history.defer_until) history.defer_from = std::max(history.defer_from, tick_ + ticks_for_a_note);
-    history.defer_until = tick_ + deferred_ticks;
+    history.defer_until = tick_ + ticks_between_writes;
   }
   if (raft.role() == RoleName::leader)
     return node.defer_commit_notices(is_crowded() && tick_ >= history.defer_from && tick_ < history.defer_until);
@@ -26,9 +26,9 @@ void CommitNotices::look(const Raft& raft, SharedNode& node, History& history) {
   if (waits && links_.is_up(raft.leader())) links_.tell_to_wake(raft.leader(), raft.options().group);
 }
 
-void CommitNotices::end_tick() {
+void CommitNotices::end_tick(std::size_t skipped) {
   ++tick_;
-  if (std::exchange(grown_, 0) >= crowd_) crowded_until_ = tick_ + deferred_ticks;
+  if (std::exchange(grown_, 0) + skipped >= crowd_) crowded_until_ = tick_ + crowded_ticks;
 }
 
 void CommitNotices::on_wake_note(History& history) const { history.defer_from = tick_ + prompt_ticks; }

@@ -12,7 +12,7 @@ namespace keel::multi {
 //
 // A group with one command in flight sends each follower an append, and then a notice. With many such groups the notices
 // are a third of all messages. So on a crowded loop, a group whose log keeps growing leaves them to a later append or
-// heartbeat. After three ticks without new entries it sends them in any case.
+// heartbeat, and spaces its heartbeats (Raft::space_heartbeats). That ends after `ticks_between_writes` without new entries.
 //
 // A follower with a consumer needs them at once. It tells its leader so with the note that wakes a group, at each tick
 // with new entries. Release 0.3 takes no harm from that note. A leader begins to defer only when the first such note
@@ -22,6 +22,8 @@ class CommitNotices {
   // A loop is crowded if the logs of so many groups have grown in one tick. It stays so through a pause of two ticks, or a
   // load that comes in bursts would pay for the notices at the start of each.
   static constexpr std::size_t usual_crowd = 32;
+  // A group that is written at least once in so many ticks counts as busy.
+  static constexpr int ticks_between_writes = 10;
 
   // What is remembered of one group, also while it sleeps. The numbers are ticks.
   struct History {
@@ -32,9 +34,10 @@ class CommitNotices {
 
   CommitNotices(LoopLinks& links, std::size_t crowd) : links_(links), crowd_(crowd) {}
 
-  // At each tick, call `look` for every group that is awake, and then `end_tick`.
+  // At each tick, call `look` for every group that the tick visits, and then `end_tick` with the number of busy
+  // groups that it has skipped.
   void look(const Raft& raft, SharedNode& node, History& history);
-  void end_tick();
+  void end_tick(std::size_t skipped);
   [[nodiscard]] bool is_crowded() const { return tick_ < crowded_until_; }
 
   void on_wake_note(History& history) const;

@@ -6,7 +6,6 @@
 
 #include <fmt/format.h>
 
-#include "hosts/space/memory_budget.hpp"
 #include "runtime/events/event_text.hpp"
 #include "runtime/machine/release_hash.hpp"
 
@@ -170,14 +169,13 @@ void GroupLoop::tick(Tick tick) {
   peer_space_.begin_tick();
   peer_watch_.begin_tick();
   const Instant now = shared_.executor.now();
-  std::size_t cache_bytes = 0;
-  for (const GroupId id : quiescence_.awake()) {
+  for (const GroupId id : quiescence_.visited()) {
     HostedGroup& group = *by_id_.at(id.value());
     if (const SharedNode* const node = group.shared_node()) node->before_tick();
     group.raise_format(format_.level());
     if (const Raft* const raft = group.raft()) {
       notices_.look(*raft, *group.shared_node(), group.notice_history());
-      cache_bytes += raft->log().cache_bytes();
+      caches_.look(group);
     }
     backlog_.look(group);
     rebuilder_.look(group);
@@ -196,12 +194,18 @@ void GroupLoop::tick(Tick tick) {
   watch_states_on_disk();
   if (shared_.ranges != nullptr) shared_.ranges->commands.tick([this](GroupId id) { return steps_of_range(id); });
   quiescence_.watch_space();
-  notices_.end_tick();
+  notices_.end_tick(quiescence_.skipped_with_entries());
+  caches_.end_tick(quiescence_.awake(), Quiescence::ticks_between_visits);
   quiescence_.campaign_after_restart(tick.allows_early_elections);
-  quiescence_.tick(notices_.is_crowded());
+  quiescence_.tick(notices_.is_crowded(), notices_.is_crowded() && have_all_hosts_space());
   if (tick.balances || tick.is_draining)
     balancer_.tick(tick.leads_on_other_loops, tick.is_draining, tick.is_disk_stalled, shared_.executor.now());
-  if (cache_bytes > cache_budget()) trim_caches();
+}
+
+bool GroupLoop::have_all_hosts_space() const {
+  return ledger_.pressure() == Pressure::low && std::ranges::all_of(links_.peers(), [](const auto& peer) {
+           return !peer.second.is_up || peer.second.capacity == Capacity::all;
+         });
 }
 
 std::uint64_t GroupLoop::steps_of_range(GroupId id) const {
@@ -221,7 +225,7 @@ void GroupLoop::watch_states_on_disk() {
     if (!stray.empty() && group.leads() && ++lines_ <= max_lines_per_tick)
       warn(fmt::format("group {}: {}", group.id().value(), stray));
   };
-  for (const GroupId id : quiescence_.awake())
+  for (const GroupId id : quiescence_.visited())
     look(*by_id_.at(id.value()));
   for (std::size_t looks = std::min(groups_.size(), SpaceReclaimer::looks_per_tick); looks > 0; --looks) {
     auto next = groups_.upper_bound(looked_at_);
@@ -241,24 +245,6 @@ void GroupLoop::split_range(GroupId group, std::string key, Completion<void> don
   });
 }
 
-std::size_t GroupLoop::cache_budget() const { return MemoryBudget(options_.memory_bytes).caches / options_.threads; }
-
-// Sleeping groups have no cache. A group whose cache is below an equal share of the budget keeps all of it.
-void GroupLoop::trim_caches() {
-  const std::size_t budget = cache_budget();
-  std::vector<Node*> nodes;
-  std::size_t bytes = 0;
-  for (const GroupId id : quiescence_.awake()) {
-    const HostedGroup& group = *by_id_.at(id.value());
-    if (group.raft() == nullptr) continue;
-    nodes.push_back(group.node());
-    bytes += group.raft()->log().cache_bytes();
-  }
-  if (bytes <= budget) return;
-  for (Node* const node : nodes)
-    node->trim_cache(budget / nodes.size());
-}
-
 void GroupLoop::publish() {
   std::erase_if(unpublished_, [this](GroupId id) {
     HostedGroup* const group = find_in(groups_, id);
@@ -268,8 +254,8 @@ void GroupLoop::publish() {
 
 GroupLoop::Totals GroupLoop::totals() const {
   const bool is_busy = unstarted_.size() > Quiescence::max_settling || backlog_.is_busy(shared_.executor.now());
-  return {quiescence_.awake().size(), balancer_.is_drained(),     is_busy || !ledger_.fits(SpaceUse::leadership),
-          rebuilder_.has_given_up(),  rebuilder_.has_last_copy(), release_watch_.findings()};
+  return {quiescence_.awake(),       balancer_.is_drained(),     is_busy || !ledger_.fits(SpaceUse::leadership),
+          rebuilder_.has_given_up(), rebuilder_.has_last_copy(), release_watch_.findings()};
 }
 
 GroupLoop::Unfit GroupLoop::unfit() const {
@@ -398,6 +384,7 @@ void GroupLoop::deliver(GroupId parent, const Origin& child, const Birth& birth,
 void GroupLoop::on_event(HostedGroup& group, const NodeEvent& event) {
   balancer_.set_leading(group.id(), group.leads());
   release_watch_.look(group);
+  quiescence_.visit_soon(group.id());
   if (std::holds_alternative<NodeFailed>(event)) {
     links_.lapse();
     rebuilder_.look(group);

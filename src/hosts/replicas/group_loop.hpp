@@ -16,7 +16,9 @@
 #include "hosts/replicas/quiescence.hpp"
 #include "hosts/replicas/rebuilder.hpp"
 #include "hosts/replicas/release_watch.hpp"
+#include "hosts/space/cache_trimmer.hpp"
 #include "hosts/space/disk_replicas.hpp"
+#include "hosts/space/memory_budget.hpp"
 #include "hosts/space/space_reclaimer.hpp"
 #include "keel/raft/random.hpp"
 #include "runtime/port/scoped_timer.hpp"
@@ -159,10 +161,9 @@ class GroupLoop final : private HostedGroup::Listener {
   [[nodiscard]] bool has_room_for(const SnapshotOffer& offer, GroupId id);
   [[nodiscard]] bool keeps_transfer_slot(GroupId id, IdleWatch& transfer) const;
   [[nodiscard]] Completion<SplitOutcome> hold(GroupId parent, Completion<SplitOutcome> done);
-  [[nodiscard]] std::size_t cache_budget() const;
+  [[nodiscard]] bool have_all_hosts_space() const;
   void report_machine(std::uint64_t kind, std::uint32_t version);
   void retire_replays();
-  void trim_caches();
   void hurry_children();
   void watch_states_on_disk();
   [[nodiscard]] std::uint64_t steps_of_range(GroupId id) const;
@@ -211,6 +212,7 @@ class GroupLoop final : private HostedGroup::Listener {
   GroupId looked_at_;  // the last sleeping group that `watch_states_on_disk` has visited
   LoopVersions versions_{groups_, std::bind_front(&GroupLoop::report_machine, this)};
   BacklogWatch backlog_{options_};
+  CacheTrimmer caches_{groups_, MemoryBudget(options_.memory_bytes).caches / options_.threads};
   std::deque<GroupId> unstarted_;
   std::set<GroupId> unpublished_;  // replicas whose published state may be out of date
   // The groups that have begun to receive a large snapshot; some may have finished.

@@ -11,11 +11,26 @@ constexpr int longest_settling_ticks = 200;
 constexpr int penalty_ticks = 10;  // a tick with new entries, or without a quorum, counts as this many ticks
 constexpr int ticks_to_trust_space = 10;
 constexpr int ticks_to_find_leader = 10;
-constexpr int ticks_to_linger = 10;
+constexpr int ticks_to_linger = CommitNotices::ticks_between_writes;
 constexpr std::uint64_t short_replay = 256;  // entries
 
 bool is_loading(const Progress& peer, const HostedGroup& group) {
   return !peer.is_fit && group.shared_node()->fitness_of(peer.id) == Fitness::loading;
+}
+
+// Whether a tick would find nothing to do for this replica: the group has a leader, only fit voters, and has finished
+// with the entries up to `earlier`.
+bool only_replicates(const HostedGroup& group, Index earlier) {
+  const Raft& raft = *group.raft();
+  if (raft.leader() == nobody || raft.last_applied() < std::min(earlier, raft.commit()) ||
+      group.shared_node()->machine_fault() != MachineFault::none)
+    return false;
+  const auto* leader = std::get_if<Leader>(&raft.role_state());
+  if (leader == nullptr) return true;
+  if (!leader->defers_notices || (group.is_range() && group.machine().range()->may_be_large())) return false;
+  return std::ranges::all_of(leader->peers, [&](const Progress& peer) {
+    return peer.is_fit && peer.match >= earlier && raft.cluster().is_voter(peer.id);
+  });
 }
 
 }  // namespace
@@ -60,42 +75,60 @@ void Quiescence::campaign_after_restart(bool is_allowed) {
   }
 }
 
-void Quiescence::tick(bool is_crowded) {
+void Quiescence::tick(bool is_crowded, bool may_skip) {
   for (const GroupId id : retries_.tick(links_.peers()))
     alarms_.try_emplace(id, Alarm::check);
   load_ = 0;
+  skipped_with_entries_ = 0;
   for (auto each = awake_.begin(); each != awake_.end();) {
     Awake& seen = each->second;
     if (seen.group == nullptr) seen.group = groups_.at(each->first).get();
-    HostedGroup& group = *seen.group;
-    const Raft* const raft = group.raft();
-    if (raft == nullptr) {
-      ++each;
+    if (seen.ticks_to_skip > 0) {
+      seen.ticks_to_skip = may_skip ? seen.ticks_to_skip - 1 : 0;
+      ++seen.skipped_ticks;
+    } else if (visit(seen, is_crowded, may_skip)) {
+      each = awake_.erase(each);
       continue;
     }
-    group.expedite_first_election();
-    break_tie(group, seen);
-    wake_silent_leader(group, seen);
-    const LogPosition last = raft->log().last();
-    const bool has_grown = std::exchange(seen.last, last.index) != last.index;
-    seen.idle_ticks = has_grown ? 0 : std::min(seen.idle_ticks + 1, ticks_to_linger);
-    const bool lingers = is_crowded && seen.ticks_to_settle == 0 && seen.idle_ticks < ticks_to_linger;
-    if (has_grown || lingers || !may_sleep(group) || !sleep(group)) {
-      seen.ticks_to_settle = std::max(seen.ticks_to_settle - (has_grown || !has_quorum(*raft) ? penalty_ticks : 1), 0);
-      if (seen.ticks_to_settle > 0) load_ += seen.load;
-      ++each;
-      continue;
-    }
-    for (const NodeId member : raft->cluster().members()) {
-      if (member != links_.self() && links_.is_up(member)) links_.tell_to_sleep(member, {group.id(), last});
-    }
-    schedule_retry(group);
-    each = awake_.erase(each);
+    if (seen.ticks_to_skip > 0 && seen.idle_ticks == 0) ++skipped_with_entries_;
+    ++each;
   }
   while (!alarms_.empty() && has_room()) {
     const auto alarm = alarms_.extract(alarms_.begin());
     ring(alarm.key(), alarm.mapped());
   }
+}
+
+// Returns whether the group has gone to sleep.
+bool Quiescence::visit(Awake& seen, bool is_crowded, bool may_skip) {
+  HostedGroup& group = *seen.group;
+  const Raft* const raft = group.raft();
+  if (raft == nullptr) return false;
+  group.expedite_first_election();
+  break_tie(group, seen);
+  wake_silent_leader(group, seen);
+  const LogPosition last = raft->log().last();
+  const Index before = std::exchange(seen.last, last.index);
+  const bool has_grown = before != last.index;
+  const int ticks = 1 + std::exchange(seen.skipped_ticks, 0);
+  seen.idle_ticks = has_grown ? 0 : std::min(seen.idle_ticks + ticks, ticks_to_linger);
+  const bool lingers = is_crowded && seen.ticks_to_settle == 0 && seen.idle_ticks < ticks_to_linger;
+  if (has_grown || lingers || !may_sleep(group) || !sleep(group)) {
+    seen.ticks_to_settle = std::max(seen.ticks_to_settle - (has_grown || !has_quorum(*raft) ? penalty_ticks : 1), 0);
+    if (seen.ticks_to_settle > 0) load_ += seen.load;
+    if (may_skip && lingers && before != Index() && only_replicates(group, before))
+      seen.ticks_to_skip = ticks_between_visits - 1;
+    return false;
+  }
+  for (const NodeId member : raft->cluster().members()) {
+    if (member != links_.self() && links_.is_up(member)) links_.tell_to_sleep(member, {group.id(), last});
+  }
+  schedule_retry(group);
+  return true;
+}
+
+void Quiescence::visit_soon(GroupId group) {
+  if (const auto seen = awake_.find(group); seen != awake_.end()) seen->second.ticks_to_skip = 0;
 }
 
 // Among thousands of elections some votes split, and Raft would wait a whole timeout for the hosts that are down. The
@@ -202,6 +235,7 @@ void Quiescence::ring(GroupId id, Alarm alarm) {
   if (group == nullptr || group->raft() == nullptr) return;
   const NodeId leader = group->raft()->leader();
   if (group->raft()->is_asleep()) begin_settling(id);
+  visit_soon(id);
   group->node()->wake(alarm == Alarm::leader_is_gone);
   if (group->leads()) group->node()->expire(Timer::heartbeat);
   if (alarm == Alarm::check && leader != links_.self() && leader != nobody) links_.tell_to_wake(leader, id);
@@ -248,6 +282,7 @@ void Quiescence::on_notes(NodeId host, const HostHeartbeat& heartbeat) {
     const HostedGroup* const group = find_in(groups_, id);
     if (group == nullptr || !group->leads()) continue;
     const bool has_slept = group->raft()->is_asleep();
+    visit_soon(id);
     group->node()->wake();
     // The follower's election timer is running, and the reply to a heartbeat carries a new fitness report.
     if (!group->leads()) continue;

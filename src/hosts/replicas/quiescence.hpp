@@ -76,6 +76,8 @@ class Quiescence {
   // No more groups are started or woken for an election while this many have not gone back to sleep. Otherwise their
   // messages would delay the heartbeats of the others, and cause more elections.
   static constexpr std::size_t max_settling = 512;
+  // On a crowded loop, only one tick in so many visits a group that does nothing but replicate.
+  static constexpr int ticks_between_visits = 5;
 
   // What the space on this host's disk is enough for.
   enum class Space : std::uint8_t { none, to_follow, to_lead };
@@ -100,10 +102,20 @@ class Quiescence {
   void watch_space();
   // Call once per heartbeat interval, before the HostHeartbeat. On a crowded loop, groups that were written stay awake for
   // a while: they will probably be written again, and waking costs as much as a second of heartbeats.
-  void tick(bool is_crowded);
+  // Unless it `may_skip`, the next tick visits all groups that are awake.
+  void tick(bool is_crowded, bool may_skip);
   // Whether another group may begin to elect now.
   [[nodiscard]] bool has_room() const { return load_ < max_settling * load_of_election; }
-  [[nodiscard]] auto awake() const { return std::views::keys(awake_); }
+  [[nodiscard]] std::size_t awake() const { return awake_.size(); }
+  // The groups that this tick visits.
+  [[nodiscard]] auto visited() const {
+    return awake_ | std::views::filter([](const auto& each) { return each.second.ticks_to_skip == 0; }) |
+           std::views::keys;
+  }
+  // How many of the others had new entries at their last visit.
+  [[nodiscard]] std::size_t skipped_with_entries() const { return skipped_with_entries_; }
+  // Something has happened to the group, so the next tick visits it if it is awake.
+  void visit_soon(GroupId group);
 
   // The loop calls these functions for the events of HostLinks::Listener.
   void before_message(HostedGroup& group, const PeerMessage& message);
@@ -119,12 +131,14 @@ class Quiescence {
 
   struct Awake {
     HostedGroup* group = nullptr;  // set by the first tick, so that later ones need no search
-    Index last;                    // the replica's last log index at the previous tick
+    Index last;                    // the replica's last log index at the previous visit
     NodeId leader;                 // the leader that it knew then
     int tied_ticks = 0;            // ticks since the group's election has ended without a winner
     int tie_pause = 0;             // ticks to wait in addition: one for each tie since the last leader
     int idle_ticks = 0;            // ticks since the log has last grown
-    int ticks_to_settle = 0;       // remaining ticks for which the group counts towards `max_settling`
+    int ticks_to_skip = 0;
+    int skipped_ticks = 0;    // since the last visit
+    int ticks_to_settle = 0;  // remaining ticks for which the group counts towards `max_settling`
     std::size_t load = load_of_election;
     std::optional<Instant> heard_before_waking = {};  // Follower::last_heard, until the tick after it woke by itself
   };
@@ -135,6 +149,7 @@ class Quiescence {
   [[nodiscard]] bool may_sleep(const HostedGroup& group) const;
   [[nodiscard]] bool is_short_of_space(const Progress& peer, const HostedGroup& group) const;
   bool sleep_as_follower(HostedGroup& group, NodeId leader, LogPosition last);
+  [[nodiscard]] bool visit(Awake& seen, bool is_crowded, bool may_skip);
   void schedule_retry(const HostedGroup& group);
   void begin_settling(GroupId group);
   void break_tie(HostedGroup& group, Awake& seen);
@@ -155,6 +170,7 @@ class Quiescence {
   bool is_called_by_leader_ = false;         // the message in delivery is from the leader of a sleeping follower
   int ticks_with_more_space_ = 0;
   Space space_ = Space::to_lead;
+  std::size_t skipped_with_entries_ = 0;
   std::size_t load_ = 0;  // of the groups that are settling
 };
 

@@ -44,8 +44,8 @@ TEST_P(CrowdedLoop, SendsNoCommitNoticesUntilTheWritesEnd) {
   begin();
   keep_writing(800ms);
   EXPECT_LE(promptly_applied(), 2);
-  EXPECT_TRUE(run_until([this] { return follower_has_applied_all(); }, 300ms));
-  EXPECT_TRUE(poll_until([this] { return is_quiet(); }, 1s));
+  EXPECT_TRUE(run_until([this] { return follower_has_applied_all(); }, 400ms));
+  EXPECT_TRUE(poll_until([this] { return is_quiet(); }, 2s));
 }
 
 TEST_P(CrowdedLoop, StaysOneThroughAShortPause) {
@@ -133,6 +133,79 @@ TEST_P(CrowdedLoop, AFollowerWithAConsumerSendsNoNoteForARead) {
 }
 
 INSTANTIATE_TEST_SUITE_P(Threads, CrowdedLoop, one_thread_and_three);
+
+// Each group is written three times per second, as one of 10,000 is under full load.
+class SlowCrowd : public CrowdedLoop {
+ protected:
+  static constexpr std::uint64_t groups = 33;
+
+  void SetUp() override {
+    begin(2, groups);
+    write_rounds(6);
+  }
+  void write_rounds(int rounds) {
+    for (; rounds > 0; --rounds) {
+      for (std::uint64_t group = groups; group > 0; --group) {
+        run_for(10ms);
+        if (const std::uint64_t id = leader_of(group); id != 0 && id != absent_)
+          begin_add(id, group, "a", 1s, [](const Result<std::string>&) {});
+      }
+    }
+  }
+  std::uint64_t messages() {
+    return host(1).parts().links.sent_messages() + host(2).parts().links.sent_messages() +
+           host(3).parts().links.sent_messages();
+  }
+  std::uint64_t groups_with_a_leader_among_the_others() {
+    return static_cast<std::uint64_t>(std::ranges::count_if(
+        std::views::iota(std::uint64_t{1}, groups + 1),
+        [&](auto group) { return replica(follower, group)->leads() || replica((follower % 3) + 1, group)->leads(); }));
+  }
+
+  std::uint64_t absent_ = 0;
+};
+
+// Two appends and their replies make four messages. Heartbeats at the usual interval would add five, and notices two.
+TEST_P(SlowCrowd, SendsLittleBesideItsAppends) {
+  const std::uint64_t before = messages();
+  write_rounds(30);
+  EXPECT_LT(messages() - before, 30 * groups * 13 / 2);
+}
+
+TEST_P(SlowCrowd, HasFollowersApplyWithinHalfAnElectionTimeout) {
+  for (int round = 0; round < 10; ++round) {
+    write_rounds(1);
+    for (std::uint64_t step = 0; step < 45; ++step) {
+      run_for(10ms);
+      begin_add(leader_of(2 + (step % 30)), 2 + (step % 30), "a", 1s, [](const Result<std::string>&) {});
+    }
+    EXPECT_TRUE(follower_has_applied_all()) << round;
+  }
+}
+
+TEST_P(SlowCrowd, ReplacesAKilledHostAtOnce) {
+  kill(leader);
+  EXPECT_TRUE(poll_until([this] { return groups_with_a_leader_among_the_others() == groups; }, 400ms));
+}
+
+TEST_P(SlowCrowd, ReplacesAHostThatIsCutOffAfterOneElectionTimeout) {
+  set_isolated(absent_ = leader, true);
+  write_rounds(4);
+  EXPECT_EQ(groups_with_a_leader_among_the_others(), groups);
+}
+
+TEST_P(SlowCrowd, ReplacesOneLeaderThatFailsWithinTwoElectionTimeouts) {
+  replica(leader, 1)->node()->give_up_joining({ErrorCode::failed, "planned by the test"});
+  write_rounds(6);
+  EXPECT_NE(leader_of(1), 0u);
+  EXPECT_NE(leader_of(1), leader);
+}
+
+TEST_P(SlowCrowd, GoesToSleepAfterItsLastWrite) {
+  EXPECT_TRUE(poll_until([this] { return is_quiet(); }, 2s));
+}
+
+INSTANTIATE_TEST_SUITE_P(Threads, SlowCrowd, one_thread_and_three);
 
 }  // namespace
 }  // namespace keel::test
