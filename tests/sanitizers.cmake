@@ -15,7 +15,7 @@ set(run_as_one unit_guarantees unit_wire unit_node unit_jobs unit_storage unit_k
 if(KEEL_SANITIZE MATCHES "thread")
   list(APPEND left_out_sources
        # Only one thread.
-       "sim/" "fuzz/" "${unit}(wire|node|jobs|client|access|guarantees|history|log|rollouts|saves|start|timers)/[^/]*$" "${unit}(background|groups|ranges)/virtual_"
+       "sim/" "fuzz/" "${unit}(wire|node|jobs|client|access|guarantees|history|log|replays|rollouts|saves|start|timers)/[^/]*$" "${unit}(background|groups|ranges)/virtual_"
        "unit/client/follow/(executed|hosts|node)_" "unit/hosts/groups/group_world_" "unit/recipes/(random|state|virtual)_"
        "unit/stores/storage/(content_store|data_directory|log_check|memory|posix_io|sim_disk|snapshot|wal)_"
        "unit/runtime/asio/(limited_log|message_reader|stream_corpus|tcp_(bytes|conformance|options|refusal|silence))_"
