@@ -19,6 +19,7 @@
 #include <gtest/gtest.h>
 
 #include "core/base/byte_text.hpp"
+#include "keel/raft/random.hpp"
 #include "keel/typed/cereal.hpp"
 #include "keel/typed/machine.hpp"
 #include "test_executor.hpp"
@@ -215,20 +216,18 @@ void expect_large_map_like_std(const std::function<Key(std::uint64_t)>& key_of) 
   SnapshotMap<Key, int, Less> map;
   std::map<Key, int, Less> model;
   std::vector<typename std::map<Key, int, Less>::node_type> gone;
-  std::mt19937_64 random(1);
+  Random random(1);
   for (int step = 1; step < 150'000; ++step) {
-    const Key key = key_of(random() % keys);
+    const Key key = key_of(random.below(keys));
     ASSERT_EQ(map.contains(key), model.contains(key)) << step;
     ASSERT_TRUE(!model.contains(key) || (map.at(key) == model.at(key) && std::as_const(map).at(key) == model.at(key)));
-    switch (random() % 6) {
+    switch (random.below(6)) {
       case 0: ASSERT_EQ(map[key] += step, model[key] += step); break;
       case 1: ASSERT_EQ(map.insert_or_assign(key, step).second, model.insert_or_assign(key, step).second); break;
       case 2: ASSERT_EQ(map.emplace(key, step).second, model.emplace(key, step).second); break;
       case 3: ASSERT_EQ(map.try_emplace(Key(key), step).second, model.try_emplace(key, step).second); break;
       case 4: ASSERT_EQ(map.erase(key), model.erase(key)); break;
-      default:
-        gone.push_back(map.extract(key));
-        model.erase(key);
+      default: gone.push_back(map.extract(key)); model.erase(key);
     }
     if (step == 60'000) map = SnapshotMap<Key, int, Less>(map);
     if (step == 80'000) {

@@ -112,7 +112,7 @@ TEST_P(TroubledBackup, IsCompleteIfAnyHostCanSaveAndEndsOtherwise) {
   ASSERT_TRUE(hosts.create(new_range(2, {"m"})) && submit_on(hosts, 1, 2, "add x"));
   hosts.run_for(2s);
   VirtualPorts healthy(hosts);
-  for (std::size_t number = 0; number < 7 * 7 * 7; ++number) {
+  for (std::size_t number = 0; number < std::size_t{7} * 7 * 7; ++number) {
     SCOPED_TRACE(
         fmt::format("{}, {}, {}", save_names[number % 7], save_names[number / 7 % 7], save_names[number / 49]));
     const std::array saves{static_cast<Save>(number % 7), static_cast<Save>(number / 7 % 7),
