@@ -2,8 +2,10 @@
 import sys
 import unittest
 
-# A replica without its sessions opened and then stopped. Now it is refused at the start, which tests/python checks.
-CORRECTED = {"test_a_replica_that_lacks_the_sessions_of_its_cluster_stops"}
+# These expect faults, and tests/python checks the right results. A replica without its sessions opened and then
+# stopped; now it is refused at the start. A removed server with a database failed at every start; now it joins.
+CORRECTED = {"test_a_replica_that_lacks_the_sessions_of_its_cluster_stops",
+             "test_one_thread_opens_all_and_a_removed_database_is_refused"}
 # These use private names of the package, which may change.
 PRIVATE = {"test_a_watch_repeats_nothing_that_a_later_page_has_shown",
            "test_a_holder_that_has_lost_the_lock_does_not_release_its_successor",
