@@ -26,7 +26,7 @@ struct RatioOptions {
   std::string folder;
 };
 
-// Runs a load for so many seconds, and returns its figure.
+// Runs a load for the given time, and returns its figure.
 using Measure = std::function<double(double seconds)>;
 
 void print_ratio(const RatioOptions& options, std::string_view what, const Measure& one, const Measure& base,
