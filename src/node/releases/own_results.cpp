@@ -30,12 +30,15 @@ std::optional<OwnResults::Difference> OwnResults::first_difference(const ResultR
   const std::uint64_t before_own = last_.value() - hashes_.size();
   const std::uint64_t before_theirs = theirs.index.value() - theirs.hashes.size();
   const std::uint64_t end = std::min(last_, theirs.index).value();
+  std::optional<Difference> found;
   for (std::uint64_t before = std::max({before_own, before_theirs, after.value()}); before < end; ++before) {
     const std::uint32_t own = hashes_[before - before_own];
     const std::uint32_t other = theirs.hashes[before - before_theirs];
-    if (own != other && own != 0 && other != 0) return Difference{Index(before + 1), own};
+    if (own == other || own == 0 || other == 0) continue;
+    if (!found) found = Difference{.index = Index(before + 1), .own = own, .last = {}};
+    found->last = Index(before + 1);
   }
-  return std::nullopt;
+  return found;
 }
 
 }  // namespace keel

@@ -24,6 +24,7 @@ class OwnResults {
   struct Difference {
     Index index;
     std::uint32_t own;
+    Index last;  // the last entry that differs
   };
   // Looks at the entries after `after` for which both sides have a result.
   [[nodiscard]] std::optional<Difference> first_difference(const ResultReport& theirs, Index after) const;

@@ -87,6 +87,7 @@ void ResultCheck::compare(const ResultReport& theirs, bool is_record) {
   } else if (found) {
     using enum ReleaseAdmission::Difference;  // a crash may merely follow from an earlier difference
     admission.found(BatchResults::is_crash(found->own) && !trust.differs() ? crash : result, found->index);
+    this->state.trust().found_difference(found->last);  // the states may turn out to be equal after the first one
   }
   confirmed_ = std::max(confirmed_, theirs.index);
   for (HeldReply& each : held_) {

@@ -103,6 +103,8 @@ TEST(OwnResults, AreComparedOnlyWhereBothSidesHaveOne) {
     own.add(Index(index), hash);
   EXPECT_FALSE(own.first_difference({.index = Index(9), .hashes = {1, 50, 1, 0, 80, 1}}, {}));
   EXPECT_EQ(own.first_difference({.index = Index(8), .hashes = {71, 81}}, {}).value().index, Index(7));
+  EXPECT_EQ(own.first_difference({.index = Index(8), .hashes = {71, 81}}, {}).value().last, Index(8));
+  EXPECT_EQ(own.first_difference({.index = Index(8), .hashes = {71, 80}}, {}).value().last, Index(7));
   EXPECT_EQ(own.first_difference({.index = Index(8), .hashes = {71, 81}}, Index(7)).value().index, Index(8));
   own.forget_up_to(Index(5));
   EXPECT_EQ(own.report(100), (ResultReport{.index = Index(8), .hashes = {70, 80}}));

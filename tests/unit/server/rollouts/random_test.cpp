@@ -168,15 +168,17 @@ class Rollouts : public testing::Test {
       broken = error.what();
     }
     if (count_ == 1) std::cout << run.cluster().log() << '\n';
+    ++runs_;
     acknowledged_ += run.cluster().acknowledged();
     return broken;
   }
   [[nodiscard]] auto seeds() const { return std::views::iota(first_, first_ + count_); }
-  void TearDown() override { EXPECT_GT(acknowledged_, count_); }
+  void TearDown() override { EXPECT_GT(acknowledged_, runs_); }
 
  private:
   std::uint64_t first_ = number_in_environment("KEEL_SEED_BASE", 1);
   std::uint64_t count_ = number_in_environment("KEEL_ROLLOUT_SEEDS", seed_count(60));
+  std::size_t runs_ = 0;
   std::size_t acknowledged_ = 0;
 };
 
@@ -196,6 +198,13 @@ TEST_F(Rollouts, CanariesRolloutsAndRollbacksKeepThePast) {
     RolloutRun run(seed, true);
     EXPECT_EQ(outcome(run, &RolloutRun::with_releases), "") << "seed " << seed;
   }
+}
+
+// In this run, one record of results has a reply that merely varies, and then a command that only the canary accepts. A
+// comparison between the two finds equal states.
+TEST_F(Rollouts, EqualStatesExcuseOnlyTheResultsBeforeThem) {
+  RolloutRun run(82328077625225, true);
+  EXPECT_EQ(outcome(run, &RolloutRun::with_releases), "");
 }
 
 }  // namespace
