@@ -5,6 +5,7 @@
 #   left_out_tests     GoogleTest patterns; these tests are not run
 #   left_out_apps      programs that are not built
 #   run_as_one         programs whose tests run in one process, because starting it takes longer than most of them
+#   run_in_part        programs of whose tests one in eight runs, in one process; KEEL_SEED_BASE chooses which
 
 set(unit "unit/([a-z]+/)?")
 
@@ -38,6 +39,8 @@ if(KEEL_SANITIZE MATCHES "thread")
 else()
   # The random runs throw through SessionMachine, in whose landing pad the fast register allocator loses a pointer.
   target_compile_options(keel_port PRIVATE "SHELL:-mllvm -optimize-regalloc=1")
+  # Whole clusters on virtual time take minutes here, and the debug tree runs all of these tests.
+  set(run_in_part unit_groups unit_ranges unit_start)
   set(left_out_apps keelctl keel-sim keel-check keel-demo)
   list(APPEND left_out_sources
        # The tools.

@@ -2,11 +2,11 @@
 # leaves out that half's unit tests and fuzz targets. KEEL_ASAN_TURN counts when a tree is configured; without it, nothing
 # is left out here.
 set(unit "unit/([a-z]+/)?")
-set(units_0 "${unit}(access|asio|background|client|follow|groups|guarantees|history|log|net|replica|storage)/" "fuzz/[a-k]")
-set(units_1 "${unit}(backup|jobs|keelkv|lmdb|node|ranges|recipes|rocksdb|sqlite|timers|typed|wire)/" "fuzz/[l-z]")
+set(units_0 "${unit}(access|asio|background|client|follow|guarantees|history|log|net|replica|storage)/" "fuzz/[a-k]")
+set(units_1 "${unit}(backup|jobs|keelkv|lmdb|node|recipes|rocksdb|sqlite|timers|typed|wire)/" "fuzz/[l-z]")
 # ASan runs too few of these to replace the debug tree.
-set(partly_0 "process/")
-set(partly_1 "sim/")
+set(partly_0 "process/" "${unit}groups/")
+set(partly_1 "sim/" "${unit}ranges/")
 
 set(turn "$ENV{KEEL_ASAN_TURN}")
 if(turn MATCHES "^[01]$" AND KEEL_SANITIZE MATCHES "address")
