@@ -60,7 +60,7 @@ arm64() {
 build_release() {
   local commit tree targets=(keelkv keelctl)
   commit=$(tests/releases/commit-of "$1")
-  [[ $1 == 0.[234].* ]] || targets+=(keel_c)  # for tests/upgrade/typed.py
+  [[ $1 == 0.[234].* ]] || targets+=(keel_replica keel_c)  # for hosts.py and typed.py in tests/upgrade
   tree=$(tree_of "$commit") || die "this checkout lacks commit $commit. Run git fetch --unshallow, or name the folder in which
 $1 is installed: ./dev upgrade-check --old FOLDER"
   say "Building $1"
