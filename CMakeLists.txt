@@ -17,6 +17,7 @@ set(KEEL_WITH_TLS AUTO CACHE STRING "TLS and passwords for users (requires OpenS
 set(KEEL_WITH_LUA AUTO CACHE STRING "Scripts in keelkv (requires Lua 5.1 and Lua BitOp): ON, OFF, or AUTO if they are found")
 set(KEEL_WERROR OFF CACHE STRING "Treat warnings as errors: ON, OFF, or AUTO with the compilers that CI uses")
 option(KEEL_QUICK_BUILD "For tests: compile quickly, and optimize only what the simulator runs" OFF)
+set(KEEL_PROFILE OFF CACHE STRING "The pass of a build with a profile: OFF, RECORD or USE. ./dev sets it")
 set(KEEL_SANITIZE "" CACHE STRING "Value for -fsanitize, for all targets")
 
 if(KEEL_BUILD_TESTS AND NOT (KEEL_WITH_ASIO AND KEEL_WITH_SIM))
@@ -27,6 +28,7 @@ endif()
 
 list(APPEND CMAKE_MODULE_PATH "${PROJECT_SOURCE_DIR}/cmake")
 include(GNUInstallDirs)
+include(KeelProfile)
 include(KeelToolchain)
 include(KeelLayer)
 include(KeelDependencies)

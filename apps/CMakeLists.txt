@@ -113,6 +113,14 @@ keel_app_library(keelkv_protocol server FROM ${sources} keelkv/data/numbers.cpp 
 file(GLOB sources CONFIGURE_DEPENDS "common/*.cpp")
 keel_app_library(app_common tools FROM ${sources} LINKS keel_base fmt::fmt CLI11::CLI11)
 
+# The training for a build with a profile, and the libraries that it runs. It is not installed.
+file(GLOB sources CONFIGURE_DEPENDS "keel-train/*.cpp")
+add_executable(keel-train EXCLUDE_FROM_ALL ${sources})
+target_link_libraries(keel-train PRIVATE keel_hosts_part app_keel-demo Boost::headers)
+keel_precompile(keel-train tools)
+keel_profile(keel_base keel_raft keel_wire keel_port keel_node keel_storage keel_transport keel_asio keel_client keel_replica
+             keel_group_part keel_host_files_part keel_hosts_part keelkv_protocol app_keelkv)
+
 install(TARGETS keelctl COMPONENT keelctl EXCLUDE_FROM_ALL)  # the component apps has it too
 
 # What an operator finds beside the program: the unit, a file of settings to begin with, and what they mean.

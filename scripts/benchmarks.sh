@@ -19,6 +19,9 @@ build_for_bench() {
 
 # Only the comparisons with etcd and Redis need the packages in [bench]. Without these, keel-bench skips them.
 bench() {
+  local preset=release
+  [[ ${1:-} != --profile ]] || { preset=profile; shift; }  # only first, because `counts` has a flag of that name
+  [[ $preset != profile || " $*" != *" --against"* ]] || die "--against builds the other commit without a profile: omit --profile"
   [[ ${1:---against} != --against* ]] || set -- all --out build/bench "$@"
   case $1 in
     all | aims | etcd | reads | locks | redis | failover) need run speed use rocksdb lmdb bench ;;
@@ -37,6 +40,10 @@ bench() {
     fi
     shift
   done
-  build_for_bench
-  exec build/release/bin/keel-bench "${words[@]}"
+  if [[ $preset == profile ]]; then
+    compile_with_profile profile KEEL_WITH_{SIM,ROCKSDB,LMDB}=ON -- keel-bench keelkv keelctl
+  else
+    build_for_bench
+  fi
+  exec "build/$preset/bin/keel-bench" "${words[@]}"
 }

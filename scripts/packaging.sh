@@ -7,7 +7,7 @@ wheel() {
   [[ $HOSTTYPE == x86_64 ]] || die "the manylinux wheel is built only on x86-64. For this system's wheel, run: pip wheel ."
   mapfile -t wanted < <(packages manylinux)
   from_conda_forge "$PWD/build/manylinux-tools" "${wanted[@]}"
-  configure manylinux
+  compile_with_profile manylinux -- keel_c wheel_keelctl
   rm -f build/packages/*.whl
   KEEL_BUILD_DIR=$PWD/build/manylinux PYTHONPATH=python/backend \
     "${huge_pages[@]}" build/manylinux-tools/bin/python -B -m keel_wheel.manylinux build/packages
@@ -16,8 +16,7 @@ wheel() {
 
 debian_packages() {
   need rocksdb lmdb package docs
-  configure package
-  compile package
+  compile_with_profile package -- all
   rm -f build/packages/*.deb
   (cd build/package && cpack -B "$PWD/../packages") >&2
 }

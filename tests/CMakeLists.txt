@@ -479,6 +479,12 @@ if(NOT KEEL_SANITIZE)
   foreach(script only_what_is_used dev_test)
     add_test(NAME ${script} COMMAND /usr/bin/python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/install/${script}.py")
   endforeach()
+  if(TARGET keel-train)
+    set_target_properties(keel-train PROPERTIES EXCLUDE_FROM_ALL OFF)
+    add_test(NAME profile_test COMMAND /usr/bin/python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/install/profile_test.py")
+    set_tests_properties(profile_test PROPERTIES TIMEOUT 300 COST 20
+                         ENVIRONMENT "KEEL_TRAIN=$<TARGET_FILE:keel-train>;KEEL_KEELKV=$<TARGET_FILE:keelkv>")
+  endif()
   add_test(NAME c_abi COMMAND /usr/bin/python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/c/abi.py" "$<TARGET_FILE:keel_c>")
   add_test(NAME python COMMAND /usr/bin/python3 -B -X dev -m unittest discover -s "${CMAKE_CURRENT_SOURCE_DIR}/python"
                                -p "*_test.py")

@@ -9,7 +9,7 @@ WORKDIR /usr/src/keel
 COPY . .
 # How many compilers run at once; by default one for each core.
 ARG CMAKE_BUILD_PARALLEL_LEVEL
-RUN CCACHE_DISABLE=1 ./dev install keelkv && strip --strip-debug /usr/local/bin/keel* && rm -rf build
+RUN CCACHE_DISABLE=1 ./dev install keelkv --profile && strip --strip-debug /usr/local/bin/keel* && rm -rf build
 
 FROM ${BASE}
 RUN apt-get update \

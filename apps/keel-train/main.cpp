@@ -1,0 +1,34 @@
+// keel-train: runs the load from which the compiler gets its profile (cmake/KeelProfile.cmake). The load is a mix, and
+// none of keel-bench's, so that the benchmarks do not measure a build that was made for them.
+#include <cstdio>
+#include <cstdlib>
+#include <exception>
+
+#include <fmt/format.h>
+
+#include "keel-train/servers.hpp"
+
+int main(int argc, char** argv) {
+  const std::chrono::milliseconds duration(argc == 3 || argc == 4 ? std::strtol(argv[2], nullptr, 10) : 0);
+  if (duration.count() <= 0) {
+    fmt::print(stderr, "usage: keel-train NEW_FOLDER MILLISECONDS_PER_LOAD [PATH_OF_KEELKV]\n");
+    return 2;
+  }
+  const std::filesystem::path folder = argv[1];
+  bool owns_folder = false;
+  int status = 0;
+  try {
+    owns_folder = std::filesystem::create_directory(folder);
+    if (!owns_folder) throw std::runtime_error(folder.string() + " exists already");
+    train::train_replicas(folder / "replicas", duration * 2, false);
+    train::train_replicas(folder / "sessions", duration / 2, true);
+    train::train_hosts(folder / "hosts", duration);
+    if (argc == 4) train::train_keelkv(folder / "keelkv", duration, argv[3]);
+  } catch (const std::exception& error) {
+    fmt::print(stderr, "keel-train: {}\n", error.what());
+    status = 1;
+  }
+  std::error_code ignored;
+  if (owns_folder) std::filesystem::remove_all(folder, ignored);
+  return status;
+}
