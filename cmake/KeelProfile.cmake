@@ -23,6 +23,7 @@ function(keel_profile)
                   -Werror=coverage-mismatch)
   # A slow disk allows only a few thousand rounds, and the code of a round must still count as hot.
   list(APPEND options_USE --param=hot-bb-count-fraction=100000)
+  list(APPEND options_USE -Wno-use-after-free)  # reported falsely for reference counts, after the further inlining
   foreach(target IN LISTS ARGN)
     get_target_property(whole_layer ${target} ALIASED_TARGET)
     if(NOT whole_layer)
