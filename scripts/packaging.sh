@@ -16,7 +16,13 @@ wheel() {
 
 debian_packages() {
   need rocksdb lmdb package docs
-  compile_with_profile package -- all
+  configure package
+  if grep -qs 'CMAKE_CXX_COMPILER_ID "GNU"' build/package/CMakeFiles/*/CMakeCXXCompiler.cmake; then
+    compile_with_profile package -- all
+  else
+    say "The packages are built without a profile, which would require GCC."
+    compile package
+  fi
   rm -f build/packages/*.deb
   (cd build/package && cpack -B "$PWD/../packages") >&2
 }

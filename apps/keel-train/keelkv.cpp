@@ -1,4 +1,6 @@
 // Runs three keelkv processes, and clients that pipeline the common commands of each data type.
+#include <algorithm>
+#include <csignal>
 #include <cstdint>
 #include <future>
 #include <optional>
@@ -40,13 +42,33 @@ void run_connection(int port, std::size_t pipeline, std::chrono::milliseconds du
   keelkv::RespClient client;
   value_or_throw(client.connect(demo::localhost, port, patience));
   std::vector<Words> commands;
+  std::ptrdiff_t sent = 0;
+  std::ptrdiff_t refused = 0;
   const auto call_all = [&](const Call& call, const Done& done) {
     commands.push_back(command_for(call));
     if (commands.size() < pipeline) return done(true);
     const auto answers = value_or_throw(client.call_all(std::exchange(commands, {}), patience));
-    done(answers.back().kind != keelkv::RespAnswer::Kind::error);
+    sent += std::ssize(answers);
+    refused += std::ranges::count(answers, keelkv::RespAnswer::Kind::error, &keelkv::RespAnswer::kind);
+    done(true);
   };
   run_mixed_load(fmt::format("keelkv, pipelines of {}", pipeline), call_all, duration);
+  if (2 * refused > sent) throw std::runtime_error(fmt::format("keelkv has refused {} of {} commands", refused, sent));
+}
+
+// A process writes its counts when it exits, so none may be killed.
+void stop(demo::Nodes& nodes) {
+  const auto deadline = std::chrono::steady_clock::now() + (3 * patience);
+  for (std::size_t node = 0; node < demo::Nodes::count; ++node) {
+    if (!nodes.running(node)) throw std::runtime_error("keelkv has ended by itself; see " + nodes.log(node));
+    ::kill(nodes.pid(node), SIGTERM);
+  }
+  for (std::size_t node = 0; node < demo::Nodes::count; ++node) {
+    for (; nodes.running(node); std::this_thread::sleep_for(std::chrono::milliseconds(10))) {
+      if (std::chrono::steady_clock::now() > deadline)
+        throw std::runtime_error("keelkv does not stop; see " + nodes.log(node));
+    }
+  }
 }
 
 }  // namespace
@@ -72,6 +94,7 @@ void train_keelkv(const std::filesystem::path& folder, std::chrono::milliseconds
   }
   for (auto& connection : connections)
     connection.get();
+  stop(nodes);
 }
 
 }  // namespace train

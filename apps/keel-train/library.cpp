@@ -60,6 +60,14 @@ keel::ReadOptions read_options(const Call& call) {
   return {.level = call.key % 8 == 0 ? keel::ReadLevel::local : keel::ReadLevel::linearizable};
 }
 
+// On a busy machine, an election may come between.
+void lead(keel::Replica& replica, keel::NodeId id) {
+  for (int attempts_left = 20; attempts_left > 0; --attempts_left) {
+    if (replica.submit("first", patient).get() && replica.transfer_leadership(id, patient).get()) return;
+  }
+  throw std::runtime_error("the first replica cannot become the leader");
+}
+
 Caller through(keel::Replica& replica) {
   return [&replica](const Call& call, Done done) {
     if (call.is_read) return replica.read([] { return 0; }, read_options(call), ending<int>(std::move(done)));
@@ -94,8 +102,7 @@ void train_replicas(const std::filesystem::path& folder, std::chrono::millisecon
   std::vector<keel::Replica> replicas;
   for (const auto& [id, address] : members)
     replicas.push_back(open(id));
-  value_or_throw(replicas[0].submit("first", patient).get());
-  value_or_throw(replicas[0].transfer_leadership(keel::NodeId(1), patient).get());
+  lead(replicas[0], keel::NodeId(1));
 
   // The last member misses a load. It then replays its log and catches up.
   run_mixed_load("Replica, on the leader", through(replicas[0]), duration);

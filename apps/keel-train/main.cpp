@@ -15,20 +15,16 @@ int main(int argc, char** argv) {
     return 2;
   }
   const std::filesystem::path folder = argv[1];
-  bool owns_folder = false;
-  int status = 0;
   try {
-    owns_folder = std::filesystem::create_directory(folder);
-    if (!owns_folder) throw std::runtime_error(folder.string() + " exists already");
+    if (!std::filesystem::create_directory(folder)) throw std::runtime_error(folder.string() + " exists already");
     train::train_replicas(folder / "replicas", duration * 2, false);
     train::train_replicas(folder / "sessions", duration / 2, true);
     train::train_hosts(folder / "hosts", duration);
     if (argc == 4) train::train_keelkv(folder / "keelkv", duration, argv[3]);
+    std::filesystem::remove_all(folder);  // after a failure, the logs in it are needed
   } catch (const std::exception& error) {
     fmt::print(stderr, "keel-train: {}\n", error.what());
-    status = 1;
+    return 1;
   }
-  std::error_code ignored;
-  if (owns_folder) std::filesystem::remove_all(folder, ignored);
-  return status;
+  return 0;
 }
