@@ -100,6 +100,7 @@ void train_replicas(const std::filesystem::path& folder, std::chrono::millisecon
         machine));
   };
   std::vector<keel::Replica> replicas;
+  replicas.reserve(members.size());
   for (const auto& [id, address] : members)
     replicas.push_back(open(id));
   lead(replicas[0], keel::NodeId(1));
@@ -119,6 +120,7 @@ void train_hosts(const std::filesystem::path& folder, std::chrono::milliseconds 
   demo::HeldPorts ports;
   const auto addresses = three_addresses(ports);
   std::vector<keel::Host> hosts;
+  hosts.reserve(addresses.size());
   for (const auto& [id, address] : addresses) {
     hosts.push_back(value_or_throw(keel::Host::open(
         {.cluster = "train",
