@@ -1,23 +1,27 @@
 #include "runtime/asio/timer_heap.hpp"
 
-#include <tuple>
+#include <algorithm>
 #include <utility>
 
 namespace keel {
+namespace {
+
+constexpr std::size_t children = 4;  // of each item; the heap has half the levels of a binary one
+
+}  // namespace
 
 TimerId TimerHeap::add(Instant when, Task task) {
   if (free_.empty()) {
     free_.push_back(static_cast<std::uint32_t>(slots_.size()));
     slots_.emplace_back();
+    places_.emplace_back();
   }
   const std::uint32_t index = free_.back();
   free_.pop_back();
   Slot& slot = slots_[index];
-  slot.when = when;
-  slot.order = added_++;
   slot.task = std::move(task);
   ++slot.generation;
-  heap_.push_back(index);
+  heap_.push_back({when, added_++, index});
   sift_up(heap_.size() - 1);
   return TimerId((std::uint64_t{slot.generation} << 32) | index);
 }
@@ -30,57 +34,52 @@ void TimerHeap::cancel(TimerId timer) {
 
 std::optional<Instant> TimerHeap::next() const {
   if (heap_.empty()) return std::nullopt;
-  return slots_[heap_.front()].when;
+  return heap_.front().when;
 }
 
 std::optional<Task> TimerHeap::take_due(Instant now, std::uint64_t limit) {
-  if (heap_.empty()) return std::nullopt;
-  const Slot& first = slots_[heap_.front()];
-  if (first.when > now || first.order >= limit) return std::nullopt;
-  return remove(heap_.front());
+  if (heap_.empty() || heap_.front().when > now || heap_.front().order >= limit) return std::nullopt;
+  return remove(heap_.front().slot);
 }
 
-bool TimerHeap::before(std::uint32_t a, std::uint32_t b) const {
-  return std::tie(slots_[a].when, slots_[a].order) < std::tie(slots_[b].when, slots_[b].order);
-}
-
-void TimerHeap::put(std::size_t place, std::uint32_t slot) {
-  heap_[place] = slot;
-  slots_[slot].place = static_cast<std::uint32_t>(place);
+void TimerHeap::put(std::size_t place, const Item& item) {
+  heap_[place] = item;
+  places_[item.slot] = static_cast<std::uint32_t>(place);
 }
 
 void TimerHeap::sift_up(std::size_t place) {
-  const std::uint32_t slot = heap_[place];
+  const Item item = heap_[place];
   while (place > 0) {
-    const std::size_t parent = (place - 1) / 2;
-    if (!before(slot, heap_[parent])) break;
+    const std::size_t parent = (place - 1) / children;
+    if (heap_[parent] < item) break;
     put(place, heap_[parent]);
     place = parent;
   }
-  put(place, slot);
+  put(place, item);
 }
 
 void TimerHeap::sift_down(std::size_t place) {
-  const std::uint32_t slot = heap_[place];
-  for (;;) {
-    std::size_t child = 2 * place + 1;
-    if (child >= heap_.size()) break;
-    if (child + 1 < heap_.size() && before(heap_[child + 1], heap_[child])) ++child;
-    if (!before(heap_[child], slot)) break;
-    put(place, heap_[child]);
-    place = child;
+  const Item item = heap_[place];
+  for (std::size_t first = (children * place) + 1; first < heap_.size(); first = (children * place) + 1) {
+    std::size_t earliest = first;
+    for (std::size_t child = first + 1; child < std::min(first + children, heap_.size()); ++child) {
+      if (heap_[child] < heap_[earliest]) earliest = child;
+    }
+    if (item < heap_[earliest]) break;
+    put(place, heap_[earliest]);
+    place = earliest;
   }
-  put(place, slot);
+  put(place, item);
 }
 
 Task TimerHeap::remove(std::uint32_t slot) {
-  const std::size_t place = slots_[slot].place;
-  const std::uint32_t last = heap_.back();
+  const std::size_t place = places_[slot];
+  const Item last = heap_.back();
   heap_.pop_back();
-  if (last != slot) {
+  if (last.slot != slot) {
     put(place, last);
     sift_up(place);
-    sift_down(slots_[last].place);
+    sift_down(places_[last.slot]);
   }
   free_.push_back(slot);
   return std::exchange(slots_[slot].task, nullptr);

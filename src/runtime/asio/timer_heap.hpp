@@ -1,5 +1,6 @@
 #pragma once
 
+#include <compare>
 #include <cstdint>
 #include <optional>
 #include <vector>
@@ -22,23 +23,28 @@ class TimerHeap {
   [[nodiscard]] std::uint64_t added() const { return added_; }
 
  private:
+  // The heap holds the keys itself, so that ordering thousands of timers reads no slot.
+  struct Item {
+    Instant when;
+    std::uint64_t order;
+    std::uint32_t slot;
+
+    auto operator<=>(const Item&) const = default;
+  };
   struct Slot {
-    Instant when{};
-    std::uint64_t order = 0;
     Task task;
-    std::uint32_t place = 0;       // position in heap_
     std::uint32_t generation = 0;  // how often the slot was used, to recognise old handles
   };
 
-  [[nodiscard]] bool before(std::uint32_t a, std::uint32_t b) const;
-  void put(std::size_t place, std::uint32_t slot);
+  void put(std::size_t place, const Item& item);
   void sift_up(std::size_t place);
   void sift_down(std::size_t place);
   Task remove(std::uint32_t slot);
 
   std::vector<Slot> slots_;
+  std::vector<std::uint32_t> places_;  // of each slot's item in `heap_`
   std::vector<std::uint32_t> free_;
-  std::vector<std::uint32_t> heap_;  // indexes of slots, earliest first
+  std::vector<Item> heap_;  // earliest first
   std::uint64_t added_ = 0;
 };
 
