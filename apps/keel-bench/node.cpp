@@ -120,6 +120,9 @@ void add_node_bench(CLI::App& app) {
   add_folder_flag(node, options->folder);
   node->add_flag("--json", options->json, "Print one JSON object per line");
   node->callback([options] {
+    const bool uses_sessions = std::ranges::count(options->ways, "session") > 0;
+    if (uses_sessions && options->stores != std::vector<std::string>{"sessions"})
+      throw CLI::ValidationError("--way session", "requires --store sessions");
     bench::end_on_signals();
     for (const std::string& store : options->stores)
       measure(*options, store);

@@ -85,9 +85,11 @@ void ResultCheck::compare(const ResultReport& theirs, bool is_record) {
   if (found && trust.is_trusted() && found->index > trust.last_foreign()) {
     admission.raise_alarm(found->index);
   } else if (found) {
-    using enum ReleaseAdmission::Difference;  // a crash may merely follow from an earlier difference
-    admission.found(BatchResults::is_crash(found->own) && !trust.differs() ? crash : result, found->index);
-    this->state.trust().found_difference(found->last);  // the states may turn out to be equal after the first one
+    // A crash may merely follow from an earlier difference, in this record or before it.
+    using Difference = ReleaseAdmission::Difference;
+    const bool begins_with_crash = BatchResults::is_crash(found->own) && !trust.differs();
+    admission.found(begins_with_crash ? Difference::crash : Difference::result, found->index);
+    state.trust().found_difference(found->last);  // the states may turn out to be equal after the first one
   }
   confirmed_ = std::max(confirmed_, theirs.index);
   for (HeldReply& each : held_) {
