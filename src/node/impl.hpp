@@ -15,7 +15,7 @@ namespace keel {
 // out once, each job runs, and callers and observers get their results.
 struct Node::Impl final : Runtime, private TurnQueue::Member {
  public:
-  enum class Input : std::uint8_t { message, finished_write };
+  enum class Input : std::uint8_t { heartbeat, other_message, finished_write };
 
   Impl(NodeOptions options, Pilot pilot, Executor& executor, Raft raft, FoundAtStart found);
 
@@ -25,7 +25,7 @@ struct Node::Impl final : Runtime, private TurnQueue::Member {
     if (turns() != nullptr) before_input_among(*turns(), Input::finished_write);
   }
   // `turns` must be this node's. A caller who has it saves a wait for the node's memory.
-  void before_input_among(TurnQueue& turns, Input input = Input::message);
+  void before_input_among(TurnQueue& turns, Input input);
   void before_command();
   void begin();
   void stop();

@@ -91,7 +91,8 @@ bool Jobs::are_steady() {
 }
 
 Instant Jobs::rest_until() const {
-  return reader.waiting() > 0 || timer_trigger.next_deadline() ? Instant::min() : snapshotter.rests_until();
+  if (reader.waiting() > 0 || timer_trigger.next_deadline()) return Instant::min();
+  return std::min(snapshotter.rests_until(), clock_watch.rests_until());
 }
 
 bool Jobs::stay_at_rest() {

@@ -42,6 +42,20 @@ template <class... Parts>
     prefetch_parts(peer);
 }
 
+[[gnu::always_inline]] inline void prefetch_steady_jobs(const Jobs& jobs) {
+  const NodeOptions& options = jobs.node.options();
+  prefetch_first<2 * cache_line>(&jobs.timed);
+  for (const void* const machine : jobs.host_memory.machines)
+    prefetch_first<4 * cache_line>(machine);
+  for (const void* const part : jobs.host_memory.snapshot_policy)
+    __builtin_prefetch(part);
+  prefetch_between(&options.snapshot_policy, &options.founding_format);
+  prefetch_first<2 * cache_line>(&jobs.timed.table());
+  prefetch_parts(jobs.state, jobs.retention, jobs.snapshot_set, jobs.results, jobs.metadata.notes().stack,
+                 jobs.metadata.notes().differs_at, jobs.restorer, jobs.timer_trigger, jobs.snapshotter, jobs.digester,
+                 jobs.repair, jobs.pruner, jobs.reader, jobs.clock_watch, jobs.machine_feed);
+}
+
 }  // namespace
 
 void prefetch_for_replication(Runtime& node, const Jobs& jobs) {
@@ -81,24 +95,22 @@ void prefetch_for_command(const Jobs& jobs) {
 void prefetch_for_applying(const Jobs& jobs) {
   constexpr std::size_t most_entries = 8;
   const Raft& raft = jobs.node.raft();
-  const NodeOptions& options = jobs.node.options();
-  prefetch_first<2 * cache_line>(&jobs.timed);
-  prefetch_parts(jobs.machine_feed, jobs.versions, *raft.configurations().current());
+  prefetch_steady_jobs(jobs);
+  prefetch_parts(jobs.versions, *raft.configurations().current());
   for (const Entry& entry : raft.log().cached({jobs.applier.position().next(), raft.commit()},
                                               std::numeric_limits<std::size_t>::max(), most_entries)) {
     entry.payload.prefetch();
     __builtin_prefetch(entry.payload.frame().data());
     __builtin_prefetch(entry.payload.bytes().data());
   }
-  for (const void* const machine : jobs.host_memory.machines)
-    prefetch_first<4 * cache_line>(machine);
-  for (const void* const part : jobs.host_memory.snapshot_policy)
-    __builtin_prefetch(part);
-  prefetch_between(&options.snapshot_policy, &options.founding_format);
-  prefetch_first<2 * cache_line>(&jobs.timed.table());
-  prefetch_parts(jobs.state, jobs.retention, jobs.snapshot_set, jobs.results, jobs.metadata.notes().stack,
-                 jobs.restorer, jobs.timer_trigger, jobs.snapshotter, jobs.digester, jobs.repair, jobs.pruner,
-                 jobs.reader);
+}
+
+void prefetch_for_heartbeat(const Jobs& jobs) {
+  prefetch_steady_jobs(jobs);
+  prefetch_parts(jobs.health, jobs.progress, jobs.clock);
+  prefetch_first<2 * cache_line>(&jobs.gate);
+  prefetch_first<4 * cache_line>(jobs.host_memory.log);
+  prefetch_first<cache_line>(jobs.host_memory.inner_log);
 }
 
 void prefetch_for_tick(Runtime& node, const Jobs& jobs) {

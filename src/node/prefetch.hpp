@@ -8,11 +8,13 @@
 
 namespace keel {
 
-// What every turn uses. The next three functions add to this one.
+// What every turn uses. The next four functions add to this one.
 void prefetch_for_replication(Runtime& node, const Jobs& jobs);
 void prefetch_for_appending(const Jobs& jobs);
 void prefetch_for_command(const Jobs& jobs);
 void prefetch_for_applying(const Jobs& jobs);
+// A heartbeat, on the leader or on a follower: the jobs that a steady turn runs, and the node's fitness.
+void prefetch_for_heartbeat(const Jobs& jobs);
 // What a host looks at in each tick.
 void prefetch_for_tick(Runtime& node, const Jobs& jobs);
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "node/identity/peers.hpp"
 #include "node/impl.hpp"
 #include "node/prefetch.hpp"
 
@@ -18,7 +19,10 @@ SharedNode::SharedNode(Node& node, TurnQueue& turns, SharedTransport& transport,
   impl_.jobs().host_memory = memory;
 }
 
-void SharedNode::before_input() { impl_.before_input_among(turns_); }
+void SharedNode::before_input(const PeerMessage& message) {
+  using enum Node::Impl::Input;
+  impl_.before_input_among(turns_, raft_body<Heartbeat>(message.body) != nullptr ? heartbeat : other_message);
+}
 
 void SharedNode::before_tick() const { prefetch_for_tick(impl_, impl_.jobs()); }
 

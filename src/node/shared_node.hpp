@@ -22,7 +22,7 @@ class SharedNode {
   SharedNode(Node& node, TurnQueue& turns, SharedTransport& transport, SharedLogStore& log, const HostMemory& memory);
 
   // Takes the turn of the node that has had the last input, unless it is this one: see TurnQueue::run_newest.
-  void before_input();
+  void before_input(const PeerMessage& message);
   // Loads what a host's tick reads of the node into the processor's cache.
   void before_tick() const;
   // As Node::receive.

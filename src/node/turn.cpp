@@ -17,7 +17,8 @@ inline void Node::Impl::prefetch() {
 void Node::Impl::before_input_among(TurnQueue& turns, Input input) {
   if (!turns.would_run_newest(this)) return;
   prefetch();
-  if (input == Input::message && raft().role() == RoleName::follower) prefetch_for_appending(jobs_);
+  if (input == Input::heartbeat) prefetch_for_heartbeat(jobs_);
+  if (input == Input::other_message && raft().role() == RoleName::follower) prefetch_for_appending(jobs_);
   if (!in_turn_) turns.run_newest(this);
 }
 
@@ -202,7 +203,10 @@ void Node::Impl::arm_timer(std::optional<Instant> of_jobs) {
   timer_at_ = *next;
   jobs_rest_until_ = std::min(jobs_rest_until_, *next);
   timer_ = executor().at(*next, routine_while_running([this] {
-    if (turns() != nullptr) prefetch();
+    if (turns() != nullptr) {
+      prefetch();
+      prefetch_for_heartbeat(jobs_);
+    }
     timer_ = TimerId();
     input_ = TurnInput::other;
     is_report_due_ = true;

@@ -22,8 +22,9 @@ class CommitNotices {
   // A loop is crowded if the logs of so many groups have grown in one tick. It stays so through a pause of two ticks, or a
   // load that comes in bursts would pay for the notices at the start of each.
   static constexpr std::size_t usual_crowd = 32;
-  // A group that is written at least once in so many ticks counts as busy.
-  static constexpr int ticks_between_writes = 10;
+  // A group that is written at least once in so many ticks counts as busy. Random writes, two per second on
+  // average, leave a longer gap once in fifty. Half as many ticks would let a group sleep and wake after every seventh.
+  static constexpr int ticks_between_writes = 20;
 
   // What is remembered of one group, also while it sleeps. The numbers are ticks.
   struct History {

@@ -169,8 +169,10 @@ void GroupLoop::tick(Tick tick) {
   peer_space_.begin_tick();
   peer_watch_.begin_tick();
   const Instant now = shared_.executor.now();
-  for (const GroupId id : quiescence_.visited()) {
-    HostedGroup& group = *by_id_.at(id.value());
+  const std::vector<HostedGroup*> visited = quiescence_.groups_to_visit();
+  for (HostedGroup* const each : visited) {
+    HostedGroup& group = *each;
+    const GroupId id = group.id();
     if (const SharedNode* const node = group.shared_node()) node->before_tick();
     group.raise_format(format_.level());
     if (const Raft* const raft = group.raft()) {
@@ -191,13 +193,13 @@ void GroupLoop::tick(Tick tick) {
   backlog_.end_tick(shared_.executor.now());
   const bool is_nearly_full = !ledger_.fits(SpaceUse::leadership) || links_.has_full_peer();
   reclaimer_.tick(share_of_log(), is_nearly_full);
-  watch_states_on_disk();
+  watch_states_on_disk(visited);
   if (shared_.ranges != nullptr) shared_.ranges->commands.tick([this](GroupId id) { return steps_of_range(id); });
   quiescence_.watch_space();
   notices_.end_tick(quiescence_.skipped_with_entries());
   caches_.end_tick(quiescence_.awake(), Quiescence::ticks_between_visits);
   quiescence_.campaign_after_restart(tick.allows_early_elections);
-  quiescence_.tick(notices_.is_crowded(), notices_.is_crowded() && have_all_hosts_space());
+  quiescence_.tick(visited, notices_.is_crowded(), notices_.is_crowded() && have_all_hosts_space());
   if (tick.balances || tick.is_draining)
     balancer_.tick(tick.leads_on_other_loops, tick.is_draining, tick.is_disk_stalled, shared_.executor.now());
 }
@@ -215,7 +217,7 @@ std::uint64_t GroupLoop::steps_of_range(GroupId id) const {
 }
 
 // A group may fall asleep between two ticks, so the sleeping ones get their turn too.
-void GroupLoop::watch_states_on_disk() {
+void GroupLoop::watch_states_on_disk(Quiescence::Visited visited) {
   if (disk_replicas_.empty()) return;
   const auto look = [this](const HostedGroup& group) {
     if (group.raft() != nullptr) disk_replicas_.look(group);
@@ -225,8 +227,8 @@ void GroupLoop::watch_states_on_disk() {
     if (!stray.empty() && group.leads() && ++lines_ <= max_lines_per_tick)
       warn(fmt::format("group {}: {}", group.id().value(), stray));
   };
-  for (const GroupId id : quiescence_.visited())
-    look(*by_id_.at(id.value()));
+  for (const HostedGroup* const group : visited)
+    look(*group);
   for (std::size_t looks = std::min(groups_.size(), SpaceReclaimer::looks_per_tick); looks > 0; --looks) {
     auto next = groups_.upper_bound(looked_at_);
     if (next == groups_.end()) next = groups_.begin();
@@ -282,7 +284,7 @@ GroupRecipeMetrics GroupLoop::recipes() const {
 void GroupLoop::on_group_message(PeerMessage&& message) {
   HostedGroup* const group = find_started(message.group);
   if (group == nullptr || group->shared_node() == nullptr) return;
-  group->shared_node()->before_input();
+  group->shared_node()->before_input(message);
   if (group->shared_node() == nullptr) return;  // another group's callback has closed the host
   const auto* offer = std::get_if<SnapshotOffer>(&message.body);
   if (offer != nullptr) quiescence_.note_snapshot_offer(message.group);

@@ -165,7 +165,7 @@ class GroupLoop final : private HostedGroup::Listener {
   void report_machine(std::uint64_t kind, std::uint32_t version);
   void retire_replays();
   void hurry_children();
-  void watch_states_on_disk();
+  void watch_states_on_disk(Quiescence::Visited visited);
   [[nodiscard]] std::uint64_t steps_of_range(GroupId id) const;
   void split_range(GroupId group, std::string key, Completion<void> done);
   void warn(const std::string& line) const { log_.write(LogSubject::replication, LogLevel::warn, line); }

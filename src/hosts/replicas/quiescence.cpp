@@ -1,6 +1,7 @@
 #include "hosts/replicas/quiescence.hpp"
 
 #include <algorithm>
+#include <ranges>
 
 namespace keel::multi {
 namespace {
@@ -42,15 +43,16 @@ void Quiescence::add(GroupId group) {
 }
 
 void Quiescence::begin_settling(GroupId group) {
-  awake_[group].ticks_to_settle = longest_settling_ticks;
+  awake_.try_emplace(group.value(), groups_.at(group).get()).first->second.ticks_to_settle = longest_settling_ticks;
   load_ += load_of_election;
 }
 
 // A restarted replica that finds a leader needs no election.
-void Quiescence::after_message(const HostedGroup& group) {
-  if (is_called_by_leader_ && group.raft() != nullptr && !group.raft()->is_asleep()) awake_.try_emplace(group.id());
+void Quiescence::after_message(HostedGroup& group) {
+  if (is_called_by_leader_ && group.raft() != nullptr && !group.raft()->is_asleep())
+    awake_.try_emplace(group.id().value(), &group);
   if (restarted_.empty() || group.raft() == nullptr || group.raft()->leader() == nobody) return;
-  const auto seen = awake_.find(group.id());
+  const auto seen = awake_.find(group.id().value());
   if (restarted_.erase(group.id()) == 0 || seen == awake_.end()) return;
   seen->second.load = 1;
   load_ -= std::min(load_, load_of_election - 1);
@@ -75,24 +77,36 @@ void Quiescence::campaign_after_restart(bool is_allowed) {
   }
 }
 
-void Quiescence::tick(bool is_crowded, bool may_skip) {
+// The order of a hash table may differ between builds, and a seed must do the same in all of them.
+std::vector<HostedGroup*> Quiescence::awake_groups(int most_ticks_to_skip) const {
+  std::vector<std::pair<std::uint64_t, HostedGroup*>> found;
+  for (const auto& [id, seen] : awake_) {
+    if (seen.ticks_to_skip <= most_ticks_to_skip) found.emplace_back(id, seen.group);
+  }
+  std::ranges::sort(found);
+  const auto groups = std::views::values(found);
+  return {groups.begin(), groups.end()};
+}
+
+std::vector<HostedGroup*> Quiescence::groups_to_visit() const { return awake_groups(0); }
+
+void Quiescence::tick(Visited visited, bool is_crowded, bool may_skip) {
   for (const GroupId id : retries_.tick(links_.peers()))
     alarms_.try_emplace(id, Alarm::check);
   load_ = 0;
-  skipped_with_entries_ = 0;
-  for (auto each = awake_.begin(); each != awake_.end();) {
-    Awake& seen = each->second;
-    if (seen.group == nullptr) seen.group = groups_.at(each->first).get();
-    if (seen.ticks_to_skip > 0) {
-      seen.ticks_to_skip = may_skip ? seen.ticks_to_skip - 1 : 0;
-      ++seen.skipped_ticks;
-    } else if (visit(seen, is_crowded, may_skip)) {
-      each = awake_.erase(each);
-      continue;
-    }
-    if (seen.ticks_to_skip > 0 && seen.idle_ticks == 0) ++skipped_with_entries_;
-    ++each;
+  for (auto& [id, seen] : awake_) {
+    if (seen.ticks_to_skip == 0) continue;
+    seen.ticks_to_skip = may_skip ? seen.ticks_to_skip - 1 : 0;
+    ++seen.skipped_ticks;
   }
+  for (const HostedGroup* const group : visited) {
+    const std::uint64_t id = group->id().value();
+    if (visit(awake_.at(id), is_crowded, may_skip)) awake_.erase(id);
+  }
+  const auto is_skipped_with_entries = [](const Awake& seen) { return seen.ticks_to_skip > 0 && seen.idle_ticks == 0; };
+  skipped_with_entries_ =
+      static_cast<std::size_t>(std::ranges::count_if(std::views::values(awake_), is_skipped_with_entries));
+  if (awake_.empty()) awake_.rehash(0);
   while (!alarms_.empty() && has_room()) {
     const auto alarm = alarms_.extract(alarms_.begin());
     ring(alarm.key(), alarm.mapped());
@@ -128,7 +142,7 @@ bool Quiescence::visit(Awake& seen, bool is_crowded, bool may_skip) {
 }
 
 void Quiescence::visit_soon(GroupId group) {
-  if (const auto seen = awake_.find(group); seen != awake_.end()) seen->second.ticks_to_skip = 0;
+  if (const auto seen = awake_.find(group.value()); seen != awake_.end()) seen->second.ticks_to_skip = 0;
 }
 
 // Among thousands of elections some votes split, and Raft would wait a whole timeout for the hosts that are down. The
@@ -216,16 +230,16 @@ void Quiescence::watch_space() {
 }
 
 bool Quiescence::sleep(HostedGroup& group) {
-  return group.node()->sleep([this, id = group.id()] { woken(id); });
+  return group.node()->sleep([this, &group] { woken(group); });
 }
 
 // A pending alarm rings at once, regardless of `max_settling`, because whoever has woken the group is waiting for it.
-void Quiescence::woken(GroupId id) {
-  HostedGroup* const group = find_in(groups_, id);
-  if (group == nullptr) return;
-  group->unpublish();
-  const auto [seen, woke_by_itself] = awake_.try_emplace(id);
-  const auto* follower = group->raft() == nullptr ? nullptr : std::get_if<Follower>(&group->raft()->role_state());
+void Quiescence::woken(HostedGroup& group) {
+  if (group.node() == nullptr) return;  // it was removed during this turn
+  const GroupId id = group.id();
+  group.unpublish();
+  const auto [seen, woke_by_itself] = awake_.try_emplace(id.value(), &group);
+  const auto* follower = group.raft() == nullptr ? nullptr : std::get_if<Follower>(&group.raft()->role_state());
   if (woke_by_itself && follower != nullptr) seen->second.heard_before_waking = follower->last_heard;
   if (const auto alarm = alarms_.extract(id)) ring(id, alarm.mapped());
 }
@@ -264,7 +278,7 @@ bool Quiescence::sleep_as_follower(HostedGroup& group, NodeId leader, LogPositio
   // know yet.
   if (space_ == Space::to_lead && !offered_.contains(group.id())) return false;
   if (raft.is_asleep()) return true;
-  return group.node()->sleep_while_lagging(last.index, [this, id = group.id()] { woken(id); });
+  return group.node()->sleep_while_lagging(last.index, [this, &group] { woken(group); });
 }
 
 void Quiescence::on_notes(NodeId host, const HostHeartbeat& heartbeat) {
@@ -273,7 +287,7 @@ void Quiescence::on_notes(NodeId host, const HostHeartbeat& heartbeat) {
     if (group == nullptr || group->raft() == nullptr) continue;
     if (space_ != Space::to_lead) short_of_space_[id] = space_;
     if (sleep_as_follower(*group, host, last)) {
-      awake_.erase(id);
+      awake_.erase(id.value());
     } else {
       links_.tell_to_wake(host, id);
     }
@@ -293,9 +307,8 @@ void Quiescence::on_notes(NodeId host, const HostHeartbeat& heartbeat) {
 }
 
 void Quiescence::on_lost_messages(NodeId host) {
-  for (const auto& [id, seen] : awake_) {
-    const HostedGroup& group = *groups_.at(id);
-    if (group.leads() && group.raft()->cluster().is_member(host)) links_.report_unreachable(id, host);
+  for (const HostedGroup* const group : awake_groups(ticks_between_visits)) {
+    if (group->leads() && group->raft()->cluster().is_member(host)) links_.report_unreachable(group->id(), host);
   }
 }
 

@@ -3,9 +3,11 @@
 #include <algorithm>
 #include <cstdint>
 #include <map>
-#include <ranges>
 #include <set>
+#include <span>
 #include <vector>
+
+#include <boost/unordered/unordered_flat_map.hpp>
 
 #include "hosts/links/loop_links.hpp"
 #include "hosts/replicas/hosted_group.hpp"
@@ -81,6 +83,7 @@ class Quiescence {
 
   // What the space on this host's disk is enough for.
   enum class Space : std::uint8_t { none, to_follow, to_lead };
+  using Visited = std::span<HostedGroup* const>;
 
   Quiescence(const HostedGroups& groups, LoopLinks& links, const SpaceLedger& ledger)
       : groups_(groups), links_(links), ledger_(ledger) {}
@@ -88,7 +91,7 @@ class Quiescence {
   // Call when the group's replica has just started.
   void add(GroupId group);
   void remove(GroupId group) {
-    awake_.erase(group);
+    awake_.erase(group.value());
     restarted_.erase(group);
     short_of_space_.erase(group);
     retries_.forget(group);
@@ -103,15 +106,12 @@ class Quiescence {
   // Call once per heartbeat interval, before the HostHeartbeat. On a crowded loop, groups that were written stay awake for
   // a while: they will probably be written again, and waking costs as much as a second of heartbeats.
   // Unless it `may_skip`, the next tick visits all groups that are awake.
-  void tick(bool is_crowded, bool may_skip);
+  void tick(Visited visited, bool is_crowded, bool may_skip);
   // Whether another group may begin to elect now.
   [[nodiscard]] bool has_room() const { return load_ < max_settling * load_of_election; }
   [[nodiscard]] std::size_t awake() const { return awake_.size(); }
-  // The groups that this tick visits.
-  [[nodiscard]] auto visited() const {
-    return awake_ | std::views::filter([](const auto& each) { return each.second.ticks_to_skip == 0; }) |
-           std::views::keys;
-  }
+  // The groups that this tick visits, in the order of their ids. Pass them to `tick`.
+  [[nodiscard]] std::vector<HostedGroup*> groups_to_visit() const;
   // How many of the others had new entries at their last visit.
   [[nodiscard]] std::size_t skipped_with_entries() const { return skipped_with_entries_; }
   // Something has happened to the group, so the next tick visits it if it is awake.
@@ -119,7 +119,7 @@ class Quiescence {
 
   // The loop calls these functions for the events of HostLinks::Listener.
   void before_message(HostedGroup& group, const PeerMessage& message);
-  void after_message(const HostedGroup& group);
+  void after_message(HostedGroup& group);
   void on_notes(NodeId host, const HostHeartbeat& heartbeat);
   void on_lost_messages(NodeId host);
   void on_host_gone(NodeId host);
@@ -130,12 +130,12 @@ class Quiescence {
   static constexpr std::size_t load_of_election = 4;  // relative to a replica that only catches up with its leader
 
   struct Awake {
-    HostedGroup* group = nullptr;  // set by the first tick, so that later ones need no search
-    Index last;                    // the replica's last log index at the previous visit
-    NodeId leader;                 // the leader that it knew then
-    int tied_ticks = 0;            // ticks since the group's election has ended without a winner
-    int tie_pause = 0;             // ticks to wait in addition: one for each tie since the last leader
-    int idle_ticks = 0;            // ticks since the log has last grown
+    HostedGroup* group;
+    Index last = {};     // the replica's last log index at the previous visit
+    NodeId leader = {};  // the leader that it knew then
+    int tied_ticks = 0;  // ticks since the group's election has ended without a winner
+    int tie_pause = 0;   // ticks to wait in addition: one for each tie since the last leader
+    int idle_ticks = 0;  // ticks since the log has last grown
     int ticks_to_skip = 0;
     int skipped_ticks = 0;    // since the last visit
     int ticks_to_settle = 0;  // remaining ticks for which the group counts towards `max_settling`
@@ -155,7 +155,8 @@ class Quiescence {
   void break_tie(HostedGroup& group, Awake& seen);
   void wake_silent_leader(const HostedGroup& group, Awake& seen);
   bool sleep(HostedGroup& group);
-  void woken(GroupId id);
+  void woken(HostedGroup& group);
+  [[nodiscard]] std::vector<HostedGroup*> awake_groups(int most_ticks_to_skip) const;
   void ring(GroupId id, Alarm alarm);
 
   const HostedGroups& groups_;
@@ -163,7 +164,8 @@ class Quiescence {
   const SpaceLedger& ledger_;
   CatchUpRetries retries_;
   std::set<GroupId> offered_;  // followers that were offered a snapshot since they last slept with the whole log
-  std::map<GroupId, Awake> awake_;
+  // Each tick goes through all of these. Whatever it does to a group posts a turn, so that no group wakes meanwhile.
+  boost::unordered_flat_map<std::uint64_t, Awake> awake_;
   std::map<GroupId, Alarm> alarms_;
   std::map<GroupId, Space> short_of_space_;  // followers, with the space that there was when they went to sleep
   std::map<GroupId, int> restarted_;         // replicas that have found no leader yet, with the ticks since their start

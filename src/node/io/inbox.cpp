@@ -30,9 +30,10 @@ void Inbox::receive(PeerMessage&& message, ReplyPath&& path) {
   node.feed_replication([&] { receive_protocol(message, nullptr); });
 }
 
-// Whether this is an append or its reply, which passes all checks of `receive_checked` and keeps the node steady.
+// Whether this is an append or a reply to the leader, which passes all checks of `receive_checked` and keeps the node
+// steady.
 bool Inbox::is_steady_replication(const PeerMessage& message) const {
-  return is_raft_message<AppendRequest, AppendReply>(message.body) && is_for_this_node(message) &&
+  return is_raft_message<AppendRequest, AppendReply, HeartbeatReply>(message.body) && is_for_this_node(message) &&
          node.steady().has_admitted(message.from, message.sender) && is_routine(message, raft);
 }
 

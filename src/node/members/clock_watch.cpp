@@ -13,8 +13,11 @@ void ClockWatch::run() {
     node.record(change);
 }
 
+Instant ClockWatch::rests_until() const { return raft.role() == RoleName::leader ? next_comparison_ : Instant::max(); }
+
 std::optional<Instant> ClockWatch::next_deadline() const {
-  return raft.role() == RoleName::leader && !raft.is_asleep() ? std::optional(next_comparison_) : std::nullopt;
+  if (raft.role() != RoleName::leader || raft.is_asleep()) return std::nullopt;
+  return next_comparison_ + (raft.options().election_timeout / 2);
 }
 
 }  // namespace keel

@@ -20,7 +20,8 @@ class ClockWatch : private ClockWatchNeeds {
 
   void became_leader();
   void run();
-  [[nodiscard]] static bool is_steady() { return true; }
+  // The first turn from this time on compares the clocks. Heartbeats cause one long before the deadline does.
+  [[nodiscard]] Instant rests_until() const;
   [[nodiscard]] std::optional<Instant> next_deadline() const;
 
  private:

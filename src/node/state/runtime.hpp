@@ -147,8 +147,8 @@ class Runtime : public std::enable_shared_from_this<Runtime> {
     };
   }
 
-  // `feed_routine` for a step of a command on its way to the commit: its proposal, an append, the reply, or a finished
-  // write. These give no job any work until there is something to apply, so a steady node may end its turn early.
+  // `feed_routine` for a step of a command on its way to the commit: its proposal, an append, a peer's reply, or a
+  // finished write. These give no job any work until there is something to apply, so a steady node may end its turn early.
   template <class Input>
   void feed_replication(Input input) {
     request_short_turn();

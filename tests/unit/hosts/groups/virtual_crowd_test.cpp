@@ -143,9 +143,9 @@ class SlowCrowd : public CrowdedLoop {
     begin(2, groups);
     write_rounds(6);
   }
-  void write_rounds(int rounds) {
+  void write_rounds(int rounds, std::uint64_t first_group = 1) {
     for (; rounds > 0; --rounds) {
-      for (std::uint64_t group = groups; group > 0; --group) {
+      for (std::uint64_t group = groups; group >= first_group; --group) {
         run_for(10ms);
         if (const std::uint64_t id = leader_of(group); id != 0 && id != absent_)
           begin_add(id, group, "a", 1s, [](const Result<std::string>&) {});
@@ -199,6 +199,15 @@ TEST_P(SlowCrowd, ReplacesOneLeaderThatFailsWithinTwoElectionTimeouts) {
   write_rounds(6);
   EXPECT_NE(leader_of(1), 0u);
   EXPECT_NE(leader_of(1), leader);
+}
+
+TEST_P(SlowCrowd, KeepsAGroupAwakeThroughAGapOfTwoSecondsButNoLonger) {
+  for (int round = 0; round < 6; ++round) {
+    write_rounds(1, 2);
+    EXPECT_FALSE(replica(leader, 1)->raft()->is_asleep()) << round;
+  }
+  write_rounds(4, 2);
+  EXPECT_TRUE(replica(leader, 1)->raft()->is_asleep());
 }
 
 TEST_P(SlowCrowd, GoesToSleepAfterItsLastWrite) {
