@@ -8,6 +8,8 @@ namespace {
 
 constexpr std::uint64_t ticks_for_a_note = 4;  // the follower's tick, its host's heartbeat, and their ways
 constexpr std::uint64_t prompt_ticks = 30;
+static_assert(prompt_ticks > CommitNotices::ticks_between_writes + (2 * ticks_for_a_note),
+              "a consumer's note must hold until the note for the busy group's next write");
 constexpr std::uint64_t crowded_ticks = 3;
 
 }  // namespace

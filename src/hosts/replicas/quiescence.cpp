@@ -90,6 +90,7 @@ std::vector<HostedGroup*> Quiescence::awake_groups(int most_ticks_to_skip) const
 
 std::vector<HostedGroup*> Quiescence::groups_to_visit() const { return awake_groups(0); }
 
+// The `visited` groups are still awake: the host removes a group only in a task of its own, never during a tick.
 void Quiescence::tick(Visited visited, bool is_crowded, bool may_skip) {
   for (const GroupId id : retries_.tick(links_.peers()))
     alarms_.try_emplace(id, Alarm::check);
