@@ -5,14 +5,23 @@ namespace {
 
 using ClockWatchTest = JobTest;
 
-TEST_F(ClockWatchTest, ALeaderComparesClocksAtItsOwnDeadline) {
+TEST_F(ClockWatchTest, ALeaderComparesClocksInTheFirstTurnAfterAnElectionTimeout) {
   start();
   EXPECT_FALSE(jobs().clock_watch.next_deadline());
   lead();
   jobs().clock.ask(raft().term(), 9);
   jobs().clock.hear(raft(), NodeId(2), executor.wall_now(), 9);
   jobs().clock.hear(raft(), NodeId(3), executor.wall_now() + 1h, 9);
-  EXPECT_TRUE(works_after(jobs().clock_watch, 1s, [&] { return told<ClockDiffers>() == 1; }));
+  EXPECT_EQ(jobs().clock_watch.rests_until(), now() + 1s);
+  EXPECT_LE(jobs().rest_until(), now() + 1s);
+  EXPECT_EQ(jobs().clock_watch.next_deadline(), now() + 1500ms);  // if nothing else causes a turn
+  pass(999ms);
+  run(jobs().clock_watch);
+  EXPECT_EQ(told<ClockDiffers>(), 0);
+  pass(1ms);
+  run(jobs().clock_watch);
+  EXPECT_EQ(told<ClockDiffers>(), 1);
+  EXPECT_EQ(jobs().clock_watch.rests_until(), now() + 1s);
 }
 
 TEST_F(ClockWatchTest, AFollowerComparesNothing) {
