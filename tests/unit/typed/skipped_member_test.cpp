@@ -139,8 +139,9 @@ struct Converted {
   void serialize(auto& archive) {
     unsigned number = colour;
     archive(name, number);
-    colour = number & 3u;
+    set_colour(number);
   }
+  void set_colour(unsigned number) { colour = number & 3u; }  // inside a template, GCC 16 overlooks the mask
 };
 struct Cached {
   std::vector<int> samples;
