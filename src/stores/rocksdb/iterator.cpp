@@ -192,7 +192,9 @@ class TwoIterators final : public rocksdb::Iterator {
 
 std::unique_ptr<rocksdb::Iterator> checked_iterator(rocksdb::DB& db, const rocksdb::ReadOptions& options,
                                                     rocksdb::ColumnFamilyHandle* family, SkipHints hints) {
-  if (iterators_forget_errors) return std::make_unique<TwoIterators>(db, options, family, std::move(hints));
+  // In every version, the usual iterator would step over each key of an erased span in a memtable.
+  if (iterators_forget_errors || hints.next_empty)
+    return std::make_unique<TwoIterators>(db, options, family, std::move(hints));
   return std::unique_ptr<rocksdb::Iterator>(db.NewIterator(options, family));
 }
 

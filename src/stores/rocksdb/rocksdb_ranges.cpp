@@ -322,8 +322,9 @@ std::unique_ptr<rocksdb::Iterator> RocksdbRanges::iterate(const rocksdb::ReadOpt
   const auto next_empty = [this, sequence](std::string_view key, bool is_forward) {
     return empty_spans_.find_next(key, is_forward, sequence);
   };
-  return checked_iterator(*db_, without_damage_outside(options, span), db_->DefaultColumnFamily(),
-                          {next_empty, table_accesses});
+  SkipHints hints{nullptr, table_accesses};
+  if (const auto first = next_empty(span.begin, true); first && first->begin < span.end) hints.next_empty = next_empty;
+  return checked_iterator(*db_, without_damage_outside(options, span), db_->DefaultColumnFamily(), std::move(hints));
 }
 
 std::unique_ptr<rocksdb::Iterator> RocksdbRanges::seek(const rocksdb::ReadOptions& options, const Span& span) const {
