@@ -24,6 +24,8 @@ def problems_with(compiler, include):
     for pattern in patterns:
         if not any(re.search(pattern, error) for error in errors):
             yield f"no error matches {pattern}"
+    # Newer versions of GCC quote the source at each step of the same chain of instantiations.
+    output = re.sub(r"(:   required (?:from|by) .*\n)(?: +\d* \|.*\n)+", r"\1", output)
     if len(output) > MAX_BYTES_PER_SLIP * len(patterns):
         yield f"{len(output)} bytes of output for {len(patterns)} slips"
 
