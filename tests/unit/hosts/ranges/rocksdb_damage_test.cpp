@@ -73,8 +73,12 @@ class RocksdbBadSector : public RocksdbUpkeep {
 TEST_F(RocksdbBadSector, IsRestoredAnywhereInATable) {
   ASSERT_TRUE(table_->write({{Kind::put, key(1, 0), "in a table of one sector"}}));
   ASSERT_TRUE(table_->flush(table_->writes()));
-  for (const std::filesystem::path& table : tables_in(path_)) {
-    const std::string whole = bytes_of_table(table);
+  // After the first restart, RocksDB compacts the oldest table in the background. So it comes first, and a link keeps it.
+  const std::vector<std::filesystem::path> tables = tables_in(path_);
+  for (const std::filesystem::path& table : std::set(tables.begin(), tables.end())) {
+    const std::filesystem::path link = folder_.path() / table.filename();
+    create_hard_link(table, link);
+    const std::string whole = bytes_of_table(link);
     for (std::size_t at = 0; at < whole.size(); at += at + 80'000 < whole.size() ? 65'536 : 4096) {
       for (const bool restarts : {false, true}) {
         SCOPED_TRACE(fmt::format("byte {} of {}, restart: {}", at, whole.size(), restarts));
@@ -84,7 +88,7 @@ TEST_F(RocksdbBadSector, IsRestoredAnywhereInATable) {
         }
         ASSERT_TRUE(scrub_all());
         ASSERT_EQ(files_->bad_sectors(), 0u);
-        ASSERT_TRUE(bytes_of_table(table) == whole);
+        ASSERT_TRUE(bytes_of_table(link) == whole);
         ASSERT_THAT(table_->database().take_restored(), testing::SizeIs(1));
       }
     }
