@@ -60,6 +60,25 @@ class Profile(unittest.TestCase):
         self.assertIn("coverage-mismatch", self.run_in_root("cmake", "--build", "build/profile", succeeds=False))
         self.assertIn("Pass 1", self.install("--profile"))
 
+    def test_an_upgraded_library_is_trained_again(self):
+        header = self.root / "other_library.h"
+        header.write_text(LIBRARY)
+        (self.root / "src/library.cpp").write_text('#include "../other_library.h"\n')
+        self.install("--profile")
+        header.write_text("int step(int n) { return n; }\n")
+        self.assertIn("Pass 1", self.install("--profile"))
+
+    def test_a_source_that_was_changed_while_it_was_compiled_is_compiled_again(self):
+        self.end_training_with("return 1")
+        self.install("--profile", succeeds=False)
+        source = self.root / "src/library.cpp"
+        before = source.stat()
+        source.write_text("int step(int n) { return n; }\n")
+        os.utime(source, ns=(before.st_atime_ns, before.st_mtime_ns))
+        self.end_training_with("return 0")
+        self.install("--profile")
+        self.assertTrue(self.installed.exists())
+
     def test_counters_are_never_installed_after_a_failed_training(self):
         self.end_training_with("return 1")
         self.assertIn("the training for the profile failed", self.install("--profile", succeeds=False))
