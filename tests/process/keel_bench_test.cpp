@@ -233,6 +233,12 @@ TEST_F(KeelBench, AFolderThatCannotBeUsedIsNamed) {
   }
 }
 
+TEST_F(KeelBench, SessionsAreRefusedWithAStoreThatHasNone) {
+  ChildProcess process({KEEL_APP_KEEL_BENCH, "node", "--way", "session"});
+  EXPECT_NE(process.wait(soon()).value_or(0), 0);
+  EXPECT_THAT(all_of(process.err()), HasSubstr("requires --store sessions"));
+}
+
 TEST_F(KeelBench, AnInterruptEndsItsServersAndRemovesTheirData) {
   ChildProcess bench(command("kv", "1000"));
   const auto measures = [](std::string_view said) { return said.find("round 1 of 1000") != said.npos; };
