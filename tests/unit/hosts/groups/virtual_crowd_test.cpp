@@ -201,7 +201,7 @@ TEST_P(SlowCrowd, ReplacesOneLeaderThatFailsWithinTwoElectionTimeouts) {
   EXPECT_NE(leader_of(1), leader);
 }
 
-TEST_P(SlowCrowd, KeepsAGroupAwakeThroughAGapOfTwoSecondsButNoLonger) {
+TEST_P(SlowCrowd, KeepsAGroupAwakeForAboutTwoSecondsAfterItsLastWrite) {
   for (int round = 0; round < 6; ++round) {
     write_rounds(1, 2);
     EXPECT_FALSE(replica(leader, 1)->raft()->is_asleep()) << round;
