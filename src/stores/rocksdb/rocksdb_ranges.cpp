@@ -2,15 +2,9 @@
 // RocksDB installs flushed memtables in their order, so a crash keeps a prefix of the writes.
 #include "keel/rocksdb/rocksdb_ranges.hpp"
 
-#include <rocksdb/cache.h>
 #include <rocksdb/convenience.h>
-#include <rocksdb/filter_policy.h>
 #include <rocksdb/metadata.h>
-#include <rocksdb/perf_context.h>
-#include <rocksdb/perf_level.h>
-#include <rocksdb/slice_transform.h>
 #include <rocksdb/sst_file_manager.h>
-#include <rocksdb/table.h>
 #include <rocksdb/write_batch.h>
 #include <sys/stat.h>
 
@@ -18,7 +12,6 @@
 #include <atomic>
 #include <charconv>
 #include <chrono>
-#include <limits>
 #include <list>
 #include <optional>
 #include <thread>
@@ -34,6 +27,9 @@
 #include "stores/rocksdb/iterator.hpp"
 #include "stores/rocksdb/open.hpp"
 #include "stores/rocksdb/opened_into.hpp"
+#include "stores/rocksdb/perf_counters.hpp"
+#include "stores/rocksdb/range_options.hpp"
+#include "stores/rocksdb/span_bytes.hpp"
 #include "stores/rocksdb/table_file.hpp"
 #include "stores/rocksdb/table_reads.hpp"
 #include "stores/rocksdb/table_scrubber.hpp"
@@ -42,8 +38,6 @@
 namespace keel {
 namespace {
 
-// RocksDB estimates sizes by blocks, so less than this may be the neighbours of an empty span.
-constexpr std::uint64_t negligible_bytes = 64u << 10;
 // A compaction rewrites whole files, so erased spans wait until they are this fraction of the database.
 constexpr std::uint64_t garbage_divisor = 20;
 // Added to both limits of the SstFileManager. Compactions then wait for space, but no flush exceeds the limit, which
@@ -51,79 +45,6 @@ constexpr std::uint64_t garbage_divisor = 20;
 constexpr std::uint64_t limit_offset = std::uint64_t{1} << 50;
 // A scan that steps over so many hidden keys to find its first leaves a note for the next.
 constexpr std::uint64_t many_skipped_keys = 32;
-
-// Indexes and filters live in the cache, and few files are open, so neither the memory nor the time to open grows with
-// the data.
-void set_range_defaults(rocksdb::Options& options, std::uint64_t memory_bytes) {
-  options.max_write_buffer_number = 3;
-  options.write_buffer_size = memory_bytes / 6;
-  options.max_open_files = 256;
-  options.max_manifest_file_size = 32u << 20;  // each flush adds to it
-  options.skip_stats_update_on_db_open = true;
-  options.level_compaction_dynamic_level_bytes = true;
-  options.bytes_per_sync = 1u << 20;  // so that a sync of the log does not wait for a whole file
-  // Each round of trimming and each split flushes a small file, and a compaction of level 0 rewrites the whole next level.
-  options.level0_file_num_compaction_trigger = 8;
-  // Writes slow down while compactions lag, but never stop: on a full disk no compaction runs until a write frees space.
-  options.level0_stop_writes_trigger = std::numeric_limits<int>::max() / 2;
-  options.hard_pending_compaction_bytes_limit = 0;
-  const auto available = rocksdb::GetSupportedCompressions();
-  if (std::ranges::count(available, rocksdb::kLZ4Compression) != 0) options.compression = rocksdb::kLZ4Compression;
-  rocksdb::BlockBasedTableOptions tables;
-  tables.block_cache = rocksdb::NewLRUCache(memory_bytes / 2);
-  tables.block_size = 16u << 10;
-  tables.index_type = rocksdb::BlockBasedTableOptions::kTwoLevelIndexSearch;
-  tables.filter_policy.reset(rocksdb::NewBloomFilterPolicy(10));
-  tables.partition_filters = true;
-  tables.cache_index_and_filter_blocks = true;
-  options.table_factory.reset(rocksdb::NewBlockBasedTableFactory(tables));
-}
-
-// Small files let most of an erased span be deleted without a compaction, and keep each compaction small enough for a
-// disk that is nearly full.
-void limit_compactions(rocksdb::Options& options, std::uint64_t reserve_bytes) {
-  const auto file_bytes = std::clamp<std::uint64_t>(reserve_bytes / 4, 256u << 10, 16u << 20);
-  options.target_file_size_base = file_bytes;
-  options.max_bytes_for_level_base = 8 * file_bytes;
-  options.max_compaction_bytes = 10 * file_bytes;
-}
-
-// Lets a memtable remember where each hot key is, which spares the search for half of all keys that small commands
-// write. RocksDB 7 would share that place between a key and the tombstone of a span, and so damage the memtable.
-class HotKeys final : public rocksdb::SliceTransform {
- public:
-  [[nodiscard]] const char* Name() const override { return "keel.HotKeys"; }
-  [[nodiscard]] rocksdb::Slice Transform(const rocksdb::Slice& key) const override { return key; }
-  [[nodiscard]] bool InDomain(const rocksdb::Slice& key) const override {
-    return key.ToStringView().starts_with(RangeDatabase::hot_keys);
-  }
-};
-
-// By default RocksDB counts each comparison of two keys, in thread-local storage that is slow to reach.
-class WithoutCounters {
- public:
-  WithoutCounters() {
-    if (before_ == rocksdb::kEnableCount) rocksdb::SetPerfLevel(rocksdb::kDisable);
-  }
-  ~WithoutCounters() { rocksdb::SetPerfLevel(before_); }
-  WithoutCounters(const WithoutCounters&) = delete;
-  WithoutCounters& operator=(const WithoutCounters&) = delete;
-
- private:
-  const rocksdb::PerfLevel before_ = rocksdb::GetPerfLevel();
-};
-
-// Returns how many tombstones and hidden values the iterator has stepped over.
-std::uint64_t seek_and_count(rocksdb::Iterator& at, const std::string& key) {
-  const rocksdb::PerfContext& counters = *rocksdb::get_perf_context();
-  const auto skipped = [&] { return counters.internal_key_skipped_count + counters.internal_delete_skipped_count; };
-  const rocksdb::PerfLevel level = rocksdb::GetPerfLevel();
-  const std::uint64_t before = skipped();
-  rocksdb::SetPerfLevel(std::max(level, rocksdb::kEnableCount));
-  at.Seek(key);
-  rocksdb::SetPerfLevel(level);
-  return skipped() - before;
-}
 
 // Exists while the tombstone of a span is written, and so learns of the puts that divide the span.
 struct ErasedSpan {
@@ -169,7 +90,9 @@ class RocksdbRanges final : public RangeDatabase {
   void watch_disk() override;
   bool has_space_to_flush() const override { return has_space_to_flush_; }
   Sizes sizes() const override { return {stored_bytes_, unflushed_bytes_, space_to_compact_}; }
-  std::uint64_t bytes_in(const Span& span, Measure measure) const override;
+  std::uint64_t bytes_in(const Span& span, Measure measure) const override {
+    return bytes_of_span(*db_, span, measure);
+  }
   Backlog backlog() const override;
   void interrupt() override { db_->DisableManualCompaction(); }
   Result<bool> compact_span(const Span& span) override {
@@ -229,8 +152,6 @@ class RocksdbRanges final : public RangeDatabase {
   [[nodiscard]] rocksdb::ReadOptions without_damage_outside(rocksdb::ReadOptions options, const Span& span) const;
   [[nodiscard]] std::unique_ptr<rocksdb::Iterator> iterate(const rocksdb::ReadOptions& options, const Span& span) const;
   [[nodiscard]] std::unique_ptr<rocksdb::Iterator> seek(const rocksdb::ReadOptions& options, const Span& span) const;
-  [[nodiscard]] std::uint64_t unflushed_in(const rocksdb::Range& range) const;
-  [[nodiscard]] std::optional<double> compression_in(const rocksdb::Range& range) const;
   Result<void> delete_files_in(const Span& span);
   // Returns whether it has come to the end.
   Result<bool> compact(const rocksdb::Slice* begin, const rocksdb::Slice* end);
@@ -367,50 +288,6 @@ Result<void> RocksdbRanges::write(const Changes& changes) {
   return {};
 }
 
-// Memory comes first, so that a flush meanwhile cannot make the estimate too low.
-std::uint64_t RocksdbRanges::bytes_in(const Span& span, Measure measure) const {
-  const rocksdb::Range range(span.begin, span.end);
-  const std::uint64_t unflushed = measure == Measure::files ? 0 : unflushed_in(range);
-  std::uint64_t stored = 0;
-  if (!db_->GetApproximateSizes(rocksdb::SizeApproximationOptions(), db_->DefaultColumnFamily(), &range, 1, &stored)
-           .ok())
-    return unknown_bytes;
-  if (measure != Measure::content) return stored + unflushed;
-  const std::optional<double> ratio = compression_in(range);
-  if (!ratio) return unknown_bytes;
-  return unflushed + static_cast<std::uint64_t>(static_cast<double>(stored + negligible_bytes) * *ratio);
-}
-
-// RocksDB's own estimate for memtables comes from the upper levels of a skip list, and can be off by several times.
-std::uint64_t RocksdbRanges::unflushed_in(const rocksdb::Range& range) const {
-  const WithoutCounters uncounted;
-  rocksdb::ReadOptions in_memory;
-  in_memory.read_tier = rocksdb::kMemtableTier;
-  in_memory.iterate_upper_bound = &range.limit;
-  const std::unique_ptr<rocksdb::Iterator> at(db_->NewIterator(in_memory));
-  std::uint64_t bytes = 0;
-  for (at->Seek(range.start); at->Valid(); at->Next())
-    bytes += at->key().size() + at->value().size();
-  return bytes;
-}
-
-// The bytes of keys and values for each stored byte, in these tables as a whole. Tables know nothing of the values that
-// an application has moved to blob files.
-std::optional<double> RocksdbRanges::compression_in(const rocksdb::Range& range) const {
-  std::uint64_t blobs = 0;
-  db_->GetIntProperty(rocksdb::DB::Properties::kLiveBlobFileSize, &blobs);
-  rocksdb::TablePropertiesCollection tables;
-  if (blobs > 0 || !db_->GetPropertiesOfTablesInRange(db_->DefaultColumnFamily(), &range, 1, &tables).ok())
-    return std::nullopt;
-  double content = 0;
-  double stored = 1;
-  for (const auto& [name, table] : tables) {
-    content += static_cast<double>(table->raw_key_size + table->raw_value_size);
-    stored += static_cast<double>(table->data_size);
-  }
-  return content / stored;
-}
-
 RangeDatabase::Backlog RocksdbRanges::backlog() const {
   using Properties = rocksdb::DB::Properties;
   const auto number = [this](const std::string& name) {
@@ -534,15 +411,14 @@ Result<std::shared_ptr<RangeDatabase>> open_ranges(const RangeDatabaseRequest& r
     KEEL_TRY(check_unused(path));
   }
   const auto tune = [&](rocksdb::Options& options) {
-    set_range_defaults(options, request.memory_bytes);
-    limit_compactions(options, request.reserve_bytes);
+    set_range_defaults(options, request);
     if (configure) configure(options);
   };
   KEEL_ASSIGN(auto safe, safe_options({.directory = path, .column_families = {}, .execute = {}, .configure = tune}));
   rocksdb::Options& options = safe.options;
   if (!is_bytewise(*options.comparator))
     return fail(ErrorCode::invalid, "ranges are ordered by the bytes of their keys: leave RocksDB's comparator alone");
-  options.memtable_insert_with_hint_prefix_extractor = std::make_shared<HotKeys>();
+  hint_at_hot_keys(options);
   prepare_for_damage(options);
   const auto damaged = std::make_shared<DamagedTables>(options, path);
   options.listeners.push_back(damaged);
