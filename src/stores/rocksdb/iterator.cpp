@@ -129,10 +129,10 @@ class TwoIterators final : public rocksdb::Iterator {
     next_empty_ = hints_.next_empty && Valid() ? hints_.next_empty(key().ToStringView(), is_forward_) : std::nullopt;
   }
 
-  // Going backward, the usual iterator reads one key ahead. To confirm the lowest key above a span, it would cross that span.
+  // Going backward, the usual iterator reads one key ahead, even beyond its bound. To confirm the lowest key above a span,
+  // it would cross that span.
   bool is_above_empty_span() {
-    const rocksdb::Slice* const lowest = options_.iterate_lower_bound;
-    if (is_forward_ || !next_empty_ || (lowest != nullptr && next_empty_->end < lowest->ToStringView())) return false;
+    if (is_forward_ || !next_empty_) return false;
     if (!above_empty_) {
       Side ahead;
       open(ahead, true);

@@ -24,7 +24,7 @@ struct SkipHints {
 // file, and report success. The result reports every error, and must keep the direction of its last seek.
 //
 // Without `hints`, each key under the tombstone of a span costs a lookup in those versions, and a step in later ones if
-// it is in a memtable. So set `next_empty` only if the scan will meet such a span: it doubles the iterators.
+// it is in a memtable. So set `next_empty` only if the scan can meet such a span: it doubles the iterators.
 [[nodiscard]] std::unique_ptr<rocksdb::Iterator> checked_iterator(rocksdb::DB& db, const rocksdb::ReadOptions& options,
                                                                   rocksdb::ColumnFamilyHandle* family,
                                                                   SkipHints hints = {});

@@ -10,6 +10,9 @@
 #include <cstdint>
 #include <limits>
 #include <memory>
+#include <string>
+#include <utility>
+#include <vector>
 
 namespace keel {
 namespace {
@@ -61,6 +64,15 @@ class HotKeys final : public rocksdb::SliceTransform {
   }
 };
 
+// With this option of version 11.2, RocksDB refuses each iterator that has a table filter.
+template <class Options>
+void allow_table_filters(Options& options, std::vector<std::string>& ignored) {
+  if constexpr (requires { options.min_tombstones_for_range_conversion; }) {
+    if (std::exchange(options.min_tombstones_for_range_conversion, 0) != 0)
+      ignored.emplace_back("min_tombstones_for_range_conversion");
+  }
+}
+
 }  // namespace
 
 void set_range_defaults(rocksdb::Options& options, const RangeDatabaseRequest& request) {
@@ -68,8 +80,9 @@ void set_range_defaults(rocksdb::Options& options, const RangeDatabaseRequest& r
   limit_compactions(options, request.reserve_bytes);
 }
 
-void hint_at_hot_keys(rocksdb::Options& options) {
-  options.memtable_insert_with_hint_prefix_extractor = std::make_shared<HotKeys>();
+void require_for_ranges(SafeOptions& safe) {
+  safe.options.memtable_insert_with_hint_prefix_extractor = std::make_shared<HotKeys>();
+  allow_table_filters(safe.options, safe.ignored);
 }
 
 }  // namespace keel

@@ -2,6 +2,7 @@
 
 #include <rocksdb/options.h>
 
+#include "stores/rocksdb/open.hpp"
 #include "stores/storage/database/range_database.hpp"
 
 namespace keel {
@@ -9,7 +10,7 @@ namespace keel {
 // The settings for a database of ranges that an application may change afterwards.
 void set_range_defaults(rocksdb::Options& options, const RangeDatabaseRequest& request);
 
-// Speeds up the writes of RangeDatabase::hot_keys. Call it after the application's changes.
-void hint_at_hot_keys(rocksdb::Options& options);
+// The settings that ranges need beyond those of `safe_options`.
+void require_for_ranges(SafeOptions& safe);
 
 }  // namespace keel

@@ -150,7 +150,8 @@ class RocksdbRanges final : public RangeDatabase {
   Result<void> scan_backward(rocksdb::ReadOptions options, const Span& span, const Visit& visit) const;
   Result<void> scan_with(rocksdb::ReadOptions options, const Span& span, const Visit& visit) const;
   [[nodiscard]] rocksdb::ReadOptions without_damage_outside(rocksdb::ReadOptions options, const Span& span) const;
-  [[nodiscard]] std::unique_ptr<rocksdb::Iterator> iterate(const rocksdb::ReadOptions& options, const Span& span) const;
+  [[nodiscard]] std::unique_ptr<rocksdb::Iterator> iterate(const rocksdb::ReadOptions& options, const Span& span,
+                                                           std::string_view from, Order order) const;
   [[nodiscard]] std::unique_ptr<rocksdb::Iterator> seek(const rocksdb::ReadOptions& options, const Span& span) const;
   Result<void> delete_files_in(const Span& span);
   // Returns whether it has come to the end.
@@ -206,7 +207,7 @@ Result<void> RocksdbRanges::scan_backward(rocksdb::ReadOptions options, const Sp
   options.iterate_lower_bound = &begin;
   options.iterate_upper_bound = &end;
   const auto seek_last = [&] {
-    auto last = iterate(options, span);
+    auto last = iterate(options, span, span.end, Order::descending);
     last->SeekForPrev(end);  // the upper bound leaves out that key itself
     return last;
   };
@@ -237,14 +238,17 @@ rocksdb::ReadOptions RocksdbRanges::without_damage_outside(rocksdb::ReadOptions 
   return options;
 }
 
-std::unique_ptr<rocksdb::Iterator> RocksdbRanges::iterate(const rocksdb::ReadOptions& options, const Span& span) const {
+// For a scan that starts at the key `from`. A descending one reads ahead, and so can meet an empty span below `span`.
+std::unique_ptr<rocksdb::Iterator> RocksdbRanges::iterate(const rocksdb::ReadOptions& options, const Span& span,
+                                                          std::string_view from, Order order) const {
   const std::uint64_t sequence =
       options.snapshot == nullptr ? db_->GetLatestSequenceNumber() : options.snapshot->GetSequenceNumber();
   const auto next_empty = [this, sequence](std::string_view key, bool is_forward) {
     return empty_spans_.find_next(key, is_forward, sequence);
   };
   SkipHints hints{nullptr, table_accesses};
-  if (const auto first = next_empty(span.begin, true); first && first->begin < span.end) hints.next_empty = next_empty;
+  const std::optional<Span> first = next_empty(from, order == Order::ascending);
+  if (first && (order == Order::descending || first->begin < span.end)) hints.next_empty = next_empty;
   return checked_iterator(*db_, without_damage_outside(options, span), db_->DefaultColumnFamily(), std::move(hints));
 }
 
@@ -252,8 +256,9 @@ std::unique_ptr<rocksdb::Iterator> RocksdbRanges::seek(const rocksdb::ReadOption
   EmptySpans::Search search(empty_spans_, span);
   const std::uint64_t latest = db_->GetLatestSequenceNumber();
   const std::uint64_t sequence = options.snapshot == nullptr ? latest : options.snapshot->GetSequenceNumber();
-  auto at = iterate(options, span);
-  const std::uint64_t skipped = seek_and_count(*at, std::min(search.begin_for(sequence), span.end));
+  const std::string from = std::min(search.begin_for(sequence), span.end);
+  auto at = iterate(options, span, from, Order::ascending);
+  const std::uint64_t skipped = seek_and_count(*at, from);
   if (skipped >= many_skipped_keys && sequence == latest && at->status().ok())
     search.found_empty(at->Valid() ? at->key().ToStringView() : span.end, db_->GetLatestSequenceNumber());
   return at;
@@ -418,7 +423,7 @@ Result<std::shared_ptr<RangeDatabase>> open_ranges(const RangeDatabaseRequest& r
   rocksdb::Options& options = safe.options;
   if (!is_bytewise(*options.comparator))
     return fail(ErrorCode::invalid, "ranges are ordered by the bytes of their keys: leave RocksDB's comparator alone");
-  hint_at_hot_keys(options);
+  require_for_ranges(safe);
   prepare_for_damage(options);
   const auto damaged = std::make_shared<DamagedTables>(options, path);
   options.listeners.push_back(damaged);

@@ -95,13 +95,14 @@ class RocksdbErasedSpan : public RocksdbUpkeep {
   }
   void TearDown() override { rocksdb::SetPerfLevel(rocksdb::kEnableCount); }
 
-  void expect_cheap_scans(int keys, std::uint64_t lookups_per_key) {
+  void expect_cheap_scans(int keys, std::uint64_t lookups_per_key,
+                          const RangeDatabase::Span& span = span_of(RangeTag::data, 2)) {
     const rocksdb::PerfContext& counters = *rocksdb::get_perf_context();
     for (const auto order : {RangeDatabase::Order::ascending, RangeDatabase::Order::descending}) {
       rocksdb::get_perf_context()->Reset();
       int found = 0;
       const auto count = [&](std::string_view, std::string_view) { return ++found, true; };
-      EXPECT_TRUE((*table_->view())->read(span_of(RangeTag::data, 2), order, count));
+      EXPECT_TRUE((*table_->view())->read(span, order, count));
       EXPECT_EQ(found, keys);
       EXPECT_LE(counters.get_from_memtable_count, lookups_per_key * static_cast<std::uint64_t>(keys + 1));
       EXPECT_LT(counters.next_on_memtable_count + counters.prev_on_memtable_count, 1000u);
@@ -121,6 +122,19 @@ TEST_F(RocksdbErasedSpan, IsSkippedOnBothSidesOfPutsEvenInMemory) {
   expect_cheap_scans(41, 1);
 }
 
+TEST_F(RocksdbErasedSpan, IsNotCrossedByAScanOfTheKeysBesideIt) {
+  RangeDatabase::Changes again;
+  for (int number = 0; number < 3000; ++number)
+    again.push_back({Kind::put, key(2, number), ""});
+  ASSERT_TRUE(table_->write(again));
+  const std::string end = key(2, 2989) + "x";
+  ASSERT_TRUE(table_->write({{Kind::erase_span, key(2, 10), end}}));
+  expect_cheap_scans(10, 1, {key(2, 0), key(2, 10)});
+  expect_cheap_scans(10, 1, {end, key(2, 3000)});
+  expect_cheap_scans(10, 1, {key(2, 2990), key(2, 3000)});
+  expect_cheap_scans(5, 1, {key(2, 2995), key(2, 3000)});
+}
+
 TEST_F(RocksdbErasedSpan, IsSkippedAfterARestart) {
   ASSERT_TRUE(table_->write({{Kind::erase_span, key(2, 0), key(2, 3000)}}));
   open();
@@ -129,6 +143,16 @@ TEST_F(RocksdbErasedSpan, IsSkippedAfterARestart) {
   expect_cheap_scans(2, 4);
   open();
   expect_cheap_scans(2, 4);
+}
+
+TEST_F(RocksdbErasedSpan, IsSkippedAlthoughTheApplicationAsksRocksdbToConvertTombstones) {
+  configure_ = [](auto& options) {
+    if constexpr (requires { options.min_tombstones_for_range_conversion; })
+      options.min_tombstones_for_range_conversion = 8;
+  };
+  open();
+  ASSERT_TRUE(table_->write({{Kind::erase_span, key(2, 1), key(2, 3000)}}));
+  expect_cheap_scans(1, 1);
 }
 
 TEST_F(RocksdbUpkeep, ScansAgreeWithAModelAmongManyTombstones) {
@@ -167,7 +191,9 @@ TEST_F(RocksdbUpkeep, ScansAgreeWithAModelAmongManyTombstones) {
       std::set<std::string> all;
       const auto add = [&](std::string_view found, std::string_view) { return all.emplace(found).second; };
       ASSERT_TRUE((*table_->view())->read(span_of(RangeTag::data, 1), order, add));
-      ASSERT_EQ(all, keys) << step;
+      ASSERT_EQ(std::exchange(all, {}), keys) << step;
+      ASSERT_TRUE((*table_->view())->read(span, order, add));
+      ASSERT_EQ(all, std::set(keys.lower_bound(span.begin), keys.lower_bound(span.end))) << step;
     }
   }
 }
