@@ -13,6 +13,8 @@ namespace keel {
 
 // Runs a node's turns: all input that the event loop has delivered goes to Raft first; then Raft's output is carried
 // out once, each job runs, and callers and observers get their results.
+//
+// A host has thousands of nodes, so a job keeps what it seldom needs behind a pointer or in a SmallMap.
 struct Node::Impl final : Runtime, private TurnQueue::Member {
  public:
   enum class Input : std::uint8_t { heartbeat, other_message, finished_write };

@@ -51,7 +51,7 @@ bool Node::Impl::report_readiness() {
 NodeStatus Node::Impl::status() {
   NodeStatus status;
   status.state = state();
-  status.failure = failure() ? failure() : jobs_.state.failure();
+  if (const Error* const why = failure() != nullptr ? failure() : jobs_.state.failure()) status.failure = *why;
   status.raft = raft().status();
   add_members(status, raft());
   add_snapshots(status, jobs_);

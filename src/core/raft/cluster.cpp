@@ -12,6 +12,8 @@ bool holds(const std::vector<NodeId>& ids, NodeId id) { return std::ranges::find
 }  // namespace
 
 Cluster::Cluster(const Configuration& configuration) {
+  for (auto* const ids : {&incoming_, &members_, &leaders_})
+    ids->reserve(configuration.members.size());
   for (const Member& member : configuration.members) {
     if (counts(member.role)) incoming_.push_back(member.id);
     // A directory that is being replaced keeps its seat in the old half, but the new directory must not take that seat:

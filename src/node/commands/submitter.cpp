@@ -82,8 +82,9 @@ void Submitter::submit_with_data(ByteView bytes, SubmitOptions submitted, Comple
 // The checks that do not depend on which node leads.
 std::optional<Error> Submitter::check(ByteView bytes, const SubmitOptions& submitted) const {
   if (!node.runs()) {
-    return Error{ErrorCode::stopping, "this node has failed and accepts no commands: " +
-                                          (node.failure() ? node.failure()->message : std::string("unknown"))};
+    return Error{ErrorCode::stopping,
+                 "this node has failed and accepts no commands: " +
+                     (node.failure() != nullptr ? node.failure()->message : std::string("unknown"))};
   }
   if (!is_for_machine(submitted.kind) && submitted.kind != EntryKind::hold) return reserved_kind(submitted.kind);
   if (bytes.size() > options.raft.max_entry_bytes) {

@@ -1,10 +1,10 @@
 #pragma once
 
-#include <map>
 #include <utility>
 
 #include "node/identity/eligibility.hpp"
 #include "node/identity/start_stage.hpp"
+#include "node/state/small_map.hpp"
 
 namespace keel {
 
@@ -32,7 +32,7 @@ class Newcomer : private NewcomerNeeds {
   // Notes the sender of a message that is dropped because this node is apart.
   void overhear(const PeerMessage& message);
   // The senders since the last call, and whether each belongs to a cluster.
-  [[nodiscard]] std::map<NodeId, bool> take_callers() { return std::exchange(callers_, {}); }
+  [[nodiscard]] SmallMap<NodeId, bool> take_callers() { return std::exchange(callers_, {}); }
 
   [[nodiscard]] Founders founders() const;
   // Whether `found` has named this directory, and this node has not met it since.
@@ -48,7 +48,7 @@ class Newcomer : private NewcomerNeeds {
   [[nodiscard]] bool has_data() const;
   void stay_apart();
 
-  std::map<NodeId, bool> callers_;
+  SmallMap<NodeId, bool> callers_;
   bool is_apart_ = false;
   bool is_writing_ = false;
 };

@@ -14,6 +14,7 @@
 #include "node/state/completion_queue.hpp"
 #include "node/state/outbox.hpp"
 #include "node/state/runtime.hpp"
+#include "node/state/small_map.hpp"
 #include "node/storage/data_gate.hpp"
 
 namespace keel {
@@ -124,7 +125,7 @@ class HandOver : private HandOverNeeds {
   bool asked_for_fitness_ = false;          // whether a heartbeat was sent early to get these reports
   std::optional<Instant> loading_since_;    // set while it leads but still applies the entries from before its start
   Instant leading_since_{};
-  std::map<TransferReason, TransferPause> pauses_;
+  SmallMap<TransferReason, TransferPause> pauses_;
 };
 
 }  // namespace keel

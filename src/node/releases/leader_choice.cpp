@@ -146,8 +146,10 @@ bool LeaderChoice::delays(const Message& message) {
   if (asked == nullptr || message.term != raft.term() || message.from != raft.leader()) return false;
   if (!eras.is_guarded() || state.trust().is_current()) return false;
   const Duration timeout = raft.options().election_timeout;
-  if (!request_ || request_->term != message.term || request_->last != asked->last)
-    request_ = Request{message.from, message.term, asked->last, node.now() + (timeout / 2), applier.position()};
+  if (!request_ || request_->term != message.term || request_->last != asked->last) {
+    request_ = std::make_unique<const Request>(
+        Request{message.from, message.term, asked->last, node.now() + (timeout / 2), applier.position()});
+  }
   return true;
 }
 

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <algorithm>
+#include <memory>
 #include <optional>
 
 #include "node/members/hand_over.hpp"
@@ -74,9 +75,9 @@ class LeaderChoice : private LeaderChoiceNeeds {
   LeadershipStep step_ = LeadershipStep::serve;
   Term led_term_;
   Instant leads_since_{};
-  TransferPause pause_;  // between attempts at a hand-over
-  std::optional<Request> request_;
-  LogPosition unvouched_;  // the last transfer whose leader had nothing to compare with
+  TransferPause pause_;                     // between attempts at a hand-over
+  std::unique_ptr<const Request> request_;  // null unless this node delays its take-over
+  LogPosition unvouched_;                   // the last transfer whose leader had nothing to compare with
   Succession succession_{};
 };
 

@@ -158,7 +158,7 @@ void StateProof::keep_agreed(const DigestAt& digest) {
 void StateProof::begin(const Comparison& comparison) {
   node.steady().end();
   if (comparison_ && comparison_->theirs) return;
-  comparison_ = comparison;
+  comparison_ = std::make_unique<Comparison>(comparison);
   if (digester.is_busy()) {
     comparison_->own = DigestAt{.index = comparison.index};
     return;

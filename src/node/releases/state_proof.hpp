@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 
 #include "node/releases/admission.hpp"
@@ -64,7 +65,7 @@ class StateProof : private StateProofNeeds {
   void compare_with_leader(const DigestAt& own, const DigestAt& leaders);
   // The majority had this digest at a regular check. A replay must arrive at it too.
   void keep_agreed(const DigestAt& digest);
-  [[nodiscard]] bool is_comparing() const { return comparison_.has_value(); }
+  [[nodiscard]] bool is_comparing() const { return comparison_ != nullptr; }
 
   enum class TakeOver : std::uint8_t {
     pending,  // the leader should wait
@@ -119,7 +120,7 @@ class StateProof : private StateProofNeeds {
   bool is_wanted_ = true;    // a comparison, whatever it costs
   bool can_compare_ = true;  // false once this leader's digest has had another method, or none
   std::optional<std::uint64_t> era_;
-  std::optional<Comparison> comparison_;
+  std::unique_ptr<Comparison> comparison_;  // null while none is open
   std::uint64_t restores_ = 0;
   Term term_;
   Index appended_;                    // the last comparison that this node has appended in `term_`

@@ -45,7 +45,7 @@ void LogTrimmer::run() {
   compact();
   drop_unused_snapshots();
   if (!has_base()) return;
-  if (!earlier_) earlier_ = current_base();
+  if (!earlier_) earlier_ = std::make_unique<const LogBase>(current_base());
   if (wants_flush() && !is_flushing_ && !snapshot_set.is_saving() && node.now() >= next_flush_) flush();
 }
 
@@ -115,7 +115,7 @@ void LogTrimmer::flushed(const LogBase& base, bool is_round, const Result<Index>
   if (!is_round) return;
   // The log must continue a snapshot that is still being saved, so the round is repeated after it.
   if (snapshot_set.is_saving()) return add_round();
-  recoverable_ = std::exchange(earlier_, base);
+  recoverable_ = std::exchange(earlier_, std::make_unique<const LogBase>(base));
   compact();
 }
 

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <vector>
 
@@ -74,12 +75,12 @@ class LogTrimmer : private LogTrimmerNeeds {
   void drop_unused_snapshots();
 
   StateOnDisk* disk_ = nullptr;
-  std::optional<LogBase> earlier_;  // the base of the last round; at first, the base of the state that the node found
-  Index durable_;                   // the machine has flushed this entry
-  std::uint64_t restores_ = 0;      // a flush that began before a restore proves nothing
-  Index newest_;                    // the newest snapshot at the last look
+  std::unique_ptr<const LogBase> earlier_;  // of the last round; at first, of the state that the node found
+  Index durable_;                           // the machine has flushed this entry
+  std::uint64_t restores_ = 0;              // a flush that began before a restore proves nothing
+  Index newest_;                            // the newest snapshot at the last look
   Instant newest_since_{};
-  std::optional<LogBase> recoverable_;  // what the last round allows to compact, until the log begins there
+  std::unique_ptr<const LogBase> recoverable_;  // what the last round allows to compact, until the log begins there
   NodeId asker_;
   Index superseded_;  // a snapshot that was too old for an asker, whose own may wait for its space
   Instant asked_until_{};

@@ -92,7 +92,7 @@ Error Runtime::failed_error() const {
 void Runtime::fail_node(const Error& why, ErrorCode waiting) {
   if (!runs()) return;
   state_ = NodeState::failed;
-  failure_ = why;
+  failure_ = std::make_unique<const Error>(why);
   record(NodeFailed{why});
   end_work(why, waiting);
 }

@@ -167,7 +167,7 @@ class Runtime : public std::enable_shared_from_this<Runtime> {
 
   [[nodiscard]] NodeState state() const { return state_; }
   [[nodiscard]] bool runs() const { return state_ == NodeState::running; }
-  [[nodiscard]] const std::optional<Error>& failure() const { return failure_; }
+  [[nodiscard]] const Error* failure() const { return failure_.get(); }  // or null
   // Stops all work permanently. Commands that may be in a log end with the code `waiting`.
   [[gnu::cold]] void fail_node(const Error& why, ErrorCode waiting);
   // Fails the node because the log cannot be used any more. A leader first names a successor.
@@ -212,7 +212,7 @@ class Runtime : public std::enable_shared_from_this<Runtime> {
   DeadlineHold deadline_hold_;
   const Term term_at_start_;
   const Index last_index_at_start_;
-  std::optional<Error> failure_;
+  std::unique_ptr<const Error> failure_;
   std::pair<NodeId, std::string> refusal_;
   const NodeOptions options_;
   const NodePolicy policy_ = policy_of(options_);

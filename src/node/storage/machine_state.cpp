@@ -32,7 +32,7 @@ Error MachineState::why_stopped() const {
 
 void MachineState::stop_as_failed(Index first, Error error) {
   if (!node.runs() || is_broken()) return;
-  failure_ = error;
+  failure_ = std::make_unique<const Error>(error);
   node.record(MachineFailed{first, std::move(error)});
   stop_applying();
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <string>
 
@@ -65,7 +66,7 @@ class MachineState : private MachineStateNeeds {
   // Whether the state machine has failed, or its state differs from the majority's. Then nothing is applied any more.
   [[nodiscard]] bool is_broken() const { return failure_ || differs(); }
   [[nodiscard]] bool differs() const { return metadata.notes().differs_at != Index(); }
-  [[nodiscard]] const std::optional<Error>& failure() const { return failure_; }
+  [[nodiscard]] const Error* failure() const { return failure_.get(); }  // or null
   // Requires `is_broken`.
   [[nodiscard]] Error why_stopped() const;
   // `first`: the first entry that the state machine has not applied.
@@ -141,7 +142,7 @@ class MachineState : private MachineStateNeeds {
   void stop_applying();
 
   Stopped stopped_;
-  std::optional<Error> failure_;
+  std::unique_ptr<const Error> failure_;
   bool is_suspect_ = false;
   bool is_damaged_ = false;
   bool is_lost_ = false;

@@ -130,9 +130,9 @@ class CallQueue {
 
   bool is_exactly_once_ = false;
   bool is_opening_session_ = false;
-  std::shared_ptr<Session> shared_session_;  // null until a command needs it, and again when it has expired
-  std::optional<Error> opening_error_;       // of the last attempt to open it
-  Retries awaiting_session_{executor_};      // or for a number; in `retries_` they could hold up what they wait for
+  std::shared_ptr<Session> shared_session_;     // null until a command needs it, and again when it has expired
+  std::shared_ptr<const Error> opening_error_;  // of the last attempt to open it; may be null
+  Retries awaiting_session_{executor_};         // or for a number; in `retries_` they could hold up what they wait for
 
   const std::shared_ptr<CallBatcher> batcher_ = std::make_shared<CallBatcher>(executor_);
 };

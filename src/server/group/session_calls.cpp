@@ -109,8 +109,8 @@ class CallQueue::SessionCall final : public Call {
   // that command. So such a command then gets one attempt without a session. The others wait, because a leader that is
   // only busy gives the same error.
   [[nodiscard]] bool is_session_out_of_room() {
-    const std::optional<Error>& why = queue().opening_error_;
-    return why && why->code == ErrorCode::overloaded;
+    const Error* const why = queue().opening_error_.get();
+    return why != nullptr && why->code == ErrorCode::overloaded;
   }
 
   // A machine on a busy thread says yes only once for each question, and the node must get that answer too.
@@ -121,7 +121,7 @@ class CallQueue::SessionCall final : public Call {
   }
 
   void await_session(std::unique_ptr<Retry> self) {
-    const std::optional<Error> why = queue().opening_error_;
+    const std::shared_ptr<const Error> why = queue().opening_error_;
     if (why && !is_retryable(why->code)) return finish(std::unexpected(*why));
     queue().open_shared_session();
     if (why) return refused(std::move(self), *why, queue().awaiting_session_);
@@ -194,9 +194,10 @@ void CallQueue::open_shared_session() {
       opening_error_.reset();
       return awaiting_session_.retry_all();
     }
-    Error& why = opening_error_.emplace(std::move(opened).error());
+    Error why = std::move(opened).error();
     why.message = "cannot open this replica's session: " + why.message;
     if (outcome_of(why.code) == Outcome::unknown) why.code = ErrorCode::no_leader;  // no command is in the log
+    opening_error_ = std::make_shared<const Error>(why);
     if (is_retryable(why.code) && why.code != ErrorCode::overloaded) return;
     awaiting_session_.retry_all();  // each command ends, waits for room, or tries without a session
     opening_error_.reset();
