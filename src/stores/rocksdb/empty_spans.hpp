@@ -52,7 +52,8 @@ class EmptySpans {
     Search(const Search&) = delete;
     Search& operator=(const Search&) = delete;
 
-    // Where the search may begin, if it reads the state with this sequence number or a later one.
+    // Where the search may begin, if it reads the state with this sequence number or a later one. That state must be
+    // fixed before this call.
     [[nodiscard]] std::string begin_for(std::uint64_t sequence) const;
     // Records that there is no key before `end`. The search must have read a state that has all writes which had ended at
     // the construction, and whose sequence number is at most `sequence`.

@@ -51,10 +51,12 @@ class TwoIterators final : public rocksdb::Iterator {
     std::unique_ptr<rocksdb::Iterator> at;
   };
 
-  void open(Side& side, bool shows_erased) {
+  // A seek fails after `max_skipped` tombstones and hidden values, unless that is 0.
+  void open(Side& side, bool shows_erased, std::uint64_t max_skipped = 0) {
     side = {};
     rocksdb::ReadOptions options = options_;
     options.ignore_range_deletions = shows_erased;
+    options.max_skippable_internal_keys = max_skipped;
     options.table_filter = [&side, accepts = options_.table_filter](const rocksdb::TableProperties& file) {
       if (file.num_range_deletions > 0) side.tombstone_files.insert(file.orig_file_number);
       return !accepts || accepts(file);
@@ -130,12 +132,13 @@ class TwoIterators final : public rocksdb::Iterator {
   }
 
   // Going backward, the usual iterator reads one key ahead, even beyond its bound. To confirm the lowest key above a span,
-  // it would cross that span.
+  // it would cross that span, unless a tombstone lies between them.
   bool is_above_empty_span() {
+    constexpr std::uint64_t max_skipped = 64;
     if (is_forward_ || !next_empty_) return false;
     if (!above_empty_) {
       Side ahead;
-      open(ahead, true);
+      open(ahead, true, max_skipped);
       ahead.at->Seek(next_empty_->end);
       above_empty_ = ahead.at->Valid() ? ahead.at->key().ToString() : "";
     }

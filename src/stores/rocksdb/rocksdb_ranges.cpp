@@ -256,9 +256,9 @@ std::unique_ptr<rocksdb::Iterator> RocksdbRanges::seek(const rocksdb::ReadOption
   EmptySpans::Search search(empty_spans_, span);
   const std::uint64_t latest = db_->GetLatestSequenceNumber();
   const std::uint64_t sequence = options.snapshot == nullptr ? latest : options.snapshot->GetSequenceNumber();
-  const std::string from = std::min(search.begin_for(sequence), span.end);
-  auto at = iterate(options, span, from, Order::ascending);
-  const std::uint64_t skipped = seek_and_count(*at, from);
+  const auto begin = [&] { return std::min(search.begin_for(sequence), span.end); };
+  auto at = iterate(options, span, begin(), Order::ascending);
+  const std::uint64_t skipped = seek_and_count(*at, begin());  // the iterator may see a put that has come meanwhile
   if (skipped >= many_skipped_keys && sequence == latest && at->status().ok())
     search.found_empty(at->Valid() ? at->key().ToStringView() : span.end, db_->GetLatestSequenceNumber());
   return at;

@@ -3,6 +3,9 @@
 
 #include <rocksdb/perf_context.h>
 
+#include <atomic>
+#include <thread>
+
 #include "hosts/ranges/range_snapshot.hpp"
 #include "stores/rocksdb/empty_spans.hpp"
 
@@ -135,6 +138,19 @@ TEST_F(RocksdbErasedSpan, IsNotCrossedByAScanOfTheKeysBesideIt) {
   expect_cheap_scans(5, 1, {key(2, 2995), key(2, 3000)});
 }
 
+TEST_F(RocksdbErasedSpan, DoesNotSlowAReadOfTheNewestKeyOfAnotherRange) {
+  RangeDatabase::Changes changes{{Kind::erase_span, key(1, 0), key(1, 3000)}};
+  for (int number = 0; number < 2990; ++number)
+    changes.push_back({Kind::erase, key(2, number)});
+  ASSERT_TRUE(table_->write(changes));
+  rocksdb::get_perf_context()->Reset();
+  std::string newest;
+  const auto take = [&](std::string_view found, std::string_view) { return newest = found, false; };
+  ASSERT_TRUE((*table_->view())->read(span_of(RangeTag::data, 2), RangeDatabase::Order::descending, take));
+  EXPECT_EQ(newest, key(2, 2999));
+  EXPECT_LT(rocksdb::get_perf_context()->next_on_memtable_count, 1000u);
+}
+
 TEST_F(RocksdbErasedSpan, IsSkippedAfterARestart) {
   ASSERT_TRUE(table_->write({{Kind::erase_span, key(2, 0), key(2, 3000)}}));
   open();
@@ -153,6 +169,27 @@ TEST_F(RocksdbErasedSpan, IsSkippedAlthoughTheApplicationAsksRocksdbToConvertTom
   open();
   ASSERT_TRUE(table_->write({{Kind::erase_span, key(2, 1), key(2, 3000)}}));
   expect_cheap_scans(1, 1);
+}
+
+// Each write moves the only key into an empty span, or out of it again.
+TEST_F(RocksdbUpkeep, AScanBesideWritesFindsAKeyIfEveryStateHasOne) {
+  fill(0);
+  RangeDatabase& database = table_->database();
+  const RangeDatabase::Changes up{{Kind::erase_span, key(2, 0), key(2, 500)}, {Kind::put, key(2, 500), ""}};
+  const RangeDatabase::Changes down{{Kind::put, key(2, 200), ""}, {Kind::erase, key(2, 500)}};
+  ASSERT_TRUE(database.write(up));
+  std::atomic<bool> is_writing = true;
+  const std::jthread writer([&] {
+    for (int round = 0; round < 500; ++round)
+      EXPECT_TRUE(database.write(down) && database.write(up));
+    is_writing = false;
+  });
+  while (is_writing) {
+    int keys = 0;
+    ASSERT_TRUE(
+        database.scan(span_of(RangeTag::data, 2), [&](std::string_view, std::string_view) { return ++keys, true; }));
+    ASSERT_EQ(keys, 1);
+  }
 }
 
 TEST_F(RocksdbUpkeep, ScansAgreeWithAModelAmongManyTombstones) {
