@@ -3,6 +3,7 @@
 set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)  # Keel has no modules, and scanning would prevent unity builds
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 
 # Inlines small functions and little else. With -O1, this compiles as fast as -O0, which has many more functions to emit.
@@ -35,7 +36,7 @@ add_compile_options(-fPIC -fno-semantic-interposition)
 
 # A compiler that CI does not use may have new warnings, and these must not stop a user's build.
 set(keel_werror ${KEEL_WERROR})
-if(KEEL_WERROR STREQUAL "AUTO" AND NOT "${CMAKE_CXX_COMPILER_ID} ${CMAKE_CXX_COMPILER_VERSION}" MATCHES "^(GNU 12|Clang 19)[.]")
+if(KEEL_WERROR STREQUAL "AUTO" AND NOT "${CMAKE_CXX_COMPILER_ID} ${CMAKE_CXX_COMPILER_VERSION}" MATCHES "^(GNU 12|GNU 16|Clang 19)[.]")
   set(keel_werror OFF)
 endif()
 # Another project cannot act on Keel's warnings, and looking for them takes a tenth of the time.

@@ -11,7 +11,7 @@ function(keel_add_private_libraries)
   add_library(private_libraries OBJECT "${CMAKE_CURRENT_FUNCTION_LIST_DIR}/private_openssl.cpp"
                                        "${CMAKE_CURRENT_FUNCTION_LIST_DIR}/private_sqlite.cpp")
   target_include_directories(private_libraries PRIVATE src)
-  target_link_libraries(private_libraries PRIVATE keel_port OpenSSL::Crypto SQLite::SQLite3)
+  target_link_libraries(private_libraries PRIVATE keel_port OpenSSL::Crypto keel::system_sqlite)
   target_link_libraries(keel_c PRIVATE private_libraries)
   target_link_libraries(keelctl PRIVATE private_libraries)
 endfunction()
