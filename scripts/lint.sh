@@ -9,7 +9,7 @@ scenarios() {
     "") ;;
     *) die "unexpected argument '$1'. Usage: ./dev scenarios [--check]" ;;
   esac
-  command -v node >/dev/null || need node
+  need_node
   build quick scenario
   node tests/scenario/pages.mjs build/quick/bin/scenario tests/scenario "$folder"
   [[ $folder == docs/scenarios ]] || diff -r docs/scenarios "$folder" >&2 ||

@@ -17,7 +17,7 @@ class Dev(unittest.TestCase):
             (self.root / name).mkdir(parents=True)
         for name in ("dev", "packages.txt", "packaging/missing-packages", "tests/report"):
             shutil.copy(REPOSITORY / name, self.root / "keel" / name)
-        for name in "awk bash dirname echo env grep mkdir nproc realpath rm sed sort true xargs".split():
+        for name in "awk bash cat dirname echo env grep mkdir nproc realpath rm sed sort true xargs".split():
             (self.root / "bin" / name).symlink_to(shutil.which(name))
         self.program("cmake", 'echo "CXX=$CXX cmake $*"')
         self.program("ctest", 'echo "ctest $*"')
@@ -76,6 +76,16 @@ class Dev(unittest.TestCase):
         self.assertIn("CXX= cmake --preset quick", self.dev("test"))
         self.program("clang++", "exit 0")
         self.assertIn("CXX=clang++ cmake --preset quick", self.dev("test"))
+
+    def test_fetches_node_only_if_it_is_too_old(self):
+        self.program("npm", "exit 0")
+        self.program("node", "echo v20.20.2")
+        self.assertIn("need Node.js 26", self.dev("setup"))
+        self.program("micromamba", 'echo "micromamba $*"; mkdir -p build/node')
+        self.program("node", "echo v26.0.0")
+        self.assertEqual(self.dev("setup"), "")
+        self.program("node", "echo v20.20.2")
+        self.assertRegex(self.dev("setup"), "micromamba create .* nodejs>=26")
 
     def test_a_failure_in_either_tier_fails_all(self):
         for tree in ("quick", "debug"):
