@@ -15,9 +15,13 @@ concurrency:
 
 jobs:
   all:
-    name: All checks on Debian 12
+    name: ${{ matrix.command }} on Debian 12
     runs-on: ubuntu-24.04
     timeout-minutes: 90
+    strategy:
+      fail-fast: false
+      matrix:
+        command: [.ci/run, ./dev newest gcc]  # the image has GCC 12, and the second command installs GCC 16
     container:
       image: debian:12
       # The tests make network namespaces and small file systems, and orphaned servers need an init process.
@@ -35,7 +39,7 @@ jobs:
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
-      - run: .ci/run
+      - run: ${{ matrix.command }}
 
   readme:
     name: The README's commands on ${{ matrix.system }}
