@@ -62,7 +62,11 @@ set_source_files_properties(keelctl/stopped_store.cpp PROPERTIES SKIP_UNITY_BUIL
 if(TARGET keel_rocksdb OR TARGET keel_lmdb)
   add_executable(wheel_keelctl keelctl/main.cpp keelctl/stopped_store.cpp)
   target_compile_definitions(wheel_keelctl PRIVATE KEEL_VERSION="${PROJECT_VERSION}" $<$<TARGET_EXISTS:keel_sqlite>:KEELCTL_WITH_SQLITE>)
-  target_link_libraries(wheel_keelctl PRIVATE app_keelctl Boost::headers)
+  # If the linker saw the other stores, it could take a template's code from one of them, and then need its library.
+  get_target_property(links app_keelctl INTERFACE_LINK_LIBRARIES)
+  list(REMOVE_ITEM links keel_rocksdb keel_lmdb)
+  target_link_libraries(wheel_keelctl PRIVATE $<TARGET_FILE:app_keelctl> ${links} Boost::headers)
+  add_dependencies(wheel_keelctl app_keelctl)
   target_link_options(wheel_keelctl PRIVATE LINKER:--as-needed)
   keel_precompile(wheel_keelctl tools)
   set_target_properties(wheel_keelctl PROPERTIES OUTPUT_NAME keelctl RUNTIME_OUTPUT_DIRECTORY wheel)
