@@ -6,6 +6,7 @@
 #include <future>
 #include <iterator>
 #include <map>
+#include <set>
 #include <stdexcept>
 #include <string>
 #include <thread>
@@ -30,12 +31,15 @@ struct FollowedTimes {
 };
 
 // The lines of the kernel's table are "NUMBER: LOCAL:PORT REMOTE:PORT STATE ...", in hex. State 01 is established.
-int connections_to(int port) {
+// The table can repeat a connection if other sockets are opened while it is read.
+std::size_t connections_to(int port) {
   std::ifstream table("/proc/net/tcp");
-  int count = 0;
-  for (std::string line; std::getline(table, line);)
-    count += line.contains(fmt::format(":{:04X} 01 ", port)) ? 1 : 0;
-  return count;
+  std::set<std::string> endpoints;
+  for (std::string line; std::getline(table, line);) {
+    const std::size_t end = line.find(fmt::format(":{:04X} 01 ", port));
+    if (end != std::string::npos) endpoints.insert(line.substr(0, end).substr(line.find(':')));
+  }
+  return endpoints.size();
 }
 
 std::string followed_key_in(std::string_view command) { return std::string(command.substr(1, key_of(0, 0).size())); }
@@ -108,7 +112,7 @@ void measure_range_follow(const RunOptions& options, const RangeSizes& sizes) {
   };
   keel::KeyConsumer of_all = follow(ranges.size());
   catch_up(of_all);
-  int connections = 0;
+  std::size_t connections = 0;
   for (const std::uint64_t id : {1, 2, 3})
     connections += connections_to(hosts.cluster().seat(id).client_port);
   fmt::print("connections of a consumer of {} ranges to three hosts: {}; aim: one or two per host\n", ranges.size(),

@@ -1,5 +1,9 @@
 // Which clients are refused or closed, and why.
-#include <fstream>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <sys/socket.h>
+
+#include <filesystem>
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -12,6 +16,25 @@ namespace {
 using testing::StartsWith;
 
 using Protection = KvServerTest;
+
+// The descriptor of this process whose other end has that address, or -1.
+int socket_connected_to(const std::string& address) {
+  for (const auto& entry : std::filesystem::directory_iterator("/proc/self/fd")) {
+    const int descriptor = std::stoi(entry.path().filename().string());
+    boost::asio::ip::tcp::endpoint peer;
+    auto size = static_cast<socklen_t>(peer.capacity());
+    if (::getpeername(descriptor, peer.data(), &size) != 0 || peer.data()->sa_family != AF_INET) continue;
+    if (peer.address().to_string() + ":" + std::to_string(peer.port()) == address) return descriptor;
+  }
+  return -1;
+}
+
+int option_of(int socket, int level, int option) {
+  int value = 0;
+  socklen_t size = sizeof value;
+  EXPECT_EQ(::getsockopt(socket, level, option, &value, &size), 0) << "descriptor " << socket;
+  return value;
+}
 
 TEST_F(Protection, AWebPageCannotWrite) {
   const auto post = connect();
@@ -42,26 +65,12 @@ TEST_F(Protection, WithoutAPasswordOnlyThisMachineIsServed) {
   EXPECT_EQ(refusal("10.0.0.1"), "");
 }
 
-// /proc/net/tcp shows each socket's active timer (02: keepalive) and when it expires, in hundredths of a second.
 TEST_F(Protection, ASilentClientIsAskedAfterFiveMinutes) {
   const auto client = connect();
   ASSERT_TRUE(run_until([&] { return !server_->connections().empty(); }));
-  char local[8];
-  std::snprintf(local, sizeof(local), ":%04X", server_->address().port);
-  std::ifstream sockets("/proc/net/tcp");
-  int found = 0;
-  for (std::string line; std::getline(sockets, line);) {
-    std::istringstream words(line);
-    std::string number, from, to, state, queues, timer;
-    words >> number >> from >> to >> state >> queues >> timer;
-    if (!from.ends_with(local) || state != "01") continue;
-    ++found;
-    const unsigned long left = std::stoul(timer.substr(3), nullptr, 16);
-    EXPECT_TRUE(timer.starts_with("02:")) << timer;
-    EXPECT_LE(left, 30'000u);
-    EXPECT_GT(left, 20'000u);
-  }
-  EXPECT_EQ(found, 1);
+  const int accepted = socket_connected_to(client->address());
+  EXPECT_EQ(option_of(accepted, SOL_SOCKET, SO_KEEPALIVE), 1);
+  EXPECT_EQ(option_of(accepted, IPPROTO_TCP, TCP_KEEPIDLE), 300);
 }
 
 // Redis's own tests set these before almost every test.
