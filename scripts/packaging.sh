@@ -16,7 +16,7 @@ wheel() {
 
 debian_packages() {
   need rocksdb lmdb package docs
-  CXX=${CXX:-/usr/bin/c++} configure package  # the packages must run with the system's libstdc++
+  configure package
   if grep -qs 'CMAKE_CXX_COMPILER_ID "GNU"' build/package/CMakeFiles/*/CMakeCXXCompiler.cmake; then
     compile_with_profile package -- all
   else

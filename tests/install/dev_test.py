@@ -77,6 +77,10 @@ class Dev(unittest.TestCase):
         self.program("clang++", "exit 0")
         self.assertIn("CXX=clang++ cmake --preset quick", self.dev("test"))
 
+    def test_only_the_tree_of_the_packages_gets_the_compiler_of_the_system(self):
+        self.assertIn("CXX=/usr/bin/c++ cmake --preset package", self.dev("build", "package"))
+        self.assertIn("CXX= cmake --preset release", self.dev("build", "release"))
+
     def test_fetches_node_only_if_it_is_too_old(self):
         self.program("npm", "exit 0")
         self.program("node", "echo v20.20.2")
