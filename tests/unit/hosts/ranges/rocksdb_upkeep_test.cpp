@@ -1,10 +1,9 @@
 // Erased keys in a real RocksDB.
 #include "rocksdb_upkeep.hpp"
 
+#include <rocksdb/env.h>
 #include <rocksdb/perf_context.h>
-
-#include <atomic>
-#include <thread>
+#include <rocksdb/system_clock.h>
 
 #include "hosts/ranges/range_snapshot.hpp"
 #include "stores/rocksdb/empty_spans.hpp"
@@ -171,25 +170,41 @@ TEST_F(RocksdbErasedSpan, IsSkippedAlthoughTheApplicationAsksRocksdbToConvertTom
   expect_cheap_scans(1, 1);
 }
 
-// Each write moves the only key into an empty span, or out of it again.
-TEST_F(RocksdbUpkeep, AScanBesideWritesFindsAKeyIfEveryStateHasOne) {
+// RocksDB reads its clock just before it takes a snapshot. This one then calls `before_snapshot`, once.
+class InterruptingClock : public rocksdb::SystemClockWrapper {
+ public:
+  static inline thread_local std::function<void()> before_snapshot;
+
+  InterruptingClock() : SystemClockWrapper(rocksdb::SystemClock::Default()) {}
+  [[nodiscard]] const char* Name() const override { return "InterruptingClock"; }
+  rocksdb::Status GetCurrentTime(std::int64_t* seconds) override {
+    if (const auto interrupt = std::exchange(before_snapshot, {})) interrupt();
+    return SystemClockWrapper::GetCurrentTime(seconds);
+  }
+};
+
+class InterruptingEnv : public rocksdb::EnvWrapper {
+ public:
+  InterruptingEnv() : EnvWrapper(rocksdb::Env::Default()) { system_clock_ = std::make_shared<InterruptingClock>(); }
+};
+
+// The only key moves into an empty span after the scan has begun, and before its iterator has fixed a state.
+TEST_F(RocksdbUpkeep, AScanBesideAWriteFindsAKeyIfEveryStateHasOne) {
+  static InterruptingEnv env;  // outlives the database
+  configure_ = [](rocksdb::Options& options) { options.env = &env; };
   fill(0);
   RangeDatabase& database = table_->database();
-  const RangeDatabase::Changes up{{Kind::erase_span, key(2, 0), key(2, 500)}, {Kind::put, key(2, 500), ""}};
-  const RangeDatabase::Changes down{{Kind::put, key(2, 200), ""}, {Kind::erase, key(2, 500)}};
-  ASSERT_TRUE(database.write(up));
-  std::atomic<bool> is_writing = true;
-  const std::jthread writer([&] {
-    for (int round = 0; round < 500; ++round)
-      EXPECT_TRUE(database.write(down) && database.write(up));
-    is_writing = false;
-  });
-  while (is_writing) {
-    int keys = 0;
-    ASSERT_TRUE(
-        database.scan(span_of(RangeTag::data, 2), [&](std::string_view, std::string_view) { return ++keys, true; }));
-    ASSERT_EQ(keys, 1);
-  }
+  ASSERT_TRUE(database.write({{Kind::erase_span, key(2, 0), key(2, 500)}, {Kind::put, key(2, 500), ""}}));
+  // With an empty span ahead, the scan takes a snapshot in every version of RocksDB.
+  ASSERT_TRUE(database.write({{Kind::erase_span, key(2, 600), key(2, 700)}}));
+  InterruptingClock::before_snapshot = [&] {
+    EXPECT_TRUE(database.write({{Kind::put, key(2, 200), ""}, {Kind::erase, key(2, 500)}}));
+  };
+  std::vector<std::string> keys;
+  const auto add = [&](std::string_view found, std::string_view) { return keys.emplace_back(found), true; };
+  EXPECT_TRUE(database.scan({key(2, 0), key(2, 1000)}, add));
+  EXPECT_FALSE(std::exchange(InterruptingClock::before_snapshot, {})) << "the scan took no snapshot";
+  EXPECT_THAT(keys, testing::ElementsAre(key(2, 200)));
 }
 
 TEST_F(RocksdbUpkeep, ScansAgreeWithAModelAmongManyTombstones) {
