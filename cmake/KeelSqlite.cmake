@@ -1,8 +1,16 @@
-# Defines keel::system_sqlite, after find_package(SQLite3). CMake 4.3 has renamed SQLite's target, and a program may use
-# another CMake than the one that built Keel.
-foreach(keel_sqlite_target IN ITEMS SQLite3::SQLite3 SQLite::SQLite3)
-  if(TARGET ${keel_sqlite_target} AND NOT TARGET keel::system_sqlite)
-    add_library(keel::system_sqlite INTERFACE IMPORTED)
-    target_link_libraries(keel::system_sqlite INTERFACE ${keel_sqlite_target})
-  endif()
-endforeach()
+# Defines keel::system_sqlite, after find_package(SQLite3). It stands for SQLite::SQLite3, which a project may define for its
+# own SQLite, also later. Only where CMake (from 4.3 on) has defined that name as deprecated, it stands for the new one.
+if(NOT TARGET keel::system_sqlite)
+  add_library(keel::system_sqlite INTERFACE IMPORTED)
+  block()
+    set(is_deprecated ON)
+    if(TARGET SQLite::SQLite3)
+      get_target_property(is_deprecated SQLite::SQLite3 DEPRECATION)
+    endif()
+    if(is_deprecated AND TARGET SQLite3::SQLite3)
+      target_link_libraries(keel::system_sqlite INTERFACE SQLite3::SQLite3)
+    else()
+      target_link_libraries(keel::system_sqlite INTERFACE SQLite::SQLite3)
+    endif()
+  endblock()
+endif()

@@ -65,6 +65,9 @@ if(examples AND NOT KEEL_SANITIZE)
              COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/install/with-pkg-config" "${CMAKE_CXX_COMPILER}" "${prefix}" keel-sqlite
                      "${PROJECT_BINARY_DIR}/examples/bank")
     set_tests_properties(pkg_config_sqlite PROPERTIES FIXTURES_REQUIRED example_bank TIMEOUT 300)
+    add_test(NAME own_sqlite
+             COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/install/own_sqlite/check" "${PROJECT_BINARY_DIR}/own-sqlite" "${prefix}")
+    set_tests_properties(own_sqlite PROPERTIES FIXTURES_REQUIRED install_tree TIMEOUT 300)
   endif()
   include(install/transports.cmake)
   list(FILTER examples EXCLUDE REGEX "/examples/transports/")
