@@ -3,6 +3,9 @@ file(STRINGS include/keel/base/version.hpp version REGEX "^#define KEEL_VERSION_
 string(REGEX REPLACE "[^0-9]*([0-9]+)[^0-9]*([0-9]+)[^0-9]*([0-9]+)" "\\1.\\2.\\3" version "${version}")
 project(keel VERSION ${version} LANGUAGES CXX
         DESCRIPTION "Raft consensus engine for C++ programs")
+if(NOT PROJECT_IS_TOP_LEVEL)
+  cmake_policy(VERSION 3.25)  # newer policies would change the cache that Keel shares with the project, such as its install folders
+endif()
 
 option(KEEL_BUILD_TESTS "Build the tests" ${PROJECT_IS_TOP_LEVEL})
 set(KEEL_TEST_TIER all CACHE STRING "Which tests to build: quick, slow or all")

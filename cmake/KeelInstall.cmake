@@ -17,7 +17,8 @@ configure_package_config_file(cmake/keelConfig.cmake.in keelConfig.cmake INSTALL
                               PATH_VARS CMAKE_INSTALL_LIBDIR CMAKE_INSTALL_INCLUDEDIR)
 # Programs written for an earlier release keep working, so a request for that release is satisfied too.
 write_basic_package_version_file(keelConfigVersion.cmake COMPATIBILITY AnyNewerVersion)
-install(FILES "${PROJECT_BINARY_DIR}/keelConfig.cmake" "${PROJECT_BINARY_DIR}/keelConfigVersion.cmake" cmake/KeelSqlite.cmake
+install(FILES "${PROJECT_BINARY_DIR}/keelConfig.cmake" "${PROJECT_BINARY_DIR}/keelConfigVersion.cmake"
+              cmake/KeelBoost.cmake cmake/KeelSqlite.cmake
         DESTINATION "${config_folder}" COMPONENT dev)
 
 # For static linking, each library must come before those that it uses.
