@@ -3,7 +3,11 @@
 set(folder "${PROJECT_SOURCE_DIR}/examples/transports")
 set(in_turn "${CMAKE_CURRENT_SOURCE_DIR}/releases/in-turn")
 keel_example(zeromq "${folder}" THROUGH "${in_turn}" 0 2)
-keel_example(grpc "${folder}" THROUGH "${in_turn}" 1 2 OPTIONS -DTRANSPORT=grpc)
+# ./dev newest has no gRPC, because conda-forge's would hold OpenSSL at an older version.
+find_file(KEEL_GRPC_HEADER grpcpp/grpcpp.h PATHS ${CMAKE_CXX_IMPLICIT_INCLUDE_DIRECTORIES} NO_DEFAULT_PATH)
+if(KEEL_GRPC_HEADER)
+  keel_example(grpc "${folder}" THROUGH "${in_turn}" 1 2 OPTIONS -DTRANSPORT=grpc)
+endif()
 
 # Targets that are never built: they give clang-tidy one unit for each variant, and gRPC's generated headers.
 find_program(KEEL_PROTOC protoc)
