@@ -11,7 +11,11 @@
 namespace keel::multi::rocksdb_upkeep_test {
 namespace {
 
+// RocksDB compacts level 0 by itself once it exceeds this size, and could then free the space before Keel does.
+void keep_in_level_zero(rocksdb::Options& options) { options.max_bytes_for_level_base = 1u << 30; }
+
 TEST_F(RocksdbUpkeep, FreesTheSpaceOfSmallKeysAndSpans) {
+  configure_ = keep_in_level_zero;
   fill(1000, 1000);
   RangeDatabase::Changes changes{{Kind::erase_span, key(1, 0), key(1, 1000)}};
   for (int number = 0; number < 2000; ++number)
@@ -24,6 +28,7 @@ TEST_F(RocksdbUpkeep, FreesTheSpaceOfSmallKeysAndSpans) {
 }
 
 TEST_F(RocksdbUpkeep, FreesTheSpaceOfKeysThatWereErasedBeforeARestart) {
+  configure_ = keep_in_level_zero;
   fill(300);
   EXPECT_EQ(upkeep_->run(true), ErasedKeys::Progress::nothing_due);
   ASSERT_TRUE(table_->write({{Kind::erase_span, key(1, 0), key(3, 300)}}));
