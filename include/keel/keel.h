@@ -36,7 +36,7 @@ extern "C" {
 #endif
 // NOLINTBEGIN(readability-identifier-naming): the names follow the conventions of C
 
-// The library's version, such as "0.6.0".
+// The library's version, such as "0.7.0".
 const char* keel_version(void);
 
 // Whether this thread is inside one of Keel's callbacks, where blocking functions fail.

@@ -1,4 +1,4 @@
-# keelkv and keelctl. In the root of the checkout: docker build -f packaging/docker/Dockerfile -t keelkv:0.6.0 .
+# keelkv and keelctl. In the root of the checkout: docker build -f packaging/docker/Dockerfile -t keelkv:0.7.0 .
 
 # Any image of Debian 12.
 ARG BASE=debian:12-slim

@@ -4,7 +4,7 @@
 name: keelkv
 
 x-server: &server
-  image: ${KEEL_IMAGE:-keelkv:0.6.0}
+  image: ${KEEL_IMAGE:-keelkv:0.7.0}
   environment:
     KEELKV_NAME: kv
     KEELKV_ID: hostname

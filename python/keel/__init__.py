@@ -23,7 +23,7 @@ from ._typed_annotations import Since
 from ._typed_messages import UnhandledError
 from ._typed_methods import Method, command, query
 
-__version__ = "0.6.0"
+__version__ = "0.7.0"
 __all__ = ["Applied", "Client", "Command", "CompactedError", "ConflictError", "Consumer", "CorruptError", "DeniedError",
            "DiscardedError", "Error", "ExistsError", "FailedError", "History", "InvalidError", "IoError", "LeaderTask",
            "Leadership", "LeadershipLostError", "LockedError", "Machine", "Member", "MemberChange", "MemberCheck",

@@ -7,5 +7,5 @@
 
 // Semantic versioning; see CHANGELOG.md.
 #define KEEL_VERSION_MAJOR 0
-#define KEEL_VERSION_MINOR 6
+#define KEEL_VERSION_MINOR 7
 #define KEEL_VERSION_PATCH 0
