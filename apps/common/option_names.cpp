@@ -16,7 +16,6 @@ constexpr OptionSpelling keelkv_flags[] = {
     {"TlsMode::optional", "--tls-mode optional"},
     {"TlsOptions::directory", "--tls-dir"},
     {"WriteAheadLogOptions::max_log_bytes", "--max-log-bytes"},
-    {"isolate_copies", "--isolate-copies"},
     {"join_through", "--join"},
     {"own_address", "--own-address"},
     {"ReplicaOptions::machine_thread", "smaller commands or scripts, or raise --election-timeout"},

@@ -67,7 +67,7 @@ std::string add(keel::Executor& executor, keel::Node& node, const std::string& w
 void serve(const keel::Member& self, const std::string& directory, const keel::Genesis& genesis) {
   boost::asio::io_context loop;
   keel::AsioExecutor executor(loop);
-  const keel::NodeOptions options{.raft = {.id = self.id}, .start = keel::Start::automatic};
+  const keel::NodeOptions options{.raft = {.id = self.id}, .start = keel::Start::join_or_found};
 
   const auto disk = or_throw(keel::PosixDisk::open(directory, executor));
   const auto owner =

@@ -325,14 +325,9 @@ typedef struct keel_member {
 // means this machine's name. KEEL_INVALID: a name without a number, an IP address, or a container's random name.
 keel_error* keel_id_from_host_name(const char* name, uint64_t* id);
 
-// Whether an empty directory may found a cluster. In production: JOIN_OR_FOUND, with the same `members` and
-// `join_through` on every replica (docs/guide/membership.md).
-enum keel_start {
-  KEEL_START_AUTOMATIC = 0,
-  KEEL_START_NEW_CLUSTER = 1,
-  KEEL_START_EXISTING = 2,
-  KEEL_START_JOIN_OR_FOUND = 3
-};
+// What a replica may do while its directory is empty (docs/guide/membership.md). 0 means JOIN_OR_FOUND, which suits
+// every start. NEW_CLUSTER may only found a cluster, and EXISTING may only join one.
+enum keel_start { KEEL_START_NEW_CLUSTER = 1, KEEL_START_EXISTING = 2, KEEL_START_JOIN_OR_FOUND = 3 };
 // Whether a replica with certificates still speaks plain text: see docs/guide/security.md.
 enum keel_tls_mode { KEEL_TLS_REQUIRED = 0, KEEL_TLS_OPTIONAL = 1, KEEL_TLS_OFF = 2 };
 // A healthy cluster has no lines above KEEL_LOG_INFO.
@@ -450,9 +445,7 @@ typedef struct keel_replica_options {
   // With `records_results`: keeps this replica unready if its release gives other results than the leader's, until
   // `keelctl accept-release`.
   int64_t hold_differing_release;
-  // Keeps a copy of the directory that runs under other host names from calling the original's cluster. Set it only if
-  // `members` always has every member's current address.
-  int64_t isolate_copies;
+  int64_t reserved;  // ignored
 } keel_replica_options;
 
 // Starts a replica. The machine's functions may be called before this returns. Blocks, for a few seconds at most

@@ -286,7 +286,7 @@ struct ReplicaOptions {
   std::uint64_t id = 0;
   std::map<std::uint64_t, std::string> members;
   std::string directory;
-  keel_start start = KEEL_START_AUTOMATIC;
+  keel_start start = KEEL_START_JOIN_OR_FOUND;
   bool sessions = false;
   bool machine_thread = false;
   std::vector<std::string> join_through = {};

@@ -112,7 +112,7 @@ class ReplicaOptions(Sized):
         closed=Ended, user=c_void_p, max_machine_stall_ms=c_int64, machine_on=c_void_p, callbacks_on=c_void_p,
         versions_on=c_void_p, tuning=POINTER(Pair), tuning_count=c_size_t, sqlite_file=c_char_p, sqlite_schema=c_char_p,
         metrics=Collect, recipes=c_int64, min_election_voters=c_uint64, closing_snapshot_time_ms=c_int64,
-        release=c_char_p, own_address=c_char_p, hold_differing_release=c_int64, isolate_copies=c_int64)
+        release=c_char_p, own_address=c_char_p, hold_differing_release=c_int64, reserved=c_int64)
 
 
 class MemberStatus(Structure):

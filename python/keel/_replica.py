@@ -23,7 +23,7 @@ from ._threads import Future
 from ._typed_encoding import querying
 
 T = TypeVar("T")
-Start = Literal["automatic", "new_cluster", "existing", "join_or_found"]
+Start = Literal["join_or_found", "new_cluster", "existing"]
 TlsMode = Literal["required", "optional", "off"]
 
 
@@ -116,7 +116,7 @@ class Replica(Owner):
     _kind = "replica"
 
     def __init__(self, machine: Machine | None = None, *, cluster: str, id: int, members: Mapping[int, str],
-                 directory: File, start: Start = "automatic", sessions: bool = False,
+                 directory: File, start: Start = "join_or_found", sessions: bool = False,
                  first_members: Mapping[int, str] | None = None,
                  join_through: Iterable[str] = (), listen: str | None = None, election_timeout: float | None = None,
                  heartbeat_interval: float | None = None, lease: float | None = None,
@@ -130,21 +130,19 @@ class Replica(Owner):
                  metrics: Callable[[Metrics], object] | None = None, recipes: bool | None = None,
                  min_election_voters: int | None = None, closing_snapshot_time: float | None = None,
                  release: str | None = None, own_address: str | None = None,
-                 hold_differing_release: bool = False, isolate_copies: bool = False) -> None:
+                 hold_differing_release: bool = False) -> None:
         """Blocks, for a few seconds at most besides reading the log. Times are in seconds; None selects the default.
 
         machine: a new object, because it gets the log from the last snapshot on.
         recipes: adds maps, locks, queues and counters. That is the default if there is no machine.
         cluster, id, members: the cluster's name, this member, and "host:port" by id, the same on every member.
         directory: for the log and the snapshots. It is created if necessary, and locked.
-        start: in production, "join_or_found", with the admin ports of all members in `join_through`.
+        start: while the directory is empty, "new_cluster" may only found a cluster, and "existing" may only join one.
         sessions: allows `open_session` and clients with `exactly_once`. Set it from the beginning, on every replica.
         first_members: the members at the very first start, for an empty directory if they have changed since.
         min_election_voters (a majority of the first members): a floor under the number of voters, fixed at founding.
         join_through: admin ports of a running cluster, which this replica joins. `members` need only have itself.
         own_address: where the others reach this replica, if it is not in `members`.
-        isolate_copies: a copy of the directory under other host names does not call the original's cluster. Set it
-            only if `members` always has every member's current address.
         listen: for the other members, if not at this member's own address.
         election_timeout (1 s), heartbeat_interval (0.1 s): a silent leader is replaced after one to two timeouts.
         lease: allows reads with level="lease". It becomes a shared setting, unless the cluster has one.
@@ -178,7 +176,6 @@ class Replica(Owner):
             join_through=admin_ports, join_through_count=len(admin_ports),
             listen=as_text(listen, "listen"),
             own_address=as_text(own_address, "own_address"),
-            isolate_copies=as_flag(isolate_copies, "isolate_copies"),
             election_timeout_ms=as_milliseconds(election_timeout, "election_timeout"),
             heartbeat_interval_ms=as_milliseconds(heartbeat_interval, "heartbeat_interval"),
             lease_ms=as_milliseconds(lease, "lease", _abi.NONE),

@@ -16,7 +16,7 @@ constexpr std::size_t longest_list = 1024;
 constexpr std::size_t most_bytes = std::size_t{1} << 31;             // more than any call takes
 constexpr std::int64_t longest_ms = std::int64_t{365} * 86'400'000;  // so that no sum overflows
 
-static_assert(static_cast<int>(Start::join_or_found) == KEEL_START_JOIN_OR_FOUND &&
+static_assert(static_cast<int>(Start::existing) == KEEL_START_EXISTING &&
               static_cast<int>(TlsMode::off) == KEEL_TLS_OFF);
 
 std::map<std::uint64_t, std::string> members_of(const keel_member* members, std::size_t count, std::string_view name) {
@@ -113,9 +113,8 @@ ReplicaOptions options_of(const keel_replica_options& given) {
   options.join_through = texts_of(given.join_through, given.join_through_count, "join_through");
   options.release = text_or_empty(given.release);
   options.hold_differing_release = given.hold_differing_release != 0;
-  options.isolate_copies = given.isolate_copies != 0;
   options.listen = text_or_empty(given.listen);
-  options.start = enum_of(given.start, Start::join_or_found, "start");
+  if (given.start != KEEL_START_JOIN_OR_FOUND) options.start = enum_of(given.start, Start::existing, "start");
   options.own_address = text_or_empty(given.own_address);
   options.election_timeout = duration_of(given.election_timeout_ms, options.election_timeout, "election_timeout_ms");
   options.heartbeat_interval =

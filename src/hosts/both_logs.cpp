@@ -74,10 +74,10 @@ Result<void> check_both_logs(Platform& platform, const std::filesystem::path& di
   return {};
 }
 
-Result<SurveyedGroups> survey_groups(Disk& directory, const LogIdentity& host) {
+Result<bool> survey_groups(Disk& directory, const LogIdentity& host) {
   shared::LogSurvey survey(directory, host);
   KEEL_TRY(survey.run());
-  return SurveyedGroups{.can_start = survey.can_start(), .has_groups = !survey.groups().empty()};
+  return !survey.groups().empty();
 }
 
 Error from_another_directory() {

@@ -18,8 +18,8 @@ namespace keel::multi {
 // Checks that both logs are present, without writing. Call before either is opened. Errors: `corrupt`, and those of
 // `of_shared_log`.
 [[nodiscard]] Result<void> check_both_logs(Platform& platform, const std::filesystem::path& directory);
-// Reads the shared log without writing, for `correct_first_members`.
-[[nodiscard]] Result<SurveyedGroups> survey_groups(Disk& directory, const LogIdentity& host);
+// Reads the shared log without writing, as a SurveyGroups.
+[[nodiscard]] Result<bool> survey_groups(Disk& directory, const LogIdentity& host);
 [[nodiscard]] Error from_another_directory();
 // Adds the file names, and advice on recovery, to an error that keeps the shared log from opening.
 [[nodiscard]] Error of_shared_log(Error error, const std::filesystem::path& directory);

@@ -107,8 +107,7 @@ Result<void> MultiHost::open_catalogue() {
                      .tls = options_.tls,
                      .authorize = options_.authorize,
                      .max_machine_stall = options_.max_machine_stall,
-                     .own_address = options_.own_address,
-                     .isolate_copies = options_.isolate_copies},
+                     .own_address = options_.own_address},
                     catalogue_);
 }
 

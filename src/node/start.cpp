@@ -43,8 +43,6 @@ Result<void> validate(const NodeOptions& options) {
   KEEL_TRY(at_least_one("max_apply_entries", options.max_apply_entries));
   KEEL_TRY(at_most("raft.max_entry_bytes", options.raft.max_entry_bytes, wire::max_payload_bytes));
   KEEL_TRY(at_most("raft.max_append_bytes", options.raft.max_append_bytes, wire::max_payload_bytes / 2));
-  if (options.start == Start::join_or_found && !options.asks_to_join)
-    return fail(ErrorCode::invalid, "`Start::join_or_found` needs the admin ports of a Replica or a Host");
   if (options.max_machine_stall < Duration())
     return fail(ErrorCode::invalid, "max_machine_stall is negative; it must be a time, or 0 for no limit");
   return {};

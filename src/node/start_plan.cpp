@@ -237,7 +237,8 @@ Result<Notes> admit_log(const NodeFacts& facts, const NodeOptions& options) {
   if (facts.log_keeps_no_notes) notes->incarnation = directory_without_notes;
   for (const NodeId peer : options.forget)
     notes->peers.erase(peer);
-  if (options.start == Start::new_cluster && notes->acknowledged == unknown_end) {  // the operator overrules the wait
+  const bool may_overrule = options.start == Start::new_cluster && (log.last > Index(1) || !options.waits_for_server);
+  if (may_overrule && notes->acknowledged == unknown_end) {  // the operator ends the wait
     notes->joining = false;
     notes->acknowledged = {};
   }

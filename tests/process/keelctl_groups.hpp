@@ -24,7 +24,7 @@ class KeelctlGroups : public testing::Test {
     if (!options.make_machine) options.make_machine = [](const GroupInfo&) { return std::make_unique<Counters>(); };
     for (std::uint64_t id = 1; id <= ports_.size(); ++id)
       open(id);
-    options.start = Start::automatic;
+    options.start = Start::join_or_found;
   }
   void open(std::uint64_t id) {
     options_.id = id;

@@ -18,9 +18,6 @@ namespace keelkv {
 namespace {
 
 constexpr std::string_view variable_prefix = "KEELKV_";
-// The chart sets this variable in place of KEELKV_ISOLATE_COPIES. Its pods may run 0.5, during an upgrade or after a
-// rollback, and that release does not start with an unknown variable that has the usual prefix.
-constexpr std::string_view isolation_variable = "KEEL_ISOLATE_COPIES";
 
 // Kubernetes describes each service of the namespace to every pod. The service "keelkv-peers" gives
 // KEELKV_PEERS_SERVICE_HOST, KEELKV_PEERS_SERVICE_PORT_ADMIN, KEELKV_PEERS_PORT=tcp://10.0.0.1:7101,
@@ -118,11 +115,9 @@ std::string variable_for(std::string_view flag) {
 Result<Environment> parse_environment(std::span<const std::string_view> entries,
                                       std::span<const std::string_view> overridden) {
   Environment found;
-  std::string_view isolation;
   for (std::string_view entry : entries) {
     const std::string_view name = take_until(entry, '=');
     const std::string_view value = typed::trimmed(entry);
-    if (name == isolation_variable) isolation = without_quotes(value);
     // By convention, an image records the version of its program in such a variable.
     if (!name.starts_with(variable_prefix) || name == "KEELKV_VERSION" || is_service_link(name, value)) continue;
     const std::string_view key = name.substr(variable_prefix.size());
@@ -145,7 +140,6 @@ Result<Environment> parse_environment(std::span<const std::string_view> entries,
     if (!found.values.emplace(setting_name, without_quotes(value)).second)
       return refuse_variable(name, "is set twice, perhaps in another spelling: leave out one of the two");
   }
-  if (!isolation.empty() && found.values["isolate-copies"].empty()) found.values["isolate-copies"] = isolation;
   return found;
 }
 

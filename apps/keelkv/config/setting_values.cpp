@@ -80,17 +80,15 @@ Apply members_in(std::vector<Member> KvSettings::* field) {
   };
 }
 
-constexpr std::array<std::pair<std::string_view, Start>, 4> start_names{{{"auto", Start::automatic},
-                                                                         {"new", Start::new_cluster},
-                                                                         {"existing", Start::existing},
-                                                                         {"join-or-found", Start::join_or_found}}};
+constexpr std::array<std::pair<std::string_view, Start>, 3> start_names{
+    {{"join-or-found", Start::join_or_found}, {"new", Start::new_cluster}, {"existing", Start::existing}}};
 
 Result<void> set_start(KvSettings& settings, std::string_view text) {
   const auto named =
       std::ranges::find_if(start_names, [&](const auto& each) { return typed::same_name(each.first, text); });
   if (named == start_names.end()) {
-    const std::array names{start_names[0].first, start_names[1].first, start_names[2].first, start_names[3].first};
-    return fail(ErrorCode::invalid, "expected join-or-found, new, existing or auto" + typed::suggestion(text, names));
+    const std::array names{start_names[0].first, start_names[1].first, start_names[2].first};
+    return fail(ErrorCode::invalid, "expected join-or-found, new or existing" + typed::suggestion(text, names));
   }
   settings.start = named->second;
   return {};

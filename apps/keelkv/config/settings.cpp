@@ -55,20 +55,6 @@ std::expected<void, SettingConflict> check_own_address(const KvSettings& setting
   return {};
 }
 
-std::expected<void, SettingConflict> check_way_to_start(const KvSettings& settings) {
-  if (settings.start == Start::new_cluster && !settings.join.empty()) {
-    return conflict_of(
-        "start",
-        "new founds a cluster, and join enters one that exists: leave out one of the two, or use join-or-found");
-  }
-  if (settings.start != Start::join_or_found) return {};
-  if (settings.join.empty())
-    return conflict_of("start", "join-or-found needs join, with the admin ports of all nodes in cluster");
-  if (!settings.admin)
-    return conflict_of("start", "join-or-found needs admin, where the others ask this node whether it has a cluster");
-  return {};
-}
-
 std::expected<void, SettingConflict> check_own_ports(const KvSettings& settings) {
   const auto for_peers = parse_host_port(settings.address_for_peers());
   const char* const source = settings.own_address ? "own-address" : "this node in cluster";
@@ -143,7 +129,6 @@ std::expected<void, SettingConflict> validate(const KvSettings& settings) {
                                                     list_of(settings.first_cluster), list_of(settings.cluster)));
   }
   if (auto apart = check_own_ports(settings); !apart) return apart;
-  KEEL_TRY(check_way_to_start(settings));
   if (settings.tls_mode == TlsMode::optional && settings.tls_dir.empty())
     return conflict_of("tls-mode", "optional needs tls-dir, the directory with this node's certificate");
   if (settings.heartbeat * 3 > settings.election_timeout) {

@@ -40,7 +40,6 @@ struct KvSettings {
   std::vector<HostPort> join;           // admin ports of an existing cluster; empty: this node founds one
   std::vector<Member> first_cluster;    // `cluster` as it was at the cluster's first start; empty: unchanged since
   std::optional<HostPort> own_address;  // needed if this node is not in `cluster`
-  bool isolate_copies = false;
   std::optional<HostPort> bind;
   HostPort listen;
   std::optional<HostPort> advertise;
@@ -54,7 +53,7 @@ struct KvSettings {
   std::string sentinel_name = "mymaster";
   std::optional<bool> outage_errors;  // empty: `auto`
   std::vector<NodeId> forget;
-  Start start = Start::automatic;
+  Start start = Start::join_or_found;
   bool let_time_go_back = false;
 
   Duration election_timeout = std::chrono::seconds(1);

@@ -24,26 +24,20 @@ std::vector<Setting> make_table() {
        "The initial voters and their peer addresses: 1=HOST:PORT,2=HOST:PORT,... or kv-0:PORT,kv-1:PORT,...; the same "
        "on every node",
        required, members_in(&S::cluster), [](const S& s) { return list_of(s.cluster); }},
-      {"start", "join-or-found|new|existing|auto",
-       "Whether an empty data directory founds a cluster: 'join-or-found' only if all nodes in --join have none, so it "
-       "suits every start; 'new' for the very first start, 'existing' ever after; 'auto' founds one unless a member of "
-       "an earlier one is heard",
+      {"start", "join-or-found|new|existing",
+       "What a node with an empty data directory may do. It founds a cluster only if all nodes in --cluster and --join "
+       "are empty too, and otherwise joins; 'new' may only found, and 'existing' may only join",
        usual, set_start, show_start},
       {"first-cluster", "LIST",
        "The value of --cluster at the cluster's first start; needed for a new data directory if addresses have changed "
        "since",
        usual, members_in(&S::first_cluster), [](const S& s) { return list_of(s.first_cluster); }},
       {"join", "HOST:PORT,...",
-       "Join an existing cluster instead of founding one, through the admin ports of some of its nodes; --cluster then "
-       "only names this node. Has no effect once there is data. With --start join-or-found: the admin ports of all "
-       "nodes in --cluster",
+       "The admin ports of other nodes, or of all; needed to join under a new id, at a new address, or after a "
+       "removal. A node that has only itself in --cluster and only others here never founds a cluster",
        usual, set_join, show_join},
       {"own-address", "HOST:PORT", "Where peers reach this node, if it is not in --cluster; it then needs --join",
        usual, set_own_address, [](const S& s) { return s.own_address ? to_string(*s.own_address) : std::string(); }},
-      {"isolate-copies", "YES|NO",
-       "Keep a copy of the data directory that runs under other host names from calling the original's cluster; only "
-       "if --cluster always has every member's current address",
-       usual, yes_or_no(&S::isolate_copies), shown_yes_or_no(&S::isolate_copies)},
       {"bind", "HOST:PORT",
        "Where to listen for peers, if not on this node's address in --cluster (behind NAT, in a container)", usual,
        set_bind, [](const S& s) { return s.bind ? to_string(*s.bind) : std::string(); }},

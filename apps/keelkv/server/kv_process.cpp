@@ -89,7 +89,7 @@ Result<void> KvProcess::start() {
   warn_if_maxmemory_too_high();
   if (auto known = await_names(); !known) return known;
   if (auto opened = open_trace(); !opened) return opened;
-  if (settings_.start == Start::join_or_found) signals_.add(SIGTERM);  // kept while the start asks other nodes
+  if (!settings_.join.empty()) signals_.add(SIGTERM);  // kept while the start asks other nodes
   if (auto opened = open_replica(); !opened) return opened;
   if (auto listening = server_->listen(); !listening) return listening;
   watch_memory();
@@ -267,10 +267,7 @@ ReplicaOptions KvProcess::replica_options() {
   join_through.reserve(settings_.join.size());
   for (const HostPort& port : settings_.join)
     join_through.push_back(to_string(port));
-  // A node that can only join learns the name from the cluster, so the default name counts as not set.
-  const bool learns_name =
-      settings_.start != Start::join_or_found && !settings_.join.empty() && settings_.name == KvSettings().name;
-  ReplicaOptions options{.cluster = learns_name ? "" : settings_.name,
+  ReplicaOptions options{.cluster = settings_.name,
                          .id = settings_.id.value(),
                          .members = map_of(settings_.cluster),
                          .directory = settings_.data,
@@ -281,8 +278,13 @@ ReplicaOptions KvProcess::replica_options() {
                          .heartbeat_interval = settings_.heartbeat};
   options.start = settings_.start;
   if (settings_.own_address) options.own_address = settings_.address_for_peers();
-  options.isolate_copies = settings_.isolate_copies;
   options.admin = admin_options();
+  net::SystemResolver resolver({});
+  seeks_through_admin_ports_ =
+      !settings_.join.empty() && settings_.start != Start::existing && !is_joiner(resolver, options);
+  // A node that can only join learns the name from the cluster, so the default name counts as not set.
+  if (!settings_.join.empty() && !seeks_through_admin_ports_ && settings_.name == KvSettings().name)
+    options.cluster.clear();
   options.tls = {.directory = settings_.tls_dir, .mode = settings_.tls_mode};
   options.observer = &failures_;
   options.log_levels = settings_.log_level;
@@ -376,7 +378,7 @@ bool KvProcess::is_connected(NodeId peer) const {
 }
 
 void KvProcess::announce(LineWriter& output) {
-  const bool waits = settings_.start == Start::join_or_found && replica_->node().status().is_joining;
+  const bool waits = seeks_through_admin_ports_ && replica_->node().status().is_joining;
   output.write(start_line(waits ? "waiting" : "ready"));
   if (waits) announce_when_ready(output);
 }
@@ -436,7 +438,7 @@ void KvProcess::stop() {
 }
 
 void KvProcess::failed(const Error& error) {
-  starts_again_ = error.code == ErrorCode::conflict && settings_.start == Start::join_or_found;
+  starts_again_ = error.code == ErrorCode::conflict;
   if (starts_again_) return end(exit_status::stopped, error.message);
   const std::string what = in_data(error).error().message;
   if (error.code == ErrorCode::wrong_incarnation) return end(exit_status::cannot_start, what);

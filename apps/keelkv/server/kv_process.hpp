@@ -73,8 +73,8 @@ class KvProcess {
   // for the operator: what is wrong, and what to do. `storage_failed` and `corrupt` are disk errors; `stopping`: a
   // signal arrived first.
   Result<void> start();
-  // Writes a line with the addresses and the data directory. A node that must still found or join with join-or-found
-  // says "waiting" there, and writes the line with "ready" during `run`.
+  // Writes a line with the addresses and the data directory. A node that asks the admin ports in `join` whether to
+  // found or join says "waiting" there, and writes the line with "ready" during `run`.
   void announce(LineWriter& output);
   // Serves until a signal or a failure; returns the exit status.
   int run();
@@ -132,6 +132,7 @@ class KvProcess {
   bool ending_ = false;  // the reason for the exit has been written
   bool stopping_ = false;
   bool starts_again_ = false;
+  bool seeks_through_admin_ports_ = false;  // `join` is set, and the node may also found a cluster
   bool has_signal_ = false;
   int status_ = exit_status::stopped;
   std::string failure_;  // the reason for the exit, unless it was a signal

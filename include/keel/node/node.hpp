@@ -178,7 +178,9 @@ struct NodeOptions {
   // state machines may rely on a time that never goes back.
   bool let_time_go_back = false;
   // Makes it safe to call `bootstrap` whenever the log is empty. If this is set, a new cluster records its members'
-  // directories at once (format level 2); otherwise with its first change of the configuration.
+  // directories at once (format level 2); otherwise with its first change of the configuration. A node asks no other
+  // server. With `join_or_found` it only listens for an earlier cluster before it campaigns, and with `new_cluster` it
+  // campaigns at once. So a majority of empty logs can found a second cluster, unless they start as `existing`.
   std::optional<Start> start = {};
   // With `start`: somebody asks the cluster to let this node join, so until then it is normal that the members refuse
   // it.
@@ -235,6 +237,8 @@ struct NodeOptions {
   // unlimited, as for a log in memory. 0: 4, or 1 if `snapshot_log_bytes` is changed.
   std::uint32_t snapshot_log_ratio = 0;
   bool hold_differing_release = false;  // as in ReplicaOptions
+  // Set by a Replica or Host. Without data, the node accepts no message until its server has asked the other servers.
+  bool waits_for_server = false;
 };
 
 // A part of the log, for a consumer that follows it.

@@ -103,7 +103,7 @@ class LogStore {
   }
 
   // Whether the store has `set_aside`. Without it, an operator must move the store aside before a removed node can
-  // join again with Start::join_or_found. Called instead of `open`.
+  // join again. Called instead of `open`.
   [[nodiscard]] virtual bool can_set_aside() const { return false; }
   // Keeps all that the store has under a name that begins with `prefix`, in place of an earlier copy with that name.
   // The next store that is opened here is new, and may have another owner. Called instead of `open`; may block. Durable

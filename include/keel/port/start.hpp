@@ -4,18 +4,16 @@
 
 namespace keel {
 
-// Whether a first member that has no data yet may found its cluster.
+// What a server may do while its data directory is empty. It cannot tell whether its cluster is new or its disk is
+// missing, so it asks all other servers that its options name. It founds a cluster only if they are all empty too, and
+// no other member calls it for two and a half election timeouts, and at least a second. If a cluster has a leader, it
+// joins. Otherwise it waits, after `open` has returned, and says for whom.
+//
+// A keel::Node cannot ask: see NodeOptions::start.
 enum class Start : std::uint8_t {
-  // It listens first, for two and a half election timeouts and at least a second. If a member of an earlier cluster
-  // remembers another directory under this id, it founds nothing, and behaves as with `existing` from then on.
-  automatic,
-  new_cluster,  // it founds the cluster at once, unless the leader of an earlier one is heard
-  existing,     // never: it neither votes nor leads before the leader of a cluster has sent it the log
-  // For a Replica or Host that keeps its options for life. It asks the admin ports in `join_through`, and joins if one
-  // has a cluster. It founds the cluster only if all of them, and all first members, answer that they have none.
-  // Otherwise it waits, after `open` has returned. A member that was removed sets its data aside, and joins again,
-  // unless its id is held out (MemberChange::hold).
-  join_or_found,
+  join_or_found,  // whichever of the two the answers allow, so the options suit every start
+  new_cluster,    // it may only found
+  existing,       // it may only join, and keeps the others from founding
 };
 
 }  // namespace keel

@@ -113,8 +113,8 @@ struct HostOptions {
   Duration election_timeout = std::chrono::seconds(1);
   // How often a leader shows that it is alive: at most a third of the election timeout.
   Duration heartbeat_interval = std::chrono::milliseconds(100);
-  // Whether an empty directory may bootstrap a new cluster. See ReplicaOptions::start.
-  Start start = Start::automatic;
+  // What this host may do while its directory is empty. The default suits every start.
+  Start start = Start::join_or_found;
   // The HTTP port for joining, keelctl, health checks and metrics. Off by default.
   AdminOptions admin = {};
   // Receives the host's log, line by line, and must not block. Without it, warnings and errors go to standard error.
@@ -177,8 +177,6 @@ struct HostOptions {
   std::string own_address = {};
   // As ReplicaOptions::hold_differing_release, for the groups that record their results.
   bool hold_differing_release = false;
-  // As ReplicaOptions::isolate_copies, with `hosts` in place of `members`.
-  bool isolate_copies = false;
 };
 
 // For Host::create_group and Host::import_group.

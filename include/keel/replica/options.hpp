@@ -42,28 +42,27 @@ struct ReplicaSettings {
 struct ReplicaOptions {
   // The cluster's name. Replicas of clusters with different names refuse each other.
   std::string cluster = {};
-  // This replica's id, one of `members`. A member is one data directory; another one takes its id only by
-  // `join_through`.
+  // This replica's id, one of `members`. A member is one data directory. An empty one takes the place of a member that
+  // no longer answers.
   std::uint64_t id = 0;
-  // All members, each with the address "host:port" at which the others reach it. On the first start the list must be
-  // the same on every member; a mistyped address can be corrected until the cluster has committed its first entry.
-  // After that the log knows the members (`change_members`), and an address here is tried if the member does not answer
-  // at the log's. It is tried first if it is not the one that a first member had then.
+  // All members, each with the address "host:port" at which the others reach it. To found a cluster, all of them must
+  // run with the same list. After that the log knows the members (`change_members`), and an address here is tried if
+  // the member does not answer at the log's. If it is not the one that a first member began with, it replaces that one.
   std::map<std::uint64_t, std::string> members = {};
   // Where log and snapshots are kept; created if it does not exist. It belongs to this replica alone and is locked
   // while it runs.
   std::filesystem::path directory = {};
 
   // The list that `members` was at the cluster's very first start, if addresses or members have changed since. Needed
-  // only when this replica starts with an empty directory. If empty, `members` is used.
+  // only when this replica starts with an empty directory while no member answers. If empty, `members` is used.
   std::map<std::uint64_t, std::string> first_members = {};
-  // Joins an existing cluster instead of founding one: the admin ports ("host:port") of some of its replicas, which are
-  // asked one after the other, with this replica's certificate, or the token in `admin.token_file`. `members` then need
-  // only contain this replica, and `cluster` may be empty. If the cluster has a member with this id that is dead or has
-  // lost its directory, this replica takes its place, role and priority. `open` waits a few seconds at most for an
-  // answer. The replica then gets the data, and a new member becomes a voter; `log` says how far it is. If the id turns
-  // out to be taken, the replica fails with `exists`. Has no effect once the replica has joined. With
-  // Start::join_or_found, these are the admin ports of all servers, and a name stands for all its addresses.
+  // The admin ports ("host:port") of other servers, or of all; a name stands for all its addresses. They are asked with
+  // this replica's certificate, or the token in `admin.token_file`. A replica needs them to join under a new id, at a
+  // new address, or after its removal. It gets the data, and then a vote; `log` says how far it is. If it replaces a
+  // member, it inherits that member's role and priority. If the id turns out to be taken, it fails with `exists`.
+  //
+  // A replica that has only itself in `members` and only others here never founds a cluster, and may leave `cluster`
+  // empty. Its first `open` waits a few seconds for an answer, and fails with `not_found` if there is none.
   std::vector<std::string> join_through = {};
   // Where to listen for the other members, if not at this member's own address (behind NAT, in a container):
   // "0.0.0.0:7101".
@@ -97,9 +96,8 @@ struct ReplicaOptions {
   Observer* observer = nullptr;
   // Changes any other option before the components are created.
   std::function<void(ReplicaSettings&)> tune = {};
-  // Whether an empty directory may found a cluster. In production use `join_or_found`, with the same `members` and
-  // `join_through` on every replica. With `automatic`, `join_through` implies `existing`.
-  Start start = Start::automatic;
+  // What this replica may do while its directory is empty. The default suits every start.
+  Start start = Start::join_or_found;
   // How often the members compare their states: see NodeOptions::check_interval. 0: only on request (Replica::verify).
   Duration check_interval = std::chrono::minutes(5);
   // The index of a command that crashes every replica: see NodeOptions::skip_entry. The environment variable
@@ -155,10 +153,6 @@ struct ReplicaOptions {
   // nothing, not even a cache. 0: one at a time. Error with a database store, a SpeculativeMachine or a ThreadedMachine
   // of your own: `invalid`.
   std::size_t query_threads = 0;
-  // Keeps a copy of the directory that runs elsewhere, such as in another namespace, from calling the original's
-  // cluster. The replica counts as such a copy if `members` and `join_through` name no host of the first members, and
-  // then distrusts the addresses in its log. Set this only if `members` always has every member's current address.
-  bool isolate_copies = false;
 };
 
 }  // namespace keel

@@ -182,7 +182,7 @@ struct Schedule {
   Duration storm{};                          // then all faults are healed
   std::vector<PlannedFault> faults;          // ordered by time
   std::vector<PlannedOperation> operations;  // ordered by time
-  bool automatic_start = false;              // the nodes use Start::automatic, as a Replica does
+  bool automatic_start = false;              // the nodes use Start::join_or_found, as a Replica does
   // Profile::whole_replicas. `world.nodes` found the cluster, and the operator takes these steps. There are no
   // `operations`, and PlannedFault::place selects among the servers that run.
   bool whole_replicas = false;

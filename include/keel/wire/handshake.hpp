@@ -31,8 +31,8 @@ struct Hello {
   // it.
   detail::HelloIncarnation incarnation = {};
   std::string member_data = {};
-  // Where other nodes reach the sender. A node that does not know the present members yet answers there,
-  // too. Empty: where its members' list says.
+  // Where other nodes reach the sender. A node that does not know the present members yet answers there, too. A
+  // transport sends it only if the sender's log has the same address.
   std::string address = incarnation.shift_texts(member_data);  // empty by default
   bool operator==(const Hello&) const = default;
 };

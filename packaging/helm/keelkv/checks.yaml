@@ -46,7 +46,6 @@ words:
   tls-mode: [required|optional|off, "required, optional or off"]
   on-follower: [forward|moved, forward or moved]
   outage-errors: [auto|yes|y|true|on|1|no|n|false|off|0, "yes, no or auto"]
-  isolate-copies: [yes|y|true|on|1|no|n|false|off|0, yes or no]
   protected-mode: [yes|y|true|on|1|no|n|false|off|0, yes or no]
   let-time-go-back: [yes|y|true|on|1|no|n|false|off|0, yes or no]
   data: ["/(var/lib/keelkv|tmp)(/.*)?", "a directory in /var/lib/keelkv, because the rest is read-only"]

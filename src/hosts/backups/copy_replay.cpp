@@ -43,7 +43,7 @@ void CopyReplay::start(const HostedGroup::Shared& shared, const Label& label, No
 
   options = options_for_replay(std::move(options));
   options.raft.group = id;
-  options.start = Start::automatic;
+  options.start = Start::join_or_found;
   options.max_apply_entries = 1;  // so that a failure names its entry
   const auto timers = std::make_shared<TimerTable>(label.origin.range.has_value());
   timers->set_paused(true);  // The timers fire in the group that imports the backup.

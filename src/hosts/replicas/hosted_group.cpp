@@ -184,7 +184,7 @@ Result<void> HostedGroup::start_node() {
   options.raft.group = id();
   options.asks_to_join = !label_.is_founder();
   options.outlasts_refusals = !label_.is_founder();
-  options.start = !label_.is_founder() ? Start::existing : is_new ? Start::new_cluster : Start::automatic;
+  options.start = !label_.is_founder() ? Start::existing : is_new ? Start::new_cluster : Start::join_or_found;
   options.snapshot_policy = [this](const SnapshotSituation& now) { return is_worth_a_snapshot(now); };
   // A check reads the whole state from the disk, so the groups take turns.
   if (machine_->flushable() != nullptr) {

@@ -5,7 +5,7 @@
 //   ------------------------------------  --------------------------------------------------  -----------------------------
 //   lacks a start that a peer remembers   a voter or a leader; anybody if it is a sole voter  fails, also at each later start
 //   is named in its configuration         a leader that has committed that configuration      fails: it was replaced
-//   has no data and could found           a leader; anybody with Start::automatic             founds nothing, and waits
+//   has no data and could found           a leader; anybody if it only listens (`listens`)    founds nothing, and waits
 //   has founded a cluster                 the leader of another one with the same genesis     fails; waits after a restart
 //   any other, unless it waits to join    so many voters that the rest is no majority         fails
 //
@@ -27,6 +27,9 @@ namespace {
 constexpr Duration shortest_listening = std::chrono::seconds(1);
 
 bool has_no_data(const Raft& raft) { return raft.log().last().index <= Index(1); }
+
+// Whether the node itself must find out that an earlier cluster exists, because no server asks for it.
+bool listens(const NodeOptions& options) { return options.start == Start::join_or_found && !options.waits_for_server; }
 
 }  // namespace
 
@@ -88,13 +91,12 @@ void Eligibility::joined_log(const JoinedLog& event) {
   metadata.write();
 }
 
-// With Start::automatic, a new node listens for an earlier cluster before it campaigns. A member of such a cluster that
-// has no leader is silent for up to two election timeouts, and must connect first.
+// A member of an earlier cluster that has no leader is silent for up to two election timeouts, and must connect first.
 void Eligibility::choose_start() {
   const bool has_lost_data = raft.lacks_entries() || raft.doubt();  // this node is a member that is being repaired
-  if (!has_no_data(raft) || has_lost_data || metadata.notes().joining) return;
+  if (!has_no_data(raft) || has_lost_data || metadata.notes().joining || options.waits_for_server) return;
   if (options.start == Start::existing) return wait_to_be_added();
-  if (options.start != Start::automatic) return;
+  if (!listens(options)) return;
   raft.delay_campaign(node.now() + std::max(raft.options().election_timeout * 5 / 2, shortest_listening));
 }
 
@@ -123,7 +125,7 @@ void Eligibility::refused_by(Peers::Verdict verdict, const PeerMessage& message)
     return node.wake();
   }
   const bool may_found = has_no_data(raft) && (options.start || is_sole_voter(raft));
-  const bool prevents_founding = has_other && may_found && (commit || options.start == Start::automatic);
+  const bool prevents_founding = has_other && may_found && (commit || listens(options));
   const bool proves_copy = verdict == Peers::Verdict::outdates_us && (commit || is_sole_voter(raft));
   if (!raft.cluster().is_voter(from) && !prevents_founding && !proves_copy) return;
   if (prevents_founding && !metadata.notes().joining) {
@@ -148,7 +150,7 @@ void Eligibility::refused_by(Peers::Verdict verdict, const PeerMessage& message)
   }
   // Peers expect the directory that this id had before, until they hear that it was replaced.
   const bool may_be_new = expects_it || options.outlasts_refusals || (began_joining_ && !metadata.notes().joining) ||
-                          peers.added() > Index() || (may_found && options.start == Start::join_or_found);
+                          peers.added() > Index() || (may_found && options.waits_for_server);
   if (!may_be_new && !raft.cluster().is_quorum([&](NodeId id) { return !refusing_.contains(id); }))
     fail_after_writing_notes(why);
   node.wake();

@@ -56,6 +56,11 @@ class Connection : public std::enable_shared_from_this<Connection> {
   // Only while the connection is open.
   [[nodiscard]] Stream& stream() { return *stream_; }
   [[nodiscard]] Executor& executor() { return executor_; }
+  // Closes this connection, but keeps its stream open for another protocol. No read or write may be in progress.
+  [[nodiscard]] std::unique_ptr<Stream> take_stream() {
+    cancel_timer();
+    return std::move(stream_);
+  }
 
  private:
   void await_bytes();

@@ -43,4 +43,11 @@ bool is_same_address(const Address& one, const Address& other) {
   return first == second || is_localhost_for(first, second) || is_localhost_for(second, first);
 }
 
+bool is_same_address(std::string_view one, std::string_view other) {
+  if (one == other) return true;
+  const auto first = Address::parse(one);
+  const auto second = Address::parse(other);
+  return first && second && is_same_address(*first, *second);
+}
+
 }  // namespace keel::net

@@ -9,6 +9,7 @@
 #include "core/base/timeout.hpp"
 #include "core/base/words.hpp"
 #include "runtime/net/connection.hpp"
+#include "runtime/transport/tcp/http_preamble.hpp"
 #include "server/admin/compat/refusal_texts.hpp"
 #include "server/admin/http_reader.hpp"
 #include "server/admin/json_value.hpp"
@@ -43,6 +44,8 @@ Result<net::Address> checked_address(const AdminAddress& admin, std::string_view
   if (texts.find_first_of("\r\n") == std::string::npos) return address_of(admin);
   return fail(ErrorCode::invalid, "the address, the path and the token must not contain a line end");
 }
+
+std::string preamble_of(const AdminTarget& port) { return std::string(port.peer == nobody ? "" : http_preamble); }
 
 // What answered instead of an admin port, judged by its first byte.
 std::string other_kind_of_port(std::optional<char> first) {
@@ -110,8 +113,10 @@ AdminCall::AdminCall(net::Network& network, const AdminTarget& port, std::string
     : network_(network),
       address_(checked_address(port.address, target)),
       protect_(port.protect),
-      probe_(port.is_tls_optional ? request_text({port.address.host, port.address.port}, "/health", {}) : ""),
-      request_(request_text(port.address, target, change)),
+      probe_(port.is_tls_optional
+                 ? preamble_of(port) + request_text({port.address.host, port.address.port}, "/health", {})
+                 : ""),
+      request_(preamble_of(port) + request_text(port.address, target, change)),
       done_(std::move(done)) {
   connect_after(Duration());
   time_out_after(bounded_timeout(timeout), port.waits_for_handshake);

@@ -5,6 +5,7 @@
 #include <string>
 #include <string_view>
 
+#include "keel/base/ids.hpp"
 #include "keel/port/completion.hpp"
 #include "keel/replica/admin_client.hpp"
 #include "runtime/net/network.hpp"
@@ -23,6 +24,8 @@ struct AdminTarget {
   bool is_tls_optional = false;
   // A slow TLS handshake extends the call's timeout. This is for timeouts that no user can set.
   bool waits_for_handshake = false;
+  // Set if this is no admin port, but the port for peers of this server.
+  NodeId peer = {};
 };
 
 // One request to an admin port, on an event loop: what `ask_admin` does without waiting. If this object is destroyed

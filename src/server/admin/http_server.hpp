@@ -31,6 +31,8 @@ class HttpServer {
   // Returns the address with the actual port. Error: `io`. `guard` may stand between the listener and this server.
   Result<net::Address> listen(const net::Address& address,
                               const std::function<net::Accepted(net::Accepted)>& guard = {});
+  // Serves a stream that another listener has accepted.
+  void add(std::unique_ptr<net::Stream> stream);
   // Closes all connections; `handle` is not called again. May be called from inside `handle`.
   void stop();
   // Requests that `handle` has got and not answered yet.
@@ -38,7 +40,6 @@ class HttpServer {
 
  private:
   class Connection;
-  void add(std::unique_ptr<net::Stream> stream);
 
   net::Network& network_;
   const Handle handle_;

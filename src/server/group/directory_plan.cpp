@@ -48,17 +48,14 @@ DirectoryFiles classify_files(const std::vector<std::string>& names) {
 }
 
 StartIntent intent_of(const ReplicaOptions& options) {
-  return {.joins = !options.join_through.empty(),
-          .uses_store = options.make_log != nullptr,
-          .seeks = options.start == Start::join_or_found};
+  const bool has_only_peers = options.join_through.empty() && options.members.size() > 1;
+  return {.uses_store = options.make_log != nullptr, .seeks = options.start != Start::existing || has_only_peers};
 }
 
 Preparation plan_preparation(StartIntent intent, DirectoryMarkers found) {
-  const bool may_correct = !intent.joins && !intent.uses_store;  // Keel cannot empty a store from `make_log`
   return {.finishes_emptying = found.emptying,
           .drops_answer = found.answer && !intent.seeks,
-          .finishes_correction = (may_correct || (intent.seeks && !intent.uses_store)) && found.correcting,
-          .tries_correction = may_correct && (found.identity || found.correcting),
+          .finishes_correction = found.correcting && intent.seeks && !intent.uses_store,
           .moves_log = found.unstarted,
           .replays_log = found.next_index,
           .fits_directory = intent.seeks};
@@ -66,7 +63,7 @@ Preparation plan_preparation(StartIntent intent, DirectoryMarkers found) {
 
 // The first rule that applies decides.
 Result<OpeningStep> plan_opening(const DirectoryFacts& facts) {
-  const bool joins = facts.intent.joins && !facts.may_found;
+  const bool joins = facts.can_join;
   const bool uses_store = facts.intent.uses_store;
   const DirectoryFiles& files = facts.files;
   const bool had_data = !files.sign_of_data.empty();
@@ -84,7 +81,7 @@ Result<OpeningStep> plan_opening(const DirectoryFacts& facts) {
   if (!joins && had_data) return lost_log();
   if (facts.genesis == GenesisFit::unknown) return OpeningStep::ask;  // the first start ended before it wrote a log
   if (facts.genesis == GenesisFit::other) return fail(ErrorCode::wrong_cluster, other_genesis_text);
-  return facts.intent.joins ? OpeningStep::join : OpeningStep::found;
+  return OpeningStep::join;
 }
 
 }  // namespace keel

@@ -3,7 +3,7 @@
 //
 //   multi/both_logs.hpp    a host lacks one of its two logs
 //   plan_preparation       refuses nothing, but the work that it names can fail
-//   start/start_steps.hpp  with Start::join_or_found: a store without LogStore::set_aside would have to be emptied
+//   start/start_steps.hpp  a store without LogStore::set_aside would have to be emptied
 //   genesis.hpp            the options and the other members name no cluster to found or join
 //   data_directory.hpp     the directory is locked, has another owner or format, or has no intact identity
 //   plan_opening           the directory does not fit its empty log
@@ -25,16 +25,16 @@
 
 namespace keel {
 
-// Exists while a correction resets the directory. If the directory has no identity then, the log is being removed.
+// Releases up to 0.6 wrote this while they reset a directory: see server/process/correction.hpp.
 inline constexpr std::string_view correcting_file = "correcting";
 // A restore or recovery has left a write-ahead log that no node has used. It moves into the store from `make_log`.
 inline constexpr std::string_view unstarted_file = "unstarted";
 // The log has entries of the old cluster. They are applied, and the state continues at this index: see replay.hpp.
 inline constexpr std::string_view next_index_file = "next-index";
-// These two exist while Start::join_or_found renames or removes the directory's data.
+// These two exist while `fit_directory` renames or removes the directory's data.
 inline constexpr std::string_view setting_aside_file = "setting-aside";
 inline constexpr std::string_view discarding_file = "discarding";
-// The answer of an admin port, for which a node with Start::join_or_found must start again.
+// The answer of another server, for which this node must start again.
 inline constexpr std::string_view answer_file = "start-answer";
 
 // Which files exist. This is known before the directory is created or locked.
@@ -61,9 +61,10 @@ struct DirectoryFiles {
 
 // What the options ask for.
 struct StartIntent {
-  bool joins = false;       // ReplicaOptions::join_through
   bool uses_store = false;  // ReplicaOptions::make_log
-  bool seeks = false;       // Start::join_or_found
+  // A ClusterSeeker decides how the node gets into its cluster. Otherwise the node can only join, and has either admin
+  // ports to join through, or nobody to ask.
+  bool seeks = false;
 };
 [[nodiscard]] StartIntent intent_of(const ReplicaOptions& options);
 
@@ -72,7 +73,6 @@ struct Preparation {
   bool finishes_emptying = false;
   bool drops_answer = false;
   bool finishes_correction = false;
-  bool tries_correction = false;
   bool moves_log = false;
   bool replays_log = false;
   bool fits_directory = false;
@@ -87,14 +87,13 @@ struct DirectoryFacts {
   DirectoryFiles files;
   GenesisFit genesis = GenesisFit::unknown;
   bool is_log_empty = false;  // OpeningStep::resume has found that
-  bool may_found = false;     // Start::join_or_found has seen no leader. The node begins as if it joined
+  bool can_join = false;      // a leader can replace what the directory has lost
 };
 
 enum class OpeningStep : std::uint8_t {
   resume,  // plan again if the log turns out to be empty
   ask,     // the other members for the genesis, and plan again
-  found,
-  join,
+  join,    // also a founder begins like this
 };
 [[nodiscard]] Result<OpeningStep> plan_opening(const DirectoryFacts& facts);
 

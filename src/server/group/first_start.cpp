@@ -6,6 +6,7 @@
 
 #include "core/base/try.hpp"
 #include "keel/storage/read_only_disk.hpp"
+#include "stores/storage/wal/wal_format.hpp"
 
 namespace keel {
 namespace {
@@ -69,6 +70,17 @@ Result<void> StartingDirectory::reopen() {
   disk_.reset();
   KEEL_ASSIGN(disk_, platform_.open_directory(path_));
   return disk_->lock();
+}
+
+Notes stored_notes(Disk& disk, const ReplicaOptions& options) {
+  std::vector<std::byte> bytes;
+  if (options.make_log) {
+    bytes = read_store_record(disk).value_or(FoundRecord()).record.value_or(StoreRecord()).notes;
+  } else if (const auto file = disk.open(notes_file_name)) {
+    const auto copy = disk.read_now(**file, 0, notes_copy_distance).value_or(std::vector<std::byte>());
+    bytes = decode_notes_copy(copy).value_or(NotesCopy()).notes;
+  }
+  return decode_notes(bytes).value_or(Notes());
 }
 
 Result<void> open_unused_store(LogStore& store, ByteView own_notes) {

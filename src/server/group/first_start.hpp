@@ -7,6 +7,7 @@
 
 #include "keel/replica/options.hpp"
 #include "keel/storage/data_directory.hpp"
+#include "node/identity/peers.hpp"
 #include "server/group/directory_plan.hpp"
 #include "server/group/platform.hpp"
 #include "server/group/store_record.hpp"
@@ -39,6 +40,9 @@ class StartingDirectory {
   std::unique_ptr<Disk> disk_;
   LogIdentity owner_;
 };
+
+// Reads the node's notes without opening its log. They are empty if that fails, which the node reports when it starts.
+[[nodiscard]] Notes stored_notes(Disk& disk, const ReplicaOptions& options);
 
 // Opens the store from `make_log` for a new member. It must be empty, or have these notes, which only an interrupted
 // move of this member's log can have written. Errors: `exists`, and those of LogStore::open.

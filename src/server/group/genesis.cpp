@@ -12,6 +12,8 @@
 namespace keel {
 namespace {
 
+constexpr auto cannot_found = "this replica can only join a cluster, so leave out `Start::new_cluster`";
+
 bool has_default_floor(const Genesis& genesis) {
   return genesis.min_election_voters == make_genesis({}, genesis.configuration.members).min_election_voters;
 }
@@ -54,33 +56,28 @@ Result<void> add_own_address(ReplicaOptions& options) {
     return fail(ErrorCode::invalid,
                 fmt::format("id {} is not among the members, so it needs `join_through`", options.id));
   if (options.first_members.empty()) options.first_members = options.members;
-  if (options.first_members.empty() && options.start == Start::join_or_found)
-    return fail(ErrorCode::invalid, "`Start::join_or_found` needs the same members as on the other servers");
+  if (options.start == Start::new_cluster) return fail(ErrorCode::invalid, cannot_found);
+  if (options.first_members.empty()) options.start = Start::existing;
   options.members[options.id] = options.own_address;
   return {};
 }
 
-Result<void> check_start(const ReplicaOptions& options) {
+Result<void> settle_start(ReplicaOptions& options, bool is_joiner) {
   if (options.member_data.size() > max_name_bytes) {
     return fail(ErrorCode::invalid, fmt::format("`ReplicaOptions::member_data` has {} bytes, and may have at most {}",
                                                 options.member_data.size(), max_name_bytes));
   }
-  if (options.start == Start::join_or_found && (options.join_through.empty() || options.admin.listen.empty())) {
-    return fail(ErrorCode::invalid,
-                "`Start::join_or_found` needs an admin port in `AdminOptions::listen`, and those of "
-                "all first members in `join_through`");
+  if (is_joiner || (options.cluster.empty() && !options.join_through.empty())) {
+    if (options.start == Start::new_cluster) return fail(ErrorCode::invalid, cannot_found);
+    options.start = Start::existing;
   }
-  if (options.start == Start::join_or_found && options.cluster.empty())
-    return fail(ErrorCode::invalid, "`Start::join_or_found` needs the cluster's name");
-  if (options.join_through.empty()) {
+  if (options.join_through.empty() || options.start != Start::existing) {
     KEEL_TRY(genesis_of(options));
   } else if (!options.members.contains(options.id)) {
     return fail(ErrorCode::invalid, fmt::format("id {} is not among the members: a replica that joins must give the "
                                                 "address at which the others reach it, there or in `own_address`",
                                                 options.id));
   }
-  if (options.start == Start::new_cluster && !options.join_through.empty())
-    return fail(ErrorCode::invalid, "a replica cannot both found a new cluster and join one: leave out one of the two");
   return {};
 }
 
@@ -108,17 +105,15 @@ Result<Genesis> ask_for_genesis(Platform& platform, const ReplicaOptions& option
 }
 
 Result<std::optional<Genesis>> find_genesis(Platform& platform, Disk& disk, ReplicaOptions& options) {
-  const bool has_nobody_to_ask = options.join_through.empty() && options.members.size() == 1;
-  const bool needs_data = options.start == Start::existing && has_nobody_to_ask;
-  if (options.join_through.empty() && !needs_data) return genesis_of(options);
+  const bool needs_data = options.join_through.empty();
   const auto owner = read_data_directory(disk);
   if (!owner && owner.error().code != ErrorCode::not_found) return in_directory(options, owner.error());
   if (needs_data && owner) return genesis_of(options);
   if (needs_data) {
-    return in_directory(
-        options, {ErrorCode::not_found,
-                  "no data here, and `Start::existing` founds no cluster: mount the disk; or, if the "
-                  "data is lost, join the cluster through another node; or use `Start::new_cluster` to found one"});
+    return in_directory(options,
+                        {ErrorCode::not_found,
+                         "no data here, and `Start::existing` founds no cluster: mount the disk; or, if the "
+                         "data is lost, join the cluster through another node; or leave out that option to found one"});
   }
   std::optional<Genesis> genesis;
   if (!owner) {

@@ -23,15 +23,16 @@ using MemberAddresses = std::map<std::uint64_t, std::string>;
 
 // Adds `own_address` to `members`, but not to the first members. Error: `invalid`.
 [[nodiscard]] Result<void> add_own_address(ReplicaOptions& options);
-// Error: `invalid` if the options neither found nor join a cluster.
-[[nodiscard]] Result<void> check_start(const ReplicaOptions& options);
+// Sets Start::existing if the other options rule out a founding. Error: `invalid` if they neither found nor join a
+// cluster.
+[[nodiscard]] Result<void> settle_start(ReplicaOptions& options, bool is_joiner);
 
 // The first entry of the log of a new cluster with these members. Error: `invalid`.
 [[nodiscard]] Result<Genesis> genesis_of(const ReplicaOptions& options);
 // The first entry of the log of the cluster in ReplicaOptions::join_through. Blocks.
 [[nodiscard]] Result<Genesis> ask_for_genesis(Platform& platform, const ReplicaOptions& options);
-// Returns the result of `genesis_of` or `ask_for_genesis`; nullopt for a joining replica whose directory already has an
-// identity. Fills in the cluster's name if that is not given.
+// For a replica without StartIntent::seeks. Returns the result of `genesis_of` or `ask_for_genesis`; nullopt for a
+// joining replica whose directory already has an identity. Fills in the cluster's name if that is not given.
 [[nodiscard]] Result<std::optional<Genesis>> find_genesis(Platform& platform, Disk& disk, ReplicaOptions& options);
 
 // Error: `invalid` if the options ask for another `min_election_voters` than the cluster has.

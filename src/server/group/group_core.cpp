@@ -7,11 +7,11 @@
 #include "node/identity/peers.hpp"
 #include "node/node_internals.hpp"
 #include "runtime/machine/stack.hpp"
+#include "server/group/first_start.hpp"
 #include "server/group/genesis.hpp"
 #include "server/group/invitation.hpp"
 #include "server/group/recorded_log.hpp"
 #include "stores/storage/catalogue_group.hpp"
-#include "stores/storage/wal/wal_format.hpp"
 
 namespace keel {
 namespace {
@@ -25,15 +25,6 @@ constexpr int most_closing_snapshots = 4;
 GenesisFit fit_of_genesis(const GroupCore::Parts& parts) {
   if (!parts.genesis) return GenesisFit::unknown;
   return parts.genesis->cluster_id() == parts.identity.cluster ? GenesisFit::same : GenesisFit::other;
-}
-
-// Empty if they cannot be read, which the node reports when it starts.
-std::vector<std::byte> stored_notes(Disk& disk, const ReplicaOptions& options) {
-  if (options.make_log) return read_store_record(disk).value_or(FoundRecord()).record.value_or(StoreRecord()).notes;
-  const auto file = disk.open(notes_file_name);
-  if (!file) return {};
-  const auto copy = disk.read_now(**file, 0, notes_copy_distance).value_or(std::vector<std::byte>());
-  return decode_notes_copy(copy).value_or(NotesCopy()).notes;
 }
 
 // A node without a snapshot may gain sessions. But its first session stops each member that has none yet, and members do
@@ -52,11 +43,11 @@ Result<void> GroupCore::start(const ReplicaOptions& options, const ReplicaSettin
   closing_snapshot_time_ = options.closing_snapshot_time;
   const StateMachine& machine = parts.machine;
   Disk& disk = parts.disk;
-  const bool shares_new_sessions =
-      options.exactly_once && decode_notes(stored_notes(disk, options)).value_or(Notes()).stack.lacks_sessions;
+  const bool shares_new_sessions = options.exactly_once && stored_notes(disk, options).stack.lacks_sessions;
   Result<void> started = start_node(options, settings, std::move(parts));
   if (started && shares_new_sessions) started = check_first_session(*node_);
-  if (started && options.join_through.empty()) started = check_members(node_->raft(), options);
+  if (started && options.join_through.empty() && !node_->status().is_joining)
+    started = check_members(node_->raft(), options);
   if (started) started = check_same_floor(*node_->raft().genesis(), options);
   if (!started) return in_directory(options, std::move(started).error());
   NodeInternals::hold_notices(*node_, true);
@@ -77,7 +68,7 @@ Result<void> GroupCore::start_node(const ReplicaOptions& options, const ReplicaS
   while (node_ == nullptr) {  // each step changes the fact that has led to it, so none is taken twice
     KEEL_ASSIGN(const auto names, parts.disk.list());
     KEEL_ASSIGN(const auto step, plan_opening({intent_of(options), classify_files(names), fit_of_genesis(parts),
-                                               is_log_empty, parts.may_found}));
+                                               is_log_empty, parts.can_join}));
     if (step == OpeningStep::ask) {
       KEEL_ASSIGN(parts.genesis, ask_for_genesis(platform_, options));
     } else if (auto node = open_node(options, settings, parts, step)) {
@@ -109,7 +100,6 @@ Result<std::unique_ptr<Node>> GroupCore::open_node(const ReplicaOptions& options
                     .observer = &announcer_,
                     .gate = options.gate,
                     .timers = parts.machine.resumed_timers()};
-  if (step == OpeningStep::found) return Node::bootstrap(*parts.genesis, settings.node, pilot, executor_);
   if (step == OpeningStep::join) return Node::join(*parts.genesis, settings.node, pilot, executor_);
   return Node::start(settings.node, pilot, executor_);
 }
@@ -120,15 +110,12 @@ Result<void> GroupCore::run(const ReplicaOptions& options, const ReplicaSettings
   join_log_ = settings.join_log ? settings.join_log : [this](std::string_view line) {
     announcer_.log().write(LogSubject::membership, LogLevel::info, line);
   };
-  if (!options.join_through.empty()) {
+  if (!intent_of(options).seeks && !options.join_through.empty()) {
     KEEL_ASSIGN(auto ports, ports_to_join(platform_, options, protect));
-    if (options.start != Start::join_or_found) join_through(std::move(ports));  // otherwise a ClusterSeeker decides
-  } else if (node_->status().is_joining) {
-    announcer_.log().write(
-        LogSubject::membership, LogLevel::warn,
-        "this node founds no cluster, and waits for a leader to send it the data; if it has lost its "
-        "directory, let it join (docs/guide/troubleshooting.md); to found a cluster, start it with "
-        "`Start::new_cluster`");
+    join_through(std::move(ports));
+  } else if (!intent_of(options).seeks && node_->status().is_joining) {
+    announcer_.log().write(LogSubject::membership, LogLevel::warn,
+                           "this node has no data and nobody to ask, and with `Start::existing` it founds no cluster");
   }
   if (options.make_log && options.join_through.empty()) warn_of_other_members(options);
   if (!options.log) return {};
@@ -145,7 +132,7 @@ void GroupCore::join_through(std::vector<AdminTarget> ports) {
   joiner_->start();
 }
 
-// Keel cannot empty a store from `make_log`, so it cannot correct the first members there.
+// Keel cannot empty every store from `make_log`, and then cannot correct the first members there.
 void GroupCore::warn_of_other_members(const ReplicaOptions& options) {
   const Raft& raft = node_->raft();
   const auto given = genesis_of(options);

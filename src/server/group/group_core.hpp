@@ -37,7 +37,7 @@ class GroupCore {
     std::optional<Genesis> genesis;  // from `find_genesis`
     Transport& transport;
     MachineRunner& machine;
-    bool may_found = false;  // see DirectoryFacts
+    bool can_join = false;  // see DirectoryFacts
   };
 
   GroupCore(Platform& platform, Announcer& announcer) : platform_(platform), announcer_(announcer) {}

@@ -106,19 +106,20 @@ Result<AdminReply> call_admin(Platform& waiting, const AdminTarget& port, std::s
   });
 }
 
-Result<std::vector<AdminTarget>> blocking_ports_to_join(Platform& waiting, const ReplicaOptions& options) {
+Result<net::Protect> blocking_protection(Platform& waiting, const ReplicaOptions& options) {
   Executor& executor = waiting.executor();
   Result<std::shared_ptr<const tls::Context>> context;
   if (!options.tls.directory.empty() && options.tls.mode != TlsMode::off)
     context = tls::load({.directory = options.tls.directory, .node = NodeId(options.id)}, executor.wall_now());
   if (!context) return std::unexpected(context.error());
-  return ports_to_join(waiting, options, protect_blocking(executor, *context, {}));
+  return protect_blocking(executor, *context, {});
 }
 
 Result<Invitation> ask_for_invitation(Platform& platform, const ReplicaOptions& options) {
   const auto waiting = platform.aside();
   Executor& executor = waiting->executor();
-  KEEL_ASSIGN(const auto ports, blocking_ports_to_join(*waiting, options));
+  KEEL_ASSIGN(const auto protect, blocking_protection(*waiting, options));
+  KEEL_ASSIGN(const auto ports, ports_to_join(*waiting, options, protect));
   const std::string target = fmt::format("/join?id={}", options.id);
   const Instant began = executor.now();
   while (true) {

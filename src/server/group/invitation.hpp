@@ -31,8 +31,8 @@ struct Invitation {
 [[nodiscard]] Result<std::vector<AdminTarget>> ports_to_join(Platform& platform, const ReplicaOptions& options,
                                                              const net::Protect& protect);
 
-// The same with TLS, for calls on a platform from Platform::aside.
-[[nodiscard]] Result<std::vector<AdminTarget>> blocking_ports_to_join(Platform& waiting, const ReplicaOptions& options);
+// The replica's TLS, for calls on a platform from Platform::aside; empty if it has none.
+[[nodiscard]] Result<net::Protect> blocking_protection(Platform& waiting, const ReplicaOptions& options);
 
 // Asks the admin ports in ReplicaOptions::join_through in turn, for a replica that has no data yet. Blocks. Errors,
 // worded for the person who starts the replica: `invalid`, `not_found` (no port gave an invitation), `exists` (a

@@ -23,7 +23,7 @@ namespace keel {
 // thread.
 //
 // The request goes to an admin port because that port checks access. The answer includes the genesis, which no operator
-// remembers.
+// remembers. A member that only takes its own place again can ask a port for peers instead.
 class Joiner {
  public:
   struct Parts {

@@ -264,7 +264,7 @@ void Admin::serve(const Route* route, const AdminRequest& request, const AdminAu
   if (!is_command && request.method == Method::get) {
     if (route->slow_query == &Admin::standing && parts_.seeker != nullptr) {
       if (const auto question = StartQuestion::in(request); speaks_for(caller, question.from))
-        parts_.seeker->heard(question);
+        parts_.seeker->heard(question, ClusterSeeker::AskedAt::admin_port);
     }
     auto query = [this, route, request, answer = std::move(answer)]() mutable {
       if (route->query != nullptr) return answer((this->*route->query)(request));

@@ -35,7 +35,7 @@ class Admin {
     const ClientPort* clients;         // null without a port for clients
     GroupAdmin* groups;                // null unless this is a keel::Host
     StateMachine* threaded = nullptr;  // null without ReplicaOptions::machine_thread
-    ClusterSeeker* seeker = nullptr;   // null without Start::join_or_found
+    ClusterSeeker* seeker = nullptr;   // null if this server can only join through admin ports
   };
   // Error: `invalid`, for the person who chose the address.
   static Result<std::unique_ptr<Admin>> open(AdminOptions options, Parts parts);

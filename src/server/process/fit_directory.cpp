@@ -15,6 +15,7 @@
 #include "node/identity/peers.hpp"
 #include "server/group/first_start.hpp"
 #include "server/group/sole_voter_mark.hpp"
+#include "server/start/start_ports.hpp"
 #include "server/start/start_steps.hpp"
 #include "stores/storage/catalogue_group.hpp"
 #include "stores/storage/snapshot/snapshot_format.hpp"
@@ -80,16 +81,19 @@ class DirectoryFitter {
   DirectoryFitter(Platform& waiting, const ReplicaOptions& options, Genesis listed, StartingDirectory* directory)
       : waiting_(waiting),
         options_(options),
-        asker_{NodeId(options.id), std::move(listed), options.members},
+        asker_{NodeId(options.id), std::move(listed), options.members,
+               directory == nullptr ? Incarnation() : stored_notes(directory->disk(), options).incarnation},
         directory_(directory) {}
 
   Result<FittedDirectory> run(SurveyGroups survey, const EventLog& log) {
-    KEEL_TRY(ask_ports());
+    if (options_.start != Start::new_cluster) KEEL_TRY(ask_ports());  // such a server joins nothing
     if (directory_ != nullptr) KEEL_TRY(take_kept_answer());
     FittedDirectory fitted{best_ ? best_->cluster.genesis : asker_.genesis, best_ && best_->has_leader()};
     if (directory_ == nullptr) return fitted;
     if (fitted.genesis.cluster_id() != directory_->owner().cluster) {
       KEEL_TRY(refit(best_ ? Misfit::other_cluster : Misfit::other_list, fitted.genesis, survey, log));
+    } else if (best_ && has_other_directory(*best_)) {
+      KEEL_TRY(refit(Misfit::replaced, fitted.genesis, survey, log));
     } else if (best_ && best_->verdict != MemberVerdict::unknown && !is_held_out(best_->cluster.members, asker_.id)) {
       fitted.has_verdict = true;
       if (best_->verdict == MemberVerdict::removed) KEEL_TRY(refit(Misfit::removed, fitted.genesis, survey, log));
@@ -112,25 +116,39 @@ class DirectoryFitter {
     KEEL_ASSIGN(const auto bytes, directory_->disk().read_now(**file, 0, max_answer_file_bytes));
     const bool has_verdict = best_ && best_->verdict != MemberVerdict::unknown;
     auto kept = Standing::parse(as_text(bytes));
-    if (kept && !has_verdict && kept->cluster.genesis.cluster_name == options_.cluster) best_ = std::move(*kept);
+    const bool may_join = options_.start != Start::new_cluster;
+    if (kept && may_join && !has_verdict && kept->cluster.genesis.cluster_name == options_.cluster)
+      best_ = std::move(*kept);
     return directory_->remove(answer_file);
   }
 
+  // A directory that is in use needs a verdict, which only admin ports give. Without those, any member can confirm it.
   Result<void> ask_ports() {
-    KEEL_ASSIGN(auto ports, blocking_ports_to_join(waiting_, options_));
+    KEEL_ASSIGN(const auto protect, blocking_protection(waiting_, options_));
+    KEEL_ASSIGN(const auto known, StartPorts::of(waiting_, options_, protect));
+    const bool wants_verdict = directory_ != nullptr && !known.admin_ports().empty();
+    std::vector<AdminTarget> ports = wants_verdict ? known.admin_ports() : known.all();
+    if (ports.empty()) return {};
     bool has_ended = false;
     ScopedTimer limit(waiting_.executor());
     limit.after(longest_first_survey, [&] { has_ended = true; });
     std::optional<PortSurvey> survey;
-    const StartQuestion question{.from = asker_.id, .wants_verdict = directory_ != nullptr};
+    const StartQuestion question{.from = asker_.id, .wants_verdict = wants_verdict};
     survey.emplace(waiting_.network(), std::move(ports), question, longest_first_survey, [&] {
       for (const PortAnswer& answer : survey->answers()) {
         if (answer.standing) consider(*answer.standing);
       }
-      has_ended = has_ended || survey->has_ended() || (best_ && rank_of(*best_) == std::pair(true, true));
+      const bool is_confirmed = best_ && directory_ != nullptr && !wants_verdict && !has_other_directory(*best_);
+      has_ended = has_ended || survey->has_ended() ||
+                  (best_ && rank_of(*best_).second && (best_->has_leader() || is_confirmed));
     });
     waiting_.runner()([&] { return has_ended; });
     return {};
+  }
+
+  [[nodiscard]] bool has_other_directory(const Standing& standing) const {
+    const Member* const self = standing.cluster.members.find(asker_.id);
+    return self != nullptr && self->directory != Incarnation() && self->directory != asker_.directory;
   }
 
   [[nodiscard]] std::pair<bool, bool> rank_of(const Standing& standing) const {
@@ -169,10 +187,13 @@ class DirectoryFitter {
                      .is_new = log->last == Index() && log->notes.empty()};
   }
 
-  [[nodiscard]] bool was_removed(const Inspected& own) const {
-    const bool knows_members = own.members && own.members->has_any();
-    return may_be_same_founding(own.founding, best_->founding) &&
-           (!knows_members || proves_removal(*best_, asker_.id, *own.members));
+  // Whether the directory's own log agrees with the answer that has shown the misfit.
+  [[nodiscard]] bool is_proven(Misfit misfit, const Inspected& own) const {
+    if (misfit != Misfit::removed && misfit != Misfit::replaced) return true;
+    if (!may_be_same_founding(own.founding, best_->founding)) return false;
+    if (!own.members || !own.members->has_any()) return misfit == Misfit::removed;
+    return misfit == Misfit::removed ? proves_removal(*best_, asker_.id, *own.members)
+                                     : proves_replacement(*best_, asker_, *own.members);
   }
 
   Result<void> refit(Misfit misfit, const Genesis& genesis, SurveyGroups survey, const EventLog& log) {
@@ -188,7 +209,7 @@ class DirectoryFitter {
     // Most such starts are those of a cluster that has grown, and should not read the log twice.
     if (misfit == Misfit::other_list && !files.sign_of_data.empty()) return {};
     const auto found = inspect_log(files, record);
-    if (!found || (misfit == Misfit::removed && !was_removed(*found))) return {};
+    if (!found || !is_proven(misfit, *found)) return {};
     std::erase_if(names, [](const std::string& name) { return !is_older_copy(name); });
     const bool is_store_fixed = options_.make_log && (misfit == Misfit::other_list || !found->is_new) &&
                                 movable_store(*directory_, options_) == nullptr;
@@ -199,7 +220,7 @@ class DirectoryFitter {
                   "the log is empty, but other files have data of a cluster that this node cannot join: put the log "
                   "back, or start with an empty directory");
     }
-    if (reuse == Reuse::set_aside) return set_aside(names, log);
+    if (reuse == Reuse::set_aside) return set_aside(misfit, names, log);
     KEEL_TRY(disk.replace_now(discarding_file, {}));
     KEEL_TRY(empty_out(waiting_, *directory_, options_, false));
     return assign_data_directory(disk, {genesis.cluster_id(), options_.cluster, directory_->owner().group, asker_.id});
@@ -207,15 +228,14 @@ class DirectoryFitter {
 
   bool has_groups(SurveyGroups survey) {
     if (survey == nullptr) return false;
-    const auto found = survey(directory_->disk(), directory_->owner());
-    return !found || found->has_groups;
+    return survey(directory_->disk(), directory_->owner()).value_or(true);
   }
 
-  Result<void> set_aside(const std::vector<std::string>& older_copy, const EventLog& log) {
+  Result<void> set_aside(Misfit misfit, const std::vector<std::string>& older_copy, const EventLog& log) {
     log.write(LogSubject::membership, LogLevel::warn,
-              fmt::format("this node was removed from the cluster, and joins again. Its old data is kept in {}*{}, "
+              fmt::format("this node {}, and joins again. Its old data is kept in {}*{}, "
                           "which you may delete when it is ready, or earlier if the disk is too full for that",
-                          (options_.directory / removed_prefix).string(),
+                          describe(misfit), (options_.directory / removed_prefix).string(),
                           options_.make_log ? " and under such a name at its database" : ""));
     for (const std::string& name : older_copy) {
       KEEL_TRY(name == removed_name(folder_of_ranges) ? waiting_.remove_folder(options_.directory / name)

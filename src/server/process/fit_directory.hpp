@@ -1,4 +1,4 @@
-// The part of Start::join_or_found that comes before the node starts. It blocks.
+// What a server asks the others before its node starts. It blocks.
 #pragma once
 
 #include <string_view>
@@ -9,7 +9,7 @@
 
 namespace keel {
 
-// Begins the names of the files that a removed member has set aside.
+// Begins the names of the files that a removed or replaced member has set aside.
 inline constexpr std::string_view removed_prefix = "removed.";
 
 struct FittedDirectory {
@@ -18,7 +18,7 @@ struct FittedDirectory {
   bool has_verdict = false;  // that leader has said whether this node is a member, and it is not held out
 };
 
-// Asks the admin ports once, for a second at most. Then empties a directory that does not fit, as `plan_reuse` decides.
+// Asks the other servers once, for a second at most. Then empties a directory that does not fit, as `plan_reuse` decides.
 // `survey` is null unless `group` is a host's catalogue.
 [[nodiscard]] Result<FittedDirectory> fit_directory(Platform& platform, const ReplicaOptions& options, GroupId group,
                                                     SurveyGroups survey, const EventLog& log);

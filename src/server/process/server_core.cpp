@@ -3,30 +3,27 @@
 #include <algorithm>
 #include <utility>
 
+#include <fmt/format.h>
+
 #include "core/base/try.hpp"
 #include "runtime/machine/release_hash.hpp"
+#include "runtime/net/same_address.hpp"
 #include "server/access/guard.hpp"
 #include "server/group/first_start.hpp"
 #include "server/group/machine_options.hpp"
 #include "server/group/replay.hpp"
 #include "server/process/correction.hpp"
-#include "stores/storage/wal/wal_recovery.hpp"
 
 namespace keel {
 namespace {
 
 constexpr Duration listen_interval = std::chrono::seconds(1);
 
-bool is_on_loopback(const Member& member) {
-  const auto address = net::Address::parse(member.address);
-  return address && (address->is_loopback() || address->host == "localhost");
-}
-
 }  // namespace
 
 Result<void> ServerCore::open(ReplicaOptions options, StateMachine& machine) {
   KEEL_TRY(add_own_address(options));
-  KEEL_TRY(check_start(options));
+  KEEL_TRY(settle_start(options, is_joiner(platform_.network().resolver(), options)));
   if (!options.admin.listen.empty()) events_ = std::make_unique<EventRecord>(NodeId(options.id), executor_);
   std::vector<Observer*> observers{events_.get(), options.observer};
   std::erase(observers, nullptr);
@@ -41,7 +38,7 @@ Result<void> ServerCore::open(ReplicaOptions options, StateMachine& machine) {
   layers_.emplace(machine, wanted);
   group_.calls().run_queries_on(machine_.emplace(layers_->outermost(), executor_, announcer_.log()));
   KEEL_TRY(start_group(options, settings));
-  warn_of_unsafe_founding(options);
+  warn_of_unrecorded_address(options);
 
   Node& node = group_.node();
   machine_->start([&in_force = node.raft()] {
@@ -55,29 +52,36 @@ Result<void> ServerCore::open(ReplicaOptions options, StateMachine& machine) {
   KEEL_TRY(guard_->follow(node.status().members, options.cluster, confirm));
   node.add_observer(*guard_);
   if (peer_access_) peer_access_->watch(*peers_.hub);
-  prefer_changed_addresses(options.members);
-  if (options.isolate_copies) {
-    std::vector<std::string> named = options.join_through;
-    for (const auto& [id, address] : options.members)
-      named.push_back(address);
-    peers_.hub->keep_to(named, node.raft().genesis()->configuration.members);
-  }
+  peers_.hub->prefer_changed_addresses(node.raft().genesis()->configuration.members);
   if (settings.tcp.silence_timeout == options.election_timeout)  // not if it was tuned
     node.add_observer(shared_timeout_.emplace(*peers_.hub, options.election_timeout, *node.status().members));
   RefusedLeader& refused = refused_leader_.emplace(node, executor_, announcer_.log());
   peers_.hub->on_shut_out([&refused](NodeId peer) { refused.refused_by(peer); });
-  if (fitted_) KEEL_TRY(seek_cluster(options));
+  KEEL_ASSIGN(const auto ports, StartPorts::of(platform_, options, guard_->joining()));
+  if (fitted_) {
+    seeker_ =
+        std::make_unique<ClusterSeeker>(ClusterSeeker::Parts{group_, platform_.network(), *disk_, announcer_.log()},
+                                        ports, options, fitted_->has_verdict);
+  }
+  peer_routes_.emplace(
+      PeerRoutes::Parts{group_, platform_.network(), *peers_.hub, *guard_, parts_.groups, seeker_.get()});
   KEEL_TRY(open_ports(options, *machine_));
   KEEL_TRY(group_.run(options, settings, guard_->joining()));
-  if (seeker_) seeker_->start(admin_address());
+  start_beacon(options, ports);
+  if (seeker_) seeker_->start();
   return listen(options.listen.empty() ? options.members.at(options.id) : options.listen);
 }
 
-Result<void> ServerCore::seek_cluster(const ReplicaOptions& options) {
-  KEEL_ASSIGN(auto ports, ports_to_join(platform_, options, guard_->joining()));
-  seeker_ = std::make_unique<ClusterSeeker>(ClusterSeeker::Parts{group_, platform_.network(), *disk_, announcer_.log()},
-                                            std::move(ports), options.members, fitted_->has_verdict);
-  return {};
+// A server that only joins through admin ports calls none of them later, because a call carries its token.
+void ServerCore::start_beacon(const ReplicaOptions& options, const StartPorts& ports) {
+  std::vector<AdminTarget> called = seeker_ ? ports.all() : ports.peer_ports();
+  for (const Member& first : group_.node().raft().genesis()->configuration.members) {
+    const auto address = net::Address::parse(first.address);
+    if (address && !options.members.contains(first.id.value())) called.push_back(ports.peer_port(first.id, *address));
+  }
+  if (called.empty()) return;
+  beacon_.emplace(group_.node(), platform_.network(), called,
+                  Beacon::OwnPorts{options.members.at(options.id), admin_address()});
 }
 
 Result<void> ServerCore::open_guard(const ReplicaOptions& options) {
@@ -91,8 +95,9 @@ Result<void> ServerCore::open_guard(const ReplicaOptions& options) {
 ReplicaSettings ServerCore::settings_for(const ReplicaOptions& options) {
   NodeOptions node{.raft = {.id = NodeId(options.id), .group = parts_.group, .seed = platform_.random_number()}};
   node.contacts = members_of(options.members);
-  node.asks_to_join = !options.join_through.empty();
-  node.start = node.asks_to_join && options.start != Start::join_or_found ? Start::existing : options.start;
+  node.start = options.start;
+  node.waits_for_server = intent_of(options).seeks;
+  node.asks_to_join = node.waits_for_server || !options.join_through.empty();
   node.raft.election_timeout = options.election_timeout;
   node.raft.heartbeat_interval = options.heartbeat_interval;
   node.check_interval = options.check_interval;
@@ -140,8 +145,6 @@ Result<void> ServerCore::prepare_directory(const ReplicaOptions& options, const 
   if (due.finishes_emptying) KEEL_TRY(finish_emptying(platform_, options));
   if (due.drops_answer) KEEL_TRY(drop_answer(platform_, options));
   if (due.finishes_correction) KEEL_TRY(finish_correction(platform_, options, parts_.group, survey));
-  if (due.tries_correction)
-    KEEL_TRY(correct_first_members(platform_, options, parts_.group, survey, settings.tcp, announcer_.log()));
   if (due.moves_log) KEEL_TRY(move_unstarted_log(platform_, options));
   if (due.replays_log) KEEL_TRY(replay_recovered_log(options, settings, *machine_, platform_, announcer_.log()));
   if (due.fits_directory) {
@@ -163,11 +166,6 @@ Result<void> ServerCore::start_group(ReplicaOptions& options, ReplicaSettings& s
                                                      .node = NodeId(options.id)});
   if (!identity) return in_directory(options, identity.error());
 
-  const bool founds = genesis && options.join_through.empty() && identity->cluster == genesis->cluster_id();
-  if (founds && !options.make_log && !has_log_files(*disk_).value_or(true)) {
-    if (auto recorded = record_first_ids(*disk_, *genesis); !recorded) return in_directory(options, recorded.error());
-  }
-
   // The stored id, not that of the genesis: an address may have changed since the first start.
   settings.tcp.self.cluster = identity->cluster;
   settings.tcp.self.cluster_name = identity->cluster_name;
@@ -178,33 +176,21 @@ Result<void> ServerCore::start_group(ReplicaOptions& options, ReplicaSettings& s
   peers_ = parts_.open_peers(settings.tcp);
   if (peer_access_) peers_.hub->set_guard(*peer_access_);
   Transport& transport = settings.wrap ? settings.wrap(*peers_.transport) : *peers_.transport;
-  return group_.start(options, settings,
-                      {*disk_, *identity, std::move(genesis), transport, *machine_, fitted_ && !fitted_->sees_leader});
+  const bool can_join = fitted_ ? fitted_->sees_leader : !options.join_through.empty();
+  return group_.start(options, settings, {*disk_, *identity, std::move(genesis), transport, *machine_, can_join});
 }
 
-// Members that are all on this machine are a trial, for which the default is meant.
-void ServerCore::warn_of_unsafe_founding(const ReplicaOptions& options) {
-  if (options.start != Start::automatic || !options.join_through.empty()) return;
-  const Raft& raft = group_.node().raft();
-  const std::vector<Member>& first = raft.genesis()->configuration.members;
-  if (raft.log().last().index > Index(1) || raft.lacks_entries()) return;
-  if (first.size() == 1 || std::ranges::all_of(first, is_on_loopback)) return;
+// Either address may be the right one, because `keelctl move` does not change the options.
+void ServerCore::warn_of_unrecorded_address(const ReplicaOptions& options) {
+  const NodeStatus status = group_.node().status();
+  const Member* const self = status.members->find(NodeId(options.id));
+  const std::string& given = options.members.at(options.id);
+  if (self == nullptr || status.is_joining || status.members->members.size() == 1) return;
+  if (net::is_same_address(self->address, given)) return;
   announcer_.log().write(LogSubject::membership, LogLevel::warn,
-                         "this node has no data, and founds a cluster unless it hears of one at once. That default is "
-                         "not safe in production, because servers that have lost their disks can found a second "
-                         "cluster: use `Start::join_or_found` (docs/guide/membership.md)");
-}
-
-// An address that was changed here since the cluster was founded takes precedence over the one in the log. But one that
-// was left as it was must not hide that the member has moved by `change_members`. For members that came later nothing
-// says which of the two is newer, so the one given here is only a fallback.
-void ServerCore::prefer_changed_addresses(const MemberAddresses& given) {
-  std::map<NodeId, std::string> changed;
-  for (const auto& [id, address] : given) {
-    const Member* first = group_.node().raft().genesis()->configuration.find(NodeId(id));
-    if (first != nullptr && first->address != address) changed[NodeId(id)] = address;
-  }
-  peers_.hub->set_addresses(std::move(changed));
+                         fmt::format("this node's log has it at {0}, but its options say {1}, where the other members "
+                                     "do not look for it; if it has moved, run 'keelctl move {2} {1}'",
+                                     self->address, given, options.id));
 }
 
 Result<void> ServerCore::open_ports(const ReplicaOptions& options, StateMachine& machine) {
@@ -256,11 +242,13 @@ void ServerCore::stop() {
     if (editor_) editor_->stop();
     leader_work_.close();
     if (seeker_) seeker_->stop();
+    beacon_.reset();
     group_.stop();
     consumers_->stop();
     if (admin_) admin_->stop();
     if (clients_) clients_->stop();
     if (peers_.hub != nullptr) peers_.hub->stop();
+    if (peer_routes_) peer_routes_->stop();
     if (peer_access_) peer_access_->stop();
     if (guard_) guard_->stop();
     if (disk_) disk_->stop();  // the directory can be opened again at once

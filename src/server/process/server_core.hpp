@@ -19,10 +19,12 @@
 #include "server/group/machine_runner.hpp"
 #include "server/ports/admin_port.hpp"
 #include "server/ports/client_port.hpp"
+#include "server/ports/peer_routes.hpp"
 #include "server/process/correction.hpp"
 #include "server/process/descriptor_alarm.hpp"
 #include "server/process/fit_directory.hpp"
 #include "server/process/refused_leader.hpp"
+#include "server/start/beacon.hpp"
 #include "server/start/cluster_seeker.hpp"
 
 namespace keel {
@@ -97,10 +99,9 @@ class ServerCore {
   ReplicaSettings settings_for(const ReplicaOptions& options);
   Result<void> prepare_directory(const ReplicaOptions& options, const ReplicaSettings& settings);
   Result<void> start_group(ReplicaOptions& options, ReplicaSettings& settings);
-  Result<void> seek_cluster(const ReplicaOptions& options);
+  void start_beacon(const ReplicaOptions& options, const StartPorts& ports);
   Result<void> open_guard(const ReplicaOptions& options);
-  void warn_of_unsafe_founding(const ReplicaOptions& options);
-  void prefer_changed_addresses(const MemberAddresses& given);
+  void warn_of_unrecorded_address(const ReplicaOptions& options);
   Result<void> open_ports(const ReplicaOptions& options, StateMachine& machine);
   Result<void> listen(const std::string& address);
 
@@ -122,8 +123,10 @@ class ServerCore {
   GroupCore group_{platform_, announcer_};
   const std::shared_ptr<client::ConsumerHub> consumers_ = std::make_shared<client::ConsumerHub>(
       executor_, [this] { return std::make_unique<client::NodeSource>(group_.node(), group_.calls().has_sessions()); });
-  std::optional<FittedDirectory> fitted_;  // these two only with Start::join_or_found
+  std::optional<FittedDirectory> fitted_;  // these two only with StartIntent::seeks
   std::unique_ptr<ClusterSeeker> seeker_;
+  std::optional<Beacon> beacon_;
+  std::optional<PeerRoutes> peer_routes_;
   std::unique_ptr<ClientPort> clients_;  // null without a port for clients
   std::unique_ptr<Admin> admin_;         // null without an admin port
   ScopedTimer listen_again_{executor_};

@@ -7,11 +7,9 @@
 
 #include <fmt/format.h>
 
-#include "core/base/byte_text.hpp"
 #include "core/raft/holds.hpp"
 #include "node/identity/newcomer.hpp"
 #include "node/node_internals.hpp"
-#include "server/admin/hex.hpp"
 #include "server/start/beacon.hpp"
 #include "stores/storage/catalogue_group.hpp"
 
@@ -23,7 +21,7 @@ constexpr Duration between_rounds = std::chrono::milliseconds(350);
 constexpr Duration pause_for_each_address = std::chrono::milliseconds(50);
 constexpr Duration between_own_verdicts = std::chrono::milliseconds(50);
 constexpr Duration between_wait_lines = std::chrono::seconds(2);
-constexpr Duration least_listening_time = std::chrono::seconds(1);
+constexpr int haste_before_founding = 4;  // divides the pause between rounds
 constexpr std::size_t enough_reason_bytes = 1500;
 
 std::string nodes_text(const std::set<NodeId>& ids) {
@@ -54,14 +52,10 @@ std::string summary_of(const Findings& found, const Node& node) {
   return fmt::format("this node has no data, and waits for {} to agree to a founding", nodes_text(found.undecided));
 }
 
-std::string name_in_questions(const Node& node) { return hex_of(as_bytes(node.raft().genesis()->cluster_name)); }
-
-// A port that listens on all interfaces is reached at the host that peers use.
-std::string reachable_admin_port(const std::string& listening, const std::string& for_peers) {
-  const auto admin = net::Address::parse(listening);
-  const auto own = net::Address::parse(for_peers);
-  if (!admin || !own || (admin->host != "0.0.0.0" && admin->host != "::")) return listening;
-  return net::Address{own->host, admin->port}.text();
+// Nobody can call a server whose port the system chooses.
+Duration time_to_listen(Node& node, const std::string& own_address) {
+  const auto own = net::Address::parse(own_address);
+  return own && own->port == 0 ? Duration() : listening_time_of(node);
 }
 
 bool is_known_to(net::Resolver& resolver, const std::string& address) {
@@ -73,22 +67,20 @@ bool is_known_to(net::Resolver& resolver, const std::string& address) {
 
 }  // namespace
 
-ClusterSeeker::ClusterSeeker(Parts parts, std::vector<AdminTarget> ports, MemberAddresses members, bool has_verdict)
+// Only an admin port can add a server again, so a node without any needs no verdict.
+ClusterSeeker::ClusterSeeker(Parts parts, StartPorts ports, const ReplicaOptions& options, bool has_verdict)
     : parts_(parts),
       ports_(std::move(ports)),
-      members_(std::move(members)),
+      members_(options.members),
+      start_(options.start),
+      listening_time_(listening_time_of(node_)),
       newcomer_(NodeInternals::newcomer_of(node_)),
-      wants_verdict_(!has_verdict && !newcomer_.is_apart()),
+      wants_verdict_(!has_verdict && !newcomer_.is_apart() && !ports_.admin_ports().empty() &&
+                     start_ != Start::new_cluster),
       next_line_(executor_.now() + between_wait_lines) {}
 
-ClusterSeeker::~ClusterSeeker() = default;
-
-void ClusterSeeker::start(const std::string& admin) {
-  const NodeId id = node_.raft().options().id;
-  const std::string& own = members_.at(id.value());
-  const StartQuestion call{.from = id, .admin = reachable_admin_port(admin, own), .name = name_in_questions(node_)};
-  beacon_ = std::make_unique<Beacon>(node_, parts_.network, ports_, call, listening_time());
-  (void)is_known_to(parts_.network.resolver(), own);  // begins the lookup
+void ClusterSeeker::start() {
+  (void)is_known_to(parts_.network.resolver(), own_address_);  // begins the lookup
   confirm_membership();
   if (!newcomer_.is_apart() && node_.status().is_joining) parts_.group.join_through({});
   begin_round();
@@ -97,22 +89,34 @@ void ClusterSeeker::start(const std::string& admin) {
 void ClusterSeeker::stop() {
   timer_.cancel();
   survey_.reset();
-  beacon_.reset();
   confirm_again_.reset();
 }
 
-void ClusterSeeker::heard(const StartQuestion& question) {
-  if (question.blank_in != ClusterId() && question.blank_in != node_.raft().genesis()->cluster_id())
-    other_list_at_ = executor_.now();
-  const auto admin = net::Address::parse_typed(question.admin);
-  if (!admin || question.name != name_in_questions(node_)) return;
-  if (ports_of_holders_.size() >= max_members && !ports_of_holders_.contains(question.from)) return;
-  AdminTarget port = ports_.front();
-  port.address.host = admin->host;
-  port.address.port = std::to_string(admin->port);
-  ports_of_holders_.insert_or_assign(question.from, std::move(port));
+// The round in progress may wait long for a server that has only now come up, so a new round begins.
+void ClusterSeeker::heard(const StartQuestion& question, AskedAt where) {
+  if (!question.name.empty()) return note_caller(question, where);
+  if (question.blank_in == ClusterId()) return;
+  if (question.blank_in != node_.raft().genesis()->cluster_id()) other_list_at_ = executor_.now();
+  if (!newcomer_.is_apart() || !confirm_again_ || !members_.contains(question.from.value())) return;
+  if (std::exchange(last_askers_[question.from], question.directory) == question.directory) return;
+  survey_.reset();
+  timer_.after({}, [this] { begin_round(); });
+}
+
+void ClusterSeeker::note_caller(const StartQuestion& question, AskedAt where) {
+  if (question.name != name_in_calls(node_) || callers_.size() >= 2 * max_members) return;
   callers_.insert(question.from);
   agrees_ = false;
+  const auto address = net::Address::parse_typed(question.port);
+  const std::pair key(question.from, where);
+  if (!address || (ports_of_holders_.size() >= 2 * max_members && !ports_of_holders_.contains(key))) return;
+  if (where == AskedAt::peer_port) {
+    ports_of_holders_.insert_or_assign(key, ports_.peer_port(question.from, *address));
+  } else if (!ports_.admin_ports().empty()) {
+    AdminTarget& port = ports_of_holders_[key] = ports_.admin_ports().front();
+    port.address.host = address->host;
+    port.address.port = std::to_string(address->port);
+  }
 }
 
 // A node that has been a member since its start stays out when it is removed. Hearing a leader does not prove that,
@@ -129,14 +133,8 @@ void ClusterSeeker::confirm_membership() {
                         });
 }
 
-// A member without a leader is silent for up to two election timeouts, and must connect first. Members must come to
-// the same time as empty servers, which know no shared setting.
-Duration ClusterSeeker::listening_time() const {
-  return std::max(NodeInternals::own_election_timeout(node_) * 5 / 2, least_listening_time);
-}
-
 Asker ClusterSeeker::asker() const {
-  const auto callers = std::views::keys(ports_of_holders_);
+  const auto callers = ports_of_holders_ | std::views::keys | std::views::keys;
   return {.id = node_.raft().options().id,
           .genesis = *node_.raft().genesis(),
           .members = members_,
@@ -149,25 +147,14 @@ Asker ClusterSeeker::asker() const {
 void ClusterSeeker::begin_round() {
   const NodeStatus status = node_.status();
   const bool has_arrived = newcomer_.stage() == StartStage::member && !status.is_joining && !wants_verdict_;
-  if (has_arrived) check_own_address(*status.members);
   if (has_arrived || status.state != NodeState::running) return summary_.clear(), reason_.clear();
   round_began_ = executor_.now();
-  std::vector<AdminTarget> ports = ports_;
-  for (const auto& [id, port] : ports_of_holders_)
+  std::vector<AdminTarget> ports = wants_verdict_ ? ports_.admin_ports() : ports_.all();
+  for (const auto& [caller, port] : ports_of_holders_)
     ports.push_back(port);
   StartQuestion question{node_.raft().options().id, status.directory, wants_verdict_};
   if (newcomer_.is_apart()) question.blank_in = node_.raft().genesis()->cluster_id();
-  survey_.emplace(parts_.network, std::move(ports), question, listening_time(), [this] { on_answer(); });
-}
-
-// Either address may be the right one, because `keelctl move` does not change the options.
-void ClusterSeeker::check_own_address(const Configuration& members) const {
-  const Member* const self = members.find(node_.raft().options().id);
-  if (self == nullptr || self->address == members_.at(self->id.value())) return;
-  parts_.log.write(LogSubject::membership, LogLevel::warn,
-                   fmt::format("the cluster has this node at {0}, but its options say {1}; if the options are right, "
-                               "run 'keelctl move {2} {1}'",
-                               self->address, members_.at(self->id.value()), self->id.value()));
+  survey_.emplace(parts_.network, std::move(ports), question, listening_time_, [this] { on_answer(); });
 }
 
 // A round may take long. A node that is about to follow some founders must not agree to others meanwhile.
@@ -181,7 +168,6 @@ void ClusterSeeker::on_answer() {
 void ClusterSeeker::end_round() {
   const std::vector<PortAnswer> answers = survey_->answers();
   survey_.reset();
-  timer_.after(between_rounds + (std::ssize(answers) * pause_for_each_address), [this] { begin_round(); });
   const Asker self = asker();
   Findings found = weigh_answers(answers, self);
   follow_holders(answers, self);
@@ -190,6 +176,7 @@ void ClusterSeeker::end_round() {
   const bool is_removed = wants_verdict_ && found.witness != nullptr &&
                           proves_removal(*found.witness, self.id, node_.raft().configurations());
   const bool is_held = found.newest != nullptr && is_held_out(*found.newest, self.id);
+  const Result<void> may_join = check_may_join(found);
   const StartStep step = plan_step({.stage = newcomer_.stage(),
                                     .cluster = found.cluster,
                                     .agreement = follow_agreement(found),
@@ -197,9 +184,42 @@ void ClusterSeeker::end_round() {
                                     .is_expected = !found.offered.empty(),
                                     .has_lost_founders = found.has_lost_founders,
                                     .is_removed = is_removed,
-                                    .is_held_out = is_held});
+                                    .is_held_out = is_held,
+                                    .may_join = may_join.has_value()});
+  timer_.after(pause_after(step, found, answers.size()), [this] { begin_round(); });
+  hasten_first_election(answers);
   take(step, found);
-  if (is_held) explain_hold();
+  if (is_held) return explain_refusal(why_held_out(self.id));
+  if (step == StartStep::wait && !may_join) explain_refusal(may_join.error().message);
+}
+
+// No error unless a cluster is there to be joined.
+Result<void> ClusterSeeker::check_may_join(const Findings& found) const {
+  if (found.cluster < ClusterSeen::with_other_genesis || !newcomer_.is_apart()) return {};
+  if (start_ == Start::new_cluster) {
+    return fail(ErrorCode::denied,
+                "this node has no data, but its cluster exists: mount its disk, or let it join by starting it without "
+                "`Start::new_cluster`");
+  }
+  if (!ports_.admin_ports().empty()) return {};
+  const Configuration& members = found.newest != nullptr ? *found.newest : found.witness->cluster.members;
+  return check_own_place(members, node_.raft().options().id, own_address_);
+}
+
+Duration ClusterSeeker::pause_after(StartStep step, const Findings& found, std::size_t addresses) const {
+  const Duration usual = between_rounds + (static_cast<int>(addresses) * pause_for_each_address);
+  if (!found.obstacles.empty()) return usual;
+  if (step == StartStep::found || step == StartStep::follow_founders) return between_own_verdicts;
+  return usual / haste_before_founding;
+}
+
+// The founders need not wait for an election timeout, because they know that there is no leader.
+void ClusterSeeker::hasten_first_election(const std::vector<PortAnswer>& answers) {
+  const Raft& raft = node_.raft();
+  const auto is_blank = [](const PortAnswer& each) { return each.standing && each.standing->agrees; };
+  if (newcomer_.stage() == StartStage::founder && raft.term() <= Term(1) && std::ranges::none_of(answers, is_blank) &&
+      raft.genesis()->configuration.members.front().id == raft.options().id)
+    node_.expire(Timer::election);
 }
 
 void ClusterSeeker::follow_holders(const std::vector<PortAnswer>& answers, const Asker& self) {
@@ -220,7 +240,7 @@ void ClusterSeeker::follow_holders(const std::vector<PortAnswer>& answers, const
   for (const NodeId id : std::exchange(callers_, {}))
     note(id, true);
   holders_.erase(self.id);
-  std::erase_if(ports_of_holders_, [this](const auto& each) { return !holders_.contains(each.first); });
+  std::erase_if(ports_of_holders_, [this](const auto& each) { return !holders_.contains(each.first.first); });
 }
 
 void ClusterSeeker::add_own_obstacles(Findings& found) const {
@@ -231,12 +251,13 @@ void ClusterSeeker::add_own_obstacles(Findings& found) const {
   }
   // Blank servers connect to their peers too, and a refused connection does not show whether its node has data.
   const auto is_recent = [this](std::optional<Instant> at) {
-    return at && executor_.now() < *at + 2 * listening_time();
+    return at && executor_.now() < *at + 2 * listening_time_;
   };
   if (is_recent(other_genesis_at_) && !is_recent(other_list_at_))
     found.obstacles.emplace_back("a peer has other first members");
-  const Member* const own = node_.raft().genesis()->configuration.find(node_.raft().options().id);
-  if (own != nullptr && !is_known_to(parts_.network.resolver(), members_.at(own->id.value())))
+  if (start_ == Start::existing) found.obstacles.emplace_back("with `Start::existing`, this node founds no cluster");
+  const bool is_first = node_.raft().genesis()->configuration.find(node_.raft().options().id) != nullptr;
+  if (is_first && !is_known_to(parts_.network.resolver(), own_address_))
     found.obstacles.emplace_back("the name in its own address does not resolve, so no member could reach it");
   if (newcomer_.has_old_state())
     found.obstacles.emplace_back("the state machine has data: to found a new cluster, move its files aside");
@@ -248,7 +269,8 @@ Agreement ClusterSeeker::follow_agreement(const Findings& found) {
   if (!is_unanimous || agreed_ != found.present) agreed_at_ = executor_.now();
   agreed_ = is_unanimous ? found.present : Founders();
   if (!found.obstacles.empty()) return Agreement::none;
-  return round_began_ >= agreed_at_ + listening_time() ? Agreement::lasting : Agreement::no_data;
+  const bool has_listened = is_unanimous && round_began_ >= agreed_at_ + time_to_listen(node_, own_address_);
+  return has_listened ? Agreement::lasting : Agreement::no_data;
 }
 
 void ClusterSeeker::take(StartStep step, const Findings& found) {
@@ -282,15 +304,15 @@ void ClusterSeeker::start_again(const Findings& found) {
                                                                     : "it was removed from the cluster")});
 }
 
-void ClusterSeeker::explain_hold() {
-  reason_ = summary_ = why_held_out(node_.raft().options().id);
+void ClusterSeeker::explain_refusal(std::string why) {
+  reason_ = summary_ = std::move(why);
   if (std::exchange(logged_, reason_) != reason_) parts_.log.write(LogSubject::membership, LogLevel::warn, reason_);
 }
 
 // Servers that start together wait for a moment, which is no reason for a warning.
 void ClusterSeeker::explain_wait(const Findings& found) {
   const bool is_founding = newcomer_.stage() == StartStage::founder && !found.has_lost_founders;
-  if (is_founding || found.cluster == ClusterSeen::with_leader) return;
+  if (is_founding || found.cluster >= ClusterSeen::with_other_genesis) return;
   reason_ = summary_ = summary_of(found, node_);
   for (const std::string& obstacle : found.obstacles) {
     if (reason_.size() < enough_reason_bytes) reason_ += "; " + obstacle;

@@ -15,7 +15,13 @@ constexpr std::size_t max_addresses_of_name = 2 * max_members;
 
 bool is_over_ipv6(const PortAnswer& answer) { return answer.port.address.host.contains(':'); }
 
-Result<Standing> standing_in(const Result<AdminReply>& reply) {
+std::string name_of_server(const AdminTarget& port) {
+  return port.peer == nobody ? "" : fmt::format("node {} at ", port.peer.value());
+}
+
+Result<Standing> standing_in(const Result<AdminReply>& reply, const AdminTarget& port) {
+  if (!reply && reply.error().code == ErrorCode::corrupt && port.peer != nobody)
+    return fail(ErrorCode::corrupt, "no answer: it runs Keel 0.6 or earlier, requires TLS, or is another program");
   if (!reply) return std::unexpected(reply.error());
   return reply->status == 200 ? Standing::parse(reply->body) : fail(ErrorCode::denied, refusal_in(*reply));
 }
@@ -52,7 +58,8 @@ void PortSurvey::ask(std::size_t port, const Result<net::Addresses>& found) {
   const AdminAddress& given = ports_[port].address;
   if (!found) {
     answers_of_port_[port].push_back(answers_.size());
-    return answers_.push_back({ports_[port], given.host + ":" + given.port, std::unexpected(found.error())});
+    return answers_.push_back(
+        {ports_[port], name_of_server(ports_[port]) + given.host + ":" + given.port, std::unexpected(found.error())});
   }
   for (const net::Address& address : *found) {
     const auto same = std::ranges::find_if(answers_, [&](const PortAnswer& each) {
@@ -61,13 +68,13 @@ void PortSurvey::ask(std::size_t port, const Result<net::Addresses>& found) {
     const auto index = static_cast<std::size_t>(same - answers_.begin());
     answers_of_port_[port].push_back(index);
     if (same != answers_.end()) continue;
-    const std::string name = address.host == given.host ? "" : given.host + " at ";
+    const std::string name = name_of_server(ports_[port]) + (address.host == given.host ? "" : given.host + " at ");
     answers_.push_back({ports_[port], name + address.text(), fail(ErrorCode::timed_out, "no reply yet")});
     answers_.back().port.address.host = address.host;
     ++pending_;
     calls_.emplace_back(network_, answers_.back().port, target_, std::nullopt, timeout_,
                         [this, index](const Result<AdminReply>& reply) {
-                          answers_[index].standing = standing_in(reply);
+                          answers_[index].standing = standing_in(reply, answers_[index].port);
                           --pending_;
                           changed_();
                         });

@@ -17,7 +17,7 @@ struct PortAnswer {
   Result<Standing> standing;
 };
 
-// Asks all addresses of some admin ports at once. Destroying it ends the calls.
+// Asks all addresses of some ports at once. Destroying it ends the calls.
 class PortSurvey {
  public:
   // `changed` runs after each answer, never from the constructor. It must not destroy this object.

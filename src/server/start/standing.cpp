@@ -44,13 +44,13 @@ StartQuestion StartQuestion::in(const AdminRequest& request) {
           .directory = Incarnation(request.number("directory")),
           .wants_verdict = request.number("verdict") != 0,
           .blank_in = ClusterId(request.number("blank")),
-          .admin = std::string(request.parameter("admin")),
+          .port = std::string(request.parameter("admin")),
           .name = std::string(request.parameter("name"))};
 }
 
 std::string StartQuestion::target() const {
   return fmt::format("/join?start=1&from={}&directory={}&verdict={:d}&blank={}&admin={}&name={}", from.value(),
-                     directory.value(), wants_verdict, blank_in.value(), admin, name);
+                     directory.value(), wants_verdict, blank_in.value(), port, name);
 }
 
 // Large numbers are strings, because JSON readers round them.

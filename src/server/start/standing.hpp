@@ -11,15 +11,15 @@
 
 namespace keel {
 
-// What a server with Start::join_or_found asks the admin ports: GET /join?start=1.
+// What a starting server asks the admin ports and the ports for peers: GET /join?start=1.
 struct StartQuestion {
   NodeId from;
   Incarnation directory = {};
   bool wants_verdict = false;
   ClusterId blank_in = {};  // of a blank asker: the cluster that it would found
   // These two come from a Beacon, whose node has data.
-  std::string admin = {};  // its admin port, as HOST:PORT
-  std::string name = {};   // of its cluster, in hexadecimal
+  std::string port = {};  // its own port of the kind that it calls, as HOST:PORT; empty if it has none
+  std::string name = {};  // of its cluster, in hexadecimal
 
   [[nodiscard]] static StartQuestion in(const AdminRequest& request);
   [[nodiscard]] std::string target() const;

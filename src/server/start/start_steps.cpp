@@ -52,6 +52,13 @@ void weigh_cluster(const PortAnswer& answer, const Asker& asker, Findings& found
   found.witness = &standing;
 }
 
+// A server may answer at its admin port before its name resolves, or at only one of that name's addresses.
+bool has_answered_elsewhere(const PortAnswer& failed, const std::vector<PortAnswer>& answers) {
+  return !failed.standing && failed.port.peer != nobody && std::ranges::any_of(answers, [&](const PortAnswer& each) {
+    return each.standing && each.standing->id == failed.port.peer;
+  });
+}
+
 bool lacks_majority(const Founders& founders, const Founders& present) {
   std::size_t lost = 0;
   for (std::size_t i = 0; i < founders.size(); ++i) {
@@ -65,10 +72,7 @@ bool lacks_majority(const Founders& founders, const Founders& present) {
 bool is_related(const Standing& standing, const Asker& asker) {
   const auto is_listed = [&](const Member& member) {
     const auto listed = asker.members.find(member.id.value());
-    if (listed == asker.members.end()) return false;
-    const auto given = net::Address::parse(listed->second);
-    const auto recorded = net::Address::parse(member.address);
-    return given && recorded && net::is_same_address(*given, *recorded);
+    return listed != asker.members.end() && net::is_same_address(listed->second, member.address);
   };
   const Invitation& cluster = standing.cluster;
   const bool is_recovered_caller = cluster.members.history.parent != 0 && asker.callers.contains(standing.id);
@@ -86,10 +90,36 @@ bool proves_removal(const Standing& standing, NodeId id, const Configurations& o
   return knows_of_it ? changed_at >= own.changed_at() : changed_at > own.changed_at();
 }
 
+// Members that are not joint show that the joint configuration with the replacement is committed.
+bool proves_replacement(const Standing& standing, const Asker& asker, const Configurations& own) {
+  if (asker.directory == Incarnation()) return false;  // its notes were not readable
+  const Member* const before = own.current()->find(asker.id);
+  const Member* const now = standing.cluster.members.find(asker.id);
+  return standing.has_leader() && !standing.cluster.members.joint && before != nullptr && now != nullptr &&
+         before->directory == asker.directory && now->directory != asker.directory && now->directory != Incarnation() &&
+         now->added > before->added && net::is_same_address(now->address, asker.members.at(asker.id.value()));
+}
+
+Result<void> check_own_place(const Configuration& members, NodeId id, const std::string& address) {
+  const Member* const member = members.find(id);
+  if (member == nullptr || member->role == MemberRole::none) {
+    return fail(ErrorCode::denied, fmt::format("node {} is not a member of its cluster: to add it, name the admin port "
+                                               "of a member in its `join_through`",
+                                               id.value()));
+  }
+  if (net::is_same_address(member->address, address)) return {};
+  return fail(ErrorCode::denied, escape_controls(fmt::format(
+                                     "the cluster has node {0} at {1}, and not at {2}: if that node has moved, run "
+                                     "'keelctl move {0} {2}', or name the admin port of a member in its "
+                                     "`join_through`",
+                                     id.value(), member->address, address)));
+}
+
 Findings weigh_answers(const std::vector<PortAnswer>& answers, const Asker& asker) {
   Findings found;
   std::map<NodeId, Incarnation> directories{{asker.id, asker.directory}};
   for (const PortAnswer& answer : answers) {
+    if (has_answered_elsewhere(answer, answers)) continue;
     if (const std::string why = obstacle_in(answer.standing, asker); !why.empty())
       found.obstacles.push_back(answer.name + ": " + why);
     if (!answer.standing || !is_related(*answer.standing, asker)) continue;
@@ -107,20 +137,21 @@ Findings weigh_answers(const std::vector<PortAnswer>& answers, const Asker& aske
     found.present.push_back(directories[member.id]);
   }
   if (!found.silent.empty() && found.obstacles.empty())
-    found.obstacles.emplace_back("`join_through` must lead to the admin ports of all first members");
+    found.obstacles.emplace_back("`members` must have the addresses of all first members");
   found.has_lost_founders = lacks_majority(asker.founders.empty() ? found.offered : asker.founders, found.present);
   return found;
 }
 
 // The first rule that applies decides.
 StartStep plan_step(const StepFacts& facts) {
-  const bool can_join = facts.cluster == ClusterSeen::with_leader;
+  const bool can_join = facts.cluster == ClusterSeen::with_leader && facts.may_join;
   const bool has_nobody_data = facts.cluster == ClusterSeen::none && facts.agreement != Agreement::none;
 
   if (facts.stage == StartStage::writing || facts.is_held_out) return StartStep::wait;
   if (facts.is_removed) return StartStep::start_again;
   if (facts.stage == StartStage::member) return StartStep::wait;
-  if (facts.cluster == ClusterSeen::with_other_genesis) return StartStep::start_again;
+  if (facts.cluster == ClusterSeen::with_other_genesis)
+    return facts.may_join ? StartStep::start_again : StartStep::wait;
   if (facts.stage == StartStage::founder)
     return has_nobody_data && facts.has_lost_founders ? StartStep::withdraw : StartStep::wait;
   if (facts.stage == StartStage::blank && facts.is_expected && !facts.has_lost_founders)
@@ -131,17 +162,23 @@ StartStep plan_step(const StepFacts& facts) {
   return facts.is_lowest && facts.agreement == Agreement::lasting ? StartStep::found : StartStep::wait;
 }
 
+std::string_view describe(Misfit misfit) {
+  if (misfit == Misfit::removed) return "was removed from the cluster";
+  if (misfit == Misfit::replaced) return "was replaced while it ran with another data directory";
+  return "has no data, but other first members than its cluster";
+}
+
 // Discarding a vote is like losing the disk: the directory comes back as another one, which must join.
 Result<Reuse> plan_reuse(Misfit misfit, Contents contents, bool has_copy, bool is_store_fixed) {
   const bool has_entries = contents >= Contents::part;
-  if (misfit == Misfit::removed ? contents == Contents::nothing : has_entries) return Reuse::keep;
+  const bool is_out = misfit == Misfit::removed || misfit == Misfit::replaced;
+  if (is_out ? contents == Contents::nothing : has_entries) return Reuse::keep;
   if (is_store_fixed && misfit == Misfit::other_list) return Reuse::keep;
   if (is_store_fixed) {
     return fail(ErrorCode::invalid,
                 fmt::format("this node {}, and Keel cannot empty the database that has its log: move that database "
                             "and the files of this directory aside, and start again to join",
-                            misfit == Misfit::removed ? "was removed from the cluster"
-                                                      : "has no data, but other first members than its cluster"));
+                            describe(misfit)));
   }
   return contents == Contents::data || (has_entries && !has_copy) ? Reuse::set_aside : Reuse::discard;
 }

@@ -1,4 +1,4 @@
-// The decisions of Start::join_or_found. All functions are pure.
+// How a server founds or joins its cluster. All functions are pure.
 //
 // A directory without data is blank: it neither votes nor meets a peer. It gets a vote by joining, or as a founder:
 //
@@ -14,6 +14,7 @@
 #include <cstdint>
 #include <set>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "keel/raft/configurations.hpp"
@@ -41,6 +42,14 @@ struct Asker {
 // Whether the answer shows a removal that came after the members which the asker has in its own log. A leader on an old
 // copy of a disk lacks later members too, and those have the newer data.
 [[nodiscard]] bool proves_removal(const Standing& standing, NodeId id, const Configurations& own);
+
+// Whether the answer shows that another directory has taken the asker's place at the asker's address, after the members
+// which the asker has in its own log. That happens if a server starts once before its disk is mounted.
+[[nodiscard]] bool proves_replacement(const Standing& standing, const Asker& asker, const Configurations& own);
+
+// A port for peers asks for no credentials, so there a server can only take its own place again: it must be a member,
+// at the address that the cluster has recorded. Error: `denied`.
+[[nodiscard]] Result<void> check_own_place(const Configuration& members, NodeId id, const std::string& address);
 
 // The best cluster that has answered, in rising order.
 enum class ClusterSeen : std::uint8_t { none, leaderless, with_other_genesis, with_leader };
@@ -78,6 +87,7 @@ struct StepFacts {
   bool has_lost_founders = false;  // those that remain are no majority
   bool is_removed = false;         // before this start
   bool is_held_out = false;
+  bool may_join = true;  // by its options, and through the ports that have answered
 };
 
 enum class StartStep : std::uint8_t {
@@ -103,7 +113,11 @@ enum class Misfit : std::uint8_t {
   other_list,     // the options have another genesis, and no cluster has answered
   other_cluster,  // a cluster with another genesis has answered
   removed,
+  replaced,
 };
+
+// Completes a sentence that begins with "this node".
+[[nodiscard]] std::string_view describe(Misfit misfit);
 
 enum class Reuse : std::uint8_t { keep, discard, set_aside };
 // `has_copy`: the directory has data that was set aside before. `is_store_fixed`: the log is in a store that cannot be

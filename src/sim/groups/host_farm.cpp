@@ -46,12 +46,11 @@ Result<void> HostFarm::try_found(std::uint64_t size, const Tune& change) {
     HostOptions& options = add_server().options;
     for (std::uint64_t each = 1; each <= size; ++each)
       options.hosts[each] = address_of(each) + ":7101";
-    options.start = Start::new_cluster;
     if (change) change(options);
     KEEL_TRY(try_start(id));
-    options.start = Start::automatic;
   }
-  run_for(3 * server(1).options.election_timeout);
+  const Duration timeout = server(1).options.election_timeout;
+  run_for(listening_time_of(timeout) + std::chrono::milliseconds(500) + (2 * timeout));
   return {};
 }
 

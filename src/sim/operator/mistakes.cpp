@@ -1,3 +1,5 @@
+#include <ranges>
+
 #include <fmt/format.h>
 
 #include "sim/operator/steps.hpp"
@@ -19,10 +21,10 @@ Server* any_founder(Operator& admin) {
   return founders.empty() ? nullptr : admin.random().pick(founders);
 }
 
-// The options of a founder whose disk is not mounted.
-ReplicaOptions without_data(Operator& admin, const Server& founder, Start start) {
+// The options of a member whose disk is not mounted.
+ReplicaOptions without_data(Operator& admin, const Server& member, Start start) {
   return {.cluster = admin.cluster(),
-          .id = founder.id().value(),
+          .id = member.id().value(),
           .members = admin.addresses(),
           .directory = {},
           .first_members = admin.founders(),
@@ -35,6 +37,19 @@ void end_mistake(Operator& admin, Server& stray, Server& member, bool may_be_los
   if (may_be_lost && admin.random().chance(0.5)) return (void)admin.replace(member);
   admin.switch_on(member);
   admin.settle();
+}
+
+// Another directory has run with the member's id and address, and may have taken its place. The member then sets its
+// data aside, and joins again.
+void put_disk_back(Operator& admin, Server& member) {
+  ReplicaOptions& options = member.options();
+  options.cluster = admin.cluster();
+  options.members = admin.addresses();
+  options.first_members = admin.founders();
+  options.start = Start::join_or_found;
+  if (options.members.size() == 1 || admin.random().chance(0.5)) options.join_through.clear();
+  member.set_purpose(Purpose::stray);
+  admin.switch_on(member);
 }
 
 // Stops a member. Returns whether the other members could remove or replace it.
@@ -62,30 +77,51 @@ bool start_old_machine(Operator& admin) {
   Server* const displaced = member_at(admin, old.host());
   if (displaced != nullptr) admin.stop(*displaced);
   admin.switch_on(old);
-  if (&old.ledger() == &admin.ledger()) {
+  const bool is_of_cluster = &old.ledger() == &admin.ledger();
+  const bool may_take_place = is_of_cluster && displaced != nullptr && displaced->id() == old.id();
+  if (is_of_cluster && !may_take_place) {
     admin.expect_never_ready(old);
   } else {
     admin.site().run_for(6 * admin.site().election_timeout());
   }
-  if (displaced != nullptr) admin.switch_on(*displaced);
+  if (displaced != nullptr) may_take_place ? put_disk_back(admin, *displaced) : admin.switch_on(*displaced);
   if (admin.random().chance(0.5)) old.switch_off();
   admin.settle();
   return true;
 }
 
-// A sole founder may found a cluster, unless it is told not to, or hears the others.
+// One member or a majority starts without its disks, which are mounted later. At least one member keeps its data, or
+// nothing could keep the others from founding a cluster.
 bool start_empty_directory(Operator& admin) {
-  Server* const member = any_founder(admin);
-  if (member == nullptr) return false;
-  const bool is_sole = admin.founders().size() == 1;
-  Start start = admin.random().pick(std::array{Start::existing, Start::automatic, Start::new_cluster});
-  if (is_sole && (start == Start::new_cluster || admin.members().size() == 1)) start = Start::existing;
-  if (is_sole && start == Start::automatic) admin.calm_down();
-  const bool is_spare = stop_member(admin, *member);
-  Server& empty = admin.new_server(member->host(), without_data(admin, *member, start), Purpose::stray);
-  admin.switch_on(empty);
-  admin.expect_never_ready(empty);
-  end_mistake(admin, empty, *member, is_spare);
+  std::vector<Server*> members = admin.members();
+  const bool is_majority = members.size() >= 3 && admin.random().chance(0.3);
+  const std::size_t count = is_majority ? (members.size() / 2) + 1 : 1;
+  Start start =
+      admin.random().pick(std::array{Start::join_or_found, Start::join_or_found, Start::existing, Start::new_cluster});
+  if (members.size() == 1) start = Start::existing;
+  while (members.size() > count)
+    std::erase(members, admin.random().pick(std::vector(members)));
+  const bool is_spare = stop_member(admin, *members.front());
+  for (Server* member : members | std::views::drop(1))
+    admin.stop(*member);
+  std::vector<Server*> empty;
+  for (Server* member : members) {
+    empty.push_back(&admin.new_server(member->host(), without_data(admin, *member, start), Purpose::stray));
+    admin.switch_on(*empty.back());
+  }
+  if (is_majority || !is_spare || start == Start::new_cluster) {
+    admin.expect_never_ready(*admin.random().pick(empty));
+  } else if (admin.random().chance(0.5)) {
+    admin.until("an empty server has taken its place", [&] { return admin.console().is_ready(*empty.front()); });
+  } else {
+    admin.site().run_for(admin.random().between(Duration(), 6 * admin.site().election_timeout()));
+  }
+  for (Server* each : empty)
+    each->switch_off();
+  if (is_spare && !is_majority && admin.random().chance(0.3)) return admin.replace(*members.front()), true;
+  for (Server* member : members)
+    put_disk_back(admin, *member);
+  admin.settle();
   return true;
 }
 
@@ -96,9 +132,10 @@ bool found_second_cluster(Operator& admin) {
   Site& site = admin.site();
   admin.calm_down();
   stop_member(admin, *member);
-  const Start start = admin.random().chance(0.5) ? Start::automatic : Start::new_cluster;
-  Server& second =
-      site.add_server(site.add_ledger(Ledger(site.journal())), member->host(), without_data(admin, *member, start));
+  ReplicaOptions options =
+      without_data(admin, *member, admin.random().chance(0.5) ? Start::join_or_found : Start::new_cluster);
+  options.members = {{options.id, member->address()}};  // it knows nobody to ask
+  Server& second = site.add_server(site.add_ledger(Ledger(site.journal())), member->host(), std::move(options));
   second.set_purpose(Purpose::stray);
   admin.injector().isolate(second, std::chrono::hours(1));
   admin.switch_on(second);
@@ -128,13 +165,22 @@ bool put_back_old_copy(Operator& admin) {
   return true;
 }
 
+// The original may be down meanwhile, and the copy's options may name a test system in place of the other members.
 bool start_clone(Operator& admin) {
   if (admin.members().size() < 3) return false;
   admin.calm_down();
   Server& member = admin.any_member();
   Server& clone = copy_of(admin, member, admin.site().new_host());
+  if (admin.random().chance(0.5)) {
+    for (auto& [id, address] : clone.options().members) {
+      if (id != member.id().value()) address = fmt::format("{}:{}", admin.site().new_host(), peer_port);
+    }
+  }
+  const bool is_original_down = admin.random().chance(0.7);
+  if (is_original_down) admin.stop(member);
   admin.switch_on(clone);
   admin.expect_never_ready(clone);
+  if (is_original_down) admin.switch_on(member);
   admin.settle();
   clone.switch_off();
   return true;

@@ -91,8 +91,7 @@ void Operator::begin_cluster(Ledger& ledger, std::string name, const std::vector
   for (const std::string& host : hosts)
     founders_[new_id()] = fmt::format("{}:{}", host, peer_port);
   for (const auto& [id, address] : founders_) {
-    adopt(new_server(hosts[id - 1],
-                     {.cluster = cluster_, .id = id, .members = founders_, .directory = {}, .start = Start::existing},
+    adopt(new_server(hosts[id - 1], {.cluster = cluster_, .id = id, .members = founders_, .directory = {}},
                      Purpose::member));
   }
   users_.use(ledger, cluster_);

@@ -43,14 +43,12 @@ void found_at(Operator& admin, std::string name, const std::vector<std::string>&
   Site& site = admin.site();
   admin.begin_cluster(site.add_ledger(Ledger(site.journal())), std::move(name), hosts);
   for (Server* server : admin.members())
-    server->options().start = site.schedule().automatic_start ? Start::automatic : Start::new_cluster;
+    server->options().start = site.schedule().automatic_start ? Start::join_or_found : Start::new_cluster;
   // Keel cannot correct the first members in a database.
   if (hosts.size() > 1 && !site.recipe().make_database && admin.random().chance(0.2)) mistype_addresses(admin);
   start_all(admin);
   for (Server* server : admin.members()) {
-    // A founder whose disk has not stored anything yet would not vote after a restart as `existing`.
-    const bool has_data = server->reached() > Index(1);
-    if (admin.random().chance(0.5) && has_data) server->options().start = Start::existing;
+    if (admin.random().chance(0.2)) server->options().start = Start::existing;
   }
 }
 

@@ -39,7 +39,7 @@ bool recover_survivor(Operator& admin);
 // all faults.
 // Starts a server that was replaced or removed.
 bool start_old_machine(Operator& admin);
-// These two start a first member without its disk: connected, or cut off.
+// These two start members without their disks: connected, or as a sole founder that is cut off.
 bool start_empty_directory(Operator& admin);
 bool found_second_cluster(Operator& admin);
 // These two start a copy of a directory: in its old place, or elsewhere.

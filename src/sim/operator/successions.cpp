@@ -194,11 +194,7 @@ class Succession {
       server->switch_off();
     const Server& old = *old_members_.front();
     const std::uint64_t id = admin_.new_id();
-    ReplicaOptions options{.cluster = admin_.cluster(),
-                           .id = id,
-                           .members = {{id, old.address()}},
-                           .directory = {},
-                           .start = Start::new_cluster};
+    ReplicaOptions options{.cluster = admin_.cluster(), .id = id, .members = {{id, old.address()}}, .directory = {}};
     options.clients.token_file = "token";  // Without a token, the server opens no client port.
     Server& empty = site_.add_server(site_.add_ledger(Ledger(site_.journal())), old.host(), options);
     empty.set_purpose(Purpose::stray);

@@ -63,7 +63,7 @@ class Run {
     world.keep_events = false;
     world.node.raft.absent_member_wait = usual_wait_for_absent(world.node.raft.election_timeout);
     if (options.uses_timers) world.durable_machine = false;
-    if (schedule.automatic_start || options.uses_timers) world.node.start = Start::automatic;
+    if (schedule.automatic_start || options.uses_timers) world.node.start = Start::join_or_found;
     world.machine = options.machine;
     if ((schedule.sessions || options.sessions) && !options.machine)
       world.machine = [](NodeId) { return std::make_unique<SessionRegisters>(); };

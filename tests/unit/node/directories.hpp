@@ -51,7 +51,7 @@ inline FakeLog::Contents swap_directory(TestCluster& cluster, std::uint64_t id, 
   return before;
 }
 
-inline void start_automatically(NodeOptions& options) { options.start = Start::automatic; }
+inline void start_automatically(NodeOptions& options) { options.start = Start::join_or_found; }
 
 inline bool commits(TestCluster& cluster, std::uint64_t id, std::string_view command) {
   const auto submitted = cluster.submit(id, command);

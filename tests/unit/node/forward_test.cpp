@@ -341,7 +341,7 @@ TEST(Forward, RequestsOfNonMembersAreRejected) {
 // Commands and acknowledgements travel on different connections.
 TEST(Forward, ACommandFromBeforeARestrictionIsRefusedAlthoughItsSenderHasCaughtUp) {
   for (const AccessList& access : {AccessList{.users = {{.name = "ann"}}}, AccessList{.requires_tls = true}}) {
-    TestCluster cluster(3, [](NodeOptions& options) { options.start = Start::automatic; });
+    TestCluster cluster(3, [](NodeOptions& options) { options.start = Start::join_or_found; });
     cluster.elect(1);
     cluster.run();
     std::optional<PeerMessage> delayed;

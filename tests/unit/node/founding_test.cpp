@@ -35,7 +35,7 @@ class FounderWithoutItsDisk : public testing::Test {
 };
 
 TEST_F(FounderWithoutItsDisk, FoundsNothingWhenItHearsTheCluster) {
-  for (const Start start : {Start::automatic, Start::new_cluster, Start::existing}) {
+  for (const Start start : {Start::join_or_found, Start::new_cluster, Start::existing}) {
     start_as(start);
     cluster.executor.advance(5s);
     EXPECT_TRUE(has_failed(cluster, 1));
@@ -47,16 +47,16 @@ TEST_F(FounderWithoutItsDisk, FoundsNothingWhenItHearsTheCluster) {
 TEST_F(FounderWithoutItsDisk, HearsAClusterThatHasNoLeader) {
   cluster.crash(3);
   cluster.executor.advance(5s);
-  start_as(Start::automatic);
+  start_as(Start::join_or_found);
   cluster.executor.advance(10s);
   EXPECT_EQ(cluster.node(1).raft().log().last().index, Index(1));
 }
 
 TEST_F(FounderWithoutItsDisk, RemembersWhatItHeardUntilItIsOverruled) {
-  start_as(Start::automatic);
+  start_as(Start::join_or_found);
   cluster.executor.advance(1s);
   cluster.network.isolate(NodeId(1));
-  start_as(Start::automatic);
+  start_as(Start::join_or_found);
   cluster.executor.advance(20s);
   EXPECT_FALSE(leads());
   start_as(Start::new_cluster);
@@ -73,7 +73,7 @@ TEST_F(FounderWithoutItsDisk, NeverFoundsAsExisting) {
 }
 
 TEST_F(FounderWithoutItsDisk, CanJoinWithTheSameDirectoryAfterItWasRefused) {
-  start_as(Start::automatic);
+  start_as(Start::join_or_found);
   cluster.executor.advance(3s);
   cluster.servers.at(1).options.asks_to_join = true;
   start_as(Start::existing);
@@ -85,7 +85,7 @@ TEST_F(FounderWithoutItsDisk, CanJoinWithTheSameDirectoryAfterItWasRefused) {
 
 TEST_F(FounderWithoutItsDisk, StopsItsSecondClusterAndKeepsItsFiles) {
   cluster.network.isolate(NodeId(1));
-  start_as(Start::automatic);
+  start_as(Start::join_or_found);
   cluster.executor.advance(5s);
   ASSERT_TRUE(commits(cluster, 1, "into the second cluster"));
   const Index last = cluster.node(1).raft().log().last().index;
@@ -95,7 +95,7 @@ TEST_F(FounderWithoutItsDisk, StopsItsSecondClusterAndKeepsItsFiles) {
   EXPECT_TRUE(commits(cluster, 2, "x"));
 
   cluster.network.isolate(NodeId(1));
-  start_as(Start::automatic);
+  start_as(Start::join_or_found);
   cluster.executor.advance(20s);
   EXPECT_FALSE(leads());
   EXPECT_EQ(cluster.node(1).raft().log().last().index, last);
@@ -104,7 +104,7 @@ TEST_F(FounderWithoutItsDisk, StopsItsSecondClusterAndKeepsItsFiles) {
 TEST_F(FounderWithoutItsDisk, IsNotStoppedByOneMachineOfAClusterThatIsGone) {
   cluster.crash(2);
   cluster.crash(3);
-  start_as(Start::automatic);
+  start_as(Start::join_or_found);
   cluster.executor.advance(5s);
   ASSERT_TRUE(leads());
   cluster.start(2);
@@ -132,7 +132,7 @@ TEST_F(FounderWithoutItsDisk, DoesNotKeepAJoinerFromFollowingTheRealOne) {
 
 TEST_F(FounderWithoutItsDisk, StopsOnACopyFromWhenItWasAlone) {
   cluster.log(1).restore(alone);
-  start_as(Start::automatic);
+  start_as(Start::join_or_found);
   cluster.executor.advance(500ms);
   EXPECT_TRUE(has_failed(cluster, 1));
 }

@@ -20,7 +20,7 @@ TEST(Directories, NewClusterRecordsThemWithoutChangingTheMembersIndex) {
 
 TEST(Directories, ClusterFoundedWithAnOlderVersionStaysAtItsLevel) {
   TestCluster cluster(3, [](NodeOptions& options) {
-    options.start = Start::automatic;
+    options.start = Start::join_or_found;
     if (options.raft.id == NodeId(3)) options.newest_format = 1;
   });
   cluster.elect(1);

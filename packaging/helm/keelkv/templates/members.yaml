@@ -18,7 +18,5 @@ data:
   KEELKV_CLUSTER: {{ join "," $members }}
   # The last name also finds pods that `kubectl scale` has added.
   KEELKV_JOIN: {{ join "," $admins }},{{ $peers }}:{{ .Values.ports.admin }}
-  # A copy of a volume in another namespace must not call this cluster. Version 0.5 would refuse the prefix KEELKV_.
-  KEEL_ISOLATE_COPIES: "yes"
   # With the usual ndots:5, the resolver first tries that name in each search domain, where a wildcard record may answer.
   RES_OPTIONS: "ndots:3"

@@ -55,6 +55,7 @@ void TcpConnection::refuse(const Error& error) {
 void TcpConnection::read_greeting(std::move_only_function<void(ByteView)> then) {
   heard_.resize(wire::handshake_prefix_bytes);
   read_all(heard_, [this, then = std::move(then)]() mutable {
+    if (hands_over(heard_)) return;
     const auto size = wire::handshake_size(heard_);
     if (!size && net::may_be_tls(heard_))
       return unreadable({ErrorCode::unsupported, "it speaks TLS, and this node has no `TlsOptions::directory`"});

@@ -31,6 +31,8 @@ class TcpConnection : public net::Connection {
   virtual void end() = 0;
   // Sends a keepalive, unless a write is in progress.
   virtual void keep_alive() = 0;
+  // Called with the first bytes of each greeting. Returns true if another protocol has got the stream.
+  [[nodiscard]] virtual bool hands_over(ByteView /*prefix*/) { return false; }
 
   // Limits the time until the handshake is done. TLS may extend it.
   void set_deadline(Duration waited = {});

@@ -54,19 +54,6 @@ void TcpHub::members(GroupId group, std::span<const Member> members) {
   update_peers();
 }
 
-// Peers tell machines apart by the address in their Hello, so no connection may keep an old one.
-void TcpHub::set_own_address(const std::string& address) {
-  const std::string old = std::exchange(own_address_, address);
-  if (old.empty() || old == address || !options_.self.address.empty()) return;
-  for (const auto& [id, peer] : peers_)
-    peer->redial();
-}
-
-void TcpHub::set_addresses(std::map<NodeId, std::string> addresses) {
-  options_.addresses = std::move(addresses);
-  if (!stopped_) update_peers();
-}
-
 void TcpHub::set_silence_timeout(Duration timeout) {
   timeout = std::clamp<Duration>(timeout, std::chrono::milliseconds(1), std::chrono::hours(1));
   if (std::exchange(options_.silence_timeout, timeout) == timeout) return;
@@ -84,14 +71,12 @@ Duration TcpHub::handshake_timeout() const {
 }
 
 void TcpHub::heard_from(NodeId node, const std::string& address) {
-  const auto peer = peers_.find(node);
-  if (peer == peers_.end()) return;
-  peer->second->heard_from(address);
-  if (!named_hosts_.empty() && std::exchange(callers_[node], address) != address) update_peers();
+  if (const auto peer = peers_.find(node); peer != peers_.end()) peer->second->heard_from(address);
 }
 
 const TcpInbound* TcpHub::connection_from(NodeId node) const {
-  const auto found = std::ranges::find(inbound_, node, &TcpInbound::peer);
+  const auto found = std::ranges::find_if(
+      inbound_, [&](const auto& each) { return each->peer() == node && is_from_given_address(*each); });
   return found == inbound_.end() ? nullptr : found->get();
 }
 
@@ -105,8 +90,10 @@ void TcpHub::add_guest(NodeId node) {
                fmt::format("not answering node {}: the limit of {} non-members is reached; stop removed nodes",
                            node.value(), max_guests));
   }
-  if (connection->reached_at().empty() && !options_.addresses.contains(node)) return;
-  guests_[node] = connection->reached_at();
+  const auto given = options_.fallback_addresses.find(node);
+  const bool uses_given = connection->reached_at().empty() && given != options_.fallback_addresses.end();
+  if (connection->reached_at().empty() && !uses_given && !options_.addresses.contains(node)) return;
+  guests_[node] = uses_given ? given->second : connection->reached_at();
   update_peers();
 }
 
@@ -115,7 +102,7 @@ void TcpHub::update_peers() {
   std::map<NodeId, std::string> wanted = guests_;
   for (const auto& [group, others] : members_) {
     for (const auto& [id, member] : others)
-      wanted.emplace(id, distrusts_address_of(member) ? unrecorded_address_of(member) : member.address);
+      wanted.emplace(id, member.address);
   }
   for (const auto& [peer, address] : options_.addresses) {
     if (const auto found = wanted.find(peer); found != wanted.end()) found->second = address;
@@ -125,10 +112,9 @@ void TcpHub::update_peers() {
     auto& peer = peers_[id];
     if (peer == nullptr) peer = std::make_unique<TcpPeer>(*this, id);
     if (const TcpInbound* connection = connection_from(id)) peer->heard_from(connection->reached_at());
-    const Member* member = find_member(id);
     const auto fallback = options_.fallback_addresses.find(id);
-    peer->set_fallbacks({member == nullptr || distrusts_address_of(*member) ? "" : member->address,
-                         fallback == options_.fallback_addresses.end() ? "" : fallback->second});
+    peer->set_fallbacks(
+        {recorded_address_of(id), fallback == options_.fallback_addresses.end() ? "" : fallback->second});
     peer->set_address(address);
     choose_machine(id);
   }
@@ -340,8 +326,7 @@ wire::Hello TcpHub::hello_to(NodeId peer, bool bulk) const {
   hello.expects = peer;
   hello.bulk = bulk;
   hello.silence_timeout = options_.silence_timeout;
-  const bool fits = hello.cluster_name.size() + hello.member_data.size() + own_address_.size() <= wire::max_hello_texts;
-  if (hello.address.empty() && fits) hello.address = own_address_;
+  hello.address = claimed_address();
   return hello;
 }
 

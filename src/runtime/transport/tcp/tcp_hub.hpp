@@ -107,13 +107,16 @@ class TcpHub final : public Transport, public std::enable_shared_from_this<TcpHu
   void flush() override;
   void members(GroupId group, std::span<const Member> members) override;
   void set_addresses(std::map<NodeId, std::string> addresses);
-  // `named` has all addresses in this node's options. If none is on a host of the first members, this node may be a
-  // copy, and stops calling recorded addresses that could be those of the original's cluster: see tcp_copies.cpp.
-  void keep_to(std::span<const std::string> named, std::span<const Member> first_members);
+  // Of the addresses in the options, only those that differ from a first member's stay ahead of the log's.
+  void prefer_changed_addresses(std::span<const Member> first_members);
+  // Gives `server` each accepted stream that begins with `http_preamble`, without those bytes.
+  void serve_http(net::Accepted server) { http_server_ = std::move(server); }
+  // The address in this node's Hello. It is empty while the options and the log have different ones.
+  [[nodiscard]] std::string claimed_address() const;
   void set_silence_timeout(Duration timeout);
   // For the messages about a cluster with the same name and another id. A Hello has only the id.
   void set_first_members(std::string list) { first_members_ = std::move(list); }
-  // A peer has connected, and says where it is reached.
+  // A peer has connected, and says which address its log has for it.
   void heard_from(NodeId node, const std::string& address);
   void stop();
   [[nodiscard]] TcpStats stats() const;
@@ -159,6 +162,9 @@ class TcpHub final : public Transport, public std::enable_shared_from_this<TcpHu
 
   // For accepted connections.
 
+  [[nodiscard]] const net::Accepted& http_server() const { return http_server_; }
+  // False if the connection may be from a copy of the member, at an address that no operator has given to this node.
+  [[nodiscard]] bool is_from_given_address(const TcpInbound& connection) const;
   // Counts a refused handshake. `unreadable`: the other side did not speak Keel's protocol at all.
   void count_refusal(bool unreadable);
   // Refuses a second machine with the id of a connected peer. Error: `exists`.
@@ -187,8 +193,7 @@ class TcpHub final : public Transport, public std::enable_shared_from_this<TcpHu
   [[nodiscard]] const TcpInbound* leader_among(NodeId node) const;
   [[nodiscard]] bool is_stand_in(const TcpPeer& peer, const std::string& dialled, const std::string& claimed) const;
   [[nodiscard]] bool has_member_connected(const TcpPeer& peer, const std::string& address) const;
-  [[nodiscard]] bool distrusts_address_of(const Member& member) const;
-  [[nodiscard]] std::string unrecorded_address_of(const Member& member);
+  [[nodiscard]] std::string recorded_address_of(NodeId node) const;
   void mark_strays(const TcpPeer& peer);
   void set_own_address(const std::string& address);
   [[nodiscard]] TcpPeer* peer_for(GroupId group, NodeId to, const Sender& sender);
@@ -214,9 +219,9 @@ class TcpHub final : public Transport, public std::enable_shared_from_this<TcpHu
   std::map<NodeId, std::string> guests_;                 // connected nodes that no group names, but that are answered
   std::string own_address_;                              // as a group has named it
   std::string first_members_;
-  Incarnation own_directory_{};            // as this node's messages name it
-  std::set<std::string> named_hosts_;      // empty unless this node may be a copy
-  std::map<NodeId, std::string> callers_;  // the addresses that peers have advertised to such a node
+  Incarnation own_directory_{};             // as this node's messages name it
+  std::map<NodeId, std::string> outdated_;  // addresses of first members that the options have replaced
+  net::Accepted http_server_;
   std::map<NodeId, std::unique_ptr<TcpPeer>> peers_;
   std::set<NodeId> unreachable_;  // to be reported; if not empty, a task for that is queued
   std::unique_ptr<net::Listener> listener_;

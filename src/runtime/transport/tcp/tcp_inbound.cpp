@@ -4,7 +4,9 @@
 
 #include <fmt/format.h>
 
+#include "core/base/byte_text.hpp"
 #include "keel/wire/codec.hpp"
+#include "runtime/transport/tcp/http_preamble.hpp"
 
 namespace keel {
 
@@ -19,6 +21,13 @@ TcpInbound::TcpInbound(TcpHub& hub, std::unique_ptr<net::Stream> accepted, std::
 void TcpInbound::start() {
   set_deadline();
   read_greeting([this](ByteView bytes) { on_hello(bytes); });
+}
+
+bool TcpInbound::hands_over(ByteView prefix) {
+  if (as_text(prefix) != http_preamble || !hub_.http_server()) return false;
+  hub_.http_server()(take_stream());
+  end();
+  return true;
 }
 
 void TcpInbound::recheck() {
@@ -118,6 +127,7 @@ void TcpInbound::on_bytes(std::size_t count) {
       return malformed({ErrorCode::wrong_node, fmt::format("unexpected message from node {} to node {}",
                                                            message.from.value(), message.to.value())});
     }
+    if (!hub_.is_from_given_address(*this)) continue;
     ++hub_.counters(peer_).received_messages;
     identify(message);
     if (!is_stray_ || hub_.is_attached(message.group))

@@ -25,7 +25,7 @@ class TcpInbound final : public TcpConnection {
   [[nodiscard]] bool excludes(const wire::Hello& hello);
   [[nodiscard]] bool replaced_by(const TcpInbound& newer) const;
   [[nodiscard]] const std::string& address() const { return address_; }
-  // Where the peer listens, by its Hello; may be empty.
+  // Where the peer's own log has the peer, by its Hello. Empty if the peer runs elsewhere: see tcp_addresses.cpp.
   [[nodiscard]] const std::string& reached_at() const { return reached_at_; }
   // Sender::incarnation and Sender::added of the last message that identified the peer; 0 before the first.
   [[nodiscard]] Incarnation directory() const { return directory_; }
@@ -44,6 +44,7 @@ class TcpInbound final : public TcpConnection {
   void unreadable(const Error& error) override;
   void end() override;
   void keep_alive() override;
+  [[nodiscard]] bool hands_over(ByteView prefix) override;
   [[nodiscard]] Result<void> check_proof(NodeId claimed);
   void on_hello(ByteView bytes);
   void on_welcome(const wire::Hello& hello, ByteView bytes);

@@ -77,7 +77,7 @@ constexpr Duration fallback_backoff = std::chrono::seconds(10);
 constexpr int timeouts_at_other_address = 4;
 
 // The backoff doubles after each attempt, up to this limit. A member that comes back with an empty directory must be
-// reached before it founds a cluster (Start::automatic), whatever timeout this cluster has.
+// reached before it founds a cluster (Start::join_or_found), whatever timeout this cluster has.
 Duration longest_backoff(const TcpOptions& options) {
   return std::min<Duration>(options.silence_timeout / 4, std::chrono::milliseconds(500));
 }

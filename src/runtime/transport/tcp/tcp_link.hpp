@@ -48,6 +48,8 @@ class TcpLink {
   void send_encoded(ByteView messages, std::size_t count);
   void flush();
   [[nodiscard]] bool is_up() const { return up_; }
+  // Whether the link has reached a machine whose Hello has no address.
+  [[nodiscard]] bool is_at_unrecorded_address() const { return up_ && claimed_.empty(); }
   // As TcpHub::bulk_room.
   [[nodiscard]] std::size_t room() const;
   void add_queued(TcpPeerStats& stats) const;

@@ -37,8 +37,13 @@ class TcpPeer {
 
   // Reconnects if the address has changed.
   void set_address(const std::string& address);
-  // Records the address that the peer advertises. The configured address may be older, so the links try both in turn.
-  void heard_from(const std::string& address) { own_address_ = address; }
+  // Records the address that the peer's own log has for it. This node's log may lag, so the links try both in turn.
+  void heard_from(const std::string& address) {
+    if (!address.empty()) own_address_ = address;
+  }
+  [[nodiscard]] bool is_at_unrecorded_address() const {
+    return urgent_.is_at_unrecorded_address() || bulk_.is_at_unrecorded_address();
+  }
   // More addresses to try after the configured and the advertised address. Empty ones are ignored.
   void set_fallbacks(std::vector<std::string> addresses) { fallbacks_ = std::move(addresses); }
   // Disconnects from these addresses and does not try them again until the next call. `instead` is tried after all

@@ -97,7 +97,7 @@ TEST(HostFirstStart, MayEndAtOnce) {
     hosts.add_server().options.start = Start::new_cluster;
     hosts.start(1);
     seed % 2 == 0 ? hosts.kill(1) : hosts.cut_power(1);
-    hosts.server(1).options.start = Start::automatic;
+    hosts.server(1).options.start = Start::join_or_found;
     const Result<void> started = hosts.try_start(1);
     ASSERT_TRUE(started) << "seed " << seed << ": " << started.error().message;
     ASSERT_TRUE(hosts.create({1, {1}})) << "seed " << seed;

@@ -50,7 +50,7 @@ class RealRangesTest : public testing::TestWithParam<RealRangeSetup> {
       options_.hosts[id] = "127.0.0.1:" + std::to_string(ports_.at(id - 1).number());
     for (std::uint64_t id = 1; id <= size; ++id)
       hosts_.push_back(open(id).value());
-    options_.start = Start::automatic;
+    options_.start = Start::join_or_found;
     host(1).create_group({.id = 1, .voters = std::move(voters), .range = KeyRange()}, patient).get().value();
   }
   Result<Host> open(std::uint64_t id) {

@@ -55,7 +55,7 @@ TEST_F(EligibilityTest, ANodeInDoubtIsAMemberStill) {
 TEST_F(EligibilityTest, OnlyAnAutomaticStartListensFirstAndForASecondAtLeast) {
   options.raft.election_timeout = 30ms;
   options.raft.heartbeat_interval = 10ms;
-  options.start = Start::automatic;
+  options.start = Start::join_or_found;
   begin({});
   EXPECT_TRUE(raft().next_deadline() >= now() + 1s);
 }
@@ -135,7 +135,7 @@ TEST_F(EligibilityTest, ANewNodeThatALeaderRefusesWaitsAndSaysSoOnce) {
 }
 
 TEST_F(EligibilityTest, ANodeWithDataFailsWhenTheRestIsNoMajority) {
-  options.start = Start::automatic;
+  options.start = Start::join_or_found;
   begin();
   refuse(2);
   eligibility().accepted_by(NodeId(2));
@@ -163,7 +163,7 @@ TEST_F(EligibilityTest, ANodeThatAsksToJoinOutlastsAllRefusals) {
 }
 
 TEST_F(EligibilityTest, RemembersABoundedNumberOfNodesThatRefuseIt) {
-  options.start = Start::automatic;
+  options.start = Start::join_or_found;
   begin({});
   for (std::uint64_t id = 10; id <= 10 + Peers::max_peers; ++id)
     refuse(id);
@@ -214,7 +214,7 @@ TEST_F(EligibilityTest, ARestartDoesNotBeginAJoinAgain) {
 }
 
 TEST_F(EligibilityTest, AnAutomaticStartListensLongerThanAnElectionTakes) {
-  options.start = Start::automatic;
+  options.start = Start::join_or_found;
   begin({});
   EXPECT_TRUE(raft().next_deadline() >= now() + 2500ms);
 }
@@ -226,7 +226,7 @@ TEST_F(EligibilityTest, AStartAsNewDoesNotListenFirst) {
 }
 
 TEST_F(EligibilityTest, ANodeThatBeginsToWaitAndAsksToJoinIsNotTakenForReplaced) {
-  options.start = Start::automatic;
+  options.start = Start::join_or_found;
   options.asks_to_join = true;
   begin({});
   refuse_as_leader(2);

@@ -120,7 +120,7 @@ class HungGroup : public RealReplica, public testing::WithParamInterface<std::tu
   void open_host() {
     host_.reset();
     HostOptions options{.cluster = "shop", .id = 1, .hosts = options_.members, .directory = options_.directory};
-    options.start = std::exchange(options_.start, Start::automatic);
+    options.start = std::exchange(options_.start, Start::join_or_found);
     options.election_timeout = options_.election_timeout;
     options.heartbeat_interval = options_.heartbeat_interval;
     options.log_levels = LogLevel::off;

@@ -41,7 +41,7 @@ class RealReplica : public testing::Test {
   }
   Replica open(StateMachine& machine) {
     auto opened = Replica::open(options_, machine);
-    options_.start = Start::automatic;
+    options_.start = Start::join_or_found;
     if (!opened) throw std::runtime_error(opened.error().message);
     return std::move(*opened);
   }

@@ -51,7 +51,7 @@ void Deployment::start_all(Start how) {
   for (std::uint64_t id = 1; id <= farm_.size(); ++id) {
     farm_.server(id).options.start = how;
     must(start(id));
-    farm_.server(id).options.start = Start::automatic;
+    farm_.server(id).options.start = Start::join_or_found;
   }
   farm_.run_for(std::chrono::seconds(3));
 }

@@ -8,25 +8,6 @@
 namespace keel::test {
 namespace {
 
-TEST(DirectoryPlan, OnlyAFounderWithAWriteAheadLogCorrectsItsMembers) {
-  // clang-format off
-  const DecisionTable table(
-       "joins  store  correcting  identity", {
-      {"yes    *      *           *       ", "nothing"},
-      {"no     yes    *           *       ", "nothing"},
-      {"no     no     no          no      ", "nothing"},
-      {"no     no     no          yes     ", "try"},
-      {"no     no     yes         *       ", "finish, try"},
-  });
-  // clang-format on
-  table.check([](const DecisionTable::Case& is) {
-    const Preparation due =
-        plan_preparation({is.at("joins") == "yes", is.at("store") == "yes"},
-                         {.identity = is.at("identity") == "yes", .correcting = is.at("correcting") == "yes"});
-    return std::string(due.finishes_correction ? "finish, " : "") + (due.tries_correction ? "try" : "nothing");
-  });
-}
-
 TEST(DirectoryPlan, EachDirectoryHasOneVerdict) {
   // clang-format off
   const DecisionTable table(
@@ -44,7 +25,7 @@ TEST(DirectoryPlan, EachDirectoryHasOneVerdict) {
       {"empty   yes    no   no     snapshot|next-index  *           ", "invalid: this replica has had data"},
       {"empty   yes    no   no     identity             unknown     ", "ask"},
       {"empty   yes    no   no     identity             other       ", "wrong_cluster: this directory was created"},
-      {"empty   yes    no   no     identity             same        ", "found"},
+      {"empty   yes    no   no     identity             same        ", "join"},
       {"empty   yes    no   yes    *                    unknown     ", "ask"},
       {"empty   yes    no   yes    *                    other       ", "wrong_cluster: this directory was created"},
       {"empty   yes    no   yes    *                    same        ", "join"},
@@ -52,7 +33,7 @@ TEST(DirectoryPlan, EachDirectoryHasOneVerdict) {
       {"empty   no     *    no     snapshot|next-index  *           ", "invalid: this replica has had data"},
       {"empty   no     *    no     identity             unknown     ", "ask"},
       {"empty   no     *    no     identity             other       ", "wrong_cluster: this directory was created"},
-      {"empty   no     *    no     identity             same        ", "found"},
+      {"empty   no     *    no     identity             same        ", "join"},
       {"empty   no     *    yes    *                    unknown     ", "ask"},
       {"empty   no     *    yes    *                    other       ", "wrong_cluster: this directory was created"},
       {"empty   no     *    yes    *                    same        ", "join"},
@@ -61,13 +42,14 @@ TEST(DirectoryPlan, EachDirectoryHasOneVerdict) {
   table.check([](const DecisionTable::Case& is) -> std::string {
     std::vector<std::string> names{is.at("file") == "snapshot" ? snapshot_name(1) : is.at("file")};
     if (is.at("wal") == "yes") names.emplace_back("vote");
-    DirectoryFacts facts{{is.at("joins") == "yes", is.at("store") == "yes"}, classify_files(names)};
+    DirectoryFacts facts{{.uses_store = is.at("store") == "yes"}, classify_files(names)};
+    facts.can_join = is.at("joins") == "yes";
     if (is.at("genesis") == "same") facts.genesis = GenesisFit::same;
     if (is.at("genesis") == "other") facts.genesis = GenesisFit::other;
     facts.is_log_empty = is.at("log") == "empty";
     const auto step = plan_opening(facts);
     if (!step) return DecisionTable::text_of(step.error());
-    return std::array{"resume", "ask", "found", "join"}.at(static_cast<std::size_t>(*step));
+    return std::array{"resume", "ask", "join"}.at(static_cast<std::size_t>(*step));
   });
 }
 

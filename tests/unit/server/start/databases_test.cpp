@@ -1,4 +1,4 @@
-// Start::join_or_found with a log in a database. The databases are real, and the rest is simulated.
+// Founding and joining with a log in a database. The databases are real, and the rest is simulated.
 #include <rocksdb/options.h>
 #include <sqlite3.h>
 

@@ -215,7 +215,6 @@ class Fleet : public ReplicaFarm<FleetServer> {
   static void tune(Server& server) {
     server.options.join_through = {"kv:9101"};
     server.options.own_address = fmt::format("kv-{}:7101", server.options.id);
-    server.options.start = Start::join_or_found;
   }
   Result<void> open_host(Server& each) {
     const ReplicaOptions& given = each.options;
@@ -231,8 +230,7 @@ class Fleet : public ReplicaFarm<FleetServer> {
                               .admin = given.admin,
                               .log = given.log,
                               .segment_bytes = 64u << 10,
-                              .own_address = given.own_address,
-                              .isolate_copies = given.isolate_copies};
+                              .own_address = given.own_address};
     each.host = std::make_unique<sim::HostFarm::Process>(each.computer, options);
     return wait_for<void>(each.platform().runner(), [&](auto done) { each.host->host.open(std::move(done)); });
   }

@@ -47,7 +47,7 @@ class CrashedJoiner : public testing::TestWithParam<Joins> {};
 
 INSTANTIATE_TEST_SUITE_P(Each, CrashedJoiner,
                          testing::Combine(testing::Values(ServerKind::replica, ServerKind::host),
-                                          testing::Values(Start::automatic, Start::join_or_found),
+                                          testing::Values(Start::existing, Start::join_or_found),
                                           testing::Values(std::uint64_t{3}, std::uint64_t{4}), testing::Bool()));
 
 TEST_P(CrashedJoiner, GetsItsDataAndItsVoteAfterARestart) {

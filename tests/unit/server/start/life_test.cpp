@@ -173,7 +173,7 @@ TEST_P(JoinOrFound, KeepsItsDataIfAnotherHistoryHasTheSameMembers) {
 
 TEST_P(JoinOrFound, DoesNotJoinAnotherClusterOfTheSameName) {
   ASSERT_TRUE(found());
-  add(0).options.members = {{4, "kv-4:7101"}};
+  add(0).options.members = {{4, "kv-4:7101"}, {5, "kv-5:7101"}};
   EXPECT_TRUE(start({4}) && stays_blank(4));
   EXPECT_THAT(reason(4), HasSubstr("another cluster"));
 }
@@ -422,35 +422,11 @@ TEST(ShrunkCluster, NeedsAnotherVoterToReplaceOneAtItsMinimum) {
     ASSERT_TRUE(fleet.start({id}) && fleet.run_until([&] { return fleet.at(id).is_ready_voter(); })) << fleet.log();
 }
 
-TEST_P(JoinOrFound, TheDefaultStartWarnsOnlyWhenItFounds) {
-  for (std::uint64_t id = 1; id <= 3; ++id) {
-    at(id).options.start = id == 1 ? Start::automatic : Start::new_cluster;
-    at(id).options.join_through.clear();
-  }
-  ASSERT_TRUE(found());
-  EXPECT_THAT(std::exchange(at(1).log, {}), HasSubstr("not safe in production"));
-  ASSERT_TRUE(start({1}) && becomes_whole());
-  EXPECT_THAT(at(1).log + at(2).log, testing::Not(HasSubstr("not safe in production")));
-}
-
-TEST(DefaultStart, DoesNotWarnOfOneMemberOrOfLoopback) {
-  for (const MemberAddresses& members :
-       {MemberAddresses{{1, "kv-1:7101"}}, MemberAddresses{{1, "127.0.0.1:7101"}, {2, "localhost:7102"}}}) {
-    Fleet fleet(ServerKind::replica, 1);
-    ReplicaOptions& options = fleet.at(1).options;
-    options.start = Start::automatic;
-    options.join_through.clear();
-    options.own_address.clear();
-    options.members = members;
-    ASSERT_TRUE(fleet.start({1})) << fleet.log();
-    EXPECT_THAT(fleet.log(), testing::Not(HasSubstr("not safe in production")));
-  }
-}
-
 TEST_P(JoinOrFound, RefusesOptionsThatCannotWork) {
-  at(1).options.join_through.clear();
+  at(1).options.join_through = {"no port"};
   at(2).options.own_address = "elsewhere:7101";
   at(3).options.members.clear();
+  at(3).options.start = Start::new_cluster;
   add(3).options.own_address.clear();
   for (std::uint64_t id = 1; id <= 4; ++id) {
     const auto opened = start_unnamed(id);

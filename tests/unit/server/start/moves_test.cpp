@@ -2,6 +2,7 @@
 #include <string>
 #include <string_view>
 
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include "fleet.hpp"
@@ -26,8 +27,8 @@ class OtherNames : public testing::TestWithParam<ServerKind>, public Fleet {
     fabric().set_name(fmt::format("{}-{}", own, id), {at(id).computer.host});
     return true;
   }
-  bool record_address(std::uint64_t id) {
-    return change({.id = NodeId(id), .address = at(id).options.own_address}).has_value();
+  bool record_address(std::uint64_t id, std::uint64_t through = 1) {
+    return change({.id = NodeId(id), .address = at(id).options.own_address}, through).has_value();
   }
 };
 
@@ -35,9 +36,33 @@ INSTANTIATE_TEST_SUITE_P(Kind, OtherNames, testing::Values(ServerKind::replica, 
                          [](const auto& kind) { return kind.param == ServerKind::host ? "host" : "replica"; });
 
 TEST_P(OtherNames, AClusterMovesOneServerAtATimeAndStaysWhole) {
-  for (std::uint64_t id = 1; id <= 3; ++id)
-    ASSERT_TRUE(start_as(id, "new", "new") && becomes_whole()) << id;
+  for (std::uint64_t id = 1; id <= 3; ++id) {
+    ASSERT_TRUE(start_as(id, "new", "new"));
+    run_for(3s);
+    ASSERT_TRUE(record_address(id, (id % 3) + 1) && becomes_whole()) << id;
+  }
   EXPECT_TRUE(write(1, 8));
+}
+
+TEST_P(OtherNames, AClaimAloneMovesNoMember) {
+  ASSERT_TRUE(start_as(3, "new", "kv"));
+  EXPECT_FALSE(run_until([&] { return at(3).node().raft().leader() != nobody; }, 10s));
+  EXPECT_THAT(at(3).log, testing::HasSubstr("keelctl move 3 new-3:7101"));
+  EXPECT_TRUE(record_address(3) && becomes_whole());
+}
+
+TEST_P(OtherNames, ALaggingServerAnswersACandidateWhoseMoveItHasMissed) {
+  ASSERT_TRUE(start_as(3, "new", "kv"));
+  run_for(3s);
+  kill(2);
+  at(1).options.members[3] = "new-3:7101";
+  ASSERT_TRUE(start({1}));
+  run_for(5s);
+  ASSERT_TRUE(record_address(3) && write(1, 8));
+  kill(1);
+  ASSERT_TRUE(start({2}));
+  run_for(10s);
+  EXPECT_TRUE(write(2, 9) && has(2, 8));
 }
 
 TEST_P(OtherNames, TwoServersThatHaveMovedAgainFindEachOtherAtTheirRecordedAddresses) {
@@ -65,15 +90,40 @@ TEST_P(OtherNames, AnEmptyServerJoinsAlthoughItsListSpellsTheNamesDifferently) {
   EXPECT_TRUE(start({4}) && becomes_whole() && has(4, 7));
 }
 
-TEST_P(OtherNames, AnIsolatedCopyDoesNotLockTheOriginalOut) {
-  kill(3);
-  const sim::SimMedia original = at(3).computer.media.copy(1);
-  at(3).options.isolate_copies = true;
-  ASSERT_TRUE(start_as(3, "test", "test"));
-  EXPECT_FALSE(run_until([&] { return at(3).node().raft().leader() != nobody; }, 10s));
-  kill(3);
-  at(3).computer.media = original.copy(2);
-  EXPECT_TRUE(start_as(3, "kv", "kv") && becomes_whole() && has(3, 7));
+TEST_P(OtherNames, ACopyGetsNothingAndDoesNotLockTheOriginalOut) {
+  for (const std::string_view others : {"test", "kv"}) {
+    kill(3);
+    const sim::SimMedia original = at(3).computer.media.copy(1);
+    ASSERT_TRUE(start_as(3, "test", others));
+    EXPECT_FALSE(run_until([&] { return at(3).node().raft().leader() != nobody; }, 10s)) << others;
+    kill(3);
+    at(3).computer.media = original.copy(2);
+    ASSERT_TRUE(start_as(3, "kv", "kv") && becomes_whole() && has(3, 7)) << others;
+  }
+}
+
+// Servers 4 to 6 run on copies of the volumes of 1 to 3. Their leader remembers starts that production has never had.
+TEST_P(OtherNames, ACopyOfTheWholeClusterLeavesTheOriginalAlone) {
+  for (std::uint64_t id = 1; id <= 3; ++id) {
+    FleetServer& copy = add(3);
+    copy.computer.media = at(id).computer.media.copy(id);
+    copy.options.id = id;
+    copy.options.join_through.clear();
+    copy.options.own_address.clear();
+    for (auto& [member, address] : copy.options.members)
+      address = fmt::format("test-{}:7101", member);
+    ASSERT_TRUE(start_unnamed(id + 3));
+    fabric().set_name(fmt::format("test-{}", id), {copy.computer.host});
+  }
+  ASSERT_TRUE(becomes_whole() && write(4, 8));
+  for (std::uint64_t id = 1; id <= 3; ++id) {
+    kill(id + 3);
+    run_for(5s);
+    ASSERT_TRUE(start_unnamed(id + 3));
+    fabric().set_name(fmt::format("test-{}", id), {at(id + 3).computer.host});
+    ASSERT_TRUE(becomes_whole());
+  }
+  EXPECT_TRUE(write(1, 9) && !has(1, 8) && write(4, 10) && !has(4, 9));
 }
 
 }  // namespace

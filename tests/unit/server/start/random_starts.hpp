@@ -1,4 +1,4 @@
-// Random runs of servers with Start::join_or_found. KEEL_START_SEEDS sets their number, and KEEL_SEED_BASE the first.
+// Random runs of servers that found and join their cluster. KEEL_START_SEEDS sets their number, and KEEL_SEED_BASE the first.
 #pragma once
 
 #include <array>

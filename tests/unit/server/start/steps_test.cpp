@@ -67,24 +67,32 @@ TEST(StartSteps, AServerThatIsHeldOutOnlyWaits) {
   }
 }
 
-TEST(StartSteps, OnlyARemovalTouchesData) {
+TEST(StartSteps, AServerThatMayNotJoinOnlyWaitsForItsCluster) {
+  for (const StartStage stage : {StartStage::blank, StartStage::joiner}) {
+    for (const ClusterSeen cluster : {ClusterSeen::with_leader, ClusterSeen::with_other_genesis})
+      EXPECT_EQ(plan_step({.stage = stage, .cluster = cluster, .may_join = false}), StartStep::wait);
+  }
+}
+
+TEST(StartSteps, OnlyARemovalOrAReplacementTouchesData) {
   // clang-format off
   const DecisionTable table(
-       "misfit        contents        fixed  copy", {
-      {"list|cluster  part|data       *      *   ", "keep"},
-      {"list|cluster  nothing|vote    no     *   ", "discard"},
-      {"list          nothing|vote    yes    *   ", "keep"},
-      {"cluster       nothing|vote    yes    *   ", "invalid: this node has no data"},
-      {"removed       nothing         *      *   ", "keep"},
-      {"removed       vote|part|data  yes    *   ", "invalid: this node was removed"},
-      {"removed       vote            no     *   ", "discard"},
-      {"removed       part            no     yes ", "discard"},
-      {"removed       part            no     no  ", "set aside"},
-      {"removed       data            no     *   ", "set aside"},
+       "misfit            contents        fixed  copy", {
+      {"list|cluster      part|data       *      *   ", "keep"},
+      {"list|cluster      nothing|vote    no     *   ", "discard"},
+      {"list              nothing|vote    yes    *   ", "keep"},
+      {"cluster           nothing|vote    yes    *   ", "invalid: this node has no data"},
+      {"removed|replaced  nothing         *      *   ", "keep"},
+      {"removed           vote|part|data  yes    *   ", "invalid: this node was removed"},
+      {"replaced          vote|part|data  yes    *   ", "invalid: this node was replaced"},
+      {"removed|replaced  vote            no     *   ", "discard"},
+      {"removed|replaced  part            no     yes ", "discard"},
+      {"removed|replaced  part            no     no  ", "set aside"},
+      {"removed|replaced  data            no     *   ", "set aside"},
   });
   // clang-format on
   table.check([](const DecisionTable::Case& is) -> std::string {
-    const auto reuse = plan_reuse(named<Misfit>(is.at("misfit"), {"list", "cluster", "removed"}),
+    const auto reuse = plan_reuse(named<Misfit>(is.at("misfit"), {"list", "cluster", "removed", "replaced"}),
                                   named<Contents>(is.at("contents"), {"nothing", "vote", "part", "data"}),
                                   is.at("copy") == "yes", is.at("fixed") == "yes");
     if (!reuse) return DecisionTable::text_of(reuse.error());
@@ -93,8 +101,7 @@ TEST(StartSteps, OnlyARemovalTouchesData) {
 }
 
 TEST(StartSteps, ALostLogBesideOtherDataLeadsToNoFounding) {
-  DirectoryFacts facts{
-      .intent = {.joins = true}, .files = {}, .genesis = GenesisFit::same, .is_log_empty = true, .may_found = true};
+  DirectoryFacts facts{.intent = {.seeks = true}, .files = {}, .genesis = GenesisFit::same, .is_log_empty = true};
   EXPECT_TRUE(plan_opening(facts) == OpeningStep::join);
   facts.files.sign_of_data = "snapshot";
   EXPECT_FALSE(plan_opening(facts));

@@ -64,7 +64,7 @@ struct AlarmChain final : NotedAlarms {
 template <class Machine>
 WorldOptions world_of() {
   WorldOptions options;
-  options.node.start = Start::automatic;
+  options.node.start = Start::join_or_found;
   options.node.check_interval = {};
   options.machine = [](NodeId) { return std::make_unique<Machine>(); };
   return options;
@@ -321,7 +321,7 @@ struct SlowAlarms final : StateMachine {
 
 TEST(TimerBatches, ACallForEachTimerCountsAsProgress) {
   WorldOptions options;
-  options.node.start = Start::automatic;
+  options.node.start = Start::join_or_found;
   options.node.check_interval = {};
   options.machine = [](NodeId) { return std::make_unique<SlowAlarms>(); };
   World world(options);

@@ -14,7 +14,7 @@ using test::Alarms;
 template <class Machine = Alarms>
 WorldOptions with_alarms() {
   WorldOptions options;
-  options.node.start = Start::automatic;
+  options.node.start = Start::join_or_found;
   options.node.check_interval = {};
   options.machine = [](NodeId) { return std::make_unique<Machine>(); };
   return options;

@@ -1,0 +1,155 @@
+// Servers with only the required options, whose disks are empty, lost or mounted late. They ask no admin port.
+#include <cstdint>
+#include <string>
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "fleet.hpp"
+
+namespace keel::test {
+namespace {
+
+class EmptyDisks : public testing::TestWithParam<ServerKind>, public Fleet {
+ protected:
+  EmptyDisks() : Fleet(GetParam(), 3) {
+    for (std::uint64_t id = 1; id <= 3; ++id) {
+      at(id).options.join_through.clear();
+      at(id).options.own_address.clear();
+    }
+  }
+  void TearDown() override { EXPECT_FALSE(HasFailure()) << log(); }
+
+  bool found() { return start({1, 2, 3}) && becomes_whole() && write(1, 7); }
+  sim::SimMedia unmount(std::uint64_t id) {
+    kill(id);
+    sim::SimMedia disk = at(id).computer.media.copy(id);
+    lose_volume(id);
+    return disk;
+  }
+  void mount(std::uint64_t id, const sim::SimMedia& disk) {
+    kill(id);
+    at(id).computer.media = disk.copy(id);
+  }
+  bool stays_empty(std::uint64_t id) {
+    return !run_until([&] { return at(id).stage() == StartStage::founder || at(id).stage() == StartStage::member; },
+                      8s);
+  }
+  std::string why_not_ready(std::uint64_t id) { return ask(id, "/ready"); }
+};
+
+INSTANTIATE_TEST_SUITE_P(Kind, EmptyDisks, testing::Values(ServerKind::replica, ServerKind::host),
+                         [](const auto& kind) { return kind.param == ServerKind::host ? "host" : "replica"; });
+
+TEST_P(EmptyDisks, TheFirstWriteSucceedsWithinFiveSecondsOfTheLastStart) {
+  ASSERT_TRUE(start({2, 3}) && stays_empty(2));
+  EXPECT_THAT(why_not_ready(2), testing::HasSubstr("waits for node 1"));
+  const auto began = timeline_.now();
+  ASSERT_TRUE(start({1}) && run_until([&] { return at(3).is_ready_voter(); }) && write(3, 7));
+  EXPECT_LT(timeline_.now() - began, 4s);
+}
+
+TEST_P(EmptyDisks, AMajorityWithoutItsDisksFoundsNoSecondCluster) {
+  ASSERT_TRUE(found());
+  for (const Start way : {Start::join_or_found, Start::new_cluster}) {
+    kill(3);
+    const sim::SimMedia first = unmount(1);
+    const sim::SimMedia second = unmount(2);
+    at(1).options.start = at(2).options.start = way;
+    ASSERT_TRUE(start({1, 2}) && stays_empty(1));
+    ASSERT_TRUE(start({3}) && stays_empty(1) && stays_empty(2));
+    mount(1, first);
+    mount(2, second);
+    ASSERT_TRUE(start({1, 2}) && becomes_whole() && has(1, 7) && has(2, 7));
+  }
+}
+
+TEST_P(EmptyDisks, AServerTakesItsOwnPlaceAndAgainWhenItsDiskIsMounted) {
+  ASSERT_TRUE(found());
+  const sim::SimMedia disk = unmount(1);
+  ASSERT_TRUE(start({1}) && becomes_whole() && has(1, 7) && write(1, 8));
+  mount(1, disk);
+  ASSERT_TRUE(start({1}) && becomes_whole() && has(1, 7) && has(1, 8));
+  EXPECT_THAT(at(1).computer.media.files(), testing::Contains("removed.notes"));
+}
+
+TEST_P(EmptyDisks, AServerThatMayOnlyFoundLeavesItsPlaceToItsDisk) {
+  ASSERT_TRUE(found());
+  const sim::SimMedia disk = unmount(1);
+  at(1).options.start = Start::new_cluster;
+  ASSERT_TRUE(start({1}) && stays_empty(1));
+  EXPECT_THAT(why_not_ready(1), testing::HasSubstr("its cluster exists"));
+  mount(1, disk);
+  ASSERT_TRUE(start({1}) && becomes_whole() && has(1, 7));
+  EXPECT_THAT(at(1).computer.media.files(), testing::Not(testing::Contains("removed.notes")));
+}
+
+TEST_P(EmptyDisks, AServerThatMayOnlyJoinPreventsAFoundingAndJoinsLater) {
+  at(3).options.start = Start::existing;
+  ASSERT_TRUE(start({1, 2, 3}) && stays_empty(1));
+  EXPECT_THAT(why_not_ready(1), testing::HasSubstr("node 3 to agree"));
+  at(3).options.start = Start::join_or_found;
+  ASSERT_TRUE(found());
+  lose_volume(3);
+  at(3).options.start = Start::existing;
+  EXPECT_TRUE(start({3}) && becomes_whole() && has(3, 7));
+}
+
+TEST_P(EmptyDisks, AServerAtAnotherAddressTakesNoPlaceUntilTheOperatorMovesIt) {
+  ASSERT_TRUE(found());
+  lose_volume(3);
+  at(3).options.members[3] = "elsewhere:7101";
+  ASSERT_TRUE(start_unnamed(3));
+  fabric().set_name("elsewhere", {at(3).computer.host});
+  ASSERT_TRUE(stays_empty(3));
+  EXPECT_THAT(why_not_ready(3), testing::HasSubstr("keelctl move 3 elsewhere:7101"));
+  ASSERT_TRUE(change({.id = NodeId(3), .address = "elsewhere:7101"}));
+  EXPECT_TRUE(becomes_whole() && has(3, 7));
+}
+
+TEST_P(EmptyDisks, ThePortForPeersAddsMovesAndRemovesNobody) {
+  ASSERT_TRUE(found());
+  kill(3);
+  run_for(5s);
+  sim::Computer computer(environment_, "10.99.0.1", sim::Random(1));
+  sim::SimPlatform platform(computer);
+  const Configuration before = *at(1).node().status().members;
+  const std::string target = fmt::format("/members?expected={}", before.changed_at.value());
+  for (const std::string_view change : {"4 kv-4:7101 directory=0000000000000009",
+                                        "3 other:7101 directory=0000000000000009", "3 other:7101", "3 none"}) {
+    const auto reply = call_admin(platform, {.address = {at(1).computer.host, "7101"}, .peer = NodeId(1)}, target,
+                                  JsonObject().add("changes", change).text(), 5s);
+    EXPECT_EQ(reply.value().status, 403u) << change << ": " << reply.value().body;
+  }
+  EXPECT_TRUE(*at(1).node().status().members == before);
+}
+
+TEST(EmptyJoiner, NeverFoundsACluster) {
+  Fleet fleet(ServerKind::replica, 2);
+  for (std::uint64_t id = 1; id <= 2; ++id) {
+    fleet.at(id).options.members = {{id, fleet.at(id).options.own_address}};
+    fleet.at(id).options.join_through = {id == 1 ? "10.99.0.1:9101" : "kv-1:9101"};
+    fleet.set_address(id, fmt::format("10.{}.0.{}", id, id));
+    EXPECT_EQ(fleet.start_unnamed(id).error().code, ErrorCode::not_found);
+  }
+}
+
+TEST(EmptySoleFounder, ReturnsToTheJoinersThatItsOptionsLack) {
+  for (const Start way : {Start::join_or_found, Start::new_cluster}) {
+    Fleet fleet(ServerKind::replica, 1);
+    fleet.at(1).options.join_through.clear();
+    fleet.at(1).options.start = way;
+    ASSERT_TRUE(fleet.start({1}) && fleet.becomes_whole() && fleet.write(1, 7));
+    for (std::uint64_t id = 2; id <= 3; ++id) {
+      fleet.add(0).options.join_through = {"kv-1:9101"};
+      ASSERT_TRUE(fleet.start({id}) && fleet.becomes_whole()) << fleet.log();
+    }
+    fleet.lose_volume(1);
+    ASSERT_TRUE(fleet.start({1}));
+    EXPECT_FALSE(fleet.run_until([&] { return fleet.at(1).stage() == StartStage::founder; }, 10s));
+    EXPECT_EQ(fleet.at(1).is_ready_voter() && fleet.has(1, 7), way == Start::join_or_found) << fleet.log();
+  }
+}
+
+}  // namespace
+}  // namespace keel::test
