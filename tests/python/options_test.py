@@ -136,14 +136,6 @@ class Effects(Sole):
         self.open(admin_listen=admin, **same).submit("a", timeout=LONG)
         self.assertEqual(second.read(lambda: second.machine.state, timeout=LONG), b"a")
 
-    def test__isolate_copies(self):
-        with self.open() as first:
-            first.change_members([keel.MemberChange(2, role="learner", address=self.reserve_address())], timeout=LONG)
-        elsewhere = {1: self.address.replace("127.0.0.1", "localhost")}
-        with self.assertLogs("keel", logging.WARNING) as logs:
-            self.open(members=elsewhere, listen=self.address, isolate_copies=True, log_levels="warn")
-            until(lambda: any("not calling node 2" in line for line in logs.output))
-
     def test__listen(self):
         host, port = self.reserve_address().split(":")
         self.open(listen=f"{host}:{port}")

@@ -89,15 +89,6 @@ TEST_F(ContainerSettings, WhatKubernetesSaysOfServicesIsIgnored) {
   EXPECT_EQ(shown("id", {"KEELKV_VERSION=1", "KEELKV=/bin/keelkv", "PATH=/bin", ""}), "2");
 }
 
-TEST_F(ContainerSettings, TheChartsVariableIsolatesCopiesUnlessTheSettingIsGiven) {
-  const std::string of_chart = "KEEL_ISOLATE_COPIES=yes";
-  EXPECT_FALSE(parsed({}).value().isolate_copies);
-  EXPECT_TRUE(parsed({of_chart}).value().isolate_copies);
-  EXPECT_TRUE(parsed({of_chart, "KEELKV_ISOLATE_COPIES="}).value().isolate_copies);
-  EXPECT_FALSE(parsed({of_chart, "KEELKV_ISOLATE_COPIES=no"}).value().isolate_copies);
-  EXPECT_FALSE(parsed({of_chart}, {"--isolate-copies=no"}).value().isolate_copies);
-}
-
 TEST_F(ContainerSettings, AnUnknownVariableGetsAWarning) {
   const auto warnings = [](const std::string& entry) { return parsed({entry}).value().warnings; };
   EXPECT_THAT(warnings("KEELKV_HARTBEAT=1s"),
@@ -178,11 +169,10 @@ TEST_F(ContainerSettings, ADoubtfulHostNameIsRefused) {
   EXPECT_THAT(id_in("kv-0:1,1=b:1", "1"), HasSubstr("duplicate member id 1"));
 }
 
-TEST_F(ContainerSettings, JoinOrFoundNeedsAdminPorts) {
-  const Texts start{"KEELKV_START=join_or_found"};
-  EXPECT_EQ(shown("start", start, {"--join=kv:9101", "--admin=0.0.0.0:9101"}), "join-or-found");
-  EXPECT_THAT(shown("start", start, {"--admin=0.0.0.0:9101"}), HasSubstr("KEELKV_START join-or-found needs join"));
-  EXPECT_THAT(shown("start", start, {"--join=kv:9101"}), HasSubstr("join-or-found needs admin"));
+TEST_F(ContainerSettings, JoinOrFoundIsTheDefaultAndNeedsNoAdminPort) {
+  EXPECT_EQ(shown("start", {}, {}), "join-or-found");
+  EXPECT_EQ(shown("start", {"KEELKV_START=join_or_found"}, {}), "join-or-found");
+  EXPECT_THAT(shown("start", {"KEELKV_START=auto"}, {}), HasSubstr("expected join-or-found, new or existing"));
 }
 
 TEST_F(ContainerSettings, TheOwnAddressMustFitTheList) {

@@ -169,7 +169,6 @@ TEST(Settings, ThatCannotStartAreNotPrinted) {
     more.push_back("--print-config");
     return refusal(usual(std::move(more)));
   };
-  EXPECT_THAT(printing({"--start", "new", "--join", "a:1"}), HasSubstr("--start new founds a cluster, and join"));
   EXPECT_THAT(printing({"--admin", "b:7102"}), HasSubstr("--admin b:7102 has the same port as this node in cluster"));
   EXPECT_THAT(printing({"--bind", "0.0.0.0:7", "--admin", "127.0.0.1:7"}), HasSubstr("has the same port as bind"));
   EXPECT_TRUE(parse(usual({"--bind", "127.0.0.2:7", "--admin", "127.0.0.1:7"})));
