@@ -5,7 +5,6 @@
 #include <string>
 
 #include "core/base/try.hpp"
-#include "runtime/net/same_address.hpp"
 #include "server/group/invitation.hpp"
 
 namespace keel {
@@ -13,17 +12,20 @@ namespace {
 
 constexpr Duration longest_own_lookup = std::chrono::seconds(5);
 
-// A name without addresses may be this server's, because a container can start before the name service knows it.
+// A container can start before the name service knows it, so a name without addresses may be this server's. So may the
+// name of its domain, which in Kubernetes stands for all pods of a service.
 bool may_be_own_port(net::Resolver& resolver, const net::Address& port, const net::Address& listening,
                      const std::string& own_host) {
   if (port.port != listening.port) return false;
-  const bool is_everywhere = listening.host == "0.0.0.0" || listening.host == "::";
-  const auto own = resolver.wait_for({is_everywhere ? own_host : listening.host, port.port}, longest_own_lookup);
+  if (own_host.ends_with("." + port.host)) return true;
   const auto found = resolver.wait_for(port, longest_own_lookup);
-  return !own || !found || std::ranges::any_of(*found, [&](const net::Address& each) {
-    return (is_everywhere && each.is_loopback()) ||
-           std::ranges::any_of(*own, [&](const net::Address& one) { return net::is_same_address(one, each); });
-  });
+  const auto leads_to = [&](const std::string& host) {
+    const auto own = resolver.wait_for({host, port.port}, longest_own_lookup);
+    return !own || std::ranges::find_first_of(*found, *own) != found->end();
+  };
+  const bool is_everywhere = listening.host == "0.0.0.0" || listening.host == "::";
+  return !found || leads_to(own_host) ||
+         (is_everywhere ? std::ranges::any_of(*found, &net::Address::is_loopback) : leads_to(listening.host));
 }
 
 }  // namespace

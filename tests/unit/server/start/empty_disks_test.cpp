@@ -6,6 +6,7 @@
 #include <gtest/gtest.h>
 
 #include "fleet.hpp"
+#include "keel/base/json.hpp"
 
 namespace keel::test {
 namespace {

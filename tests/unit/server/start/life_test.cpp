@@ -114,7 +114,11 @@ TEST_P(JoinOrFound, TakesOverAClusterThatWasFoundedAnotherWay) {
 TEST_P(JoinOrFound, StartsAgainIfItLearnsLateOfAnotherGenesis) {
   ASSERT_TRUE(found());
   add(4).options.join_through = {"late:9101"};
+  for (std::uint64_t id = 1; id <= 3; ++id)
+    set_address(id, "");
   ASSERT_TRUE(start({4}));
+  for (std::uint64_t id = 1; id <= 3; ++id)
+    publish(id);
   fabric().set_name("late", {at(1).published});
   run_for(1s);
   EXPECT_EQ(at(4).node().status().failure.value().code, ErrorCode::conflict);
