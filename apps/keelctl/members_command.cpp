@@ -195,6 +195,7 @@ void add_members_commands(CLI::App& app, Chosen& chosen) {
                       "Make it a witness instead: it votes, but leads only for a moment");
   const auto move = add_command(app, chosen, "move", "Change the address at which the others reach a node",
                                 [](const MembersFlags& of) { return of.address; });
+  move.app.footer("The other members ignore a node at a new address until you record it, or their options name it.");
   move.app.add_option("ADDRESS", move.flags->address, "The new address, as HOST:PORT")
       ->required()
       ->check(check_new_address)

@@ -154,7 +154,7 @@ int recover(RecoverOptions options) {
   say(
       fmt::format("\n{} has the new cluster \"{}\", with all data up to entry {}. Its only member is node {}:\n"
                   "start it with the members {}={} and no others, and add new nodes then.\n"
-                  "Servers that start with join_or_found keep all their options.\n"
+                  "Servers that have join_through (keelkv: --join) keep all their options.\n"
                   "{} is unchanged. Never start a node on it again. Delete it when the new cluster has all its nodes.",
                   options.made, keel::escape_controls(replica->cluster), info.last.index.value(), replica->id,
                   replica->id, keel::escape_controls(replica->members.at(replica->id)), options.old));

@@ -130,8 +130,8 @@ def draw_ports() -> None:
 
 def draw_start() -> None:
     questions = [("Does the data directory have data?", "Restart as that member"),
-                 ("Does an address in join_through have a cluster with a leader?", "Join that cluster"),
-                 ("Do all those addresses and all first members answer, without data?", "Bootstrap a new cluster")]
+                 ("Does a listed node have a cluster with a leader?", "Join that cluster"),
+                 ("Do all nodes in members and join_through answer, without data?", "Bootstrap a new cluster")]
     parts = [box(15, 225, 470, 40, "Wait, and ask again", GREY)]
     for number, (question, action) in enumerate(questions):
         y = 15 + number * 70

@@ -122,7 +122,6 @@ int main(int argc, char** argv) {
     return 2;
   }
   keel::HostOptions options{.cluster = "copy", .id = 1, .hosts = {{1, "127.0.0.1:26761"}}, .directory = argv[1]};
-  options.start = keel::Start::new_cluster;
   options.clients.listen = "127.0.0.1:26762";
   options.sessions = keel::SessionLimits();
   options.ranges = keel::RangeOptions{.database = keel::rocksdb_ranges(), .execute = execute, .answer = list_pairs};

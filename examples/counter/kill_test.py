@@ -4,8 +4,8 @@ import sys
 import tempfile
 
 
-def start(number, how):
-    return subprocess.Popen([sys.argv[1], str(number), f"data-{number}", how], cwd=folder, text=True,
+def start(number):
+    return subprocess.Popen([sys.argv[1], str(number), f"data-{number}"], cwd=folder, text=True,
                             stdin=subprocess.PIPE, stdout=subprocess.PIPE)
 
 
@@ -24,14 +24,14 @@ def add_on_each(counters, total):
 
 
 with tempfile.TemporaryDirectory() as folder:
-    running = {number: start(number, "new") for number in (1, 2, 3)}
+    running = {number: start(number) for number in (1, 2, 3)}
     try:
         expected = add_on_each(running, 0)
         for killed in (1, 2, 3):
             running[killed].kill()
             running.pop(killed).wait()
             expected = add_on_each(running, expected)
-            running[killed] = start(killed, "existing")
+            running[killed] = start(killed)
             expected = add_on_each(running, expected)
     finally:
         for process in running.values():

@@ -11,13 +11,12 @@ struct Counter {  // the state: every replica executes the same commands in the 
 using CounterApi = keel::TypedApi<keel::CerealCodec, 1, keel::TypedCommand<"add", Add, std::uint64_t>>;
 
 int main(int argc, char** argv) {
-  if (argc != 4) {
-    std::cerr << "usage: counter ID DIRECTORY new|existing\n";
+  if (argc != 3) {
+    std::cerr << "usage: counter ID DIRECTORY\n";
     return 2;
   }
   keel::ReplicaOptions options{.cluster = "counter", .id = std::stoull(argv[1]), .directory = argv[2]};
   options.members = {{1, "127.0.0.1:7471"}, {2, "127.0.0.1:7472"}, {3, "127.0.0.1:7473"}};
-  options.start = std::string_view(argv[3]) == "new" ? keel::Start::new_cluster : keel::Start::existing;
   options.sessions = keel::SessionLimits();
   options.exactly_once = true;  // a command that is repeated after a failover is still executed once
   keel::TypedMachine<CounterApi, Counter> counter;

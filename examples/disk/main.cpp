@@ -22,7 +22,6 @@ keel::Result<keel::Reply> set_number(keel::RocksdbBatch& batch, const keel::Comm
 
 void use_rocksdb(const std::filesystem::path& directory) {
   keel::ReplicaOptions options{.cluster = "book", .id = 1, .members = {{1, "127.0.0.1:26751"}}, .directory = directory};
-  options.start = keel::Start::new_cluster;
   keel::RocksdbStore store({.directory = directory / "db", .column_families = {"numbers"}, .execute = set_number});
   options.make_log = store.log();
   keel::Replica replica = keel::Replica::open(options, store).value();
@@ -34,16 +33,15 @@ void use_rocksdb(const std::filesystem::path& directory) {
   std::cout << "ann has the number " << number.value_or("unknown") << "\n";
 }
 
-void count_in_a_file(const std::filesystem::path& directory, keel::Start start) {
+void count_in_a_file(const std::filesystem::path& directory, bool takes_snapshot) {
   keel::ReplicaOptions options{.cluster = "file", .id = 1, .members = {{1, "127.0.0.1:26752"}}, .directory = directory};
-  options.start = start;
   options.sessions = keel::SessionLimits();
   FileCounter counter(directory / "counter");
   std::cout << "the file counts " << counter.count() << "\n";
   keel::Replica replica = keel::Replica::open(options, counter).value();
   keel::Replica::Session session = replica.open_session().get().value();
   std::cout << "reply: " << session.submit("count").get().value().reply << "\n";
-  if (start == keel::Start::new_cluster) replica.backup(directory.string() + ".backup").get().value();  // a snapshot
+  if (takes_snapshot) replica.backup(directory.string() + ".backup").get().value();
 }
 
 // A command is "KEY VALUE".
@@ -56,7 +54,6 @@ keel::Result<keel::Reply> put(keel::RangeBatch& batch, const keel::Command& comm
 
 void follow_keys(const std::filesystem::path& directory) {
   keel::HostOptions options{.cluster = "fruit", .id = 1, .hosts = {{1, "127.0.0.1:26753"}}, .directory = directory};
-  options.start = keel::Start::new_cluster;
   options.clients.listen = "127.0.0.1:26754";
   options.ranges = keel::RangeOptions{.database = keel::rocksdb_ranges(), .execute = put};
   keel::Host host = keel::Host::open(options).value();
@@ -87,9 +84,9 @@ int main(int argc, char** argv) {
   }
   const std::filesystem::path directory = argv[1];
   use_rocksdb(directory / "book");
-  count_in_a_file(directory / "file", keel::Start::new_cluster);
-  count_in_a_file(directory / "file", keel::Start::existing);
+  count_in_a_file(directory / "file", true);
+  count_in_a_file(directory / "file", false);
   std::filesystem::resize_file(directory / "file/counter", 30);  // as a power failure might
-  count_in_a_file(directory / "file", keel::Start::existing);
+  count_in_a_file(directory / "file", false);
   follow_keys(directory / "fruit");
 }

@@ -106,7 +106,6 @@ void operate(keel::Replica& replica) {
 
 void run_bank(const std::filesystem::path& directory) {
   keel::ReplicaOptions options{.cluster = "bank", .id = 1, .members = {{1, "127.0.0.1:26741"}}, .directory = directory};
-  options.start = keel::Start::new_cluster;
   options.sessions = keel::SessionLimits();
   options.exactly_once = true;
   options.member_data = "http://127.0.0.1:8080";
@@ -158,7 +157,6 @@ void run_lights(const std::filesystem::path& directory) {
   Lights lights;
   Counting counting(lights);
   keel::ReplicaOptions options{.cluster = "hall", .id = 1, .members = {{1, "127.0.0.1:26743"}}, .directory = directory};
-  options.start = keel::Start::new_cluster;
   keel::Replica replica = keel::Replica::open(options, counting).value();
 
   const keel::Applied applied = replica.submit("stairs").get().value();
@@ -180,7 +178,6 @@ void run_lights(const std::filesystem::path& directory) {
 
 void run_groups(const std::filesystem::path& directory) {
   keel::HostOptions options{.cluster = "banks", .id = 1, .hosts = {{1, "127.0.0.1:26744"}}, .directory = directory};
-  options.start = keel::Start::new_cluster;
   options.make_machine = [](const keel::GroupInfo& /*group*/) { return std::make_unique<BankMachine>(); };
   options.max_machine_hang = std::chrono::minutes(10);  // each machine owns all that it uses, so it can be given up
   keel::Host host = keel::Host::open(options).value();

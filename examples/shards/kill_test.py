@@ -21,8 +21,8 @@ with tempfile.TemporaryDirectory() as folder, ThreadPoolExecutor(3) as pool:
     enough = threading.Event()
     deadline = time.monotonic() + 200
 
-    def start(number, how):
-        hosts[number] = subprocess.Popen([sys.argv[1], str(number), f"data-{number}", how], cwd=folder)
+    def start(number):
+        hosts[number] = subprocess.Popen([sys.argv[1], str(number), f"data-{number}"], cwd=folder)
 
     def start_client():
         client = subprocess.Popen([sys.argv[1], "client"], text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
@@ -84,20 +84,20 @@ with tempfile.TemporaryDirectory() as folder, ThreadPoolExecutor(3) as pool:
 
     try:
         for number in (1, 2, 3):
-            start(number, "new")
+            start(number)
         while admin(1, "/groups/create", {"id": 1, "begin": ""}) is None:
             time.sleep(0.2)
         writers = [pool.submit(write, name, start_client()) for name in "abc"]
         wait_for_writes()
         for number in (4, 5):
-            start(number, "existing")
+            start(number)
             while not groups_of(number).get("here"):
                 if hosts[number].poll() is not None:  # it was refused during an election
-                    start(number, "existing")
+                    start(number)
                 wait_for_writes()
         kill(2)
         wait_for_writes()
-        start(2, "existing")
+        start(2)
         wait_for_rest(dead=0)
         kill(1)
         wait_for_rest(dead=1)

@@ -1,7 +1,7 @@
 // A key-value service on disk. Its ranges of keys split as they grow, and the hosts decide where their replicas are.
 // docs/guide/tutorial-ranges.md shows how to run it.
-//   shards ID DIRECTORY new|existing    runs a host; hosts 1 to 3 found the cluster, and 4 to 9 join it
-//   shards client                       sends each line of its input: "set KEY VALUE" or "get KEY"
+//   shards ID DIRECTORY    runs a host; hosts 1 to 3 found the cluster, and 4 to 9 join it
+//   shards client          sends each line of its input: "set KEY VALUE" or "get KEY"
 #include <csignal>
 #include <iostream>
 #include <keel/client.hpp>
@@ -28,13 +28,12 @@ std::string answer(const keel::RangeReader& range, std::string_view key) {
 
 std::string address(std::uint64_t port) { return "127.0.0.1:" + std::to_string(port); }
 
-keel::Result<keel::Host> open_host(std::uint64_t id, const std::string& directory, keel::Start start) {
+keel::Result<keel::Host> open_host(std::uint64_t id, const std::string& directory) {
   keel::HostOptions options{.cluster = "shards",
                             .id = id,
                             .hosts = {{1, "127.0.0.1:7701"}, {2, "127.0.0.1:7702"}, {3, "127.0.0.1:7703"}},
                             .directory = directory,
                             .sessions = keel::SessionLimits(),
-                            .start = start,
                             .admin = {.listen = address(7710 + id)},
                             .clients = {.listen = address(7720 + id)}};
   options.ranges = keel::RangeOptions{.database = keel::rocksdb_ranges(),
@@ -51,14 +50,14 @@ keel::Result<keel::Host> open_host(std::uint64_t id, const std::string& director
   return keel::Host::open(options);
 }
 
-int run_host(std::uint64_t id, const std::string& directory, keel::Start start) {
+int run_host(std::uint64_t id, const std::string& directory) {
   sigset_t stop;
   sigemptyset(&stop);
   sigaddset(&stop, SIGINT);
   sigaddset(&stop, SIGTERM);
   pthread_sigmask(SIG_BLOCK, &stop, nullptr);
 
-  const auto host = open_host(id, directory, start);
+  const auto host = open_host(id, directory);
   if (!host) return std::cerr << host.error().message << "\n", 1;
   int signal = 0;
   return sigwait(&stop, &signal);
@@ -94,7 +93,7 @@ int run_client() {
 int main(int argc, char** argv) {
   const std::vector<std::string> args(argv, argv + argc);
   if (argc == 2 && args[1] == "client") return run_client();
-  const std::uint64_t id = argc == 4 ? std::strtoull(argv[1], nullptr, 10) : 0;
-  if (id < 1 || id > 9) return std::cerr << "usage: shards 1..9 DIRECTORY new|existing\n       shards client\n", 2;
-  return run_host(id, args[2], args[3] == "new" ? keel::Start::new_cluster : keel::Start::existing);
+  const std::uint64_t id = argc == 3 ? std::strtoull(argv[1], nullptr, 10) : 0;
+  if (id < 1 || id > 9) return std::cerr << "usage: shards 1..9 DIRECTORY\n       shards client\n", 2;
+  return run_host(id, args[2]);
 }

@@ -6,15 +6,14 @@
 
 int main(int argc, char** argv) {
   const std::vector<std::string> args(argv, argv + argc);
-  if (argc < 5) {
-    std::cerr << "usage: lock_server CLUSTER ID new|existing HOST...\n";
+  if (argc < 4) {
+    std::cerr << "usage: lock_server CLUSTER ID HOST...\n";
     return 2;
   }
-  const std::vector<std::string> hosts(args.begin() + 4, args.end());
+  const std::vector<std::string> hosts(args.begin() + 3, args.end());
 
   keel::ReplicaOptions options{.cluster = args[1], .id = std::stoull(args[2])};
   options.directory = args[1] + "-" + args[2];
-  options.start = args[3] == "new" ? keel::Start::new_cluster : keel::Start::existing;
   for (std::size_t i = 0; i < hosts.size(); ++i)
     options.members[i + 1] = hosts[i] + ":7301";
 

@@ -19,8 +19,8 @@ def start(*command):
     return processes[-1]
 
 
-def start_server(cluster, number, how):
-    return start(*SERVER, cluster, str(number), how, *HOSTS)
+def start_server(cluster, number):
+    return start(*SERVER, cluster, str(number), *HOSTS)
 
 
 def ask(client, line):
@@ -53,7 +53,7 @@ def leader_if_all_are_ready():
 
 
 def follow_the_tutorial():
-    servers = {number: start_server("locks", number, "new") for number in IDS}
+    servers = {number: start_server("locks", number) for number in IDS}
     wait_for("the first leader", leader_if_all_are_ready)
     client = start(*CLIENT, "locks", *HOSTS)
     token = acquire(client, "printer ada 3600")
@@ -71,7 +71,7 @@ def follow_the_tutorial():
     servers[leader].wait()
     expect(client, "show printer", held)
     assert acquire(client, "scanner bob 3600") > token
-    servers[leader] = start_server("locks", leader, "existing")
+    servers[leader] = start_server("locks", leader)
     wait_for("the killed server", leader_if_all_are_ready)
 
     subprocess.run(["keelctl", "backup", "locks.backup"], check=True)
@@ -83,7 +83,7 @@ def follow_the_tutorial():
     for number in IDS:
         subprocess.run(["keelctl", "restore", "locks.backup", f"locks2-{number}", "--id", str(number),
                         "--name", "locks2", "--cluster", members], check=True)
-        start_server("locks2", number, "existing")
+        start_server("locks2", number)
     wait_for("the restored cluster", leader_if_all_are_ready)
     client = start(*CLIENT, "locks2", *HOSTS)
     expect(client, "show printer", held)

@@ -8,7 +8,6 @@ x-server: &server
   environment:
     KEELKV_NAME: kv
     KEELKV_ID: hostname
-    KEELKV_START: join-or-found
     # List every server in both.
     KEELKV_CLUSTER: 1=kv-0:7101,2=kv-1:7101,3=kv-2:7101
     KEELKV_JOIN: kv-0:9101,kv-1:9101,kv-2:9101

@@ -22,7 +22,8 @@ REFUSED_VALUES = {  # with a part of the message
     "spread.zones=yes": "preferred",
     "ports.peer=9101": "must differ",
     "settings.log_level=info": "log_level",
-    "settings.start=new": "the chart sets it",
+    "settings.start=new": "need its default",
+    "settings.join=kv-0:9101": "the chart sets it",
     "settings.requirepass=secret": "existingSecret",
     "tls=false,networkPolicy=false": "any pod could act as a member",
 }

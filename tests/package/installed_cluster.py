@@ -32,7 +32,7 @@ class Counter(keel.Machine):
 def serve(id, folder, addresses, certificates):
     members = {each: addresses["peer"][str(each)] for each in IDS}
     with keel.Replica(Counter(), cluster="counter", id=id, members=members, directory=f"{folder}/{id}",
-                      start="new_cluster", sessions=True, client_listen=addresses["client"][str(id)],
+                      sessions=True, client_listen=addresses["client"][str(id)],
                       admin_listen=addresses["admin"][str(id)], tls_directory=certificates):
         sys.stdin.read()
 

@@ -125,7 +125,7 @@ class Life(Sole):
                 if os.fork() == 0:
                     own = {**options, "directory": options["directory"] + "-child", "listen": "127.0.0.1:0"}
                     keel.Replica(Text(), **own).close()
-                    keel.Replica(Text(), **{**own, "start": "automatic"}).close()
+                    keel.Replica(Text(), **{**own, "start": "join_or_found"}).close()
                     sys.exit(3)
                 statuses.put(os.waitstatus_to_exitcode(os.wait()[1]))
             with keel.Replica(Text(), **options) as replica:

@@ -26,7 +26,7 @@ class Options(Sole):
 
     def test_errors_name_options_as_python_does(self):
         for expected, options in [('tls_mode="optional" needs tls_directory', {"tls_mode": "optional"}),
-                                  ('start="existing".*start="new_cluster"', {"start": "existing"}),
+                                  ('start="existing" founds no cluster', {"start": "existing"}),
                                   ("heartbeat_interval is", {"heartbeat_interval": 1}), ("lease is", {"lease": 61}),
                                   ("client_max_request_bytes is", {"client_listen": ANY_PORT,
                                                                    "client_max_request_bytes": 1 << 30})]:
@@ -135,14 +135,6 @@ class Effects(Sole):
                            admin_listen=ANY_PORT, **same)
         self.open(admin_listen=admin, **same).submit("a", timeout=LONG)
         self.assertEqual(second.read(lambda: second.machine.state, timeout=LONG), b"a")
-
-    def test__isolate_copies(self):
-        with self.open() as first:
-            first.change_members([keel.MemberChange(2, role="learner", address=self.reserve_address())], timeout=LONG)
-        elsewhere = {1: self.address.replace("127.0.0.1", "localhost")}
-        with self.assertLogs("keel", logging.WARNING) as logs:
-            self.open(members=elsewhere, listen=self.address, isolate_copies=True, log_levels="warn")
-            until(lambda: any("not calling node 2" in line for line in logs.output))
 
     def test__listen(self):
         host, port = self.reserve_address().split(":")

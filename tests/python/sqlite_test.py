@@ -131,7 +131,7 @@ class Sqlite(Sole):
     def test_a_member_that_has_joined_is_refused_without_its_store(self):
         first = self.open(Bank(), admin_listen="127.0.0.1:0")
         first.submit("ann 5", timeout=LONG)
-        joining = dict(id=2, members={2: self.reserve_address()}, directory=self.folder / "2", start="automatic",
+        joining = dict(id=2, members={2: self.reserve_address()}, directory=self.folder / "2", start="join_or_found",
                        join_through=[first.status().admin_address])
         with self.open(Bank(), **joining):
             until((self.folder / "2" / "moved-log").exists)

@@ -207,7 +207,7 @@ class Life(Sole):
             return type(keel.TypedMachine)("Sum", (keel.TypedMachine,), members)()
 
         first = machine(lambda self, k: self.total.append(k), 2, later=keel.command(since=2)(lambda self: None))
-        with self.open(first, start="automatic") as replica:
+        with self.open(first, start="join_or_found") as replica:
             type(first).on(replica, timeout=LONG).add(5)
         for wrong in (first, machine(lambda self, amount: None, 2), machine(lambda self, k, more: None),
                       machine(lambda self, k: None, 2)):

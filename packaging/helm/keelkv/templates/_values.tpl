@@ -32,7 +32,9 @@
 {{- range $flag, $value := .Values.settings }}
   {{- if has $flag (list "requirepass" "requirepass-file" "admin-token-file" "tls-dir") }}
     {{- fail (printf "settings.%s is not allowed: put secrets into the Secret that existingSecret names" $flag) }}
-  {{- else if has $flag (list "id" "cluster" "join" "start" "own-address" "listen" "bind" "admin") }}
+  {{- else if eq $flag "start" }}
+    {{- fail "settings.start is not allowed: the pods need its default, with which they found or join the cluster" }}
+  {{- else if has $flag (list "id" "cluster" "join" "own-address" "listen" "bind" "admin") }}
     {{- fail (printf "settings.%s is not allowed: the chart sets it; see the values replicas and ports" $flag) }}
   {{- end }}
   {{- $text := include "keelkv.text" $value }}

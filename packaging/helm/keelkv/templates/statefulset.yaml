@@ -66,7 +66,6 @@ spec:
             - configMapRef: {name: {{ include "keelkv.name" . }}-members}
           env:
             - {name: KEELKV_ID, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
-            - {name: KEELKV_START, value: join-or-found}
             - {name: KEELKV_OWN_ADDRESS, value: "$(KEELKV_ID).{{ include "keelkv.peers" . }}:{{ .Values.ports.peer }}"}
             - {name: KEELKV_LISTEN, value: "{{ .Values.listenHost }}:{{ .Values.ports.client }}"}
             - {name: KEELKV_BIND, value: "{{ .Values.listenHost }}:{{ .Values.ports.peer }}"}
