@@ -26,7 +26,7 @@ class Options(Sole):
 
     def test_errors_name_options_as_python_does(self):
         for expected, options in [('tls_mode="optional" needs tls_directory', {"tls_mode": "optional"}),
-                                  ('start="existing".*start="new_cluster"', {"start": "existing"}),
+                                  ('start="existing" founds no cluster', {"start": "existing"}),
                                   ("heartbeat_interval is", {"heartbeat_interval": 1}), ("lease is", {"lease": 61}),
                                   ("client_max_request_bytes is", {"client_listen": ANY_PORT,
                                                                    "client_max_request_bytes": 1 << 30})]:
