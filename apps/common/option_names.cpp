@@ -10,7 +10,6 @@ constexpr OptionSpelling keelkv_flags[] = {
     {"AdminOptions::token_file", "--admin-token-file"},
     {"FencingOptions::above", "--above"},
     {"Start::existing", "--start existing"},
-    {"Start::join_or_found", "--start join-or-found"},
     {"Start::new_cluster", "--start new"},
     {"TlsMode::off", "--tls-mode off"},
     {"TlsMode::optional", "--tls-mode optional"},

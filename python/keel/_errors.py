@@ -175,7 +175,6 @@ _classes = {each.code: each for each in Error.__subclasses__()}
 # The library marks an option of keel.h with backticks. These have other names in Python.
 _PYTHON_NAMES = {
     "KEEL_START_NEW_CLUSTER": 'start="new_cluster"', "KEEL_START_EXISTING": 'start="existing"',
-    "KEEL_START_JOIN_OR_FOUND": 'start="join_or_found"',
     "KEEL_TLS_OPTIONAL": 'tls_mode="optional"', "KEEL_TLS_OFF": 'tls_mode="off"',
     "election_timeout_ms": "election_timeout", "heartbeat_interval_ms": "heartbeat_interval", "lease_ms": "lease",
     "wait_ms": "`wait`", "linger_ms": "`linger`", "timeout_ms": "`timeout`",

@@ -12,7 +12,6 @@ namespace {
 constexpr OptionSpelling c_names[] = {
     {"Start::new_cluster", "`KEEL_START_NEW_CLUSTER`"},
     {"Start::existing", "`KEEL_START_EXISTING`"},
-    {"Start::join_or_found", "`KEEL_START_JOIN_OR_FOUND`"},
     {"TlsMode::optional", "`KEEL_TLS_OPTIONAL`"},
     {"TlsMode::off", "`KEEL_TLS_OFF`"},
     {"TlsOptions::", "tls_"},

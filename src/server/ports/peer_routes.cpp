@@ -1,5 +1,6 @@
 #include "server/ports/peer_routes.hpp"
 
+#include <algorithm>
 #include <utility>
 
 #include <fmt/format.h>
@@ -14,6 +15,12 @@ namespace {
 
 AdminAnswer refusal_for_peer(const Error& error) {
   return refuse(error.code == ErrorCode::denied ? 403 : 409, error.message, error.code);
+}
+
+// A server elsewhere may have a member's options. The member's own answer would make the leader refuse the join.
+bool reaches(const TcpHub& hub, NodeId id) {
+  return std::ranges::any_of(hub.stats().peers,
+                             [id](const TcpPeerStats& each) { return each.peer == id && each.connected; });
 }
 
 // The change that the request asks for, without the address that it claims.
@@ -67,6 +74,10 @@ void PeerRoutes::take_join(const AdminRequest& request, HttpServer::Answer answe
   if (!join) return answer(refusal_for_peer(join.error()));
   if (const auto proved = parts_.hub.check_proof(request.proof, join->id); !proved)
     return answer(refusal_for_peer(proved.error()));
+  if (!reaches(parts_.hub, join->id)) {
+    return answer(refusal_for_peer(
+        {ErrorCode::denied, fmt::format("nobody answers as node {} at its recorded address", join->id.value())}));
+  }
   if (Index(request.number("expected")) != known.changed_at())
     return answer(refusal_for_peer({ErrorCode::conflict, "the members have changed since they were read"}));
   if (server_.unanswered() > HttpServer::max_connections / 2)

@@ -12,20 +12,19 @@ namespace {
 
 constexpr Duration longest_own_lookup = std::chrono::seconds(5);
 
-// A container can start before the name service knows it, so a name without addresses may be this server's. So may the
-// name of its domain, which in Kubernetes stands for all pods of a service.
+// A container can start before the name service knows it, and then only the names tell: "kv" may stand for "kv-1", and
+// the name of a Kubernetes service for its pods.
 bool may_be_own_port(net::Resolver& resolver, const net::Address& port, const net::Address& listening,
                      const std::string& own_host) {
   if (port.port != listening.port) return false;
   if (own_host.ends_with("." + port.host)) return true;
   const auto found = resolver.wait_for(port, longest_own_lookup);
-  const auto leads_to = [&](const std::string& host) {
-    const auto own = resolver.wait_for({host, port.port}, longest_own_lookup);
-    return !own || std::ranges::find_first_of(*found, *own) != found->end();
-  };
+  const auto own = resolver.wait_for({own_host, port.port}, longest_own_lookup);
+  if (!found || !own) return own_host.contains(port.host);
   const bool is_everywhere = listening.host == "0.0.0.0" || listening.host == "::";
-  return !found || leads_to(own_host) ||
-         (is_everywhere ? std::ranges::any_of(*found, &net::Address::is_loopback) : leads_to(listening.host));
+  return std::ranges::any_of(*found, [&](const net::Address& each) {
+    return std::ranges::count(*own, each) > 0 || (is_everywhere ? each.is_loopback() : each == listening);
+  });
 }
 
 }  // namespace

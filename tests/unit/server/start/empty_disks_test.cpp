@@ -116,8 +116,9 @@ TEST_P(EmptyDisks, ThePortForPeersAddsMovesAndRemovesNobody) {
   sim::SimPlatform platform(computer);
   const Configuration before = *at(1).node().status().members;
   const std::string target = fmt::format("/members?expected={}", before.changed_at.value());
-  for (const std::string_view change : {"4 kv-4:7101 directory=0000000000000009",
-                                        "3 other:7101 directory=0000000000000009", "3 other:7101", "3 none"}) {
+  for (const std::string_view change :
+       {"3 kv-3:7101 directory=0000000000000009", "4 kv-4:7101 directory=0000000000000009",
+        "3 other:7101 directory=0000000000000009", "3 other:7101", "3 none"}) {
     const auto reply = call_admin(platform, {.address = {at(1).computer.host, "7101"}, .peer = NodeId(1)}, target,
                                   JsonObject().add("changes", change).text(), 5s);
     EXPECT_EQ(reply.value().status, 403u) << change << ": " << reply.value().body;
