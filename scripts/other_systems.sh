@@ -1,4 +1,4 @@
-# A part of ./dev. The checks with other compilers, Pythons and processors, and beside earlier releases.
+# A part of ./dev. The checks with other compilers, Pythons and processors, and beside the previous release.
 # shellcheck shell=bash disable=SC2154  # ./dev sets the variables
 
 # Delete build/newest-* to get later versions.
@@ -56,35 +56,24 @@ arm64() {
   tests/arm64/emulate ctest --test-dir build/arm64 --parallel "$jobs" --progress --output-on-failure --no-tests=error
 }
 
-# build_release <version>: builds its keelkv, keelctl and libraries, and prints the folder of its sources
-build_release() {
-  local commit tree targets=(keelkv keelctl)
-  commit=$(tests/releases/commit-of "$1")
-  [[ $1 == 0.[234].* ]] || targets+=(keel_replica keel_c)  # for hosts.py and typed.py in tests/upgrade
-  tree=$(tree_of "$commit") || die "this checkout lacks commit $commit. Run git fetch --unshallow, or name the folder in which
-$1 is installed: ./dev upgrade-check --old FOLDER"
-  say "Building $1"
-  (cd "$tree" && cmake --preset debug -DKEEL_{BUILD_TESTS,BUILD_BENCH,WITH_ROCKSDB,WITH_LMDB}=OFF >/dev/null &&
-    "${huge_pages[@]}" cmake --build build/debug --parallel "$jobs" --target "${targets[@]}" >&2) || die "cannot build $1"
-  printf '%s\n' "$tree"
-}
-
 upgrade_check() {
-  local old='' releases=(0.2.0 0.3.0 0.4.0 0.5.0) release tree  # those that this version must be able to run beside
-  case ${1:-} in
-    0.2.0 | 0.3.0 | 0.4.0 | 0.5.0) releases=("$1"); shift ;;
-  esac
+  local old='' commit tree
   case ${1:-} in
     --old=?*) old=${1#*=}; shift ;;
     --old) old=${2:?--old requires a folder}; shift 2 ;;
   esac
-  (($# == 0)) || die "unexpected argument '$1'. Usage: ./dev upgrade-check [0.2.0|0.3.0|0.4.0|0.5.0] [--old FOLDER]"
+  (($# == 0)) || die "unexpected argument '$1'. Usage: ./dev upgrade-check [--old FOLDER]"
   [[ ! -x $old/bin/keelkv || -z $old ]] || old+=/bin
   [[ -z $old || (-x $old/keelkv && -x $old/keelctl) ]] || die "--old: '$old' does not contain the programs keelkv and keelctl"
+  # An installation has no Python package, so --old needs the commit too.
+  commit=$(<tests/upgrade/old-commit)
+  git cat-file -e "$commit^{commit}" || die "this checkout lacks commit $commit of the old release. Run git fetch --unshallow."
   build debug keelkv keelctl upgrade_host keel_c
   [[ -z $old ]] || exec tests/upgrade/run build/debug/bin "$old" "$old/../include" "$old/.."
-  for release in "${releases[@]}"; do
-    tree=$(build_release "$release")
-    tests/upgrade/run build/debug/bin "$tree/build/debug/bin" "$tree/include" "$tree/build/debug"
-  done
+  say "Building the old release"
+  tree=$(tree_of "$commit")
+  (cd "$tree" && cmake --preset debug -DKEEL_{BUILD_TESTS,BUILD_BENCH,WITH_ROCKSDB,WITH_LMDB}=OFF >/dev/null &&
+    "${huge_pages[@]}" cmake --build build/debug --parallel "$jobs" --target keelkv keelctl keel_replica keel_c >&2) ||
+    die "cannot build the old release"
+  tests/upgrade/run build/debug/bin "$tree/build/debug/bin" "$tree/include" "$tree/build/debug"
 }

@@ -12,7 +12,6 @@
 # tests/compile_errors/       -> compile_errors   what GCC and Clang say about slips in a typed machine
 # tests/no_rtti/              -> no_rtti          a program that is compiled with -fno-rtti
 # tests/release_name/         -> release_name     the default name of a release, with machines in shared objects
-# tests/releases/             -> release_<version>_<name>  programs of earlier releases, from git, built from an install tree
 # tiers.cmake says which of these are the quick tier.
 # tests/lint/ and tests/upgrade/ are run by ./dev lint and ./dev upgrade-check.
 option(KEEL_FUZZ "Link fuzz targets with libFuzzer, which needs Clang, instead of the corpus replayer" OFF)

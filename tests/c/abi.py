@@ -1,8 +1,8 @@
 """abi.py LIBRARY [--print]: keel.h and the library have the ABI in abi.txt, and the Python package agrees with them.
 
 To add to the ABI, write the output of --print into abi.txt. Lines may be added there, and the size of a struct other
-than keel_member may grow. Any other change breaks programs that were built before, which
-tests/releases/abi_test.py shows with the abi.txt of each release.
+than keel_member may grow. Any other change breaks programs that were built before, so the abi.txt of each release in
+tests/golden is checked too.
 """
 import ctypes
 import difflib
@@ -61,6 +61,23 @@ def check_python(lines, functions):
         assert _abi.library().keel_code_name(int(number)).decode() == name.lower() and name.lower() in classes, name
 
 
+def sizes_in(lines):
+    return {name: int(size) for name, size in re.findall(r"^(\w+) has (\d+) bytes$", "\n".join(lines), re.M)}
+
+
+def check_releases(lines):
+    files = list(HERE.parent.glob("golden/*/abi.txt"))
+    assert files, "tests/golden has no abi.txt"
+    for file in files:
+        released = file.read_text().splitlines()
+        grown = {f"{name} has {size} bytes" for name, size in sizes_in(released).items()
+                 if name != "keel_member" and sizes_in(lines).get(name, 0) > size}
+        # A compiled program has only the value of a constant, so the name may go.
+        unnamed = {line for line in released if " = " in line and not re.search(rf"\b{line.split()[0]}\b", HEADER)}
+        lost = [line for line in released if line not in {*lines, *grown, *unnamed}]
+        assert not lost, f"{file} has what is gone or has changed: {lost}"
+
+
 def main(library):
     declarations = re.findall(r"^(?:typedef \w+ \(\*keel_\w+\)|[\w *]+ keel_\w+)\(.*?\);", HEADER, re.DOTALL | re.M)
     functions = {re.search(r"(\w+)\(", each)[1]: each for each in declarations if not each.startswith("typedef")}
@@ -70,6 +87,7 @@ def main(library):
         return
     pinned = (HERE / "abi.txt").read_text().splitlines()
     assert lines == pinned, "the ABI differs:\n" + "\n".join(difflib.unified_diff(pinned, lines, lineterm="", n=0))
+    check_releases(lines)
 
     symbols = subprocess.check_output(["nm", "--dynamic", "--defined-only", library], text=True).splitlines()
     exported = {line.split()[2] for line in symbols if line.split()[1] != "A"}  # "A" is the version's own name

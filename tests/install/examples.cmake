@@ -81,7 +81,6 @@ if(examples AND NOT KEEL_SANITIZE)
                  "PATH=path_list_prepend:$<TARGET_FILE_DIR:keelctl>" "KEEL_LIBRARY=set:$<TARGET_FILE:keel_c>"
                  "PYTHONPATH=set:${PROJECT_SOURCE_DIR}/python")
   endif()
-  include(releases/programs.cmake)
   add_test(NAME languages COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/c/languages" "${PROJECT_SOURCE_DIR}" "${prefix}"
                                   "${PROJECT_BINARY_DIR}/examples/hello/counter")
   set_tests_properties(languages PROPERTIES FIXTURES_REQUIRED example_hello TIMEOUT 600 COST 8)

@@ -1,7 +1,7 @@
 # The two variants of examples/transports. They are slow to compile, so a run has one of them, which KEEL_SEED_BASE selects.
 # KEEL_ALL_EXAMPLES=1 in the environment runs both.
 set(folder "${PROJECT_SOURCE_DIR}/examples/transports")
-set(in_turn "${CMAKE_CURRENT_SOURCE_DIR}/releases/in-turn")
+set(in_turn "${CMAKE_CURRENT_SOURCE_DIR}/install/in-turn")
 keel_example(zeromq "${folder}" THROUGH "${in_turn}" 0 2)
 # ./dev newest has no gRPC, because conda-forge's would hold OpenSSL at an older version.
 find_file(KEEL_GRPC_HEADER grpcpp/grpcpp.h PATHS ${CMAKE_CXX_IMPLICIT_INCLUDE_DIRECTORIES} NO_DEFAULT_PATH)

@@ -1,12 +1,12 @@
 #!/usr/bin/python3
 """Upgrades a cluster from a release under writes, takes it back, upgrades it again, and raises its format level.
 
-If the release already has the newest level, there is none to raise, and the way back must stay open to the end.
+No node is told how to start, so each release uses its default.
 Usage: check.py OLD NEW, two folders with keelkv and keelctl. KEEL_PORT: the first of 15 ports, instead of free ones.
 """
 import shutil
 
-from cluster import NEWEST_LEVEL, Node, expect, run_check, unchanged, wait_for
+from cluster import NEWEST_LEVEL, OLD_LEVEL, Node, expect, run_check, unchanged, wait_for
 from writers import Writers
 
 
@@ -20,10 +20,14 @@ class UpgradeCheck:
     def __init__(self, old, new, cluster):
         self.old, self.new, self.cluster = old, new, cluster
         self.writers = None
-        self.level = None  # that all members must have
+        self.level = OLD_LEVEL  # that all members must have
 
     def run(self):
         one, two, three = self.found()
+        for version in (self.new, self.old):  # the steps of the manual, and nothing else
+            for node in (one, two, three):
+                self.switch(node, version)
+
         self.switch(one, self.new)
         self.refuse_level(leader=one)
         self.send_snapshot(one, two)
@@ -46,11 +50,9 @@ class UpgradeCheck:
             self.switch(node, self.new, crash=node is five)
 
         self.restore_with_old_version()
-        if self.level < NEWEST_LEVEL:
-            self.close_way_back(one, two)
-        else:
-            self.crash_all_into(self.old)
-            self.crash_all_into(self.new)
+        self.crash_all_into(self.old)
+        self.crash_all_into(self.new)
+        self.close_way_back(one, two)
         self.writers.stop()
         self.writers.verify()
 
@@ -79,8 +81,6 @@ class UpgradeCheck:
             node.start(self.old)
         self.writers = Writers(self.cluster)
         self.writers.wait_for_more()
-        self.cluster.settle()
-        self.level = nodes[0].status()["format_level"]
         self.passed(f"the old version founds a cluster of format level {self.level}")
         return list(nodes)
 
@@ -162,25 +162,26 @@ class UpgradeCheck:
         self.passed("the old version restores a backup that the new one has made")
 
     def try_old_tools(self, node):
-        """They must refuse and change nothing. Those of 0.2 take what they cannot decode for damage."""
-        is_excused = " 0.2." in self.old.keelctl("--version")
+        """They must refuse and change nothing."""
         ended, restored = self.try_old_restore()
         expect(ended.returncode != 0 and not restored.exists(), "the old version restores a backup of a later level")
-        expect(is_excused or names_format(ended.stderr),
-               f"the old version takes a backup for damaged: {ended.stderr}")
+        expect(names_format(ended.stderr), f"the old version takes a backup for damaged: {ended.stderr}")
         node.stop()
         with unchanged(node):
             for subject in ("log", "snapshot"):
                 verified = self.old.try_keelctl(subject, "verify", node.data)
-                expect(verified.returncode != 0 and (is_excused or names_format(verified.stdout + verified.stderr)),
+                expect(verified.returncode != 0 and names_format(verified.stdout + verified.stderr),
                        f"the old keelctl {subject} verify says: {verified.stdout}{verified.stderr}")
         node.start(self.new)
         self.passed(f"the old keelctl refuses the directory and the backup ({ended.stderr.strip()})")
 
     def raise_level(self):
-        self.cluster.command(self.new, self.cluster.members[0], "settings", f"format_level={NEWEST_LEVEL}")
+        node, change = self.cluster.members[0], f"format_level={NEWEST_LEVEL}"
+        expect(change in self.cluster.command(self.new, node, "status"), "keelctl status does not say how to raise it")
+        self.cluster.command(self.new, node, "settings", change)
         self.level = NEWEST_LEVEL
         self.passed(f"the format level is raised to {self.level}")
+        expect(change not in self.cluster.command(self.new, node, "status"), "keelctl status still asks to raise it")
 
     def expect_refusal(self, node):
         """The old version does not start, and says why."""

@@ -15,7 +15,8 @@ from dataclasses import dataclass
 from pathlib import Path
 
 PATIENCE = 60  # seconds; only ends a check that hangs
-NEWEST_LEVEL = 4
+OLD_LEVEL = 4  # the format level with which the old release founds a cluster
+NEWEST_LEVEL = 5
 
 
 class Failure(Exception):

@@ -1,5 +1,5 @@
 // A keel::Host that hosts.py drives through its standard input. It is compiled with the old release too, so it uses nothing newer
-// than 0.3.0. Usage: upgrade_host ID DIRECTORY ADMIN JOIN_THROUGH|- ID=ADDRESS...
+// than 0.6.0. Usage: upgrade_host ID DIRECTORY ADMIN JOIN_THROUGH|- ID=ADDRESS...
 #include "keel/host.hpp"
 
 #include <iostream>

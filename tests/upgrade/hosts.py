@@ -1,14 +1,14 @@
 #!/usr/bin/python3
 """Upgrades a cluster of hosts under writes, takes it back, upgrades it again, and raises its format level.
 
-If the release already has the newest level, there is none to raise, and the way back must stay open to the end.
+No host is told how to start, so each release uses its default.
 Usage: hosts.py OLD NEW, two folders with upgrade_host (host.cpp) and keelctl. KEEL_PORT: as for check.py.
 """
 import itertools
 import subprocess
 import threading
 
-from cluster import NEWEST_LEVEL, Node, Refused, expect, run_check, unchanged, wait_for
+from cluster import NEWEST_LEVEL, OLD_LEVEL, Node, Refused, expect, run_check, unchanged, wait_for
 
 
 class Host(Node):
@@ -106,7 +106,7 @@ class HostsCheck:
     def __init__(self, old, new, cluster):
         self.old, self.new, self.cluster = old, new, cluster
         self.writers = GroupWriter()
-        self.level = None  # of the catalogue and of every group
+        self.level = OLD_LEVEL  # of the catalogue and of every group
 
     def run(self):
         one, two, three = self.found()
@@ -129,11 +129,9 @@ class HostsCheck:
         for host in (two, four, one, three):
             self.switch(host, self.new, crash=host is three)
 
-        if self.level < NEWEST_LEVEL:
-            self.close_way_back(one, two, three)
-        else:
-            self.crash_all_into(self.old)
-            self.crash_all_into(self.new)
+        self.crash_all_into(self.old)
+        self.crash_all_into(self.new)
+        self.close_way_back(one, two, three)
         self.writers.stop()
         self.writers.verify()
 
@@ -168,7 +166,6 @@ class HostsCheck:
             host.start(self.old)
         for words in (("create", 1), ("remind", 1, "b"), ("name", 1, "export")):
             hosts[0].insist(*words)
-        self.level = hosts[0].status()["format_level"]
         self.add_group(1, f"the old version founds a cluster of format level {self.level}")
         return list(hosts)
 

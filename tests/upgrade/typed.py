@@ -2,7 +2,8 @@
 """Upgrades three replicas of a typed machine (shop.py) one at a time under writes, and takes them back to the old Keel.
 
 Usage: typed.py OLD NEW [WORD...]. OLD and NEW are the folders `bin` of an installation or a build tree, with libkeel-c.
-OLD is 0.5.0 or later, and runs with its own Python package from git. NEW runs with the package of this checkout.
+OLD runs with the Python package of the commit in the file old-commit, and NEW with the package of this checkout. No
+node is told how to start. The runs with the word "same" upgrade once more at their end, and raise the format level.
 
 A run has one word of each line. The WORDs select runs, and a line without any keeps all its words.
     same named fix change     the program stays, with the default name of its release or with one of its own;
@@ -22,7 +23,7 @@ import threading
 from dataclasses import dataclass
 from pathlib import Path
 
-from cluster import Refused, Version, expect, passes, wait_for
+from cluster import NEWEST_LEVEL, Refused, Version, expect, passes, wait_for
 from hosts import Host
 
 HERE = Path(__file__).resolve().parent
@@ -104,7 +105,7 @@ class TypedCheck:
     def run(self):
         nodes = self.cluster.members = [self.cluster.new_node() for _ in range(3)]
         for node in nodes:
-            self.start(node, self.old, "first", start="new_cluster")
+            self.start(node, self.old, "first")
         self.writers = Customers(nodes)
         try:
             self.passed("the old Keel founds a cluster")
@@ -115,11 +116,14 @@ class TypedCheck:
                 wait_for("a result of the changed program", lambda: CHANGED_PRICE in self.writers.told().values())
             self.roll(self.old, program)
             self.passed("all nodes run the old Keel again")
+            if self.program == "same":
+                self.roll(self.new, program)
+                self.raise_level()
         finally:
             self.writers.stop()
 
-    def start(self, node, version, program, start="existing"):
-        options = {"cluster": "shop", "id": node.id, "directory": str(node.data), "start": start,
+    def start(self, node, version, program):
+        options = {"cluster": "shop", "id": node.id, "directory": str(node.data),
                    "members": {each.id: each.address for each in self.cluster.members}, "admin_listen": node.admin,
                    "release": "shop 1.0" if self.program == "named" else None,
                    "snapshot_log_bytes": 64 << 10}  # so that there are snapshots
@@ -143,6 +147,12 @@ class TypedCheck:
             self.start(node, version, program)
             self.cluster.settle()
             self.writers.wait_for_more(self.cluster.members)
+
+    def raise_level(self):
+        self.cluster.command(self.new, self.leader(), "settings", f"format_level={NEWEST_LEVEL}")
+        for node in self.cluster.members:
+            wait_for(f"{node} to have the new format level", lambda: node.status()["format_level"] == NEWEST_LEVEL)
+        self.passed(f"all nodes run the new Keel at format level {NEWEST_LEVEL}")
 
     def passed(self, what):
         self.cluster.settle()
@@ -175,12 +185,11 @@ class TypedCheck:
         return ended.returncode == 0 and verdicts.count("agrees") == len(self.cluster.members)
 
 
-def extract_package(programs, folder):
-    """Returns the folder that has the Python package of the release which these programs belong to."""
-    version = Version("old", programs).keelctl("--version").split()[1]
-    releases = HERE.parent / "releases"
-    commit = subprocess.check_output([releases / "commit-of", version], text=True).strip()
-    subprocess.run([releases / "from-git", version, commit, folder, "python/keel", "--", "true"], check=True)
+def extract_old_package(folder):
+    """Returns the folder that has the Python package of the old release."""
+    commit = (HERE / "old-commit").read_text().strip()
+    archive = subprocess.check_output(["git", "-C", HERE.parents[1], "archive", commit, "python/keel"])
+    subprocess.run(["tar", "--extract", "--directory", folder], input=archive, check=True)
     return folder / "python"
 
 
@@ -192,7 +201,7 @@ def main():
     runs = list(itertools.product(*([word for word in line if word in words] or line for line in CHOICES)))
     failed = []
     with tempfile.TemporaryDirectory() as scratch:
-        old = Keel("old", old_programs, extract_package(old_programs, Path(scratch, "old")))
+        old = Keel("old", old_programs, extract_old_package(Path(scratch)))
         new = Keel("new", new_programs, HERE.parents[1] / "python")
         for run in runs:
             print("--", *run, flush=True)
