@@ -49,13 +49,18 @@ class ReleasedTypedDataOfLevel4(ReleasedTypedData):
     archive = "0.5.0/typed-python.tar.gz"
 
 
+class ReleasedTypedDataOf060(ReleasedTypedData):
+    archive = "0.6.0/typed-python.tar.gz"
+
+
 class ReleasedResults(Sole):
+    archive = "0.5.0/results-python.tar.gz"
     store, machine = "memory", Orders
     NUMBERS = {"saved": 1, "logged": 2, "last": 3}
 
     def setUp(self):
         super().setUp()
-        unpack("0.5.0/results-python.tar.gz", self.folder)
+        unpack(self.archive, self.folder)
 
     def open_all(self, release):
         return [self.open_member(id, self.machine(), cluster="released", directory=self.folder / self.store / str(id),
@@ -83,3 +88,11 @@ class ReleasedResults(Sole):
 
 class ReleasedResultsInSqlite(ReleasedResults):
     store, machine = "sqlite", SqlOrders
+
+
+class ReleasedResultsOf060(ReleasedResults):
+    archive = "0.6.0/results-python.tar.gz"
+
+
+class ReleasedResultsInSqliteOf060(ReleasedResultsInSqlite):
+    archive = ReleasedResultsOf060.archive

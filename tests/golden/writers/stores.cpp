@@ -62,4 +62,5 @@ void write(const ReleasedKind& kind, const std::filesystem::path& folder) {
 int main(int /*argc*/, char** argv) {
   for (const ReleasedKind& kind : released_kinds)
     write(kind, std::filesystem::path(argv[1]) / kind.name);
+  write(lmdb_with_sessions, std::filesystem::path(argv[1]) / lmdb_with_sessions.name);
 }

@@ -54,7 +54,7 @@ class ReleasedRecipes : public testing::TestWithParam<std::string_view> {
   Counters own_;
   RecipeMachine machine_{own_};
 };
-INSTANTIATE_TEST_SUITE_P(Releases, ReleasedRecipes, testing::Values("0.4.0", "0.5.0"));
+INSTANTIATE_TEST_SUITE_P(Releases, ReleasedRecipes, testing::Values("0.4.0", "0.5.0", "0.6.0"));
 
 TEST_P(ReleasedRecipes, OpenWithTheirSnapshotAndTheirLog) {
   Result<Replica> replica = Replica::open(golden_options(folder_.path(), port_), machine_);

@@ -1,4 +1,4 @@
-// SnapshotMaps and recorded results that 0.5.0 has stored (tests/golden/writers/recorded_stock.cpp), opened by this build.
+// SnapshotMaps and recorded results that releases have stored (tests/golden/writers/recorded_stock.cpp), opened by this build.
 #include <gtest/gtest.h>
 
 #include "../../golden/writers/golden_replica.hpp"
@@ -11,11 +11,11 @@
 namespace keel::test {
 namespace {
 
-class ReleasedResults : public testing::Test {
+class ReleasedResults : public testing::TestWithParam<std::string_view> {
  protected:
   static constexpr std::chrono::minutes patience{2};
 
-  ReleasedResults() { unpack_golden("0.5.0", "results", folder_.path()); }
+  ReleasedResults() { unpack_golden(GetParam(), "results", folder_.path()); }
 
   static stock::Shelves saved_shelves() {
     stock::Shelves shelves{{"cleared", {{0, 1}}}, {"empty", {}}};
@@ -49,15 +49,16 @@ class ReleasedResults : public testing::Test {
   TemporaryDirectory folder_;
   ReservedPort port_;
 };
+INSTANTIATE_TEST_SUITE_P(Releases, ReleasedResults, testing::Values("0.5.0", "0.6.0"));
 
-TEST_F(ReleasedResults, OpenWithTheReleaseThatWroteThem) { expect_whole(options_of(stock::release), last_shelves()); }
+TEST_P(ReleasedResults, OpenWithTheReleaseThatWroteThem) { expect_whole(options_of(stock::release), last_shelves()); }
 
-TEST_F(ReleasedResults, OpenWithAnotherReleaseThatGivesTheSameResults) {
+TEST_P(ReleasedResults, OpenWithAnotherReleaseThatGivesTheSameResults) {
   expect_whole(options_of("stock 1.1"), last_shelves());
 }
 
 // Only the results differ, so nothing but their records can show the change.
-TEST_F(ReleasedResults, KeepAReleaseWithOtherResultsFromChangingThePast) {
+TEST_P(ReleasedResults, KeepAReleaseWithOtherResultsFromChangingThePast) {
   {
     stock::ChangedMachine machine;
     Result<Replica> replica = Replica::open(options_of("stock 2.0"), machine);
@@ -72,7 +73,7 @@ TEST_F(ReleasedResults, KeepAReleaseWithOtherResultsFromChangingThePast) {
   expect_whole(options_of(stock::release), last_shelves());
 }
 
-TEST_F(ReleasedResults, AreRestoredFromTheirBackup) {
+TEST_P(ReleasedResults, AreRestoredFromTheirBackup) {
   const ReplicaOptions options = options_of(stock::release, "new");
   ASSERT_TRUE(restore_replica(options, SnapshotFile::open(folder_.path() / "backup").value()));
   expect_whole(options, saved_shelves());

@@ -34,7 +34,7 @@ class ReleasedTypedData : public testing::TestWithParam<std::string_view> {
   TemporaryDirectory folder_;
   ReservedPort port_;
 };
-INSTANTIATE_TEST_SUITE_P(Releases, ReleasedTypedData, testing::Values("0.4.0", "0.5.0"));
+INSTANTIATE_TEST_SUITE_P(Releases, ReleasedTypedData, testing::Values("0.4.0", "0.5.0", "0.6.0"));
 
 TEST_P(ReleasedTypedData, OpensWithItsSnapshotAndItsLog) {
   expect_whole(golden_options(folder_.path(), port_), {"saved", "logged"});

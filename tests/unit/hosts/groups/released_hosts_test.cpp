@@ -63,6 +63,19 @@ class ReleasedHost : public testing::Test {
     EXPECT_EQ(host.group(1)->follow(status.consumers.at("export")).next().get().value().at(0).text(), "c");
     EXPECT_FALSE(host.group(3));
   }
+  void raise_and_expect_whole() const {
+    Host host = open();
+    ASSERT_TRUE(host.create_group({.id = 5, .voters = {1}}, patient).get());
+    ASSERT_NO_FATAL_FAILURE(raise_level(host));
+    ASSERT_TRUE(host.create_group({.id = 6, .voters = {1}}, patient).get());
+    EXPECT_EQ(level_of(host, 6), newest_format) << "from its first command on";
+    for (const std::uint64_t group : {1, 2, 4, 5}) {
+      while (level_of(host, group) != newest_format) {  // the timeout of the test ends it
+      }
+    }
+    host.close();
+    expect_whole(open());
+  }
   void expect_whole_at(std::uint32_t level) const {
     Host host = open();
     expect_whole(host);
@@ -89,9 +102,15 @@ class ReleasedHostOfLevel4 : public ReleasedHost {
   ReleasedHostOfLevel4() : ReleasedHost("0.5.0") {}
 };
 
+class ReleasedHostOf060 : public ReleasedHost {
+ protected:
+  ReleasedHostOf060() : ReleasedHost("0.6.0") {}
+};
+
 TEST_F(ReleasedHost, KeepsItsFormatLevelInOldAndNewGroups) { expect_whole_at(format_with_directories); }
 TEST_F(ReleasedHostOfLevel3, KeepsItsFormatLevelInOldAndNewGroups) { expect_whole_at(format_with_histories); }
 TEST_F(ReleasedHostOfLevel4, KeepsItsFormatLevelInOldAndNewGroups) { expect_whole_at(4); }
+TEST_F(ReleasedHostOf060, KeepsItsFormatLevelInOldAndNewGroups) { expect_whole_at(4); }
 
 TEST_F(ReleasedHostOfLevel3, TakesAFloorForAGroupOnceItIsRaised) {
   Host host = open();
@@ -111,19 +130,8 @@ TEST_F(ReleasedHost, SurvivesADamagedBlockInEachOldSegmentAfterItsFirstStart) {
   expect_whole(open());
 }
 
-TEST_F(ReleasedHost, RaisesEveryGroupWithTheCatalogue) {
-  Host host = open();
-  ASSERT_TRUE(host.create_group({.id = 5, .voters = {1}}, patient).get());
-  ASSERT_NO_FATAL_FAILURE(raise_level(host));
-  ASSERT_TRUE(host.create_group({.id = 6, .voters = {1}}, patient).get());
-  EXPECT_EQ(level_of(host, 6), newest_format) << "from its first command on";
-  for (const std::uint64_t group : {1, 2, 4, 5}) {
-    while (level_of(host, group) != newest_format) {  // the timeout of the test ends it
-    }
-  }
-  host.close();
-  expect_whole(open());
-}
+TEST_F(ReleasedHost, RaisesEveryGroupWithTheCatalogue) { raise_and_expect_whole(); }
+TEST_F(ReleasedHostOf060, RaisesEveryGroupWithTheCatalogue) { raise_and_expect_whole(); }
 
 TEST_F(ReleasedHost, ImportsNoBackupOfAHigherFormatLevelBeforeItIsRaised) {
   const std::filesystem::path backup = folder_.path() / "newer-backup";

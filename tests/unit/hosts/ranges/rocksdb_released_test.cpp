@@ -59,9 +59,14 @@ class ReleasedRangesOfLevel4 : public ReleasedRanges {
   ReleasedRangesOfLevel4() : ReleasedRanges("0.5.0") {}
 };
 
+class ReleasedRangesOf060 : public ReleasedRanges {
+ protected:
+  ReleasedRangesOf060() : ReleasedRanges("0.6.0") {}
+};
+
 class ReleasedMerges : public ReleasedRanges {
  protected:
-  ReleasedMerges() : ReleasedRanges("0.5.0", "merges") {}
+  explicit ReleasedMerges(std::string_view release = "0.5.0") : ReleasedRanges(release, "merges") {}
 
   std::uint64_t range_of(const std::string& key) { return host(1).find_range(key, patient).get().value().info.id; }
   void expect_ranges(const std::string& keys_of_first_merge) {
@@ -72,27 +77,37 @@ class ReleasedMerges : public ReleasedRanges {
     EXPECT_EQ(contents_of(range_of("g")), "[g,) g=1, timers: 0");
     EXPECT_EQ(host(1).groups().get().value().in_cluster, 5u);
   }
+  void open_and_expect_merges() {
+    hosts_.push_back(open(1).value());
+    // A host that starts lists the ranges of the catalogue's snapshot until it has replayed the log.
+    ASSERT_TRUE(host(1).pause_placement(true, patient).get());
+    expect_ranges("c=merged");
+    EXPECT_EQ(run(group(1, range_of("b")), "add b"), "1");
+    reopen_all();
+    ASSERT_TRUE(host(1).pause_placement(false, patient).get());
+    expect_ranges("b=1 c=merged");
+  }
+};
+
+class ReleasedMergesOf060 : public ReleasedMerges {
+ protected:
+  ReleasedMergesOf060() : ReleasedMerges("0.6.0") {}
 };
 
 INSTANTIATE_TEST_SUITE_P(Rocksdb, ReleasedRanges, testing::Values(RealRangeSetup{ReleasedRanges::database, 1}));
 INSTANTIATE_TEST_SUITE_P(Rocksdb, ReleasedRangesOfLevel4, testing::Values(RealRangeSetup{ReleasedRanges::database, 1}));
+INSTANTIATE_TEST_SUITE_P(Rocksdb, ReleasedRangesOf060, testing::Values(RealRangeSetup{ReleasedRanges::database, 1}));
 INSTANTIATE_TEST_SUITE_P(Rocksdb, ReleasedMerges, testing::Values(RealRangeSetup{ReleasedRanges::database, 1}));
+INSTANTIATE_TEST_SUITE_P(Rocksdb, ReleasedMergesOf060, testing::Values(RealRangeSetup{ReleasedRanges::database, 1}));
 
 TEST_P(ReleasedRanges, OpenWithTheirDatabaseAndTheirLog) { open_and_expect_whole(); }
 TEST_P(ReleasedRanges, AreImportedFromTheirBackup) { import_and_expect_whole(); }
 TEST_P(ReleasedRangesOfLevel4, OpenWithTheirDatabaseAndTheirLog) { open_and_expect_whole(); }
 TEST_P(ReleasedRangesOfLevel4, AreImportedFromTheirBackup) { import_and_expect_whole(); }
-
-TEST_P(ReleasedMerges, OpenFromTheSnapshotAndTheLogOfTheCatalogue) {
-  hosts_.push_back(open(1).value());
-  // A host that starts lists the ranges of the catalogue's snapshot until it has replayed the log.
-  ASSERT_TRUE(host(1).pause_placement(true, patient).get());
-  expect_ranges("c=merged");
-  EXPECT_EQ(run(group(1, range_of("b")), "add b"), "1");
-  reopen_all();
-  ASSERT_TRUE(host(1).pause_placement(false, patient).get());
-  expect_ranges("b=1 c=merged");
-}
+TEST_P(ReleasedRangesOf060, OpenWithTheirDatabaseAndTheirLog) { open_and_expect_whole(); }
+TEST_P(ReleasedRangesOf060, AreImportedFromTheirBackup) { import_and_expect_whole(); }
+TEST_P(ReleasedMerges, OpenFromTheSnapshotAndTheLogOfTheCatalogue) { open_and_expect_merges(); }
+TEST_P(ReleasedMergesOf060, OpenFromTheSnapshotAndTheLogOfTheCatalogue) { open_and_expect_merges(); }
 
 }  // namespace
 }  // namespace keel::test

@@ -27,6 +27,9 @@ inline constexpr std::array released_kinds{
     ReleasedKind{"lmdb", Store::lmdb, Wrapper::none},
 };
 
+// The data of each release has this one too, from 0.6.0 on.
+inline constexpr ReleasedKind lmdb_with_sessions{"lmdb_sessions", Store::lmdb, Wrapper::sessions};
+
 // Those with timers, consumers' names and users, from 0.3.0 on.
 inline constexpr std::array kinds_with_features{
     ReleasedKind{"wal", Store::wal, Wrapper::none},

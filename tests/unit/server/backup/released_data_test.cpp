@@ -71,14 +71,20 @@ TEST_P(ReleasedData, IsRestoredFromItsBackup) {
   }
 }
 
-INSTANTIATE_TEST_SUITE_P(, ReleasedData,
-                         testing::Combine(testing::ValuesIn(releases), testing::ValuesIn(released_kinds)),
-                         [](const auto& info) {
-                           std::string name =
-                               fmt::format("{}_{}", std::get<1>(info.param).name, std::get<0>(info.param));
-                           std::ranges::replace(name, '.', '_');
-                           return name;
-                         });
+std::vector<ReleasedData::ParamType> each_release_and_kind() {
+  std::vector<ReleasedData::ParamType> all{{"0.6.0", lmdb_with_sessions}};
+  for (const std::string_view release : releases) {
+    for (const ReleasedKind& kind : released_kinds)
+      all.emplace_back(release, kind);
+  }
+  return all;
+}
+
+INSTANTIATE_TEST_SUITE_P(, ReleasedData, testing::ValuesIn(each_release_and_kind()), [](const auto& info) {
+  std::string name = fmt::format("{}_{}", std::get<1>(info.param).name, std::get<0>(info.param));
+  std::ranges::replace(name, '.', '_');
+  return name;
+});
 
 class DataOfOtherReleases : public Clusters {};
 

@@ -1,4 +1,4 @@
-// A log in reused segments that 0.5.0 has stored (tests/golden/writers/reused_segments.cpp), opened by this build.
+// A log in reused segments that releases have stored (tests/golden/writers/reused_segments.cpp), opened by this build.
 #include <fstream>
 
 #include <gtest/gtest.h>
@@ -11,11 +11,11 @@
 namespace keel::test {
 namespace {
 
-class ReleasedSegments : public testing::Test {
+class ReleasedSegments : public testing::TestWithParam<std::string_view> {
  protected:
   static constexpr CallOptions patient{.timeout = std::chrono::minutes(2)};
 
-  ReleasedSegments() { unpack_golden("0.5.0", "segments", folder_.path()); }
+  ReleasedSegments() { unpack_golden(GetParam(), "segments", folder_.path()); }
 
   Result<Replica> open(Counters& machine) const {
     return Replica::open(golden_options(folder_.path(), port_), machine);
@@ -38,9 +38,10 @@ class ReleasedSegments : public testing::Test {
   TemporaryDirectory folder_;
   ReservedPort port_;
 };
+INSTANTIATE_TEST_SUITE_P(Releases, ReleasedSegments, testing::Values("0.5.0", "0.6.0"));
 
 // The old records in those files have valid checksums, and would count again if they were taken for new ones.
-TEST_F(ReleasedSegments, OpenWithEachCommandOnceAndTakeMore) {
+TEST_P(ReleasedSegments, OpenWithEachCommandOnceAndTakeMore) {
   int count = std::stoi(whole_file(folder_.path() / "expected"));
   for (int start = 1; start <= 2; ++start) {
     Counters machine;
@@ -53,7 +54,7 @@ TEST_F(ReleasedSegments, OpenWithEachCommandOnceAndTakeMore) {
 }
 
 // Without its sector prints, damage to the last record of a reused file would look like a torn write, and be dropped.
-TEST_F(ReleasedSegments, TellDamageFromATornWrite) {
+TEST_P(ReleasedSegments, TellDamageFromATornWrite) {
   ASSERT_EQ(damage("last-record"), 1);
   Counters machine;
   const Result<Replica> replica = open(machine);
