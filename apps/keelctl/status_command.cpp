@@ -12,6 +12,7 @@
 #include "keel/node/state_check.hpp"
 #include "keelctl/admin_nodes.hpp"
 #include "keelctl/commands.hpp"
+#include "keelctl/format_levels.hpp"
 #include "keelctl/groups_command.hpp"
 #include "keelctl/output.hpp"
 #include "keelctl/tls_state.hpp"
@@ -148,6 +149,17 @@ void print_machines(const Nodes& nodes) {
   }
 }
 
+// Only a ready node counts, because one that is still founding or joining a cluster reports level 1.
+void print_format_level(const Nodes& nodes) {
+  std::uint64_t level = 0;
+  for (const auto& node : nodes) {
+    if (node && node->ready) level = std::max(level, node->format_level);
+  }
+  if (level == 0) return;
+  for (const std::string& each : advice_on_format_level(level))
+    say_line(each);
+}
+
 // Whether some use has less room left than the reserve at which it is refused.
 bool is_short_of_space(const keel::Result<NodeReport>& node) {
   return node && std::ranges::any_of(node->space, [](const auto& row) { return row.room_bytes <= row.floor_bytes; });
@@ -261,6 +273,7 @@ int show(const AdminNodes& admin, const StatusFlags& flags) {
     print_redundancy(best_informed(nodes), not_serving);
     print_held_ids(best_informed(nodes));
     print_machines(nodes);
+    print_format_level(nodes);
     if (const std::string mixed = mixed_histories(nodes); !mixed.empty()) say_line(mixed);
     if (const std::string tls = tls_summary(nodes); !tls.empty()) say_line(tls);
     if (std::ranges::any_of(nodes, is_short_of_space)) print_space(nodes);

@@ -133,7 +133,7 @@ TEST_F(AdminCluster, KeelctlChangesSettingsAndPriorities) {
   EXPECT_EQ(changed.out, "done: election_timeout=300ms, pre_vote=yes\n") << changed.err;
   EXPECT_THAT(keelctl({"settings"}).out,
               AllOf(ContainsRegex("election_timeout +300ms +shared\n"),
-                    ContainsRegex("eager_commit +yes +each node's own\n"), ContainsRegex("format_level +4 +shared\n")));
+                    ContainsRegex("eager_commit +yes +each node's own\n"), ContainsRegex("format_level +5 +shared\n")));
 
   const std::size_t preferred = (leader_ + 1) % 3;
   const Ended priority = keelctl({"priority", std::to_string(preferred + 1), "200"});
@@ -157,7 +157,7 @@ TEST_F(AdminCluster, RepeatingAChangeSucceeds) {
   }
   for (std::size_t node = 0; node < 3; ++node) {
     EXPECT_THAT(
-        post(node, "/members", R"({"changes":"9 none, )" + id + R"( priority=7","settings":"format_level=4"})").body,
+        post(node, "/members", R"({"changes":"9 none, )" + id + R"( priority=7","settings":"format_level=5"})").body,
         HasSubstr(R"("changed":false)"));
     EXPECT_EQ(post(node, "/members", R"({"changes":"9 priority=7"})").status, 400u) << "no such member";
     EXPECT_EQ(post(node, "/transfer", "{\"to\":" + std::to_string(leader_ + 1) + "}").status, 200u);

@@ -114,13 +114,29 @@ TEST_F(KeelkvUpgrade, KeepsTheWayBackOpenUntilAClientUsesAnotherDatabase) {
   EXPECT_EQ(again->call({"GET", "new"}).value().text, "one");
 }
 
-TEST_F(KeelkvUpgrade, ContinuesWithSeveralDatabases) {
-  unpack_golden("0.5.0", "databases", file(""));
+TEST_F(KeelkvUpgrade, StatusSaysWhatTheFormatLevelLacksUntilItIsRaised) {
+  unpack_golden("0.6.0", "keelkv", file(""));
+  ASSERT_NO_FATAL_FAILURE(start_and_expect_answers());
+  const std::string leader = admin(cluster_.await_leader().value());
+  const auto status = [&] { return run({KEEL_APP_KEELCTL, "status", "--admin", leader}).out; };
+  ASSERT_TRUE(keelctl_says({"verify", "--admin", leader}, 0, ""));  // so all members have reported
+  EXPECT_THAT(status(), testing::HasSubstr("keelctl settings format_level=5"));
+  ASSERT_TRUE(keelctl_says({"settings", "--admin", leader, "format_level=5"}, 0, ""));
+  EXPECT_THAT(status(), testing::Not(testing::HasSubstr("format level")));
+  for (const std::size_t node : {0, 1, 2})
+    expect_answers(node);
+}
+
+class KeelkvDatabasesData : public KeelkvUpgrade, public testing::WithParamInterface<std::string_view> {};
+INSTANTIATE_TEST_SUITE_P(Keelkv, KeelkvDatabasesData, testing::Values("0.5.0", "0.6.0"));
+
+TEST_P(KeelkvDatabasesData, ContinuesWithSeveralDatabases) {
+  unpack_golden(GetParam(), "databases", file(""));
   start_and_expect_answers();
 }
 
-TEST_F(KeelkvUpgrade, RestoresSeveralDatabasesFromTheirBackup) {
-  unpack_golden("0.5.0", "databases", file(""));
+TEST_P(KeelkvDatabasesData, RestoresSeveralDatabasesFromTheirBackup) {
+  unpack_golden(GetParam(), "databases", file(""));
   restore_and_expect_answers();
 }
 
@@ -129,7 +145,7 @@ class KeelkvScriptsData : public KeelkvUpgrade,
                           public testing::WithParamInterface<std::pair<std::string, std::string>> {};
 INSTANTIATE_TEST_SUITE_P(Keelkv, KeelkvScriptsData,
                          testing::Values(std::pair("keelkv", "version-3"), std::pair("0.4.0", "scripts"),
-                                         std::pair("0.5.0", "scripts")));
+                                         std::pair("0.5.0", "scripts"), std::pair("0.6.0", "scripts")));
 
 // Node 3 withdraws its old subscribers when it starts.
 TEST_P(KeelkvScriptsData, ContinuesWithStreamsScriptsAndSubscribers) {

@@ -26,7 +26,7 @@ TEST(Upgrade, RaisesTheFormatOnceAllCanReadIt) {
     cluster.executor.advance(1s);
   }
   EXPECT_EQ(raise(cluster, 1, next)->text(),
-            "wrong_version: node 1 reads formats up to 4, not 5: start a newer version there");
+            "wrong_version: node 1 reads formats up to 5, not 6: start a newer version there");
   cluster.transfer(1, 2);
   cluster.executor.advance(200ms);
   EXPECT_EQ(raise(cluster, 2, next)->code(), ErrorCode::wrong_version) << "another node is too old";
@@ -45,7 +45,7 @@ TEST(Upgrade, RaisesTheFormatOnceAllCanReadIt) {
   ASSERT_FALSE(old);
   EXPECT_EQ(
       old.error().message,
-      "the cluster uses format 5, and this version of Keel reads formats up to 4: start a newer version on this node");
+      "the cluster uses format 6, and this version of Keel reads formats up to 5: start a newer version on this node");
 }
 
 TEST(Upgrade, AnOldNodeThatWasAwayFailsAsSoonAsItHears) {

@@ -1,0 +1,33 @@
+#include "keelctl/format_levels.hpp"
+
+#include <gmock/gmock.h>
+
+#include "golden_data.hpp"
+#include "keel/raft/configuration.hpp"
+
+namespace keelctl {
+namespace {
+
+TEST(FormatLevelAdvice, IsEmptyFromTheNewestLevelOn) {
+  EXPECT_THAT(advice_on_format_level(keel::newest_format), testing::IsEmpty());
+  EXPECT_THAT(advice_on_format_level(keel::newest_format + 1), testing::IsEmpty());
+}
+
+TEST(FormatLevelAdvice, NamesEachHigherLevelAndNoOther) {
+  for (int own = 1; own < keel::newest_format; ++own) {
+    for (int level = 1; level <= keel::newest_format; ++level) {
+      const auto names_level = testing::Contains(testing::StartsWith("  level " + std::to_string(level) + ": "));
+      EXPECT_EQ(testing::Value(advice_on_format_level(own), names_level), level > own) << own << " " << level;
+    }
+  }
+}
+
+TEST(FormatLevelAdvice, IsInTheManualForTheLevelOfThePreviousRelease) {
+  std::string block = "```\n";
+  for (const std::string& line : advice_on_format_level(keel::test::releases_with_levels.back().format_level))
+    block += line + "\n";
+  EXPECT_THAT(keel::test::whole_file(KEEL_SOURCE_DIR "/docs/guide/upgrades.md"), testing::HasSubstr(block + "```\n"));
+}
+
+}  // namespace
+}  // namespace keelctl
