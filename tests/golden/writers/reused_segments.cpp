@@ -22,7 +22,7 @@ int main(int argc, char** argv) {
     replica.backup(folder / "backup").get().value();
     std::filesystem::remove(folder / "backup");
   }
-  add(50);
+  add(70);  // past the spares, which have no prints
   replica.submit("last-record").get().value();
   std::ofstream(folder / "expected") << count;
   std::_Exit(0);
