@@ -76,28 +76,22 @@ keel::Result<std::uint64_t> id_of_node(const std::string& node, const AdminNodes
                                 keel::excerpt(node)));
 }
 
-bool is_running_member(std::uint64_t id, const keel::Result<keel::NodeReport>& report) {
-  return report && std::ranges::any_of(report->members, [&](const keel::MemberReport& each) {
-           return each.id == id && (id == report->id || each.connected.value_or(false));
-         });
-}
-
 // Scripts read the standard output. `before` is from before the removal, and may be from a node that lags.
 void explain_removal(std::uint64_t id, bool holds, const AdminAnswer& answer, const keel::NodeReport& before) {
   std::vector<std::uint64_t> others;
   for (const keel::MemberReport& each : before.members) {
     if (each.id != id) others.push_back(each.id);
   }
-  const bool was_member = is_true_in(answer.fields, "changed") && (!holds || others.size() < before.members.size());
+  const bool was_member = is_true_in(answer.fields, "changed") && others.size() < before.members.size();
   std::fflush(stdout);
   if (!was_member)
     fmt::print(stderr, "keelctl: node {} is not a member; the members are {}\n", id, fmt::join(others, ", "));
-  if (holds || (before.held && std::ranges::count(*before.held, id) > 0)) {
+  if (holds) {
     fmt::print(stderr, "keelctl: node {0} is held out: it cannot join until you run 'keelctl admit {0}'\n", id);
   } else if (was_member) {
     fmt::print(stderr,
-               "keelctl: this removal does not hold: with join-or-found, node {0} joins again at its next start. To "
-               "keep it out, run 'keelctl remove {0} --hold'\n",
+               "keelctl: a removal does not hold at format level 1, so node {} may join again. Raise the level, and "
+               "repeat this command\n",
                id);
   }
 }
@@ -124,16 +118,12 @@ int change(const MembersFlags& asked, const std::string& wanted) {
   if (!wanted.starts_with("none"))
     return say_done(nodes->ask(*member, "/members", JsonObject().add("changes", changes).text()), flags, changes);
   const auto before = nodes->report(*member);
-  const AdminAnswer answer = nodes->ask(*member, "/members", JsonObject().add("changes", changes).text());
+  // The hold is spelled out, because a node of release 0.6 does not add it.
+  const bool holds = asked.hold || (before && before->format_level >= keel::format_with_directories);
+  const std::string request = holds ? fmt::format("{} none hold", *id) : changes;
+  const AdminAnswer answer = nodes->ask(*member, "/members", JsonObject().add("changes", request).text());
   const int status = say_done(answer, flags, changes);
-  if (status == 0 && before) explain_removal(*id, asked.hold, answer, *before);
-  if (status == 0 && !asked.hold && is_running_member(*id, before)) {
-    fmt::print(
-        stderr,
-        "keelctl: warning: node {} still runs. With join-or-found it tries to join again when it restarts, or at "
-        "once if it has no data: stop it for good, and then check keelctl members\n",
-        *id);
-  }
+  if (status == 0 && before) explain_removal(*id, holds, answer, *before);
   return status;
 }
 
@@ -178,12 +168,12 @@ void add_members_commands(CLI::App& app, Chosen& chosen) {
   const auto remove = add_command(app, chosen, "remove", "Remove a node, dead or alive, or cancel its join",
                                   [](const MembersFlags& of) { return std::string(of.hold ? "none hold" : "none"); });
   remove.app.add_flag("--hold,--permanent", remove.flags->hold,
-                      "Keep this id out until keelctl admit, even if its server restarts");
+                      "Fail at format level 1, where a removal does not hold");
   remove.app.footer(
-      "Without --hold, a node with join-or-found joins again at its next start.\n"
+      "The id stays out until keelctl admit, even if its server restarts.\n"
       "This revokes all certificates issued for the id so far, even if it is no member.\n"
-      "After a mistyped id, issue a new certificate for that id.");
-  add_command(app, chosen, "admit", "Let a node join again that was removed with --hold",
+      "After a mistyped id, admit that id, and issue a new certificate for it.");
+  add_command(app, chosen, "admit", "Let a node that was removed join again",
               [](const MembersFlags&) { return std::string("admit"); });
   const auto promote = add_command(app, chosen, "promote", "Make a learner or witness a voter",
                                    [](const MembersFlags&) { return std::string("voter"); });

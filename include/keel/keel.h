@@ -626,8 +626,8 @@ typedef struct keel_member_change {
   int64_t role;  // a keel_member_role; KEEL_MEMBER_NONE removes the member
   int has_priority;
   int priority;  // 0 to 255; the member with the highest should lead. Members begin with 100
-  // 1 holds the id out of the cluster, so that its server does not return by itself. Set it with KEEL_MEMBER_NONE, or
-  // alone for an id that is not a member. -1, set alone, takes the hold back.
+  // A removal holds the id out of the cluster, so that its server does not return by itself. -1, set alone, admits the
+  // id again; with KEEL_MEMBER_NONE, the removal does not hold. 1 holds out an id that is not a member.
   int64_t hold;
 } keel_member_change;
 

@@ -74,8 +74,8 @@ class StateCheck:
 class MemberChange:
     """What is None stays as it is. The role "none" removes the member.
 
-    `hold=True` keeps the id out of the cluster, so that its server does not return by itself. Set it with the role
-    "none", or alone for an id that is not a member. `hold=False`, set alone, takes that back.
+    A removal holds the id out of the cluster, so that its server does not return by itself. `hold=False`, set alone,
+    admits the id again; with the role "none", the removal does not hold. `hold=True` holds out a non-member's id.
     """
     id: int
     role: MemberRole | None = None

@@ -4,7 +4,6 @@
 #include <algorithm>
 
 #include "core/base/timeout.hpp"
-#include "core/raft/holds.hpp"
 #include "keel/base/assert.hpp"
 #include "node/impl.hpp"
 
@@ -84,7 +83,7 @@ void Node::transfer_leadership(NodeId target, Completion<void> done) {
 
 void Node::change_members(std::vector<MemberChange> changes, ChangeOptions options, Completion<Index> done) {
   if (!accepts_call(*on_own_thread(impl_), done)) return;
-  if (options.cluster.access && impl_->runs()) keep_holds(*options.cluster.access, *raft().configurations().current());
+  if (impl_->runs()) impl_->jobs().member_changes.complete_holds(changes, options.cluster);
   impl_->jobs().member_changes.change(std::move(changes), options, std::move(done));
 }
 

@@ -11,6 +11,8 @@ void NodeInternals::defer_commit_notices(Node::Impl& impl, bool defers) {
     impl.feed_routine([&] { raft.defer_commit_notices(defers); });
 }
 
+void NodeInternals::hold_removals(Node& node) { node.impl_->jobs().member_changes.hold_removals(); }
+
 void NodeInternals::hold_notices(Node& node, bool holds) { node.impl_->jobs().output.hold_notices(holds); }
 
 void NodeInternals::watch_readiness(Node& node, std::function<void(bool)> watcher) {

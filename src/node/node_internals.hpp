@@ -18,6 +18,8 @@ class NodeInternals {
 
   // As Raft::defer_commit_notices.
   static void defer_commit_notices(Node& node, bool defers) { defer_commit_notices(*node.impl_, defers); }
+  // As MemberChanges::hold_removals.
+  static void hold_removals(Node& node);
   // As RaftOutput::hold_notices.
   static void hold_notices(Node& node, bool holds);
   // `watcher` learns whether the node is ready, before callers get the results of a turn. It is called after each turn

@@ -181,6 +181,8 @@ def shrinking(folder: Path) -> Iterator[str]:
 
     def grow() -> None:
         run(ROOT / "packaging/make-secrets", chart.secrets, "kv")  # a removal revokes the certificate
+        chart.keelctl("admit", "4")  # and holds the id out
+        chart.keelctl("admit", "5")
         chart.upgrade("--set=replicas=5")
         chart.start(3, 4)
         expect_voters(chart, 5)

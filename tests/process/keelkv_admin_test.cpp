@@ -155,6 +155,7 @@ TEST_F(AdminCluster, RepeatingAChangeSucceeds) {
     EXPECT_THAT(keelctl(change).out, AllOf(HasSubstr("done: "), testing::Not(HasSubstr("already")))) << change[0];
     EXPECT_THAT(keelctl(change).out, HasSubstr("already so; nothing was changed")) << change[0];
   }
+  ASSERT_EQ(keelctl({"remove", "9"}).status, 0);
   for (std::size_t node = 0; node < 3; ++node) {
     EXPECT_THAT(
         post(node, "/members", R"({"changes":"9 none, )" + id + R"( priority=7","settings":"format_level=4"})").body,
@@ -170,12 +171,13 @@ TEST_F(AdminCluster, RepeatingAChangeSucceeds) {
   EXPECT_EQ(again.out, "done: " + id + " none (already so; nothing was changed)\n");
 }
 
-TEST_F(AdminCluster, RemoveSaysWhichKindItHasMade) {
+TEST_F(AdminCluster, RemoveSaysThatItHolds) {
   const std::string id = std::to_string((leader_ + 1) % 3 + 1);
   const Ended mistyped = keelctl({"remove", "9"});
   EXPECT_EQ(mistyped.status, 0);
   EXPECT_THAT(mistyped.err, HasSubstr("node 9 is not a member; the members are 1, 2, 3"));
-  EXPECT_THAT(keelctl({"remove", id}).err, HasSubstr("this removal does not hold"));
+  EXPECT_EQ(keelctl({"admit", "9"}).out, "done: 9 admit\n");
+  EXPECT_THAT(keelctl({"remove", id}).err, HasSubstr("until you run 'keelctl admit " + id + "'"));
   EXPECT_THAT(keelctl({"remove", id, "--hold"}).err, HasSubstr("until you run 'keelctl admit " + id + "'"));
   EXPECT_THAT(keelctl({"remove", id}).err, AllOf(HasSubstr("not a member"), HasSubstr("is held out")));
   for (const char* command : {"members", "status"})

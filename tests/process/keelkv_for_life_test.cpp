@@ -33,6 +33,8 @@ TEST(KeelkvForLife, OneCommandLineFoundsReplacesAndReturns) {
   cluster.kill(2);
   for (const SteadyTime end = in(patience); run({KEEL_APP_KEELCTL, "remove", "3", "--admin", admin(0)}).status != 0;)
     ASSERT_TRUE(std::chrono::steady_clock::now() < end);
+  for (const SteadyTime end = in(patience); run({KEEL_APP_KEELCTL, "admit", "3", "--admin", admin(0)}).status != 0;)
+    ASSERT_TRUE(std::chrono::steady_clock::now() < end);
   cluster.kill(1);
   ASSERT_TRUE(start(2) && start(1));
   ASSERT_TRUE(says(cluster.process(2), "has joined the cluster and has a vote"));

@@ -21,7 +21,7 @@ class ForLife(Sole):
         first, _, third = start(1), start(2), start(3)
         third.submit("a", timeout=LONG)
         third.close()
-        first.change_members([keel.MemberChange(3, role="none", hold=True)], timeout=LONG)
+        first.change_members([keel.MemberChange(3, role="none")], timeout=LONG)
         self.assertRaisesRegex(keel.DeniedError, "held out", first.change_members,
                                [keel.MemberChange(3, role="learner")], timeout=LONG)
         first.change_members([keel.MemberChange(3, hold=False)], timeout=LONG)

@@ -340,7 +340,7 @@ class Node final : private TransportReceiver {
   // - `invalid`: an unknown member, nothing to change, no voter left, fewer voters than Genesis::min_election_voters,
   //   an address that another member has.
   // - `exists`: a join under the id of a member that has answered within two election timeouts.
-  // - `denied`: a new member's id is held out (MemberChange::hold). `too_large`: more than `max_held_ids` would be.
+  // - `denied`: a new member's id is held out (MemberChange::hold).
   // - `wrong_version`: a join or a hold at format level 1, or a format level that some member cannot read.
   // - `no_quorum`: no majority of the voters before or after the change is alive.
   // - `discarded`: the leader changed.

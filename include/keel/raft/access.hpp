@@ -63,7 +63,7 @@ inline constexpr std::size_t max_user_name_bytes = 64;
 inline constexpr std::size_t max_passwords = 4;             // of one user
 inline constexpr std::size_t max_users_bytes = 128u << 10;  // all names, hashes and rules, and 8 bytes for each user
 inline constexpr std::size_t max_revocations = 1024;        // of nodes, and as many of users
-inline constexpr std::size_t max_held_ids = 256;            // each also counts as the revocation of a node
+inline constexpr std::size_t max_held_ids = 256;            // the latest; each counts as the revocation of a node
 
 // Both fail with `invalid` and say what is wrong.
 [[nodiscard]] Result<void> validate(const AccessList& access);

@@ -68,9 +68,10 @@ struct MemberChange {
   // that of a voter. If another directory has this id, the new one takes its place and by default its role, priority
   // and data. Repeating a join changes nothing.
   std::optional<Incarnation> directory = {};
-  // True holds the id out of the cluster: adding it fails with `denied`, so its server does not return by itself. Set
-  // it together with the role `none`, or alone for an id that is not a member. False, set alone, takes the hold back.
-  // Needs format level 2.
+  // While an id is held out of the cluster, adding it fails with `denied`, so its server does not return by itself. On a
+  // Replica or Host, every removal holds its id out. False, set alone, admits the id again; with the role `none`, it
+  // makes a removal that does not hold. True holds out an id that is not a member, or one that a bare Node removes.
+  // Beyond `max_held_ids`, the oldest hold ends. Format level 1 has no holds.
   std::optional<bool> hold = {};
 
   bool operator==(const MemberChange&) const = default;
@@ -180,7 +181,7 @@ inline constexpr std::size_t max_name_bytes = 255;  // for a cluster name, an ad
 // The joint configuration that leads from `current`, which is not joint, with these changes. `index`: of
 // the entry that will contain it. Fails with `invalid` if nothing changes, the result would not be valid, or a member
 // would get the address of another; with `wrong_version` for a join or a hold below format level 2; with `denied` if
-// it adds an id that is held out; with `too_large` beyond `max_held_ids`.
+// it adds an id that is held out.
 [[nodiscard]] Result<Configuration> joint_configuration(const Configuration& current,
                                                         std::span<const MemberChange> changes, Index index,
                                                         const ClusterChange& cluster = {});

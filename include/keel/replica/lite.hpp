@@ -268,9 +268,8 @@ class Replica {
   LeaderTask while_leading(LeaderFunction task);
 
   // Changes the members, all changes at once; see Node::change_members for what happens and the errors. While there is
-  // no leader, the change waits. `{{.id = NodeId(4), .role = MemberRole::none}}` removes a member. New ones add
-  // themselves:
-  // ReplicaOptions::join_through.
+  // no leader, the change waits. `{{.id = NodeId(4), .role = MemberRole::none}}` removes a member, and holds
+  // its id out (MemberChange::hold). New ones add themselves: ReplicaOptions::join_through.
   [[nodiscard]] std::future<Result<Index>> change_members(std::vector<MemberChange> changes,
                                                           ChangeOptions options = {});
 

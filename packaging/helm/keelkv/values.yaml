@@ -1,6 +1,7 @@
 # docs/guide/deploy.md explains the steps.
 
 # Raise it to grow. To shrink, lower it by one, and run `keelctl remove POD` when that pod is gone.
+# To grow after shrinking, also renew the certificates, and run `keelctl admit ID`.
 replicas: 3
 
 # The name of the cluster and its objects; by default the release's. It cannot change later.

@@ -17,7 +17,7 @@ Result<void> check_hold(const MemberChange& change, const Configuration& before)
   const std::string who = "node " + std::to_string(change.id.value());
   if (before.format_level < format_with_directories)
     return fail(ErrorCode::wrong_version, "a hold needs format level 2: run 'keelctl settings format_level=2'");
-  if (change.id == nobody || change.id == all_non_members)
+  if (!can_hold(before, change.id))
     return fail(ErrorCode::invalid, who + " cannot be held out: no member can have this id");
   if (change.hold == false) {
     if (changes_only_hold(change)) return {};
@@ -27,7 +27,24 @@ Result<void> check_hold(const MemberChange& change, const Configuration& before)
   return fail(ErrorCode::invalid, who + " cannot be a member and be held out: give it the role none");
 }
 
+// The list has the holds in the order in which they were made. Format level 2 cannot merge revocations, so there the
+// holds also give way to those.
+void fit_holds(AccessList& access, const Configuration& members) {
+  const auto drop_oldest = [&] { access.revoked.erase(std::ranges::find_if(access.revoked, is_hold)); };
+  auto holds = static_cast<std::size_t>(std::ranges::count_if(access.revoked, is_hold));
+  for (; holds > max_held_ids; --holds)
+    drop_oldest();
+  fit_revocations(access, members);
+  const auto users = static_cast<std::size_t>(std::ranges::count(access.revoked, nobody, &Revocation::node));
+  for (; holds > 0 && access.revoked.size() - users > max_revocations; --holds)
+    drop_oldest();
+}
+
 }  // namespace
+
+bool can_hold(const Configuration& configuration, NodeId id) {
+  return configuration.format_level >= format_with_directories && id != nobody && id != all_non_members;
+}
 
 bool is_hold(const Revocation& revocation) {
   return revocation.node != nobody && revocation == hold_of(complement_of(revocation.node));
@@ -57,7 +74,7 @@ bool changes_only_hold(const MemberChange& change) {
 }
 
 Result<void> change_holds(Configuration& next, std::span<const MemberChange> changes) {
-  bool has_added = false;
+  bool holds_any = false;
   for (const MemberChange& change : changes) {
     if (!change.hold) continue;
     KEEL_TRY(check_hold(change, next));
@@ -65,23 +82,17 @@ Result<void> change_holds(Configuration& next, std::span<const MemberChange> cha
       take_back_hold(next.access, change.id);
     } else if (!has_hold(next.access, change.id)) {
       next.access.revoked.push_back(hold_of(change.id));
-      has_added = true;
     }
+    holds_any = holds_any || *change.hold;
   }
-  if (!has_added) return {};
-  if (next.access.held_ids().size() > max_held_ids) {
-    return fail(ErrorCode::too_large, "more than " + std::to_string(max_held_ids) +
-                                          " ids would be held out, so nothing has changed: use 'keelctl admit' for "
-                                          "ids whose servers are gone, or remove the node without a hold");
-  }
-  fit_revocations(next.access, next);
+  if (holds_any) fit_holds(next.access, next);
   return {};
 }
 
 void keep_holds(AccessList& access, const Configuration& current) {
   const std::size_t given = access.revoked.size();
-  for (const NodeId id : current.access.held_ids()) {
-    if (!has_hold(access, id)) access.revoked.push_back(hold_of(id));
+  for (const Revocation& each : current.access.revoked) {
+    if (is_hold(each) && !has_hold(access, complement_of(each.node))) access.revoked.push_back(each);
   }
   if (access.revoked.size() > given) fit_revocations(access, current);
 }

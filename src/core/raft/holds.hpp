@@ -13,6 +13,8 @@
 
 namespace keel {
 
+// False at format level 1, and for an id that no member can have.
+[[nodiscard]] bool can_hold(const Configuration& configuration, NodeId id);
 [[nodiscard]] bool is_hold(const Revocation& revocation);
 // A hold has no effect on a member, which only a leader of an older release can have let in.
 [[nodiscard]] bool is_held_out(const Configuration& configuration, NodeId id);
@@ -22,7 +24,7 @@ namespace keel {
 // Whether the change is only about a hold.
 [[nodiscard]] bool changes_only_hold(const MemberChange& change);
 // Makes and takes back the holds that the changes name. `next` still has the members from before the changes.
-// Errors: `invalid`, `wrong_version`, `too_large`.
+// If there is no room for a hold, the oldest one ends. Errors: `invalid`, `wrong_version`.
 [[nodiscard]] Result<void> change_holds(Configuration& next, std::span<const MemberChange> changes);
 // Adds the holds that a caller's new access list lacks. A program may replace that list, or drop its old revocations,
 // without knowing of holds.

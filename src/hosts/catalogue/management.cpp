@@ -39,7 +39,8 @@ std::string about_removed_holder(const Listing* listing, const Cluster& hosts) {
   for (const auto& [host, since] : listing->holders) {
     if (hosts.is_member(host)) continue;
     return fmt::format(
-        ". The removed host {} has a replica: keep its directory, and add that host again with POST /members",
+        ". The removed host {} has a replica: keep its directory, run 'keelctl admit', and add that host again "
+        "with POST /members",
         host.value());
   }
   return {};

@@ -45,7 +45,8 @@ std::optional<Error> GroupStatusView::problem_of_absent(const Listing& listing) 
   if (voters_up(listing) > 0) return std::nullopt;
   return Error{ErrorCode::no_leader,
                is_removed(listing.voters.front())
-                   ? "its host was removed: keep the directory, and add that host again with POST /members"
+                   ? "its host was removed: keep the directory, run 'keelctl admit', and add that host again with "
+                     "POST /members"
                    : "all of its hosts are down"};
 }
 

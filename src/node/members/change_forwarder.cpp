@@ -16,9 +16,10 @@ namespace {
 constexpr auto no_role = std::uint8_t{255};
 constexpr auto join_follows =
     std::uint8_t{254};  // instead of the role, from format level 2 on: a directory, then the role
+constexpr auto hold_follows = std::uint8_t{253};  // before both, from format level 5 on: a flag
 constexpr std::uint8_t settings_follow = 1;
 constexpr std::uint8_t access_follows = 2;  // from format level 2 on
-constexpr std::size_t max_change_bytes = 8 + 1 + 8 + 1 + 2 * (1 + 4 + max_name_bytes + 1) + 2;
+constexpr std::size_t max_change_bytes = 8 + 2 + 1 + 8 + 1 + 2 * (1 + 4 + max_name_bytes + 1) + 2;
 
 // A role, an address and data are each preceded by a flag that says whether they change.
 void write(wire::Writer& out, const std::optional<std::string>& text) {
@@ -49,11 +50,12 @@ Payload encode(const RequestedChange& change) {
   bytes.resize(head_size + change.members.size() * max_change_bytes);
   wire::Writer out(bytes.data() + head_size);
   for (const auto& [id, role, address, data, priority, directory, hold] :
-       change.members) {  // all fields, so that none is forgotten; a hold travels in the access list
+       change.members) {  // all fields, so that none is forgotten
     const auto cut = [](const std::optional<std::string>& text) {
       return text ? std::optional(text->substr(0, max_name_bytes + 1)) : std::nullopt;
     };
     out(id);
+    if (hold) out(hold_follows, *hold);
     if (directory) out(join_follows, *directory);
     out(role ? static_cast<std::uint8_t>(*role) : no_role);
     write(out, cut(address));
@@ -76,6 +78,7 @@ Result<RequestedChange> decode_requested_change(ByteView bytes) {
     MemberChange member;
     std::uint8_t role = 0;
     in(member.id, role);
+    if (role == hold_follows) in(member.hold.emplace(), role);
     if (role == join_follows) in(member.directory.emplace(), role);
     if (role != no_role) member.role = static_cast<MemberRole>(role);
     if (role != no_role && role > static_cast<std::uint8_t>(MemberRole::witness)) break;

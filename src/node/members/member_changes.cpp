@@ -15,6 +15,7 @@ namespace keel {
 namespace {
 
 constexpr std::size_t max_members_changes = max_members;  // at a time: enough for all members to join at once
+constexpr std::uint32_t format_with_forwarded_holds = 5;
 
 bool is_voter(MemberRole role) { return role == MemberRole::voter || role == MemberRole::witness; }
 
@@ -70,6 +71,19 @@ Error another_change() {
 
 }  // namespace
 
+void MemberChanges::complete_holds(std::vector<MemberChange>& changes, ClusterChange& cluster) const {
+  const Configuration& current = *raft.configurations().current();
+  if (cluster.access) keep_holds(*cluster.access, current);
+  for (MemberChange& one : changes) {
+    if (one.role != MemberRole::none) continue;
+    if (one.hold == false) {
+      one.hold.reset();
+    } else if (holds_removals_ && can_hold(current, one.id)) {
+      one.hold = true;
+    }
+  }
+}
+
 void MemberChanges::change(std::vector<MemberChange> changes, ChangeOptions change, Completion<Index> done) {
   const auto refuse = [&](Error why) { node.refuse(std::move(done), std::move(why)); };
   if (!node.runs()) return refuse(node.failed_error());
@@ -88,7 +102,8 @@ void MemberChanges::change(std::vector<MemberChange> changes, ChangeOptions chan
   }
   if (auto good = validate(change.cluster.access.value_or(AccessList())); !good) return refuse(good.error());
   if (change_forwarder.can_forward()) {
-    if (std::ranges::any_of(changes, [](const MemberChange& one) { return one.hold.has_value(); }))
+    if (raft.configurations().current()->format_level < format_with_forwarded_holds &&
+        std::ranges::any_of(changes, [](const MemberChange& one) { return one.hold.has_value(); }))
       return forward_holds(std::move(changes), std::move(change), std::move(done));
     return change_forwarder.forward({.expected = change.expected.value_or(Index()),
                                      .timeout = change.timeout,
@@ -120,8 +135,8 @@ void MemberChanges::change(std::vector<MemberChange> changes, ChangeOptions chan
   });
 }
 
-// A forwarded change has no field for a hold. So this node sends the access list that results, and names the
-// configuration from which it has made that list. If this node lags, the caller tries again.
+// Below format level 5, a forwarded change has no field for a hold. So this node sends the access list that results,
+// and names the configuration from which it has made that list. If this node lags, the caller tries again.
 void MemberChanges::forward_holds(std::vector<MemberChange> changes, ChangeOptions change, Completion<Index> done) {
   const Error lags{ErrorCode::no_leader, "the members are changing, or this node lags; try again"};
   if (is_changing(raft)) return node.refuse(std::move(done), lags);
@@ -130,6 +145,8 @@ void MemberChanges::forward_holds(std::vector<MemberChange> changes, ChangeOptio
   next.format_level = std::max(next.format_level, change.cluster.format_level.value_or(0));
   if (auto good = change_holds(next, changes); !good) return node.refuse(std::move(done), good.error());
   std::erase_if(changes, changes_only_hold);
+  for (MemberChange& one : changes)
+    one.hold.reset();
   change.cluster.access = std::move(next.access);
   const Index known = raft.configurations().changed_at();
   if (change.expected > known) return node.refuse(std::move(done), lags);
@@ -240,7 +257,8 @@ ChangeEnd MemberChanges::follow_step(MembershipChange& change) {
 // Proposes the next step. Raft refuses a new voter that has not caught up; then this is repeated with each turn.
 ChangeEnd MemberChanges::propose_step(MembershipChange& change) {
   const bool joins = std::ranges::any_of(change.changes, is_join);
-  if (is_changing(raft) && (joins || change.waits_for_learners)) return std::nullopt;
+  const bool only_holds = !change.changes.empty() && std::ranges::all_of(change.changes, changes_only_hold);
+  if (is_changing(raft) && (joins || only_holds || change.waits_for_learners)) return std::nullopt;
   // An explicit format level is proposed without the pending records. Otherwise it could be refused as the level that
   // the cluster already has.
   const Records known = change.cluster.format_level ? Records() : membership.records();

@@ -46,6 +46,10 @@ class MemberChanges : private MemberChangesNeeds {
  public:
   explicit MemberChanges(const MemberChangesNeeds& needs) : MemberChangesNeeds(needs) {}
 
+  // Servers join by themselves, so a Replica and a Host's catalogue call this. Only its host adds a group's replica.
+  void hold_removals() { holds_removals_ = true; }
+  // Adds the holds that a change of this node's own caller implies. A forwarded change already has them.
+  void complete_holds(std::vector<MemberChange>& changes, ClusterChange& cluster) const;
   void change(std::vector<MemberChange> changes, ChangeOptions change, Completion<Index> done);
   void run();
   [[nodiscard]] bool is_steady() const { return changes_.empty(); }
@@ -68,6 +72,7 @@ class MemberChanges : private MemberChangesNeeds {
   std::list<MembershipChange> changes_;  // oldest first
   LogPosition last_access_change_;       // the last change of the access list that this node has proposed
   LogPosition completed_access_change_;  // the latest value of `last_access_change_` that is complete
+  bool holds_removals_ = false;
 };
 
 }  // namespace keel

@@ -60,6 +60,7 @@ Result<void> GroupCore::start(const ReplicaOptions& options, const ReplicaSettin
   if (started) started = check_same_floor(*node_->raft().genesis(), options);
   if (!started) return in_directory(options, std::move(started).error());
   NodeInternals::hold_notices(*node_, true);
+  NodeInternals::hold_removals(*node_);
   calls_.serve(*node_, has_sessions(machine));
   if (options.exactly_once) calls_.share_session();
   MemberData& own = member_data_.emplace(executor_, options.member_data);

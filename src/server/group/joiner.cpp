@@ -55,8 +55,8 @@ void Joiner::start() {
   if (parts_.node.raft().lacks_entries()) return;  // damage has cut its log back, so the members there may be old ones
   if (self == nullptr) {
     tell(
-        "this node was removed from the cluster; to join again, start it with an empty directory. A host that still "
-        "has groups must keep its directory: add it with POST /members");
+        "this node was removed from the cluster; to join again, start it with an empty directory, after 'keelctl "
+        "admit'. A host that still has groups must keep its directory: add it with POST /members");
   }
   // A promotion would keep placement from choosing the catalogue's voters.
   const bool is_standby =
@@ -149,11 +149,13 @@ void Joiner::request_join() {
       });
 }
 
-// The other members refuse an empty directory under a known id until the earlier member with that id is removed.
+// The other members refuse an empty directory under a known id until the earlier member with that id is removed. The
+// query keeps that removal from holding if the format level has risen meanwhile; older releases ignore it.
 void Joiner::remove_earlier_member() {
   tell(fmt::format("node {} has lost its earlier data: removing it from the cluster before it joins again",
                    id_.value()));
-  ask("/members", fmt::format("{} none", id_.value()), [this](const AdminReply&) { add_as_learner(); });
+  ask(fmt::format("/members?replaces={}", id_.value()), fmt::format("{} none", id_.value()),
+      [this](const AdminReply&) { add_as_learner(); });
 }
 
 void Joiner::add_as_learner() {

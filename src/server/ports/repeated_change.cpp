@@ -4,6 +4,7 @@
 #include <chrono>
 #include <utility>
 
+#include "core/raft/holds.hpp"
 #include "server/admin/configuration_text.hpp"
 #include "server/group/standby_mark.hpp"
 
@@ -17,14 +18,16 @@ Completion<ChangeDone> with_absent(std::vector<NodeId> absent, Completion<Change
   };
 }
 
-// Drops the removal of nodes that are not members, and keeps their holds. Returns whether it has changed anything.
-bool drop_removals(std::vector<MemberChange>& changes, const std::vector<NodeId>& absent) {
+// Drops the removal of nodes that are not members, but still holds them out: such a node may be about to join. Returns
+// whether it has changed anything.
+bool drop_removals(std::vector<MemberChange>& changes, const std::vector<NodeId>& absent,
+                   const Configuration& current) {
   const auto is_needless = [&](const MemberChange& each) {
     return each.role == MemberRole::none && std::ranges::count(absent, each.id) > 0;
   };
   const bool has_any = std::ranges::any_of(changes, is_needless);
   for (MemberChange& each : changes) {
-    if (is_needless(each) && each.hold) each = {.id = each.id, .hold = each.hold};
+    if (is_needless(each) && each.hold.value_or(can_hold(current, each.id))) each = {.id = each.id, .hold = true};
   }
   std::erase_if(changes, is_needless);
   return has_any;
@@ -42,7 +45,7 @@ void drop_what_is_in_force(GroupCore& group, const Executor& clock, std::vector<
     if (each.role == MemberRole::none && each.hold != false && is_in_force({.id = each.id, .role = each.role}, current))
       absent.push_back(each.id);
   }
-  const bool had_removals = drop_removals(changes, absent);
+  const bool had_removals = drop_removals(changes, absent, current);
   const auto dropped = std::erase_if(changes, [&](const MemberChange& each) { return is_in_force(each, current); });
   if (changes.empty() && is_in_force(options.cluster, current))
     return done(ChangeDone{.members_index = known.changed_at(), .was_in_force = true, .absent = std::move(absent)});
@@ -111,7 +114,7 @@ void change_hosts(GroupAdmin& groups, GroupCore& catalogue, const Executor& cloc
     if (!absent) return done(std::unexpected(absent.error()));
     options.timeout -= clock.now() - began;
     if (!options.expected) {
-      drop_removals(changes, *absent);
+      drop_removals(changes, *absent, *catalogue.node().raft().configurations().current());
       done = with_absent(*absent, std::move(done));
     }
     if (changes.empty() && options.cluster == ClusterChange{})

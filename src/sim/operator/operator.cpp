@@ -125,6 +125,7 @@ Server& Operator::new_server(std::string host, ReplicaOptions options, Purpose p
 }
 
 Server& Operator::new_joiner(std::uint64_t id, std::string host) {
+  if (removed_ids_.erase(id) > 0) admit(id);
   ReplicaOptions options{.cluster = random_.chance(0.5) ? cluster_ : "",
                          .id = id,
                          .members = {{id, fmt::format("{}:{}", host, peer_port)}},
@@ -215,6 +216,22 @@ void Operator::expect_never_ready(const Server& stray) {
     if (!completes_removal() && console_.is_ready(stray) && !completes_removal())
       site_.fail("identity", stray.name() + " is ready, but is not that member");
     return site_.now() >= end;
+  });
+}
+
+void Operator::remove(NodeId id) {
+  removed_ids_.insert(id.value());
+  settle(fmt::format("{} none", id.value()));
+}
+
+void Operator::admit(std::uint64_t id) {
+  until(fmt::format("node {} is admitted", id), [&] {
+    const Server& asked = any_member();
+    const auto report = console_.status(asked);
+    if (!report) return false;
+    JsonObject request;
+    request.add("changes", fmt::format("{} admit", id)).add("expected", report->members_index);
+    return console_.post(asked, "/members", request).has_value();
   });
 }
 

@@ -4,6 +4,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -83,7 +84,7 @@ class Operator {
 
   // The new server has an empty directory, and is switched off.
   [[nodiscard]] Server& new_server(std::string host, ReplicaOptions options, Purpose purpose);
-  // The new server will ask some of the members to let it join.
+  // The new server will ask some of the members to let it join. If the id was ever removed, it is admitted first.
   [[nodiscard]] Server& new_joiner(std::uint64_t id, std::string host);
   // First switches off any stray at the server's address.
   void switch_on(Server& server);
@@ -113,12 +114,14 @@ class Operator {
   // Procedures that several steps share.
 
   Server& replace(Server& member);
+  void remove(NodeId id);
   void restart(Server& member);
   // Repeats a command in the member's program until it is applied.
   void apply_command(Server& member);
 
  private:
   [[nodiscard]] bool is_settled();
+  void admit(std::uint64_t id);
 
   Site& site_;
   FaultInjector& injector_;
@@ -132,6 +135,7 @@ class Operator {
   std::map<NodeId, Server*> members_;
   std::map<NodeId, std::string_view> roles_;
   std::vector<Server*> retired_;
+  std::set<std::uint64_t> removed_ids_;  // of all clusters, because a restore or recovery keeps the holds
   std::uint64_t last_id_ = 0;
 };
 

@@ -121,7 +121,8 @@ bool remove_member(Operator& admin) {
   Server& leaving = admin.any_member();
   if (admin.has_spare() && admin.random().chance(0.5)) admin.stop_when_spare(leaving);
   admin.retire(leaving);
-  admin.settle(fmt::format("{} none", leaving.id().value()));
+  admin.remove(leaving.id());
+  if (admin.random().chance(0.5)) restart_removed(admin, leaving);
   if (admin.random().chance(0.7)) leaving.switch_off();
   return true;
 }
@@ -190,7 +191,7 @@ bool cancel_join(Operator& admin) {
     const auto report = admin.console().status(admin.any_member());
     return report && report->members.size() > members;
   });
-  admin.settle(fmt::format("{} none", joiner.id().value()));
+  admin.remove(joiner.id());
   // The joiner may notice its removal only by its leader's silence.
   admin.site().run_for(2 * admin.site().election_timeout());
   admin.expect_never_ready(joiner);

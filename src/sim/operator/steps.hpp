@@ -21,6 +21,8 @@ void start_all(Operator& admin);
 void found_cluster(Operator& admin);
 bool grow(Operator& admin);
 bool remove_member(Operator& admin);
+// Starts a server after its removal, with or without its data. It must not become a member.
+void restart_removed(Operator& admin, Server& removed);
 bool replace_member(Operator& admin);
 bool move_member(Operator& admin);
 bool change_role(Operator& admin);

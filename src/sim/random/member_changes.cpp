@@ -169,6 +169,7 @@ void MemberChanges::end(SimTime bound) {
     });
   });
   world_.run_until(all_know, bound - world_.now());
+  check_hold(bound);
   const auto votes = [this](NodeId id) {
     const Member* member = world_.raft(world_.leader()).configurations().current()->find(id);
     return member != nullptr && member->role == MemberRole::voter;
@@ -190,6 +191,31 @@ void MemberChanges::end(SimTime bound) {
     if (world_.now() + world_.election_timeout() >= bound) {
       world_.fail("membership", "the nodes did not all become voters again: " + changed.error().message);
     }
+    world_.run_for(world_.election_timeout() / 4);
+  }
+}
+
+// The removed nodes have restarted in the storm, with or without their data. One of them is held out, asks to join as a
+// server does, and is admitted again. A change that the storm has left behind may add it first; then nothing is checked.
+void MemberChanges::check_hold(SimTime bound) {
+  const std::vector<NodeId> running = world_.running();
+  const auto removed = std::ranges::find_if(running, [this](NodeId id) { return has_left(id); });
+  if (removed == running.end() || storm_.schedule_.seed % 2 == 0) return;
+  const NodeId node = *removed;
+  const Incarnation directory = world_.node(node).status().directory;
+  const auto ask = [&](const MemberChange& change) {
+    return world_.change_members({change}, {.timeout = bound - world_.now()});
+  };
+  if (ask({.id = node, .hold = true})) {
+    if (ask({.id = node, .directory = directory}))
+      world_.fail("membership", fmt::format("node {} is held out, and has joined", node.value()));
+    storm_.count("joins of held ids refused", node);
+  }
+  // `invalid` means that there is no hold.
+  for (auto admitted = ask({.id = node, .hold = false}); !admitted && admitted.error().code != ErrorCode::invalid;
+       admitted = ask({.id = node, .hold = false})) {
+    if (world_.now() + world_.election_timeout() >= bound)
+      world_.fail("membership", "a node that is held out was not admitted: " + admitted.error().message);
     world_.run_for(world_.election_timeout() / 4);
   }
 }

@@ -46,6 +46,7 @@ class MemberChanges {
   void ask_to_remove(NodeId node);
   void replace(NodeId node, Duration pause);
   void restart_failed();
+  void check_hold(SimTime bound);
 
   [[nodiscard]] bool is_recorded(NodeId node) const;
   [[nodiscard]] bool may_swap_disk(NodeId node) const;

@@ -151,7 +151,8 @@ TEST(ChangeRequest, IsIgnoredFromNonMembers) {
 
 TEST(RequestedChange, TravelsWhole) {
   const std::vector<MemberChange> members{
-      {.id = NodeId(1), .role = MemberRole::none},
+      {.id = NodeId(1), .role = MemberRole::none, .hold = true},
+      {.id = NodeId(2), .hold = false},
       {.id = NodeId(7), .role = MemberRole::witness, .address = "10.0.0.7:7101", .data = ""},
       {.id = NodeId(9), .address = "", .priority = 3}};
   const RequestedChange change{members, {.settings = ClusterSettings{.election_timeout = 2s}, .format_level = 7}};

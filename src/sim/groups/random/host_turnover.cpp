@@ -23,6 +23,27 @@ void remove_groups_without_spare_host(HostsScene& scene) {
   }
 }
 
+// The host starts once more, with or without its data. Whether that start succeeds does not matter.
+void restart_removed_host(HostSite& site, std::uint64_t id) {
+  Index removed_until;  // a host that lags may still list the earlier member
+  for (const std::uint64_t other : site.running_hosts())
+    removed_until = std::max(removed_until, site.host(other).core().group().node().raft().commit());
+  const bool has_data = site.random().chance(0.5);
+  site.disk(id).heal();
+  if (!has_data) site.lose_disk(id);
+  site.tell(id, has_data ? "starts after its removal" : "starts empty after its removal");
+  site.journal().count(has_data ? "hosts: restarted after their removal" : "hosts: emptied after their removal");
+  (void)site.try_start(id);
+  site.pass_up_to(8s);
+  for (const std::uint64_t other : site.running_hosts()) {
+    const Raft& catalogue = site.host(other).core().group().node().raft();
+    const Member* const member = catalogue.configurations().current()->find(NodeId(id));
+    if (member != nullptr && member->added > removed_until)
+      site.fail("membership", fmt::format("host {} was removed, and is a member again", id));
+  }
+  site.crash(id);
+}
+
 void drop_member(HostSite& site, std::uint64_t id) {
   site.expect_failure(id);
   site.await("changes end", [&] {
@@ -33,6 +54,7 @@ void drop_member(HostSite& site, std::uint64_t id) {
     return reply.starts_with("200") ? "" : fmt::format("host {} cannot be removed ({})", id, reply);
   });
   site.crash(id);
+  if (site.random().chance(0.5)) restart_removed_host(site, id);
 }
 
 bool could_leave(HostSite& site, std::uint64_t group, std::uint64_t id) {

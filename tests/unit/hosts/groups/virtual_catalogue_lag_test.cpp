@@ -71,6 +71,7 @@ TEST_P(CatalogueLag, NeitherANewDiskNorAnotherRemovalEndsARetirement) {
   run_for(10s);
   EXPECT_EQ(code_of(move(1, {3, 4})), ErrorCode::conflict);
   (void)ask(1, "/members", R"({"changes":"4 none"})");
+  (void)ask(1, "/members", R"({"changes":"4 admit"})");
   join(4);
   run_for(10s);
   EXPECT_EQ(code_of(move(1, {3, 4})), ErrorCode::conflict);
@@ -81,7 +82,7 @@ TEST_P(CatalogueLag, ARepeatedRemovalDoesNotHitAHostThatReturnsMeanwhile) {
     VirtualHosts hosts(1, GetParam());
     hosts.found(4);
     hosts.create_many(1);
-    (void)hosts.ask(1, "/members", R"({"changes":"4 none"})");
+    (void)hosts.ask(1, "/members", R"({"changes":"4 none admit"})");
     hosts.run_for(5s);
     const std::uint64_t head = hosts.host(1).core().group().node().raft().leader().value();
     GroupCore& catalogue = hosts.host(head).core().group();
@@ -92,7 +93,7 @@ TEST_P(CatalogueLag, ARepeatedRemovalDoesNotHitAHostThatReturnsMeanwhile) {
       catalogue.calls().change_members({again}, {}, [](const Result<Index>&) {});
     });
     hosts.later(14s, [&] { hosts.set_isolated(asked, false); });
-    (void)hosts.ask(asked, "/members", R"({"changes":"4 none"})");
+    (void)hosts.ask(asked, "/members", R"({"changes":"4 none admit"})");
     hosts.run_for(20s);
     EXPECT_TRUE(catalogue.node().raft().cluster().is_member(NodeId(4))) << delay;
   }
@@ -107,6 +108,7 @@ TEST_P(CatalogueLag, ARetirementThatAnotherRemovalHasOvertakenLasts) {
   const multi::Request late{.kind = multi::Request::Kind::retire, .voters = {NodeId(4)}};
   host(1).core().group().calls().submit(multi::encode_record(late), 5s, [](const Result<Applied>&) {});
   run_for(1s);
+  (void)ask(1, "/members", R"({"changes":"4 admit"})");
   join(4);
   run_for(10s);
   EXPECT_EQ(code_of(move(1, {3, 4})), ErrorCode::conflict);
@@ -127,6 +129,7 @@ TEST_P(CatalogueLag, ARemovedHostGetsReplicasAsSoonAsItHasReturned) {
   found(4);
   create_many(1);
   (void)ask(1, "/members", R"({"changes":"4 none"})");
+  (void)ask(1, "/members", R"({"changes":"4 admit"})");
   join(4);
   run_for(10s);
   EXPECT_TRUE(move(1, {3, 4}, 20s, 4));
@@ -142,6 +145,7 @@ TEST_P(CatalogueLag, AReplicaOnARemovedHostMovesWhenThatHostIsAddedAgain) {
   run_for(30s);
   EXPECT_THAT(ask(1, "/groups"), testing::HasSubstr("its host was removed"));
   EXPECT_THAT(move(1, {4, 1}).error().message, testing::HasSubstr("add that host again"));
+  (void)ask(1, "/members", R"({"changes":"4 admit"})");
   (void)ask(1, "/members", R"({"changes":"4 voter 10.0.0.4:7101"})");
   EXPECT_TRUE(move(1, {4, 1}));
   EXPECT_EQ(add(1, 1, "a"), "2");

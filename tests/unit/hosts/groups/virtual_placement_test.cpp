@@ -174,6 +174,7 @@ TEST_F(Placement, ARemovedHostIsEmptiedFirstUnlessTheOthersAreTooFew) {
   EXPECT_EQ(loads(), (Loads{{1, 4}, {2, 4}, {3, 4}}));
   EXPECT_THAT(remove_host(3), testing::HasSubstr("add a host first"));
   EXPECT_THAT(placement().leaving, testing::IsEmpty());
+  ASSERT_THAT(ask(1, "/members", R"({"changes":"4 admit"})"), testing::StartsWith("200"));
   join(4);
   come_to_rest();
   EXPECT_EQ(loads()[4], 3);
@@ -238,6 +239,7 @@ TEST_F(Placement, AHostThatWasRemovedBeforeItJoinedGetsItsShare) {
   found_in("abcd");
   place_many(4);
   ASSERT_THAT(ask(1, "/members", R"({"changes":"4 none, 5 none"})"), testing::StartsWith("200"));
+  ASSERT_THAT(ask(1, "/members", R"({"changes":"5 admit"})"), testing::StartsWith("200"));
   add_host('e');
   come_to_rest();
   EXPECT_EQ(loads()[5], 3);

@@ -163,6 +163,7 @@ TEST_F(Operations, ARemovedMemberLearnsOfItAndNeedsANewCertificateToReturn) {
   for (const Server* server : {&servers_[0], &servers_[1]})
     EXPECT_FALSE(server->process->host.hub().certificate_issued(NodeId(3))) << logs();
   servers_[2].stop();
+  command(servers_[0], "/members", R"({"changes":"3 admit"})");
 
   Server& again = add_server(3, 0);
   again.options.tls.directory = certificates_of(servers_[2]);
@@ -187,7 +188,7 @@ TEST_F(Operations, ALeaderCanRemoveItself) {
   leader.stop();
   settle();
   EXPECT_THAT(access_of(with_role(RoleName::leader)).revoked,
-              testing::ElementsAre(testing::Field(&Revocation::node, NodeId(leader.options.id))));
+              testing::Contains(testing::Field(&Revocation::node, NodeId(leader.options.id))));
 }
 
 TEST_F(Operations, TheCertificateOfARunningMemberIsRevokedOnlyAfterItsRenewal) {
@@ -381,7 +382,8 @@ TEST_F(Operations, TheLargestListSurvivesSnapshotsJoiningRestartsAndARestore) {
   }
   settle();
   command(servers_[0], "/members", R"({"changes":"3 none"})");
-  EXPECT_EQ(access_of(with_role(RoleName::leader)).revoked.back().node, NodeId(3))
+  EXPECT_THAT(access_of(with_role(RoleName::leader)).revoked,
+              testing::Contains(testing::Field(&Revocation::node, NodeId(3))))
       << "a full list does not prevent a removal";
 
   Server& restored = add_server(1, 0);

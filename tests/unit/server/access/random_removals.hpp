@@ -46,6 +46,7 @@ class RandomRemovals : public RevokingCluster, public testing::WithParamInterfac
     command(through, "/members", fmt::format(R"({{"changes":"{} none"}})", old.options.id));
     old.stop();
     settle();
+    command(through, "/members", fmt::format(R"({{"changes":"{} admit"}})", old.options.id));
     Server& added = add_server(old.options.id, 0);
     added.options.join_through = {through.options.admin.listen};
     start(added);

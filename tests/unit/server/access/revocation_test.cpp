@@ -132,7 +132,7 @@ TEST_F(Revoking, RemovalsRevokeWhileTlsIsOff) {
   const Who in_plain{.token = with_token.token, .is_plain = true};
   ask(servers_[0], in_plain, "/users", R"({"name":"ann","remove":true})");
   ask(servers_[0], in_plain, "/members", R"({"changes":"2 none"})");
-  EXPECT_EQ(access_of(servers_[0]).revoked.size(), 2u);
+  EXPECT_EQ(access_of(servers_[0]).revoked.size(), 3u) << "two revocations and a hold";
 }
 
 TEST_F(Revoking, ACertificateFromAClockThatIsAheadIsRevokedIfAnyMemberHasSeenIt) {
@@ -294,7 +294,7 @@ TEST_F(Revoking, ARemovedNodeSaysWhyItIsNotReady) {
   found(3);
   command(servers_[0], "/members", R"({"changes":"3 none"})");
   run_for(10s);
-  EXPECT_THAT(ask(servers_[2], {}, "/ready"), HasSubstr("not a member"));
+  EXPECT_THAT(ask(servers_[2], {}, "/ready"), HasSubstr("keelctl admit 3"));
 }
 
 TEST_F(Revoking, ANodeThatHasNoTlsYetRemovesAUserWhoHasOnlyACertificate) {
@@ -376,7 +376,7 @@ TEST_F(Revoking, RemovingANonMemberRevokesItDespiteAnOlderRevocation) {
     EXPECT_THAT(ask(servers_[0], node, join), HasSubstr("is revoked"));
   }
   command(servers_[0], "/members", fmt::format(R"({{"changes":"{} none"}})", all_non_members.value()));
-  EXPECT_EQ(access_of(servers_[0]).revoked.size(), 2u);
+  EXPECT_EQ(access_of(servers_[0]).revoked.size(), 4u) << "two revocations and two holds";
 }
 
 TEST_F(Revoking, ANodeThatHasNoTlsYetRevokesANonMember) {

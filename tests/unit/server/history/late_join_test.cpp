@@ -20,7 +20,7 @@ class LateJoin : public Histories {
   }
   void remove_once_joined(std::uint64_t id) {
     ASSERT_TRUE(run_until([&] { return is_voter(id); }));
-    change({.id = NodeId(id), .role = MemberRole::none});
+    change({.id = NodeId(id), .role = MemberRole::none, .hold = false});  // a hold would hide a late request
   }
   void change(const MemberChange& member) {
     must(await<Index>([&](auto done) { leader_->calls().change_members({member}, {}, std::move(done)); }));
@@ -66,7 +66,7 @@ TEST_P(LateJoin, ANodeJoinsRightAfterItsIdWasRemoved) {
   begin();
   change({.id = NodeId(4), .role = MemberRole::learner, .address = address_of(4) + ":7101"});
   run_for(3s);
-  change({.id = NodeId(4), .role = MemberRole::none});
+  change({.id = NodeId(4), .role = MemberRole::none, .hold = false});
   join_through(add_server(4, {}), follower_);
   EXPECT_TRUE(run_until([&] { return is_voter(4); })) << logs();
 }

@@ -74,7 +74,7 @@ TEST_P(OldFiles, AJoinerReplacesThemWithASnapshotWheneverItRestarts) {
     serve({&joiner});
     EXPECT_THAT(joiner.log, testing::Not(HasSubstr("snapshot"))) << "its files are trusted from now on";
     must(await<Index>([&](auto done) {
-      heir_->node().change_members({{.id = NodeId(2), .role = MemberRole::none}}, {}, std::move(done));
+      heir_->node().change_members({{.id = NodeId(2), .role = MemberRole::none, .hold = false}}, {}, std::move(done));
     }));
     joiner.stop();
     settle({heir_});

@@ -152,11 +152,12 @@ class Fleet : public ReplicaFarm<FleetServer> {
     const Result<void> opened = data.open({});
     return opened ? recover_directory(writer, alone, data, {}, {}) : opened;
   }
+  // Admits the id in the same change, so the server may join again.
   Result<Index> remove(std::uint64_t id, std::uint64_t through = 1) {
-    return change({.id = NodeId(id), .role = MemberRole::none}, through);
+    return change({.id = NodeId(id), .role = MemberRole::none, .hold = false}, through);
   }
   Result<Index> remove_and_hold(std::uint64_t id, std::uint64_t through = 1) {
-    return change({.id = NodeId(id), .role = MemberRole::none, .hold = true}, through);
+    return change({.id = NodeId(id), .role = MemberRole::none}, through);
   }
   Result<Index> admit(std::uint64_t id, std::uint64_t through = 1) {
     return change({.id = NodeId(id), .hold = false}, through);

@@ -83,10 +83,10 @@ TEST_P(HeldRemoval, IsExplainedByAServerThatWasRemovedWhileItRan) {
   EXPECT_THAT(ask(4, "/ready"), HasSubstr("keelctl admit 4"));
 }
 
-TEST_P(HeldRemoval, CanFollowAPlainRemovalAndBeRepeated) {
+TEST_P(HeldRemoval, CanFollowARemovalWithoutAHoldAndBeRepeated) {
   kill(4);
   ASSERT_TRUE(remove(4));
-  EXPECT_THAT(post("4 none hold"), HasSubstr(R"("changed":true)"));
+  EXPECT_THAT(post("4 none"), HasSubstr(R"("changed":true)"));
   EXPECT_THAT(post("4 none hold"), HasSubstr(R"("changed":false)"));
   EXPECT_THAT(post("4 none"), HasSubstr(R"("changed":false)"));
   EXPECT_THAT(ask(1, "/revoke", R"({"node": 4, "undo": true})"), HasSubstr("200"));
@@ -95,6 +95,17 @@ TEST_P(HeldRemoval, CanFollowAPlainRemovalAndBeRepeated) {
   EXPECT_THAT(post("4 admit"), HasSubstr(R"("changed":true)"));
   EXPECT_THAT(post("4 admit"), HasSubstr(R"("changed":false)"));
   EXPECT_TRUE(start({4}) && becomes_whole());
+}
+
+TEST_P(HeldRemoval, IsWhatTheAdminPortMakesExceptForAJoinerThatReplacesItsMember) {
+  kill(4);
+  ASSERT_THAT(ask(a_follower(), "/members?replaces=4", R"({"changes": "4 none"})"), HasSubstr("200"));
+  EXPECT_THAT(held_at(1), ElementsAre());
+  ASSERT_TRUE(start({4}) && becomes_whole_with_restarts());
+  kill(4);
+  ASSERT_THAT(post("4 none"), HasSubstr("200"));
+  EXPECT_THAT(post("4 learner kv-4:7101"), HasSubstr("keelctl admit 4"));
+  EXPECT_TRUE(start({4}) && stays_out(4));
 }
 
 TEST_P(HeldRemoval, ThroughTwoFollowersAtOnceLosesNeither) {
@@ -142,11 +153,15 @@ TEST(Holds, NeedFormatLevelTwoAndNoOtherChangeOfTheNode) {
   }
 }
 
-TEST(Holds, AreBoundedAndOutlastAFullListOfRevocations) {
+TEST(Holds, DropTheOldestAtTheirBoundAndOutlastAFullListOfRevocations) {
   Configuration members = three_members(3);
   for (std::uint64_t id = 10; id < 10 + max_held_ids; ++id)
     members = after_change(members, {.id = NodeId(id), .hold = true}).value();
-  EXPECT_EQ(after_change(members, {.id = NodeId(4), .hold = true}).error().code, ErrorCode::too_large);
+  Configuration next = after_change(members, {.id = NodeId(3), .role = MemberRole::none, .hold = true}).value();
+  next = after_change(next, {.id = NodeId(4), .hold = true}).value();
+  EXPECT_EQ(next.access.held_ids().size(), max_held_ids);
+  EXPECT_TRUE(is_held_out(next, NodeId(3)) && is_held_out(next, NodeId(4)) && is_held_out(next, NodeId(12)));
+  EXPECT_FALSE(is_held_out(next, NodeId(10)) || is_held_out(next, NodeId(11)));
   for (std::uint64_t id = 10; id < 10 + max_revocations; ++id) {
     revoke(members.access, {.node = NodeId(id), .issued_until = WallTime(1s)});
     fit_revocations(members.access, members);
@@ -154,6 +169,14 @@ TEST(Holds, AreBoundedAndOutlastAFullListOfRevocations) {
   EXPECT_EQ(members.access.held_ids().size(), max_held_ids);
   members = after_change(members, {.id = NodeId(10), .hold = false}).value();
   EXPECT_TRUE(is_held_out(after_change(members, {.id = NodeId(4), .hold = true}).value(), NodeId(4)));
+}
+
+TEST(Holds, GiveWayToRevocationsThatFormatLevelTwoCannotMerge) {
+  Configuration members = after_change(three_members(2), {.id = NodeId(4), .hold = true}).value();
+  for (std::uint64_t id = 11; id < 10 + max_revocations; ++id)
+    revoke(members.access, {.node = NodeId(id), .issued_until = WallTime(1s)});
+  members = after_change(members, {.id = NodeId(3), .role = MemberRole::none, .hold = true}).value();
+  EXPECT_THAT(members.access.held_ids(), ElementsAre(NodeId(3)));
 }
 
 // Release 0.5 reads a hold as a revocation, keeps it, and lets the id join.
