@@ -34,6 +34,7 @@ namespace asio = boost::asio;
 // A minimal state machine: it only counts commands.
 class Nothing final : public StateMachine {
  public:
+  [[nodiscard]] MachineTraits machine_traits() override { return {.keeps_whole_log = true}; }
   Index applied() override { return Index(0); }
   void apply(std::span<Command> commands, Index, Completion<Replies> done) override { done(Replies(commands.size())); }
 };

@@ -18,6 +18,7 @@ constexpr double bytes_in_mebibyte = 1 << 20;
 
 class Echo final : public keel::SimpleMachine {
  public:
+  [[nodiscard]] keel::MachineTraits machine_traits() override { return {.keeps_whole_log = true}; }
   keel::Reply execute(const keel::Command& command) override { return keel::Reply(command.text()); }
 };
 
@@ -70,8 +71,9 @@ std::vector<Ratio> measure_start(const std::filesystem::path& parent, int restar
   options.start = keel::Start::existing;
   std::vector<double> timeouts;
   for (int restart = 0; restart < restarts; ++restart) {
+    Echo unused;
     const auto began = std::chrono::steady_clock::now();
-    const auto replica = open_and_write(options, machine);
+    const auto replica = open_and_write(options, unused);
     timeouts.push_back(std::chrono::duration<double>(std::chrono::steady_clock::now() - began) /
                        options.election_timeout);
   }

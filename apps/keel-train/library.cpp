@@ -87,7 +87,7 @@ void train_replicas(const std::filesystem::path& folder, std::chrono::millisecon
   const auto members = three_addresses(ports);
   std::array<Register, 3> machines;
   const auto open = [&](std::uint64_t id) {
-    Register& machine = machines.at(id - 1);
+    Register& machine = machines.at(id - 1) = Register();
     return value_or_throw(keel::Replica::open(
         {.cluster = "train",
          .id = id,

@@ -18,6 +18,8 @@ struct Album : keel::SimpleMachine {
     files[std::string(command.text().substr(0, end))] = command.text().substr(end + 1);
     return std::to_string(files.size());
   }
+  // Without snapshots, a new member learns of each file from its command.
+  keel::MachineTraits machine_traits() override { return {.keeps_whole_log = true}; }
   std::map<std::string, std::string> files;
 };
 

@@ -1,5 +1,6 @@
 // The short excerpts of docs/guide/, in clusters of one node: guide DIRECTORY. It prints the text of output.txt.
 // To stay short, the excerpts call `value()`, which throws if a call has failed.
+#include <iomanip>
 #include <iostream>
 #include <keel/client.hpp>
 #include <keel/host.hpp>
@@ -8,6 +9,7 @@
 #include <keel/typed/caller.hpp>
 #include <latch>
 #include <set>
+#include <sstream>
 
 #include "bank.hpp"
 
@@ -140,6 +142,19 @@ struct Lights : keel::SimpleMachine {
     if (!timer) return timer.error().message;
     lit.emplace(command.text());
     return "on";
+  }
+  std::optional<std::string> save() const override {
+    std::ostringstream out;
+    for (const std::string& light : lit)
+      out << std::quoted(light);
+    return out.str();
+  }
+  bool load(std::string_view state) override {
+    lit.clear();
+    std::istringstream in{std::string(state)};
+    for (std::string light; in >> std::quoted(light);)
+      lit.insert(light);
+    return true;
   }
   std::set<std::string> lit;
 };

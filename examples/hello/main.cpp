@@ -6,7 +6,7 @@ struct Counter : keel::SimpleMachine {  // gets the same commands in the same or
   std::string execute(const keel::Command& command) override {
     return std::to_string(sum += std::strtoull(std::string(command.text()).c_str(), nullptr, 10));
   }
-  // Snapshots. Without these two functions the log grows until the disk is full.
+  // Snapshots, which let Keel remove the beginning of the log.
   std::optional<std::string> save() const override { return std::to_string(sum); }
   bool load(std::string_view state) override { return bool(std::istringstream(std::string(state)) >> sum); }
   std::uint64_t sum = 0;

@@ -168,8 +168,9 @@ typedef struct keel_machine {
   // reply must depend on nothing else. A failure stops this machine for good, and those of the other replicas too:
   // answer a malformed command with a reply that says so.
   int (*execute)(void* user, const keel_command* command, keel_buffer* reply);
-  // Snapshots: `save` appends the whole state, and `load` replaces the state with such bytes, from any replica. Without
-  // the two, the log grows until the disk is full.
+  // Snapshots: `save` appends the whole state, and `load` replaces the state with such bytes, from any replica. A machine
+  // without the two is refused, unless it sets `keeps_whole_log`. keel_replica_open also refuses a state that an earlier
+  // replica has left behind. To recognize it, opening and closing call `digest`, or else `save` if the state is small.
   int (*save)(void* user, keel_buffer* state);
   int (*load)(void* user, const char* state, size_t size, keel_buffer* reason);
   // Answers keel_client_read. A failure becomes the client's error. NULL: such reads are refused.
@@ -213,6 +214,8 @@ typedef struct keel_machine {
   // Required with `schema`. Gets the cluster's schema before a command or a snapshot, if it has changed. The machine
   // must read each call with only the parts that were recorded before its index.
   int (*use_schema)(void* user, const char* recorded, size_t size, keel_buffer* reason);
+  // 1: the machine has no snapshots on purpose, and its log grows until the disk is full.
+  int64_t keeps_whole_log;
 } keel_machine;
 
 // Only for a machine with a `schema` that cannot read this timer. Returns 1 if the replica will take the leader's state

@@ -269,7 +269,8 @@ class Command {
   const keel_command& command_;
 };
 
-// The functions of a keel_machine. Only `execute` is required. What they refer to must outlive the replica.
+// The functions of a keel_machine. What they refer to must outlive the replica. `execute` is required, and so are
+// `save` and `load` unless `keeps_whole_log` is set.
 struct Machine {
   std::function<std::string(const Command&)> execute;
   std::function<std::string()> save;
@@ -278,6 +279,7 @@ struct Machine {
   std::function<std::uint64_t()> digest;
   std::uint32_t version = 1;
   std::function<std::uint32_t(std::string_view command)> version_needed_for = {};
+  bool keeps_whole_log = false;
 };
 
 // The common fields of keel_replica_options. `tune` sets any other.
@@ -518,6 +520,7 @@ class Replica : public Submitter<keel_replica, keel_replica_free, keel_replica_s
     auto all = detail::cleared<keel_machine>();
     all.user = &machine;
     all.version = machine.version;
+    all.keeps_whole_log = machine.keeps_whole_log ? 1 : 0;
     all.execute = [](void* user, const keel_command* command, keel_buffer* reply) {
       return detail::fill(reply, [&] { return of(user).execute(Command(*command)); });
     };

@@ -72,7 +72,7 @@ class Machine(Sized):
                        answer=WithBytes, digest=Digest, version=c_uint64, execute_run=Execute, save_piece=SavePiece,
                        save_end=Ended, load_piece=LoadPiece, version_needed_for=VersionNeeded,
                        max_version_needed=c_uint64, loose_digest=Digest, records_results=c_int64, schema=c_char_p,
-                       use_schema=WithBytes)
+                       use_schema=WithBytes, keeps_whole_log=c_int64)
 
 
 class Value(Structure):

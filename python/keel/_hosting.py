@@ -13,7 +13,7 @@ from ._arguments import Data, File, as_bytes, as_number
 from ._errors import Error, InvalidError
 from ._faults import is_local_fault
 from ._handles import kept, logger
-from ._machine import Command, Machine, command_at
+from ._machine import Command, Machine, command_at, note_use
 from ._metrics import Metrics
 from ._sqlite import Rollback, SqliteStore
 
@@ -37,6 +37,13 @@ class Host:
         self._saving: Iterator[Data] = iter(())
         self._loading: IO[bytes] | None = None
         self._has_warned = False
+        self._is_used = False
+
+    def machine_to_change(self) -> Machine:
+        if not self._is_used:
+            self._is_used = True
+            note_use(self.machine)
+        return self.machine
 
     def next_piece(self, offset: int) -> bytes:
         if offset == 0:
@@ -62,7 +69,7 @@ class Host:
 
     def take_piece(self, offset: int, piece: bytes) -> None:
         """The library pushes pieces, and `load_stream` pulls them, so for that they wait in a file without a name."""
-        is_streamed = _has(self.machine, "load_stream")
+        is_streamed = _has(self.machine_to_change(), "load_stream")
         if offset == 0 or self._loading is None:
             self.end_loading()
             self._loading = tempfile.TemporaryFile(dir=self._directory) if is_streamed else io.BytesIO()
@@ -174,7 +181,7 @@ def _replies_to(address: int, execute: Callable[[Command], Data | None]) -> byte
 @_abi.Execute
 def _execute_run(number: int, address: int, replies: int) -> int:
     try:
-        status, data = 0, _replies_to(address, kept[number].machine.execute)
+        status, data = 0, _replies_to(address, kept[number].machine_to_change().execute)
     except BaseException as raised:
         status, data = 1, _describe(raised, "execute")
     _append(replies, data)
@@ -308,4 +315,4 @@ def functions_of(machine: Machine | None) -> _abi.Machine:
         functions.update(digest=_digest)
     elif has("save") and not has("save_stream") and _pickles.may_be_used_by(type(machine).save):
         functions.update(loose_digest=_digest_of_pickle)
-    return _abi.Machine(execute_run=_execute_run, **functions)
+    return _abi.Machine(execute_run=_execute_run, keeps_whole_log=machine.keeps_whole_log is True, **functions)

@@ -7,7 +7,6 @@ from typing import IO, Iterable, Iterator
 from . import _abi
 from ._arguments import Data, as_bytes, as_seconds
 from ._errors import Error, FailedError, InvalidError, check
-from ._handles import logger
 
 
 class InvalidTimerError(InvalidError, ValueError):
@@ -89,6 +88,7 @@ class Machine(abc.ABC):
     machine_version = 1  # the newest that this program has
     max_version_needed: int | None = None  # from `version_needed_for`, which is not called once the cluster has it
     records_results = False  # True in a class whose replicas give equal replies: no release may change past ones then
+    keeps_whole_log = False  # True in a class that has no `save` and `load` on purpose: its log grows forever
 
     @abc.abstractmethod
     def execute(self, command: Command) -> Data | None:
@@ -99,7 +99,7 @@ class Machine(abc.ABC):
         """
 
     def save(self) -> Data:
-        """The whole state. Without `save` and `load`, the log grows until the disk is full."""
+        """The whole state. A Replica refuses a machine without `save` and `load`, unless it sets `keeps_whole_log`."""
         raise NotImplementedError
 
     def load(self, state: bytes) -> None:
@@ -140,19 +140,27 @@ class Machine(abc.ABC):
 
     def _keel_before_open(self, directory: Path) -> None:
         """Called by Replica, which does not open if this raises an exception."""
-        if id(self) in _opened:
-            logger.warning("%s: this %s has served a replica before, and may now get the same commands again: give "
-                           "each Replica a new machine", directory, type(self).__name__)
 
     def _keel_after_open(self, directory: Path) -> None:
-        _opened[id(self)] = self
+        """Called by Replica once it has opened."""
 
     def _keel_describe(self) -> tuple[bytes | None, bool]:
         """keel_machine::schema, and whether that replaces `version_needed_for`."""
         return None, False
 
 
-_opened: "weakref.WeakValueDictionary[int, Machine]" = weakref.WeakValueDictionary()  # by id
+_used: "weakref.WeakValueDictionary[int, Machine]" = weakref.WeakValueDictionary()  # by id; a `save` may pickle `vars`
+
+
+def note_use(machine: Machine) -> None:
+    """Call this before a state in memory gets a command or a snapshot."""
+    _used[id(machine)] = machine
+
+
+def refuse_used(machine: Machine, is_serving: bool = False) -> None:
+    if is_serving or id(machine) in _used:
+        raise InvalidError(f"another replica has run this {type(machine).__name__}, so it would get each command "
+                           "twice: make a new object")
 
 
 def command_at(address: int) -> Command:

@@ -1,6 +1,7 @@
 """The replica and its sessions."""
 import ctypes
 import os
+import weakref
 from pathlib import Path
 from typing import Any, Callable, Generic, Iterable, Literal, Mapping, TypeVar
 
@@ -9,10 +10,10 @@ from ._arguments import (Data, File, ReadLevel, Setting, as_bytes, as_choice, as
                          as_pairs, as_text, as_texts, call_options, setting_text)
 from ._calls import Applied, applied_at, begin, converter_of, wait, wait_async
 from ._errors import Error, InvalidError, StoppingError, check, error_of
-from ._handles import Handle, keep, kept, log
+from ._handles import Handle, OwnerHandle, keep, kept, log
 from ._hosting import Host, collect_metrics, functions_of, release_host
 from ._leading import Leadership, LeaderTask
-from ._machine import Machine
+from ._machine import Machine, refuse_used
 from ._metrics import Metrics
 from ._owner import Owner
 from ._release import release_of
@@ -25,6 +26,7 @@ from ._typed_encoding import querying
 T = TypeVar("T")
 Start = Literal["automatic", "new_cluster", "existing", "join_or_found"]
 TlsMode = Literal["required", "optional", "off"]
+_serving: "weakref.WeakValueDictionary[int, OwnerHandle]" = weakref.WeakValueDictionary()  # by the id of the machine
 
 
 class Read(Generic[T]):
@@ -133,7 +135,7 @@ class Replica(Owner):
                  hold_differing_release: bool = False, isolate_copies: bool = False) -> None:
         """Blocks, for a few seconds at most besides reading the log. Times are in seconds; None selects the default.
 
-        machine: a new object, because it gets the log from the last snapshot on.
+        machine: an object that has executed and loaded nothing, because it gets the log from the last snapshot on.
         recipes: adds maps, locks, queues and counters. That is the default if there is no machine.
         cluster, id, members: the cluster's name, this member, and "host:port" by id, the same on every member.
         directory: for the log and the snapshots. It is created if necessary, and locked.
@@ -216,6 +218,9 @@ class Replica(Owner):
             threads["versions_on"] = "versions"
         place = Path(os.path.abspath(os.fsdecode(directory or "")))
         if machine is not None:
+            if not isinstance(machine, SqliteStore):  # a store keeps no state in the object
+                other = _serving.get(id(machine))
+                refuse_used(machine, is_serving=other is not None and other.is_running())
             machine._keel_before_open(place)
         options.user = keep(Host(machine, place, metrics))
         if functions is not None:
@@ -226,6 +231,7 @@ class Replica(Owner):
             kept.pop(options.user, None)
             raise
         if machine is not None:
+            _serving[id(machine)] = self._handle
             machine._keel_after_open(place)
 
     @property

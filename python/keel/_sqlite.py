@@ -1,6 +1,5 @@
 """A machine whose state is in SQLite."""
 import operator
-from pathlib import Path
 from typing import Any, Mapping, Sequence
 
 from . import _abi
@@ -53,9 +52,6 @@ class SqliteStore(Machine):
         check(_abi.library().keel_sql(as_text(as_bytes(statements, "statements"), "statements"),
                                       (_abi.Value * len(values))(*values), len(values), rows.output))
         return _rows_of(_abi.Rows.from_address(rows.output.value or 0))
-
-    def _keel_before_open(self, directory: Path) -> None:
-        """A store keeps no state in this object, so it may serve again."""
 
 
 def _value_of(parameter: Value) -> _abi.Value:

@@ -6,7 +6,6 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar, Collection, Iterator, TypeVar, cast, get_origin
 
 from ._arguments import Data, ReadLevel
-from ._errors import InvalidError
 from ._machine import Command, Machine
 from ._sqlite import Rollback, SqliteStore
 from ._typed_description import describe, text_of
@@ -127,14 +126,10 @@ class TypedMachine(Machine, metaclass=_Checked):
         return _pieces_of(self) if getattr(self.save, "__func__", None) is TypedMachine.save else None
 
     def _keel_before_open(self, directory: Path) -> None:
-        if self._keel_runner.has_replica and not isinstance(self, SqliteStore):
-            raise InvalidError(f"another replica has run this {type(self).__name__}, so it would get each command "
-                               "twice: make a new object")
         _names_of(self).check(directory)
         self._keel_runner.directory = directory
 
     def _keel_after_open(self, directory: Path) -> None:
-        self._keel_runner.has_replica = True
         with _recording:
             _names_of(self).record(directory)
 

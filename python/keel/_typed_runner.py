@@ -44,7 +44,6 @@ class Runner:
     def __init__(self, machine: object, schema: Schema) -> None:
         self.state: State | None = None  # None during __init__, and for a machine that saves itself
         self.is_initialized = False
-        self.has_replica = False  # one has opened with this machine
         self.description: list[Line] = []  # these two are set when a replica opens
         self.directory: Path | None = None
         self.late = LateParts(schema.catalog.records)
@@ -168,8 +167,8 @@ class Runner:
         except OverBudget:
             pass
         except Exception as problem:
-            self._report(logging.ERROR, name, "unsaved", f"after {name}, the state cannot be saved, so the log will "
-                         f"grow without snapshots: {problem}")
+            self._report(logging.ERROR, name, "unsaved", f"after {name}, the state cannot be saved, so commands will "
+                         f"be refused once the log is long: {problem}")
 
     def _report(self, level: int, name: str, kind: str, text: str, raised: Exception | None = None) -> None:
         """Only the 1st, 2nd, 4th and so on of a kind, or any client could fill the log."""

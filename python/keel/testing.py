@@ -14,7 +14,7 @@ from ._calls import Applied
 from ._consumer import Snapshot
 from ._errors import (Error, FailedError, InvalidError, NoLeaderError, Outcome, OverloadedError, StoppingError,
                       TooLargeError, UnsupportedError, WrongVersionError)
-from ._machine import Machine
+from ._machine import Machine, note_use, refuse_used
 from ._submitter import Submitter
 from ._testing_run import TERM, Entry, Run, Saved
 from ._testing_schema import ClusterSchema
@@ -140,6 +140,7 @@ class Replica(_Direct, _replica.Replica):
             raise WrongVersionError(f"the cluster has machine version {used}, and this machine {run.version}")
         if not used <= version <= run.version:
             raise ValueError(f"invalid version {version}: expected {used} to {run.version}")
+        refuse_used(machine)
         machine._keel_before_open(self._directory)
         schema = ClusterSchema(machine, version, self._schema if before else None)
         self._replay(run)
@@ -148,6 +149,7 @@ class Replica(_Direct, _replica.Replica):
             if expected is not None and run.fingerprint() != expected:
                 raise FailedError("the state or the timers differ after the restart: commands must depend only on the "
                                   "state and the command, queries must change nothing, and load must restore all state")
+        note_use(machine)
         machine._keel_after_open(self._directory)
         self._run: Run = run
         self._schema: ClusterSchema = schema

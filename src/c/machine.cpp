@@ -11,6 +11,7 @@
 #include "c/callbacks.hpp"
 #include "c/pieces.hpp"
 #include "runtime/machine/default_release.hpp"
+#include "runtime/port/function_source.hpp"
 
 namespace keel::c {
 namespace {
@@ -84,11 +85,27 @@ Machine::Machine(const keel_machine* functions, LentThread* thread, keel_thread*
       versions_(functions_, versions_on),
       schema_(functions_.schema == nullptr ? nullptr : std::make_unique<BindingSchema>(functions_)) {}
 
+// A machine on a lent thread must not be called here. Its binding knows its objects, and looks for itself.
+void Machine::admit(const std::string& cluster, const std::string& directory) {
+  if (!saves() && functions_.keeps_whole_log == 0) {
+    refuse(
+        ErrorCode::invalid,
+        "the machine takes no snapshots, so its log would grow until the disk is full: give it save and load. If the "
+        "log is meant to keep everything, set the machine's keeps_whole_log");
+  }
+  if (thread_ == nullptr) used_states_.emplace(functions_, cluster, directory);
+}
+
+void Machine::note_end() const {
+  if (used_states_) used_states_->note_end(bytes_taken_);
+}
+
 keel_command Machine::view_for_execute(const Command& command) {
   if (command.kind == EntryKind::session)  // a keel_command has no kind, so this would look like a user's command
     throw std::runtime_error(
         "the cluster uses sessions, and this replica was opened without: set `sessions` on every replica");
   versions_.note_cluster_version(command.version);
+  bytes_taken_ += command.bytes.size() + 1;
   keel_command view = command_of(command, command.time());
   view.version = command.version;
   view.internal = &command;
@@ -156,6 +173,13 @@ Result<std::unique_ptr<SnapshotSource>> Machine::snapshot() {
 }
 
 void Machine::restore(std::unique_ptr<SnapshotSource> source, Index index, Completion<void> done) {
+  auto counting = [this, inner = std::move(source)](std::size_t max_bytes, FunctionSource::Done take) {
+    inner->read(max_bytes, [this, take = std::move(take)](Result<std::vector<std::byte>> piece) mutable {
+      if (piece) bytes_taken_ += piece->size() + 1;
+      take(std::move(piece));
+    });
+  };
+  source = std::make_unique<FunctionSource>(std::move(counting));
   if (functions_.load_piece == nullptr) return SimpleMachine::restore(std::move(source), index, std::move(done));
   load_in_pieces(functions_, std::move(source), std::move(done));
 }

@@ -6,6 +6,7 @@
 
 #include "c/binding_schema.hpp"
 #include "c/lent_thread.hpp"
+#include "c/used_states.hpp"
 #include "c/version_hook.hpp"
 #include "keel/keel.h"
 #include "keel/port/simple_machine.hpp"
@@ -32,8 +33,16 @@ class Machine final : public SimpleMachine {
   [[nodiscard]] bool takes_timer_batches() const override { return true; }
   [[nodiscard]] std::uint64_t steps_finished() const override { return SimpleMachine::steps_finished() + runs_; }
   [[nodiscard]] MachineTraits machine_traits() override {
-    return {.parts = {.schema = schema_.get()}, .records_results = functions_.records_results != 0};
+    return {.parts = {.schema = schema_.get(), .has_snapshots = saves()},
+            .records_results = functions_.records_results != 0,
+            .keeps_whole_log = functions_.keeps_whole_log != 0};
   }
+
+  // For a state in memory, at the opening. Throws a Refusal if the machine has no snapshots without saying so, or has
+  // the state that an earlier replica has left.
+  void admit(const std::string& cluster, const std::string& directory);
+  // Call this when the replica has stopped.
+  void note_end() const;
 
   // For ClientPortOptions::answer.
   [[nodiscard]] std::function<std::string(std::string_view)> answerer() const;
@@ -45,6 +54,7 @@ class Machine final : public SimpleMachine {
   [[nodiscard]] Result<Reply> execute_in_database(const Command& command);
 
  private:
+  [[nodiscard]] bool saves() const { return functions_.save != nullptr || functions_.save_piece != nullptr; }
   [[nodiscard]] keel_command view_for_execute(const Command& command);
   void execute_run(std::span<const Command> commands, Replies& replies);
 
@@ -55,6 +65,8 @@ class Machine final : public SimpleMachine {
   std::atomic<std::uint64_t> runs_ = 0;          // calls of `execute_run` that have returned
   std::vector<keel_command> run_views_;          // these two keep their memory from one run to the next
   std::string run_bytes_;
+  std::optional<UsedStates> used_states_;
+  std::uint64_t bytes_taken_ = 0;  // of commands and snapshots, each of which counts as one byte more
 };
 
 // The C form of a Command or a FollowedCommand, without the fields that only the former has.

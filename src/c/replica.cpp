@@ -41,6 +41,7 @@ ReplicaOwner::ReplicaOwner(const keel_replica_options& given, const keel_machine
   if (machine_ && options.release.empty()) options.release = machine_->release();
   if (machine_) store_ = make_store(given, *machine_, lent);
   if (store_) options.make_log = store_->log();
+  if (machine_ && !store_) machine_->admit(options.cluster, options.directory.string());
   // ReplicaOptions takes no lent thread, and the metrics need the machine's thread before the replica opens.
   MachineLayers::Wanted wanted{.thread = given.machine_thread != 0, .lent_thread = lent};
   if (given.sessions != 0) wanted.sessions = Tuning(given).session_limits();
@@ -75,6 +76,7 @@ void ReplicaOwner::destroy() {
   layers_.reset();
   recipes_.reset();
   store_.reset();
+  if (machine_) machine_->note_end();
   machine_.reset();
   machine_loan_.reset();
 }

@@ -28,6 +28,12 @@ class Counter(keel.Machine):
         self.total += int(command.data)
         return str(self.total)
 
+    def save(self):
+        return str(self.total)
+
+    def load(self, state):
+        self.total = int(state)
+
 
 def serve(id, folder, addresses, certificates):
     members = {each: addresses["peer"][str(each)] for each in IDS}

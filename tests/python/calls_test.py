@@ -7,7 +7,7 @@ import threading
 
 import keel
 from keel._typed_encoding import QuietDefaults
-from sole import LONG, Sole, Text, until
+from sole import LONG, Sole, Text, Unsaved, until
 
 
 class Calls(Sole):
@@ -66,7 +66,7 @@ class Calls(Sole):
 
     def test_an_exception_or_a_wrong_reply_stops_the_machine(self):
         for number, execute in enumerate([lambda *_: 1 / 0, lambda *_: 5, lambda *_: exec("raise SystemExit")]):
-            machine = type("Broken", (keel.Machine,), {"execute": execute})()
+            machine = type("Broken", (Unsaved,), {"execute": execute})()
             with self.open(machine, directory=self.folder / str(number)) as replica, self.assertLogs("keel") as logs:
                 self.assertRaises(keel.FailedError, replica.submit, "a", timeout=LONG)
                 self.assertRaisesRegex(keel.Error, "^this node's state machine has failed", replica.submit, "b",
@@ -83,7 +83,7 @@ class Calls(Sole):
         logger.setLevel(logging.INFO)
         self.addCleanup(logger.setLevel, logging.NOTSET)
         self.addCleanup(logger.removeHandler, handler)
-        slow = type("Slow", (keel.Machine,), {"execute": lambda *_: str(go_on.wait())})()
+        slow = type("Slow", (Unsaved,), {"execute": lambda *_: str(go_on.wait())})()
         replica = self.open(slow, log_levels="info")
         self.addCleanup(go_on.set)
 
@@ -140,7 +140,7 @@ class Calls(Sole):
 
     def test_a_command_sets_no_timer_after_its_execution(self):
         commands = []
-        replica = self.open(type("Keeper", (keel.Machine,), {"execute": lambda _, each: commands.append(each)})())
+        replica = self.open(type("Keeper", (Unsaved,), {"execute": lambda _, each: commands.append(each)})())
         replica.submit("a", timeout=LONG)
         self.assertRaises(keel.InvalidError, commands[0].schedule, "late", 0)
 

@@ -164,14 +164,25 @@ class Life(Sole):
             until(lambda: gc.collect() >= 0 and is_alive() is None)
         self.assertEqual(self.open(start="existing", sessions=True).submit("b", timeout=LONG).text, "ab")
 
-    def test_a_machine_that_serves_a_second_replica_causes_a_warning(self):
+    def test_a_machine_opens_again_only_until_it_has_executed_or_loaded_something(self):
         machine = Text()
-        with self.assertNoLogs("keel"):
-            self.assertRaises(keel.InvalidError, self.open, machine, id=2)
-            self.open(machine).close()
-        with self.assertLogs("keel") as logs:
-            self.open(machine, start="existing")
-        self.assertIn("give each Replica a new machine", logs.output[0])
+        self.assertRaises(keel.InvalidError, self.open, machine, id=2)
+        self.open(machine).close()
+        with self.open(machine) as replica:
+            self.assertRaisesRegex(keel.InvalidError, "twice", self.open, machine, directory=self.folder / "other")
+            replica.submit("a", timeout=LONG)
+            replica.backup(self.folder / "backup", timeout=LONG)
+        self.assertRaisesRegex(keel.InvalidError, "twice", self.open, machine)
+        loaded = Text()
+        with self.open(loaded) as replica:
+            self.assertEqual(replica.read(loaded.save, timeout=LONG), b"a")
+        self.assertRaisesRegex(keel.InvalidError, "twice", self.open, loaded, directory=self.folder / "other")
+
+    def test_a_machine_without_snapshots_must_say_that_it_keeps_the_whole_log(self):
+        machine = type("Plain", (keel.Machine,), {"execute": lambda *_: "done"})()
+        self.assertRaisesRegex(keel.InvalidError, "keeps_whole_log", self.open, machine)
+        machine.keeps_whole_log = True
+        self.assertEqual(self.open(machine).submit("a", timeout=LONG).text, "done")
 
     def test_a_task_may_close_its_replica(self):
         replica = self.open()

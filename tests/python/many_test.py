@@ -4,10 +4,10 @@ import gc
 import os
 
 import keel
-from sole import LONG, Sole
+from sole import LONG, Sole, Unsaved
 
 
-class Echo(keel.Machine):
+class Echo(Unsaved):
     def execute(self, command):
         return command.data
 
@@ -79,7 +79,7 @@ class Many(Sole):
             for name in command.text:
                 command.schedule(name, command.time + ord(name) / 1e3 - 1)
 
-        replica = self.open(type("Timers", (keel.Machine,), {"execute": execute})())
+        replica = self.open(type("Timers", (Unsaved,), {"execute": execute})())
         replica.submit("abc", timeout=LONG)
         while replica.read(lambda: b"c" not in fired, timeout=LONG):
             pass

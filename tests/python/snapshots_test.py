@@ -72,6 +72,15 @@ class Streams(Sole):
             replica.backup(self.folder / "backup", timeout=LONG)
         self.assertEqual(replica.submit("a", timeout=LONG).reply, b"")
 
+    def test_a_state_that_cannot_be_saved_takes_no_commands_once_its_log_is_long(self):
+        def save_stream(_):
+            raise TypeError("cannot pickle a lock")
+
+        replica = self.open(type("Failing", (Lines,), {"save_stream": save_stream})(), snapshot_log_bytes=1 << 20)
+        with self.assertLogs("keel"), self.assertRaisesRegex(keel.OverloadedError, "cannot pickle a lock"):
+            for _ in range(40):
+                replica.submit(bytes(1 << 20), timeout=2)
+
     def test_a_whole_state_arrives_in_one_call_of_load(self):
         state = bytes(range(251)) * 70_000  # more than the library holds back
         with self.open(type("Large", (Text,), {"state": state})()) as replica:

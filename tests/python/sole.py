@@ -15,6 +15,11 @@ import keel
 LONG = 120  # a timeout that a busy machine does not reach
 
 
+class Unsaved(keel.Machine):
+    """The base of machines that have only `execute`."""
+    keeps_whole_log = True
+
+
 class Text(keel.Machine):
     """The state is all commands, one after the other."""
     state = b""

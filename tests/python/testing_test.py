@@ -15,7 +15,7 @@ from unittest import mock
 
 import keel
 from keel import testing
-from sole import LONG, Sole, Text, until
+from sole import LONG, Sole, Text, Unsaved, until
 
 
 class Scripted(keel.Machine):
@@ -121,7 +121,7 @@ class LikeARealReplica(Sole):
             self.assertEqual(len(fake.timers), real.status().timers)
 
     def test_limits_and_wrong_calls(self):
-        class Sized(keel.Machine):
+        class Sized(Unsaved):
             def execute(self, command):
                 self.last = command
                 command.schedule("a", 1e11 if command.data else float("nan"), command.data)
@@ -152,7 +152,7 @@ class LikeARealReplica(Sole):
             yield outcome_of(replica.read, int, timeout=LONG)
 
         for execute in (lambda *_: 1 / 0, lambda *_: 5):
-            self.compare(type("Broken", (keel.Machine,), {"execute": execute}), story)
+            self.compare(type("Broken", (Unsaved,), {"execute": execute}), story)
 
     def test_typed_calls(self):
         def story(replica):

@@ -10,7 +10,7 @@ import threading
 import unittest
 
 import keel
-from sole import LONG, Sole, Text, admin_page, until
+from sole import LONG, Sole, Text, Unsaved, admin_page, until
 
 PATCH = "from gevent import monkey; monkey.patch_all(); import gevent"
 
@@ -52,7 +52,7 @@ class Threads(Sole):
             local.commands = getattr(local, "commands", 0) + 1
             decimal.getcontext().prec += 1
 
-        for number, base in enumerate([keel.Machine, keel.SqliteStore]):
+        for number, base in enumerate([Unsaved, keel.SqliteStore]):
             machine = type("Counting", (base,), {"execute": execute})()
             with self.open(machine, directory=self.folder / str(number)) as one:
                 one.submit("a", timeout=LONG)

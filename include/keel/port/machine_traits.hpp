@@ -35,6 +35,7 @@ struct MachineParts {
   MachineSchema* schema = nullptr;  // of a typed machine; lives as long as the machine
   bool is_derived = false;          // from that typed machine, so it may do more with a command than its schema says
   std::size_t host_wrappers = 0;    // how many of the wrappers a Host has added for splits
+  bool has_snapshots = false;       // known without a trial
 };
 
 }  // namespace detail
@@ -56,6 +57,9 @@ struct MachineTraits {
   // format level 4, and a state in memory that is not speculative. A database store has the same option in
   // StoreVersions.
   bool records_results = false;
+  // The machine has no snapshots on purpose: its log grows until the disk is full, each start replays all of it, and
+  // there are no backups. Without this, a Replica or Host refuses such a machine. One with snapshots still takes them.
+  bool keeps_whole_log = false;
 };
 
 }  // namespace keel

@@ -12,8 +12,8 @@
 namespace keel {
 
 // A state machine that is one function, for state in memory and commands that are answered immediately. Override `save`
-// and `load` too, so that snapshots can replace the beginning of the log; without them the log grows forever, and is
-// replayed as a whole after a restart. For more state than you want to copy at once, override `snapshot` and `restore`
+// and `load` too, so that snapshots can replace the beginning of the log; without them a Replica or Host refuses the
+// machine (MachineTraits::keeps_whole_log). Each `open` needs an object that has executed nothing yet. For more state than you want to copy at once, override `snapshot` and `restore`
 // instead (keel/port/snapshot_source.hpp). Derive from StateMachine itself for state on disk. For slow work, see
 // ReplicaOptions::machine_thread.
 class SimpleMachine : public StateMachine {
@@ -24,8 +24,8 @@ class SimpleMachine : public StateMachine {
   // applies the same command. Answer a malformed command with a reply that says so.
   virtual Reply execute(const Command& command) = 0;
 
-  // The whole state as bytes; nullopt if the machine has no snapshots. Called every few million commands, and nothing
-  // else is done meanwhile.
+  // The whole state as bytes; nullopt if the machine has no snapshots. Called once by `open`, and then every few
+  // million commands. Nothing else is done meanwhile.
   virtual std::optional<std::string> save() const { return std::nullopt; }
   // Replaces the whole state with what `save` has returned, here or on another replica. False if the bytes are not
   // valid.

@@ -29,6 +29,7 @@ using Context = std::shared_ptr<void>;
 
 class DurableMachine;
 class Executor;
+class MachineAdmission;
 class PassedOver;
 class TimerTable;
 
@@ -135,7 +136,8 @@ class StateMachine {
   // Returns a consistent source of the state after the last applied batch, without blocking. It is read while further
   // commands are applied, and must not show their effects. Called between two batches; at most one source exists at a
   // time, and the machine outlives it. Equal states must give equal bytes. `unsupported` if the machine has no
-  // snapshots: then the log is never compacted.
+  // snapshots, which a Replica or Host accepts only with MachineTraits::keeps_whole_log. To find out, they ask an empty
+  // machine for a source at the start, and do not read it.
   virtual Result<std::unique_ptr<SnapshotSource>> snapshot() {
     return fail(ErrorCode::unsupported, "this state machine has no snapshots");
   }
@@ -247,6 +249,11 @@ class StateMachine {
   // What else Keel must know of this machine; constant. Called before `applied`, by the node and by Keel's wrappers. A
   // wrapper amends the answer of ForwardingMachine::machine_traits.
   [[nodiscard]] virtual MachineTraits machine_traits() { return {}; }
+
+ private:
+  friend class MachineAdmission;
+  // A Replica or Host has changed the state. A copy of the machine has that state too.
+  mutable bool has_served_ = false;
 };
 
 }  // namespace keel

@@ -29,7 +29,7 @@ namespace keel {
 // has stopped.
 //
 // These functions are still called on the node's executor, and must be quick:
-// - `machine_traits` and `applied`, during the start.
+// - `machine_traits`, `applied`, and one `snapshot` of the empty state, during the start.
 // - `frees_space`, while the thread is idle. While it is busy, the answer is false, and the thread is asked in its
 //   turn: a Replica repeats the command, and then gets that answer.
 // - `machine_version`, `version_needed_for`, `wants_appended`, `state_is_in_memory`, `takes_timer_batches` and

@@ -6,6 +6,8 @@
 #include <keel/replica.hpp>
 
 struct Echo : keel::SimpleMachine {
+  std::optional<std::string> save() const override { return ""; }
+  bool load(std::string_view) override { return true; }
   std::string execute(const keel::Command& command) override { return std::string(command.text()); }
 };
 

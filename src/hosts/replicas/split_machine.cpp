@@ -15,6 +15,7 @@
 #include "keel/port/forwarding_machine.hpp"
 #include "node/state/call_machine.hpp"
 #include "runtime/machine/compat/undeclared_traits.hpp"
+#include "runtime/machine/machine_admission.hpp"
 #include "runtime/machine/machine_layers.hpp"
 #include "runtime/machine/session_table.hpp"
 #include "runtime/machine/timer_table.hpp"
@@ -79,9 +80,11 @@ Result<std::unique_ptr<StateMachine>> make_own_machine(const HostOptions& option
     return fail(ErrorCode::failed, "make_machine threw an unknown exception");
   }
   if (own == nullptr) return fail(ErrorCode::invalid, "make_machine has returned null");
-  KEEL_TRY(call_machine<void>([&] {
-    return check_use(describe_machine(*own, traits_in_group(*own)),
-                     options.sessions ? MachineUse::group_with_sessions : MachineUse::group);
+  KEEL_TRY(call_machine<void>([&]() -> Result<void> {
+    const MachineTraits traits = traits_in_group(*own);
+    const MachineUse use = options.sessions ? MachineUse::group_with_sessions : MachineUse::group;
+    KEEL_TRY(check_use(describe_machine(*own, traits), use));
+    return MachineAdmission::check_before_start(*own, traits);
   }));
   return own;
 }
@@ -91,6 +94,7 @@ std::unique_ptr<SplitMachine> SplitMachine::make(std::unique_ptr<StateMachine> o
                                                  const EventLog& log) {
   const MachineTraits traits = traits_in_group(*own);
   auto stack = std::make_unique<Stack>(std::move(own), options.sessions, executor, log, group);
+  if (traits.flushable == nullptr) stack->runner->check_at_start();  // flushes bound a log without snapshots
   stack->runner->start(
       [&options] { return MachineRunner::Timeouts{options.heartbeat_interval, options.election_timeout}; });
   return std::unique_ptr<SplitMachine>(new SplitMachine(std::move(stack), traits, options, group, split_listener));

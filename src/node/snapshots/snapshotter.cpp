@@ -19,6 +19,7 @@ constexpr int timeouts_for_a_leader = 4;
 constexpr std::uint32_t usual_log_ratio = 4;
 constexpr Duration max_further_replay = std::chrono::seconds(10);
 constexpr Duration time_to_read_a_byte = std::chrono::nanoseconds(5);  // 200 MB per second
+constexpr std::uint64_t least_unsaved_bytes = 16u << 20;
 constexpr std::uint64_t larger_than_any_disk = std::uint64_t{1} << 60;
 
 // Whoever has set `snapshot_log_bytes` has chosen how long the log gets.
@@ -43,6 +44,12 @@ bool is_worth_a_snapshot(const SnapshotSituation& now, std::size_t stored, const
   return pressure_on(now.log) >= Pressure::high && now.log_bytes >= now.log.bytes / 8;
 }
 
+// How long the log may get while the machine fails to save: twice the most that it usually has.
+std::uint64_t most_unsaved_bytes(std::uint64_t snapshot_bytes, const NodeOptions& options) {
+  const std::uint64_t usual = std::min(std::max(options.snapshot_log_bytes, snapshot_bytes), larger_than_any_disk);
+  return std::max(least_unsaved_bytes, usual * 2 * usual_log_ratio);
+}
+
 std::unexpected<Error> abandoned_for_leader() {
   return fail(ErrorCode::stopping, "a snapshot from the leader is needed instead");
 }
@@ -52,6 +59,7 @@ std::unexpected<Error> abandoned_for_leader() {
 void Snapshotter::run() {
   if (store == nullptr) return;
   found_busy_ = applier.is_applying();
+  if (room.unsaved() && room.unsaved()->newest != snapshot_set.newest()) room.set_unsaved(std::nullopt);
   if (const auto read = catching([this] { read_when_due(); }); !read) {
     if (auto waiting = take_waiting(reading_)) waiting(std::unexpected(read.error()));
   }
@@ -72,7 +80,7 @@ void Snapshotter::run() {
 
 bool Snapshotter::is_steady() const {
   if (store == nullptr) return true;
-  return callers_.empty() && !skipped_in_log_ && !room.wants_snapshot() && !room.wants_room() &&
+  return callers_.empty() && !skipped_in_log_ && !room.wants_snapshot() && !room.wants_room() && !room.unsaved() &&
          snapshot_set.is_steady();
 }
 
@@ -150,7 +158,7 @@ bool Snapshotter::needs_snapshot() {
   if (snapshot_set.is_being_removed(applier.position()) || room.delays_saving(node.now())) return false;
   if (!callers_.empty()) return true;
   if (node.now() < next_try_) return false;
-  if (room.wants_snapshot() && node.policy().owns_disk) return true;
+  if ((room.wants_snapshot() && node.policy().owns_disk) || room.is_unsaved_too_long()) return true;
   if (repair.unreadable_from() && applier.position() >= *repair.unreadable_from()) return true;
   if (skipped_in_log_ && applier.position() >= *skipped_in_log_) return true;
   if (snapshot_set.is_on_demand()) return admit_for_peer();
@@ -346,6 +354,7 @@ void Snapshotter::abandon_save() {
 
 void Snapshotter::snapshot_saved(const SnapshotInfo& saved, SnapshotSet::Purpose saved_for) {
   snapshot_set.add(saved, saved_for);
+  room.set_unsaved(std::nullopt);
   has_given_way_ = false;
   applier.stop_timing();
   pruner.saved();
@@ -357,6 +366,12 @@ void Snapshotter::snapshot_failed(const Error& why) {
   next_try_ = node.now() + 10 * raft.options().election_timeout;
   room.failed_otherwise();
   if (why.code != ErrorCode::unsupported) node.record(SnapshotFailed{why});
+  room.set_unsaved(std::nullopt);
+  if (why.code == ErrorCode::failed && !snapshot_set.is_on_demand()) {
+    const std::uint64_t saved = snapshot_set.stored().empty() ? 0 : snapshot_set.stored().back().bytes;
+    room.set_unsaved(SnapshotSpace::Unsaved{snapshot_set.newest(),
+                                            above(most_unsaved_bytes(saved, options), state.log_bytes()), why.message});
+  }
   end_all(why);
   node.wake();
 }

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <cstdint>
 #include <optional>
+#include <string>
+#include <utility>
 
 #include "keel/base/ids.hpp"
 #include "keel/base/time.hpp"
@@ -25,12 +27,24 @@ class SnapshotSpace {
     std::uint64_t offset = 0;
   };
 
+  // A state that the machine has failed to save. Its log may grow only so far, or it would fill the disk.
+  struct Unsaved {
+    Index newest;  // the snapshot that is still the newest
+    std::uint64_t bytes_left = 0;
+    std::string why;
+  };
+
+  void set_unsaved(std::optional<Unsaved> unsaved) { unsaved_ = std::move(unsaved); }
+  [[nodiscard]] const std::optional<Unsaved>& unsaved() const { return unsaved_; }
+  [[nodiscard]] bool is_unsaved_too_long() const { return unsaved_ && unsaved_->bytes_left == 0; }
+
   void log_refused(Instant now) { is_log_full_ = is_log_full_ || now >= settles_at_; }
   // A follower has refused a command that frees space. It gets a new allowance if the next snapshot does not fit
   // either.
   void deletion_refused() { is_deletion_waiting_ = true; }
   void log_grew(std::uint64_t bytes) {
     if (allowance_) *allowance_ -= std::min(*allowance_, bytes);
+    if (unsaved_) unsaved_->bytes_left -= std::min(unsaved_->bytes_left, bytes);
   }
   // How many of the log's free bytes commands may use.
   [[nodiscard]] std::uint64_t allowed(std::uint64_t free_bytes) const {
@@ -72,6 +86,7 @@ class SnapshotSpace {
   bool is_reading_ = false;
   Check check_{};
   std::optional<std::uint64_t> allowance_;  // set only while the node's own snapshot is due
+  std::optional<Unsaved> unsaved_;
   std::uint64_t free_bytes_before_save_ = 0;
   Instant save_began_{};
   Instant settles_at_{};

@@ -48,6 +48,13 @@ std::vector<SpaceRow> LogSpace::rows(const LogStats& stats) const {
 }
 
 std::optional<Error> LogSpace::check_command(EntryKind kind, ByteView command) {
+  if (room.is_unsaved_too_long() && use_of(kind, command) == SpaceUse::command) {
+    return Error{
+        ErrorCode::overloaded,
+        "the state machine cannot save its state, so the log takes no more commands until a snapshot succeeds: "
+        "correct the program. The last attempt: " +
+            room.unsaved()->why};
+  }
   if (!fits(SpaceUse::command, command.size()) ||
       (is_shared() && !shared_->majority_stores(SpaceUse::command, command.size()))) {
     if (auto refusal = check_reserves(kind, command)) return refusal;

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "core/base/try.hpp"
+#include "runtime/machine/machine_admission.hpp"
 #include "runtime/machine/stack.hpp"
 
 namespace keel {
@@ -23,6 +24,7 @@ Result<MachineLayers::Wanted> layers_for(const ReplicaOptions& options, StateMac
   if (options.query_threads > 0) KEEL_TRY(check(MachineUse::query_threads));
   if (options.sessions) KEEL_TRY(check(MachineUse::replica_with_sessions));
   if (options.exactly_once && !options.sessions) KEEL_TRY(check(MachineUse::exactly_once));
+  KEEL_TRY(MachineAdmission::check_before_start(machine, machine.machine_traits()));
   return MachineLayers::Wanted{.thread = options.machine_thread || options.query_threads > 0,
                                .sessions = options.sessions,
                                .query_threads = options.query_threads};

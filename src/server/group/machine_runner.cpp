@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cstdlib>
+#include <stdexcept>
 #include <typeinfo>
 #include <utility>
 #include <vector>
@@ -13,6 +14,7 @@
 #include "core/base/words.hpp"
 #include "keel/base/assert.hpp"
 #include "runtime/machine/compat/undeclared_traits.hpp"
+#include "runtime/machine/machine_admission.hpp"
 #include "runtime/machine/machine_workers.hpp"
 #include "runtime/port/function_source.hpp"
 
@@ -65,7 +67,17 @@ void MachineRunner::resume_at(Index applied, std::shared_ptr<TimerTable> timers)
 
 Index MachineRunner::applied() {
   const StackSurvey survey(traits_);
-  return resumed_at_ ? *resumed_at_ : inner().applied();
+  if (resumed_at_) return *resumed_at_;
+  const Index index = inner().applied();
+  if (std::exchange(checks_at_start_, false)) {
+    const auto fits = MachineAdmission::check_at_start(inner(), traits_, index);
+    if (!fits) throw std::logic_error(fits.error().message);
+  }
+  return index;
+}
+
+void MachineRunner::note_use() {
+  if (!std::exchange(has_noted_use_, true)) MachineAdmission::note_use(inner(), traits_);
 }
 
 void MachineRunner::use_node_executor(Executor* executor) {
@@ -157,6 +169,7 @@ class MachineRunner::Stopwatch {
 
 void MachineRunner::apply(std::span<Command> commands, Index up_to, Completion<Replies> done) {
   if (is_draining_) return;
+  if (!commands.empty()) note_use();
   reached_ = up_to;
   const Stopwatch timed(
       *this, Activity::apply,
@@ -178,6 +191,7 @@ Result<std::unique_ptr<SnapshotSource>> MachineRunner::snapshot() {
 
 void MachineRunner::restore(std::unique_ptr<SnapshotSource> source, Index index, Completion<void> done) {
   if (is_draining_) return;
+  note_use();
   reached_ = index;
   // A machine loads a snapshot in the completions of its reads.
   auto read = [this, index, source = std::move(source)](std::size_t max_bytes, FunctionSource::Done load) {
@@ -192,6 +206,7 @@ void MachineRunner::restore(std::unique_ptr<SnapshotSource> source, Index index,
 
 void MachineRunner::appended(std::span<Command> commands, IndexRange range) {
   if (is_draining_) return;
+  if (!commands.empty()) note_use();  // a speculative machine executes them now
   const Stopwatch timed(*this, Activity::announce, range);
   inner().appended(commands, range);
 }

@@ -36,6 +36,9 @@ class MachineRunner final : public ForwardingMachine {
   // `timeouts` returns the timeouts in force.
   void start(std::function<Timeouts()> timeouts) { timeouts_ = std::move(timeouts); }
 
+  // Lets `applied` throw for a machine that MachineAdmission::check_at_start refuses.
+  void check_at_start() { checks_at_start_ = true; }
+
   // Hands the machine from a node that has come as far as `applied` to the next, which needs the same Pilot::timers.
   // The machine sees a single run, in which `applied` is called only once.
   void resume_at(Index applied, std::shared_ptr<TimerTable> timers);
@@ -80,6 +83,7 @@ class MachineRunner final : public ForwardingMachine {
   [[nodiscard]] static const char* describe(Activity activity);
   [[nodiscard]] std::string remedy_for(Activity activity) const;
   void took(Duration time, Activity activity, IndexRange entries) const;
+  void note_use();
   void halt();
   void end_drain();
 
@@ -87,6 +91,8 @@ class MachineRunner final : public ForwardingMachine {
   const EventLog& log_;
   const GroupId group_;
   MachineTraits traits_;
+  bool checks_at_start_ = false;
+  bool has_noted_use_ = false;
   std::optional<Index> resumed_at_;
   std::shared_ptr<TimerTable> resumed_timers_;
 

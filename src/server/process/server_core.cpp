@@ -40,6 +40,7 @@ Result<void> ServerCore::open(ReplicaOptions options, StateMachine& machine) {
   options.machine_thread = wanted.thread;
   layers_.emplace(machine, wanted);
   group_.calls().run_queries_on(machine_.emplace(layers_->outermost(), executor_, announcer_.log()));
+  machine_->check_at_start();
   KEEL_TRY(start_group(options, settings));
   warn_of_unsafe_founding(options);
 

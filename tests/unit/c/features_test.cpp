@@ -24,7 +24,27 @@ TEST_P(CThreads, CommandsAndRepliesAreAnyBytes) {
   EXPECT_GE(seen.index, second.index);
   EXPECT_EQ(code_of(replica.submit(std::string(9 << 20, 'x'), patient)), KEEL_TOO_LARGE);
   EXPECT_EQ(code_of(replica.open_session(patient)), KEEL_UNSUPPORTED);
-  EXPECT_EQ(code_of(Replica::open(options, machine)), KEEL_LOCKED);
+  Sole other;
+  EXPECT_EQ(code_of(Replica::open(options, other.machine)), KEEL_LOCKED);
+}
+
+TEST_P(CThreads, AStateThatAnEarlierReplicaHasLeftIsRefusedAndAnEmptiedOneIsNot) {
+  ASSERT_TRUE(open().submit("a", patient));
+  const auto again = Replica::open(options, machine);
+  ASSERT_EQ(code_of(again), KEEL_INVALID);
+  EXPECT_THAT(again.error().message, ::testing::HasSubstr("would get them twice"));
+  Replica replica = open();
+  EXPECT_EQ(read(replica), "a");
+}
+
+TEST_P(CThreads, AMachineWithoutSnapshotsMustSayThatItKeepsTheWholeLog) {
+  machine.save = {};
+  machine.load = {};
+  const auto refused = Replica::open(options, machine);
+  ASSERT_EQ(code_of(refused), KEEL_INVALID);
+  EXPECT_THAT(refused.error().message, ::testing::HasSubstr("keeps_whole_log"));
+  machine.keeps_whole_log = true;
+  EXPECT_TRUE(open().submit("a", patient));
 }
 
 TEST_P(CThreads, ABackupRestoresTheState) {

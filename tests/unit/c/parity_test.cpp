@@ -27,6 +27,7 @@ class CFunctions : public ::testing::Test, public Sole {
     all.heartbeat_interval_ms = election_timeout_ms / 10;
     all.log_levels = "off";
     functions.user = this;
+    functions.keeps_whole_log = 1;
   }
 
   static CFunctions& self(void* user) { return *static_cast<CFunctions*>(user); }
@@ -153,6 +154,7 @@ TEST_F(CFunctions, ASnapshotIsSavedAndLoadedInPieces) {
   ASSERT_TRUE(replica.backup(folder.path() / "backup", patient));
   ASSERT_TRUE(replica.close());
   all.start = KEEL_START_EXISTING;
+  state.clear();
   replica = open_raw().value();
   EXPECT_EQ(read(replica), "abcde|end");
 }

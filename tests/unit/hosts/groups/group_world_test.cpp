@@ -33,6 +33,7 @@ TEST(GroupWorld, AWriteOutlivesACrashASplitAndAMove) {
 
 TEST(GroupWorld, AContextIsSeenOnceThroughForwardingAndRetriesAndIsReleasedAtItsTimeout) {
   struct Visitor final : SimpleMachine {
+    [[nodiscard]] MachineTraits machine_traits() override { return {.keeps_whole_log = true}; }
     Reply execute(const Command& command) override {
       if (command.context) ++*static_cast<int*>(command.context.get());
       return {};

@@ -79,6 +79,7 @@ TEST_F(RealFacts, ReplicasKeepTheFloorThatTheyWereFoundedWith) {
 }
 
 struct SecondRelease final : SimpleMachine {
+  [[nodiscard]] MachineTraits machine_traits() override { return {.keeps_whole_log = true}; }
   Reply execute(const Command& command) override { return std::to_string(command.version); }
   [[nodiscard]] std::uint32_t machine_version() const override { return 2; }
   [[nodiscard]] std::uint32_t version_needed_for(ByteView /*command*/) const override { return 2; }

@@ -57,6 +57,7 @@ TEST_P(HostHealth, AHostGetsNoLeadershipsWhileOneOfItsGroupsReplays) {
 
 TEST_P(HostHealth, AMachineThatBlocksItsThreadIsNamedWithItsGroup) {
   struct Blocking final : SimpleMachine {
+    [[nodiscard]] MachineTraits machine_traits() override { return {.keeps_whole_log = true}; }
     explicit Blocking(sim::Clock& own) : clock(own) {}
     Reply execute(const Command& /*command*/) override { return clock.jump(700ms), "done"; }
     sim::Clock& clock;

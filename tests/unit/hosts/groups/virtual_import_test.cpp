@@ -111,6 +111,7 @@ TEST_P(GroupImport, ASoleReplicaServesWithoutTheCatalogue) {
 
 TEST_P(GroupImport, BadInputGetsANamedErrorAndChangesNothing) {
   struct Picky final : SimpleMachine {
+    [[nodiscard]] MachineTraits machine_traits() override { return {.keeps_whole_log = true}; }
     Reply execute(const Command& /*command*/) override { return {}; }
     bool load(std::string_view /*state*/) override { return false; }
   };

@@ -188,6 +188,7 @@ TEST_P(GroupRescue, TheLogReplacesADamagedSnapshot) {
 
 TEST_P(GroupRescue, WhatCannotWorkGetsANamedError) {
   struct Fragile final : SimpleMachine {
+    [[nodiscard]] MachineTraits machine_traits() override { return {.keeps_whole_log = true}; }
     explicit Fragile(const GroupInfo& made) : info(made) {}
     Reply execute(const Command& /*command*/) override {
       if (info.is_copy) throw std::runtime_error("poison");

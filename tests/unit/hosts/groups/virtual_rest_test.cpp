@@ -8,6 +8,7 @@ namespace {
 class GroupRest : public HostsTest {
  protected:
   struct Faulty final : SimpleMachine {
+    [[nodiscard]] MachineTraits machine_traits() override { return {.keeps_whole_log = true}; }
     Reply execute(const Command& /*command*/) override { throw std::runtime_error("wrong program"); }
     bool load(std::string_view /*state*/) override { return false; }
   };

@@ -17,6 +17,7 @@ struct Ailment {
 
 class AilingCounters final : public SimpleMachine, public Splittable {
  public:
+  [[nodiscard]] MachineTraits machine_traits() override { return {.keeps_whole_log = !saves_}; }
   AilingCounters(Ailment& ailment, bool saves) : ailment_(ailment), saves_(saves) {
     ++ailment.machines;
     if (take(ailment.failed_starts)) throw std::bad_alloc();

@@ -15,6 +15,8 @@ void run_out_of_luck() { throw std::runtime_error("bad luck"); }
 
 // Ends each batch in a task, and never answers the read of a snapshot.
 struct TaskMachine final : StateMachine {
+  // The trial snapshot of a start would set the watch.
+  [[nodiscard]] MachineTraits machine_traits() override { return {.parts = {.has_snapshots = true}}; }
   Index applied() override { return {}; }
   void use_node_executor(Executor* given) override {
     executor = given;

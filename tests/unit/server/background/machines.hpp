@@ -17,6 +17,10 @@ using namespace std::chrono_literals;
 
 // Appends each command to a text, and replies with the text.
 struct Scroll : SimpleMachine {
+  // The trial snapshot of a start would count as a call.
+  [[nodiscard]] MachineTraits machine_traits() override {
+    return {.parts = {.has_snapshots = has_snapshots}, .keeps_whole_log = !has_snapshots};
+  }
   Reply execute(const Command& command) override {
     on_call(std::string(command.text()));
     return text.append(command.text());
@@ -44,6 +48,9 @@ struct Scroll : SimpleMachine {
 
 // Counts commands. The object stands for a disk: it keeps everything from one node to the next.
 struct DurableCounter final : DurableMachine {
+  [[nodiscard]] MachineTraits machine_traits() override {
+    return {.parts = {.durable = this}, .keeps_whole_log = true};
+  }
   Index applied() override { return reached; }
   void apply_with(std::span<Command> commands, Index up_to, Finish finish, Completion<Replies> done) override {
     Replies replies;

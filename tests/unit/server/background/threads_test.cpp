@@ -42,8 +42,9 @@ TEST_F(OwnThread, CommitsGoOnWhileACommandBlocks) {
 }
 
 TEST_F(OwnThread, SnapshotsRestoresDigestsAndQueriesUseIt) {
+  const Scroll unused = scroll_;
   for (const char* expected : {"a", "aa"}) {
-    scroll_.text.clear();
+    scroll_ = unused;
     Replica replica = open(machine_);
     EXPECT_EQ(replica.submit("a", patient).get().value().reply, expected);
     EXPECT_TRUE(replica.backup(folder_.path() / expected).get());
@@ -137,6 +138,7 @@ TEST_F(OwnThread, AHundredThousandConsumersCloseQuickly) {
 
 TEST_F(OwnThread, AnAsynchronousMachineUsesItsTimersAndMayThrowThere) {
   struct Later final : StateMachine {
+    [[nodiscard]] MachineTraits machine_traits() override { return {.keeps_whole_log = true}; }
     Index applied() override { return {}; }
     void apply(std::span<Command> commands, Index, Completion<Replies> done) override {
       executor->cancel(executor->at(executor->now(), [] { ADD_FAILURE() << "a cancelled timer ran"; }));
@@ -201,7 +203,9 @@ TEST_F(OwnTasks, AnExceptionFailsTheBatchAndStopsTheNextTask) {
 }
 
 TEST_F(OwnTasks, AnExceptionFailsTheSnapshotThatIsBeingRead) {
+  const PostingMachine unused = posting_;
   for (const bool answers_reads : {true, false}) {
+    posting_ = unused;
     posting_.answers_reads = answers_reads;
     Replica replica = open(threaded_);
     ASSERT_TRUE(replica.submit("good", patient).get());
@@ -323,7 +327,8 @@ TEST_F(WhileLeading, ACallOfATaskEndsIfNobodyRunsTheLoopAnyMore) {
 TEST_F(WhileLeading, TokensRiseOverARestoreAndARecovery) {
   const auto backup = folder_.path() / "backup";
   const auto first_token = [&] {
-    ThreadedMachine machine(scroll_);
+    Scroll scroll;
+    ThreadedMachine machine(scroll);
     Replica replica = open(machine);
     std::promise<std::uint64_t> token;
     auto given = token.get_future();

@@ -14,6 +14,7 @@ namespace {
 // Derives from StateMachine, so it hides what is inside.
 class OpaqueWrapper final : public StateMachine {
  public:
+  [[nodiscard]] MachineTraits machine_traits() override { return {.keeps_whole_log = true}; }
   explicit OpaqueWrapper(StateMachine& inner) : inner_(inner) {}
   Index applied() override { return inner_.applied(); }
   void apply(std::span<Command> commands, Index up_to, Completion<Replies> done) override {

@@ -128,6 +128,7 @@ TEST_F(Recovery, DoesNotStartWithoutTheFilesOfItsEntries) {
 // Has no snapshots, and answers later on the program's loop with the version of each command so far.
 class Versions final : public StateMachine {
  public:
+  [[nodiscard]] MachineTraits machine_traits() override { return {.keeps_whole_log = true}; }
   Versions(boost::asio::io_context& loop, std::uint32_t version) : loop_(loop), version_(version) {}
   Index applied() override {
     EXPECT_FALSE(std::exchange(was_asked_, true));

@@ -79,6 +79,7 @@ using TimersOfARecovery = Clusters;
 
 TEST_F(TimersOfARecovery, AreKeptForAMachineWithoutSnapshots) {
   struct Plain final : SimpleMachine {
+    [[nodiscard]] MachineTraits machine_traits() override { return {.keeps_whole_log = true}; }
     Reply execute(const Command& command) override { return note_of(command); }
   };
   const auto ask = [](const ReplicaOptions& given, std::string_view command) {

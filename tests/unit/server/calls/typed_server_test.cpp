@@ -204,9 +204,10 @@ TEST_F(TypedServer, ACommandThatWaitsForTheSessionLearnsThatTheMachineHasFailed)
     Replica first = open();
     ASSERT_FALSE(typed(first, till_).submit(Sell{0}, patient).get());
   }
-  Replica replica = Replica::open(options_, till_).value();
+  TillMachine till;
+  Replica replica = Replica::open(options_, till).value();
   (void)replica.wait_until_ready(patient).get();
-  EXPECT_THAT(error_of(typed(replica, till_).submit(Sell{1}, patient).get()).message,
+  EXPECT_THAT(error_of(typed(replica, till).submit(Sell{1}, patient).get()).message,
               HasSubstr("state machine has failed"));
 }
 
@@ -214,8 +215,10 @@ TEST_F(TypedServer, AnExceptionNamesItsCommandOnEitherThread) {
   for (const bool has_thread : {false, true}) {
     options_.machine_thread = has_thread;
     options_.directory += "+";
-    Replica replica = open();
-    ASSERT_FALSE(typed(replica, till_).submit(Sell{0}, patient).get());
+    TillMachine till;
+    Replica replica = Replica::open(options_, till).value();
+    ASSERT_TRUE(replica.wait_until_ready(patient).get());
+    ASSERT_FALSE(typed(replica, till).submit(Sell{0}, patient).get());
     EXPECT_FALSE(replica.is_ready());
     const std::string entry = std::to_string(replica.status().get().value().raft.commit.value());
     const Error why = error_of(replica.wait_until_ready().get());

@@ -26,6 +26,7 @@ namespace {
 using namespace std::chrono_literals;
 
 struct Counter final : SimpleMachine {
+  [[nodiscard]] MachineTraits machine_traits() override { return {.keeps_whole_log = true}; }
   Reply execute(const Command&) override { return std::to_string(++count); }
   int count = 0;
 };

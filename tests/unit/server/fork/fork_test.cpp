@@ -26,6 +26,7 @@ namespace {
 class Fork : public testing::Test {
  protected:
   struct Tally final : SimpleMachine {
+    [[nodiscard]] MachineTraits machine_traits() override { return {.keeps_whole_log = true}; }
     Reply execute(const Command&) override { return std::to_string(++count); }
     int count = 0;
   };

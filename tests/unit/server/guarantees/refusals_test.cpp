@@ -13,6 +13,7 @@ struct DatabaseStub final : DatabaseStore {
 };
 
 struct MachineWithFiles final : SimpleMachine, Splittable {
+  [[nodiscard]] MachineTraits machine_traits() override { return {.keeps_whole_log = true}; }
   Reply execute(const Command& /*command*/) override { return {}; }
   [[nodiscard]] bool state_is_in_memory() const override { return false; }
   Result<std::unique_ptr<SnapshotSource>> split(const GroupInfo& /*child*/) override { return nullptr; }

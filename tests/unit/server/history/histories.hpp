@@ -43,6 +43,7 @@ struct TapeKind {
 
 class Tape final : public StateMachine {
  public:
+  [[nodiscard]] MachineTraits machine_traits() override { return {.keeps_whole_log = !kind_.has_snapshots}; }
   Tape(TapeFiles& files, TapeKind kind) : files_(files), kind_(kind) {
     if (!kind.is_on_disk) files = {};
   }
@@ -85,6 +86,9 @@ class Tape final : public StateMachine {
 
 class DurableTape final : public DurableMachine {
  public:
+  [[nodiscard]] MachineTraits machine_traits() override {
+    return {.parts = {.durable = this}, .keeps_whole_log = true};
+  }
   DurableTape(Tape& tape, TapeFiles& files) : tape_(tape), files_(files) {}
 
   Index applied() override { return tape_.applied(); }

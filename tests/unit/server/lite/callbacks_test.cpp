@@ -17,6 +17,7 @@ namespace {
 class LiteReplica : public testing::Test {
  protected:
   struct Concatenation final : SimpleMachine {
+    [[nodiscard]] MachineTraits machine_traits() override { return {.keeps_whole_log = true}; }
     Reply execute(const Command& command) override { return text.append(command.text()); }
     std::string text;
   };

@@ -27,6 +27,7 @@ using testing::HasSubstr;
 using testing::StartsWith;
 
 struct Echo final : SimpleMachine {
+  [[nodiscard]] MachineTraits machine_traits() override { return {.keeps_whole_log = true}; }
   Reply execute(const Command& command) override { return std::string(command.text()); }
 };
 

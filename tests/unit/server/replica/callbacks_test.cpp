@@ -78,6 +78,7 @@ class CommandCallbacks : public testing::Test {
 
  private:
   struct Echo final : SimpleMachine {
+    [[nodiscard]] MachineTraits machine_traits() override { return {.keeps_whole_log = true}; }
     Reply execute(const Command& command) override { return std::string(command.text()); }
   };
   test::TemporaryDirectory folder_;

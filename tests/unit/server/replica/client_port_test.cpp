@@ -35,6 +35,7 @@ constexpr ReadOptions long_read{.timeout = 60s};
 // Adds the numbers that it gets.
 class Total final : public SimpleMachine {
  public:
+  [[nodiscard]] MachineTraits machine_traits() override { return {.keeps_whole_log = true}; }
   Reply execute(const Command& command) override {
     long long number = 0;
     std::from_chars(command.text().data(), command.text().data() + command.text().size(), number);

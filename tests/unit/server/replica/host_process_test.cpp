@@ -69,7 +69,7 @@ bool is_blocked_here(int signal) {
 struct Inspector final : SimpleMachine {
   Reply execute(const Command&) override { return "done"; }
   [[nodiscard]] std::optional<std::string> save() const override {
-    if (!seen) seen = Inventory::take();
+    if (!seen && steps_finished() > 0) seen = Inventory::take();
     return "state";
   }
   bool load(std::string_view) override { return true; }

@@ -37,6 +37,7 @@ constexpr ReadOptions patient_read{.timeout = 60s};
 
 class Sum final : public SimpleMachine {
  public:
+  [[nodiscard]] MachineTraits machine_traits() override { return {.keeps_whole_log = true}; }
   Reply execute(const Command& command) override {
     long long number = 0;
     const std::string_view text = command.text();
@@ -362,7 +363,8 @@ TEST_F(LoneReplica, RunsOnAGivenLoop) {
     loop.run();
   }
   EXPECT_EQ(answer, "3");
-  auto again = Replica::open(options(1), machine, loop);  // the directory is free again
+  Sum next;
+  auto again = Replica::open(options(1), next, loop);  // the directory is free again
   EXPECT_TRUE(again) << again.error().message;
 }
 

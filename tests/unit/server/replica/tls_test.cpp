@@ -17,6 +17,7 @@ using namespace std::chrono_literals;
 
 class Parrot final : public SimpleMachine {
  public:
+  [[nodiscard]] MachineTraits machine_traits() override { return {.keeps_whole_log = true}; }
   Reply execute(const Command& command) override { return std::string(command.text()); }
 };
 

@@ -48,7 +48,10 @@ class SlowSaver final : public SimpleMachine {
     if (!release_.empty()) command.record_result("stored");
     return "stored";
   }
-  [[nodiscard]] MachineTraits machine_traits() override { return {.records_results = !release_.empty()}; }
+  // The trial snapshot of a start would count as a save.
+  [[nodiscard]] MachineTraits machine_traits() override {
+    return {.parts = {.has_snapshots = true}, .records_results = !release_.empty()};
+  }
   [[nodiscard]] std::size_t bytes() const { return bytes_; }
   [[nodiscard]] std::optional<std::string> save() const override {
     ++saves_.count;
