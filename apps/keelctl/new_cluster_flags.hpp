@@ -13,9 +13,8 @@ namespace keelctl {
 // The fencing flags of the commands that make a new cluster.
 void add_fencing_flags(CLI::App& command, keel::FencingOptions& fencing);
 
-// Prints the index and term after which a cluster made from `source` continues, and the flag that the next restore
-// needs.
-void explain_fencing(keel::LogPosition source, const keel::FencingOptions& fencing);
+// Says so if the new cluster repeats fencing tokens.
+void explain_fencing(const keel::FencingOptions& fencing);
 
 // keelkv's flags for TLS, for the commands that make a node's directory.
 struct NodeTlsFlags {

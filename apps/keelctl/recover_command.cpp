@@ -15,7 +15,6 @@
 #include "keelctl/output.hpp"
 #include "keelctl/stopped_store.hpp"
 #include "keelkv/config/settings.hpp"
-#include "server/offline/fencing.hpp"
 
 namespace keelctl {
 namespace {
@@ -158,7 +157,7 @@ int recover(RecoverOptions options) {
                   "{} is unchanged. Never start a node on it again. Delete it when the new cluster has all its nodes.",
                   options.made, keel::escape_controls(replica->cluster), info.last.index.value(), replica->id,
                   replica->id, keel::escape_controls(replica->members.at(replica->id)), options.old));
-  explain_fencing({info.term, info.last.index}, keel::fencing_for_recovery(info, options.recovery.fencing));
+  explain_fencing(options.recovery.fencing);
   explain_access(info.members->access);
   warn_if_revoked(options.tls, *replica, *info.members);
   name_other_directories(options);

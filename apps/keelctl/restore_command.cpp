@@ -67,7 +67,7 @@ int restore(const RestoreOptions& options) {
                        options.directory, replica->id, replica->cluster, info.base.genesis->cluster_name,
                        info.base.position.index.value(), size_text(info.bytes)));
   if (options.adds_sessions) say_line("the new cluster has sessions: start every node with the option `sessions`");
-  explain_fencing(info.base.position, options.fencing);
+  explain_fencing(options.fencing);
   explain_access(info.base.configuration->access);
   warn_if_revoked(options.tls, *replica, *info.base.configuration);
   return 0;

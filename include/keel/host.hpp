@@ -191,9 +191,9 @@ class Host {
   // HostOptions::ranges) and `wrong_version` (the format level is below 3).
   [[nodiscard]] std::future<Result<void>> create_group(NewGroup group, CallOptions options = management_call);
   // Creates a group with the state in a backup of a group or of a Replica: the machine's, and its timers and sessions.
-  // This host must be among the voters. The group continues at `fenced_position`. Done when all voters have it;
+  // This host must be among the voters. The group continues at a higher position. Done when all voters have it;
   // commands wait until a majority has. To repeat the call, use the same host. Errors, besides those of `create_group`
-  // and `fenced_position`: `not_found`, `corrupt`, `wrong_version` and `io` (the file); `unsupported` (it has sessions,
+  // and FencingOptions: `not_found`, `corrupt`, `wrong_version` and `io` (the file); `unsupported` (it has sessions,
   // and the host has none); `invalid` (the machine cannot load it); `overloaded` (no space).
   [[nodiscard]] std::future<Result<void>> import_group(NewGroup group, std::filesystem::path backup,
                                                        FencingOptions fencing = {},

@@ -711,8 +711,8 @@ keel_error* keel_replica_backup(keel_replica* replica, const char* path, const k
 keel_error* keel_replica_backup_async(keel_replica* replica, const char* path, const keel_call_options* options,
                                       keel_done done, void* user);
 // Makes the empty directory of one member of a new cluster from a backup. Do it for every member, and open each with
-// the same options. Name or members must differ from the old cluster's. `above` is 0, or an index of the latest cluster
-// that was restored from this backup before, so that fencing tokens still rise. Blocks.
+// the same options. Name or members must differ from the old cluster's. `above` is 0; only after a wrong clock is it the
+// highest fencing token that an earlier cluster has given out. Blocks.
 keel_error* keel_restore(const keel_replica_options* options, const char* path, uint64_t above);
 
 // ---- The client

@@ -392,8 +392,8 @@ def restore(path: File, *, cluster: str, id: int, members: Mapping[int, str], di
             above: int | None = None, min_election_voters: int | None = None) -> None:
     """Makes the empty directory of one member of a new cluster from a backup. Open it with the same options.
 
-    Name or members must differ from the old cluster's. `above` is an index of the latest cluster that was restored
-    from this backup before, so that fencing tokens still rise.
+    Name or members must differ from the old cluster's. `above` is needed only after a wrong clock: it is the highest
+    fencing token that an earlier cluster has given out.
     """
     options = _abi.ReplicaOptions(**_required(cluster, id, members, directory),
                                   min_election_voters=as_number(min_election_voters, "min_election_voters"))

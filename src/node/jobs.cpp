@@ -13,7 +13,7 @@ auto in_order(auto& jobs) {
                   jobs.hold_requests, jobs.trimmer, jobs.snapshotter, jobs.sender, jobs.relief, jobs.receiver,
                   jobs.gate, jobs.exchange, jobs.scrubber, jobs.hand_over, jobs.clock_watch, jobs.output,
                   jobs.submitter, jobs.change_forwarder, jobs.reader, jobs.identity, jobs.machine_history,
-                  jobs.save_schedule);
+                  jobs.save_schedule, jobs.restored_start);
 }
 
 template <class Job>

@@ -12,6 +12,7 @@
 #include "node/consumers/applied_reader.hpp"
 #include "node/consumers/hold_requests.hpp"
 #include "node/io/inbox.hpp"
+#include "node/snapshots/restored_start.hpp"
 #include "node/state/shared_parts.hpp"
 #include "node/storage/machine_history.hpp"
 
@@ -166,6 +167,7 @@ struct Jobs {
   SnapshotReceiver receiver{{node, pilot.snapshots, metadata, messenger, clock, applier, room, state, snapshot_set,
                              digests, restorer, pruner, snapshotter, member_changes, submitter, holds, progress,
                              relief}};
+  RestoredStart restored_start{{node, metadata, clock, snapshot_set, receiver}};
   StateReload reload{{node, applier, state, snapshot_set, restorer, reader, release_reports}};
 
   // releases/: a new release of the user's program does not change the past.

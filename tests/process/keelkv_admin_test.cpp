@@ -212,14 +212,15 @@ TEST_F(AdminCluster, IsBackedUpThroughItsAdminPortsAndRestoredWithHigherIndexes)
 
   KeelkvCluster fresh(1, {"--name", "restored"});
   const std::vector<std::string> start = fresh.command(0);
-  const Ended restored = run({KEEL_APP_KEELCTL, "restore", file, fresh.data(0), start[1], start[2], start[3], start[4],
-                              "--name", "restored", "--above", "4000000000050"});
+  const Ended restored = run(
+      {KEEL_APP_KEELCTL, "restore", file, fresh.data(0), start[1], start[2], start[3], start[4], "--name", "restored"});
   ASSERT_EQ(restored.status, std::optional(0)) << restored.err;
-  EXPECT_THAT(restored.out, HasSubstr("The new cluster continues after entry 80000000000"));
   ASSERT_TRUE(fresh.start(0));
   ASSERT_TRUE(fresh.await_leader());
   EXPECT_EQ(fresh.client(0)->call({"GET", "k"}).value().text, "v");
   EXPECT_EQ(fresh.client(0)->call({"SET", "k", "w"}).value().text, "OK");
+  ASSERT_EQ(fresh.stop(0), std::optional(0));
+  EXPECT_THAT(run({KEEL_APP_KEELCTL, "recover", fresh.data(0)}).out, testing::ContainsRegex("last entry [0-9]{13,} "));
 }
 
 TEST_F(AdminCluster, ComparesItsMembersAndFindsOneThatHadAppliedASkippedCommand) {

@@ -97,6 +97,16 @@ inline constexpr std::uint16_t format_with_host_facts = 4;
 // From this format level on, configurations record the schema of a typed machine, and the version that its data needs.
 inline constexpr std::uint16_t format_with_schemas = 4;
 
+// The position at which a restored cluster is to begin. Until its log has moved there, it takes no commands and no
+// changes.
+struct PendingStart {
+  Term term;
+  Index index;
+  bool is_chosen = false;  // false: these are the highest that are known to be used, and the leader must choose higher
+
+  bool operator==(const PendingStart&) const = default;
+};
+
 // The members of the cluster. Replicated as a log entry and in force as soon as it is appended (thesis 4.1). While
 // `joint`, decisions need a majority of both halves (thesis 4.3).
 struct Configuration {
@@ -121,6 +131,7 @@ struct Configuration {
   // `machine_version` falls again if a member goes back to an earlier release.
   std::uint32_t unused_versions = 0;
   std::string schema = {};  // likewise: what its commands and its state may contain (docs/internals/formats.md)
+  std::optional<PendingStart> pending_start = {};  // at any format level
 
   [[nodiscard]] const Member* find(NodeId id) const;
   // The version that the log and the snapshots need. It never falls, and a program with a lower one does not start.
@@ -145,6 +156,7 @@ struct Records {
   // These two are ignored below `format_with_schemas`.
   std::uint32_t offered_version = 0;  // that all members have, without being used; may be lower than before
   std::optional<std::string> schema = {};
+  std::optional<PendingStart> pending_start = {};  // at any format level
 };
 [[nodiscard]] Configuration with_records(Configuration configuration, const Records& records);
 

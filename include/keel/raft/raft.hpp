@@ -116,6 +116,10 @@ class Raft {
   // then this returns true, the next write has a `reset_to`, and once that is durable the caller must restore its state
   // machine from the snapshot. Otherwise it returns false; the entries up to `base` may then be committed.
   bool install(const LogBase& base);
+  // Whether this is a restored cluster's provisional log. No leader gets ready in it, and `propose` and `change_members`
+  // return the error below. It ends with `install` of a snapshot at the chosen position.
+  [[nodiscard]] bool is_start_pending() const { return configurations_.current()->pending_start.has_value(); }
+  [[nodiscard]] static std::unexpected<Error> pending_start_error();
   // The entries from `first` on, which is not applied yet, cannot be read from the store any more. Removes them from
   // the log, even if they are committed: the leader will send them again. Until then this node does not campaign, and
   // votes only for candidates that have them.

@@ -54,13 +54,13 @@ class Survivor {
 // The new cluster has another id than the old one, whose members can never join by accident. The id follows from name
 // and members, so if the old cluster began with the same ones, another name is needed.
 //
-// Entries keep their index, term, time and bytes. The first Replica::open applies them, and then continues at
-// `fenced_position`. That needs a snapshot: a state machine without snapshots gets only the higher term.
+// Entries keep their index, term, time and bytes. The first Replica::open applies them, and then continues at a
+// much higher position. That needs a snapshot: a state machine without snapshots gets only the higher term.
 //
 // After a crash or an error no replica starts on the new directory; after an error it is empty. Errors: `invalid`
 // options; `exists`: the directory or the log store is not empty, or the old cluster has the same id; `unsupported`:
 // the survivor lacks its log; `corrupt`: the survivor's data was damaged since it was opened; `locked`, `overloaded`
-// (no space), `io`; those of `fenced_position`.
+// (no space), `io`; those of FencingOptions.
 Result<void> recover_replica(const ReplicaOptions& options, const Survivor& from,
                              const Survivor::Progress& progress = {}, const RecoveryOptions& recovery = {});
 

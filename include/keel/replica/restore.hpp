@@ -20,8 +20,9 @@ namespace keel {
 // If `sessions` is set and the old cluster had none, the new one gets an empty table of sessions. All members need the
 // same value.
 //
-// The cluster has the file's format level and machine version. It continues at `fenced_position`, and that index is
-// passed to StateMachine::restore.
+// The cluster has the file's format level and machine version. Its first leader chooses a much higher index and term
+// (FencingOptions). Each member then copies its snapshot to that position, and StateMachine::restore is called again with
+// that index.
 //
 // The new cluster's id follows from its name, members and addresses. It must differ from that of the cluster in the
 // file, so that no member of the old cluster can join, or be joined by accident. If the same file is restored again
@@ -32,7 +33,7 @@ namespace keel {
 //
 // `progress` gets the number of bytes of the state read so far. Errors: `invalid` options; `exists`: the directory or
 // the log store is not empty, or the old cluster has the same id; `corrupt`: the file is damaged; `unsupported`: it is
-// a group's; `locked`, `overloaded` (no space), `io`; those of `fenced_position`.
+// a group's; `locked`, `overloaded` (no space), `io`; those of FencingOptions.
 Result<void> restore_replica(const ReplicaOptions& options, const SnapshotFile& from,
                              std::function<void(std::uint64_t)> progress = {}, const FencingOptions& fencing = {});
 

@@ -29,6 +29,8 @@ namespace {
 //              u32 machine version, u8 number of skipped entries, the u64 index of each
 //   history    five u64: number, rank, parent, shared until, taken until
 //   schema     u32 unused versions, u32 size of the text, the text
+//   pending    u8 128, u64 term, u64 index, flag chosen, and a configuration of any version
+constexpr std::uint8_t pending_start_mark = 128;
 constexpr std::uint8_t codec_version = 4;
 constexpr std::uint8_t codec_version_with_directories = 5;  // version 4, followed by the fields of format level 2
 constexpr std::uint8_t codec_version_with_access = 6;       // version 5, followed by a non-empty access list
@@ -360,6 +362,7 @@ Configuration new_half(const Configuration& joint) {
 
 Configuration with_records(Configuration configuration, const Records& records) {
   configuration.format_level = std::max(configuration.format_level, records.format_level);
+  if (records.pending_start) configuration.pending_start = records.pending_start;
   if (configuration.format_level < format_with_directories) return configuration;
   for (const auto& [id, directory] : records.directories) {
     const auto member = std::ranges::find(configuration.members, id, &Member::id);
@@ -390,6 +393,7 @@ Result<void> validate(const Genesis& genesis) {
   if (genesis.configuration.joint) return bad("the first configuration cannot be joint");
   if (needs_level_two(genesis.configuration)) return bad("the first configuration cannot name directories");
   if (has_history(genesis.configuration)) return bad("the first configuration cannot name a history");
+  if (genesis.configuration.pending_start) return bad("the first configuration cannot have a pending start");
   if (is_typed(genesis.configuration)) return bad("the first configuration cannot have a schema");
   KEEL_TRY(validate(genesis.configuration));
   const auto voters =
@@ -405,6 +409,12 @@ Payload encode(const Configuration& configuration) {
   KEEL_ASSERT(validate(configuration), "only a valid configuration is encoded");
   std::vector<std::byte> bytes;
   ByteWriter out(bytes);
+  if (const auto& pending = configuration.pending_start) {
+    out.put(pending_start_mark);
+    out.put(pending->term);
+    out.put(pending->index);
+    out.put(static_cast<std::uint8_t>(pending->is_chosen));
+  }
   const std::uint8_t version = version_for(configuration);
   out.put(version);
   write(out, configuration);
@@ -435,6 +445,11 @@ Payload encode(const Genesis& genesis) {
 
 Result<Configuration> decode_configuration(ByteView bytes) {
   ByteReader in(bytes);
+  std::optional<PendingStart> pending;
+  if (!bytes.empty() && bytes.front() == std::byte{pending_start_mark}) {
+    (void)in.take<std::uint8_t>();
+    pending = PendingStart{.term = in.id<Term>(), .index = in.id<Index>(), .is_chosen = in.flag()};
+  }
   KEEL_ASSIGN(const auto version, read_version(in, "configuration", codec_version_with_schema));
   Configuration configuration = read_configuration(in);
   if (version >= codec_version_with_directories) read_level_two(in, configuration);
@@ -445,6 +460,7 @@ Result<Configuration> decode_configuration(ByteView bytes) {
     configuration.unused_versions = in.take<std::uint32_t>();
     configuration.schema = as_text(in.bytes(in.take<std::uint32_t>()));
   }
+  configuration.pending_start = pending;
   // Each configuration has one encoding.
   in.require(version == version_for(configuration) && lists_access == has_access(configuration));
   KEEL_TRY(check_read(in, "configuration"));

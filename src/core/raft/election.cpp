@@ -299,6 +299,13 @@ bool Raft::accept_leader(NodeId leader) {
 // Raft, Figure 2, "Leaders": the new leader appends an entry of its own term at once; committing it also commits the
 // entries of earlier terms (section 8; H2).
 void Raft::become_leader() {
+  // Only a member that has moved to the chosen position can have spread such a term, so the choice is committed, and the
+  // winner of an election has it. An entry of this term in the provisional log would count as newer than that position.
+  if (const auto& pending = configurations_.current()->pending_start;
+      pending && pending->is_chosen && hard_state_.term >= pending->term) {
+    become_follower(hard_state_.term, nobody);
+    return commit_to(configurations_.current_index());
+  }
   behind_since_ = Term();
   led_term_ = hard_state_.term;
   Leader leader;

@@ -12,6 +12,7 @@ namespace keel {
 Result<LogPosition> Raft::change_members(std::span<const MemberChange> changes, std::optional<Index> expected,
                                          const ClusterChange& cluster, const Records& records) {
   KEEL_TRY(check_may_change(expected));
+  if (is_start_pending()) return pending_start_error();
   auto& leader = std::get<Leader>(role_);
   const Index index = log_.last().index.next();
   KEEL_ASSIGN(auto joint,

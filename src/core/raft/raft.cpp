@@ -44,9 +44,9 @@ namespace {
 
 // Each election raises the term by one, so a term this far ahead is an error. Adopting it could use up the cluster's
 // terms.
-constexpr std::uint64_t max_term_jump = std::uint64_t{1} << 32;
-// No log grows this much while a node is away: it would take a million entries per second for nine years.
-constexpr std::uint64_t max_index_jump = std::uint64_t{1} << 48;
+constexpr std::uint64_t max_term_jump = std::uint64_t{1} << 37;
+// No log grows this much while a node is away: it would take a million entries per second for 285 years.
+constexpr std::uint64_t max_index_jump = std::uint64_t{1} << 53;
 
 }  // namespace
 
@@ -300,7 +300,7 @@ void Raft::applied(Index index) {
   applied_ = std::max(applied_, index);
   configurations_.forget_before(applied_);
   if (auto* leader = std::get_if<Leader>(&role_);
-      leader != nullptr && !leader->ready && applied_ >= leader->term_start) {
+      leader != nullptr && !leader->ready && applied_ >= leader->term_start && !is_start_pending()) {
     has_input_ = leader->ready = true;
     emit(LeaderReady{hard_state_.term});
   }

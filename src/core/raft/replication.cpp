@@ -22,6 +22,7 @@ Result<LogPosition> Raft::propose(EntryKind kind, Payload payload, std::optional
     return fail(ErrorCode::wrong_term, "the current term is " + std::to_string(hard_state_.term.value()) +
                                            ", expected " + std::to_string(expected->value()));
   }
+  if (is_start_pending()) return pending_start_error();
   if (is_for_raft(kind)) return fail(ErrorCode::invalid, "only Raft itself creates entries of this kind");
   if (leader->transfer) return fail(ErrorCode::no_leader, "a leadership transfer is in progress; try again");
   // A leader that is cut off refuses proposals, which are then certainly in no log. Accepted ones would end with an

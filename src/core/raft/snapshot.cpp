@@ -31,6 +31,16 @@ void Raft::compact(const LogBase& base) {
 // follows; any other log is replaced as a whole, because its end may contradict the snapshot (H46).
 bool Raft::install(const LogBase& base) {
   const Index index = base.position.index;
+  const auto& pending = configurations_.current()->pending_start;
+  if (pending && pending->is_chosen && base.position == LogPosition{pending->term, pending->index} &&
+      base.position.term > hard_state_.term) {
+    // The copy that a restored member makes itself. A leader goes on at once, so that nobody waits for a timeout.
+    const bool has_led = role() == RoleName::leader;
+    become_follower(base.position.term, nobody);
+    const bool is_replaced = install(base);
+    if (has_led) campaign(true);
+    return is_replaced;
+  }
   if (index <= commit_ || base.position.term > hard_state_.term || role() == RoleName::leader) return false;
   has_input_ = true;
   if (log_.has(base.position)) {
@@ -48,6 +58,10 @@ bool Raft::install(const LogBase& base) {
   emit(LogReplaced{base.position});
   configuration_changed();
   return true;
+}
+
+std::unexpected<Error> Raft::pending_start_error() {
+  return fail(ErrorCode::no_leader, "the restored cluster is still starting; try again");
 }
 
 }  // namespace keel

@@ -8,6 +8,7 @@
 #include "core/base/try.hpp"
 #include "hosts/backups/import_voters.hpp"
 #include "keel/port/call_options.hpp"
+#include "server/group/fencing.hpp"
 
 namespace keel::multi {
 namespace {
@@ -24,7 +25,8 @@ std::unexpected<Error> upload_is_replaced(GroupId group) {
 bool is_import_of(const Listing& listing, const RestoreRequest& request) {
   const LogBase& base = request.backup.snapshot.base;
   return listing.origin.parent == GroupId() && !listing.was_merged() && listing.origin.range == request.group.range &&
-         fenced_position(base.position, request.fencing) == listing.birth.position && listing.birth.time == base.time;
+         may_be_imported_from(listing.birth.position, base.position, request.fencing) &&
+         listing.birth.time == base.time;
 }
 
 }  // namespace

@@ -6,6 +6,7 @@
 
 #include "core/base/try.hpp"
 #include "core/wire/fields.hpp"
+#include "node/identity/first_position.hpp"
 
 namespace keel::multi {
 namespace {
@@ -297,14 +298,22 @@ void Catalogue::declare(const Request& request) {
   if (std::ranges::count_if(state_.declared, agrees) > std::ssize(request.voters) / 2) state_.sessions = choice;
 }
 
+// From this format level on, an import counts as a repetition although its position comes from a later time. Below it,
+// the importing host must have heard of the first attempt.
+constexpr std::uint32_t format_with_timed_imports = 5;
+
 Result<void> Catalogue::create(const Request& request, Hosts founders) {
   KEEL_TRY(check_new(request, founders));
   const std::uint64_t id = request.group.value();
   if (const Listing* same = find(request.group)) {
     const Origin& origin = same->origin;
-    const bool has_same_start = origin.parent == request.parent &&
-                                (origin.parent != GroupId() ||
-                                 ((request.is_planned || origin.founders == founders) && same->birth == request.birth));
+    Birth birth = request.birth;
+    if (level_ >= format_with_timed_imports && birth != Birth() &&
+        may_have_same_source(birth.position, same->birth.position))
+      birth.position = same->birth.position;
+    const bool has_same_start =
+        origin.parent == request.parent &&
+        (origin.parent != GroupId() || ((request.is_planned || origin.founders == founders) && same->birth == birth));
     const auto first_key = [](const std::optional<KeyRange>& keys) {
       return keys ? std::optional(keys->begin) : std::nullopt;
     };

@@ -5,7 +5,10 @@
 #include <fmt/format.h>
 
 #include "core/base/timeout.hpp"
+#include "core/base/try.hpp"
 #include "hosts/formats/key_bounds.hpp"
+#include "node/identity/first_position.hpp"
+#include "server/group/fencing.hpp"
 
 namespace keel::multi {
 
@@ -54,8 +57,8 @@ void Imports::run() {
     done(fail(ErrorCode::timed_out, "the import has not begun: others are in progress, or too few hosts are up"));
 }
 
-// A state of a higher format level could reach a host that cannot read it.
-Result<LogPosition> Imports::first_position(const LogBase& backup, const FencingOptions& fencing) const {
+// A state of a higher format level could reach a host that cannot read it. A repeated import keeps its position.
+Result<LogPosition> Imports::first_position(const LogBase& backup, const Order& order) const {
   const std::uint32_t own = catalogue_.configurations().current()->format_level;
   if (const std::uint32_t level = backup.configuration->format_level; level > own) {
     return fail(
@@ -64,7 +67,11 @@ Result<LogPosition> Imports::first_position(const LogBase& backup, const Fencing
             "the backup has format level {0}, and this cluster {1}: run `keelctl settings format_level={0}` first",
             level, own));
   }
-  return fenced_position(backup.position, fencing);
+  KEEL_ASSIGN(const LogPosition used, highest_used(backup.position, order.fencing));
+  const Listing* const earlier = listings_.find(GroupId(order.group.id));
+  if (earlier != nullptr && may_be_imported_from(earlier->birth.position, backup.position, order.fencing))
+    return earlier->birth.position;
+  return order.fencing.keep_position ? used : first_position_after(used, executor_.wall_now());
 }
 
 // A survivor that has missed a split still has the child's keys, and the child's own are newer. Any other backup is
@@ -103,7 +110,7 @@ void Imports::checked(Jobs::iterator job, const ImportedState::Opened& opened) {
 void Imports::submit(Jobs::iterator job) {
   const Order& order = job->order;
   const LogBase& base = std::get<Stream>(job->state).base;
-  const auto position = first_position(base, order.fencing);
+  const auto position = first_position(base, order);
   if (!position) return refuse(job, position.error());
   management_.import_backup(
       order.group, {{*position, base.time, base.configuration->used_version()}, order.replaces, order.is_planned},

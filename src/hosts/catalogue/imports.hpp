@@ -65,7 +65,7 @@ class Imports {
   using Jobs = std::list<Job>;
 
   void enqueue(Job job, Duration timeout);
-  [[nodiscard]] Result<LogPosition> first_position(const LogBase& backup, const FencingOptions& fencing) const;
+  [[nodiscard]] Result<LogPosition> first_position(const LogBase& backup, const Order& order) const;
   [[nodiscard]] KeyRange usual_keys(GroupId id, const ImportedState& state) const;
   void checked(Jobs::iterator job, const ImportedState::Opened& opened);
   void submit(Jobs::iterator job);

@@ -12,7 +12,9 @@
 #include "hosts/formats/range_format.hpp"
 #include "hosts/offline/backup_directory.hpp"
 #include "hosts/offline/restore_journal.hpp"
+#include "node/identity/first_position.hpp"
 #include "server/admin/hex.hpp"
+#include "server/group/fencing.hpp"
 
 namespace keel {
 namespace {
@@ -26,9 +28,9 @@ constexpr std::string_view use_only_missing =
 struct CheckedGroup {
   SavedGroup saved;
   LogBase base;
-  LogPosition birth;  // of its import
+  LogPosition used;  // its import begins after this
 
-  [[nodiscard]] std::uint64_t mark() const { return RestoreJournal::mark_of(saved, birth); }
+  [[nodiscard]] std::uint64_t mark() const { return RestoreJournal::mark_of(saved, used); }
 };
 
 struct CheckedBackup {
@@ -60,8 +62,8 @@ Result<CheckedBackup> check_saved_groups(const BackupDirectory& directory, const
   for (const SavedGroup& saved : all) {
     const Result<LogBase> base = check_saved_group(directory, saved);
     if (base) {
-      KEEL_ASSIGN(const LogPosition birth, fenced_position(base->position, fencing));
-      checked.intact.push_back({saved, *base, birth});
+      KEEL_ASSIGN(const LogPosition used, highest_used(base->position, fencing));
+      checked.intact.push_back({saved, *base, used});
     } else {
       checked.damaged.push_back(base.error());
     }
@@ -79,11 +81,15 @@ Result<CheckedBackup> check_saved_groups(const BackupDirectory& directory, const
   return checked;
 }
 
-bool is_restored_from(const InventoryGroup& listed, const CheckedGroup& group) {
-  const auto time = static_cast<std::uint64_t>(group.base.time.time_since_epoch().count());
+std::uint64_t time_of(const CheckedGroup& group) {
+  return static_cast<std::uint64_t>(group.base.time.time_since_epoch().count());
+}
+
+bool is_restored_from(const InventoryGroup& listed, const CheckedGroup& group, const FencingOptions& fencing) {
   const bool has_keys = group.saved.keys ? listed.first_keys && multi::covers(*group.saved.keys, *listed.first_keys)
                                          : listed.id == group.saved.id;
-  return listed.parent == 0 && listed.birth == group.birth && listed.birth_time == time && has_keys;
+  return listed.parent == 0 && may_be_imported_from(listed.birth, group.base.position, fencing) &&
+         listed.birth_time == time_of(group) && has_keys;
 }
 
 using GroupsById = std::map<std::uint64_t, const InventoryGroup*>;
@@ -221,15 +227,15 @@ Result<void> ClusterRestore::plan_ranges(const Inventory& cluster) {
 // Adds the ids of this backup's imports that are still listed to `imports`. An import that was given up leaves no removed
 // id behind.
 Result<multi::KeySet> ClusterRestore::find_imported_keys(const GroupsById& ranges, std::set<std::uint64_t>& imports) {
-  std::multimap<LogPosition, const InventoryGroup*> by_birth;
+  std::multimap<std::uint64_t, const InventoryGroup*> by_birth_time;
   for (const auto& [id, listed] : ranges)
-    by_birth.emplace(listed->birth, listed);
+    by_birth_time.emplace(listed->birth_time, listed);
   multi::KeySet imported;
   for (const CheckedGroup& group : groups_) {
     if (!group.saved.keys) continue;
-    for (auto [each, end] = by_birth.equal_range(group.birth); each != end; ++each) {
+    for (auto [each, end] = by_birth_time.equal_range(time_of(group)); each != end; ++each) {
       const InventoryGroup& listed = *each->second;
-      if (!listed.first_keys || !is_restored_from(listed, group)) continue;
+      if (!listed.first_keys || !is_restored_from(listed, group, options_.fencing)) continue;
       imports.insert(listed.id);
       imported.add(*listed.first_keys);
       record(group, listed.first_keys, listed.id);  // the earlier attempt may have had another copy of the directory
@@ -248,7 +254,7 @@ Result<void> ClusterRestore::plan_other_group(const CheckedGroup& group) {
   KEEL_ASSIGN(const auto found, hosts_.ask_any({.id = id}));
   if (!found.groups.empty()) {
     const InventoryGroup& listed = found.groups.front();
-    if (!is_restored_from(listed, group)) return meet_other(listed, listed, found);
+    if (!is_restored_from(listed, group, options_.fencing)) return meet_other(listed, listed, found);
     take_over(listed, group);
   } else if (!found.was_removed) {
     steps_.push_back({&group, id, std::nullopt});

@@ -19,10 +19,10 @@ constexpr std::size_t journal_record_bytes = 2 * sizeof(std::uint64_t);
 }  // namespace
 
 // One file can give several ranges, which differ in their first keys.
-std::uint64_t RestoreJournal::mark_of(const SavedGroup& saved, LogPosition birth) {
+std::uint64_t RestoreJournal::mark_of(const SavedGroup& saved, LogPosition used) {
   const KeyRange keys = saved.keys.value_or(KeyRange());
-  const std::string text = fmt::format("{} {} {} {} {} {}{}", saved.file, saved.checksum, birth.term.value(),
-                                       birth.index.value(), keys.begin.size(), keys.begin, keys.end);
+  const std::string text = fmt::format("{} {} {} {} {} {}{}", saved.file, saved.checksum, used.term.value(),
+                                       used.index.value(), keys.begin.size(), keys.begin, keys.end);
   return wire::checksum_of(as_bytes(text));
 }
 

@@ -19,7 +19,7 @@ namespace keel {
 class RestoreJournal {
  public:
   // Stands for a saved range together with the position at which its import begins.
-  [[nodiscard]] static std::uint64_t mark_of(const SavedGroup& saved, LogPosition birth);
+  [[nodiscard]] static std::uint64_t mark_of(const SavedGroup& saved, LogPosition used);
 
   // A file that is missing or cannot be read has no records.
   RestoreJournal(const std::filesystem::path& directory, std::uint64_t history);

@@ -97,6 +97,8 @@ std::optional<Error> Submitter::check(ByteView bytes, const SubmitOptions& submi
     why.message = fmt::format("{}; {}", describe(own), why.message);
     return why;
   }
+  // The outcome of a forwarded command would be unknown once the provisional log is replaced.
+  if (!is_healthy && raft.is_start_pending()) return Raft::pending_start_error().error();
   if (submitted.expected_term && *submitted.expected_term < raft.term()) {
     return Error{ErrorCode::wrong_term,
                  fmt::format("the current term is {}, not {}", raft.term().value(), submitted.expected_term->value())};

@@ -117,6 +117,7 @@ std::uint32_t Founding::founded_level() const {
 // A new cluster takes its first command only when it has the level that it was founded with. Otherwise the machine's
 // rules for that command would depend on a race.
 bool Founding::is_in_progress() const {
+  if (raft.is_start_pending()) return true;
   if (!options.start || has_level_two(raft)) return owes_required_level();
   const std::uint64_t founding = metadata.notes().founding;
   if (founding == 0) return applier.applied() < founding_index;
@@ -132,7 +133,7 @@ bool Founding::is_ahead_of_machine() const {
 
 HistoryRecord Founding::history() const {
   const std::uint64_t number = metadata.notes().founding;
-  if (number == 0 || (is_provisional(number) && !stays_provisional_)) return {};
+  if (number == 0 || (is_provisional(number) && !stays_provisional_) || raft.is_start_pending()) return {};
   const HistoryRecord& recorded = raft.configurations().current()->history;
   HistoryRecord history = recorded.id.number == 0 || recorded.id.number == number ? recorded : HistoryRecord();
   history.id = {number, rank_of(recorded.id, raft.term())};

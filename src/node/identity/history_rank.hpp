@@ -22,7 +22,7 @@ namespace keel {
 
 inline constexpr std::uint64_t terms_per_rank = 60'000'000;  // `fencing_term_step`
 inline constexpr std::uint64_t highest_counted_rank =
-    (std::uint64_t{1} << 32) / terms_per_rank;  // higher ranks are times
+    (std::uint64_t{1} << 37) / terms_per_rank;  // higher ranks are times
 
 [[nodiscard]] constexpr std::uint64_t rank_of(HistoryId recorded, Term term) {
   return std::max(recorded.rank, term.value() / terms_per_rank);

@@ -125,6 +125,7 @@ Readiness Health::readiness() {
   const bool reloads = state.fetch() == StateFetch::state;
   if (!restorer.has_state() && !reloads) return Readiness::restoring;
   if (raft.leader() == nobody) return Readiness::no_leader;
+  if (raft.is_start_pending()) return Readiness::restoring;
   if (outbox.is_paused()) return Readiness::waiting_for_disk;
   if (const auto* leader = std::get_if<Leader>(&raft.role_state())) {
     if (!leader->ready || !clock.known() || founding.is_in_progress() || versions.awaits_founders())

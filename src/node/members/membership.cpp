@@ -116,7 +116,7 @@ Records Membership::records() {
 // If Raft is busy with another change, a later turn tries again.
 void Membership::write_records() {
   has_due_records_ = false;
-  if (raft.role() != RoleName::leader) return;
+  if (raft.role() != RoleName::leader || raft.is_start_pending()) return;
   const Configurations& known = raft.configurations();
   const bool may_begin = options.start || known.current()->format_level >= format_with_directories;
   if (!may_begin || known.current()->joint || raft.commit() < known.current_index()) return;

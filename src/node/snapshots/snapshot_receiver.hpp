@@ -76,14 +76,16 @@ class SnapshotReceiver : private SnapshotReceiverNeeds {
   [[nodiscard]] std::optional<Instant> next_deadline() const;
   // The transfer in progress; null if no snapshot is being received.
   [[nodiscard]] const SnapshotTransfer* transfer() const { return arriving_.get(); }
+  // Whether a snapshot at this index must wait until the state machine has loaded an earlier one.
+  [[nodiscard]] bool waits_for_restore(Index offered) const;
+  // Call this when a snapshot that this node's machine has not made is durable here.
+  void snapshot_arrived(const SnapshotInfo& info);
 
  private:
   void ask_for_snapshot();
-  [[nodiscard]] bool waits_for_restore(Index offered) const;
   void receive_snapshot(NodeId from, const SnapshotOffer& offer, LogBase base);
   void snapshot_received(const SnapshotTransfer& transfer, const SnapshotInfo& saved);
   void receipt_failed(const SnapshotTransfer& transfer, const Error& why);
-  void snapshot_arrived(const SnapshotInfo& info);
   void continue_transfer();
   void end_transfer(Error why);
 

@@ -95,6 +95,17 @@ WallTime LogClock::stamp(const Cluster& cluster) {
   return *now_;
 }
 
+WallTime LogClock::median_clock() const {
+  const WallTime own = executor_.wall_now();
+  std::vector<WallTime> clocks{own};
+  if (poll_) {
+    for (const auto& [member, answer] : poll_->answers())
+      clocks.push_back(own - offset_of(own, executor_.now()) + answer.offset);
+  }
+  std::ranges::sort(clocks);
+  return clocks[clocks.size() / 2];
+}
+
 std::vector<ClockDiffers> LogClock::take_changes(const Cluster& cluster) {
   std::vector<ClockDiffers> changes;
   const WallTime own = executor_.wall_now();

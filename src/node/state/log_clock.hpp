@@ -62,6 +62,9 @@ class LogClock {
   void forget_member(NodeId member);
   // The time for new entries. It does not change within a turn.
   [[nodiscard]] WallTime stamp(const Cluster& cluster);
+  // The median of the clocks that this leader has heard and its own; the later of two. Unlike `stamp`, it keeps running
+  // while it is behind the log's time.
+  [[nodiscard]] WallTime median_clock() const;
   void end_turn() { now_.reset(); }
 
   // Clocks that have started to differ, or agree again, since the last call.

@@ -17,7 +17,7 @@ namespace keel {
 class LeaderWork final : private Observer {
  public:
   // A token is the term times this, plus the number of earlier runs in that term. Only one process ever leads a term,
-  // and terms rise over every restore and recovery, which indexes do not (keel/replica/fencing.hpp). Terms below 2^32
+  // and terms rise over every restore and recovery, which indexes do not (keel/replica/fencing.hpp). Terms below 2^33
   // give tokens that a double holds.
   static constexpr std::uint64_t runs_per_term = 1u << 20;
   // The pause before a failed task runs again. It doubles with each failure, up to `longest_pause`.

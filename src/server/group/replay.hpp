@@ -6,7 +6,7 @@
 //
 //   recovered    snapshot at 70, entries 71 to 90
 //   replayed     snapshots at 70 and 91, entries 71 to 91
-//   continued    snapshot at 4000000000090, no entries
+//   continued    snapshot at 36000000000090, no entries
 //
 // No command is accepted in between, so after a crash the next start can do it all again.
 #pragma once

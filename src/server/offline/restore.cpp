@@ -7,17 +7,21 @@
 #include "node/identity/founding_number.hpp"
 #include "node/identity/history_rank.hpp"
 #include "server/group/backup_call.hpp"
+#include "server/group/fencing.hpp"
 #include "server/group/genesis.hpp"
 #include "server/offline/new_directory.hpp"
 
 namespace keel {
 namespace {
 
+// The elections of the provisional log must stay far below the term that the cluster begins with: see RestoredStart.
+constexpr Term provisional_term{2};
+
 // The provisional founding number is equal on every member, and differs for another snapshot or position. The first
 // leader completes the number.
-std::uint64_t founding_of(const LogBase& base, std::uint64_t checksum) {
+std::uint64_t founding_of(const LogBase& base, Term used, std::uint64_t checksum) {
   std::uint64_t seed = base.genesis->cluster_id().value();
-  for (const std::uint64_t part : {checksum, base.position.index.value(), base.position.term.value()})
+  for (const std::uint64_t part : {checksum, base.position.index.value(), base.position.term.value(), used.value()})
     seed = Random(seed ^ part).next();
   return provisional_founding(seed);
 }
@@ -32,13 +36,15 @@ Result<void> restore_directory(Platform& platform, const ReplicaOptions& options
   KEEL_ASSIGN(auto genesis, genesis_of(options));
   LogBase base = backup.snapshot.base;
   if (options.min_election_voters == 0 && base.genesis != nullptr) inherit_floor(genesis, *base.genesis);
-  KEEL_ASSIGN(const auto position, fenced_position(base.position, fencing));
+  KEEL_ASSIGN(const auto used, highest_used(base.position, *base.configuration, fencing));
+  const LogPosition position = fencing.keep_position ? base.position : LogPosition{provisional_term, used.index};
   // The members are new, and the first leader records their directories.
   Configuration members = genesis.configuration;
   members.format_level = base.configuration->format_level;
   members.machine_version = base.configuration->used_version();
   members.schema = base.configuration->schema;
   members.access = base.configuration->access;
+  if (!fencing.keep_position) members.pending_start = PendingStart{.term = used.term, .index = used.index};
   keep_newcomers_revoked(members, *base.configuration);
   if (members.format_level >= format_with_directories) members.changed_at = position.index;
   if (members.format_level >= format_with_histories)
@@ -51,7 +57,7 @@ Result<void> restore_directory(Platform& platform, const ReplicaOptions& options
     KEEL_ASSIGN(const auto checksum,
                 made.save_snapshot(base, std::move(state), backup.snapshot.checksum, options.sessions));
     return made.write_log(
-        first_write_of_restored(base, founding_of(base, checksum), made.random_number()),
+        first_write_of_restored(base, founding_of(base, used.term, checksum), made.random_number()),
         [] { return std::vector<Entry>(); }, 0);
   });
 }

@@ -11,13 +11,14 @@
 #include "keel/raft/configurations.hpp"
 #include "keel/raft/log.hpp"
 #include "keel/wire/frame.hpp"
+#include "node/identity/first_position.hpp"
 #include "node/identity/founding_number.hpp"
 #include "node/identity/history_rank.hpp"
 #include "node/storage/repair.hpp"
 #include "runtime/port/function_source.hpp"
+#include "server/group/fencing.hpp"
 #include "server/group/first_start.hpp"
 #include "server/group/genesis.hpp"
-#include "server/offline/fencing.hpp"
 #include "stores/storage/catalogue_group.hpp"
 #include "stores/storage/log_base.hpp"
 
@@ -38,6 +39,7 @@ Configuration with_members_of(const Genesis& genesis, const HistoryRecord& histo
   Configuration configuration = old;
   if (old.format_level >= format_with_histories) configuration.history = history;
   configuration.joint = false;
+  configuration.pending_start.reset();
   configuration.members = genesis.configuration.members;
   for (Member& member : configuration.members) {
     if (const Member* before = old.find(member.id)) member.data = before->data;
@@ -328,9 +330,10 @@ Result<void> recover_directory(Platform& platform, const ReplicaOptions& options
                     "is gone, accept that with `RecoveryOptions::snapshot_only`",
                     other_store_advice));
   }
-  KEEL_ASSIGN(const auto fenced,
-              fenced_position({info.term, info.last.index}, fencing_for_recovery(info, recovery.fencing)));
+  KEEL_ASSIGN(const auto used, highest_used({info.term, info.last.index}, *info.members, recovery.fencing));
   return make_directory(platform, options, genesis, info.owner.cluster, [&](NewDirectory& made) {
+    const LogPosition fenced =
+        recovery.fencing.keep_position ? used : first_position_after(used, made.executor().wall_now());
     auto copied = data.copy_to(made, genesis, progress, fenced.term);
     return copied && fenced.index > info.last.index ? made.continue_at(fenced.index) : copied;
   });

@@ -30,6 +30,12 @@ Ledger Ledger::continued_from(Index index, Raised raised) const {
   return next;
 }
 
+void Ledger::stay_above(const Ledger& other) {
+  if (other.lines_.empty()) return;
+  const auto& [index, line] = *other.lines_.rbegin();
+  given_out_ = {std::max(given_out_.term, line.term), std::max(given_out_.index, index)};
+}
+
 bool Ledger::has_same_command(const Ledger& other, Index index) const {
   const auto own = lines_.find(index);
   const Line& theirs = other.lines_.at(index);

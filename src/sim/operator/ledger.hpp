@@ -27,6 +27,8 @@ class Ledger {
   enum class Raised : std::uint8_t { nothing, terms, terms_and_indexes };
   // The ledger of a cluster that is restored or recovered from this cluster's state at `index`.
   [[nodiscard]] Ledger continued_from(Index index, Raised raised) const;
+  // New commands must be above all that `other` has, although this cluster was not made from its data.
+  void stay_above(const Ledger& other);
   [[nodiscard]] bool has_same_command(const Ledger& other, Index index) const;
 
   // Reports from servers. `who` names the server; `after` is the index that its state machine had reached.

@@ -140,6 +140,7 @@ class Succession {
   // Begins the new cluster a second time, and leaves the server `kept` as it is. `kept` can be a member of the result
   // only with `shares_ledger`.
   void begin_again(Server& kept, bool shares_ledger) {
+    if (!shares_ledger && !fencing_.keep_position) start_->stay_above(kept.ledger());
     retire_members(&kept);
     admin_.forget_retired();  // both attempts have the same name and addresses, so a new client cannot tell them apart
     admin_.begin_cluster(shares_ledger ? kept.ledger() : site_.add_ledger(*start_), admin_.cluster(), hosts_);
@@ -250,19 +251,20 @@ class Restore {
   // Returns whether a command was applied before the interruption, which a timer can cause.
   bool interrupt_first_election() {
     const std::vector<Server*> all = admin_.members();
-    const Index first = fenced_position(backup_.info.snapshot.base.position, succession_.fencing()).value().index;
+    // Half of the interruptions come while the first position is being chosen, the others in the election after that.
+    const bool may_be_pending = admin_.random().chance(0.5);
+    const auto leads = [&](Server* each) {
+      return each->runs() && each->leads() && (may_be_pending || !each->node().raft().is_start_pending());
+    };
     for (Server* server : all)
       server->switch_on();
     const SimTime limit = site_.now() + recovery_bound;
-    site_.run_until([&] {
-      return site_.now() > limit ||
-             std::ranges::any_of(all, [](Server* each) { return each->runs() && each->leads(); });
-    });
+    site_.run_until([&] { return site_.now() > limit || std::ranges::any_of(all, leads); });
     const WorldOptions& world = site_.schedule().world;
     site_.run_for(admin_.random().between(Duration(), 4 * (world.link.min_latency + world.sync_latency)));
     const bool has_commands = std::ranges::any_of(all, [&](const Server* each) {
-      return each->runs() &&
-             (each->reached() > first || (site_.recipe().is_durable() && each->node().status().timers > 0));
+      return each->runs() && (each->reached() > each->node().raft().log().base().index ||
+                              (site_.recipe().is_durable() && each->node().status().timers > 0));
     });
     for (Server* server : all)
       server->switch_off();

@@ -1,6 +1,7 @@
 // Backups of groups, and groups that begin with a backup.
 #include <fstream>
 
+#include "node/identity/first_position.hpp"
 #include "virtual_backup.hpp"
 
 namespace keel::test {
@@ -29,6 +30,20 @@ TEST_P(GroupImport, AnotherClusterGetsTheStateAndTimersOfAGroupThatWasSplitAndCa
   EXPECT_EQ(other.get(1, 7, "v"), "elsewhere");
   other.run_for(40s);
   EXPECT_EQ(other.get(1, 7, "t"), "1");
+}
+
+TEST_P(GroupImport, ASecondImportOfTheSameBackupBeginsAboveTheFirst) {
+  found(3);
+  create_many(1);
+  EXPECT_EQ(add(1, 1, "a"), "1");
+  ASSERT_TRUE(back_up(1, 1));
+  ASSERT_TRUE(import_on(*this, 1, {7, {1, 2, 3}, "a"}));
+  EXPECT_EQ(add(1, 7, "a"), "2");
+  const LogPosition first = replica(1, 7)->raft()->log().last();
+  run_for(1s);
+  ASSERT_TRUE(import_on(*this, 2, {8, {1, 2, 3}, "a"}));
+  EXPECT_GT(replica(2, 8)->raft()->log().base().index, first.index);
+  EXPECT_GT(replica(2, 8)->raft()->log().base().term, first.term);
 }
 
 TEST_P(GroupImport, ARunningClientMovesToNewHostsOnlyWhenTheyHaveImportedAGroup) {

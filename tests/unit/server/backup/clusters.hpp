@@ -7,6 +7,7 @@
 
 #include "keel/replica/recover.hpp"
 #include "keel/replica/restore.hpp"
+#include "node/identity/first_position.hpp"
 #include "programs.hpp"
 #include "temporary_directory.hpp"
 

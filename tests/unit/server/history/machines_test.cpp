@@ -179,21 +179,22 @@ TEST_P(RepeatedRecovery, RaisesTheTermAlsoWithoutSnapshots) {
   submit(*old[0], {"a"});
   stop(old);
   const LogPosition first = recover_and_use(*old[0]);
-  const LogPosition second = recover_and_use(*old[0], {.above = first.index});
-  EXPECT_GT(second.term, first.term + (fencing_term_step / 2));
-  const LogPosition third = recover_and_use(*old[1], {.above = second.index, .above_term = second.term});
-  EXPECT_GT(third.term, second.term + (fencing_term_step / 2));
+  const LogPosition second = recover_and_use(*old[0]);
+  EXPECT_GT(second.term, first.term);
+  const Term after_wrong_clock = second.term + 1'000'000;
+  EXPECT_GT(recover_and_use(*old[1], {.above_term = after_wrong_clock}).term, after_wrong_clock);
 }
 
-TEST(FencedPosition, AnIndexCoversTheTermsOfAClusterThatOnceHadNoSnapshots) {
-  const LogPosition source{Term(3), Index(70)};
-  const LogPosition without_snapshots{fenced_position(source).value().term, Index(90)};
-  const LogPosition later = fenced_position(without_snapshots).value();
-  const LogPosition again = fenced_position(source, {.above = later.index}).value();
-  EXPECT_GT(again.term, later.term + (fencing_term_step / 2));
-  EXPECT_GT(again.index, later.index + (fencing_index_step / 2));
-  EXPECT_EQ(fenced_position(source, {.keep_position = true, .above_term = Term(9)}).error().code, ErrorCode::invalid);
-  EXPECT_EQ(fenced_position(source, {.above_term = Term(~std::uint64_t{0})}).error().code, ErrorCode::too_large);
+TEST_P(RepeatedRecovery, RaisesIndexAndTermEachTime) {
+  const Cluster old = found({1, 2, 3});
+  LogPosition last = submit(*old[0], {"a"});
+  stop(old);
+  for (Server* survivor : {old[0], old[0], old[1]}) {
+    const LogPosition next = recover_and_use(*survivor);
+    EXPECT_GT(next.index, last.index);
+    EXPECT_GT(next.term, last.term);
+    last = next;
+  }
 }
 
 }  // namespace

@@ -83,10 +83,10 @@ TEST_P(RepeatedRestore, ASoleMemberDoesNotYieldToTheMembersThatHadJoinedItsFirst
   const Cluster joiners{&add_server(2, {}), &add_server(3, {})};
   serve(joiners);
   run_for(3s);
-  const Index token = submit(first, {"first"}).index;
+  submit(first, {"first"});
   first.stop();
   settle(joiners);
-  Server& second = *restore(backup_, {1}, {1}, {.above = token})[0];
+  Server& second = *restore(backup_, {1}, {1})[0];
   serve({&second});
   run_for(10s);
   EXPECT_EQ(read(second), "saved ");
