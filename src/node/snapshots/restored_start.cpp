@@ -55,7 +55,7 @@ void RestoredStart::copy_snapshot(LogPosition first) {
                         done(std::move(piece));
                       });
   };
-  snapshot_set.save(SnapshotSet::Origin::machine, std::move(base), std::move(read),
+  snapshot_set.save(SnapshotSet::Origin::peer, std::move(base), std::move(read),
                     [this](const Result<SnapshotInfo>& copy) { node.feed([&] { copied(copy); }); });
 }
 

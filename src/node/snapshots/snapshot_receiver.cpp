@@ -83,7 +83,7 @@ void SnapshotReceiver::handle_offer(NodeId from, const SnapshotOffer& offer) {
   snapshotter.abandon_save();  // the next offer finds the store free
   snapshot_set.make_way_for(index);
   if (snapshot_set.is_saving() || snapshot_set.is_being_removed(index) || node.now() < next_receipt_) return;
-  if (room.delays_saving(node.now())) return;
+  if (room.delays_saving(node.now()) || snapshot_set.is_receiving()) return;  // RestoredStart may use the store
   const Term term = offer.id.position.term;
   const bool is_possible =
       offered && offered->base.genesis->cluster_id() == node.cluster() && raft.is_possible(index) && term > Term();

@@ -62,7 +62,8 @@ class SnapshotSet : private SnapshotSetNeeds {
   void mark_unloadable(Index index);
   void mark_readable(Index index) { unreadable_.erase(index); }
 
-  // The store saves one snapshot at a time. The caller adds the result if it is of use.
+  // The store saves one snapshot at a time. The caller adds the result if it is of use. A restored member's copy of its
+  // own snapshot counts as one from a peer.
   enum class Origin : std::uint8_t { machine, peer };
   void save(Origin origin, LogBase base, FunctionSource::Read source, Completion<SnapshotInfo> done);
   // The snapshots that Keel takes for its own sake must not cost a program the entries that it reads back.
