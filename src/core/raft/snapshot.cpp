@@ -31,7 +31,8 @@ void Raft::compact(const LogBase& base) {
 // follows; any other log is replaced as a whole, because its end may contradict the snapshot (H46).
 bool Raft::install(const LogBase& base) {
   const Index index = base.position.index;
-  const auto& pending = configurations_.current()->pending_start;
+  // A log that was lost has no configuration.
+  const auto pending = configurations_.has_any() ? configurations_.current()->pending_start : std::nullopt;
   if (pending && pending->is_chosen && base.position == LogPosition{pending->term, pending->index} &&
       base.position.term > hard_state_.term) {
     // The copy that a restored member makes itself. A leader goes on at once, so that nobody waits for a timeout.
