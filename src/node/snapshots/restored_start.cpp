@@ -34,6 +34,7 @@ void RestoredStart::choose(const PendingStart& pending) {
 
 // No command was applied since the restore, so every snapshot has the restored state.
 void RestoredStart::copy_snapshot(LogPosition first) {
+  snapshot_set.make_way_for(first.index);  // a copy that was saved just before a crash
   const bool is_busy = snapshot_set.is_saving() || snapshot_set.is_receiving() ||
                        snapshot_set.is_being_removed(first.index) || receiver.waits_for_restore(first.index);
   if (is_busy || snapshot_set.stored().empty() || node.now() < next_try_) return;
