@@ -133,7 +133,7 @@ struct Jobs {
   // members/: members and leadership.
   Health health{{node, metadata, outbox, clock, applier, catch_up, founding, state, snapshot_set, space, versions, gate,
                  repair, restorer, identity, progress}};
-  Membership membership{{node, metadata, outbox, identity, founding, versions}};
+  Membership membership{{node, metadata, outbox, identity, founding, versions, gate}};
   ChangeForwarder change_forwarder{{node, metadata, messenger}};
   PeerReleases peer_releases{node.raft(), node.options().release};
   ReleaseReports release_reports{{node, messenger}};
@@ -164,8 +164,8 @@ struct Jobs {
   LogRelief relief{{node, pilot.log, applier, state, snapshot_set, space, restorer, progress, submitter, snapshotter,
                     applied_reader}};
   SnapshotReceiver receiver{{node, pilot.snapshots, metadata, messenger, clock, applier, room, state, snapshot_set,
-                             digests, restorer, pruner, snapshotter, member_changes, submitter, holds, progress,
-                             relief}};
+                             digests, restorer, pruner, snapshotter, member_changes, submitter, holds, progress, relief,
+                             pilot.gate}};
   StateReload reload{{node, applier, state, snapshot_set, restorer, reader, release_reports}};
 
   // releases/: a new release of the user's program does not change the past.

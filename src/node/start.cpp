@@ -114,6 +114,7 @@ Result<StartPlan> inspect_and_plan(NodeFacts facts, NodeOptions& options, const 
                 "`hold_differing_release` has no effect, because the state machine records no results: use a typed "
                 "machine, or set MachineTraits::records_results");
   }
+  facts.has_gate = pilot.gate != nullptr;
   facts.log_can_replace = pilot.log.can_replace();
   facts.is_of_replay = pilot.timers != nullptr;
   options.raft.seed = seed_of_start(options.raft, notes, executor);

@@ -99,6 +99,7 @@ Result<void> check_program(const NodeFacts& facts, const StartPlan& plan, const 
   const bool adds_sessions = before.lacks_sessions && machine.stack.has_sessions;
 
   KEEL_TRY(check_own_format(cluster, options));
+  KEEL_TRY(check_own_gate(cluster, facts.has_gate));
   KEEL_ASSIGN(const auto version, machine.version);
   if (version == 0) return fail(ErrorCode::invalid, refusal::version_zero);
   if (machine.stack.schema != nullptr)

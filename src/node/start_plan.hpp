@@ -35,6 +35,7 @@ struct NodeFacts {
   // Only `plan_start` needs the following.
   bool log_can_replace = false;
   bool has_snapshot_store = false;
+  bool has_gate = false;
   FoundSnapshots snapshots = {};
   Result<FoundMachine> machine = {};
   bool is_of_replay = false;  // this start replays a recovered log, or follows that replay with the same machine

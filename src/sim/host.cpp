@@ -44,6 +44,10 @@ class MarkStrippingGate final : public AppendGate {
     inner_->read(name, offset, max_bytes, std::move(done));
   }
   void log_starts_at(Index first) override { inner_->log_starts_at(first); }
+  void fetch_for_snapshot(Index snapshot, NodeId member, Completion<void> done) override {
+    inner_->fetch_for_snapshot(snapshot, member, std::move(done));
+  }
+  [[nodiscard]] bool is_in_use() const override { return inner_->is_in_use(); }
 
  private:
   static Entry bare(const Entry& entry) {

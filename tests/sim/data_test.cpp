@@ -1,10 +1,12 @@
 // Data that is kept outside the log, in whole clusters on virtual time: files in ContentStores, and random runs in which data
 // comes late, after several attempts, or is lost in crashes.
+#include <algorithm>
 #include <map>
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "keel/port/simple_machine.hpp"
 #include "keel/sim/random_run.hpp"
 #include "keel/sim/sim_disk.hpp"
 #include "keel/storage/content_store.hpp"
@@ -21,11 +23,11 @@ std::vector<ContentId> ids_in(std::string_view command) {
   return id ? std::vector{*id} : std::vector<ContentId>();
 }
 
-// The names of files and their ids. After it was restored it has the files too.
+// The names of files and their ids. With a store, it fetches the files when it is restored, which it need not do.
 class Album final : public SimpleMachine {
  public:
   using Store = std::function<ContentStore&()>;
-  explicit Album(Store store) : store_(std::move(store)) {}
+  explicit Album(Store store = {}) : store_(std::move(store)) {}
 
   std::string execute(const Command& command) override {
     const std::string_view text = command.text();
@@ -48,7 +50,7 @@ class Album final : public SimpleMachine {
   }
   void restore(std::unique_ptr<SnapshotSource> source, Index index, Completion<void> done) override {
     SimpleMachine::restore(std::move(source), index, [this, done = std::move(done)](Result<void> loaded) mutable {
-      if (!loaded) return done(std::move(loaded));
+      if (!loaded || !store_) return done(std::move(loaded));
       std::vector<ContentId> ids;
       for (const auto& [name, file] : files) {
         if (const auto id = ContentId::parse(file)) ids.push_back(*id);
@@ -66,6 +68,8 @@ class Album final : public SimpleMachine {
 // A cluster whose nodes have a ContentStore each, on a disk of its own that survives crashes.
 class Files : public ::testing::Test {
  protected:
+  static constexpr std::size_t max_file_bytes = 2'000'000;
+
   Files() : world_(options()) {
     world_.elect(1);
     world_.settle();
@@ -79,10 +83,11 @@ class Files : public ::testing::Test {
     options.node.snapshot_log_bytes = 20'000;
     options.segment_bytes = 4096;
     options.machine = [this](NodeId node) {
+      if (!fetches_) return std::make_unique<Album>();
       return std::make_unique<Album>([this, node]() -> ContentStore& { return *stores_.at(node); });
     };
     options.make_gate = [this](NodeId node) {
-      ContentOptions content{.directory = {}, .references = ids_in};
+      ContentOptions content{.directory = {}, .references = ids_in, .max_content_bytes = max_file_bytes};
       content.open_disk = [this, node](Executor& loop) -> Result<std::unique_ptr<Disk>> {
         return std::make_unique<SimDisk>(loop, media_.at(node));
       };
@@ -105,7 +110,27 @@ class Files : public ::testing::Test {
     return world_.submit_async(node, "file=" + to_string(id));
   }
   std::string file_of(std::uint64_t node) { return dynamic_cast<Album&>(world_.machine(node)).files["file"]; }
+  // Stores a file, and submits commands until the log of no running node has its entry.
+  ContentId put_into_snapshot() {
+    const ContentId id = put(1, 500'000);
+    const SubmittedCommand command = submit(1, id);
+    world_.run_until(command.is_answered());
+    const auto has_entry = [&](NodeId node) { return world_.raft(node).log().first() <= command.index(); };
+    for (int i = 0; i < 2000 && std::ranges::any_of(world_.running(), has_entry); ++i) {
+      EXPECT_TRUE(world_.submit("more=" + std::string(200, '.')).ok());
+      world_.run_for(10ms);
+    }
+    EXPECT_FALSE(has_entry(NodeId(1)));
+    return id;
+  }
+  // The store notices the loss only when it reads the file. Another file takes its place in the cache.
+  void damage(std::uint64_t node, const ContentId& id) {
+    (void)put(node, max_file_bytes, 'z');
+    media_.at(NodeId(node)).erase(to_string(id));
+  }
+  std::vector<NodeId> can_stop() { return world_.node(world_.leader()).status().redundancy.value().can_stop; }
 
+  bool fetches_ = false;  // for machines that start from now on
   std::map<NodeId, SimMedia> media_;
   std::map<NodeId, ContentStore*> stores_;
   World world_;
@@ -212,21 +237,80 @@ TEST_F(Files, DataLostInACrashComesFromTheOthers) {
   EXPECT_TRUE(store(3).has(id));
 }
 
-TEST_F(Files, ComeAfterASnapshotToo) {
-  const ContentId id = put(1, 500'000);
+TEST_F(Files, ComeWithASnapshotAlsoIfTheMachineFetchesThem) {
   world_.crash(3);
-  const SubmittedCommand command = submit(1, id);
-  world_.run_until(command.is_answered());
-  for (int i = 0; world_.raft(world_.leader()).log().first() <= command.index(); ++i) {
-    ASSERT_LT(i, 2000);
-    ASSERT_TRUE(world_.submit("more=" + std::string(200, '.')).ok());
-    world_.run_for(10ms);
-  }
+  const ContentId id = put_into_snapshot();
+  fetches_ = true;
   world_.restart(3);
   world_.settle();
   EXPECT_EQ(world_.events_of<SnapshotRestored>(3).size(), 1u);
   EXPECT_EQ(file_of(3), to_string(id));
   EXPECT_TRUE(store(3).has(id)) << "no entry in its log refers to it";
+}
+
+TEST_F(Files, SurviveTheReplacementOfEveryServer) {
+  const ContentId id = put_into_snapshot();
+  for (const std::uint64_t node : {1, 2, 3}) {
+    world_.crash(node);
+    world_.elect();
+    ASSERT_TRUE(world_.change_members({{.id = NodeId(node), .role = MemberRole::none}}));
+    world_.renew_disk(node);
+    media_.at(NodeId(node)) = SimMedia(70 + node);
+    world_.restart(node);
+    ASSERT_TRUE(world_.change_members({{.id = NodeId(node), .role = MemberRole::voter}}));
+    EXPECT_TRUE(store(node).has(id)) << node;
+  }
+}
+
+TEST_F(Files, MemberWithoutThemIsNotCaughtUpEvenAfterARestart) {
+  world_.crash(3);
+  const ContentId id = put_into_snapshot();
+  world_.drop(Messages::of<DataPart>().to(3));
+  for (int start = 0; start < 2; ++start) {
+    world_.crash(3);
+    world_.restart(3);
+    world_.run_for(10s);
+    EXPECT_NE(world_.node(3).status().readiness, Readiness::ready);
+    EXPECT_THAT(can_stop(), testing::ElementsAre(NodeId(3)));
+  }
+  EXPECT_EQ(world_.events_of<DataMissing>(3).size(), 2u);
+  world_.release();
+  world_.settle();
+  world_.run_for(1s);
+  EXPECT_TRUE(store(3).has(id));
+  EXPECT_EQ(can_stop().size(), 3u);
+}
+
+TEST_F(Files, ComeFromAnotherMemberIfTheSenderHasLostThem) {
+  world_.crash(3);
+  const ContentId id = put_into_snapshot();
+  damage(1, id);
+  world_.restart(3);
+  world_.settle();
+  EXPECT_TRUE(store(3).has(id));
+}
+
+TEST_F(Files, ThatNobodyHasDoNotBlockASnapshot) {
+  world_.crash(3);
+  const ContentId id = put_into_snapshot();
+  damage(1, id);
+  damage(2, id);
+  world_.restart(3);
+  world_.settle();
+  EXPECT_EQ(file_of(3), to_string(id));
+  EXPECT_FALSE(store(3).has(id));
+}
+
+TEST_F(Files, SnapshotWaitsNeitherForADeadSenderNorForADeadPeer) {
+  world_.crash(3);
+  const ContentId id = put_into_snapshot();
+  world_.drop(Messages::of<DataPart>().to(3));
+  world_.restart(3);
+  world_.run_for(3s);
+  world_.crash(1);
+  world_.release();
+  EXPECT_TRUE(world_.submit("other=1").ok());
+  EXPECT_TRUE(store(3).has(id));
 }
 
 // While node 3 waits for a file, a later command makes it useless, and the others delete it.
@@ -302,6 +386,82 @@ TEST_P(LateData, KeepsEveryPromise) {
     EXPECT_FALSE(report.failed) << "seed " << seed << " " << report.check << ": " << report.text;
     EXPECT_GT(report.counters.of("commands: acknowledged"), 0u);
   }
+}
+
+// A ContentStore to which the clients upload the file of each entry. The files of a snapshot must come from the peers.
+class UploadGate final : public AppendGate {
+ public:
+  using Uploads = std::map<ContentId, std::string>;
+  UploadGate(SimMedia& media, const Uploads& uploads)
+      : store({.directory = {},
+               .references = ids_in,
+               .open_disk = [&media](Executor& loop) -> Result<std::unique_ptr<Disk>> {
+                 return std::make_unique<SimDisk>(loop, media);
+               }}),
+        uploads_(uploads) {}
+
+  Result<void> started(GateHost& host) override { return store.started(host); }
+  void stopped() override { store.stopped(); }
+  bool has(const Entry& entry) override { return store.has(entry); }
+  void fetch(const Entry& entry, NodeId, Completion<void> done) override {
+    const std::string_view command(reinterpret_cast<const char*>(entry.payload.bytes().data()), entry.payload.size());
+    store.put(std::as_bytes(std::span(uploads_.at(ids_in(command).at(0)))),
+              [done = std::move(done)](const Result<ContentId>& id) mutable {
+                done(id ? Result<void>() : std::unexpected(id.error()));
+              });
+  }
+  void read(std::string_view name, std::uint64_t offset, std::size_t max_bytes, Completion<DataPiece> done) override {
+    store.read(name, offset, max_bytes, std::move(done));
+  }
+  void fetch_for_snapshot(Index snapshot, NodeId member, Completion<void> done) override {
+    store.fetch_for_snapshot(snapshot, member, std::move(done));
+  }
+  [[nodiscard]] bool is_in_use() const override { return store.is_in_use(); }
+
+  ContentStore store;
+
+ private:
+  const Uploads& uploads_;
+};
+
+class FilesInSnapshots : public ::testing::TestWithParam<const char*> {};
+INSTANTIATE_TEST_SUITE_P(Fixed, FilesInSnapshots, ::testing::Values("network", "crash", "storm", "members"),
+                         [](const auto& one) { return std::string(one.param); });
+
+TEST_P(FilesInSnapshots, ReachEveryMember) {
+  std::uint64_t installed = 0;
+  for (std::uint64_t seed = 1; seed <= seed_count(10); ++seed) {
+    UploadGate::Uploads uploads;
+    std::map<NodeId, SimMedia> media;
+    std::map<NodeId, const ContentStore*> stores;
+    RunOptions options{.tail = 0};
+    options.machine = [](NodeId) { return std::make_unique<Album>(); };
+    options.command = [&](Random& random) {
+      if (!random.chance(0.05)) return std::string("plain=1");
+      const std::string file = "file " + std::to_string(random.next());
+      const ContentId id = ContentId::of(std::as_bytes(std::span(file)));
+      uploads[id] = file;
+      return std::to_string(id.low % 50) + "=" + to_string(id);
+    };
+    options.make_gate = [&](NodeId node) {
+      auto gate = std::make_unique<UploadGate>(media.try_emplace(node, seed + node.value()).first->second, uploads);
+      stores[node] = &gate->store;
+      return gate;
+    };
+    options.check = [&](World& world) {
+      for (const NodeId node : world.raft(world.leader()).cluster().members()) {
+        for (const auto& [name, file] : dynamic_cast<Album&>(world.machine(node)).files) {
+          const auto id = ContentId::parse(file);
+          if (id && !stores.at(node)->has(*id)) return "node " + std::to_string(node.value()) + " lacks " + file;
+        }
+      }
+      return std::string();
+    };
+    const RunReport report = run_seed(seed, *find_profile(GetParam()), options);
+    EXPECT_FALSE(report.failed) << "seed " << seed << " " << report.check << ": " << report.text;
+    installed += report.counters.of("snapshots: installed");
+  }
+  EXPECT_TRUE(installed > 0 || !all_seeds);
 }
 
 }  // namespace

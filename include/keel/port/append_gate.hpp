@@ -40,9 +40,11 @@ class GateHost {
 //   leader    the command waits until its data is there, and is then appended; without data it ends with `no_data`
 //   follower  gets the data, then stores the entry and acknowledges it; the others do not wait for it
 //   restart   data that a crash has taken is fetched again before the entry is applied
+//   snapshot  a member that lacks the snapshot's entries gets their data, then stores the snapshot and acknowledges it
 //
-// A leader without a gate cannot check commands. Once it has heard from a voter with a gate that can lead, it refuses
-// them with `no_leader`, and hands over.
+// From format level 5 on the cluster records that it has a gate, and a member without one does not run: see
+// `is_in_use`. Until then, a leader without a gate refuses commands with `no_leader`, and hands over, once it has heard
+// from a voter with a gate that can lead.
 //
 // Data must be durable before `has` returns true for it. All calls are made on the node's executor, and only `started`
 // may block. An exception fails the node. Only commands and entries of the application's own kinds have data.
@@ -71,6 +73,17 @@ class AppendGate {
   // This node's log now starts with this entry. It sends older ones to nobody, so data to which only they refer may be
   // removed.
   virtual void log_starts_at(Index first) { (void)first; }
+  // This node is receiving a snapshot of the state after entry `snapshot`, and will never see the entries before. Gets
+  // the data that `member` has, that this node lacks, and that the state may refer to. Data that the member does not
+  // have is no error. Called for the snapshot's sender, again after each error, and then once for each other member.
+  // The default gets nothing, which suits a gate whose state machine gets the data when it is restored.
+  virtual void fetch_for_snapshot(Index snapshot, NodeId member, Completion<void> done) {
+    (void)snapshot, (void)member;
+    done({});
+  }
+  // Whether the gate keeps any data. A gate that is added to a running cluster is recorded when all members have it. If
+  // the leader's gate is in use, a majority is enough, and the other members stop.
+  [[nodiscard]] virtual bool is_in_use() const { return false; }
 };
 
 }  // namespace keel

@@ -90,8 +90,8 @@ struct SnapshotRestored {
 struct SnapshotFailed {
   Error error;
 };
-// An entry from the log or the leader refers to data that this node could not get (AppendGate). It tries again.
-// Reported once for each entry.
+// An entry from the log or the leader, or an arriving snapshot that ends at `index`, refers to data that this node
+// could not get (AppendGate). It tries again. Reported once for each entry or snapshot.
 struct DataMissing {
   Index index;
   Error error;

@@ -96,6 +96,8 @@ inline constexpr std::uint16_t format_with_histories = 3;
 inline constexpr std::uint16_t format_with_host_facts = 4;
 // From this format level on, configurations record the schema of a typed machine, and the version that its data needs.
 inline constexpr std::uint16_t format_with_schemas = 4;
+// From this format level on, configurations end with a list of tagged fields, such as `has_gate`.
+inline constexpr std::uint16_t format_with_tagged_fields = 5;
 
 // The members of the cluster. Replicated as a log entry and in force as soon as it is appended (thesis 4.1). While
 // `joint`, decisions need a majority of both halves (thesis 4.3).
@@ -121,6 +123,8 @@ struct Configuration {
   // `machine_version` falls again if a member goes back to an earlier release.
   std::uint32_t unused_versions = 0;
   std::string schema = {};  // likewise: what its commands and its state may contain (docs/internals/formats.md)
+  // From format level 5 on: commands may refer to data outside the log, so a member without an AppendGate does not run.
+  bool has_gate = false;
 
   [[nodiscard]] const Member* find(NodeId id) const;
   // The version that the log and the snapshots need. It never falls, and a program with a lower one does not start.
@@ -145,6 +149,7 @@ struct Records {
   // These two are ignored below `format_with_schemas`.
   std::uint32_t offered_version = 0;  // that all members have, without being used; may be lower than before
   std::optional<std::string> schema = {};
+  bool has_gate = false;  // ignored if false, and below `format_with_tagged_fields`
 };
 [[nodiscard]] Configuration with_records(Configuration configuration, const Records& records);
 

@@ -77,8 +77,8 @@ struct ReplicaOptions {
   // Called by `open`, perhaps several times, one store after the other. The last is destroyed with the replica. An
   // existing replica must keep the kind of log that it has; to change it, let it join again with an empty directory.
   std::function<std::unique_ptr<LogStore>(Executor& executor, const LogIdentity& owner)> make_log = {};
-  // Keeps data outside the log, to which commands refer: a ContentStore for files, or your own. All replicas need one.
-  // Must outlive the replica.
+  // Keeps data outside the log, to which commands refer: a ContentStore for files, or your own. A replica without the
+  // cluster's gate does not start. Must outlive the replica.
   AppendGate* gate = nullptr;
   // Health checks, metrics, status and commands over HTTP: `{.listen = "127.0.0.1:9101"}`. Off by default.
   AdminOptions admin = {};

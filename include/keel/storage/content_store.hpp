@@ -48,7 +48,7 @@ struct ContentOptions {
   std::size_t max_content_bytes = 64u << 20;
   std::uint64_t reserve_bytes = 64u << 20;  // `put` also fails if it would leave less free disk space: the log needs it
   // Gets a missing content in your own way, such as from a file server, instead of from the other members. Its bytes
-  // are checked.
+  // are checked. If this fails for a content that a snapshot needs, a member that has it is asked.
   std::function<void(ContentId id, Completion<std::vector<std::byte>> done)> fetch = {};
   // Opens another disk than `directory`. Called at each start of a node.
   std::function<Result<std::unique_ptr<Disk>>(Executor& executor)> open_disk = {};
@@ -85,8 +85,7 @@ class ContentStore final : public AppendGate {
   // `overloaded`, `io`, `stopping`.
   void get(ContentId id, Completion<Payload> done);
   [[nodiscard]] std::future<Result<std::string>> get(ContentId id);
-  // Gets those that are missing. For a state machine that was restored from another member's snapshot: it calls the
-  // `done` of `restore` when the contents that its state refers to are here. Errors: as for `get`.
+  // Gets those that are missing, without reading them. Errors: as for `get`.
   void fetch(std::vector<ContentId> ids, Completion<void> done);
 
   [[nodiscard]] bool has(ContentId id) const { return contents_.contains(id); }
@@ -107,6 +106,8 @@ class ContentStore final : public AppendGate {
   void fetch(const Entry& entry, NodeId from, Completion<void> done) override;
   void read(std::string_view name, std::uint64_t offset, std::size_t max_bytes, Completion<DataPiece> done) override;
   void log_starts_at(Index first) override;
+  void fetch_for_snapshot(Index snapshot, NodeId member, Completion<void> done) override;
+  [[nodiscard]] bool is_in_use() const override { return !contents_.empty(); }
 
  private:
   struct Content {
@@ -115,6 +116,7 @@ class ContentStore final : public AppendGate {
     Index released;  // 0: it is in use
   };
   struct Arrival;  // a content that is being fetched
+  class Copy;      // gets another member's contents for a snapshot
 
   Result<void> find_contents();
   template <class T, class Call>
@@ -126,12 +128,14 @@ class ContentStore final : public AppendGate {
   void remove(ContentId id);
   void fetch_all(const std::vector<ContentId>& ids, NodeId from, Completion<void> done);
   void fetch_one(ContentId id, NodeId from, Completion<void> done);
+  void fetch_listed(ContentId id, NodeId member, Completion<void> done);
   void start_arrivals();
   void fetch_as_told(ContentId id);
   void ask_for_piece(ContentId id);
   void ask_another(ContentId id, ErrorCode why);
   void take_piece(ContentId id, const DataPiece& piece);
   void end_arrival(ContentId id, Result<void> result);
+  [[nodiscard]] std::optional<DataPiece> list_page(std::string_view name, Index snapshot) const;
   [[nodiscard]] std::vector<ContentId> references_of(const Entry& entry) const;
 
   const ContentOptions options_;

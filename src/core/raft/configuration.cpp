@@ -12,6 +12,7 @@
 #include "core/raft/bytes.hpp"
 #include "core/raft/holds.hpp"
 #include "core/raft/settings_bytes.hpp"
+#include "core/raft/tagged_fields.hpp"
 #include "keel/base/assert.hpp"
 #include "keel/raft/options.hpp"
 
@@ -35,6 +36,7 @@ constexpr std::uint8_t codec_version_with_access = 6;       // version 5, follow
 // Version 5, the history, a flag, and the access list if the flag is set.
 constexpr std::uint8_t codec_version_with_history = 7;
 constexpr std::uint8_t codec_version_with_schema = 8;  // version 7, the unused versions, and the schema
+constexpr std::uint8_t codec_version_with_tags = 9;    // version 8, and the fields of tagged_fields.cpp
 
 bool is_typed(const Configuration& configuration) {
   return configuration.unused_versions != 0 || !configuration.schema.empty();
@@ -144,8 +146,9 @@ HistoryRecord read_history(ByteReader& in) {
 }
 
 std::uint8_t version_for(const Configuration& configuration) {
-  // Levels 3 and 4 use their codec versions even while the new fields are empty, so that the release before refuses
+  // Levels from 3 on use their codec versions even while the new fields are empty, so that the release before refuses
   // such a log before it writes anything.
+  if (configuration.format_level >= format_with_tagged_fields) return codec_version_with_tags;
   if (configuration.format_level >= format_with_schemas) return codec_version_with_schema;
   if (configuration.format_level >= format_with_histories) return codec_version_with_history;
   if (has_access(configuration)) return codec_version_with_access;
@@ -294,6 +297,9 @@ Result<void> validate(const Configuration& configuration) {
   if (configuration.machine_version == 0) return bad("machine_version is 0; it must be 1 or more");
   if (configuration.format_level < format_with_schemas && is_typed(configuration))
     return bad("schemas and unused versions are recorded only from format level 4 on");
+  if (const auto field = first_tagged_field(configuration);
+      field && configuration.format_level < format_with_tagged_fields)
+    return bad(std::string(*field) + " is recorded only from format level 5 on");
   if (configuration.unused_versions >= configuration.machine_version)
     return bad("unused_versions must be less than machine_version");
   if (configuration.schema.size() > max_schema_bytes) return bad("the schema has more than 64 KiB");
@@ -375,6 +381,7 @@ Configuration with_records(Configuration configuration, const Records& records) 
   configuration.access.requires_tls = configuration.access.requires_tls || records.requires_tls;
   if (configuration.format_level >= format_with_histories && records.history.number != 0)
     configuration.history.id = records.history;
+  if (configuration.format_level >= format_with_tagged_fields && records.has_gate) configuration.has_gate = true;
   std::vector<Index>& skipped = configuration.skipped;
   if (records.skipped != Index() && !std::ranges::binary_search(skipped, records.skipped)) {
     if (skipped.size() == max_skipped_entries) skipped.erase(skipped.begin());
@@ -391,6 +398,8 @@ Result<void> validate(const Genesis& genesis) {
   if (needs_level_two(genesis.configuration)) return bad("the first configuration cannot name directories");
   if (has_history(genesis.configuration)) return bad("the first configuration cannot name a history");
   if (is_typed(genesis.configuration)) return bad("the first configuration cannot have a schema");
+  if (const auto field = first_tagged_field(genesis.configuration))
+    return bad("the first configuration cannot record " + std::string(*field));
   KEEL_TRY(validate(genesis.configuration));
   const auto voters =
       static_cast<std::uint32_t>(std::ranges::count(genesis.configuration.members, MemberRole::voter, &Member::role));
@@ -419,6 +428,7 @@ Payload encode(const Configuration& configuration) {
     out.put(static_cast<std::uint32_t>(configuration.schema.size()));
     out.bytes(std::as_bytes(std::span(configuration.schema)));
   }
+  if (version >= codec_version_with_tags) write_tagged_fields(out, configuration);
   return Payload::copy_of(bytes);
 }
 
@@ -435,7 +445,7 @@ Payload encode(const Genesis& genesis) {
 
 Result<Configuration> decode_configuration(ByteView bytes) {
   ByteReader in(bytes);
-  KEEL_ASSIGN(const auto version, read_version(in, "configuration", codec_version_with_schema));
+  KEEL_ASSIGN(const auto version, read_version(in, "configuration", codec_version_with_tags));
   Configuration configuration = read_configuration(in);
   if (version >= codec_version_with_directories) read_level_two(in, configuration);
   if (version >= codec_version_with_history) configuration.history = read_history(in);
@@ -445,6 +455,7 @@ Result<Configuration> decode_configuration(ByteView bytes) {
     configuration.unused_versions = in.take<std::uint32_t>();
     configuration.schema = as_text(in.bytes(in.take<std::uint32_t>()));
   }
+  if (version >= codec_version_with_tags) KEEL_TRY(read_tagged_fields(in, configuration));
   // Each configuration has one encoding.
   in.require(version == version_for(configuration) && lists_access == has_access(configuration));
   KEEL_TRY(check_read(in, "configuration"));

@@ -42,6 +42,9 @@ void Membership::run() {
   if (auto good = versions.check_program(); !good) {
     return node.fail_node(good.error(), ErrorCode::failed);
   }
+  if (auto good = gate.check_program(); !good) {
+    return node.fail_node(good.error(), ErrorCode::failed);
+  }
   const Instant now = node.now();
   if (std::erase_if(former_members_, [&](const FormerMember& former) { return now >= former.until; }) > 0) {
     connect_members();
@@ -110,6 +113,10 @@ Records Membership::records() {
   } else if (due.format_level >= format_with_directories && versions.knows_hosts()) {
     due.machine_version = versions.version_to_record();  // so that a group's first command has it
   }
+  if (std::max(current.format_level, due.format_level) >= format_with_tagged_fields) {
+    const Member* const self = current.find(options.raft.id);
+    due.has_gate = gate.should_be_recorded(self != nullptr && self->added == Index() && metadata.notes().starts <= 1);
+  }
   return due;
 }
 
@@ -122,7 +129,8 @@ void Membership::write_records() {
   if (!may_begin || known.current()->joint || raft.commit() < known.current_index()) return;
   const Records due = records();
   has_due_records_ = due.format_level != 0 || !due.directories.empty() || due.machine_version != 0 ||
-                     due.skipped != Index() || due.history.number != 0 || due.offered_version != 0 || due.schema;
+                     due.skipped != Index() || due.history.number != 0 || due.offered_version != 0 || due.schema ||
+                     due.has_gate;
   if (has_due_records_) (void)raft.record(due);
 }
 

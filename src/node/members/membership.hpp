@@ -8,6 +8,7 @@
 #include "node/identity/metadata_store.hpp"
 #include "node/state/outbox.hpp"
 #include "node/state/runtime.hpp"
+#include "node/storage/data_gate.hpp"
 #include "node/storage/versions.hpp"
 
 namespace keel {
@@ -22,6 +23,7 @@ struct MembershipNeeds {
   Identity& identity;
   const Founding& founding;
   const Versions& versions;
+  const DataGate& gate;
   Raft& raft = node.raft();
   const NodeOptions& options = node.options();
   Peers& peers = metadata.peers();

@@ -15,7 +15,7 @@ void feed_store(SnapshotTransfer& transfer) {
   if (!transfer.waiting) return;
   if (transfer.given_up) return std::exchange(transfer.waiting, nullptr)(std::unexpected(*transfer.given_up));
   Bytes bytes = transfer.window.take_bytes(transfer.wanted_bytes);
-  if (bytes.empty() && transfer.offset < transfer.offer.bytes) return;
+  if (bytes.empty() && (transfer.offset < transfer.offer.bytes || transfer.data != nullptr)) return;
   transfer.offset += bytes.size();
   std::exchange(transfer.waiting, nullptr)(std::move(bytes));
 }
@@ -29,7 +29,8 @@ void SnapshotReceiver::run() {
 
 std::optional<Instant> SnapshotReceiver::next_deadline() const {
   if (arriving_ == nullptr) return node.if_ahead(next_question_);
-  return arriving_->given_up ? std::nullopt : arriving_->window.next_deadline();
+  if (arriving_->given_up) return std::nullopt;
+  return earliest(arriving_->window.next_deadline(), arriving_->data ? arriving_->data->next_deadline() : std::nullopt);
 }
 
 // A node that has lost its state asks the leader for an offer, and so does one whose machine is stuck.
@@ -73,9 +74,11 @@ void SnapshotReceiver::handle_offer(NodeId from, const SnapshotOffer& offer) {
     // A former leader may finish its transfer. If it has died, the election alone has taken longer than `patience`.
     const Duration timeout = raft.options().election_timeout;
     const Duration patience = from == current->from ? 4 * timeout : timeout / 2;
+    // A sender that has sent all bytes is not asked for any more while the data arrives.
+    const bool has_sent_all = from == current->from && current->data && current->offset == current->offer.bytes;
     if (current->offer.id == offer.id) {
       if (std::exchange(current->from, from) != from) current->window.change_sender();
-    } else if (current->window.silence(node.now()) > patience) {
+    } else if (!has_sent_all && current->window.silence(node.now()) > patience) {
       end_transfer({ErrorCode::timed_out, "the sender of a snapshot no longer answers"});
     }
     return;
@@ -98,6 +101,8 @@ void SnapshotReceiver::receive_snapshot(NodeId from, const SnapshotOffer& offer,
       .timeout = raft.options().election_timeout};
   const auto transfer =
       std::make_shared<SnapshotTransfer>(SnapshotTransfer{.offer = offer, .from = from, .window{offer.bytes, limits}});
+  if (user_gate != nullptr)
+    transfer->data = std::make_shared<SnapshotData>(node, *user_gate, base.position, *base.configuration);
   arriving_ = transfer;
   auto read = node.while_running([this, transfer](std::size_t max_bytes, Completion<Bytes> done) {
     transfer->wanted_bytes = max_bytes;
@@ -197,6 +202,9 @@ void SnapshotReceiver::continue_transfer() {
     transfer->offset_at_request = transfer->offset;
     messenger.send(transfer->from, SnapshotRequest{.id = transfer->offer.id, .offset = offset, .max_bytes = bytes});
   }
+  if (transfer->data == nullptr || !transfer->data->fetch(transfer->from)) return;
+  transfer->data = nullptr;
+  feed_store(*transfer);
 }
 
 // Fails the store's next read. The store then discards the partial snapshot, and reports the error.

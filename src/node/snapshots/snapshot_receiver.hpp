@@ -10,6 +10,7 @@
 #include "node/identity/metadata_store.hpp"
 #include "node/members/member_changes.hpp"
 #include "node/snapshots/log_relief.hpp"
+#include "node/snapshots/snapshot_data.hpp"
 #include "node/snapshots/snapshot_pruner.hpp"
 #include "node/snapshots/snapshot_window.hpp"
 #include "node/snapshots/snapshotter.hpp"
@@ -39,6 +40,8 @@ struct SnapshotTransfer {
   Instant requested_at{};               // the last request
   std::uint64_t offset_at_request = 0;
   bool overtaken = false;  // the commit index has reached the snapshot during the transfer
+  // Set while the gate gets the snapshot's data. The store is not told that the snapshot has ended until then.
+  std::shared_ptr<SnapshotData> data = nullptr;
 };
 
 struct SnapshotReceiverNeeds {
@@ -60,6 +63,7 @@ struct SnapshotReceiverNeeds {
   Holds& holds;
   const ProgressWatch& progress;
   LogRelief& relief;
+  AppendGate* user_gate;
   Raft& raft = node.raft();
   const NodeOptions& options = node.options();
 };

@@ -73,6 +73,13 @@ std::unexpected<Error> no_data(const std::string& why) {
 
 }  // namespace
 
+Result<void> check_own_gate(const Configuration& configuration, bool has_gate) {
+  if (has_gate || !configuration.has_gate) return {};
+  return fail(ErrorCode::invalid,
+              "the cluster keeps files outside the log, and this node has no gate to store them: set the option `gate` "
+              "as on the other members, also on a witness or a learner (docs/guide/files.md); its data is unchanged");
+}
+
 Result<void> DataGate::start(GateHost& host, Index snapshot) {
   if (user_gate == nullptr) return {};
   next_to_check_ = std::max(applier.applied(), snapshot).next();
@@ -204,6 +211,22 @@ void DataGate::announce_gate() {
   for (const Member& member : raft.configurations().current()->members) {
     if (member.id != options.raft.id) messenger.send(member.id, GatedPeers::announcement());
   }
+}
+
+// The record stops each member without a gate, so it waits until the running members with one are a majority. A rolling
+// restart that adds the gate stops nobody, unless the gate is used before the restart is complete.
+bool DataGate::should_be_recorded(bool is_founding) const {
+  const auto* const leader = std::get_if<Leader>(&raft.role_state());
+  if (user_gate == nullptr || leader == nullptr || raft.configurations().current()->has_gate) return false;
+  const auto runs_with_gate = [&](NodeId id) {
+    if (id == options.raft.id) return true;
+    const auto peer = std::ranges::find(leader->peers, id, &Progress::id);
+    // A new leader counts every peer as heard.
+    return gated_peers_.has_gate(id) && peer != leader->peers.end() && peer->match > Index() &&
+           raft.now() < peer->last_heard + raft.options().election_timeout;
+  };
+  if (!raft.cluster().is_quorum(runs_with_gate)) return false;
+  return is_founding || user_gate->is_in_use() || std::ranges::all_of(raft.cluster().members(), runs_with_gate);
 }
 
 // On a node without a gate: a voter that has one. Otherwise `nobody`.

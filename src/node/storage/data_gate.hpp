@@ -36,6 +36,7 @@ class GatedPeers {
       if (known->second != message.sender.run) gated_.erase(message.from);
     }
   }
+  [[nodiscard]] bool has_gate(NodeId peer) const { return gated_.find(peer) != gated_.end(); }
   // A voter with a gate that can lead, or `nobody`.
   [[nodiscard]] NodeId gated_voter(const Cluster& cluster) const {
     for (const auto& [peer, run] : gated_) {
@@ -94,6 +95,9 @@ class HeldAppends {
   std::size_t held_bytes_ = 0;
 };
 
+// Whether a node with or without a gate may be a member of this cluster. Error: `invalid`.
+[[nodiscard]] Result<void> check_own_gate(const Configuration& configuration, bool has_gate);
+
 struct DataGateNeeds {
   Runtime& node;
   LogStore& log;
@@ -138,6 +142,11 @@ class DataGate : private DataGateNeeds {
   // The commands that wait for their data.
   [[nodiscard]] std::size_t waiting() const { return proposals_.size(); }
 
+  [[nodiscard]] Result<void> check_program() const {
+    return check_own_gate(*raft.configurations().current(), user_gate != nullptr);
+  }
+  // Whether this leader should record that the cluster has a gate. `is_founding`: it has run since it founded the cluster.
+  [[nodiscard]] bool should_be_recorded(bool is_founding) const;
   [[nodiscard]] NodeId gated_voter() const;
   [[nodiscard]] bool lacks_data(Index after) const;
   [[nodiscard]] bool blocks_followers() const;

@@ -126,6 +126,7 @@ struct PlainConfiguration {
   std::optional<std::vector<std::uint64_t>> skipped = {};
   std::optional<PlainHistory> history = {};
   std::optional<std::uint32_t> unused_versions = {};
+  std::optional<bool> has_gate = {};
 };
 
 template <SameAs<PlainHistory> Plain, class Field>
@@ -163,6 +164,7 @@ void for_each_field(Plain& configuration, Field&& field) {
   field("skipped", configuration.skipped);
   field("history", configuration.history);
   field("unused_versions", configuration.unused_versions);
+  field("has_gate", configuration.has_gate);
 }
 
 PlainMember plain_of(const Member& member, bool joint) {
@@ -219,6 +221,7 @@ std::string to_json(const Configuration& configuration) {
   if (configuration.changed_at != Index()) plain.changed_at = configuration.changed_at.value();
   if (configuration.machine_version != 1) plain.machine_version = configuration.machine_version;
   if (configuration.unused_versions != 0) plain.unused_versions = configuration.unused_versions;
+  if (configuration.has_gate) plain.has_gate = true;
   if (!configuration.skipped.empty()) {
     std::ranges::transform(configuration.skipped, std::back_inserter(plain.skipped.emplace()), &Index::value);
   }
@@ -236,6 +239,7 @@ Result<Configuration> parse_configuration(std::string_view json) {
   configuration.changed_at = Index(plain.changed_at.value_or(0));
   configuration.machine_version = plain.machine_version.value_or(1);
   configuration.unused_versions = plain.unused_versions.value_or(0);
+  configuration.has_gate = plain.has_gate.value_or(false);
   for (const std::uint64_t index : plain.skipped.value_or(std::vector<std::uint64_t>()))
     configuration.skipped.emplace_back(index);
   if (const auto& history = plain.history) {

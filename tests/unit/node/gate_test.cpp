@@ -1,6 +1,8 @@
 // Entries that refer to data outside the log (AppendGate).
 #include <set>
 
+#include <gmock/gmock.h>
+
 #include "cluster.hpp"
 
 namespace keel::test {
@@ -38,6 +40,7 @@ class FakeGate final : public AppendGate {
     done(DataPiece{found->second.size(), Payload::copy_of(bytes_of(found->second.substr(offset, max_bytes)))});
   }
   void log_starts_at(Index first) override { log_starts.push_back(first); }
+  [[nodiscard]] bool is_in_use() const override { return !data.empty(); }
 
   void arrive(const std::string& name) {
     data[name] = "data of " + name;
@@ -400,6 +403,92 @@ TEST_F(NodeGate, CommandsAreAcceptedWhenTheLastGateIsGone) {
     cluster.run();
     EXPECT_TRUE(command->ok()) << command->text();
   }
+}
+
+// A cluster of format level 5 that was founded without a gate.
+class GateRecord : public ::testing::Test {
+ protected:
+  GateRecord() {
+    cluster.elect(1);
+    const auto raised = cluster.change(1, {}, {.cluster = {.format_level = format_with_tagged_fields}});
+    wait();
+    EXPECT_TRUE(raised->ok()) << raised->text();
+  }
+  void wait() {
+    for (int i = 0; i < 80; ++i) {
+      cluster.executor.advance(50ms);
+      cluster.run();
+    }
+  }
+  Result<void> restart(std::uint64_t id, bool with_gate) {
+    cluster.crash(id);
+    cluster.servers.at(id).gate = with_gate ? std::make_unique<FakeGate>() : nullptr;
+    auto started = cluster.try_start(id);
+    wait();
+    return started;
+  }
+  void store_a_file(std::uint64_t id) {
+    static_cast<FakeGate&>(*cluster.servers.at(id).gate).data["a"] = "";
+    wait();
+  }
+  bool is_recorded(std::uint64_t id) { return cluster.node(id).raft().configurations().current()->has_gate; }
+  bool runs(std::uint64_t id) { return cluster.node(id).status().state == NodeState::running; }
+  std::uint64_t leader() { return cluster.node(1).raft().leader().value(); }
+
+  TestCluster cluster{3};
+};
+
+TEST_F(GateRecord, RollingRestartStopsNobodyAndCanBeUndoneUntilItIsComplete) {
+  ASSERT_TRUE(restart(1, true));
+  ASSERT_TRUE(restart(2, true));
+  EXPECT_TRUE(runs(3));
+  ASSERT_TRUE(restart(2, false));
+  ASSERT_TRUE(restart(2, true));
+  ASSERT_TRUE(restart(3, true));
+  EXPECT_TRUE(is_recorded(2));
+  const auto refused = restart(2, false);
+  ASSERT_FALSE(refused);
+  EXPECT_THAT(refused.error().message, testing::HasSubstr("has no gate"));
+  EXPECT_TRUE(restart(2, true));
+}
+
+TEST_F(GateRecord, WitnessWithoutGateStopsWhenTheGateIsUsed) {
+  const auto demoted = cluster.change(1, {{.id = NodeId(3), .role = MemberRole::witness}});
+  wait();
+  ASSERT_TRUE(demoted->ok()) << demoted->text();
+  ASSERT_TRUE(restart(1, true));
+  ASSERT_TRUE(restart(2, true));
+  store_a_file(1);
+  store_a_file(2);
+  EXPECT_FALSE(runs(3));
+  const auto file = cluster.submit(1, "file a");
+  wait();
+  EXPECT_TRUE(file->ok()) << file->text();
+  EXPECT_TRUE(restart(3, true));
+  EXPECT_TRUE(runs(3));
+}
+
+TEST_F(GateRecord, NeverStopsAMemberThatTheMajorityNeeds) {
+  ASSERT_TRUE(restart(1, true));
+  ASSERT_TRUE(restart(2, true));
+  cluster.crash(2);
+  wait();
+  store_a_file(1);
+  ASSERT_EQ(leader(), 1u);
+  EXPECT_FALSE(is_recorded(1));
+  const auto plain = cluster.submit(1, "plain");
+  wait();
+  EXPECT_TRUE(plain->ok()) << plain->text();
+}
+
+TEST_F(GateRecord, JoinerWithoutGateStopsBeforeItVotes) {
+  for (const std::uint64_t id : {1, 2, 3})
+    ASSERT_TRUE(restart(id, true));
+  cluster.join(4);
+  (void)cluster.change(leader(), {{.id = NodeId(4), .directory = cluster.node(4).status().directory}});
+  wait();
+  EXPECT_FALSE(runs(4));
+  EXPECT_FALSE(cluster.node(leader()).raft().cluster().is_voter(NodeId(4)));
 }
 
 }  // namespace

@@ -44,6 +44,22 @@ void ContentStore::fetch_one(ContentId id, NodeId from, Completion<void> done) {
     const auto likely = std::ranges::find(arrival->members, from);
     if (likely != arrival->members.end() && std::next(likely) != arrival->members.end())
       std::rotate(arrival->members.begin(), likely, std::next(likely));
+  } else if (arrival->is_listed) {
+    for (const NodeId member : host_->sources()) {
+      if (std::ranges::count(arrival->members, member) == 0) arrival->members.push_back(member);
+    }
+  }
+  arrival->waiting.push_back(std::move(done));
+  start_arrivals();
+}
+
+// Asks only the member that has listed the content. A member that is down would cost several timeouts for each content.
+void ContentStore::fetch_listed(ContentId id, NodeId member, Completion<void> done) {
+  std::unique_ptr<Arrival>& arrival = arrivals_[id];
+  if (arrival == nullptr) {
+    arrival = std::make_unique<Arrival>(Arrival{.number = ++last_arrival_, .members = {member}, .is_listed = true});
+  } else if (std::ranges::count(arrival->members, member) == 0) {
+    arrival->members.push_back(member);
   }
   arrival->waiting.push_back(std::move(done));
   start_arrivals();
@@ -66,13 +82,12 @@ void ContentStore::start_arrivals() {
 void ContentStore::fetch_as_told(ContentId id) {
   options_.fetch(id, [this, id, weak = std::weak_ptr(alive_)](Result<std::vector<std::byte>> bytes) {
     if (weak.expired()) return;
-    if (!bytes) return end_arrival(id, std::unexpected(std::move(bytes).error()));
-    if (bytes->size() > options_.max_content_bytes || ContentId::of(*bytes) != id) {
-      return end_arrival(id,
-                         fail(ErrorCode::corrupt, fmt::format("ContentOptions::fetch returned {} bytes that are not "
-                                                              "content {}",
-                                                              bytes->size(), to_string(id))));
+    if (bytes && (bytes->size() > options_.max_content_bytes || ContentId::of(*bytes) != id)) {
+      bytes = fail(ErrorCode::corrupt, fmt::format("ContentOptions::fetch returned {} bytes that are not content {}",
+                                                   bytes->size(), to_string(id)));
     }
+    if (!bytes && arrivals_.contains(id) && arrivals_.at(id)->is_listed) return ask_for_piece(id);
+    if (!bytes) return end_arrival(id, std::unexpected(std::move(bytes).error()));
     store(id, Payload::copy_of(*bytes), [this, id](Result<void> stored) { end_arrival(id, std::move(stored)); });
   });
 }

@@ -28,7 +28,8 @@ struct ContentStore::Arrival {
   std::size_t asked = 0;        // the position in `members` of the member that is being asked
   int timeouts = 0;             // consecutive timeouts of the member that is being asked
   bool runs = false;
-  Payload bytes = {};  // the whole content, filled up to `offset`
+  bool is_listed = false;  // the first of `members` has said that it has the content
+  Payload bytes = {};      // the whole content, filled up to `offset`
   std::uint64_t offset = 0;
   std::size_t piece = first_piece;  // the most to ask for: adapts to the speed of the network
   std::vector<Completion<void>> waiting = {};

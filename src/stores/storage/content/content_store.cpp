@@ -1,4 +1,5 @@
-// The files of a ContentStore, and reading them. content_arrival.cpp gets them from other members.
+// The files of a ContentStore, and reading them. content_arrival.cpp gets them from other members, and
+// content_copy.cpp finds those that a snapshot needs.
 #include "keel/storage/content_store.hpp"
 
 #include <algorithm>
@@ -275,9 +276,10 @@ std::vector<ContentId> ContentStore::references_of(const Entry& entry) const {
   return options_.references(as_text(command));
 }
 
-// Serves a piece of a content to another member.
+// Serves a piece of a content, or a page of the list of contents, to another member.
 void ContentStore::read(std::string_view name, std::uint64_t offset, std::size_t max_bytes,
                         Completion<DataPiece> done) {
+  if (auto page = list_page(name, Index(offset))) return done(std::move(*page));
   const auto id = ContentId::parse(name);
   if (!id) return done(fail(ErrorCode::not_found, "no content has such a name"));
   load(*id, [offset, max_bytes, done = std::move(done)](Result<Payload> content) mutable {

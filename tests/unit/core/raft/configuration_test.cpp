@@ -98,11 +98,36 @@ TEST(Configuration, DecodesArbitraryBytesSafely) {
 
 TEST(Configuration, RefusesUnknownVersion) {
   Bytes newer = bytes_of(encode(rich()));
-  newer[0] = std::byte{9};
+  newer[0] = std::byte{10};
   const auto read = decode_configuration(newer);
   ASSERT_FALSE(read);
   EXPECT_EQ(read.error().code, ErrorCode::wrong_version);
-  EXPECT_EQ(read.error().message, "configuration entry: version 9, this build reads 4 to 8");
+  EXPECT_EQ(read.error().message, "configuration entry: version 10, this build reads 4 to 9");
+}
+
+TEST(Configuration, RecordsTheGateOnlyFromLevelFiveOn) {
+  Configuration members = rich();
+  members.format_level = 4;
+  EXPECT_FALSE(with_records(members, {.has_gate = true}).has_gate);
+  members = with_records(members, {.format_level = 5, .has_gate = true});
+  EXPECT_TRUE(with_records(members, {}).has_gate);
+  EXPECT_EQ(decode_configuration(encode(members).bytes()).value(), members);
+  members.format_level = 4;
+  EXPECT_FALSE(validate(members));
+}
+
+TEST(Configuration, RefusesUnknownAndRepeatedTags) {
+  const auto read_with = [](std::initializer_list<int> tags) {
+    Bytes bytes = bytes_of(encode(with_records(rich(), {.format_level = 5})));
+    for (const int tag : tags)
+      bytes.push_back(static_cast<std::byte>(tag));
+    return decode_configuration(bytes);
+  };
+  EXPECT_FALSE(read_with({}).value().has_gate);
+  EXPECT_TRUE(read_with({1}).value().has_gate);
+  EXPECT_EQ(read_with({0}).error().code, ErrorCode::corrupt);
+  EXPECT_EQ(read_with({1, 1}).error().code, ErrorCode::corrupt);
+  EXPECT_EQ(read_with({1, 255}).error().code, ErrorCode::wrong_version);
 }
 
 struct Bad {

@@ -113,6 +113,15 @@ TEST_F(Recovery, RefusesToLeaveOutTheLogOfAnotherStore) {
   EXPECT_EQ(started(options("new"))->state(), last.reply.substr(0, last.reply.find('b')));
 }
 
+TEST_F(Recovery, MemberDoesNotStartWithoutTheClustersGate) {
+  wrapper_ = Wrapper::gate;
+  const Applied last = started(options("old"))->submit("a");
+  wrapper_ = Wrapper::none;
+  EXPECT_TRUE(fails(program(options("old"))->open(), ErrorCode::invalid, "has no gate"));
+  wrapper_ = Wrapper::gate;
+  EXPECT_EQ(started(options("old"))->state(), last.reply);
+}
+
 TEST_F(Recovery, DoesNotStartWithoutTheFilesOfItsEntries) {
   wrapper_ = Wrapper::gate;
   auto old = started(options("old"));

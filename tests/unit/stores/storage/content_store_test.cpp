@@ -112,6 +112,11 @@ class ContentStores : public ::testing::Test {
   }
   Result<ContentId> put(std::uint64_t id, std::string_view bytes) { return wait(store(id).put(bytes)); }
   Result<std::string> get(std::uint64_t id, const ContentId& content) { return wait(store(id).get(content)); }
+  Result<void> copy(std::uint64_t to, std::uint64_t from, std::uint64_t snapshot) {
+    auto [done, future] = make_future<void>();
+    store(to).fetch_for_snapshot(Index(snapshot), NodeId(from), std::move(done));
+    return wait(std::move(future));
+  }
 
   TestExecutor executor;
   std::vector<std::unique_ptr<Member>> members;
@@ -124,6 +129,42 @@ TEST(ContentId, IsTheSameOnEveryMachine) {
                                   "+" + std::string(31, '1'), std::string(15, '1') + " " + std::string(16, '1')}) {
     EXPECT_EQ(ContentId::parse(text), std::nullopt) << text;
   }
+}
+
+TEST_F(ContentStores, SnapshotBringsAllPagesButNotWhatWasReleasedBeforeIt) {
+  for (int i = 0; i < 600; ++i)
+    ASSERT_TRUE(put(1, std::to_string(i)));
+  store(1).release(id_of("7"), Index(20));
+  store(1).release(id_of("8"), Index(21));
+  ASSERT_TRUE(copy(2, 1, 20));
+  EXPECT_EQ(store(2).contents().size(), 599u);
+  EXPECT_FALSE(store(2).has(id_of("7")));
+}
+
+TEST_F(ContentStores, SnapshotKeepsWhatOnlyTheReceiverHasReleased) {
+  ASSERT_TRUE(put(1, "again"));
+  ASSERT_TRUE(put(2, "again"));
+  store(2).release(id_of("again"), Index(5));
+  ASSERT_TRUE(copy(2, 1, 20));
+  store(2).release(id_of("again"), Index(6));  // its machine still applies old entries
+  store(2).log_starts_at(Index(21));
+  EXPECT_TRUE(store(2).has(id_of("again")));
+}
+
+TEST_F(ContentStores, SilenceDoesNotProveThatAListedContentIsGone) {
+  ASSERT_TRUE(put(1, "picture"));
+  members.at(0)->spoil = [this](DataPiece&) { members.at(0)->is_silent = true; };  // after the list
+  EXPECT_FALSE(copy(2, 1, 20));
+}
+
+TEST_F(ContentStores, SnapshotFallsBackToTheMemberIfTheOwnWayFails) {
+  ASSERT_TRUE(put(1, "picture"));
+  make(2, [](ContentOptions& options) {
+    options.fetch = [](ContentId, Completion<std::vector<std::byte>> done) { done(fail(ErrorCode::io, "no server")); };
+  });
+  ASSERT_TRUE(start(2));
+  ASSERT_TRUE(copy(2, 1, 20));
+  EXPECT_TRUE(store(2).has(id_of("picture")));
 }
 
 TEST_F(ContentStores, KeepsContentOverARestart) {
