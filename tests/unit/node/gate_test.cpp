@@ -102,7 +102,8 @@ class NodeGate : public ::testing::Test {
     }
   }
 
-  TestCluster cluster{3};
+  // Below format level 5 the gate is not recorded, so a member without one can run.
+  TestCluster cluster{3, [](NodeOptions& options) { options.founding_format = 4; }};
 };
 
 TEST_F(NodeGate, FollowerAcknowledgesEntryOnlyWithItsData) {
