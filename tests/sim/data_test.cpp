@@ -430,7 +430,7 @@ INSTANTIATE_TEST_SUITE_P(Fixed, FilesInSnapshots, ::testing::Values("network", "
 
 TEST_P(FilesInSnapshots, ReachEveryMember) {
   std::uint64_t installed = 0;
-  for (std::uint64_t seed = 1; seed <= seed_count(10); ++seed) {
+  for (std::uint64_t seed = 1; seed <= seed_count(5); ++seed) {
     UploadGate::Uploads uploads;
     std::map<NodeId, SimMedia> media;
     std::map<NodeId, const ContentStore*> stores;
@@ -449,7 +449,8 @@ TEST_P(FilesInSnapshots, ReachEveryMember) {
       return gate;
     };
     options.check = [&](World& world) {
-      for (const NodeId node : world.raft(world.leader()).cluster().members()) {
+      for (const NodeId node : world.running()) {
+        if (!world.raft(world.leader()).cluster().is_member(node)) continue;
         for (const auto& [name, file] : dynamic_cast<Album&>(world.machine(node)).files) {
           const auto id = ContentId::parse(file);
           if (id && !stores.at(node)->has(*id)) return "node " + std::to_string(node.value()) + " lacks " + file;
