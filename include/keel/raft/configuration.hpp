@@ -97,6 +97,8 @@ inline constexpr std::uint16_t format_with_histories = 3;
 inline constexpr std::uint16_t format_with_host_facts = 4;
 // From this format level on, configurations record the schema of a typed machine, and the version that its data needs.
 inline constexpr std::uint16_t format_with_schemas = 4;
+// From this format level on, configurations end with a list of tagged fields, such as `has_gate`.
+inline constexpr std::uint16_t format_with_tagged_fields = 5;
 
 // The position at which a restored cluster is to begin. Until its log has moved there, it takes no commands and no
 // changes.
@@ -133,6 +135,8 @@ struct Configuration {
   std::uint32_t unused_versions = 0;
   std::string schema = {};  // likewise: what its commands and its state may contain (docs/internals/formats.md)
   std::optional<PendingStart> pending_start = {};  // at any format level
+  // From format level 5 on: commands may refer to data outside the log, so a member without an AppendGate does not run.
+  bool has_gate = false;
 
   [[nodiscard]] const Member* find(NodeId id) const;
   // The version that the log and the snapshots need. It never falls, and a program with a lower one does not start.
@@ -158,6 +162,7 @@ struct Records {
   std::uint32_t offered_version = 0;  // that all members have, without being used; may be lower than before
   std::optional<std::string> schema = {};
   std::optional<PendingStart> pending_start = {};  // at any format level
+  bool has_gate = false;  // ignored if false, and below `format_with_tagged_fields`
 };
 [[nodiscard]] Configuration with_records(Configuration configuration, const Records& records);
 
