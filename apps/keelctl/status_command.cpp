@@ -45,7 +45,8 @@ std::string lag_of(const MemberReport& member) { return member.lag ? fmt::format
 
 // `not_ready` is also told to callers without credentials, so it leaves out why a node has failed.
 std::string state_of(const NodeReport& node) {
-  return node.failure ? "failed: " + *node.failure : node.not_ready.value_or("ready");
+  if (node.failure) return "failed: " + *node.failure;
+  return node.not_ready.value_or(node.writes_refused ? "refuses writes: " + *node.writes_refused : "ready");
 }
 
 std::string line_of(const NodeReport& node, const NodeReport& leader) {

@@ -10,7 +10,9 @@ export class Browser {
     const browser = new Browser(driver);
     try {
       browser.base = `http://127.0.0.1:${port}`;
-      const args = ['--headless=new', '--no-sandbox', '--disable-gpu', '--disable-dev-shm-usage',
+      const args = ['--headless=new', '--disable-gpu', '--disable-dev-shm-usage', '--disable-quic', '--no-first-run',
+        '--disable-background-networking', '--disable-component-update', '--disable-sync',
+        ...(process.getuid() === 0 ? ['--no-sandbox'] : []),
         '--window-size=1500,950', '--force-device-scale-factor=1', ...flags];
       const session = await browser.call('POST', '/session', {capabilities: {alwaysMatch: {
         browserName: 'chrome', timeouts: {script: patience, pageLoad: patience},
@@ -34,15 +36,29 @@ export class Browser {
 
   open(url) { return this.call('POST', '/url', {url}); }
 
+  back() { return this.call('POST', '/back', {}); }
+
+  // Runs `task` with a page of this width in pixels, which may be less than a window can have.
+  async withWidth(width, task) {
+    const emulate = (name, params) => this.call('POST', '/goog/cdp/execute', {cmd: `Emulation.${name}DeviceMetricsOverride`, params});
+    await emulate('set', {width, height: 900, deviceScaleFactor: 1, mobile: false});
+    await this.until(`innerWidth === ${width}`);
+    await task();
+    await emulate('clear', {});
+  }
+
   // Evaluates an expression in the page.
   value(expression, ...args) {
     return this.call('POST', '/execute/sync', {script: `return (${expression});`, args});
   }
 
-  // Waits until an expression is true. It is evaluated once per frame.
+  // Waits until an expression is true, and returns its value if that is a text. It is evaluated once per frame.
   until(expression) {
     const script = `const done = arguments[0];
-      const look = () => { if (${expression}) done(true); else requestAnimationFrame(look); };
+      const look = () => {
+        const value = (${expression});
+        if (value) done(typeof value === 'string' ? value : true); else requestAnimationFrame(look);
+      };
       look();`;
     return this.call('POST', '/execute/async', {script, args: []});
   }

@@ -313,9 +313,11 @@ AdminOptions KvProcess::admin_options() {
           .token_file = readable_token_file(settings_),
           .host_names = {settings_.admin->host},
           .version = KEEL_VERSION,
-          .metrics = [this](MetricsText& metrics) {
-            if (server_) add_metrics(*server_, metrics);
-          }};
+          .metrics =
+              [this](MetricsText& metrics) {
+                if (server_) add_metrics(*server_, metrics);
+              },
+          .why_writes_are_refused = [this] { return server_ ? server_->why_writes_are_refused() : std::string(); }};
 }
 
 void KvProcess::tune(TcpOptions& options) {

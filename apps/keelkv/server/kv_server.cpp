@@ -310,4 +310,15 @@ void KvServer::state_replaced() {
 
 Index KvServer::applied() const { return std::max(machine_.applied_index(), replica_.status().raft.applied); }
 
+std::string KvServer::why_writes_are_refused() const {
+  const std::uint64_t data = machine_.applied_memory();
+  const std::uint64_t limit = max_memory();
+  if (!refusals_.is_full(data, limit, executor_.now())) return {};
+  const bool is_maxmemory = limit == keelkv::max_memory(settings_);
+  return fmt::format("{} allows {} bytes of data, and a write that needs more than the remaining {} fails with OOM; {}",
+                     is_maxmemory ? "maxmemory" : "this node's memory", limit, MemoryRefusals::room(data, limit),
+                     is_maxmemory ? "delete keys, or raise maxmemory on every node"
+                                  : "restart the nodes one at a time, or give them more memory");
+}
+
 }  // namespace keelkv

@@ -24,6 +24,7 @@
 #include "keelkv/server/contact_watch.hpp"
 #include "keelkv/server/gate.hpp"
 #include "keelkv/server/kv_replica.hpp"
+#include "keelkv/server/memory_refusals.hpp"
 #include "keelkv/server/read_clock.hpp"
 #include "keelkv/server/resource_limits.hpp"
 #include "keelkv/server/roster.hpp"
@@ -125,6 +126,9 @@ class KvServer final : private EntryObserver {
   // The limit for the data, in bytes; 0: none. It is below maxmemory while the process is short of memory.
   [[nodiscard]] std::uint64_t max_memory() const { return std::min(keelkv::max_memory(settings_), resident_limit_); }
   void set_resident_limit(std::uint64_t data) { resident_limit_ = data; }
+  void note_refusal_for_memory() { refusals_.refused(machine_.applied_memory(), max_memory(), executor_.now()); }
+  // For the admin port; empty if writes fit into memory.
+  [[nodiscard]] std::string why_writes_are_refused() const;
   [[nodiscard]] WriteAdmissionQueue& write_line() { return write_line_; }
   [[nodiscard]] const WriteAdmissionQueue& write_line() const { return write_line_; }
   [[nodiscard]] AbandonedWrites& abandoned_writes() { return abandoned_writes_; }
@@ -176,6 +180,7 @@ class KvServer final : private EntryObserver {
   KvGate gate_{*this};
   Roster roster_;
   KvCounters counters_;
+  MemoryRefusals refusals_;
   WriteAdmissionQueue write_line_;
   AbandonedWrites abandoned_writes_;
   ClientTurns turns_{executor_};

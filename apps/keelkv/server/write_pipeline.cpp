@@ -67,6 +67,7 @@ bool WritePipeline::fits_memory(const AdmissionCost& cost) const {
 }
 
 std::string_view WritePipeline::out_of_memory() {
+  server_.note_refusal_for_memory();
   if (server_.counters().refused_for_memory++ == 0 && server_.max_memory() == max_memory(server_.settings())) {
     server_.log().warn("refusing writes: the data takes {} bytes and maxmemory is {}; delete keys or raise maxmemory",
                        server_.machine().store().memory(), max_memory(server_.settings()));

@@ -25,6 +25,10 @@ struct AdminOptions {
   // Adds your program's metrics. Called on the replica's thread for each request for metrics. With
   // ReplicaOptions::machine_thread it runs on that thread, and is left out if that takes more than a second.
   std::function<void(MetricsText&)> metrics = {};
+  // Says why your program refuses writes that Keel would accept, such as at a limit of its own, or returns an empty
+  // text. The admin page and `keelctl status` show it. The node stays ready, because it still serves reads and
+  // deletions. Called on the replica's thread for each request for the status, also with ReplicaOptions::machine_thread.
+  std::function<std::string()> why_writes_are_refused = {};
 };
 
 }  // namespace keel

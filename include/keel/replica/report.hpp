@@ -95,6 +95,8 @@ struct NodeReport {
   std::optional<std::string> results_changed = {};         // what this node's release has changed, and what to do
   std::optional<std::uint64_t> used_machine_version = {};  // only while it is below `cluster_machine_version`
   std::optional<std::vector<std::uint64_t>> held = {};     // the ids that are held out, if there are any
+  std::optional<std::string> writes_refused = {};          // see AdminOptions::why_writes_are_refused
+  std::optional<bool> removed = {};                        // only if the node knows that it was removed
 
   bool operator==(const NodeReport&) const = default;
 };

@@ -91,6 +91,8 @@ void for_each_field(Report& report, Field&& field) {
   field("log_holder", report.log_holder);
   field("used_machine_version", report.used_machine_version);
   field("held", report.held);
+  field("writes_refused", report.writes_refused);
+  field("removed", report.removed);
 }
 
 namespace {

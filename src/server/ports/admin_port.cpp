@@ -45,6 +45,14 @@ AdminAnswer yes_or_no(const std::string& why_not) {
   return {.body = "{\"ok\":true}\n"};
 }
 
+std::string why_writes_are_refused(const AdminOptions& options) {
+  try {
+    return options.why_writes_are_refused ? options.why_writes_are_refused() : "";
+  } catch (...) {
+    return "unknown, because `AdminOptions::why_writes_are_refused` threw an exception";
+  }
+}
+
 // The HTTP status for a command that failed.
 unsigned status_of(ErrorCode code) {
   switch (code) {
@@ -296,6 +304,8 @@ AdminAnswer Admin::ready(const AdminRequest&) { return yes_or_no(why_not_ready(n
 AdminAnswer Admin::status(const AdminRequest&) {
   NodeReport report = report_of(view());
   if (parts_.groups != nullptr) parts_.groups->add_to(report);
+  if (was_removed()) report.removed = true;
+  if (std::string why = why_writes_are_refused(options_); !why.empty()) report.writes_refused = std::move(why);
   return {.body = to_json(report) + "\n"};
 }
 
@@ -493,6 +503,18 @@ void Admin::backup_part(const AdminRequest& request, Answer answer) {
                     : parts_.group.read_backup(index, offset, std::move(send));
 }
 
+void Admin::watch_connections() {
+  look_again_.after(ConnectionWatch::interval, [this] {
+    if (!was_removed())
+      connections_.look(*node_.raft().configurations().current(), parts_.peers.stats(), parts_.events);
+    watch_connections();
+  });
+}
+
+bool Admin::was_removed() const {
+  return node_.raft().was_removed() || (parts_.events.has_left_cluster() && !node_.raft().is_member());
+}
+
 // Why clients should not be sent to this node; empty if the node is ready.
 std::string Admin::why_not_ready(const NodeStatus& status) const {
   if (status.failure) return std::string(has_failed);
@@ -502,7 +524,8 @@ std::string Admin::why_not_ready(const NodeStatus& status) const {
   const Raft& raft = node_.raft();
   if (raft.leader() == nobody && !status.is_joining && is_held_out(*status.members, raft.options().id))
     return why_held_out(raft.options().id) + ", and restart it";
-  if (raft.leader() == nobody && (raft.was_removed() || (!raft.is_member() && !raft.lacks_entries())))
+  if (was_removed()) return "this node was removed, and is not a member any more";
+  if (raft.leader() == nobody && !raft.is_member() && !raft.lacks_entries())
     return "no leader known, and this node is not a member";
   return std::string(describe(status.readiness));  // the error may name the leader's address
 }
@@ -542,6 +565,7 @@ Result<std::unique_ptr<Admin>> Admin::open(AdminOptions options, Parts parts) {
   });
   if (!listening) return cannot_listen(admin->options_.listen, admin_port, listening.error().message);
   admin->address_ = listening->text();
+  admin->watch_connections();
   return admin;
 }
 

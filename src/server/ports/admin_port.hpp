@@ -12,6 +12,7 @@
 #include "server/ports/access_routes.hpp"
 #include "server/ports/admin_auth.hpp"
 #include "server/ports/client_port.hpp"
+#include "server/ports/connection_watch.hpp"
 #include "server/ports/event_record.hpp"
 #include "server/ports/group_admin.hpp"
 #include "server/ports/node_view.hpp"
@@ -28,7 +29,7 @@ class Admin {
     std::string cluster;
     GroupCore& group;
     const TcpHub& peers;
-    const EventRecord& events;
+    EventRecord& events;
     Platform& platform;
     Guard& guard;
     AccessEditor& editor;
@@ -47,6 +48,7 @@ class Admin {
     server_.stop();
     auth_.stop();
     program_metrics_.stop();
+    look_again_.cancel();
   }
   [[nodiscard]] const std::string& address() const { return address_; }  // numeric
 
@@ -81,6 +83,8 @@ class Admin {
   void backup(const AdminRequest& request, Answer answer);
   void backup_part(const AdminRequest& request, Answer answer);
 
+  void watch_connections();
+  [[nodiscard]] bool was_removed() const;
   [[nodiscard]] std::string why_not_ready(const NodeStatus& status) const;
   [[nodiscard]] NodeView view();
 
@@ -90,6 +94,8 @@ class Admin {
   AdminAuth auth_;
   AccessRoutes access_routes_{parts_.guard, parts_.editor, parts_.peers, node_.raft().options().id};
   ProgramMetrics program_metrics_{options_.metrics, parts_.threaded, parts_.platform.executor()};
+  ConnectionWatch connections_;
+  ScopedTimer look_again_{parts_.platform.executor()};
   const Instant started_;
   bool is_closing_ = false;
   HttpServer server_;

@@ -1,12 +1,17 @@
 #include "server/ports/event_record.hpp"
 
 #include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
 
 #include "keel/base/json.hpp"
 #include "runtime/events/event_text.hpp"
 
 namespace keel {
 namespace {
+
+constexpr std::size_t most_election_texts = 64;
 
 std::uint64_t milliseconds(WallTime time) { return static_cast<std::uint64_t>(time.time_since_epoch().count()); }
 
@@ -20,18 +25,46 @@ EventMask EventRecord::wants() const {
 }
 
 void EventRecord::on_event(const Event& event) {
-  if (const auto* raft = std::get_if<RaftEvent>(&event.what)) {
+  const auto* raft = std::get_if<RaftEvent>(&event.what);
+  if (raft != nullptr) {
     if ((wants() & (EventMask{1} << raft->index())) == 0) return;  // wanted by another observer
     const auto* campaign = std::get_if<CampaignStarted>(raft);
     const auto* change = std::get_if<LeaderChanged>(raft);
     if (campaign != nullptr && !campaign->pre_vote) ++elections_;
     if (change != nullptr && change->leader != nobody) ++leader_changes_;
   }
+  if (std::holds_alternative<LeftCluster>(event.what)) has_left_cluster_ = true;
+  std::string text = describe_what(event.what).substr(0, longest_text);
+  if (raft != nullptr && repeats_attempt(*raft, text)) return;
+  append({executor_.wall_now(), is_error(event.what), event_name(event.what), std::move(text),
+          event_sentence(event.what).substr(0, longest_text)});
+}
+
+void EventRecord::add(std::string_view name, std::string_view fields, std::string_view sentence, bool is_error) {
+  append({executor_.wall_now(), is_error, name, fmt::format("{} {}", name, fields).substr(0, longest_text),
+          std::string(sentence.substr(0, longest_text))});
+}
+
+void EventRecord::append(Line line) {
   if (lines_.size() == most_events) lines_.pop_front();
-  lines_.push_back({executor_.wall_now(), is_error(event.what), event_name(event.what),
-                    describe_what(event.what).substr(0, longest_text),
-                    event_sentence(event.what).substr(0, longest_text)});
+  lines_.push_back(std::move(line));
   ++last_;
+}
+
+// Without a majority, the same pre-vote is held every election timeout. Its lines would soon push the cause of the
+// outage out of the record.
+bool EventRecord::repeats_attempt(const RaftEvent& event, const std::string& text) {
+  const auto* role = std::get_if<RoleChanged>(&event);
+  const bool is_attempt = std::holds_alternative<CampaignStarted>(event) || std::holds_alternative<VoteCast>(event) ||
+                          (role != nullptr && role->role == RoleName::candidate);
+  if (!is_attempt) {
+    if (role != nullptr || std::holds_alternative<TermChanged>(event) || std::holds_alternative<LeaderChanged>(event))
+      attempts_.clear();
+    return false;
+  }
+  if (std::ranges::find(attempts_, text) != attempts_.end()) return true;
+  if (attempts_.size() < most_election_texts) attempts_.push_back(text);
+  return false;
 }
 
 std::string EventRecord::json(std::uint64_t run, std::uint64_t after) const {

@@ -52,7 +52,8 @@ MemberReport report_of(const Member& member, const NodeView& view) {
   if (peer == peers.end()) return report;
   report.replication = to_string(peer->state);
   report.match = peer->match.value();
-  report.lag = lag_of(view.status.raft, *peer);
+  // A new leader knows nothing about a peer's log until that peer has answered.
+  if (peer->match != Index() || peer->state != ReplicationState::probe) report.lag = lag_of(view.status.raft, *peer);
   if (peer->last_heard) report.silent_ms = milliseconds(view.now - *peer->last_heard);
   return report;
 }

@@ -12,18 +12,20 @@
 namespace keel {
 namespace {
 
-// How many of the voters that count can fail, so that a majority of each half of the configuration remains.
+// By how many the voters that count exceed a majority, in the weaker half of the configuration; negative if they are
+// no majority.
 template <class Counts>
-std::size_t spare_voters(const Cluster& cluster, Counts counts) {
-  const auto spare_in = [&](std::span<const NodeId> half) {
+std::ptrdiff_t margin_of(const Cluster& cluster, Counts counts) {
+  const auto margin_in = [&](std::span<const NodeId> half) {
     // `nobody` is the seat of a directory that is being replaced.
-    const auto good =
-        static_cast<std::size_t>(std::ranges::count_if(half, [&](NodeId id) { return id != nobody && counts(id); }));
-    return good - std::min(good, (half.size() / 2) + 1);
+    return std::ranges::count_if(half, [&](NodeId id) { return id != nobody && counts(id); }) -
+           ((std::ssize(half) / 2) + 1);
   };
-  const std::size_t incoming = spare_in(cluster.incoming());
-  return cluster.joint() ? std::min(incoming, spare_in(cluster.outgoing())) : incoming;
+  const std::ptrdiff_t incoming = margin_in(cluster.incoming());
+  return cluster.joint() ? std::min(incoming, margin_in(cluster.outgoing())) : incoming;
 }
+
+std::size_t at_least_zero(std::ptrdiff_t count) { return static_cast<std::size_t>(std::max<std::ptrdiff_t>(count, 0)); }
 
 std::string tolerance_text(const RedundancyReport& report) {
   const std::size_t failures = report.failures_tolerated;
@@ -60,6 +62,8 @@ RedundancyReport redundancy_report(const NodeStatus& status, const TcpStats& con
   for (const NodeId id : cluster.members()) {
     if (id != self && (groups_tolerate || cluster.is_voter(id)) && !is_present(id)) report.absent.push_back(id.value());
   }
+  if (!cluster.incoming().empty())
+    report.needed = at_least_zero(-margin_of(cluster, [&](NodeId id) { return id == self || is_present(id); }));
   if (status.raft.leader == nobody || cluster.incoming().empty()) {
     report.degraded = true;
     report.summary = "this node is not in touch with a working majority";
@@ -67,8 +71,8 @@ RedundancyReport redundancy_report(const NodeStatus& status, const TcpStats& con
     return report;
   }
 
-  const std::size_t at_best = spare_voters(cluster, [](NodeId) { return true; });
-  std::size_t spare = spare_voters(cluster, is_present);
+  const std::size_t at_best = at_least_zero(margin_of(cluster, [](NodeId) { return true; }));
+  std::size_t spare = at_least_zero(margin_of(cluster, is_present));
   if (status.redundancy) spare = std::min(spare, status.redundancy->failures_tolerated);
   report.failures_tolerated = std::min(spare, groups_tolerate.value_or(spare));
   report.degraded = spare < at_best || !report.absent.empty();
@@ -91,6 +95,7 @@ std::string to_json(const RedundancyReport& report) {
       .add("absent", report.absent)
       .add("summary", report.summary)
       .add("reason", report.reason)
+      .add("needed", report.needed)
       .text();
 }
 

@@ -20,6 +20,7 @@ struct RedundancyReport {
   std::vector<std::uint64_t> absent;  // the members that count, but are not connected to this node
   std::string summary;                // "no further failure is tolerated"
   std::string reason;                 // "node 3 is not connected"; empty if nothing is wrong or lacking
+  std::size_t needed = 0;             // how many more voters this node must be connected to for a majority
 };
 
 // `groups_tolerate` is set on a host: the failures that every group tolerates. Groups may have voters on any host, so

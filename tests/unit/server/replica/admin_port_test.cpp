@@ -11,6 +11,7 @@
 #include "keel/replica/admin_client.hpp"
 #include "reserved_port.hpp"
 #include "server/admin/http_server.hpp"
+#include "server/ports/connection_watch.hpp"
 #include "server/ports/event_record.hpp"
 #include "small_files.hpp"
 #include "temporary_directory.hpp"
@@ -182,6 +183,36 @@ TEST_F(AdminPort, NeedsATokenOutsideThisMachine) {
   EXPECT_THAT(open({.listen = "127.0.0.1:" + std::to_string(port_.number()), .token_file = "/nowhere"}).error().message,
               HasSubstr("cannot read the token from /nowhere"));
   EXPECT_THAT(open({.listen = "here"}).error().message, HasSubstr("invalid address 'here'"));
+}
+
+TEST(EventRecord, KeepsOneOfTheSameAttemptsToBeElected) {
+  test::TestExecutor executor;
+  EventRecord record(NodeId(7), executor);
+  const auto become = [&](RoleName role) {
+    record.on_event({.number = 1, .at = {}, .what = RaftEvent(RoleChanged{.role = role, .term = Term(3)})});
+  };
+  become(RoleName::candidate);
+  become(RoleName::candidate);
+  EXPECT_THAT(record.json(0, 0), HasSubstr(R"("last":1,)"));
+  become(RoleName::follower);
+  become(RoleName::candidate);
+  EXPECT_THAT(record.json(0, 0), HasSubstr(R"("last":3,)"));
+}
+
+TEST(ConnectionWatch, ReportsEachLossAndReturnOnce) {
+  test::TestExecutor executor;
+  EventRecord record(NodeId(1), executor);
+  const Configuration members{.members = {{.id = NodeId(1)}, {.id = NodeId(2), .address = "db2:7101"}}};
+  ConnectionWatch watch;
+  for (const bool connected : {false, true, false, false, true, true}) {
+    TcpStats connections;
+    for (const NodeId peer : {NodeId(2), NodeId(9)})  // node 9 is not a member
+      connections.peers.push_back({.peer = peer, .address = {}, .connected = connected});
+    watch.look(members, connections, record);
+  }
+  EXPECT_THAT(record.json(0, 0),
+              AllOf(HasSubstr(R"("last":2,)"),
+                    ContainsRegex("the connection to node 2 at db2:7101 is lost.*node 2 is connected again")));
 }
 
 TEST(EventRecord, CountsWhatAReaderHasMissed) {

@@ -55,7 +55,17 @@ TEST_F(Tolerance, AFollowerCountsItsConnections) {
   EXPECT_FALSE(without({}).degraded);
   EXPECT_EQ(to_json(without({3})),
             R"({"failures_tolerated":0,"estimated":true,"degraded":true,"absent":[3],)"
-            R"("summary":"no further failure is tolerated","reason":"node 3 is not connected"})");
+            R"("summary":"no further failure is tolerated","reason":"node 3 is not connected","needed":0})");
+}
+
+TEST_F(Tolerance, CountsTheVotersThatAMajorityStillNeeds) {
+  set_members("vvvvvl");
+  status_.not_ready = Error{ErrorCode::no_leader, "no leader known"};
+  EXPECT_EQ(without({4, 5, 6}).needed, 0u);
+  EXPECT_EQ(without({3, 4, 5}).needed, 1u);
+  EXPECT_EQ(without({2, 3, 4, 5}).needed, 2u);
+  set_members("vv-vvv", "vvv---");
+  EXPECT_EQ(without({2, 3}).needed, 1u);
 }
 
 TEST_F(Tolerance, FiveVotersAreDegradedByTheFirstFailure) {
