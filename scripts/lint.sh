@@ -1,19 +1,12 @@
-# A part of ./dev. The linters, and the generated pages that they check.
+# A part of ./dev. The linters, and the generated pages.
 # shellcheck shell=bash disable=SC2154  # ./dev sets the variables
 
-# With --check, generates the pages in build/quick and compares them with the committed ones.
 scenarios() {
-  local folder=docs/scenarios
-  case ${1:-} in
-    --check) folder=build/quick/scenarios ;;
-    "") ;;
-    *) die "unexpected argument '$1'. Usage: ./dev scenarios [--check]" ;;
-  esac
+  (($# == 0)) || die "unexpected argument '$1'. Usage: ./dev scenarios"
   need_node
   build quick scenario
-  node tests/scenario/pages.mjs build/quick/bin/scenario tests/scenario "$folder"
-  [[ $folder == docs/scenarios ]] || diff -r docs/scenarios "$folder" >&2 ||
-    die "docs/scenarios is outdated: run ./dev scenarios, review the changes, and commit them"
+  node tests/scenario/pages.mjs build/quick/bin/scenario tests/scenario build/scenarios || die "scenarios: see the error above"
+  say "build/scenarios/README.md"
 }
 
 # Every type must have a comment. Functions and members need one only where the name does not say enough.
@@ -70,8 +63,8 @@ lint() {
   build quick unit_layers
   build/quick/bin/unit_layers --gtest_brief=1 || failed+=(layers)
 
-  say "docs/scenarios is up to date"
-  (scenarios --check) || failed+=(scenarios)
+  say "every scenario has a story"
+  (scenarios) || failed+=(scenarios)
 
   ((${#failed[@]} == 0)) || die "lint: ${failed[*]} failed"
   say "lint: all clean"

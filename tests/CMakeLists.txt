@@ -344,11 +344,14 @@ if(TARGET keel-sim AND NOT KEEL_SANITIZE)
                    "${KEEL_CHROMEDRIVER}" "${KEEL_CHROMIUM}" "${CMAKE_CURRENT_BINARY_DIR}/page")
   set(diagrams "${CMAKE_CURRENT_BINARY_DIR}/diagrams")
   keel_npm(trace_diagrams "${CMAKE_CURRENT_SOURCE_DIR}/page" "${diagrams}")
+  set(scenarios)
+  if(TARGET scenario)
+    set(scenarios "$<TARGET_FILE:scenario>")
+  endif()
   add_test(NAME trace_mermaid
            COMMAND "${KEEL_NODE}" "${CMAKE_CURRENT_SOURCE_DIR}/page/mermaid.mjs" "$<TARGET_FILE:keel-sim>"
                    "${KEEL_CHROMEDRIVER}" "${KEEL_CHROMIUM}"
-                   "${diagrams}/node_modules/@mermaid-js/tiny/dist/mermaid.tiny.js" "${diagrams}"
-                   "${PROJECT_SOURCE_DIR}/docs/scenarios")
+                   "${diagrams}/node_modules/@mermaid-js/tiny/dist/mermaid.tiny.js" "${diagrams}" ${scenarios})
   set_tests_properties(trace_page trace_mermaid PROPERTIES TIMEOUT 300 COST 20)
 endif()
 
@@ -359,8 +362,9 @@ if(TARGET keelkv AND NOT KEEL_SANITIZE)
   find_program(KEEL_CHROMEDRIVER chromedriver REQUIRED)
   add_test(NAME admin_page
            COMMAND "${KEEL_NODE}" "${CMAKE_CURRENT_SOURCE_DIR}/page/admin_page.mjs" "$<TARGET_FILE:keelkv>"
-                   "${KEEL_CHROMEDRIVER}" "${KEEL_CHROMIUM}" "${CMAKE_CURRENT_BINARY_DIR}/page")
-  set_tests_properties(admin_page PROPERTIES TIMEOUT 120 COST 8)
+                   "$<TARGET_FILE:upgrade_host>" "${KEEL_CHROMEDRIVER}" "${KEEL_CHROMIUM}"
+                   "${CMAKE_CURRENT_BINARY_DIR}/page")
+  set_tests_properties(admin_page PROPERTIES TIMEOUT 300 COST 25)
 endif()
 
 # The installed manual, likewise.

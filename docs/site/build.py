@@ -15,6 +15,7 @@ import shutil
 import subprocess
 import sys
 import tempfile
+from collections.abc import Iterator
 from html import escape, unescape
 from pathlib import Path
 from typing import Any
@@ -27,7 +28,15 @@ LINK = re.compile(r"\]\(([^):#\s]+)(#[^)\s]*)?\)")
 CODE_BLOCK = re.compile(r"(?ms)(^ *```.*?^ *```$)")
 LANGUAGES = {".cpp": "cpp", ".hpp": "cpp", ".c": "c", ".h": "c", ".py": "python", ".json": "json", ".toml": "toml"}
 # Their thousands of lines would bury the answers that a user looks for.
-NOT_SEARCHED = ("source/", "scenarios/", "CHANGELOG")
+NOT_SEARCHED = ("source/", "CHANGELOG", "search.html")
+SEARCH_PAGE = '''# Search results
+
+<section id="results" aria-live="polite" aria-busy="true"><p>Searching…</p></section>
+'''
+# Doxygen's own search knows neither the manual nor a name with its class.
+API_SEARCH = ('<form action="../search.html" role="search" style="position: absolute; top: 8px; right: 8px">'
+              '<input id="search" name="q" type="search" placeholder="Search" aria-label="Search the manual and the API">'
+              '</form>')
 
 
 def version() -> str:
@@ -93,57 +102,6 @@ def with_meanings(page: str) -> str:
                   r"(?P<rows>(?:\|.*\n)+)", explain, page)
 
 
-def drawing_of(diagram: str) -> str:
-    """Draws the part of Mermaid's sequence diagrams that the scenarios use. Mermaid itself would need the network."""
-    row, letter = 26, 6.4  # in pixels; the font is set in site.css
-    names = dict(re.findall(r"(?m)^participant (\w+) as (.*)", diagram))
-    lane = min(290, 680 // max(1, len(names) - 1))
-    x_of = {node: 110 + lane * number for number, node in enumerate(names)}
-    shades: list[str] = []
-    shapes: list[str] = []
-    y, width = row, max(x_of.values()) + 110
-
-    def label(x: float, text: str, kind: str, is_centred: bool = True) -> None:
-        nonlocal width
-        text = re.sub(r"#(\d+);", lambda code: chr(int(code[1])), text)
-        size = round(len(text) * letter) + 12
-        left = max(1, round(x - size / 2 if is_centred else x))
-        width = max(width, left + size + 1)
-        shapes.append(f'<rect class="{kind}" x="{left}" y="{y - 14}" width="{size}" height="18"/>'
-                      f'<text x="{left + 6}" y="{y - 1}">{escape(text)}</text>')
-
-    for node, name in names.items():
-        label(x_of[node], name, "node")
-    shade_tops = []
-    for line in diagram.splitlines():
-        if note := re.fullmatch(r"Note (over|right of) ([\w,]+): (.*)", line):
-            y += row
-            places = [x_of[node] for node in note[2].split(",")]
-            is_over = note[1] == "over"
-            label(sum(places) / len(places) + (0 if is_over else 8), note[3], "note", is_over)
-        elif message := re.fullmatch(r"(\w+)(->>|--x|--\))(\w+): (.*)", line):
-            y += row
-            start, end = x_of[message[1]], x_of[message[3]]
-            back = 8 if end < start else -8
-            label((start + end) / 2, message[4], "message")
-            kind, head = {"->>": ("arrives", f"m{back} -4L{end} {y + 6}l{back} 4z"),
-                          "--)": ("held", f"m{back} -4L{end} {y + 6}l{back} 4"),
-                          "--x": ("lost", f"m{back / 2} -4l{back} 8m0 -8l{-back} 8")}[message[2]]
-            shapes.append(f'<path class="line {kind}" d="M{start} {y + 6}H{end}"/>'
-                          f'<path class="{kind}" d="M{end} {y + 6}{head}"/>')
-            y += 4
-        elif line.startswith("rect "):
-            shade_tops.append(y + 9)
-        elif line == "end":
-            top = shade_tops.pop()
-            shades.append(f'<rect class="shade" y="{top}" width="100%" height="{y + 9 - top}"/>')
-        elif line != "sequenceDiagram" and not line.startswith("participant "):
-            sys.exit(f"the site cannot draw this line of a diagram: {line}")
-    y += row
-    lanes = [f'<path class="lane" d="M{x} {row}V{y}"/>' for x in x_of.values()]
-    return f'<div class="diagram"><svg width="{width}" height="{y}">{"".join(shades + lanes + shapes)}</svg></div>'
-
-
 def write_pages(site: Path) -> None:
     """Copies the pages, and makes a page of each file in the repository that they link to."""
     waiting = sorted(DOCS.rglob("*.md"))
@@ -183,18 +141,43 @@ def sidebar(contents: str) -> list[dict[str, Any]]:
     return [{"Contents": "README.md"}, *parts]
 
 
+def api_entries(site: Path, xml: Path) -> Iterator[dict[str, str]]:
+    """The entries for the search: each type, and each of its members or of a namespace, with its description."""
+    def entry(name: str, described: ElementTree.Element, location: str) -> dict[str, str]:
+        parts = (described.find(part) for part in ("briefdescription", "detaileddescription"))
+        text = " ".join("".join(part.itertext()) for part in parts if part is not None)
+        return {"location": f"api/{location}", "page": "API reference", "title": name, "text": " ".join(text.split())}
+
+    for file in sorted(xml.glob("*.xml")):
+        compound = ElementTree.parse(file).find("compounddef")
+        if compound is None or not (site / f"api/{file.stem}.html").exists():
+            continue
+        kind, scope = compound.get("kind"), compound.findtext("compoundname", "")
+        if kind in ("class", "struct", "concept"):
+            yield entry(scope, compound, f"{file.stem}.html")
+        for member in compound.iterfind("sectiondef/memberdef[@prot='public']"):
+            name = member.findtext("name", "")
+            page, _, anchor = member.get("id", "").rpartition("_1")
+            if page != file.stem or not re.fullmatch(r"\w+", name) or scope.endswith(f"::{name}"):
+                continue  # listed elsewhere, an operator, or a constructor
+            prefix = "" if kind == "file" else f"{scope}::"
+            yield entry(prefix + name, member, f"{page}.html#{anchor}")
+            for value in member.iterfind("enumvalue"):
+                value_prefix = f"{prefix}{name}::" if member.get("strong") == "yes" else prefix
+                yield entry(value_prefix + value.findtext("name", ""), value, f"{page}.html#{anchor}")
+
+
 def write_api(site: Path, work: Path, log: Path) -> list[dict[str, str]]:
-    """Runs Doxygen, and returns the entries for the search."""
+    """Runs Doxygen, and returns the entries for the search. Of a function's overloads, only the first has one."""
     settings = (f'@INCLUDE = docs/Doxyfile\nOUTPUT_DIRECTORY = "{site}"\nWARN_LOGFILE = "{log}"\n'
-                f'GENERATE_TAGFILE = "{work}/api.xml"\nPROJECT_NUMBER = {version()}\n')
+                f'GENERATE_XML = YES\nXML_PROGRAMLISTING = NO\nXML_OUTPUT = "{work}/xml"\nPROJECT_NUMBER = {version()}\n')
     subprocess.run(["doxygen", "-"], input=settings, text=True, cwd=ROOT, check=True)
-    entries = []
-    for compound in ElementTree.parse(work / "api.xml").iter("compound"):
-        if compound.get("kind") in ("class", "struct"):
-            members = {member.findtext("name", ""): None for member in compound.iter("member")}
-            entries.append({"location": f"api/{compound.findtext('filename')}", "page": "API reference",
-                            "title": compound.findtext("name", ""), "text": ", ".join(members)})
-    return entries
+    for page in (site / "api").glob("*.html"):
+        page.write_text(page.read_text().replace("<body>", f"<body>{API_SEARCH}", 1))
+    entries: dict[str, dict[str, str]] = {}
+    for entry in api_entries(site, work / "xml"):
+        entries.setdefault(entry["title"], entry)
+    return list(entries.values())
 
 
 def plain_text(html: str) -> str:
@@ -202,16 +185,29 @@ def plain_text(html: str) -> str:
 
 
 def sections_of(site: Path, name: str) -> list[dict[str, str]]:
-    """A page's entries for the search. MkDocs' own search needs a web server, and splits names such as keel::Client."""
+    """A page's entries for the search. MkDocs' own search needs a web server, and knows nothing of the API."""
     article = (site / name).read_text().partition("<article>")[2].partition("<footer>")[0]
     sections = re.findall(r'(?s)<h\d id="([^"]+)">(.*?)</h\d>(.*?)(?=<h\d id=|\Z)', article)
     return [{"location": f"{name}#{anchor}", "page": plain_text(sections[0][1]), "title": plain_text(title),
              "text": plain_text(text)} for anchor, title, text in sections]
 
 
+def lunr_script() -> Path:
+    """The search library, which MkDocs brings for its own search."""
+    mkdocs = importlib.util.find_spec("mkdocs")
+    assert mkdocs and mkdocs.origin
+    return Path(mkdocs.origin).parent / "contrib/search/templates/search/lunr.js"
+
+
+def mended_cell(cell: re.Match[str]) -> str:
+    """Lets long names wrap between their words, so that a table fits the page."""
+    # Unlike GitHub, Python-Markdown keeps the backslash of an escaped bar in a table's code.
+    text = cell[0].replace(r"\|", "|")
+    return re.sub(r"(?<=<code>)[^<]{20,}", lambda code: re.sub(r"(_|::|/|,)(?=\w)", r"\1<wbr>", code[0]), text)
+
+
 def write_html(site: Path, work: Path, api: list[dict[str, str]]) -> None:
-    for page in (work / "pages/scenarios").glob("*.md"):
-        page.write_text(re.sub(r"(?ms)^```mermaid\n(.*?)^```$", lambda block: drawing_of(block[1]), page.read_text()))
+    (work / "pages/search.md").write_text(SEARCH_PAGE)
     settings = {"INHERIT": str(HERE / "mkdocs.yml"), "docs_dir": str(work / "pages"), "site_dir": str(work / "html"),
                 "theme": {"name": None, "custom_dir": str(HERE / "theme")},
                 "nav": sidebar((site / "README.md").read_text()), "extra": {"version": version(), "has_api": bool(api)}}
@@ -219,11 +215,11 @@ def write_html(site: Path, work: Path, api: list[dict[str, str]]) -> None:
     subprocess.run([sys.executable, "-m", "mkdocs", "build", "--quiet", "--config-file", work / "mkdocs.yml"],
                    check=True)
     for page in (work / "html").rglob("*.html"):
-        # Unlike GitHub, Python-Markdown keeps the backslash of an escaped bar in a table's code.
-        page.write_text(re.sub(r"(?m)^<td.*", lambda cell: cell[0].replace(r"\|", "|"), page.read_text()))
+        page.write_text(re.sub(r"(?m)^<td.*", mended_cell, page.read_text()))
     names = sorted(str(page.relative_to(work / "html")) for page in (work / "html").rglob("*.html"))
     shutil.copytree(work / "html", site, dirs_exist_ok=True, ignore=shutil.ignore_patterns("sitemap.*"))
     sections = [section for name in names if not name.startswith(NOT_SEARCHED) for section in sections_of(site, name)]
+    shutil.copyfile(lunr_script(), site / "lunr.js")
     (site / "search-index.js").write_text(f"const searchIndex = {json.dumps(sections + api)};\n")
 
 

@@ -85,6 +85,7 @@ class Client {
   // the key.
   class Target {
    public:
+    // Replicates a command in this part of the cluster, as Client::submit does.
     [[nodiscard]] std::future<Result<Applied>> submit(std::string_view command, CallOptions options = {}) const {
       auto [done, future] = make_future<Applied>();
       begin_submit(*core_, to_, std::string(command), options, std::move(done));

@@ -41,8 +41,10 @@ class Group {
   struct OpenSession;
 
  public:
+  // What the group was created with.
   [[nodiscard]] const GroupInfo& info() const;
 
+  // Replicates a command in this group, as Replica::submit does.
   [[nodiscard]] std::future<Result<Applied>> submit(std::string_view command, CallOptions options = {}) const;
   void submit(std::string_view command, CallOptions options, Completion<Applied> done) const;
   // With a context, as in Replica::submit.
@@ -84,6 +86,7 @@ class Group {
   // Commands that are applied exactly once, as with Replica::Session.
   class Session {
    public:
+    // Replicates a command exactly once, as Replica::Session::submit does.
     [[nodiscard]] std::future<Result<Applied>> submit(std::string_view command, CallOptions options = {}) const;
     void submit(std::string_view command, CallOptions options, Completion<Applied> done) const;
     // With a context, as in Replica::submit.
@@ -107,7 +110,9 @@ class Group {
   // The consumer ends with `stopping` when this replica is removed or moved away. One from Client::group follows the
   // group instead.
   [[nodiscard]] Consumer follow(Index from, FollowOptions options = {}) const;
+  // Lets the group's replicas compare their states now, as Replica::verify does.
   [[nodiscard]] std::future<Result<StateCheck>> verify(CallOptions options = management_call) const;
+  // What this replica knows about itself and its group.
   [[nodiscard]] std::future<Result<NodeStatus>> status() const;
   // Each run has a thread of its own, so register tasks for few groups. A task ends for good when this replica is
   // removed or moved away.
@@ -236,8 +241,9 @@ class Host {
   // As Replica::change_user. Users and their roles count for all groups.
   [[nodiscard]] std::future<Result<void>> change_user(UserChange change, CallOptions options = {});
 
-  // The numeric addresses of these ports; empty if there is none.
+  // The numeric address of the admin port; empty if there is none.
   [[nodiscard]] std::string admin_address() const;
+  // The numeric address of the port for clients; empty if there is none.
   [[nodiscard]] std::string client_address() const;
 
  private:

@@ -1,16 +1,16 @@
 // Checks that Mermaid can render the sequence diagrams, in a browser.
-// Usage: node mermaid.mjs <keel-sim> <chromedriver> <chromium> <mermaid.js> <output folder> <docs/scenarios>
+// Usage: node mermaid.mjs <keel-sim> <chromedriver> <chromium> <mermaid.js> <output folder> [<scenario test program>]
 import assert from 'node:assert/strict';
 import {execFileSync} from 'node:child_process';
-import {existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync} from 'node:fs';
-import {pathToFileURL} from 'node:url';
+import {mkdirSync, readdirSync, readFileSync, writeFileSync} from 'node:fs';
+import {fileURLToPath, pathToFileURL} from 'node:url';
 
 import {Browser} from './browser.mjs';
 
-const [simulator, driverPath, browserPath, mermaid, folder, pages] = process.argv.slice(2);
+const [simulator, driverPath, browserPath, mermaid, folder, scenarios] = process.argv.slice(2);
 mkdirSync(folder, {recursive: true});
 
-// All diagrams to check: traces of a few runs, and those in docs/scenarios.
+// All diagrams to check: traces of a few runs, and those of the scenarios.
 function diagrams() {
   const found = {};
   for (const [profile, seed] of [['five', 7], ['storm', 11]]) {
@@ -18,7 +18,10 @@ function diagrams() {
     execFileSync(simulator, ['--seed', `${seed}`, '--profile', profile, '--trace', file]);
     found[`${profile}, seed ${seed}`] = readFileSync(file, 'utf8');
   }
-  for (const name of existsSync(pages) ? readdirSync(pages).filter((each) => each.endsWith('.md')) : []) {
+  if (scenarios === undefined) return found;
+  const [sources, pages] = [fileURLToPath(new URL('../scenario', import.meta.url)), `${folder}/scenarios`];
+  execFileSync(process.execPath, [`${sources}/pages.mjs`, scenarios, sources, pages], {stdio: 'inherit'});
+  for (const name of readdirSync(pages)) {
     const blocks = readFileSync(`${pages}/${name}`, 'utf8').matchAll(/```mermaid\n(.*?)```/gs);
     let n = 0;
     for (const [, text] of blocks) found[`${name}, diagram ${++n}`] = text;

@@ -13,7 +13,7 @@
 
 namespace keel::sim::test {
 
-// Writes a test's run as a sequence diagram for docs/scenarios/. Omits heartbeats unless the test holds or drops them,
+// Writes a test's run as a sequence diagram for ./dev scenarios. Omits heartbeats unless the test holds or drops them,
 // and notes when time passes without other messages.
 class Diagram final : public TraceSink {
  public:

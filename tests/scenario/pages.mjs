@@ -1,4 +1,4 @@
-// Generates docs/scenarios/ from the scenario tests.
+// Generates the pages of ./dev scenarios from the scenario tests.
 // Usage: node pages.mjs <scenario test program> <folder of the tests> <output folder>
 // Each test with a `scenario:`, `hazard:` or `mission:` tag becomes a section with its comment and a sequence diagram.
 import assert from 'node:assert/strict';
@@ -27,7 +27,6 @@ const pages = [
   ['figures', 'The figures of the paper', 'Figures 7 and 8 of the Raft paper, replayed with real nodes.'],
 ];
 const [most, first, last] = [56, 36, 16];  // maximum lines of a diagram; lines kept at each end of a longer one
-const mostBytes = 512 << 10;
 
 // The tagged tests of a source file, in order, with the text and tags of their comments.
 function stories(source) {
@@ -111,8 +110,6 @@ try {
   mkdirSync(out, {recursive: true});
   for (const old of readdirSync(out)) rmSync(`${out}/${old}`);
   for (const [name, text] of Object.entries(files)) writeFileSync(`${out}/${name}`, text);
-  const bytes = Object.values(files).reduce((sum, text) => sum + Buffer.byteLength(text), 0);
-  assert.ok(bytes <= mostBytes, `${out} has ${bytes} bytes; expected at most ${mostBytes}`);
 } finally {
   rmSync(drawn, {recursive: true});
 }

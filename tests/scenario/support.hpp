@@ -33,7 +33,7 @@
 // Each test runs with every combination of PreVote and CheckQuorum (stickiness follows CheckQuorum), and on every kind
 // of log where the log matters. If a combination correctly behaves differently, the test states how and why.
 //
-// ./dev scenarios generates docs/scenarios/ from these files: each test's comment, and a diagram of its run with
+// ./dev scenarios generates its pages from these files: each test's comment, and a diagram of its run with
 // PreVote and CheckQuorum. Write the comment for readers who do not see the test.
 namespace keel::sim::test {
 

@@ -1,24 +1,58 @@
-// Searches `searchIndex`, which has one entry for each section. A word matches any part of the text, so that readers find
-// a part of a name such as `max_log_bytes`, or of a message that they have pasted.
+// The page of search results. lunr ranks the entries of `searchIndex`: one for each section of the manual, and one for
+// each name of the API. The query is part of the page's address, so that Back returns to its results.
 'use strict';
 
 const box = document.querySelector('#search');
 const results = document.querySelector('#results');
-const root = document.querySelector('#home').href;
 const mostResults = 30;
 
-// 0 unless the section has every word. The heading counts most, and then the words in their order.
-function score(entry, words) {
-  const title = entry.title.toLowerCase();
-  const text = `${entry.page} ${entry.text}`.toLowerCase();
-  const phrase = words.join(' ');
-  let sum = (title.split('::').pop() === phrase ? 20 : 0) + (words.length > 1 && `${title} ${text}`.includes(phrase) ? 20 : 0);
-  for (const word of words) {
-    const points = (title.includes(word) ? 10 : 0) + Math.min(text.split(word).length - 1, 5);
-    if (points === 0) return 0;
-    sum += points;
-  }
-  return /^(api|internals)\//.test(entry.location) ? sum / 2 : sum;
+const stems = new Map();
+function stem(word) {
+  if (!stems.has(word)) stems.set(word, word.includes('_') ? word : `${lunr.stemmer(new lunr.Token(word))}`);
+  return stems.get(word);
+}
+const wordsOf = (text) => text.toLowerCase().match(/[\p{L}\d]+(?:_[\p{L}\d]+)*/gu) ?? [];
+// A name such as `exactly_once` is also found by its parts.
+const termsOf = (text) => wordsOf(text).flatMap((word) => (word.includes('_') ? [word, ...word.split('_')] : word)).map(stem);
+
+const isApi = ({location}) => location.startsWith('api/');
+const isTop = ({title, page}) => title === page;
+// The file's name often has the noun that readers look for, where the title has a verb.
+const termsOfPage = ({page, location}) => [...new Set(termsOf(`${page} ${location.match(/([^/]*)\.html/)[1]}`))];
+// The ways to write keel::Replica::submit with a scope: in full, and as Replica::submit.
+const scopedNames = (name) => name.toLowerCase().split('::').map((_, i, parts) => parts.slice(i).join('::')).slice(0, -1);
+
+// Most readers look for a guide, and for its beginning.
+function weightOf(entry) {
+  if (entry.title.startsWith('keel17::')) return 0.2;  // it repeats the names of keel::
+  if (isApi(entry) || entry.location.startsWith('internals/')) return 0.4;
+  return isTop(entry) ? 2 : 1;
+}
+
+const index = lunr((builder) => {
+  builder.pipeline.reset();  // `termsOf` does its work, and keeps words like "not", which pasted messages have
+  builder.searchPipeline.reset();
+  builder.field('name', {boost: 100, extractor: (entry) => (isApi(entry) ? scopedNames(entry.title) : [])});
+  builder.field('title', {boost: 5, extractor: (entry) => (isTop(entry) ? termsOfPage(entry) : termsOf(entry.title))});
+  builder.field('page', {boost: 2, extractor: (entry) => (isApi(entry) ? [] : termsOfPage(entry))});
+  builder.field('text', {extractor: (entry) => termsOf(entry.text)});
+  searchIndex.forEach((entry, id) => builder.add({...entry, id}, {boost: weightOf(entry)}));
+});
+
+// An entry must have every word, or a longer word that begins with it.
+function find(text) {
+  const words = wordsOf(text);
+  if (words.length === 0) return [];
+  const {presence, wildcard} = lunr.Query;
+  const fields = ['title', 'page', 'text'];
+  const found = index.query((query) => {
+    for (const word of words) {
+      query.term(stem(word), {fields, presence: presence.REQUIRED, boost: 0.01, wildcard: word.length < 3 ? wildcard.NONE : wildcard.TRAILING});
+      query.term(stem(word), {fields});
+    }
+    query.term(words.join('::'), {fields: ['name'], boost: text.includes('::') ? 1 : 0.01});
+  });
+  return found.slice(0, mostResults).map(({ref}) => searchIndex[ref]);
 }
 
 function element(name, ...children) {
@@ -28,7 +62,7 @@ function element(name, ...children) {
 }
 
 function excerpt(text, words) {
-  const sought = [words.join(' '), ...words].find((each) => text.toLowerCase().includes(each)) ?? '';
+  const sought = [words.join(' '), ...words, ...words.map(stem)].find((each) => text.toLowerCase().includes(each)) ?? '';
   const at = text.toLowerCase().indexOf(sought);
   const end = at + sought.length;
   return element('p', at > 80 ? '…' : '', text.slice(Math.max(0, at - 80), at), element('mark', text.slice(at, end)),
@@ -36,36 +70,21 @@ function excerpt(text, words) {
 }
 
 function show() {
-  const words = box.value.toLowerCase().split(/[\s`]+/).filter(Boolean);
-  results.hidden = words.length === 0;
-  document.querySelector('article').hidden = !results.hidden;
-  if (results.hidden) return;
-  const found = searchIndex.map((entry) => ({entry, points: score(entry, words)})).filter(({points}) => points > 0);
-  found.sort((a, b) => b.points - a.points);
-  results.replaceChildren(element('h1', found.length === 0 ? 'No section has all of these words' : 'Search results'));
-  for (const {entry} of found.slice(0, mostResults)) {
-    const link = element('a', entry.title === entry.page ? entry.page : `${entry.page} › ${entry.title}`);
-    link.href = new URL(entry.location, root);
+  const [found, words] = [find(box.value), wordsOf(box.value)];
+  results.replaceChildren(...(found.length === 0 && box.value.trim() ? [element('p', 'No section has all of these words.')] : []));
+  for (const entry of found) {
+    const link = element('a', isTop(entry) ? entry.page : `${entry.page} › ${entry.title}`);
+    link.href = entry.location;
     results.append(link, excerpt(entry.text, words));
   }
-  scrollTo(0, 0);
+  results.ariaBusy = 'false';
 }
 
-function closeResults() {
-  box.value = '';
+box.addEventListener('input', () => {
+  history.replaceState(null, '', `?${new URLSearchParams({q: box.value})}`);
   show();
-}
-
-box.addEventListener('input', show);
-// A link may lead to a section of this page, which must be visible by then.
-document.addEventListener('click', ({target}) => {
-  if (target.closest('a')?.pathname === location.pathname) closeResults();
 });
-document.addEventListener('keydown', (event) => {
-  if (event.key === 'Escape') closeResults();
-  if (event.key === 'Enter' && event.target === box && !results.hidden) results.querySelector('a')?.click();
-  if (event.key === '/' && event.target !== box) {
-    event.preventDefault();
-    box.focus();
-  }
-});
+box.form.addEventListener('submit', (event) => event.preventDefault());  // the results are there already
+box.value = new URLSearchParams(location.search).get('q') ?? '';
+box.focus({preventScroll: true});
+show();

@@ -132,11 +132,11 @@ class Replica {
     }
   }
 
+  using Results = std::vector<Result<Applied>>;  // of `submit_all`, in the order of its commands
   // Submits many commands with one call, which is faster, and returns the result of each when all have one. They are
   // separate commands: others may come between them, and one that fails or is retried does not hold back the next. An
   // error in place of the list means that none was submitted: `overloaded`, `stopping`, or `too_large` (more than may
   // ever be pending).
-  using Results = std::vector<Result<Applied>>;
   [[nodiscard]] std::future<Result<Results>> submit_all(std::vector<std::string> commands, CallOptions options = {}) {
     auto [done, future] = make_future<Results>();
     begin_submit_all(*core_, std::move(commands), options, std::move(done));
@@ -379,17 +379,19 @@ class Replica {
   void close();
   void close(Completion<void> done);
 
-  // Access to the components, for anything this class has no call for. Use them only on the replica's thread; `post`
-  // runs a task there.
+  // Runs a task on the replica's thread.
   void post(Task task);
+  // The node, for anything this class has no call for. Use it only on the replica's thread: see `post`.
   [[nodiscard]] Node& node() const;
+  // The connections to the other members. Use them only on the replica's thread.
   [[nodiscard]] TcpTransport& transport() const;
   // Asks `ReplicaOptions::observer` again which events it wants. Only on the replica's thread.
   void update_observer();
   // Changes `ReplicaOptions::log_levels`. Only on the replica's thread.
   void set_log_levels(LogLevels levels);
-  // The numeric addresses of the admin port and of the port for clients; empty if there is none.
+  // The numeric address of the admin port; empty if there is none.
   [[nodiscard]] std::string admin_address() const;
+  // The numeric address of the port for clients; empty if there is none.
   [[nodiscard]] std::string client_address() const;
 
  private:

@@ -109,6 +109,7 @@ class TypedCaller {
   explicit TypedCaller(std::shared_ptr<Target> target, const Machine* machine = nullptr)
       : target_(std::move(target)), machine_(machine) {}
 
+  // Replicates a command, and returns what the state's `execute` has returned for it.
   template <class T>
   [[nodiscard]] std::future<Result<ResultOf<T>>> submit(const T& command, CallOptions options = {}) const {
     auto [done, future] = make_future<ResultOf<T>>();
@@ -143,6 +144,7 @@ class TypedCaller {
         std::forward<Token>(token));
   }
 
+  // Returns the state's answer to a query, with the guarantees of Replica::read.
   template <class T>
   [[nodiscard]] std::future<Result<ResultOf<T>>> read(T query, ReadOptions options = {}) const {
     auto [done, future] = make_future<ResultOf<T>>();
