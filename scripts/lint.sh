@@ -14,6 +14,7 @@ docs() {
   need docs
   mkdir -p build
   rm -rf build/site build/api.log
+  docs/site/build.py --options || die "docs: see the error above"
   docs/site/build.py build/site build/api.log || die "docs: see the error above"
   [[ -e build/site/api/index.html ]] || die "docs: the site needs these packages: $(packages docs | xargs)"
   # The helpers that the reference leaves out need their comments too.
@@ -47,7 +48,13 @@ lint() {
   (phrases) || failed+=(phrases)
 
   say "every public type has a comment"
+  local options
+  options=$(<docs/reference/options-and-limits.md)
   (docs) || failed+=(docs)
+  if [[ $options != "$(<docs/reference/options-and-limits.md)" ]]; then
+    echo "lint: docs/reference/options-and-limits.md lacked a header's comment and was updated: commit it" >&2
+    failed+=(options)
+  fi
 
   say "public headers are self-contained"
   tests/install/headers || failed+=(headers)

@@ -2,7 +2,9 @@
 """Builds the manual as a site that works without a network or a server.
 
 Usage: docs/site/build.py FOLDER [LOG]
-FOLDER must not exist. Doxygen's warnings go to the file LOG.
+       docs/site/build.py --options
+FOLDER must not exist. Doxygen's warnings go to the file LOG. With --options, only copies the comments of the options
+from their headers into docs/reference/options-and-limits.md.
 
 The site has each page as Markdown, because Keel's messages name those files, and as HTML. Without MkDocs it has only
 the Markdown, and without Doxygen it lacks the API reference. No link leads out of the site in either case.
@@ -24,6 +26,7 @@ from xml.etree import ElementTree
 ROOT = Path(__file__).resolve().parents[2]
 DOCS = ROOT / "docs"
 HERE = DOCS / "site"
+OPTIONS = DOCS / "reference/options-and-limits.md"
 LINK = re.compile(r"\]\(([^):#\s]+)(#[^)\s]*)?\)")
 CODE_BLOCK = re.compile(r"(?ms)(^ *```.*?^ *```$)")
 LANGUAGES = {".cpp": "cpp", ".hpp": "cpp", ".c": "c", ".h": "c", ".py": "python", ".json": "json", ".toml": "toml"}
@@ -98,7 +101,7 @@ def with_meanings(page: str) -> str:
                 for name in {**comments, **defaults} if name in defaults]
         return f"{table['head']} meaning |\n|---|---|---|\n{''.join(rows)}"
 
-    return re.sub(r"(?P<head>### (?P<struct>\w+)\n[^|]*\| \[option\]\((?P<header>[^)]+)\) \| default \|)\n.*\n"
+    return re.sub(r"(?P<head>### (?P<struct>\w+)\n[^|]*\| \[option\]\((?P<header>[^)]+)\) \| default \|).*\n.*\n"
                   r"(?P<rows>(?:\|.*\n)+)", explain, page)
 
 
@@ -124,7 +127,7 @@ def write_pages(site: Path) -> None:
             shutil.copyfile(file, place)
             continue
         text = page_of_source(file) if place.is_relative_to(site / "source") else file.read_text()
-        if file.name == "options-and-limits.md":
+        if file == OPTIONS:
             text = with_meanings(text)
         if file.is_dir() or not place.is_relative_to(site / "source"):
             parts = CODE_BLOCK.split(text)
@@ -233,6 +236,9 @@ def build(site: Path, work: Path, log: Path) -> None:
 
 
 if __name__ == "__main__":
+    if sys.argv[1:] == ["--options"]:
+        OPTIONS.write_text(with_meanings(OPTIONS.read_text()))
+        sys.exit()
     if len(sys.argv) not in (2, 3) or os.path.exists(sys.argv[1]) or sys.argv[1].startswith("-"):
         sys.exit(__doc__)
     with tempfile.TemporaryDirectory() as folder:
