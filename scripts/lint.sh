@@ -1,19 +1,12 @@
-# A part of ./dev. The linters, and the generated pages that they check.
+# A part of ./dev. The linters, and the generated pages.
 # shellcheck shell=bash disable=SC2154  # ./dev sets the variables
 
-# With --check, generates the pages in build/quick and compares them with the committed ones.
 scenarios() {
-  local folder=docs/scenarios
-  case ${1:-} in
-    --check) folder=build/quick/scenarios ;;
-    "") ;;
-    *) die "unexpected argument '$1'. Usage: ./dev scenarios [--check]" ;;
-  esac
+  (($# == 0)) || die "unexpected argument '$1'. Usage: ./dev scenarios"
   need_node
   build quick scenario
-  node tests/scenario/pages.mjs build/quick/bin/scenario tests/scenario "$folder"
-  [[ $folder == docs/scenarios ]] || diff -r docs/scenarios "$folder" >&2 ||
-    die "docs/scenarios is outdated: run ./dev scenarios, review the changes, and commit them"
+  node tests/scenario/pages.mjs build/quick/bin/scenario tests/scenario build/scenarios || die "scenarios: see the error above"
+  say "build/scenarios/README.md"
 }
 
 # Every type must have a comment. Functions and members need one only where the name does not say enough.
@@ -21,6 +14,7 @@ docs() {
   need docs
   mkdir -p build
   rm -rf build/site build/api.log
+  docs/site/build.py --options || die "docs: see the error above"
   docs/site/build.py build/site build/api.log || die "docs: see the error above"
   [[ -e build/site/api/index.html ]] || die "docs: the site needs these packages: $(packages docs | xargs)"
   # The helpers that the reference leaves out need their comments too.
@@ -54,7 +48,13 @@ lint() {
   (phrases) || failed+=(phrases)
 
   say "every public type has a comment"
+  local options
+  options=$(<docs/reference/options-and-limits.md)
   (docs) || failed+=(docs)
+  if [[ $options != "$(<docs/reference/options-and-limits.md)" ]]; then
+    echo "lint: docs/reference/options-and-limits.md lacked a header's comment and was updated: commit it" >&2
+    failed+=(options)
+  fi
 
   say "public headers are self-contained"
   tests/install/headers || failed+=(headers)
@@ -70,8 +70,8 @@ lint() {
   build quick unit_layers
   build/quick/bin/unit_layers --gtest_brief=1 || failed+=(layers)
 
-  say "docs/scenarios is up to date"
-  (scenarios --check) || failed+=(scenarios)
+  say "every scenario has a story"
+  (scenarios) || failed+=(scenarios)
 
   ((${#failed[@]} == 0)) || die "lint: ${failed[*]} failed"
   say "lint: all clean"
