@@ -134,7 +134,8 @@ TEST_P(Tokens, TheOthersGoOnWithoutTheOnlyMemberThatHasMoved) {
       for (const Server* server : others)
         EXPECT_TRUE(has_moved(server) || server->node().raft().log().last().term < Term(fencing_term_step));
       return HasFailure() || std::ranges::any_of(others, has_moved);
-    })) << others[0]->log << others[1]->log;
+    })) << others[0]->log
+        << others[1]->log;
     start({first});
     settle(all);
     const LogPosition next = submit(*first, {"new"});
