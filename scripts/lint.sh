@@ -1,6 +1,7 @@
 # A part of ./dev. The linters, and the generated pages.
 # shellcheck shell=bash disable=SC2154  # ./dev sets the variables
 
+# shellcheck disable=SC2120  # ./dev passes its arguments
 scenarios() {
   (($# == 0)) || die "unexpected argument '$1'. Usage: ./dev scenarios"
   need_node

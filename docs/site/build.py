@@ -38,8 +38,8 @@ SEARCH_PAGE = '''# Search results
 '''
 # Doxygen's own search knows neither the manual nor a name with its class.
 API_SEARCH = ('<form action="../search.html" role="search" style="position: absolute; top: 8px; right: 8px">'
-              '<input id="search" name="q" type="search" placeholder="Search" aria-label="Search the manual and the API">'
-              '</form>')
+              '<input id="search" name="q" type="search" placeholder="Search" '
+              'aria-label="Search the manual and the API"></form>')
 
 
 def version() -> str:
@@ -173,7 +173,8 @@ def api_entries(site: Path, xml: Path) -> Iterator[dict[str, str]]:
 def write_api(site: Path, work: Path, log: Path) -> list[dict[str, str]]:
     """Runs Doxygen, and returns the entries for the search. Of a function's overloads, only the first has one."""
     settings = (f'@INCLUDE = docs/Doxyfile\nOUTPUT_DIRECTORY = "{site}"\nWARN_LOGFILE = "{log}"\n'
-                f'GENERATE_XML = YES\nXML_PROGRAMLISTING = NO\nXML_OUTPUT = "{work}/xml"\nPROJECT_NUMBER = {version()}\n')
+                f'GENERATE_XML = YES\nXML_PROGRAMLISTING = NO\nXML_OUTPUT = "{work}/xml"\n'
+                f'PROJECT_NUMBER = {version()}\n')
     subprocess.run(["doxygen", "-"], input=settings, text=True, cwd=ROOT, check=True)
     for page in (site / "api").glob("*.html"):
         page.write_text(page.read_text().replace("<body>", f"<body>{API_SEARCH}", 1))

@@ -117,8 +117,7 @@ const assertFitsNarrowWindow = (name) => browser.withWidth(360, async () => {
 // What the page says about a node that it has lost, whether that node hangs or has ended.
 async function assertNothingIsCurrent() {
   await untilShown({'#state.bad': /^this node does not answer$/, '#age': /^The data below is [\d.]+ (s|min) old\./, 'main.old': /./,
-    '#writes.soft strong': /^Unknown$/, '#stop.soft strong': /^Unknown$/, '#node': /^node \d$/, '#throughput output': /^–$/});
-  assert.doesNotMatch(await browser.value('document.body.innerText'), /tolerated|accepted/);
+    '#writes.soft': /Unknown[^]*another node/, '#stop.soft': /Unknown[^]*another node/, '#node': /^node \d$/, '#throughput output': /^–$/});
 }
 
 const certs = `${data}/certs`;
@@ -248,7 +247,8 @@ const tests = {
   async 'says that writes are refused at maxmemory, as keelctl does'() {
     assert.match(await redis(nodes[0], 'CONFIG SET maxmemory 1mb'), /^\+OK/);
     let key = 0;
-    await eventually(async () => (await redis(nodes[0], `SETRANGE key${++key} 300000 x`)).startsWith('-OOM'));
+    await eventually(async () => (await redis(nodes[0], `SETRANGE key${++key} 300000 x`)).startsWith('-OOM') &&
+      (await statusOf(nodes[0])).writes_refused);
     await watch(nodes[0]);
     await untilShown({'#state.bad': /^writes are refused$/, '#writes.bad p': /^maxmemory allows 1048576 bytes.*OOM; delete keys/});
     await save('admin-full');
