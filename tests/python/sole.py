@@ -57,8 +57,9 @@ class Sole(unittest.TestCase):
         self.addCleanup(folder.cleanup)
         self.folder = Path(folder.name)
         self.address = self.reserve_address()
-        self.options = dict(cluster="test", id=1, members={1: self.address}, directory=self.folder / "data",
-                            election_timeout=0.05, heartbeat_interval=0.01)  # the first start waits so long
+        # Nobody can call a member with port 0, so it founds its cluster without listening first.
+        self.options = dict(cluster="test", id=1, members={1: "127.0.0.1:0"}, directory=self.folder / "data",
+                            election_timeout=0.05, heartbeat_interval=0.01)
 
     def reserve_address(self):
         """Bound without listening: no other program gets the port, and Keel can use it."""
@@ -77,7 +78,7 @@ class Sole(unittest.TestCase):
     def open_member(self, id, machine=None, **options):
         """One of three. A leader keeps its role on a busy machine, and hands it over when it closes."""
         if len(self.options["members"]) == 1:
-            self.options["members"].update({other: self.reserve_address() for other in (2, 3)})
+            self.options["members"] = {1: self.address, 2: self.reserve_address(), 3: self.reserve_address()}
         return self.open(machine, **{"id": id, "directory": self.folder / str(id), "election_timeout": 0.3, **options})
 
     def open_three(self, make_machine=Text, **options):
