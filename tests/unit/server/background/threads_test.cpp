@@ -327,8 +327,8 @@ TEST_F(WhileLeading, ACallOfATaskEndsIfNobodyRunsTheLoopAnyMore) {
 TEST_F(WhileLeading, TokensRiseOverARestoreAndARecovery) {
   const auto backup = folder_.path() / "backup";
   const auto first_token = [&] {
-    Scroll scroll;
-    ThreadedMachine machine(scroll);
+    scroll_ = Scroll();
+    ThreadedMachine machine(scroll_);
     Replica replica = open(machine);
     std::promise<std::uint64_t> token;
     auto given = token.get_future();
