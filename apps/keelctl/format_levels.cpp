@@ -21,8 +21,7 @@ constexpr std::array level_gains{
     LevelGain{3, "clients tell a restored cluster from its source; recipes; ranges and placement"},
     LevelGain{4, "the cluster records results and schemas, so a new release of your program cannot change the past"},
     LevelGain{5, "the configuration records the gate, so a member without it does not start"},
-    LevelGain{5, "a removal holds the node's id until 'keelctl admit'"},
-    LevelGain{5, "the servers of a restored cluster agree on how far the index steps forward"},
+    LevelGain{5, "members call the first members' ports for peers, so that empty ones found no second cluster"},
 };
 static_assert(level_gains.back().level == keel::newest_format, "say what the new format level brings");
 
