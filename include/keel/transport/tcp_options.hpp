@@ -33,16 +33,16 @@ struct TcpOptions {
   // is destroyed with it.
   std::function<Result<std::vector<std::string>>(const std::string& host)> lookup = {};
 
-  // Called when a peer has introduced itself, on an incoming or outgoing connection, and has the expected cluster and
-  // node id. The node itself decides whether the peer may take part, from what each message says about its sender.
+  // Called when a peer that this node has dialled has introduced itself, and has the expected cluster and node id. The
+  // node itself decides whether the peer may take part, from what each message says about its sender.
   std::function<void(const wire::Hello&)> on_hello = {};
 
   // Returns what an operator must do so that a node can join this cluster, or nothing. Called when a node is refused
   // whose cluster has the same name but different first members. Both sides log the answer.
   std::function<std::string()> how_to_join = {};
 
-  // For programs of 0.1, and here because they set them before `log`. `admit` may refuse a peer for which `on_hello`
-  // would be called; `refused_by` is called each time that a peer refuses a connection.
+  // For programs of 0.1, and here because they set them before `log`. `admit` may refuse a peer that has
+  // introduced itself; `refused_by` is called each time that a peer refuses a connection.
   std::function<Result<void>(const wire::Hello&)> admit = {};          // deprecated: the node checks its peers
   std::function<void(NodeId peer, const Error& why)> refused_by = {};  // deprecated: see RefusedByPeer
 

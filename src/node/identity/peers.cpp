@@ -252,10 +252,12 @@ Error Peers::explain(Verdict verdict, const PeerMessage& message) const {
                       from, message.sender.run.count, advice)};
     case Verdict::refuses_us:
       return {ErrorCode::wrong_incarnation,
-              fmt::format("node {} remembers another data directory of this node; this one lacks the votes and "
-                          "acknowledged entries of that one: if this node was replaced, leave it stopped; otherwise "
-                          "start it on the member's directory, or {}",
-                          from, advice)};
+              fmt::format(
+                  "node {} remembers another data directory of this node; this one lacks the votes and "
+                  "acknowledged entries of that one: if it ran with an empty directory meanwhile, start it again; if "
+                  "another server has replaced it, leave it stopped; otherwise "
+                  "start it on the member's directory, or {}",
+                  from, advice)};
     case Verdict::outdates_us:
       return {
           ErrorCode::wrong_incarnation,

@@ -73,7 +73,7 @@ Fitness Health::fitness() {
   if (is_unproven_replica() || (!leads && !state.may_serve())) return Fitness::loading;  // LeaderChoice judges a leader
   space.check_free_bytes();
   const bool has_space = raft.role() == RoleName::leader ? !space.is_full() : space.has_space_to_lead();
-  if (!has_space) return Fitness::full;
+  if (!has_space || (leads ? space.is_unsaved_too_long() : space.is_unsaved())) return Fitness::full;
   const bool lacks_snapshot = snapshot_set.is_supported() && !snapshot_set.is_on_demand() &&
                               raft.log().base().index > Index(1) && !snapshot_set.has_readable();
   const bool lacks_gate = gate.gated_voter() != nobody && raft.cluster().can_lead(options.raft.id);
@@ -132,7 +132,7 @@ Readiness Health::readiness() {
       return Readiness::taking_over;
     if (leader->is_cut_off) return Readiness::cut_off;
     if (gate.gated_voter() != nobody) return Readiness::no_gate;
-    if (space.is_full() && !space.fits(SpaceUse::command)) return Readiness::log_full;
+    if ((space.is_full() && !space.fits(SpaceUse::command)) || space.is_unsaved_too_long()) return Readiness::log_full;
     if (!state.trust().is_trusted()) return Readiness::comparing_state;
     return state.awaits_era() ? Readiness::taking_over : Readiness::ready;
   }

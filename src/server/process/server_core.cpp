@@ -60,9 +60,9 @@ Result<void> ServerCore::open(ReplicaOptions options, StateMachine& machine) {
   peers_.hub->on_shut_out([&refused](NodeId peer) { refused.refused_by(peer); });
   KEEL_ASSIGN(const auto ports, StartPorts::of(platform_, options, guard_->joining()));
   if (fitted_) {
-    seeker_ =
-        std::make_unique<ClusterSeeker>(ClusterSeeker::Parts{group_, platform_.network(), *disk_, announcer_.log()},
-                                        ports, options, fitted_->has_verdict);
+    seeker_ = std::make_unique<ClusterSeeker>(
+        ClusterSeeker::Parts{group_, platform_.network(), *peers_.hub, *disk_, announcer_.log()}, ports, options,
+        fitted_->has_verdict);
   }
   peer_routes_.emplace(
       PeerRoutes::Parts{group_, platform_.network(), *peers_.hub, *guard_, parts_.groups, seeker_.get()});

@@ -10,6 +10,7 @@
 #include "core/raft/holds.hpp"
 #include "node/identity/newcomer.hpp"
 #include "node/node_internals.hpp"
+#include "runtime/transport/tcp/tcp_hub.hpp"
 #include "server/start/beacon.hpp"
 #include "stores/storage/catalogue_group.hpp"
 
@@ -235,8 +236,11 @@ void ClusterSeeker::follow_holders(const std::vector<PortAnswer>& answers, const
     for (const Member& member : answer.standing->cluster.members.members)
       note(member.id, true);
   }
-  for (const auto& [id, has_data] : newcomer_.take_callers())
+  for (const auto& [id, has_data] : newcomer_.take_callers()) {
     note(id, has_data);
+    const auto address = net::Address::parse(parts_.hub.address_claimed_by(id));
+    if (address) ports_of_holders_.insert_or_assign({id, AskedAt::peer_port}, ports_.peer_port(id, *address));
+  }
   for (const NodeId id : std::exchange(callers_, {}))
     note(id, true);
   holders_.erase(self.id);

@@ -16,6 +16,7 @@
 namespace keel {
 
 class Newcomer;
+class TcpHub;
 
 // Asks the other servers in rounds, and takes the steps of start_steps.hpp, until the node is in its cluster. Lives on
 // the node's executor.
@@ -24,6 +25,7 @@ class ClusterSeeker {
   struct Parts {
     GroupCore& group;
     net::Network& network;
+    const TcpHub& hub;
     Disk& disk;
     const EventLog& log;
   };
@@ -77,7 +79,7 @@ class ClusterSeeker {
   bool agrees_ = false;
   std::set<NodeId> holders_;  // members of a cluster that was heard of, until each says that it has no data
   std::set<NodeId> callers_;  // whose Beacon has called since the last round ended
-  std::map<std::pair<NodeId, AskedAt>, AdminTarget> ports_of_holders_;  // as their Beacons have named them
+  std::map<std::pair<NodeId, AskedAt>, AdminTarget> ports_of_holders_;  // as they have named them
   std::map<NodeId, Incarnation> last_askers_;  // the directory with which each server in `members_` has last asked
   std::optional<Instant> other_genesis_at_;
   std::optional<Instant> other_list_at_;  // when a blank server with another genesis last asked

@@ -49,24 +49,36 @@ void TcpHub::set_addresses(std::map<NodeId, std::string> addresses) {
 }
 
 // An address that was changed in the options since the founding is newer than the first one, which is not called any
-// more. So a copy whose options name a test system does not call production. An address that was left as it was must
-// not hide that the member has moved by `change_members`. For members that came later nothing says which of the two is
-// newer, so the one in the options is only a fallback.
+// more. An address that was left as it was must not hide that the member has moved by `change_members`. For members that
+// came later nothing says which of the two is newer, so the one in the options is only a fallback. But if this node's
+// own address differs too, all in its options count as newer. So a copy whose options name a test system does not call
+// production.
 void TcpHub::prefer_changed_addresses(std::span<const Member> first_members) {
-  for (const Member& first : first_members) {
-    const auto given = options_.addresses.find(first.id);
-    if (given != options_.addresses.end() && given->second != first.address) outdated_[first.id] = first.address;
-  }
-  std::erase_if(options_.addresses, [this](const auto& given) { return !outdated_.contains(given.first); });
+  const bool runs_elsewhere = claimed_address().empty();
+  std::erase_if(options_.addresses, [&](const auto& given) {
+    const auto first = std::ranges::find(first_members, given.first, &Member::id);
+    const Member* const known = find_member(given.first);
+    const Member* const older = first != first_members.end() ? &*first : runs_elsewhere ? known : nullptr;
+    if (older == nullptr || older->address == given.second) return true;
+    outdated_[given.first] = runs_elsewhere && known != nullptr ? known->address : older->address;
+    return false;
+  });
   if (!stopped_) update_peers();
 }
 
-// Empty if the log has none, or only an outdated one.
-std::string TcpHub::recorded_address_of(NodeId node) const {
+// Empty if the log has none, or only an outdated one. Each later change in the log counts, even one back.
+std::string TcpHub::follow_recorded_address(NodeId node) {
   const Member* const member = find_member(node);
+  if (member == nullptr) return {};
   const auto outdated = outdated_.find(node);
-  return member == nullptr || (outdated != outdated_.end() && outdated->second == member->address) ? ""
-                                                                                                   : member->address;
+  if (outdated != outdated_.end() && outdated->second == member->address) return {};
+  outdated_.erase(node);
+  return member->address;
+}
+
+std::string TcpHub::address_claimed_by(NodeId node) const {
+  const TcpInbound* const connection = connection_from(node);
+  return connection == nullptr ? std::string() : connection->reached_at();
 }
 
 }  // namespace keel

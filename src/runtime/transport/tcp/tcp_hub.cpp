@@ -114,7 +114,7 @@ void TcpHub::update_peers() {
     if (const TcpInbound* connection = connection_from(id)) peer->heard_from(connection->reached_at());
     const auto fallback = options_.fallback_addresses.find(id);
     peer->set_fallbacks(
-        {recorded_address_of(id), fallback == options_.fallback_addresses.end() ? "" : fallback->second});
+        {follow_recorded_address(id), fallback == options_.fallback_addresses.end() ? "" : fallback->second});
     peer->set_address(address);
     choose_machine(id);
   }
@@ -133,8 +133,11 @@ void TcpHub::enqueue_encoded(NodeId to, bool bulk, ByteView messages, std::size_
 }
 
 TcpPeer* TcpHub::peer_for(GroupId group, NodeId to, const Sender& sender) {
-  if (own_directory_ != sender.incarnation && identifies(group, sender)) own_directory_ = sender.incarnation;
-  return peer_for(to, 1);
+  TcpPeer* const peer = peer_for(to, 1);
+  if (!identifies(group, sender)) return peer;
+  own_directory_ = sender.incarnation;
+  if (peer != nullptr) peer->set_accepted_run(sender.peer_run);
+  return peer;
 }
 
 // Null if the messages must be dropped.
@@ -371,7 +374,7 @@ Result<void> TcpHub::check(const wire::Hello& theirs, NodeId expected) const {
                             they, theirs.min_format, theirs.max_format, we, ours.min_format, ours.max_format));
   }
   KEEL_TRY(options_.admit ? options_.admit(theirs) : Result<void>());
-  if (options_.on_hello) options_.on_hello(theirs);
+  if (options_.on_hello && expected != nobody) options_.on_hello(theirs);  // a caller may be a copy
   return {};
 }
 

@@ -88,7 +88,7 @@ class TcpHub final : public Transport, public std::enable_shared_from_this<TcpHu
   void report_malformed(InboundId connection, const Error& error);
   [[nodiscard]] bool has_other_groups() const { return other_groups_ != nullptr; }
   [[nodiscard]] bool identifies(GroupId group, const Sender& sender) const {
-    return is_attached(group) || sender.cluster == options_.self.cluster;
+    return sender.cluster == options_.self.cluster || is_attached(group);
   }
   [[nodiscard]] bool is_attached(GroupId group) const { return other_groups_ == nullptr || receivers_.contains(group); }
   // For a sender with queues of its own. `bulk_room` returns how many more bytes keep the bulk connection to `peer`
@@ -113,6 +113,8 @@ class TcpHub final : public Transport, public std::enable_shared_from_this<TcpHu
   void serve_http(net::Accepted server) { http_server_ = std::move(server); }
   // The address in this node's Hello. It is empty while the options and the log have different ones.
   [[nodiscard]] std::string claimed_address() const;
+  // The address in the Hello of a peer that is connected to this node; empty if there is none.
+  [[nodiscard]] std::string address_claimed_by(NodeId node) const;
   void set_silence_timeout(Duration timeout);
   // For the messages about a cluster with the same name and another id. A Hello has only the id.
   void set_first_members(std::string list) { first_members_ = std::move(list); }
@@ -193,7 +195,7 @@ class TcpHub final : public Transport, public std::enable_shared_from_this<TcpHu
   [[nodiscard]] const TcpInbound* leader_among(NodeId node) const;
   [[nodiscard]] bool is_stand_in(const TcpPeer& peer, const std::string& dialled, const std::string& claimed) const;
   [[nodiscard]] bool has_member_connected(const TcpPeer& peer, const std::string& address) const;
-  [[nodiscard]] std::string recorded_address_of(NodeId node) const;
+  [[nodiscard]] std::string follow_recorded_address(NodeId node);
   void mark_strays(const TcpPeer& peer);
   void set_own_address(const std::string& address);
   [[nodiscard]] TcpPeer* peer_for(GroupId group, NodeId to, const Sender& sender);
@@ -220,7 +222,7 @@ class TcpHub final : public Transport, public std::enable_shared_from_this<TcpHu
   std::string own_address_;                              // as a group has named it
   std::string first_members_;
   Incarnation own_directory_{};             // as this node's messages name it
-  std::map<NodeId, std::string> outdated_;  // addresses of first members that the options have replaced
+  std::map<NodeId, std::string> outdated_;  // addresses in the log that the options have replaced
   net::Accepted http_server_;
   std::map<NodeId, std::unique_ptr<TcpPeer>> peers_;
   std::set<NodeId> unreachable_;  // to be reported; if not empty, a task for that is queued

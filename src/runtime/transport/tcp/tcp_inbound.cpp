@@ -151,6 +151,7 @@ void TcpInbound::identify(const PeerMessage& message) {
   if (is_same || !hub_.identifies(message.group, message.sender)) return;
   directory_ = message.sender.incarnation;
   added_ = message.sender.added;
+  run_ = message.sender.run;
   has_led_ = has_led;
   hub_.choose_machine(peer_);
 }

@@ -27,9 +27,10 @@ class TcpInbound final : public TcpConnection {
   [[nodiscard]] const std::string& address() const { return address_; }
   // Where the peer's own log has the peer, by its Hello. Empty if the peer runs elsewhere: see tcp_addresses.cpp.
   [[nodiscard]] const std::string& reached_at() const { return reached_at_; }
-  // Sender::incarnation and Sender::added of the last message that identified the peer; 0 before the first.
+  // The fields of Sender in the last message that identified the peer; 0 before the first.
   [[nodiscard]] Incarnation directory() const { return directory_; }
   [[nodiscard]] Index added() const { return added_; }
+  [[nodiscard]] Run run() const { return run_; }
   // Whether this connection has carried a heartbeat of this node's leader.
   [[nodiscard]] bool has_led() const { return has_led_; }
   // A stray is a machine that is known not to be the member with its id. Its messages reach only attached groups, which
@@ -62,6 +63,7 @@ class TcpInbound final : public TcpConnection {
   NodeId peer_{};
   Incarnation directory_{};
   Index added_{};
+  Run run_{};
   bool has_led_ = false;
   bool is_stray_ = false;
   bool bulk_ = false;     // the connection's purpose, from the peer's Hello

@@ -41,6 +41,9 @@ class TcpPeer {
   void heard_from(const std::string& address) {
     if (!address.empty()) own_address_ = address;
   }
+  // The peer's start that this node has accepted, as its last message to the peer has said.
+  void set_accepted_run(Run run) { accepted_run_ = run; }
+  [[nodiscard]] Run accepted_run() const { return accepted_run_; }
   [[nodiscard]] bool is_at_unrecorded_address() const {
     return urgent_.is_at_unrecorded_address() || bulk_.is_at_unrecorded_address();
   }
@@ -77,6 +80,7 @@ class TcpPeer {
   TcpHub& hub_;
   TcpPeerStats counters_;
   std::string own_address_;
+  Run accepted_run_{};
   std::vector<std::string> fallbacks_;
   std::vector<std::string> avoided_;
   std::string instead_;

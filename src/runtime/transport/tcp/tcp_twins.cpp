@@ -50,11 +50,17 @@ const Member* TcpHub::find_member(NodeId node) const {
 
 // Whether `connection` excludes a second connection from a machine that advertises `rival_address`. A connection that
 // may come from a replaced machine excludes nothing: this node's own configuration can be older than the replacement,
-// or be only the genesis.
+// or be only the genesis. Nor does one that may come from a clone with the member's options. This node never accepts a
+// clone's start, because that takes an answer from the member's address.
 bool TcpHub::is_single(const TcpInbound& connection, const std::string& rival_address) const {
   const Member* member = find_member(connection.peer());
   if (connection.reached_at() != rival_address) return false;
   if (member == nullptr || member->directory == Incarnation()) return true;
+  const auto peer = peers_.find(connection.peer());
+  const auto may_be_clone = [&](const auto& each) {
+    return each->is_from_machine_of(connection) && each->run() != Run() && each->run() != peer->second->accepted_run();
+  };
+  if (peer != peers_.end() && std::ranges::any_of(inbound_, may_be_clone)) return false;
   return std::ranges::any_of(inbound_, [&](const auto& each) {
     return each->is_from_machine_of(connection) && each->directory() == member->directory;
   });

@@ -113,6 +113,52 @@ void set_address(HostFarm::Server& server, const std::string& address) {
   server.options.clients.listen = address + ":7201";
 }
 
+// Machines on disk and ranges have files that a simulated disk neither copies nor sets aside.
+bool draws_variant_without_ranges(HostsScene& scene) {
+  return !scene.site.shape().has_ranges && scene.random.fork(scene.site.now().time_since_epoch().count()).chance(0.5);
+}
+
+// The host takes its own place with an empty directory, and does so again when its old disk is there.
+void mount_disk_late(HostsScene& scene, std::uint64_t id) {
+  HostSite& site = scene.site;
+  site.crash(id);
+  const SimMedia disk = site.disk(id).copy(scene.random.next());
+  site.tell(id, "starts before its disk is mounted");
+  site.lose_disk(id);
+  HostOptions& options = site.server(id).options;
+  for (const std::uint64_t each : site.all_hosts())
+    options.hosts[each] = site.server(each).options.hosts.at(each);
+  if (scene.random.chance(0.7)) options.join_through.clear();
+  const auto is_ready = [&] {
+    site.revive(id);
+    site.expect_failure(id);  // it must start again if it has learned too late how to join
+    return site.runs(id) && !site.host(id).core().group().node().status().not_ready ? "" : "the host has not joined";
+  };
+  site.await("recovery", is_ready);
+  scene.admin.settle();
+  site.crash(id);
+  site.tell(id, "gets its disk");
+  site.disk(id) = disk.copy(scene.random.next());
+  site.await("recovery", is_ready);
+  site.journal().count("hosts: disks mounted late");
+}
+
+// The copy keeps running when the original returns.
+void boot_copy_of_host(HostsScene& scene, std::uint64_t id) {
+  HostSite& site = scene.site;
+  site.crash(id);
+  HostFarm::Server& original = site.server(id);
+  HostFarm::Server copy{Computer(site.environment(), original.computer.host, scene.random.fork(id)), original.ranges,
+                        original.options};
+  copy.computer.media = original.computer.media.copy(scene.random.next());
+  set_address(copy, fmt::format("10.0.2.{}", copy.computer.boot));
+  copy.options.hosts[id] = copy.options.listen;
+  site.tell(id, "a copy of its disk boots at " + copy.computer.host);
+  site.start_stray(std::move(copy));
+  site.journal().count("hosts: copies started");
+  site.pass_up_to(8s);
+}
+
 }  // namespace
 
 // The host stays down for a while, because the others accept a replacement only for a host that they cannot reach.
@@ -239,6 +285,7 @@ void replace_host_disk(HostsScene& scene) {
   if (scene.random.chance(0.5)) scene.admin.begin_any_change();
   scene.site.pass_up_to(5ms);
   const std::uint64_t id = scene.site.any_host();
+  if (draws_variant_without_ranges(scene)) return mount_disk_late(scene, id);
   join_with_empty_disk(scene.site, id);
   if (!scene.random.chance(0.3)) return;
   // A group with this host as its only voter must become ready. It is removed again, because it would not survive the
@@ -285,6 +332,7 @@ void lose_disk_during_rebuild(HostsScene& scene) {
 void boot_replaced_host(HostsScene& scene) {
   HostSite& site = scene.site;
   const std::uint64_t id = site.any_host();
+  if (draws_variant_without_ranges(scene)) return boot_copy_of_host(scene, id);
   site.crash(id);
   HostFarm::Server& server = site.server(id);
   HostFarm::Server old{Computer(site.environment(), server.computer.host, scene.random.fork(id)), server.ranges,

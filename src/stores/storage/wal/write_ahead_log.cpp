@@ -221,6 +221,10 @@ void WriteAheadLog::Log::pump() {
   }
   const Segment* const segment = active();
   if (segment == nullptr || segment->sealed || segment->torn_tail) return rotate(group);
+  // Release 0.6 cannot read the provisional log of a restored cluster, so no segment with a part of it may stay.
+  const auto& before = state_.base().configuration;
+  if (group.batch.reset_to && before && before->pending_start && segment->records_end != segment_prefix)
+    return rotate(group);
   plan(group, segment);
   const std::uint64_t needed = size_with_record(*segment);
   // A segment that was enlarged for one record takes no other in its last page, which would keep it from being dropped.

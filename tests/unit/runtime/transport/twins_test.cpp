@@ -24,7 +24,7 @@ const std::vector<Member>& twins_members() {
 class TwinMachine final : private TransportReceiver {
  public:
   TwinMachine(net::MemoryFabric& fabric, Executor& executor, std::uint64_t id, const std::string& host,
-              std::map<NodeId, std::string> listed = {})
+              std::map<NodeId, std::string> listed = {}, bool is_copy = false)
       : id_(id), network_(fabric, executor, host) {
     TcpOptions options;
     options.self.cluster = ClusterId(7);
@@ -32,10 +32,13 @@ class TwinMachine final : private TransportReceiver {
     options.self.node = id_;
     options.self.address = host + ":1";
     options.fallback_addresses = std::move(listed);
+    options.on_hello = [this](const wire::Hello&) { ++greeted_; };
     hub_ = std::make_shared<TcpHub>(network_, options);
     EXPECT_TRUE(hub_->listen(options.self.address));
     hub_->attach(GroupId(), *this);
-    hub_->members(GroupId(), twins_members());
+    std::vector<Member> members = twins_members();
+    if (!is_copy) members[id - 1].address = options.self.address;  // its own log has it where it runs
+    hub_->members(GroupId(), members);
   }
 
   // To the other id.
@@ -60,7 +63,11 @@ class TwinMachine final : private TransportReceiver {
     hub_->send({GroupId(), id_, NodeId(1), heartbeat, sender});
     hub_->flush();
   }
-  void keep_to(const std::vector<std::string>& named) { hub_->keep_to(named, twins_members()); }
+  void prefer(std::map<NodeId, std::string> listed) {
+    hub_->set_addresses(std::move(listed));
+    hub_->prefer_changed_addresses(std::span(twins_members()).first(1));
+  }
+  [[nodiscard]] int greeted() const { return greeted_; }
   void set_members(const std::vector<Member>& members) { hub_->members(GroupId(), members); }
   [[nodiscard]] const TcpHub& hub() const { return *hub_; }
   [[nodiscard]] int received() const { return received_; }
@@ -73,6 +80,7 @@ class TwinMachine final : private TransportReceiver {
   net::MemoryNetwork network_;
   std::shared_ptr<TcpHub> hub_;
   int received_ = 0;
+  int greeted_ = 0;
 };
 
 class Twins : public testing::Test {
@@ -191,49 +199,29 @@ class CopyElsewhere : public testing::Test {
   TwinMachine original_{fabric_, time_, 1, "10.0.0.1"};
 };
 
-TEST_F(CopyElsewhere, CallsNoMemberThatItsOptionsLeaveOutUntilThatMemberCalls) {
-  TwinMachine copy(fabric_, time_, 2, "10.1.0.2");
-  copy.keep_to({"10.1.0.2:1"});
+TEST_F(CopyElsewhere, IsNeitherHeardNorBelievedUntilTheLogHasItsAddress) {
+  TwinMachine copy(fabric_, time_, 2, "10.1.0.2", {}, true);
   EXPECT_FALSE(is_heard(copy));
+  EXPECT_EQ(original_.greeted(), 0) << "its Hello has its address for clients";
   auto moved = twins_members();
   moved[1].address = "10.1.0.2:1";
   original_.set_members(moved);
   EXPECT_TRUE(is_heard(copy));
+  EXPECT_GT(original_.greeted(), 0);
 }
 
-TEST_F(CopyElsewhere, DoesNotFallBackOnTheRecordedAddressOfAListedMember) {
-  TwinMachine copy(fabric_, time_, 2, "10.1.0.2", {{NodeId(1), "10.1.0.1:1"}});
-  copy.keep_to({"10.1.0.1:1", "10.1.0.2:1"});
-  EXPECT_FALSE(is_heard(copy));
+TEST_F(CopyElsewhere, DoesNotFallBackOnTheAddressThatItsOptionsReplace) {
+  TwinMachine copy(fabric_, time_, 2, "10.1.0.2", {}, true);
+  copy.prefer({{NodeId(1), "10.1.0.1:1"}});
   auto moved = twins_members();
   moved[1].address = "10.1.0.2:1";
   copy.set_members(moved);
   EXPECT_FALSE(is_heard(copy)) << "the copied cluster has recorded this node's new address";
-}
-
-TEST_F(CopyElsewhere, CallsNoUnlistedMemberAfterTheCopiesHaveRecordedItsNewAddress) {
-  TwinMachine copy(fabric_, time_, 2, "10.1.0.2");
-  copy.keep_to({"10.1.0.2:1"});
-  auto moved = twins_members();
-  moved[1].address = "10.1.0.2:1";
+  moved[0].address = "10.1.0.1:1";
   copy.set_members(moved);
-  EXPECT_FALSE(is_heard(copy));
-}
-
-TEST_F(CopyElsewhere, CallsAnUnlistedPodOfAServiceThatItsOptionsName) {
-  fabric_.set_name("kv-0.peers.new", {"10.0.0.1"});
-  TwinMachine moved(fabric_, time_, 2, "10.1.0.2");
-  moved.keep_to({"10.1.0.2:1", "peers.new:9101"});
-  auto members = twins_members();
-  members[0].address = "kv-0.peers.new:1";
-  moved.set_members(members);
-  EXPECT_TRUE(is_heard(moved));
-}
-
-TEST_F(CopyElsewhere, IsAMemberThatHasMovedIfItsOptionsNameAFirstMembersHost) {
-  TwinMachine moved(fabric_, time_, 2, "10.1.0.2");
-  moved.keep_to({"10.1.0.2:1", "10.0.0.1:9101"});
-  EXPECT_TRUE(is_heard(moved));
+  moved[0].address = "10.0.0.1:1";
+  copy.set_members(moved);
+  EXPECT_TRUE(is_heard(copy)) << "an operator has moved node 1 back";
 }
 
 }  // namespace

@@ -120,9 +120,32 @@ TEST_F(MachineAtOpen, ThatFailsToSaveTakesNoCommandsBeyondABoundUntilASaveSuccee
   ASSERT_FALSE(last);
   EXPECT_THAT(last.error().message, HasSubstr("out of ink"));
   EXPECT_EQ(first_.count, 16);
+  EXPECT_FALSE(sole_.is_ready());
   first_.fails = false;
   run_for(1min);
   EXPECT_TRUE(submit());
+}
+
+class LeaderThatCannotSave : public testing::Test, public ReplicaFarm<ReplicaServer<AlsoSaves>> {
+ protected:
+  LeaderThatCannotSave()
+      : ReplicaFarm({.make_machine = [](auto&, auto&) { return std::make_unique<AlsoSaves>(); }, .tune = tune}) {}
+
+  static void tune(Server& server) {
+    add_tuning(server.options, [](ReplicaSettings& settings) { settings.node.snapshot_log_bytes = 1u << 20; });
+  }
+};
+
+TEST_F(LeaderThatCannotSave, HandsOverToAMemberThatCan) {
+  start_founders(3);
+  Server& first = leader();
+  first.process->machine.fails = true;
+  Server& other = servers_.at(first.options.id % 3);
+  const std::string large(1u << 20, 'x');
+  for (int count = 0; count < 22; ++count)
+    ASSERT_TRUE(await<Applied>([&](auto done) { other.calls().submit(large, 20s, std::move(done)); }))
+        << count << log();
+  EXPECT_NE(&leader(), &first);
 }
 
 TEST(MachineOfAGroup, IsRefusedLikeThatOfAReplica) {

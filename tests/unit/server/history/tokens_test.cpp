@@ -59,6 +59,15 @@ TEST_P(Tokens, RiseWithEachRestoreOfTheSameBackup) {
   }
 }
 
+TEST_P(Tokens, NoFileOfTheProvisionalLogStaysForAnOlderReleaseToRefuse) {
+  const Cluster cluster = restored(backup_, {1});
+  const std::vector<std::string> before = cluster.front()->computer.media.files();
+  expect_higher_tokens(cluster);
+  run_for(5s);
+  ASSERT_THAT(before, testing::Contains("log-00000001"));
+  EXPECT_THAT(cluster.front()->computer.media.files(), testing::Not(testing::Contains("log-00000001")));
+}
+
 TEST_P(Tokens, RiseWhenAnOlderBackupFollowsANewerOne) {
   const Cluster first = restored(backup_, {1});
   expect_higher_tokens(first);

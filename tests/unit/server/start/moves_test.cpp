@@ -102,6 +102,20 @@ TEST_P(OtherNames, ACopyGetsNothingAndDoesNotLockTheOriginalOut) {
   }
 }
 
+TEST_P(OtherNames, ACloneWithTheSameOptionsDoesNotKeepTheOriginalFromReturning) {
+  kill(3);
+  FleetServer& clone = add(3);
+  clone.computer.media = at(3).computer.media.copy(1);
+  clone.options.id = 3;
+  clone.options.own_address.clear();
+  ASSERT_TRUE(start_unnamed(4));
+  run_for(5s);
+  ASSERT_TRUE(start({3}) && run_until([&] { return at(3).is_ready_voter(); }, 10s));
+  kill(1);
+  run_for(5s);
+  EXPECT_TRUE(write(3, 8) && !clone.is_ready_voter());
+}
+
 // Servers 4 to 6 run on copies of the volumes of 1 to 3. Their leader remembers starts that production has never had.
 TEST_P(OtherNames, ACopyOfTheWholeClusterLeavesTheOriginalAlone) {
   for (std::uint64_t id = 1; id <= 3; ++id) {
