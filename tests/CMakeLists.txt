@@ -493,12 +493,16 @@ if(NOT KEEL_SANITIZE)
                          ENVIRONMENT "KEEL_TRAIN=$<TARGET_FILE:keel-train>;KEEL_KEELKV=$<TARGET_FILE:keelkv>")
   endif()
   add_test(NAME c_abi COMMAND /usr/bin/python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/c/abi.py" "$<TARGET_FILE:keel_c>")
-  add_test(NAME python COMMAND /usr/bin/python3 -B -X dev -m unittest discover -s "${CMAKE_CURRENT_SOURCE_DIR}/python"
-                               -p "*_test.py")
-  set_tests_properties(c_abi python PROPERTIES TIMEOUT 900 COST 60
+  # Three tests, by the first letter of the file, so that each stays far below its timeout on a busy machine.
+  set(python_discover /usr/bin/python3 -B -X dev -m unittest discover -s "${CMAKE_CURRENT_SOURCE_DIR}/python")
+  add_test(NAME python_a_to_o COMMAND ${python_discover} -p "[a-o]*_test.py")
+  add_test(NAME python_p_to_r COMMAND ${python_discover} -p "[p-r]*_test.py")
+  add_test(NAME python_s_to_z COMMAND ${python_discover} -p "[!a-r]*_test.py")
+  set(python_tests python_a_to_o python_p_to_r python_s_to_z)
+  set_tests_properties(c_abi ${python_tests} PROPERTIES TIMEOUT 900 COST 60
                        ENVIRONMENT "KEEL_LIBRARY=$<TARGET_FILE:keel_c>;PYTHONPATH=${PROJECT_SOURCE_DIR}/python")
   if(KEEL_PYTHON_PRELOAD)  # gevent loads the system's libstdc++, which is too old for the code of a newer compiler
-    set_property(TEST python APPEND PROPERTY ENVIRONMENT "LD_PRELOAD=${KEEL_PYTHON_PRELOAD}")
+    set_property(TEST ${python_tests} APPEND PROPERTY ENVIRONMENT "LD_PRELOAD=${KEEL_PYTHON_PRELOAD}")
   endif()
   if(TARGET keelctl AND NOT BUILD_SHARED_LIBS)
     add_test(NAME python_wheel COMMAND /usr/bin/python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/package/wheel_test.py")

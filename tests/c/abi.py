@@ -74,7 +74,9 @@ def check_releases(lines):
                  if name != "keel_member" and sizes_in(lines).get(name, 0) > size}
         # A compiled program has only the value of a constant, so the name may go.
         unnamed = {line for line in released if " = " in line and not re.search(rf"\b{line.split()[0]}\b", HEADER)}
-        lost = [line for line in released if line not in {*lines, *grown, *unnamed}]
+        # Nor has it the names of fields, so a field may become `reserved`, with the same place and type.
+        reserved = {line for line in released if " at " in line and re.sub(r"\w+$", "reserved", line) in lines}
+        lost = [line for line in released if line not in {*lines, *grown, *unnamed, *reserved}]
         assert not lost, f"{file} has what is gone or has changed: {lost}"
 
 

@@ -111,6 +111,7 @@ class Calls(Sole):
             self.assertEqual(next(client.follow()).text, "a")
 
     def test_members_users_backup_and_restore(self):
+        self.make_reachable()
         with self.open() as replica:
             written = replica.submit("kept", timeout=LONG)
             replica.change_members([keel.MemberChange(1, priority=7)], timeout=LONG)

@@ -66,6 +66,7 @@ class Fork(Sole):
             keel.Replica(Text(), **self.options, start="existing")
 
     def test_a_killed_server_frees_its_port_and_restarts_beside_its_orphan(self):
+        self.make_reachable()
         options = {**self.options, "directory": str(self.folder / "data"), "start": "new_cluster", "log_levels": "off"}
         command = [sys.executable, "-B", "-W", "ignore", "-c", SERVER.format(options=options)]
         with subprocess.Popen(command, cwd=Path(__file__).parent, text=True, stdin=subprocess.PIPE,

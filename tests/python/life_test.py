@@ -64,6 +64,7 @@ class Life(Sole):
 
     def test_the_interpreter_ends_while_daemon_threads_open_clients(self):
         """An exit handler from before the import runs after Keel's, and so sees what the end of Python would."""
+        self.make_reachable()
         process = self.run_program("""
             def use_clients():
                 try:
@@ -201,14 +202,14 @@ class Life(Sole):
 
     def test_the_example_with_asyncio(self):
         example = HERE.parents[1] / "examples/python/reminders.py"
-        ended = subprocess.run([sys.executable, "-B", example, self.address, self.folder / "data", "tea", "cake"],
+        ended = subprocess.run([sys.executable, "-B", example, "127.0.0.1:0", self.folder / "data", "tea", "cake"],
                                capture_output=True, text=True)
         self.assertEqual((ended.returncode, sorted(ended.stdout.split())), (0, ["cake", "tea"]), ended.stderr)
 
     def test_the_example_survives_a_reminder_that_is_too_large(self):
         example = HERE.parents[1] / "examples/python/reminders.py"
         process = self.run_program(f"""
-            sys.argv = ["reminders", {self.address!r}, options["directory"], "x" * (3 << 19), "tea"]
+            sys.argv = ["reminders", "127.0.0.1:0", options["directory"], "x" * (3 << 19), "tea"]
             __import__("runpy").run_path({str(example)!r})
             """)
         output, errors = process.communicate()

@@ -122,6 +122,7 @@ class Effects(Sole):
         self.open(min_election_voters=1).submit("a", timeout=LONG)
 
     def test__join_through__admin_listen(self):
+        self.make_reachable()
         first = self.open(admin_listen=ANY_PORT)
         first.submit("a", timeout=LONG)
         second = self.open(id=2, members={2: self.reserve_address()}, directory=self.folder / "second",
@@ -129,6 +130,7 @@ class Effects(Sole):
         self.assertEqual(second.read(lambda: second.machine.state, timeout=LONG), b"a")
 
     def test__own_address(self):
+        self.make_reachable()
         admin = self.reserve_address()
         same = {"start": "join-or-found", "join_through": [admin]}
         second = self.open(id=2, own_address=self.reserve_address(), directory=self.folder / "second",
@@ -137,6 +139,7 @@ class Effects(Sole):
         self.assertEqual(second.read(lambda: second.machine.state, timeout=LONG), b"a")
 
     def test__listen(self):
+        self.make_reachable()
         host, port = self.reserve_address().split(":")
         self.open(listen=f"{host}:{port}")
         socket.create_connection((host, int(port))).close()

@@ -69,6 +69,10 @@ class Sole(unittest.TestCase):
         held.bind(("127.0.0.1", 0))
         return f"127.0.0.1:{held.getsockname()[1]}"
 
+    def make_reachable(self):
+        """Gives the sole member `address`, which a node that joins needs. Its founding then takes a second."""
+        self.options["members"] = {1: self.address}
+
     def open(self, machine=None, **options):
         options = {**self.options, "start": "new_cluster", "log_levels": "off", **options}
         replica = keel.Replica(machine or Text(), **options)

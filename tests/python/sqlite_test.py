@@ -129,6 +129,7 @@ class Sqlite(Sole):
             self.assertRaisesRegex(keel.InvalidError, "has had data", self.open_member, id, Text())
 
     def test_a_member_that_has_joined_is_refused_without_its_store(self):
+        self.make_reachable()
         first = self.open(Bank(), admin_listen="127.0.0.1:0")
         first.submit("ann 5", timeout=LONG)
         joining = dict(id=2, members={2: self.reserve_address()}, directory=self.folder / "2", start="join_or_found",

@@ -134,6 +134,10 @@ class Gevent(Sole):
                 print(error.outcome.name)
         """
 
+    def setUp(self):
+        super().setUp()
+        self.make_reachable()
+
     def test_calls_are_answered_and_let_other_greenlets_run(self):
         for number, first_line in enumerate([PATCH, "import keel; " + PATCH]):
             process = self.run_program(f"\n        options['directory'] += '{number}'" + self.PROGRAM, first_line)
