@@ -50,7 +50,20 @@ void pass_on_late(int from, int to, std::chrono::nanoseconds delay) {
     if (size <= 0) break;
     delayed.emplace_back(due, buffer.substr(0, static_cast<std::size_t>(size)));
   }
+  // A server may close its connection right after its answer.
+  for (const auto& [due, bytes] : delayed) {
+    std::this_thread::sleep_until(due);
+    send_all(to, bytes);
+  }
   ::shutdown(to, SHUT_RDWR);
+}
+
+void relay_late(int caller, int member, std::chrono::nanoseconds delay) {
+  std::thread back(pass_on_late, member, caller, delay);
+  pass_on_late(caller, member, delay);
+  back.join();
+  ::close(caller);
+  ::close(member);
 }
 
 }  // namespace
@@ -96,9 +109,7 @@ int port_behind_delay(int port, unsigned round_trip_us) {
   std::thread([listener = listen_on(port), inner, delay = std::chrono::microseconds(round_trip_us / 2)] {
     for (;;) {
       const int caller = accept_from(listener);
-      const int member = connect_to(inner);
-      std::thread(pass_on_late, caller, member, delay).detach();
-      std::thread(pass_on_late, member, caller, delay).detach();
+      std::thread(relay_late, caller, connect_to(inner), delay).detach();
     }
   }).detach();
   return inner;
