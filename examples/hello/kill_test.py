@@ -17,6 +17,9 @@ with tempfile.TemporaryDirectory() as folder:
     counters = {number: start(number) for number in (1, 2, 3)}
     try:
         expected = 0
+        for counter in counters.values():  # the cluster begins only when all three run
+            expected += 1
+            assert add(counter, 1) == expected
         for killed in (1, 2, 3):
             counters[killed].kill()
             counters[killed].wait()

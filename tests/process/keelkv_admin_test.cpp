@@ -222,7 +222,7 @@ TEST_F(AdminCluster, IsBackedUpThroughItsAdminPortsAndRestoredWithHigherIndexes)
   EXPECT_EQ(fresh.client(0)->call({"GET", "k"}).value().text, "v");
   EXPECT_EQ(fresh.client(0)->call({"SET", "k", "w"}).value().text, "OK");
   ASSERT_EQ(fresh.stop(0), std::optional(0));
-  EXPECT_THAT(run({KEEL_APP_KEELCTL, "recover", fresh.data(0)}).out, testing::ContainsRegex("last entry [0-9]{13,} "));
+  EXPECT_THAT(run({KEEL_APP_KEELCTL, "recover", fresh.data(0)}).out, testing::ContainsRegex("last entry +[0-9]{13,} "));
 }
 
 TEST_F(AdminCluster, ComparesItsMembersAndFindsOneThatHadAppliedASkippedCommand) {

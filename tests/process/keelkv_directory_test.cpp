@@ -1,6 +1,8 @@
 // What a data directory keeps from one start to the next, and what the flags decide.
+#include <algorithm>
 #include <filesystem>
 #include <fstream>
+#include <sstream>
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -29,56 +31,141 @@ TEST(KeelkvDirectory, NodesMoveToOtherAddresses) {
     EXPECT_EQ(after.client(node)->call({"GET", "k"}).value_or(RedisReply{}).text, "v");
 }
 
-// Two of three nodes lose their directories and begin a new cluster with the same name, members and addresses. The third
-// still belongs to the old one, and must not join even if it is told to forget the others. scenario: D-07
-TEST(KeelkvDirectory, ClustersThatBeganAlikeDoNotMix) {
-  KeelkvCluster cluster(3);
+std::string reply_of(const KeelkvCluster& cluster, std::size_t node, const std::vector<std::string>& command) {
+  return cluster.client(node)->call(command).value_or(RedisReply{}).text;
+}
+
+// Founds the cluster, gives every node the key k with this value, and stops all nodes.
+void found_and_stop(KeelkvCluster& cluster, const std::string& value) {
   ASSERT_TRUE(cluster.start_all());
   ASSERT_TRUE(cluster.await_leader());
-  ASSERT_EQ(cluster.client(0)->call({"SET", "k", "old"}).value_or(RedisReply{}).text, "OK");
+  ASSERT_EQ(reply_of(cluster, 0, {"SET", "k", value}), "OK");
   ASSERT_TRUE(cluster.await_same_state());
-  for (std::size_t node = 0; node < 3; ++node)
+  for (std::size_t node = 0; node < cluster.size(); ++node)
     ASSERT_EQ(cluster.stop(node), std::optional(0));
+}
+
+void replace_directory(const std::filesystem::path& directory, const std::filesystem::path& by) {
+  std::filesystem::remove_all(directory);
+  std::filesystem::rename(by, directory);
+}
+
+bool has_text(const std::filesystem::path& directory, std::string_view text) {
+  return std::ranges::any_of(std::filesystem::directory_iterator(directory), [&](const auto& file) {
+    std::ostringstream whole;
+    whole << std::ifstream(file.path(), std::ios::binary).rdbuf();
+    return whole.view().contains(text);
+  });
+}
+
+// Two of three servers start before their disks are mounted. Each refused write has waited longer than a founding takes.
+TEST(KeelkvDirectory, TwoEmptyDisksFoundNoSecondCluster) {
+  KeelkvCluster cluster(3);
+  ASSERT_NO_FATAL_FAILURE(found_and_stop(cluster, "old"));
   for (const std::size_t node : {0, 1}) {
-    std::filesystem::remove_all(cluster.data(node));
+    std::filesystem::rename(cluster.data(node), cluster.data(node) + ".unmounted");
     ASSERT_TRUE(cluster.start(node));
   }
+  for (const std::size_t node : {0, 1})
+    ASSERT_TRUE(says(cluster.process(node), "waits for node 3 to say whether a cluster exists"));
+  EXPECT_THAT(reply_of(cluster, 0, {"SET", "k", "new"}), testing::StartsWith("CLUSTERDOWN "));
+
+  ASSERT_TRUE(cluster.start(2));
+  for (const std::size_t node : {0, 1})
+    ASSERT_TRUE(says(cluster.process(node), "waits for its cluster to elect a leader"));
+  EXPECT_THAT(reply_of(cluster, 1, {"SET", "k", "new"}), testing::StartsWith("CLUSTERDOWN "));
+  EXPECT_FALSE(cluster.await_leader(0, std::chrono::milliseconds(100)));
+
+  for (const std::size_t node : {0, 1}) {
+    ASSERT_EQ(cluster.stop(node), std::optional(0));
+    replace_directory(cluster.data(node), cluster.data(node) + ".unmounted");
+  }
+  ASSERT_TRUE(cluster.start_all());
+  ASSERT_TRUE(cluster.await_same_state());
+  for (std::size_t node = 0; node < 3; ++node)
+    EXPECT_EQ(reply_of(cluster, node, {"GET", "k"}), "old");
+}
+
+// The copy has the best chance while the original is down. Only its own address differs from the original's flags.
+TEST(KeelkvDirectory, ACopyAtAnotherAddressGetsNothing) {
+  KeelkvCluster cluster(3);
+  const KeelkvCluster staging(1);
+  ASSERT_NO_FATAL_FAILURE(found_and_stop(cluster, "old"));
+  std::filesystem::copy(cluster.data(2), staging.data(0), std::filesystem::copy_options::recursive);
+  for (const std::size_t node : {0, 1})
+    ASSERT_TRUE(cluster.start(node));
+  ChildProcess copy({KEEL_APP_KEELKV, "--id", "3", "--cluster",
+                     "1=" + cluster.peer_address(0) + ",2=" + cluster.peer_address(1) + ",3=" + staging.peer_address(0),
+                     "--listen", "127.0.0.1:" + std::to_string(staging.port(0)), "--data", staging.data(0)});
+  ASSERT_TRUE(copy.out().wait_for([](std::string_view said) { return said.contains(" ready: "); }, in(patience)));
   ASSERT_TRUE(cluster.await_leader());
-  ASSERT_EQ(cluster.client(0)->call({"SET", "k", "new"}).value_or(RedisReply{}).text, "OK");
+
+  const std::string later = "written-after-the-copy";
+  ASSERT_EQ(reply_of(cluster, 0, {"SET", "k", later}), "OK");
+  EXPECT_NE(reply_of(staging, 0, {"FLUSHALL"}), "OK");  // in an outage, keelkv may close the connection
+
+  ASSERT_TRUE(cluster.start(2)) << "the original is not locked out";
+  ASSERT_TRUE(cluster.await_same_state());
+  for (std::size_t node = 0; node < 3; ++node)
+    EXPECT_EQ(reply_of(cluster, node, {"GET", "k"}), later);
+  EXPECT_TRUE(has_text(cluster.data(2), later));
+  EXPECT_FALSE(has_text(staging.data(0), later));
+}
+
+// All nodes start with empty directories, and begin a new cluster with the same name, members and addresses. A directory
+// of the old one comes back, and must not join even if it is told to forget the others. scenario: D-07
+TEST(KeelkvDirectory, ClustersThatBeganAlikeDoNotMix) {
+  KeelkvCluster cluster(3);
+  ASSERT_NO_FATAL_FAILURE(found_and_stop(cluster, "old"));
+  std::filesystem::rename(cluster.data(2), cluster.data(2) + ".old");
+  for (const std::size_t node : {0, 1})
+    std::filesystem::remove_all(cluster.data(node));
+  ASSERT_NO_FATAL_FAILURE(found_and_stop(cluster, "new"));
+  replace_directory(cluster.data(2), cluster.data(2) + ".old");
 
   ASSERT_TRUE(cluster.start(2, [] {}, {"--forget", "1,2"}));
-  for (const std::size_t node : {0, 1, 2})
-    EXPECT_TRUE(says(cluster.process(node), "another cluster that began with the same name, members and addresses"));
-  EXPECT_EQ(cluster.client(0)->call({"GET", "k"}).value_or(RedisReply{}).text, "new");
+  const std::string is_foreign = " belongs to another cluster that began with the same name, members and addresses";
+  for (const std::size_t node : {0, 1}) {  // one at a time, because a leader would stop node 3
+    ASSERT_TRUE(cluster.start(node));
+    EXPECT_TRUE(says(cluster.process(node), "node 3" + is_foreign));
+    EXPECT_TRUE(says(cluster.process(2), "node " + std::to_string(node + 1) + is_foreign));
+    ASSERT_EQ(cluster.stop(node), std::optional(0));
+  }
+  ASSERT_TRUE(cluster.start_all());
+  ASSERT_TRUE(cluster.await_leader());
+  EXPECT_EQ(cluster.process(2).wait(in(patience)), std::optional(1));
+  EXPECT_EQ(reply_of(cluster, 0, {"GET", "k"}), "new");
 }
 
 // The cluster id depends on the addresses of the first start, which a new directory does not know. scenario: D-07
 TEST(KeelkvDirectory, ANodeThatMovedAndLostItsDirectoryIsToldHowToJoin) {
-  KeelkvCluster cluster(3);
-  const std::string first = cluster.command(0)[4];
-  ASSERT_TRUE(cluster.start_all());
-  ASSERT_TRUE(cluster.await_leader());
-  ASSERT_EQ(cluster.client(0)->call({"SET", "k", "v"}).value_or(RedisReply{}).text, "OK");
-  ASSERT_TRUE(cluster.await_same_state());
-  for (std::size_t node = 0; node < 3; ++node)
-    ASSERT_EQ(cluster.stop(node), std::optional(0));
-  std::filesystem::remove_all(cluster.data(2));
-  cluster.move(2);
-  for (const std::size_t node : {0, 1})
-    ASSERT_TRUE(cluster.start(node, [] {}, {"--forget", "3"}));
+  for (const bool names_first_cluster : {false, true}) {
+    SCOPED_TRACE(names_first_cluster ? "with --first-cluster" : "without --first-cluster");
+    KeelkvCluster cluster(3);
+    const ReservedPort admin_port;
+    const std::string admin = "127.0.0.1:" + std::to_string(admin_port.number());
+    std::vector<std::string> flags;
+    if (names_first_cluster) flags = {"--first-cluster", cluster.command(0)[4]};
+    ASSERT_NO_FATAL_FAILURE(found_and_stop(cluster, "v"));
+    std::filesystem::remove_all(cluster.data(2));
+    cluster.move(2);
+    ASSERT_TRUE(cluster.start(0, [] {}, {"--admin", admin}));
+    ASSERT_TRUE(cluster.start(1));
 
-  ASSERT_TRUE(cluster.start(2));
-  ASSERT_TRUE(says(cluster.process(2), "start with an empty data directory and --first-cluster " + first));
-  ASSERT_EQ(cluster.stop(2), std::optional(0));
-  std::filesystem::remove_all(cluster.data(2));
-  ASSERT_TRUE(cluster.start(2, [] {}, {"--first-cluster", first}));
-  ASSERT_TRUE(cluster.await_same_state());
-  const auto value = cluster.client(2)->call({"KEEL", "GET", "k"});
-  ASSERT_TRUE(value && value->items.size() == 2);
-  EXPECT_EQ(value->items[1].text, "v");
-  ASSERT_EQ(cluster.stop(2), std::optional(0));
-  EXPECT_TRUE(cluster.start(2)) << "the directory now knows the first cluster";
-  EXPECT_TRUE(cluster.await_same_state());
+    ASSERT_TRUE(cluster.start(2, [] {}, flags));
+    ASSERT_TRUE(says(cluster.process(2), "run 'keelctl move 3 " + cluster.peer_address(2) + "'"));
+    const std::vector<std::string> move{KEEL_APP_KEELCTL, "move", "3", cluster.peer_address(2), "--admin", admin};
+    for (const SteadyTime deadline = in(patience); run(move).status != 0;)  // an election may get in between
+      ASSERT_LT(std::chrono::steady_clock::now(), deadline);
+    ASSERT_TRUE(says(cluster.process(2), "node 3 has joined the cluster and has a vote"));
+    ASSERT_TRUE(cluster.await_same_state());
+    const auto value = cluster.client(2)->call({"KEEL", "GET", "k"});
+    ASSERT_TRUE(value && value->items.size() == 2);
+    EXPECT_EQ(value->items[1].text, "v");
+    ASSERT_EQ(cluster.stop(2), std::optional(0));
+    EXPECT_TRUE(cluster.start(2)) << "the directory now knows the first cluster";
+    EXPECT_TRUE(cluster.await_same_state());
+  }
 }
 
 void flip_a_byte_of(const std::filesystem::path& file, std::string_view text) {

@@ -81,12 +81,14 @@ TEST_F(KeelkvMachines, FounderWithoutItsDiskStartsNoSecondCluster) {
   const Ended existing = run_node(0, {"--start", "existing"});
   EXPECT_EQ(existing.status, 1);
   EXPECT_THAT(existing.err, HasSubstr("--start existing founds no cluster"));
-  // It listens for as long as a busy machine may need.
-  const Ended automatic = run_node(0, {"--election-timeout", "20s"});
-  EXPECT_EQ(automatic.status, 1);
-  EXPECT_THAT(automatic.err, HasSubstr("so none was founded"));
-  EXPECT_THAT(run_node(0, {"--start", "new", "--join", admin(1)}).err, HasSubstr("leave out one of the two"));
+  EXPECT_THAT(run_node(0, {"--start", "new", "--join", admin(1)}).err, HasSubstr("leave out --start new"));
 
+  // It knows no other member, and listens for as long as a busy machine may need.
+  ASSERT_TRUE(start(0, {"--election-timeout", "20s"}));
+  ASSERT_TRUE(says(cluster().process(0), "node 1 has joined the cluster and has a vote"));
+  ASSERT_TRUE(keelctl_says({"status"}, 0, "failures tolerated: 1"));
+
+  lose_disk(0);
   ASSERT_TRUE(start(0, {"--join", admin(1)}));
   EXPECT_TRUE(says(cluster().process(0), "node 1 has joined the cluster and has a vote"));
 }

@@ -24,6 +24,16 @@ class KeelkvNetwork : public testing::Test {
     ASSERT_NE(leader_, 0);
     term_ = cluster_.led_term(leader_);
   }
+  // A founding needs all nodes, so a test that leaves one out begins with this.
+  void found_and_kill() {
+    ASSERT_NO_FATAL_FAILURE(elect());
+    for (const int node : {1, 2, 3}) {
+      for (const SteadyTime deadline = in(patience); RoutedCluster::ask(node, "DBSIZE") != "0\n";)
+        ASSERT_LT(std::chrono::steady_clock::now(), deadline);
+    }
+    for (const int node : {1, 2, 3})
+      cluster_.kill(node);
+  }
   // Kills the leader. The others need three election timeouts, 0.9 s. A node that waited for a TCP timeout would need
   // more than ten seconds.
   void expect_another_soon() {
@@ -112,8 +122,12 @@ TEST_F(KeelkvSlowLink, ALargeEntryDeposesNobody) {
 
 // Here a lookup without an answer takes more than two minutes.
 TEST_F(KeelkvNetwork, ANameWithoutAnAnswerDelaysNoOtherNode) {
-  NameServer names(RoutedCluster::network(0), "10.9.1.1", 3);
   cluster_.use_names("nameserver 10.9.1.1\noptions timeout:30 attempts:5\n");
+  {
+    const NameServer all_names(RoutedCluster::network(0), "10.9.1.1", 0);
+    ASSERT_NO_FATAL_FAILURE(found_and_kill());
+  }
+  NameServer names(RoutedCluster::network(0), "10.9.1.1", 3);
   ASSERT_TRUE(cluster_.start(1));
   ASSERT_TRUE(cluster_.start(2));
   ASSERT_TRUE(names.await_question(in(patience)));
@@ -131,6 +145,7 @@ TEST_F(KeelkvNetwork, ALeaderIsElectedWhenTheFirstNameServerIsDead) {
   const NameServer names(RoutedCluster::network(0), "10.9.1.1", 0);
   ASSERT_EQ(RoutedCluster::in_network_of(0, "ip route add blackhole 10.9.0.53").status, 0);
   cluster_.use_names("nameserver 10.9.0.53\nnameserver 10.9.1.1\noptions timeout:1\n");
+  ASSERT_NO_FATAL_FAILURE(found_and_kill());
   ASSERT_TRUE(cluster_.start(1));
   ASSERT_TRUE(cluster_.start(2));
   EXPECT_NE(cluster_.await_leader(), 0);
@@ -144,9 +159,7 @@ class KeelkvProtected : public KeelkvNetwork {
 };
 
 TEST_F(KeelkvProtected, WithoutAPasswordOnlyItsOwnMachineIsServed) {
-  ASSERT_TRUE(cluster_.start(1));
-  ASSERT_TRUE(cluster_.start(2));
-  ASSERT_NE(cluster_.await_leader(), 0);
+  ASSERT_NO_FATAL_FAILURE(elect());
   EXPECT_EQ(RoutedCluster::ask(1, "PING"), "PONG\n");
   EXPECT_EQ(ask_at_home("CONFIG SET protected-mode yes"), "OK\n");
   EXPECT_THAT(RoutedCluster::ask(1, "PING"), StartsWith("DENIED "));

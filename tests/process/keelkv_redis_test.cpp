@@ -73,9 +73,19 @@ TEST_F(KeelkvRedis, BenchmarkOfAllTypes) {
   EXPECT_TRUE(cluster_.await_same_state());
 }
 
+// A founding needs all nodes.
+void found_and_stop(KeelkvCluster& cluster) {
+  ASSERT_TRUE(cluster.start_all());
+  ASSERT_TRUE(cluster.await_leader());
+  ASSERT_TRUE(cluster.await_same_state());
+  for (std::size_t node = 0; node < cluster.size(); ++node)
+    ASSERT_EQ(cluster.stop(node), std::optional(0));
+}
+
 // Plain Redis clients do not repeat commands.
 TEST(KeelkvElection, CommandsWaitForALeader) {
   KeelkvCluster cluster(3);
+  ASSERT_NO_FATAL_FAILURE(found_and_stop(cluster));
   ASSERT_TRUE(cluster.start(0));
   const auto cli = [&](const char* command) {
     return ChildProcess({"redis-cli", "-p", std::to_string(cluster.port(0)), command, "k", "v"});
@@ -91,6 +101,7 @@ TEST(KeelkvElection, CommandsWaitForALeader) {
 
 TEST(KeelkvElection, WithoutAMajorityTheyFailAfterCommandTimeout) {
   KeelkvCluster cluster(3, {"--command-timeout", "300ms"});
+  ASSERT_NO_FATAL_FAILURE(found_and_stop(cluster));
   ASSERT_TRUE(cluster.start(0));
   const Ended ended = run({"redis-cli", "-p", std::to_string(cluster.port(0)), "SET", "k", "v"});
   EXPECT_THAT(ended.out,

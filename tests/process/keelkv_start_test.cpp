@@ -95,10 +95,12 @@ TEST(KeelkvStart, RefusesADirectoryThatIsInUse) {
 TEST(KeelkvStart, RefusesADirectoryOfAnotherNodeOrCluster) {
   KeelkvCluster cluster(1);
   ASSERT_TRUE(cluster.start(0));
+  ASSERT_TRUE(cluster.await_leader());  // until the founding, the name and the members may be corrected
   ASSERT_EQ(cluster.stop(0), std::optional(0));
   const auto command = cluster.command(0);
   EXPECT_THAT(refusal(with(command, "--name", "other")), HasSubstr(cluster.data(0)));
-  const std::string members = command[4] + ",2=127.0.0.1:1";
+  const ReservedPort unused;
+  const std::string members = command[4] + ",2=127.0.0.1:" + std::to_string(unused.number());
   EXPECT_THAT(refusal(with(command, "--cluster", members)), HasSubstr(cluster.data(0)));
   ASSERT_TRUE(cluster.start(0));  // its data is intact
 }
@@ -111,17 +113,21 @@ TEST(KeelkvStart, RefusesADirectoryOfAnotherNode) {
               AllOf(HasSubstr(cluster.data(0)), HasSubstr("belongs to node 1, not to node 2")));
 }
 
-// hazard: H30 (a node that lost its disk must not return under its old id); scenario: D-07
-TEST(KeelkvStart, ANodeThatLostItsDiskIsToldSoByItsPeersAndEnds) {
+// hazard: H30 (a node that lost its disk must not vote under its old id before it has joined again); scenario: D-07
+TEST(KeelkvStart, ANodeThatLostItsDiskTakesItsOwnPlaceAgain) {
   KeelkvCluster cluster(3);
   ASSERT_TRUE(cluster.start_all());
   ASSERT_TRUE(cluster.await_leader());
   ASSERT_TRUE(cluster.await_acquaintance());
+  ASSERT_EQ(cluster.client(0)->call({"SET", "k", "v"}).value_or(RedisReply{}).text, "OK");
   ASSERT_EQ(cluster.stop(2), std::optional(0));
   std::filesystem::remove_all(cluster.data(2));
   ASSERT_TRUE(cluster.start(2));
-  EXPECT_EQ(cluster.process(2).wait(in(patience)), std::optional(1));
-  EXPECT_THAT(all_said(cluster.process(2).err()), HasSubstr("remembers another data directory of this node"));
+  ASSERT_TRUE(says(cluster.process(2), "node 3 has joined the cluster and has a vote"));
+  ASSERT_TRUE(cluster.await_same_state());
+  ASSERT_EQ(cluster.stop(0), std::optional(0));
+  ASSERT_TRUE(cluster.await_same_state()) << "nodes 2 and 3 are a majority";
+  EXPECT_EQ(cluster.client(2)->call({"GET", "k"}).value_or(RedisReply{}).text, "v");
 }
 
 TEST(KeelkvStart, ASecondProcessWithTheSameIdIsToldSo) {
@@ -137,22 +143,23 @@ TEST(KeelkvStart, ASecondProcessWithTheSameIdIsToldSo) {
   EXPECT_TRUE(cluster.client(2)->call({"PING"})) << "the first process keeps running";
 }
 
-// One peer's memory may be wrong: the node keeps running until most peers have refused it.
-TEST(KeelkvStart, OnePeersRefusalDoesNotEndANode) {
+// hazard: H30 (the empty node and one member are no majority). The node keeps running until it can join.
+TEST(KeelkvStart, ANodeThatLostItsDiskWaitsForAMajorityOfTheOthers) {
   KeelkvCluster cluster(3);
   ASSERT_TRUE(cluster.start_all());
   ASSERT_TRUE(cluster.await_leader());
   ASSERT_TRUE(cluster.await_acquaintance());
+  ASSERT_TRUE(cluster.await_same_state());
   ASSERT_EQ(cluster.stop(1), std::optional(0));
   ASSERT_EQ(cluster.stop(2), std::optional(0));
   std::filesystem::remove_all(cluster.data(2));
   ASSERT_TRUE(cluster.start(2));
-  ASSERT_TRUE(says(cluster.process(2), "node 1 remembers another data directory"));
-  const auto client = cluster.client(2);
-  for (int i = 0; i < 100; ++i)
-    ASSERT_TRUE(client->call({"PING"})) << i;
+  ASSERT_TRUE(says(cluster.process(2), "waits for its cluster to elect a leader"));
+  EXPECT_NE(cluster.client(0)->call({"SET", "k", "v"}).value_or(RedisReply{}).text, "OK");
+  ASSERT_TRUE(cluster.client(2)->call({"PING"}));
   ASSERT_TRUE(cluster.start(1));
-  EXPECT_EQ(cluster.process(2).wait(in(patience)), std::optional(1));
+  EXPECT_TRUE(says(cluster.process(2), "node 3 has joined the cluster and has a vote"));
+  EXPECT_TRUE(cluster.await_same_state());
 }
 
 // scenario: D-07 (an operator who knows that nothing is lost can readmit such a node)
