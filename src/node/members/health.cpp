@@ -73,7 +73,7 @@ Fitness Health::fitness() {
   if (is_unproven_replica() || (!leads && !state.may_serve())) return Fitness::loading;  // LeaderChoice judges a leader
   space.check_free_bytes();
   const bool has_space = raft.role() == RoleName::leader ? !space.is_full() : space.has_space_to_lead();
-  if (!has_space || (leads ? space.is_unsaved_too_long() : space.is_unsaved())) return Fitness::full;
+  if (!has_space || (leads ? space.is_unsaved_too_long() : space.is_unsaved_nearly_too_long())) return Fitness::full;
   const bool lacks_snapshot = snapshot_set.is_supported() && !snapshot_set.is_on_demand() &&
                               raft.log().base().index > Index(1) && !snapshot_set.has_readable();
   const bool lacks_gate = gate.gated_voter() != nobody && raft.cluster().can_lead(options.raft.id);

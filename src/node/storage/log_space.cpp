@@ -47,6 +47,13 @@ std::vector<SpaceRow> LogSpace::rows(const LogStats& stats) const {
   return all;
 }
 
+// Until then the node can lead for a while. If saves fail everywhere, the leader needs it as a successor for each slow
+// attempt.
+bool LogSpace::is_unsaved_nearly_too_long() const {
+  constexpr std::uint64_t enough_to_lead = 8u << 20;  // half of the smallest bound
+  return room.unsaved() && room.unsaved()->bytes_left < enough_to_lead;
+}
+
 std::optional<Error> LogSpace::check_command(EntryKind kind, ByteView command) {
   if (room.is_unsaved_too_long() && use_of(kind, command) == SpaceUse::command) {
     return Error{

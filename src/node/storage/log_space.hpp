@@ -52,8 +52,8 @@ class LogSpace : private LogSpaceNeeds {
 
   // Whether the log store is full, as last reported by StorageFull.
   [[nodiscard]] bool is_full() const { return disk_full_; }
-  // Whether the state machine has failed to save, and whether the log has reached its bound since.
-  [[nodiscard]] bool is_unsaved() const { return room.unsaved().has_value(); }
+  // Whether the state machine has failed to save, and the log has nearly or fully reached its bound since.
+  [[nodiscard]] bool is_unsaved_nearly_too_long() const;
   [[nodiscard]] bool is_unsaved_too_long() const { return room.is_unsaved_too_long(); }
   // Whether the last append request with commands did not fit.
   [[nodiscard]] bool drops_entries() const;

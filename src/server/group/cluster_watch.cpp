@@ -103,7 +103,8 @@ void ClusterWatch::check_free_bytes_of_peers(const std::map<NodeId, Fitness>& fi
         fmt::format("node {} {}", id.value(),
                     peer->second.full
                         ? "has almost no space left for its log and will soon accept no more entries: see that node's "
-                          "own messages for whether its disk or `WriteAheadLogOptions::max_log_bytes` is the limit"
+                          "own messages for whether its disk or `WriteAheadLogOptions::max_log_bytes` is the limit, or "
+                          "its state machine cannot save"
                         : "has space for its log again"));
   }
 }
