@@ -32,7 +32,8 @@ std::string obstacle_in(const Result<Standing>& standing, const Asker& asker) {
   }
   if (standing->stage == StartStage::member) return "it has data";
   if (genesis == asker.genesis || comes_later(*standing, asker)) return {};
-  return "it has other first members, " + escape_controls(describe_founders(genesis));
+  return escape_controls(fmt::format("it has other first members, {}, while this node has {}",
+                                     describe_founders(genesis), describe_founders(asker.genesis)));
 }
 
 void weigh_cluster(const PortAnswer& answer, const Asker& asker, Findings& found) {

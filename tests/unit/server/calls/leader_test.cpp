@@ -126,8 +126,8 @@ TEST_F(Diaries, MembersWithDifferentListsShowBoth) {
   start_as_founder(mistaken);
   const std::string first_two = "1=10.0.0.1:7101,2=10.0.0.2:7101,";
   EXPECT_THAT(error_of(wait_until_ready(mistaken, 5s)).message,
-              AllOf(HasSubstr("node 1 has the list " + first_two + "3=10.0.0.3:7101"),
-                    HasSubstr("node 2 has the list " + first_two + "3=10.0.0.33:7101")));
+              AllOf(HasSubstr("node 1 at 10.0.0.1:7101: it has other first members, " + first_two + "3=10.0.0.3:7101"),
+                    HasSubstr("this node has " + first_two + "3=10.0.0.33:7101")));
 }
 
 }  // namespace
