@@ -75,7 +75,7 @@ TEST_F(CFunctions, ATaskThatFailsRunsAgain) {
 TEST_F(CFunctions, ErrorsNameTheFieldsOfC) {
   functions.execute = [](void*, const keel_command*, keel_buffer*) { return 0; };
   all.start = KEEL_START_EXISTING;
-  EXPECT_THAT(open_raw().error().message, HasSubstr("KEEL_START_NEW_CLUSTER"));
+  EXPECT_THAT(open_raw().error().message, HasSubstr("`KEEL_START_EXISTING` founds no cluster"));
   all.start = KEEL_START_NEW_CLUSTER;
   all.heartbeat_interval_ms = 1000;
   EXPECT_THAT(open_raw().error().message, HasSubstr("`heartbeat_interval_ms` is"));

@@ -154,7 +154,7 @@ TEST(Reference, GivesTheLimitsThatTheCodeHas) {
       {"revoked users, and likewise revoked nodes, before Keel [merges revocations](access.md#taking-access-away)",
        {"include/keel/raft/access.hpp", "max_revocations"}},
       {"ids that are [held out](../guide/membership.md#replace-a-server-by-one-with-another-id), each of which counts "
-       "as a revoked node",
+       "as a revoked node; the next removal ends the oldest hold",
        {"include/keel/raft/access.hpp", "max_held_ids"}},
       {"TLS handshakes in progress at one port", {"src/runtime/tls/acceptor.hpp", "max_handshakes"}},
       {"TLS handshakes in progress from one host", {"src/runtime/tls/acceptor.hpp", "max_handshakes_of_host"}},

@@ -256,8 +256,7 @@ TEST(Settings, TheExampleFileShowsEverySettingWithItsDefault) {
   }
   const auto entries = parse_config(text, "keelkv.toml");
   ASSERT_TRUE(entries) << entries.error().message;
-  KvSettings defaults;
-  defaults.start = keel::Start::existing;  // the example is safer than the default
+  const KvSettings defaults;
   KvSettings shown;
   for (const Setting& setting : settings_table()) {
     if (setting.kind == SettingKind::one_start) continue;
@@ -420,13 +419,16 @@ TEST(Settings, ATokenFileThatIsNeededMustBeValid) {
 
 TEST(Settings, AFileThatVersion030PrintedDoesNotAskForTls) {
   std::ifstream golden(KEEL_SOURCE_DIR "/tests/golden/0.3.0/printed-config.toml");
-  const std::string printed{std::istreambuf_iterator<char>(golden), {}};
+  std::string printed{std::istreambuf_iterator<char>(golden), {}};
   const auto outcome = [](const std::string& text, Flags flags = {}) {
     const ConfigFile file(text);
     const std::string path = file.path();
     flags.insert(flags.end(), {"--config", path.c_str()});
     return refusal(flags);
   };
+  ASSERT_THAT(outcome(printed), HasSubstr("start 'auto': expected join-or-found, new or existing"));
+  const std::string_view refused_line = "start = \"auto\"\n";
+  printed.erase(printed.find(refused_line), refused_line.size());
   EXPECT_EQ(outcome(printed), "accepted");
   EXPECT_EQ(outcome(printed + "admin-token-file = 'token'\nrequirepass = 'secret'\n"), "accepted");
   EXPECT_THAT(outcome(printed, {"--tls-mode", "required"}), HasSubstr("needs tls-dir"));

@@ -86,7 +86,7 @@ TEST_F(TcpRefusal, FormatsThatOverlapAreFine) {
   EXPECT_TRUE(deliver(*dialler, *acceptor, numbered(one, two, 1)));
 }
 
-// A node's member data reaches the other program, whichever side dialled.
+// A program gets a peer's member data only from the address that it has dialled, because a caller may be a copy.
 TEST_F(TcpRefusal, TheProgramIsToldWhoHasIntroducedItself) {
   std::vector<std::string> met;
   TcpOptions says = options(one);
@@ -96,13 +96,11 @@ TEST_F(TcpRefusal, TheProgramIsToldWhoHasIntroducedItself) {
   const auto dialler = node(says);
   const auto acceptor = node(listens);
   dialler->knows(two, acceptor->transport.listening_at());
-  ASSERT_TRUE(run_until([&] { return met.size() == 2; })) << "on both connections";
-  EXPECT_EQ(met.front(), "client=6379");
-  dialler->transport.members(first_group, {});
-  met.clear();
+  ASSERT_TRUE(deliver(*dialler, *acceptor, numbered(one, two, 1)));
+  EXPECT_TRUE(met.empty());
   acceptor->knows(one, dialler->transport.listening_at());
-  ASSERT_TRUE(run_until([&] { return !met.empty(); }));
-  EXPECT_EQ(met.front(), "client=6379");
+  ASSERT_TRUE(run_until([&] { return met.size() >= 2; })) << "on both connections";
+  EXPECT_EQ(met, std::vector<std::string>(met.size(), "client=6379"));
 }
 
 // Repeated refusals are logged once in ten seconds.

@@ -113,6 +113,7 @@ TEST_F(Lifted, ANodeJoinsAnOnlyVoterThatHasGivenUpTls) {
   command(node(1), "/tls", R"({"require":false})");
   restart_without_tls(node(1));
   add_server(2, 0).options.tls.mode = TlsMode::optional;
+  node(2).options.join_through = {node(1).address(9101)};  // a joiner lists only others
   EXPECT_TRUE(gets_ready(node(2))) << logs();
 }
 

@@ -414,16 +414,20 @@ TEST_F(Operations, AtFormatLevelOneThereIsTlsButNoUsers) {
 TEST_F(Operations, AMistypedAddressIsCorrectedOverTls) {
   Server& first = add_server(1, 3);
   Server& second = add_server(2, 3);
+  Server& third = add_server(3, 3);
   first.options.members[3] = "10.0.0.33:7101";
-  for (Server* server : {&first, &second}) {
+  for (Server* server : {&first, &second, &third}) {
     server->options.start = Start::new_cluster;
     start(*server);
   }
-  run_for(3s);
+  run_for(10s);
+  EXPECT_TRUE(std::ranges::none_of(servers_, &Server::is_ready));
+  EXPECT_THAT(first.log, HasSubstr("it has other first members"));
   first.options.members[3] = "10.0.0.3:7101";
   start(first);
   settle();
-  EXPECT_THAT(first.log, HasSubstr("begins again with the corrected members"));
+  EXPECT_THAT(first.log, HasSubstr("founding the cluster"));
+  EXPECT_EQ(status_of(first).members->find(NodeId(3))->address, "10.0.0.3:7101");
 }
 
 class FarApart : public VirtualCluster {

@@ -96,6 +96,15 @@ class ReplicaTest : public testing::Test {
     ASSERT_TRUE(replica) << replica.error().message;
     started.replica.emplace(std::move(*replica));
   }
+  // Afterwards every member has data, so a majority can serve without the rest.
+  void found_and_close() {
+    for (std::uint64_t id = 1; id <= members_.size(); ++id)
+      start(id);
+    for (std::uint64_t id = 1; id <= members_.size(); ++id)
+      EXPECT_EQ(sum(id), 0);
+    for (TestMember& member : members_)
+      member.replica.reset();
+  }
   Replica& replica(std::uint64_t id) { return *members_[id - 1].replica; }
   Sum& machine(std::uint64_t id) { return *members_[id - 1].machine; }
   long long sum(std::uint64_t id) {
@@ -235,6 +244,7 @@ TEST_F(ReplicaTest, AnyMemberTakesCommandsAndReadsSeeThem) {
 }
 
 TEST_F(ReplicaTest, ACommandWaitsForAMajority) {
+  found_and_close();
   start(1);
   auto waiting = replica(1).submit("5", patient);
   const auto late = replica(1).submit("7", {.timeout = 50ms}).get();
@@ -304,8 +314,13 @@ TEST_F(LoneReplica, KeepsTheIdOfADirectoryWhoseLogIsInAnotherStore) {
   ASSERT_TRUE(Replica::open(first, unused));
   ReplicaOptions moved = options(1);
   moved.members[1] = "localhost:" + std::to_string(ports_[0].number());
+  moved.start = Start::existing;
   for (int attempt = 0; attempt < 2; ++attempt)
     EXPECT_EQ(Replica::open(moved, unused).error().code, ErrorCode::wrong_cluster);
+
+  // A log in memory leaves no data, so a replica that may found takes the new list for a correction.
+  moved.start = Start::join_or_found;
+  EXPECT_TRUE(Replica::open(moved, unused));
 }
 
 TEST_F(LoneReplica, CallbacksAndTokensAnswerToo) {
@@ -555,6 +570,7 @@ TEST_F(LoneReplica, ANodeNoticesACallFromAnotherThread) {
 }
 
 TEST_F(ReplicaTest, ConnectionsFollowTheSharedElectionTimeout) {
+  found_and_close();
   start(1), start(2);
   const ChangeOptions change{.cluster = {.settings = ClusterSettings{.election_timeout = 1234ms}}};
   ASSERT_TRUE(replica(1).submit("1", patient).get());

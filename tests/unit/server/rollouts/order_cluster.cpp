@@ -27,13 +27,15 @@ std::string OrderMachines::orders() const {
 }
 
 OrderCluster::OrderCluster(const OrderClusterShape& shape, std::uint64_t seed)
-    : ReplicaFarm(
-          {.make_machine = [this](Server& own, sim::SimPlatform& on) { return make_machines(own, on); },
-           .tune = [this](Server& own) { tune(own.options); },
-           .started =
-               [](Server& own) { own.process->machine.expected_restores += own.node().status().restoring ? 1 : 0; },
-           .network = {.delay = 500us},
-           .longest_block = 1min}),
+    : ReplicaFarm({.make_machine = [this](Server& own, sim::SimPlatform& on) { return make_machines(own, on); },
+                   .tune = [this](Server& own) { tune(own.options); },
+                   .started =
+                       [](Server& own) {
+                         own.process->machine.is_open = true;
+                         own.process->machine.expected_restores += own.node().status().restoring ? 1 : 0;
+                       },
+                   .network = {.delay = 500us},
+                   .longest_block = 1min}),
       shape_(shape),
       random_(seed) {
   for (const std::uint64_t id : ids_up_to(shape.size))
@@ -102,7 +104,7 @@ void OrderCluster::damage(std::uint64_t id) {
 
 void OrderCluster::call() {
   const std::uint64_t id = random_.between(1, shape_.size);
-  if (server(id).process != nullptr) random_.chance(0.7) ? submit(id) : read(id);
+  if (server(id).process != nullptr && server(id).process->machine.is_open) random_.chance(0.7) ? submit(id) : read(id);
   next_call_.after(random_.between(Duration(), shape_.gap), [this] { call(); });
 }
 

@@ -36,6 +36,7 @@ struct OrderMachines final : Observer {
   [[nodiscard]] std::string orders() const;
 
   OrderCluster& cluster;
+  bool is_open = false;  // time passes while `open` asks the peers, and a program has no replica to call until then
   int expected_restores = 0;
   std::unique_ptr<OrdersInMemory> memory;
   std::unique_ptr<SqliteStore> database;
