@@ -14,9 +14,13 @@
 namespace keel {
 
 inline std::string hex_of(ByteView bytes) {
+  constexpr std::string_view digits = "0123456789abcdef";
   std::string text;
-  for (const std::byte byte : bytes)
-    text += fmt::format("{:02x}", std::to_integer<unsigned>(byte));
+  text.reserve(2 * bytes.size());
+  for (const std::byte byte : bytes) {
+    text += digits[std::to_integer<unsigned>(byte) / 16];
+    text += digits[std::to_integer<unsigned>(byte) % 16];
+  }
   return text;
 }
 

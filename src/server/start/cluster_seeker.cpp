@@ -20,6 +20,8 @@ namespace {
 constexpr Duration between_rounds = std::chrono::milliseconds(350);
 // All servers ask all at a founding, and each call may need a TLS handshake.
 constexpr Duration pause_for_each_address = std::chrono::milliseconds(50);
+constexpr std::size_t few_addresses = 8;
+constexpr Duration cycle_for_each_further_address = std::chrono::milliseconds(8);
 constexpr Duration between_own_verdicts = std::chrono::milliseconds(50);
 constexpr Duration between_wait_lines = std::chrono::seconds(2);
 constexpr int haste_before_founding = 4;  // divides the pause between rounds
@@ -57,6 +59,15 @@ std::string summary_of(const Findings& found, const Node& node) {
 Duration time_to_listen(Node& node, const std::string& own_address) {
   const auto own = net::Address::parse(own_address);
   return own && own->port == 0 ? Duration() : listening_time_of(node);
+}
+
+// Many servers take turns to begin their rounds. If all asked again for each server that comes up, a founding would
+// take n^3 calls, and a port would get more of them at once than HttpServer::max_connections.
+Duration time_until_turn(const MemberAddresses& members, NodeId id, Instant now) {
+  if (members.size() <= few_addresses) return {};
+  const Duration cycle = static_cast<int>(members.size() - few_addresses) * cycle_for_each_further_address;
+  const Duration turn = cycle * std::distance(members.begin(), members.find(id.value())) / std::ssize(members);
+  return (turn + cycle - (now.time_since_epoch() % cycle)) % cycle;
 }
 
 bool is_known_to(net::Resolver& resolver, const std::string& address) {
@@ -101,7 +112,7 @@ void ClusterSeeker::heard(const StartQuestion& question, AskedAt where) {
   if (!newcomer_.is_apart() || !confirm_again_ || !members_.contains(question.from.value())) return;
   if (std::exchange(last_askers_[question.from], question.directory) == question.directory) return;
   survey_.reset();
-  timer_.after({}, [this] { begin_round(); });
+  timer_.after(time_until_turn(members_, node_.raft().options().id, executor_.now()), [this] { begin_round(); });
 }
 
 void ClusterSeeker::note_caller(const StartQuestion& question, AskedAt where) {
@@ -207,7 +218,11 @@ Result<void> ClusterSeeker::check_may_join(const Findings& found) const {
   return check_own_place(members, node_.raft().options().id, own_address_);
 }
 
+// Everybody waits for the lowest member to found the cluster, and the calls of one server cost little.
 Duration ClusterSeeker::pause_after(StartStep step, const Findings& found, std::size_t addresses) const {
+  const Raft& raft = node_.raft();
+  if (found.obstacles.empty() && raft.genesis()->configuration.members.front().id == raft.options().id)
+    addresses = std::min(addresses, few_addresses);
   const Duration usual = between_rounds + (static_cast<int>(addresses) * pause_for_each_address);
   if (!found.obstacles.empty()) return usual;
   if (step == StartStep::found || step == StartStep::follow_founders) return between_own_verdicts;
