@@ -67,8 +67,8 @@ TEST(MistypedAddress, IsNamedAsTheReasonWhyThereIsNoLeader) {
   const auto refused = cluster.submit(1);
   ASSERT_FALSE(refused);
   EXPECT_EQ(refused.error().code, ErrorCode::no_leader);
-  EXPECT_THAT(refused.error().message, testing::HasSubstr("different lists of initial members"));
-  EXPECT_THAT(refused.error().message, testing::HasSubstr("cannot reach node 3 at 10.9.9.3:7101"));
+  EXPECT_THAT(refused.error().message, testing::HasSubstr("node 2 at 10.0.0.2:7101: it has other first members"));
+  EXPECT_THAT(refused.error().message, testing::HasSubstr("node 3 at 10.9.9.3:7101: Connection refused"));
 }
 
 TEST(MistypedAddress, IsCorrectedByRestartsInAnyOrder) {
@@ -85,39 +85,36 @@ TEST(MistypedAddress, IsCorrectedByRestartsInAnyOrder) {
   }
 }
 
-TEST(MistypedAddress, OfOneFounderIsCorrectedAfterTheOthersHaveBegun) {
+TEST(MistypedAddress, OfOneFounderKeepsTheOthersWaitingUntilItIsCorrected) {
   MistypedFounders cluster;
   cluster.start(1);
   cluster.start(2);
   cluster.start(3, {3});
-  ASSERT_TRUE(cluster.submit(1));
+  ASSERT_FALSE(cluster.submit(1));
   cluster.start(3);
   cluster.expect_all_serve();
 }
 
-TEST(MistypedAddress, StaysInTheGenesisIfTheOthersHaveBegunWithIt) {
+TEST(MistypedAddress, ThatAllFoundersShareFoundsNothingUntilItIsCorrected) {
   MistypedFounders cluster;
-  cluster.start(3, {3});
-  cluster.server(3).switch_off();
-  cluster.start(1, {3});
-  cluster.start(2, {3});
-  const auto first = cluster.submit(1);
-  ASSERT_TRUE(first);
+  for (std::uint64_t id = 1; id <= 3; ++id)
+    cluster.start(id, {3});
+  ASSERT_FALSE(cluster.submit(1));
   for (std::uint64_t id = 1; id <= 3; ++id)
     cluster.start(id);
   cluster.expect_all_serve();
-  EXPECT_GT(cluster.server(3).reached(), first->position.index);
 }
 
 TEST(MistypedAddress, NeverLetsADirectoryWithDataBeginAgain) {
   MistypedFounders cluster;
-  cluster.start(1, {3});
-  cluster.start(2, {3});
+  for (std::uint64_t id = 1; id <= 3; ++id)
+    cluster.start(id);
   const auto first = cluster.submit(1);
   ASSERT_TRUE(first);
   cluster.server(2).switch_off();
-  cluster.start(1);
-  cluster.start(2);
+  cluster.server(3).switch_off();
+  cluster.start(1, {3});
+  cluster.start(2, {3});
   const auto second = cluster.submit(1);
   ASSERT_TRUE(second) << second.error().message;
   EXPECT_GT(second->position.index, first->position.index);
@@ -137,6 +134,7 @@ TEST(MistypedAddress, IsCorrectedWhereverThePowerFails) {
       return;
     }
     cluster.start(2);
+    cluster.start(3);
     const auto applied = cluster.submit(1);
     ASSERT_TRUE(applied) << "operation " << nth << ": " << applied.error().message;
   }

@@ -97,10 +97,12 @@ TEST_F(KeelkvBlocking, APopThatHasWaitedForALeaderIsFollowedAsLongAsAnyOther) {
   node.attempts().submit(entry, {.put_back = PutBack::list_front},
                          std::make_shared<ReplyTarget>(RespVersion::resp2, 100, node.reply_budget()),
                          [](const Result<Applied>& result) { return result.has_value(); });
+  const Index before = last_index();
   heal();
-  ASSERT_TRUE(run_until([&] { return status(follower_).commands_waiting == 1; }));
+  ASSERT_TRUE(run_until([&] { return last_index() > before; }));
   cut(leader_, follower_);
   run_for(600ms);
+  ASSERT_EQ(status(follower_).commands_waiting, 1u);
   ASSERT_EQ(writer_("LLEN q"), ":0");
   heal();
   run_for(500ms);

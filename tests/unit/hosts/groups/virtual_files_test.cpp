@@ -225,7 +225,13 @@ TEST_P(HostFiles, AnAddressIsCorrectedAlsoIfTheLogEndsAtASectorsBoundary) {
   media().erase("vote");  // so nothing confirms the end
   server(1).options.hosts = right;
   start(1);
-  EXPECT_THAT(log, HasSubstr("begins again"));
+  kill(2);
+  server(2).options.hosts = right;
+  start(2);
+  replace_files(media(5), {});
+  start(5);
+  run_for(5s);
+  EXPECT_TRUE(create({1, {1, 2, 3}}));
 }
 
 // As after release 0.3 has founded a lost catalogue again.

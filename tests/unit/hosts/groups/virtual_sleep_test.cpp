@@ -225,16 +225,24 @@ TEST_P(GroupSleep, TheHostWithTheHighestPriorityLeadsAndEqualOnesShare) {
   EXPECT_TRUE(is_quiet());
 }
 
+// Whether the votes split depends on when the survivors notice the loss, so each host is lost once.
 TEST(GroupElections, ASplitVoteIsRepeatedWithoutWaitingForTheTimeout) {
-  VirtualHosts hosts(1, 1, {.delay = 30ms});  // longer than the followers' turns are apart
-  hosts.found(3);
-  hosts.create_many(6);
-  const std::uint64_t leader = hosts.leader_of(1);
-  const auto survivor = hosts.replica(leader % 3 + 1, 1);
-  const Term term = survivor->raft()->term();
-  hosts.kill(leader);
-  EXPECT_TRUE(hosts.poll_until([&] { return hosts.leader_of(1) != 0; }, 800ms));
-  EXPECT_EQ(survivor->raft()->term(), term + 2);
+  int split_votes = 0;
+  for (std::uint64_t leader = 1; leader <= 3; ++leader) {
+    VirtualHosts hosts(1, 1, {.delay = 30ms});  // longer than the followers' turns are apart
+    hosts.found(3);
+    hosts.create_many(6);
+    std::uint64_t group = 1;
+    while (hosts.leader_of(group) != leader)
+      ASSERT_LE(++group, 6u);
+    const auto survivor = hosts.replica(leader % 3 + 1, group);
+    const Term term = survivor->raft()->term();
+    hosts.kill(leader);
+    EXPECT_TRUE(hosts.poll_until([&] { return hosts.leader_of(group) != 0; }, 800ms));
+    EXPECT_LE(survivor->raft()->term(), term + 2);
+    split_votes += survivor->raft()->term() == term + 2 ? 1 : 0;
+  }
+  EXPECT_GT(split_votes, 0);
 }
 
 TEST(GroupThreads, LeadersReturnWhenOneThreadHangsWhileItsHostLives) {

@@ -70,7 +70,7 @@ TEST_P(Guarantees, ACopyFromBeforeTheLastStartFormsNoMajorityWithAMemberThatLags
   EXPECT_EQ(must(count_on(3)), 5u);
 }
 
-TEST_P(Guarantees, AReplacedMachineThatBootsAgainIsRefusedAndCausesNoElection) {
+TEST_P(Guarantees, AReplacedDirectoryTakesPartOnlyByJoiningAgainAndCausesNoElection) {
   found();
   write(5);
   cluster().kill(1);
@@ -82,10 +82,21 @@ TEST_P(Guarantees, AReplacedMachineThatBootsAgainIsRefusedAndCausesNoElection) {
   cluster().kill(1);
   const Term term = write(1).term;
   cluster().swap_files(1, old);
+  farm().server(1).options.start = Start::new_cluster;  // which may not join
   EXPECT_FALSE(cluster().start(1) && count_on(1));
   farm().run_for(10s);
   EXPECT_FALSE(is_ready(1));
   EXPECT_EQ(write(1).term, term);
+  if (GetParam().is_range) return;  // a simulated disk has no folder of ranges that could be set aside
+
+  cluster().kill(1);
+  farm().server(1).options.start = Start::join_or_found;
+  start(1);
+  EXPECT_THAT(disk(1).files(), testing::Contains(testing::StartsWith("removed.")));
+  farm().run_for(10s);
+  EXPECT_TRUE(is_ready(1));
+  EXPECT_EQ(write(1).term, term);
+  expect_all_writes();
 }
 
 }  // namespace
