@@ -179,6 +179,8 @@ class Raft {
   // This peer's process seems to have ended. If it is this follower's leader, the follower forgets it, and soon asks
   // for pre-votes. Safe if it is wrong: members that hear the leader refuse, and every promise for a lease is kept.
   void peer_stopped(NodeId id);
+  // The leader may have dropped this follower's messages until now, so a read that waits asks it again at once.
+  void repeat_reads();
   // From now on this node makes no longer promise for a lease. The caller has recorded the time durably, and passes it
   // to the next start as Recovered::longest_promise, so that the promise outlasts whatever happens to the log. Record
   // at least `longest_promise`. Without this call there is no limit.

@@ -69,6 +69,11 @@ void Raft::complete_reads(Leader& leader) {
   }
 }
 
+void Raft::repeat_reads() {
+  auto* const follower = std::get_if<Follower>(&role_);
+  if (follower != nullptr && !follower->reads.empty()) follower->ask_again = has_input_ = true;
+}
+
 // One request covers all reads since the last one. If the answer takes long, another request is sent. Answers to
 // earlier requests still count, or a cluster slower than this retry interval would never answer a read.
 void Raft::send_read_index_request(Follower& follower) {

@@ -74,7 +74,9 @@ void Inbox::receive_checked(PeerMessage&& message, ReplyPath&& path) {
 bool Inbox::admit(const PeerMessage& message, const Route* route) {
   bool admitted = false;
   node.guard_routine([&] {
+    const bool is_unknown_to_leader = message.from == raft.leader() && !identity.is_known_to(message.from);
     admitted = identity.admits(message, route);
+    if (admitted && is_unknown_to_leader && identity.is_known_to(message.from)) raft.repeat_reads();
     if (admitted && message.from == raft.leader()) founding.learn_from_leader(message);
   });
   if (!admitted || !node.runs()) return false;
