@@ -1,6 +1,6 @@
 #include "server/ports/peer_routes.hpp"
 
-#include <algorithm>
+#include <chrono>
 #include <utility>
 
 #include <fmt/format.h>
@@ -13,14 +13,10 @@
 namespace keel {
 namespace {
 
+constexpr Duration longest_check = std::chrono::seconds(5);
+
 AdminAnswer refusal_for_peer(const Error& error) {
   return refuse(error.code == ErrorCode::denied ? 403 : 409, error.message, error.code);
-}
-
-// A server elsewhere may have a member's options. The member's own answer would make the leader refuse the join.
-bool reaches(const TcpHub& hub, NodeId id) {
-  return std::ranges::any_of(hub.stats().peers,
-                             [id](const TcpPeerStats& each) { return each.peer == id && each.connected; });
 }
 
 // The change that the request asks for, without the address that it claims.
@@ -39,10 +35,15 @@ Result<MemberChange> own_join_in(const AdminRequest& request, const Configuratio
 }  // namespace
 
 PeerRoutes::PeerRoutes(Parts parts)
-    : parts_(parts), server_(parts.network, [this](const AdminRequest& request, HttpServer::Answer answer) {
+    : parts_(std::move(parts)), server_(parts_.network, [this](const AdminRequest& request, HttpServer::Answer answer) {
         handle(request, std::move(answer));
       }) {
   parts_.hub.serve_http([this](std::unique_ptr<net::Stream> stream) { server_.add(std::move(stream)); });
+}
+
+void PeerRoutes::stop() {
+  checks_.clear();
+  server_.stop();
 }
 
 void PeerRoutes::handle(const AdminRequest& request, HttpServer::Answer answer) {
@@ -67,31 +68,44 @@ void PeerRoutes::tell_standing(const AdminRequest& request, HttpServer::Answer a
                         });
 }
 
-// The change holds only for the members that were checked here, because this node may have missed a removal or a move.
+// A server elsewhere may have a member's options, so its claim is not enough. The change holds only for the members that
+// were checked here, because this node may have missed a removal or a move.
 void PeerRoutes::take_join(const AdminRequest& request, HttpServer::Answer answer) {
   const Configurations& known = node_.raft().configurations();
   const auto join = own_join_in(request, *known.current());
   if (!join) return answer(refusal_for_peer(join.error()));
   if (const auto proved = parts_.hub.check_proof(request.proof, join->id); !proved)
     return answer(refusal_for_peer(proved.error()));
-  if (!reaches(parts_.hub, join->id)) {
-    return answer(refusal_for_peer(
-        {ErrorCode::denied, fmt::format("nobody answers as node {} at its recorded address", join->id.value())}));
-  }
-  if (Index(request.number("expected")) != known.changed_at())
+  const Index expected(request.number("expected"));
+  if (expected != known.changed_at())
     return answer(refusal_for_peer({ErrorCode::conflict, "the members have changed since they were read"}));
-  if (server_.unanswered() > HttpServer::max_connections / 2)
+  if (checks_.contains(join->id) || server_.unanswered() > HttpServer::max_connections / 2)
     return answer(refusal_for_peer({ErrorCode::overloaded, "too many joins are waiting"}));
-  parts_.guard.audit().change(
-      fmt::format("node {} at {} has no data, and asks to take its own place", join->id.value(), request.from.text()));
+  const auto address = net::Address::parse(known.current()->find(join->id)->address);
+  if (!address) return answer(refusal_for_peer(address.error()));
+  auto checked = [this, join = *join, expected, answer = std::move(answer)](const Result<AdminReply>& reply) mutable {
+    checks_.erase(join.id);
+    const auto found = reply ? Standing::parse(reply->body) : std::unexpected(reply.error());
+    if (found && found->id == join.id && found->directory == join.directory)
+      return change(join, expected, std::move(answer));
+    answer(refusal_for_peer(
+        {ErrorCode::denied, fmt::format("this server does not answer at the address of node {}", join.id.value())}));
+  };
+  checks_.try_emplace(join->id, parts_.network, parts_.ports.peer_port(join->id, *address),
+                      StartQuestion{.from = node_.raft().options().id}.target(), std::nullopt, longest_check,
+                      std::move(checked));
+}
+
+void PeerRoutes::change(const MemberChange& join, Index expected, HttpServer::Answer answer) {
+  parts_.guard.audit().change(fmt::format("node {} has no data, and asks to take its own place", join.id.value()));
   ChangeOptions options;
-  options.expected = known.changed_at();
+  options.expected = expected;
   auto done = [answer = std::move(answer)](const Result<ChangeDone>& changed) mutable {
     answer(changed ? AdminAnswer{.body = "{}"} : refusal_for_peer(changed.error()));
   };
   const Executor& clock = parts_.network.executor();
-  if (parts_.groups == nullptr) return change_unless_in_force(parts_.group, clock, {*join}, options, std::move(done));
-  change_hosts(*parts_.groups, parts_.group, clock, {*join}, options, std::move(done));
+  if (parts_.groups == nullptr) return change_unless_in_force(parts_.group, clock, {join}, options, std::move(done));
+  change_hosts(*parts_.groups, parts_.group, clock, {join}, options, std::move(done));
 }
 
 }  // namespace keel

@@ -1,5 +1,7 @@
 #pragma once
 
+#include <map>
+
 #include "runtime/transport/tcp/tcp_hub.hpp"
 #include "server/access/guard.hpp"
 #include "server/admin/http_server.hpp"
@@ -13,7 +15,7 @@ namespace keel {
 //
 //   GET /join?start=1   a Standing, without a verdict
 //   GET /join           an Invitation
-//   POST /members       only the join of a member at its recorded address: see `check_own_place`
+//   POST /members       only the join of a member whose new directory answers at its recorded address
 //
 // A caller needs what any peer needs, which is its own certificate if the cluster has TLS.
 class PeerRoutes {
@@ -21,6 +23,7 @@ class PeerRoutes {
   struct Parts {
     GroupCore& group;
     net::Network& network;
+    StartPorts ports;
     TcpHub& hub;
     Guard& guard;
     GroupAdmin* groups = nullptr;     // null unless the group is a host's catalogue
@@ -28,16 +31,18 @@ class PeerRoutes {
   };
   explicit PeerRoutes(Parts parts);
   // Call this when the hub stops.
-  void stop() { server_.stop(); }
+  void stop();
 
  private:
   void handle(const AdminRequest& request, HttpServer::Answer answer);
   void tell_standing(const AdminRequest& request, HttpServer::Answer answer);
   void take_join(const AdminRequest& request, HttpServer::Answer answer);
+  void change(const MemberChange& join, Index expected, HttpServer::Answer answer);
 
   const Parts parts_;
   Node& node_ = parts_.group.node();
   HttpServer server_;
+  std::map<NodeId, AdminCall> checks_;  // ask who runs at the addresses of those that want to join
 };
 
 }  // namespace keel

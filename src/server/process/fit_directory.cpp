@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <chrono>
 #include <optional>
+#include <tuple>
 #include <utility>
 
 #include <fmt/format.h>
@@ -93,7 +94,8 @@ class DirectoryFitter {
     if (fitted.genesis.cluster_id() != directory_->owner().cluster) {
       KEEL_TRY(refit(best_ ? Misfit::other_cluster : Misfit::other_list, fitted.genesis, survey, log));
     } else if (best_ && has_other_directory(*best_)) {
-      KEEL_TRY(refit(Misfit::replaced, fitted.genesis, survey, log));
+      KEEL_ASSIGN(const bool is_taken, is_own_address_taken());
+      if (!is_taken) KEEL_TRY(refit(Misfit::replaced, fitted.genesis, survey, log));
     } else if (best_ && best_->verdict != MemberVerdict::unknown && !is_held_out(best_->cluster.members, asker_.id)) {
       fitted.has_verdict = true;
       if (best_->verdict == MemberVerdict::removed) KEEL_TRY(refit(Misfit::removed, fitted.genesis, survey, log));
@@ -122,12 +124,11 @@ class DirectoryFitter {
     return directory_->remove(answer_file);
   }
 
-  // A directory that is in use needs a verdict, which only admin ports give. Without those, any member can confirm it.
   Result<void> ask_ports() {
     KEEL_ASSIGN(const auto protect, blocking_protection(waiting_, options_));
     KEEL_ASSIGN(const auto known, StartPorts::of(waiting_, options_, protect));
     const bool wants_verdict = directory_ != nullptr && !known.admin_ports().empty();
-    std::vector<AdminTarget> ports = wants_verdict ? known.admin_ports() : known.all();
+    std::vector<AdminTarget> ports = known.all();
     if (ports.empty()) return {};
     bool has_ended = false;
     ScopedTimer limit(waiting_.executor());
@@ -135,15 +136,21 @@ class DirectoryFitter {
     std::optional<PortSurvey> survey;
     const StartQuestion question{.from = asker_.id, .wants_verdict = wants_verdict};
     survey.emplace(waiting_.network(), std::move(ports), question, longest_first_survey, [&] {
-      for (const PortAnswer& answer : survey->answers()) {
-        if (answer.standing) consider(*answer.standing);
-      }
-      const bool is_confirmed = best_ && directory_ != nullptr && !wants_verdict && !has_other_directory(*best_);
-      has_ended = has_ended || survey->has_ended() ||
-                  (best_ && rank_of(*best_).second && (best_->has_leader() || is_confirmed));
+      for (const PortAnswer& answer : survey->answers())
+        consider(answer);
+      has_ended = has_ended || survey->has_ended() || knows_enough(wants_verdict);
     });
     waiting_.runner()([&] { return has_ended; });
     return {};
+  }
+
+  // This server does not listen yet. If another one answers, this is an old machine with its successor's options.
+  Result<bool> is_own_address_taken() {
+    KEEL_ASSIGN(const auto protect, blocking_protection(waiting_, options_));
+    KEEL_ASSIGN(const auto known, StartPorts::of(waiting_, options_, protect));
+    KEEL_ASSIGN(const auto own, net::Address::parse(options_.members.at(options_.id)));
+    const std::string question = StartQuestion{.from = asker_.id}.target();
+    return call_admin(waiting_, known.peer_port(asker_.id, own), question, {}, longest_first_survey).has_value();
   }
 
   [[nodiscard]] bool has_other_directory(const Standing& standing) const {
@@ -151,14 +158,28 @@ class DirectoryFitter {
     return self != nullptr && self->directory != Incarnation() && self->directory != asker_.directory;
   }
 
-  [[nodiscard]] std::pair<bool, bool> rank_of(const Standing& standing) const {
-    return {standing.has_leader(),
-            directory_ == nullptr || standing.cluster.genesis.cluster_id() == directory_->owner().cluster};
+  [[nodiscard]] bool may_be_own_cluster(const Standing& standing) const {
+    return directory_ == nullptr || standing.cluster.genesis.cluster_id() == directory_->owner().cluster;
   }
 
-  void consider(const Standing& standing) {
-    if (standing.stage != StartStage::member || !is_related(standing, asker_)) return;
-    if (!best_ || rank_of(standing) > rank_of(*best_)) best_ = standing;
+  // Any member can confirm that a directory is still in its place, but only an admin port gives a verdict.
+  [[nodiscard]] bool knows_enough(bool wants_verdict) const {
+    if (!best_ || !may_be_own_cluster(*best_)) return false;
+    if (directory_ == nullptr || has_other_directory(*best_)) return best_->has_leader();
+    return !wants_verdict || best_->verdict != MemberVerdict::unknown;
+  }
+
+  // A member that answers where the options list it is related, although its cluster may not have recorded that address.
+  void consider(const PortAnswer& answer) {
+    if (!answer.standing || answer.standing->stage != StartStage::member) return;
+    const Standing& standing = *answer.standing;
+    const bool is_listed = answer.port.peer != nobody && answer.port.peer == standing.id &&
+                           standing.cluster.genesis.cluster_name == options_.cluster;
+    const auto rank_of = [this](const Standing& each) {
+      return std::tuple(each.has_leader(), may_be_own_cluster(each), each.verdict != MemberVerdict::unknown);
+    };
+    if ((is_listed || is_related(standing, asker_)) && (!best_ || rank_of(standing) > rank_of(*best_)))
+      best_ = standing;
   }
 
   // Empty if the log cannot be read. The start itself then reports what is wrong.
@@ -216,6 +237,7 @@ class DirectoryFitter {
     KEEL_ASSIGN(const Reuse reuse, plan_reuse(misfit, found->contents, !names.empty(), is_store_fixed));
     if (reuse == Reuse::keep) return {};
     if (found->contents < Contents::part && (!files.sign_of_data.empty() || has_groups(survey))) {
+      if (misfit == Misfit::other_list) return {};  // no cluster was found, so the directory keeps its own list
       return fail(ErrorCode::invalid,
                   "the log is empty, but other files have data of a cluster that this node cannot join: put the log "
                   "back, or start with an empty directory");

@@ -65,7 +65,7 @@ Result<void> ServerCore::open(ReplicaOptions options, StateMachine& machine) {
         fitted_->has_verdict);
   }
   peer_routes_.emplace(
-      PeerRoutes::Parts{group_, platform_.network(), *peers_.hub, *guard_, parts_.groups, seeker_.get()});
+      PeerRoutes::Parts{group_, platform_.network(), ports, *peers_.hub, *guard_, parts_.groups, seeker_.get()});
   KEEL_TRY(open_ports(options, *machine_));
   KEEL_TRY(group_.run(options, settings, guard_->joining()));
   start_beacon(options, ports);

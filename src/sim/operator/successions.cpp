@@ -191,8 +191,7 @@ class Succession {
   void found_empty_cluster_during_outage() {
     admin_.calm_down();
     use_cluster();
-    for (Server* server : admin_.members())
-      server->switch_off();
+    site_.switch_off();  // any server of the old cluster would keep the empty one from founding
     const Server& old = *old_members_.front();
     const std::uint64_t id = admin_.new_id();
     ReplicaOptions options{.cluster = admin_.cluster(), .id = id, .members = {{id, old.address()}}, .directory = {}};

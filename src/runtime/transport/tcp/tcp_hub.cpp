@@ -136,7 +136,7 @@ TcpPeer* TcpHub::peer_for(GroupId group, NodeId to, const Sender& sender) {
   TcpPeer* const peer = peer_for(to, 1);
   if (!identifies(group, sender)) return peer;
   own_directory_ = sender.incarnation;
-  if (peer != nullptr) peer->set_accepted_run(sender.peer_run);
+  if (peer != nullptr && is_attached(group)) peer->set_accepted_run(sender.peer_run);
   return peer;
 }
 

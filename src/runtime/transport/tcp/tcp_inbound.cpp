@@ -145,13 +145,13 @@ void TcpInbound::offer(PeerMessage& head) {
 }
 
 void TcpInbound::identify(const PeerMessage& message) {
+  if (message.sender.run != run_ && hub_.is_attached(message.group)) run_ = message.sender.run;
   const bool has_led = has_led_ || hub_.is_from_own_leader(message);
   const bool is_same =
       message.sender.incarnation == directory_ && message.sender.added == added_ && has_led == has_led_;
   if (is_same || !hub_.identifies(message.group, message.sender)) return;
   directory_ = message.sender.incarnation;
   added_ = message.sender.added;
-  run_ = message.sender.run;
   has_led_ = has_led;
   hub_.choose_machine(peer_);
 }

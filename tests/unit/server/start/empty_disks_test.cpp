@@ -108,6 +108,29 @@ TEST_P(EmptyDisks, AServerAtAnotherAddressTakesNoPlaceUntilTheOperatorMovesIt) {
   EXPECT_TRUE(becomes_whole() && has(3, 7));
 }
 
+// Server 4 is the old machine. It has the options of server 3, whose name no longer leads to it.
+TEST_P(EmptyDisks, AnOldMachineWithTheSameOptionsNeverTakesThePlaceBack) {
+  ASSERT_TRUE(found());
+  const sim::SimMedia disk = unmount(3);
+  ASSERT_TRUE(start({3}) && becomes_whole());
+  const Incarnation successor = at(3).node().status().directory;
+  ReplicaOptions& old = add(3).options;
+  old.id = 3;
+  old.own_address.clear();
+  old.join_through.clear();
+  mount(4, disk);
+  ASSERT_TRUE(start_unnamed(4));
+  EXPECT_THAT(at(4).computer.media.files(), testing::Not(testing::Contains("removed.notes")));
+  kill(3);
+  ASSERT_TRUE(start_unnamed(4));
+  for (int round = 0; round < 5; ++round) {
+    kill(3);
+    run_for(4s);
+    ASSERT_TRUE(start({3}) && run_until([&] { return at(3).is_ready_voter(); }));
+  }
+  EXPECT_EQ(at(3).node().status().directory, successor);
+}
+
 TEST_P(EmptyDisks, ThePortForPeersAddsMovesAndRemovesNobody) {
   ASSERT_TRUE(found());
   kill(3);
