@@ -21,6 +21,36 @@ bool is_voter(MemberRole role) { return role == MemberRole::voter || role == Mem
 
 bool is_join(const MemberChange& change) { return change.directory.has_value(); }
 
+// A leader that runs at another address than the recorded one may lead copies of disks, and a member that does not
+// answer it may be the original. That member would believe any copy whose new address is recorded. So such a leader
+// records an address only if each member answers, or gets a new address in the same change. Returns false
+// while that is not known yet.
+Result<bool> may_record_addresses(const Raft& raft, const NodeOptions& options,
+                                  const std::vector<MemberChange>& changes, Instant now) {
+  const Configuration& current = *raft.configurations().current();
+  const auto moves = [&](const MemberChange& change) {
+    const Member* const member = current.find(change.id);
+    return member != nullptr && change.address.value_or(member->address) != member->address;
+  };
+  const auto given = std::ranges::find(options.contacts, options.raft.id, &Member::id);
+  const Member* const self = current.find(options.raft.id);
+  if (given == options.contacts.end() || self == nullptr || given->address == self->address) return true;
+  if (std::ranges::none_of(changes, moves)) return true;
+  bool have_all_answered = true;
+  for (const Progress& peer : std::get<Leader>(raft.role_state()).peers) {
+    const auto leaves_address = [&](const MemberChange& change) { return change.id == peer.id && moves(change); };
+    if (current.find(peer.id) == nullptr || std::ranges::any_of(changes, leaves_address)) continue;
+    have_all_answered = have_all_answered && (peer.round != 0 || peer.match != Index());
+    if (now < peer.last_heard + 2 * raft.options().election_timeout) continue;
+    return fail(
+        ErrorCode::invalid,
+        fmt::format("the leader runs at a new address, and node {0} does not answer it, so this cluster may be a "
+                    "copy that must never call that node: start node {0} or remove it first",
+                    peer.id.value()));
+  }
+  return have_all_answered;
+}
+
 // Whether the configuration has what these joins ask for.
 bool has_joined(const Configuration& configuration, const std::vector<MemberChange>& changes) {
   return !changes.empty() && std::ranges::all_of(changes, [&](const MemberChange& change) {
@@ -268,6 +298,9 @@ ChangeEnd MemberChanges::propose_step(MembershipChange& change) {
     if (is_complete && has_joined(current, change.changes)) return raft.configurations().changed_at();
     if (has_joined(with_records(current, known), change.changes)) return (void)raft.record(known), std::nullopt;
   }
+  const Result<bool> may_move = may_record_addresses(raft, node.options(), change.changes, node.now());
+  if (!may_move) return std::unexpected(may_move.error());
+  if (!*may_move) return std::nullopt;
   note_promoted(raft, change);
   const std::vector<MemberChange> learners = new_learners(change);
   if (!learners.empty() && change.waits_for_learners) {

@@ -219,6 +219,10 @@ void Joiner::ask(const std::string& target, std::optional<std::string> changes, 
       const ErrorCode code = taken_since_ ? ErrorCode::exists : ErrorCode::invalid;
       return parts_.node.give_up_joining({code, "cannot join the cluster: " + refusal_in(*reply)});
     }
+    if (reply && taken_since_) {
+      tell(fmt::format("waiting until the cluster finds that no other node with id {} runs", id_.value()));
+      return try_next_port();
+    }
     tell(fmt::format("cannot join yet: {}: {}; trying again{}", name,
                      reply ? refusal_in(*reply) : reply.error().message,
                      is_conflict ? ". If this lasts, that member lags: join through another one" : ""));

@@ -526,7 +526,7 @@ std::string Admin::why_not_ready(const NodeStatus& status) const {
   if (parts_.seeker != nullptr && !parts_.seeker->summary().empty()) return parts_.seeker->summary();
   const Raft& raft = node_.raft();
   if (raft.leader() == nobody && !status.is_joining && is_held_out(*status.members, raft.options().id))
-    return why_held_out(raft.options().id) + ", and restart it";
+    return why_held_out(raft.options().id) + ", and restart it with a member's admin port to join through";
   if (was_removed()) return "this node was removed, and is not a member any more";
   if (raft.leader() == nobody && !raft.is_member() && !raft.lacks_entries())
     return "no leader known, and this node is not a member";

@@ -256,9 +256,10 @@ class DirectoryFitter {
   Result<void> set_aside(Misfit misfit, const std::vector<std::string>& older_copy, const EventLog& log) {
     log.write(LogSubject::membership, LogLevel::warn,
               fmt::format("this node {}, and joins again. Its old data is kept in {}*{}, "
-                          "which you may delete when it is ready, or earlier if the disk is too full for that",
+                          "which you may delete when it is ready{}, or earlier if the disk is too full for that",
                           describe(misfit), (options_.directory / removed_prefix).string(),
-                          options_.make_log ? " and under such a name at its database" : ""));
+                          options_.make_log ? " and under such a name at its database" : "",
+                          directory_->owner().group == catalogue_group ? " and all groups serve" : ""));
     for (const std::string& name : older_copy) {
       KEEL_TRY(name == removed_name(folder_of_ranges) ? waiting_.remove_folder(options_.directory / name)
                                                       : directory_->remove(name));

@@ -53,6 +53,8 @@ Result<void> ServerCore::open(ReplicaOptions options, StateMachine& machine) {
   KEEL_TRY(guard_->follow(node.status().members, options.cluster, confirm));
   node.add_observer(*guard_);
   if (peer_access_) peer_access_->watch(*peers_.hub);
+  if (const NodeStatus status = node.status(); !status.is_joining)
+    peers_.hub->members(parts_.group, status.members->members);  // the node tells them only in its first turn
   peers_.hub->prefer_changed_addresses(node.raft().genesis()->configuration.members);
   if (settings.tcp.silence_timeout == options.election_timeout)  // not if it was tuned
     node.add_observer(shared_timeout_.emplace(*peers_.hub, options.election_timeout, *node.status().members));

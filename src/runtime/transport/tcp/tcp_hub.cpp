@@ -71,7 +71,7 @@ Duration TcpHub::handshake_timeout() const {
 }
 
 void TcpHub::heard_from(NodeId node, const std::string& address) {
-  if (const auto peer = peers_.find(node); peer != peers_.end()) peer->second->heard_from(address);
+  if (const auto peer = peers_.find(node); peer != peers_.end() && !address.empty()) peer->second->heard_from(address);
 }
 
 const TcpInbound* TcpHub::connection_from(NodeId node) const {
@@ -321,6 +321,8 @@ void TcpHub::count_refusal(bool unreadable) {
 void TcpHub::gone(TcpInbound& connection) {
   std::erase_if(inbound_, [&](const auto& each) { return each.get() == &connection; });
   if (connection_from(connection.peer()) == nullptr && guests_.erase(connection.peer()) > 0) update_peers();
+  if (const auto peer = peers_.find(connection.peer()); peer != peers_.end())
+    peer->second->heard_from(address_claimed_by(connection.peer()));  // a claim ends with its connection
   choose_machine(connection.peer());
 }
 

@@ -38,9 +38,7 @@ class TcpPeer {
   // Reconnects if the address has changed.
   void set_address(const std::string& address);
   // Records the address that the peer's own log has for it. This node's log may lag, so the links try both in turn.
-  void heard_from(const std::string& address) {
-    if (!address.empty()) own_address_ = address;
-  }
+  void heard_from(const std::string& address) { own_address_ = address; }
   // The peer's start that this node has accepted, as its last message to the peer has said.
   void set_accepted_run(Run run) { accepted_run_ = run; }
   [[nodiscard]] Run accepted_run() const { return accepted_run_; }

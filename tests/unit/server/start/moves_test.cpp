@@ -116,6 +116,33 @@ TEST_P(OtherNames, ACloneWithTheSameOptionsDoesNotKeepTheOriginalFromReturning) 
   EXPECT_TRUE(write(3, 8) && !clone.is_ready_voter());
 }
 
+// Servers 5 to 7 run on copies of the volumes of 1 to 3. Their options lack node 4, which runs in production.
+TEST_P(OtherNames, CopiesRecordNoAddressWhileAnOriginalIsTheirMember) {
+  ASSERT_TRUE(start({add(3).options.id}) && becomes_whole());
+  run_for(2s);
+  for (std::uint64_t id = 1; id <= 3; ++id) {
+    FleetServer& copy = add(3);
+    copy.computer.media = at(id).computer.media.copy(id);
+    copy.options.id = id;
+    copy.options.join_through.clear();
+    copy.options.own_address.clear();
+    for (auto& [member, address] : copy.options.members)
+      address = fmt::format("test-{}:7101", member);
+    ASSERT_TRUE(start_unnamed(id + 4));
+    fabric().set_name(fmt::format("test-{}", id), {copy.computer.host});
+  }
+  run_for(10s);
+  const auto moved = change({.id = NodeId(1), .address = "test-1:7101"}, 5);
+  ASSERT_FALSE(moved);
+  EXPECT_THAT(moved.error().message, testing::HasSubstr("node 4 does not answer"));
+  ASSERT_TRUE(remove(4, 5));
+  run_for(5s);
+  EXPECT_TRUE(change({.id = NodeId(1), .address = "test-1:7101"}, 5));
+  kill(1);
+  run_for(10s);
+  EXPECT_TRUE(write(4, 8) && has(4, 8) && !has(5, 8));
+}
+
 // Servers 4 to 6 run on copies of the volumes of 1 to 3. Their leader remembers starts that production has never had.
 TEST_P(OtherNames, ACopyOfTheWholeClusterLeavesTheOriginalAlone) {
   for (std::uint64_t id = 1; id <= 3; ++id) {
