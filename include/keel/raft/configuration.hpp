@@ -162,7 +162,7 @@ struct Records {
   std::uint32_t offered_version = 0;  // that all members have, without being used; may be lower than before
   std::optional<std::string> schema = {};
   std::optional<PendingStart> pending_start = {};  // at any format level
-  bool has_gate = false;  // ignored if false, and below `format_with_tagged_fields`
+  bool has_gate = false;                           // ignored if false, and below `format_with_tagged_fields`
 };
 [[nodiscard]] Configuration with_records(Configuration configuration, const Records& records);
 

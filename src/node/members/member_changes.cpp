@@ -23,32 +23,38 @@ bool is_join(const MemberChange& change) { return change.directory.has_value(); 
 
 // A leader that runs at another address than the recorded one may lead copies of disks, and a member that does not
 // answer it may be the original. That member would believe any copy whose new address is recorded. So such a leader
-// records an address only if each member answers, or gets a new address in the same change. Returns false
-// while that is not known yet.
+// records an address only if a member answers at its recorded address, which no original does for a copy, or if each
+// member answers or moves in the same change. Returns false while that is not known yet.
 Result<bool> may_record_addresses(const Raft& raft, const NodeOptions& options,
                                   const std::vector<MemberChange>& changes, Instant now) {
   const Configuration& current = *raft.configurations().current();
-  const auto moves = [&](const MemberChange& change) {
-    const Member* const member = current.find(change.id);
-    return member != nullptr && change.address.value_or(member->address) != member->address;
+  const auto differs = [&](NodeId id, const std::optional<std::string>& address) {
+    const Member* const member = current.find(id);
+    return member != nullptr && address && *address != member->address;
   };
-  const auto given = std::ranges::find(options.contacts, options.raft.id, &Member::id);
-  const Member* const self = current.find(options.raft.id);
-  if (given == options.contacts.end() || self == nullptr || given->address == self->address) return true;
-  if (std::ranges::none_of(changes, moves)) return true;
-  bool have_all_answered = true;
+  const auto given_for = [&](NodeId id) {
+    const auto given = std::ranges::find(options.contacts, id, &Member::id);
+    return given == options.contacts.end() ? std::nullopt : std::optional(given->address);
+  };
+  const auto moves = [&](const MemberChange& change) { return differs(change.id, change.address); };
+  if (!differs(options.raft.id, given_for(options.raft.id)) || std::ranges::none_of(changes, moves)) return true;
+  NodeId silent = nobody;
+  bool is_known = true;
   for (const Progress& peer : std::get<Leader>(raft.role_state()).peers) {
-    const auto leaves_address = [&](const MemberChange& change) { return change.id == peer.id && moves(change); };
-    if (current.find(peer.id) == nullptr || std::ranges::any_of(changes, leaves_address)) continue;
-    have_all_answered = have_all_answered && (peer.round != 0 || peer.match != Index());
-    if (now < peer.last_heard + 2 * raft.options().election_timeout) continue;
-    return fail(
-        ErrorCode::invalid,
-        fmt::format("the leader runs at a new address, and node {0} does not answer it, so this cluster may be a "
-                    "copy that must never call that node: start node {0} or remove it first",
-                    peer.id.value()));
+    const bool is_silent = now >= peer.last_heard + (2 * raft.options().election_timeout);
+    const bool has_answered = !is_silent && (peer.round != 0 || peer.match != Index());
+    if (current.find(peer.id) == nullptr) continue;
+    if (has_answered && given_for(peer.id) && !differs(peer.id, given_for(peer.id))) return true;
+    const auto is_moved = [&](const MemberChange& change) { return change.id == peer.id && moves(change); };
+    if (has_answered || std::ranges::any_of(changes, is_moved)) continue;
+    is_known = false;
+    if (is_silent) silent = peer.id;
   }
-  return have_all_answered;
+  if (silent == nobody) return is_known;
+  return fail(ErrorCode::invalid,
+              fmt::format("the leader runs at a new address, and node {0} does not answer it, so this cluster may be a "
+                          "copy that must never call that node: start node {0} or remove it first",
+                          silent.value()));
 }
 
 // Whether the configuration has what these joins ask for.

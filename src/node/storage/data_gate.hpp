@@ -36,7 +36,7 @@ class GatedPeers {
       if (known->second != message.sender.run) gated_.erase(message.from);
     }
   }
-  [[nodiscard]] bool has_gate(NodeId peer) const { return gated_.find(peer) != gated_.end(); }
+  [[nodiscard]] bool has_gate(NodeId peer) const { return gated_.contains(peer); }
   // A voter with a gate that can lead, or `nobody`.
   [[nodiscard]] NodeId gated_voter(const Cluster& cluster) const {
     for (const auto& [peer, run] : gated_) {

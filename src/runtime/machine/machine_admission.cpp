@@ -12,12 +12,12 @@
 namespace keel {
 namespace {
 
-const StateMachine& innermost_of(const StateMachine& machine, const MachineTraits& traits) {
-  return traits.parts.wrapped.empty() ? machine : *traits.parts.wrapped.back();
+const StateMachine* innermost_of(const StateMachine& machine, const MachineTraits& traits) {
+  return traits.parts.wrapped.empty() ? &machine : traits.parts.wrapped.back();
 }
 
 bool is_simple(const StateMachine& machine, const MachineTraits& traits) {
-  return machine.state_is_in_memory() && dynamic_cast<const SimpleMachine*>(&innermost_of(machine, traits)) != nullptr;
+  return machine.state_is_in_memory() && dynamic_cast<const SimpleMachine*>(innermost_of(machine, traits)) != nullptr;
 }
 
 // Any other failure may pass, and is reported when a snapshot is due.
@@ -35,7 +35,7 @@ bool says_it_has_no_snapshots(const StateMachine& machine) {
 // there.
 bool lacks_snapshots(StateMachine& machine, const MachineTraits& traits, const MachineStack& stack) {
   if (traits.parts.has_snapshots || stack.schema != nullptr || stack.has_database) return false;
-  if (!stack.extends_schema) return says_it_has_no_snapshots(innermost_of(machine, traits));
+  if (!stack.extends_schema) return says_it_has_no_snapshots(*innermost_of(machine, traits));
   std::vector<const StateMachine*> layers = traits.parts.wrapped;
   layers.insert(layers.begin(), &machine);
   for (const StateMachine* layer : std::views::reverse(layers)) {
@@ -58,7 +58,7 @@ Result<void> MachineAdmission::check_at_start(StateMachine& machine, const Machi
 Result<void> MachineAdmission::check_empty(StateMachine& machine, const MachineTraits& traits) {
   const MachineStack stack = describe_machine(machine, traits);
   const bool is_on_disk = !stack.is_in_memory && (stack.has_durable_part || stack.has_database);
-  if (!is_on_disk && std::atomic_ref(innermost_of(machine, traits).has_served_).load(std::memory_order_relaxed)) {
+  if (!is_on_disk && std::atomic_ref(innermost_of(machine, traits)->has_served_).load(std::memory_order_relaxed)) {
     return fail(ErrorCode::invalid,
                 "this state machine already has the effects of commands from an earlier replica, and would get them "
                 "twice: open each replica with a new object");
@@ -71,7 +71,7 @@ Result<void> MachineAdmission::check_empty(StateMachine& machine, const MachineT
 }
 
 void MachineAdmission::note_use(const StateMachine& machine, const MachineTraits& traits) {
-  std::atomic_ref(innermost_of(machine, traits).has_served_).store(true, std::memory_order_relaxed);
+  std::atomic_ref(innermost_of(machine, traits)->has_served_).store(true, std::memory_order_relaxed);
 }
 
 }  // namespace keel

@@ -37,11 +37,23 @@ INSTANTIATE_TEST_SUITE_P(Kind, OtherNames, testing::Values(ServerKind::replica, 
 
 TEST_P(OtherNames, AClusterMovesOneServerAtATimeAndStaysWhole) {
   for (std::uint64_t id = 1; id <= 3; ++id) {
-    ASSERT_TRUE(start_as(id, "new", "new"));
+    ASSERT_TRUE(start_as(id, "new", "kv"));
     run_for(3s);
     ASSERT_TRUE(record_address(id, (id % 3) + 1) && becomes_whole()) << id;
   }
   EXPECT_TRUE(write(1, 8));
+}
+
+// A server with the final list calls no server that has yet to move, like a copy in a test system.
+TEST_P(OtherNames, AClusterKeepsServingWhileEachServerMovesWithTheFinalList) {
+  for (std::uint64_t id = 1; id <= 3; ++id) {
+    ASSERT_TRUE(start_as(id, "new", "new"));
+    run_for(3s);
+    ASSERT_TRUE(record_address(id, (id % 3) + 1) || record_address(id, id)) << id;
+    run_for(3s);
+    ASSERT_TRUE(write(id, 10 + id)) << id;
+  }
+  EXPECT_TRUE(becomes_whole());
 }
 
 TEST_P(OtherNames, AClaimAloneMovesNoMember) {
