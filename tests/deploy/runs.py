@@ -23,7 +23,8 @@ def expect_waiting(chart: Chart, *ordinals: int, seconds: int = 5) -> None:
 
 def expect_voters(chart: Chart, count: int) -> None:
     def roles() -> list[str]:
-        return [json.loads(line)["role"] for line in chart.keelctl("members", "--json").splitlines()]
+        lines = [json.loads(line) for line in chart.keelctl("members", "--json").splitlines()]
+        return [line["role"] for line in lines if "role" in line]  # the other lines name ids that are held out
 
     chart.expect_service()
     wait_until(f"there are {count} voters", lambda: roles() == ["voter"] * count)
