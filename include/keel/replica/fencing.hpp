@@ -6,7 +6,7 @@
 namespace keel {
 
 // A new cluster's indexes and terms begin above its source's, at a position that rises with the clock
-// (docs/guide/backup-and-recovery.md#fencing-tokens). So it needs none of these options unless a clock was wrong. All
+// (docs/guide/backup-and-recovery.md). So it needs none of these options unless a clock was wrong. All
 // its members need the same options; otherwise they refuse each other.
 //
 // Errors of the functions that take them: `invalid` if `keep_position` is set together with another option; `too_large`
