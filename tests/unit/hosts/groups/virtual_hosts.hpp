@@ -27,12 +27,14 @@ class VirtualHosts : public sim::HostFarm {
 
   explicit VirtualHosts(std::uint64_t seed = 1, std::size_t threads = 1, net::MemoryFabric::Options network = {})
       : HostFarm(seed, [this, threads](HostOptions& options) { complete(options, threads); }, network), seed_(seed) {}
-  ~VirtualHosts() {
+  ~VirtualHosts() { stop_everything(); }
+  VirtualHosts(const VirtualHosts&) = delete;
+  VirtualHosts& operator=(const VirtualHosts&) = delete;
+
+  void stop_everything() {
     remotes_.clear();
     kill_all();
   }
-  VirtualHosts(const VirtualHosts&) = delete;
-  VirtualHosts& operator=(const VirtualHosts&) = delete;
 
   void found(std::uint64_t size, const Tune& change = {}) {
     const auto founded = try_found(size, change);
@@ -162,7 +164,9 @@ inline int flip_first(sim::SimMedia& media, std::string_view text, std::uint64_t
 class HostsTest : public testing::TestWithParam<std::size_t>, protected VirtualHosts {
  protected:
   explicit HostsTest(net::MemoryFabric::Options network = {}) : VirtualHosts(1, GetParam(), network) {}
+  // A host that stops may still call its machines, and those refer to members of the derived fixtures.
   void TearDown() override {
+    stop_everything();
     if (HasFailure()) fmt::print("{}", log.substr(log.size() - std::min<std::size_t>(log.size(), 3000)));
   }
   static std::optional<ErrorCode> code_of(const Result<void>& result) {

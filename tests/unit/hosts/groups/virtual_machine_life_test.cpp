@@ -56,10 +56,6 @@ class MachineLife : public HostsTest {
     });
     create_many(1);
   }
-  void TearDown() override {
-    kill_all();
-    HostsTest::TearDown();
-  }
   // Time passes inside a query of host 3's machine, so that machine hangs until `meanwhile` returns.
   void hang(const std::function<void()>& meanwhile) {
     bool has_returned = false;

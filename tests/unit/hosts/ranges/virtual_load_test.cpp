@@ -6,9 +6,9 @@ namespace {
 
 class RangesUnderLoad : public LargeRangesTest {
  protected:
-  ~RangesUnderLoad() override {
+  void TearDown() override {
     is_loading_ = false;
-    kill_all();
+    LargeRangesTest::TearDown();
   }
 
   // More bytes are on their way than a group's backlog takes, and the disks set the pace. Ten keys are overwritten.

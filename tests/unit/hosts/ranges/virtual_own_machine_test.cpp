@@ -79,8 +79,6 @@ class FlushedTally final : public Tally, public Flushable {
 // The parameter is HostOptions::threads. Group 1 is Flushable, and the others are not.
 class OwnMachineOnDisk : public RangesTest {
  protected:
-  ~OwnMachineOnDisk() override { kill_all(); }
-
   void SetUp() override {
     found(4, [this](HostOptions& options) {
       options.sessions = SessionLimits();

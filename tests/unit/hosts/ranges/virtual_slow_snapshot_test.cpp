@@ -79,8 +79,6 @@ class TroubledCounter final : public StateMachine, public Flushable {
 // Host 3 is down, and needs a snapshot of group 1 from `leader_`.
 class SlowSnapshots : public RangesTest {
  protected:
-  ~SlowSnapshots() override { kill_all(); }
-
   void SetUp() override {
     found(3, [this](HostOptions& options) {
       options.ranges = range_test_options();
