@@ -48,17 +48,30 @@ void TcpHub::set_addresses(std::map<NodeId, std::string> addresses) {
   if (!stopped_) update_peers();
 }
 
-// An address that was changed in the options since the founding is newer than the first one, which is not called any
-// more. An address that was left as it was must not hide that the member has moved by `change_members`. For members that
-// came later nothing says which of the two is newer, so the one in the options is only a fallback. But if this node's
-// own address differs too, all in its options count as newer. So a copy whose options name a test system does not call
-// production.
+// An address in the options that differs from the log's is either newer or older. The older one is only a fallback if
+// it is the options', and is not called at all if it is the log's. So a copy whose options name a test system does not
+// call production.
+//
+//   the member       its address in the options        the newer one
+//   a first member   as at the founding                the log's: the member may have moved by `change_members`
+//   a first member   changed since                     the options', until the log has another than the first
+//   a later member   and the options look relocated    the options', until the log changes
+//   a later member   otherwise                         the log's
+//
+// The options look relocated if they have another address for this node than its log, or for each first member that they
+// list than the founding. In the former case no address in the log counts as newer.
 void TcpHub::prefer_changed_addresses(std::span<const Member> first_members) {
+  const auto is_listed = [this](const Member& first) { return options_.addresses.contains(first.id); };
+  const auto is_as_at_first = [&](const Member& first) {
+    return is_listed(first) && options_.addresses.at(first.id) == first.address;
+  };
   const bool runs_elsewhere = claimed_address().empty();
+  const bool looks_relocated = runs_elsewhere || (std::ranges::any_of(first_members, is_listed) &&
+                                                  std::ranges::none_of(first_members, is_as_at_first));
   std::erase_if(options_.addresses, [&](const auto& given) {
     const auto first = std::ranges::find(first_members, given.first, &Member::id);
     const Member* const known = find_member(given.first);
-    const Member* const older = first != first_members.end() ? &*first : runs_elsewhere ? known : nullptr;
+    const Member* const older = first != first_members.end() ? &*first : looks_relocated ? known : nullptr;
     if (older == nullptr || older->address == given.second) return true;
     outdated_[given.first] = runs_elsewhere && known != nullptr ? known->address : older->address;
     return false;

@@ -167,6 +167,8 @@ class TcpHub final : public Transport, public std::enable_shared_from_this<TcpHu
   [[nodiscard]] const net::Accepted& http_server() const { return http_server_; }
   // False if the connection may be from a copy of the member, at an address that no operator has given to this node.
   [[nodiscard]] bool is_from_given_address(const TcpInbound& connection) const;
+  // Whether the connection has another start of its peer than the accepted one, which is connected too.
+  [[nodiscard]] bool is_clone_of_connected(const TcpInbound& connection) const;
   // Counts a refused handshake. `unreadable`: the other side did not speak Keel's protocol at all.
   void count_refusal(bool unreadable);
   // Refuses a second machine with the id of a connected peer. Error: `exists`.

@@ -118,6 +118,7 @@ void TcpInbound::on_bytes(std::size_t count) {
     traffic.waited += executor().now() - *since;
     traffic.awaited_bytes += count;
   }
+  const bool is_clone = hub_.has_other_groups() && hub_.is_clone_of_connected(*this);
   for (;;) {
     auto next = reader_.next();
     if (!next) return malformed(next.error());
@@ -130,7 +131,7 @@ void TcpInbound::on_bytes(std::size_t count) {
     if (!hub_.is_from_given_address(*this)) continue;
     ++hub_.counters(peer_).received_messages;
     identify(message);
-    if (!is_stray_ || hub_.is_attached(message.group))
+    if ((!is_stray_ && !is_clone) || hub_.is_attached(message.group))
       reader_.decodes_only_heads() ? offer(message) : hub_.deliver(std::move(message));
     if (is_closed()) return;
   }

@@ -85,17 +85,25 @@ bool TcpHub::is_connected(const Member& member) const {
 
 // A cloned machine sends the same Hello as the original. The one that is connected first stays.
 Result<void> TcpHub::check_single(const wire::Hello& theirs, const std::string& from) {
+  std::string both;
   for (const auto& each : inbound_) {
     if (!each->excludes(theirs)) continue;
-    std::string both = fmt::format(
+    both = fmt::format(
         "node {} is already connected from {}, and another machine with its id connects from {}: if one is a copy of "
-        "the "
-        "other, stop the copy; if one has replaced the other, stop the old one",
+        "the other, stop the copy; if one has replaced the other, stop the old one",
         theirs.node.value(), each->address(), from);
     if (is_single(*each, theirs.address)) return fail(ErrorCode::exists, std::move(both));
-    log(LogLevel::warn, fmt::format("twin {}", theirs.node.value()), std::move(both));
   }
+  if (!both.empty()) log(LogLevel::warn, fmt::format("twin {}", theirs.node.value()), std::move(both));
   return {};
+}
+
+bool TcpHub::is_clone_of_connected(const TcpInbound& connection) const {
+  const auto peer = peers_.find(connection.peer());
+  const Run accepted = peer == peers_.end() ? Run() : peer->second->accepted_run();
+  if (accepted == Run() || connection.run() == Run() || connection.run() == accepted) return false;
+  return std::ranges::any_of(
+      inbound_, [&](const auto& each) { return each->peer() == connection.peer() && each->run() == accepted; });
 }
 
 void TcpHub::admitted(TcpInbound& connection) {

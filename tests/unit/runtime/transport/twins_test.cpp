@@ -63,9 +63,9 @@ class TwinMachine final : private TransportReceiver {
     hub_->send({GroupId(), id_, NodeId(1), heartbeat, sender});
     hub_->flush();
   }
-  void prefer(std::map<NodeId, std::string> listed) {
+  void prefer(std::map<NodeId, std::string> listed, const std::string& first = twins_members()[0].address) {
     hub_->set_addresses(std::move(listed));
-    hub_->prefer_changed_addresses(std::span(twins_members()).first(1));
+    hub_->prefer_changed_addresses(std::vector{Member{.id = NodeId(1), .address = first}});
   }
   [[nodiscard]] int greeted() const { return greeted_; }
   void set_members(const std::vector<Member>& members) { hub_->members(GroupId(), members); }
@@ -222,6 +222,26 @@ TEST_F(CopyElsewhere, DoesNotFallBackOnTheAddressThatItsOptionsReplace) {
   moved[0].address = "10.0.0.1:1";
   copy.set_members(moved);
   EXPECT_TRUE(is_heard(copy)) << "an operator has moved node 1 back";
+}
+
+// Node 1 was the only first member. The log has node 2 at 10.0.0.2, where it runs.
+TEST(AddressInOptions, OfALaterMemberIsNewerOnlyIfTheOptionsLookRelocated) {
+  struct Case {
+    std::string own_first;  // node 1's address at the founding
+    bool is_copy;
+    bool calls_recorded;
+  };
+  for (const Case& each :
+       {Case{"10.1.0.1:1", false, true}, Case{"10.0.0.1:1", false, false}, Case{"10.0.0.1:1", true, false}}) {
+    test::TestExecutor time;
+    net::MemoryFabric fabric(time, {});
+    TwinMachine first(fabric, time, 1, "10.1.0.1", {{NodeId(2), "10.1.0.2:1"}}, each.is_copy);
+    first.prefer({{NodeId(1), "10.1.0.1:1"}, {NodeId(2), "10.1.0.2:1"}}, each.own_first);
+    time.advance(std::chrono::seconds(5));
+    const TwinMachine later(fabric, time, 2, "10.0.0.2");
+    time.advance(std::chrono::seconds(5));
+    EXPECT_EQ(first.greeted() > 0, each.calls_recorded) << each.own_first << " " << each.is_copy;
+  }
 }
 
 }  // namespace

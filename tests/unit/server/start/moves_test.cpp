@@ -1,4 +1,5 @@
 // Servers that get other names, and copies of their volumes that run under other names.
+#include <set>
 #include <string>
 #include <string_view>
 
@@ -123,6 +124,11 @@ TEST_P(OtherNames, ACloneWithTheSameOptionsDoesNotKeepTheOriginalFromReturning) 
   ASSERT_TRUE(start_unnamed(4));
   run_for(5s);
   ASSERT_TRUE(start({3}) && run_until([&] { return at(3).is_ready_voter(); }, 10s));
+  run_for(3s);
+  std::set<std::uint64_t> runs;  // of which host 1 has taken heartbeats
+  for (int probes = 0; probes < 100 && at(1).host; ++probes, run_for(7ms))
+    runs.insert(at(1).host->host.parts().links.peers().at(NodeId(3)).last.run);
+  EXPECT_LE(runs.size(), 1u);
   kill(1);
   run_for(5s);
   EXPECT_TRUE(write(3, 8) && !clone.is_ready_voter());
