@@ -147,6 +147,16 @@ void GroupRoutes::limit(Redundancy& redundancy) const {
   }
 }
 
+Result<void> GroupRoutes::check_disk_is_spare(NodeId host) const {
+  if (host_ == nullptr) return not_running();
+  const GroupId group = host_->status_view.group_that_needs(host);
+  if (group == GroupId()) return {};
+  return fail(ErrorCode::denied,
+              fmt::format("group {} has no majority without the data of host {}: mount its disk. If that disk is lost, "
+                          "name the admin port of another host in its `join_through`",
+                          group.value(), host.value()));
+}
+
 std::string GroupRoutes::why_not_ready() const {
   if (host_ == nullptr) return not_running().error().message;
   if (const auto stall = host_->stall()) return stall->message;

@@ -16,6 +16,7 @@ class GroupRoutes final : public GroupAdmin {
   void add_metrics(MetricsText& out) const override;
   void add_to(NodeReport& report) const override;
   void limit(Redundancy& redundancy) const override;
+  [[nodiscard]] Result<void> check_disk_is_spare(NodeId host) const override;
   [[nodiscard]] std::string why_not_ready() const override;
   void prepare_removal(std::vector<NodeId> hosts, Duration timeout, Completion<std::vector<NodeId>> done) override;
   void change(const AdminRequest& request, Completion<void> done) override;

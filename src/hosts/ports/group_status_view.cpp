@@ -30,13 +30,16 @@ std::size_t GroupStatusView::voters_up(const Listing& listing) const {
 }
 
 // A host with a new disk is up before the catalogue knows of its loss. Until then its HostHeartbeat::followed is 0.
+bool GroupStatusView::has_replica(const Listing& listing, NodeId host) const {
+  if (!host_.links.works(host)) return false;
+  const Index followed =
+      host == host_.links.self() ? host_.reconciler.followed() : host_.links.peers().at(host).last.followed;
+  return followed >= listing.holders.at(host);
+}
+
 std::size_t GroupStatusView::voters_with_replica(const Listing& listing) const {
-  return static_cast<std::size_t>(std::ranges::count_if(listing.voters, [&](NodeId host) {
-    if (!host_.links.works(host)) return false;
-    const Index followed =
-        host == host_.links.self() ? host_.reconciler.followed() : host_.links.peers().at(host).last.followed;
-    return followed >= listing.holders.at(host);
-  }));
+  return static_cast<std::size_t>(
+      std::ranges::count_if(listing.voters, [&](NodeId host) { return has_replica(listing, host); }));
 }
 
 std::optional<Error> GroupStatusView::problem_of_absent(const Listing& listing) const {
@@ -129,6 +132,20 @@ void GroupStatusView::limit(Redundancy& redundancy) const {
         return holders.contains(host) && host_.links.is_up(host);
       });
   }
+}
+
+// A replica that is still being rebuilt or moved has no vote yet.
+GroupId GroupStatusView::group_that_needs(NodeId host) const {
+  for (const auto& [id, listing] : host_.catalogue.state().groups) {
+    const auto can_vote = [&, &group = listing](NodeId other) {
+      const Index since = group.holders.at(other);
+      return other != host && has_replica(group, other) && (since != group.changed_at || since == group.origin.created);
+    };
+    if (std::ranges::count(listing.voters, host) > 0 &&
+        2 * std::ranges::count_if(listing.voters, can_vote) <= std::ssize(listing.voters))
+      return id;
+  }
+  return {};
 }
 
 // Enrolling a new log changes each listing of its host. Later changes are moves and imports, which cost no vote.

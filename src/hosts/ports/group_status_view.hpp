@@ -27,6 +27,8 @@ class GroupStatusView {
   [[nodiscard]] Troubles troubles(std::size_t limit) const;
   // Lowers `redundancy` to the failures that every group tolerates, given the hosts that are up.
   void limit(Redundancy& redundancy) const;
+  // A group in which this host votes, and whose other working replicas are no majority; 0 if there is none.
+  [[nodiscard]] GroupId group_that_needs(NodeId host) const;
   // Whether this host has lost its disk, and some of its replicas have not got their votes back. Groups that cannot
   // rebuild a replica now do not count.
   [[nodiscard]] bool awaits_lost_replicas() const;
@@ -38,6 +40,7 @@ class GroupStatusView {
   [[nodiscard]] bool is_removed(NodeId host) const { return !host_.catalogue_raft.cluster().is_member(host); }
   [[nodiscard]] bool is_up(NodeId host) const { return host_.links.is_up(host) && !is_removed(host); }
   [[nodiscard]] std::size_t voters_up(const Listing& listing) const;
+  [[nodiscard]] bool has_replica(const Listing& listing, NodeId host) const;
   [[nodiscard]] std::size_t voters_with_replica(const Listing& listing) const;
   // For a group that has no replica here.
   [[nodiscard]] std::optional<Error> problem_of_absent(const Listing& listing) const;

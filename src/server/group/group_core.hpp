@@ -55,6 +55,8 @@ class GroupCore {
   void heard_data(NodeId peer, std::string_view data) {
     if (member_data_) member_data_->heard(peer, data);
   }
+  // As Joiner::denial.
+  [[nodiscard]] std::string join_denial() const { return joiner_ ? joiner_->denial() : ""; }
   void stop_joining() { joiner_.reset(); }
 
   [[nodiscard]] CallQueue& calls() { return calls_; }

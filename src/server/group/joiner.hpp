@@ -40,6 +40,8 @@ class Joiner {
   void stop();
   // The invitation's members and their restrictions on peers, while those in the log are older; otherwise null.
   [[nodiscard]] const Configuration* newer_members() const;
+  // Why a port for peers has last denied the join; empty if it has not.
+  [[nodiscard]] const std::string& denial() const { return denial_; }
 
  private:
   using Next = std::move_only_function<void(const AdminReply&)>;
@@ -79,6 +81,7 @@ class Joiner {
   std::optional<Configuration> invited_;  // from the last invitation, if that had the restrictions
   Instant told_at_{};
   std::string told_;
+  std::string denial_;
   ScopedTimer timer_{executor_};
   std::optional<AdminCall> call_;
 };

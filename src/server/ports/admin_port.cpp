@@ -10,6 +10,7 @@
 #include "core/raft/holds.hpp"
 #include "keel/base/json.hpp"
 #include "node/node_internals.hpp"
+#include "runtime/net/same_address.hpp"
 #include "server/admin/backup_offer.hpp"
 #include "server/admin/configuration_text.hpp"
 #include "server/admin/group_copies.hpp"
@@ -161,6 +162,16 @@ std::size_t connections_for(const AdminAuth::Need& need, bool changes_access) {
   if (need.role == UserRole::none) return HttpServer::max_connections;
   if (!need.needs_leader) return HttpServer::max_connections - reserve;
   return HttpServer::max_connections - (reserve * (changes_access ? 2 : 3));
+}
+
+// The member whose place this join takes without changing its address; otherwise null.
+const Member* replaced_in_place(const Configuration& members, const std::vector<MemberChange>& changes) {
+  if (changes.size() != 1 || !changes.front().directory) return nullptr;
+  const MemberChange& join = changes.front();
+  const Member* const member = members.find(join.id);
+  const bool is_replaced = member != nullptr && member->directory != join.directory;
+  return is_replaced && net::is_same_address(member->address, join.address.value_or(member->address)) ? member
+                                                                                                      : nullptr;
 }
 
 // A server has its own certificate or the admin token, unless the port needs neither.
@@ -431,6 +442,18 @@ void Admin::members(const AdminRequest& request, Answer answer) {
     if (changed->format_level && changed->settings == known.current()->settings) options.cluster.settings.reset();
     if (options.cluster.settings) options.expected = options.expected.value_or(known.changed_at());
   }
+  const Member* const replaced = replaced_in_place(*node_.raft().configurations().current(), *changes);
+  if (replaced == nullptr) return change_members(std::move(*changes), options, std::move(answer));
+  const Incarnation directory = changes->front().directory.value_or(Incarnation());
+  auto checked = [this, join = std::move(*changes), options,
+                  answer = std::move(answer)](const Result<void>& is_there) mutable {
+    if (!is_there && is_there.error().code != ErrorCode::wrong_version) return answer(answer_to(is_there.error()));
+    change_members(std::move(join), options, std::move(answer));
+  };
+  parts_.addresses.confirm(*replaced, directory, std::move(checked));
+}
+
+void Admin::change_members(std::vector<MemberChange> changes, const ChangeOptions& options, Answer answer) {
   auto then = [this, answer = std::move(answer)](const Result<ChangeDone>& done) mutable {
     if (!done) return answer(answer_to(done.error()));
     auto report = [this, made = *done, answer = std::move(answer)](const Result<bool>& revoked) mutable {
@@ -442,8 +465,8 @@ void Admin::members(const AdminRequest& request, Answer answer) {
   };
   const Executor& clock = parts_.platform.executor();
   if (parts_.groups == nullptr)
-    return change_unless_in_force(parts_.group, clock, std::move(*changes), options, std::move(then));
-  change_hosts(*parts_.groups, parts_.group, clock, std::move(*changes), options, std::move(then));
+    return change_unless_in_force(parts_.group, clock, std::move(changes), options, std::move(then));
+  change_hosts(*parts_.groups, parts_.group, clock, std::move(changes), options, std::move(then));
 }
 
 GroupId Admin::group_in(CommandBody& body) const {

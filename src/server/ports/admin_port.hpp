@@ -17,6 +17,7 @@
 #include "server/ports/group_admin.hpp"
 #include "server/ports/node_view.hpp"
 #include "server/ports/program_metrics.hpp"
+#include "server/start/address_check.hpp"
 #include "server/start/cluster_seeker.hpp"
 
 namespace keel {
@@ -33,6 +34,7 @@ class Admin {
     Platform& platform;
     Guard& guard;
     AccessEditor& editor;
+    AddressCheck& addresses;
     const ClientPort* clients;         // null without a port for clients
     GroupAdmin* groups;                // null unless this is a keel::Host
     StateMachine* threaded = nullptr;  // null without ReplicaOptions::machine_thread
@@ -78,6 +80,7 @@ class Admin {
   void copy_groups(const AdminRequest& request, Answer answer);
   void transfer(const AdminRequest& request, Answer answer);
   void members(const AdminRequest& request, Answer answer);
+  void change_members(std::vector<MemberChange> changes, const ChangeOptions& options, Answer answer);
   void accept_release(const AdminRequest& request, Answer answer);
   void verify(const AdminRequest& request, Answer answer);
   void backup(const AdminRequest& request, Answer answer);

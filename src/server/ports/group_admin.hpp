@@ -25,6 +25,8 @@ class GroupAdmin {
   virtual void add_to(NodeReport& report) const = 0;
   // Lowers the catalogue's `redundancy` to the failures that every group tolerates.
   virtual void limit(Redundancy& redundancy) const = 0;
+  // Error: `denied` if a group has no majority without the replica on this host's disk, which may only be unmounted.
+  [[nodiscard]] virtual Result<void> check_disk_is_spare(NodeId host) const = 0;
   // Why the groups make this host unready; empty if they do not.
   [[nodiscard]] virtual std::string why_not_ready() const = 0;
   // Keeps new replicas off these hosts for a while, and returns the hosts that are not members. Error: `conflict` if a

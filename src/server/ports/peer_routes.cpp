@@ -1,6 +1,5 @@
 #include "server/ports/peer_routes.hpp"
 
-#include <chrono>
 #include <utility>
 
 #include <fmt/format.h>
@@ -12,8 +11,6 @@
 
 namespace keel {
 namespace {
-
-constexpr Duration longest_check = std::chrono::seconds(5);
 
 AdminAnswer refusal_for_peer(const Error& error) {
   return refuse(error.code == ErrorCode::denied ? 403 : 409, error.message, error.code);
@@ -35,15 +32,10 @@ Result<MemberChange> own_join_in(const AdminRequest& request, const Configuratio
 }  // namespace
 
 PeerRoutes::PeerRoutes(Parts parts)
-    : parts_(std::move(parts)), server_(parts_.network, [this](const AdminRequest& request, HttpServer::Answer answer) {
+    : parts_(parts), server_(parts_.network, [this](const AdminRequest& request, HttpServer::Answer answer) {
         handle(request, std::move(answer));
       }) {
   parts_.hub.serve_http([this](std::unique_ptr<net::Stream> stream) { server_.add(std::move(stream)); });
-}
-
-void PeerRoutes::stop() {
-  checks_.clear();
-  server_.stop();
 }
 
 void PeerRoutes::handle(const AdminRequest& request, HttpServer::Answer answer) {
@@ -68,8 +60,7 @@ void PeerRoutes::tell_standing(const AdminRequest& request, HttpServer::Answer a
                         });
 }
 
-// A server elsewhere may have a member's options, so its claim is not enough. The change holds only for the members that
-// were checked here, because this node may have missed a removal or a move.
+// The change holds only for the members that were checked here, because this node may have missed a removal or a move.
 void PeerRoutes::take_join(const AdminRequest& request, HttpServer::Answer answer) {
   const Configurations& known = node_.raft().configurations();
   const auto join = own_join_in(request, *known.current());
@@ -79,21 +70,16 @@ void PeerRoutes::take_join(const AdminRequest& request, HttpServer::Answer answe
   const Index expected(request.number("expected"));
   if (expected != known.changed_at())
     return answer(refusal_for_peer({ErrorCode::conflict, "the members have changed since they were read"}));
-  if (checks_.contains(join->id) || server_.unanswered() > HttpServer::max_connections / 2)
+  if (server_.unanswered() > HttpServer::max_connections / 2)
     return answer(refusal_for_peer({ErrorCode::overloaded, "too many joins are waiting"}));
-  const auto address = net::Address::parse(known.current()->find(join->id)->address);
-  if (!address) return answer(refusal_for_peer(address.error()));
-  auto checked = [this, join = *join, expected, answer = std::move(answer)](const Result<AdminReply>& reply) mutable {
-    checks_.erase(join.id);
-    const auto found = reply ? Standing::parse(reply->body) : std::unexpected(reply.error());
-    if (found && found->id == join.id && found->directory == join.directory)
-      return change(join, expected, std::move(answer));
-    answer(refusal_for_peer(
-        {ErrorCode::denied, fmt::format("this server does not answer at the address of node {}", join.id.value())}));
+  if (const auto spare = parts_.groups == nullptr ? Result<void>() : parts_.groups->check_disk_is_spare(join->id);
+      !spare)
+    return answer(refusal_for_peer(spare.error()));
+  auto checked = [this, join = *join, expected, answer = std::move(answer)](const Result<void>& is_there) mutable {
+    is_there ? change(join, expected, std::move(answer)) : answer(refusal_for_peer(is_there.error()));
   };
-  checks_.try_emplace(join->id, parts_.network, parts_.ports.peer_port(join->id, *address),
-                      StartQuestion{.from = node_.raft().options().id}.target(), std::nullopt, longest_check,
-                      std::move(checked));
+  parts_.addresses.confirm(*known.current()->find(join->id), join->directory.value_or(Incarnation()),
+                           std::move(checked));
 }
 
 void PeerRoutes::change(const MemberChange& join, Index expected, HttpServer::Answer answer) {

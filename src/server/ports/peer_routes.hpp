@@ -1,11 +1,10 @@
 #pragma once
 
-#include <map>
-
 #include "runtime/transport/tcp/tcp_hub.hpp"
 #include "server/access/guard.hpp"
 #include "server/admin/http_server.hpp"
 #include "server/ports/group_admin.hpp"
+#include "server/start/address_check.hpp"
 #include "server/start/cluster_seeker.hpp"
 
 namespace keel {
@@ -15,7 +14,8 @@ namespace keel {
 //
 //   GET /join?start=1   a Standing, without a verdict
 //   GET /join           an Invitation
-//   POST /members       only the join of a member whose new directory answers at its recorded address
+//   POST /members       only the join of a member whose new directory answers at its recorded address, and
+//                       whose old one no group needs
 //
 // A caller needs what any peer needs, which is its own certificate if the cluster has TLS.
 class PeerRoutes {
@@ -23,7 +23,7 @@ class PeerRoutes {
   struct Parts {
     GroupCore& group;
     net::Network& network;
-    StartPorts ports;
+    AddressCheck& addresses;
     TcpHub& hub;
     Guard& guard;
     GroupAdmin* groups = nullptr;     // null unless the group is a host's catalogue
@@ -31,7 +31,7 @@ class PeerRoutes {
   };
   explicit PeerRoutes(Parts parts);
   // Call this when the hub stops.
-  void stop();
+  void stop() { server_.stop(); }
 
  private:
   void handle(const AdminRequest& request, HttpServer::Answer answer);
@@ -42,7 +42,6 @@ class PeerRoutes {
   const Parts parts_;
   Node& node_ = parts_.group.node();
   HttpServer server_;
-  std::map<NodeId, AdminCall> checks_;  // ask who runs at the addresses of those that want to join
 };
 
 }  // namespace keel

@@ -66,8 +66,9 @@ Result<void> ServerCore::open(ReplicaOptions options, StateMachine& machine) {
         ClusterSeeker::Parts{group_, platform_.network(), *peers_.hub, *disk_, announcer_.log()}, ports, options,
         fitted_->has_verdict);
   }
-  peer_routes_.emplace(
-      PeerRoutes::Parts{group_, platform_.network(), ports, *peers_.hub, *guard_, parts_.groups, seeker_.get()});
+  address_check_.emplace(platform_.network(), ports, NodeId(options.id));
+  peer_routes_.emplace(PeerRoutes::Parts{group_, platform_.network(), *address_check_, *peers_.hub, *guard_,
+                                         parts_.groups, seeker_.get()});
   KEEL_TRY(open_ports(options, *machine_));
   KEEL_TRY(group_.run(options, settings, guard_->joining()));
   start_beacon(options, ports);
@@ -204,9 +205,9 @@ Result<void> ServerCore::open_ports(const ReplicaOptions& options, StateMachine&
   }
   if (options.admin.listen.empty()) return {};
   KEEL_ASSIGN(admin_,
-              Admin::open(options.admin,
-                          {options.cluster, group_, *peers_.hub, *events_, platform_, *guard_, *editor_, clients_.get(),
-                           parts_.groups, options.machine_thread ? &layers_->outermost() : nullptr, seeker_.get()}));
+              Admin::open(options.admin, {options.cluster, group_, *peers_.hub, *events_, platform_, *guard_, *editor_,
+                                          *address_check_, clients_.get(), parts_.groups,
+                                          options.machine_thread ? &layers_->outermost() : nullptr, seeker_.get()}));
   return {};
 }
 
@@ -246,6 +247,7 @@ void ServerCore::stop() {
     leader_work_.close();
     if (seeker_) seeker_->stop();
     beacon_.reset();
+    if (address_check_) address_check_->stop();
     group_.stop();
     consumers_->stop();
     if (admin_) admin_->stop();

@@ -126,6 +126,7 @@ class ServerCore {
   std::optional<FittedDirectory> fitted_;  // these two only with StartIntent::seeks
   std::unique_ptr<ClusterSeeker> seeker_;
   std::optional<Beacon> beacon_;
+  std::optional<AddressCheck> address_check_;
   std::optional<PeerRoutes> peer_routes_;
   std::unique_ptr<ClientPort> clients_;  // null without a port for clients
   std::unique_ptr<Admin> admin_;         // null without an admin port

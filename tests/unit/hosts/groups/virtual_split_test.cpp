@@ -143,10 +143,6 @@ class ThreadedSplit : public HostsTest {
     for (char key = 'a'; key <= 'z'; ++key)
       ASSERT_EQ(add(1, 1, std::string(1, key)), "1");
   }
-  void TearDown() override {
-    kill_all();
-    HostsTest::TearDown();
-  }
 
   std::vector<int> calls_at_splits_;
 

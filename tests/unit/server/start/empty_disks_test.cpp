@@ -67,11 +67,11 @@ TEST_P(EmptyDisks, AMajorityWithoutItsDisksFoundsNoSecondCluster) {
 
 TEST_P(EmptyDisks, AServerTakesItsOwnPlaceAndAgainWhenItsDiskIsMounted) {
   ASSERT_TRUE(found());
-  const sim::SimMedia disk = unmount(1);
-  ASSERT_TRUE(start({1}) && becomes_whole() && has(1, 7) && write(1, 8));
-  mount(1, disk);
-  ASSERT_TRUE(start({1}) && becomes_whole() && has(1, 7) && has(1, 8));
-  EXPECT_THAT(at(1).computer.media.files(), testing::Contains("removed.notes"));
+  const sim::SimMedia disk = unmount(2);
+  ASSERT_TRUE(start({2}) && becomes_whole() && has(2, 7) && write(2, 8));
+  mount(2, disk);
+  ASSERT_TRUE(start({2}) && becomes_whole() && has(2, 7) && has(2, 8));
+  EXPECT_THAT(at(2).computer.media.files(), testing::Contains("removed.notes"));
 }
 
 TEST_P(EmptyDisks, AServerThatMayOnlyFoundLeavesItsPlaceToItsDisk) {
@@ -131,6 +131,20 @@ TEST_P(EmptyDisks, AnOldMachineWithTheSameOptionsNeverTakesThePlaceBack) {
   EXPECT_EQ(at(3).node().status().directory, successor);
 }
 
+TEST_P(EmptyDisks, AnEmptyCloneWithAdminPortsDoesNotEvictARestartingMember) {
+  ASSERT_TRUE(found());
+  const Incarnation original = at(3).node().status().directory;
+  ReplicaOptions& clone = add(3).options;
+  clone.id = 3;
+  clone.own_address.clear();
+  clone.join_through = {"kv-1:9101", "kv-2:9101"};
+  kill(3);
+  ASSERT_TRUE(start_unnamed(4));
+  run_for(10s);
+  ASSERT_TRUE(start({3}) && run_until([&] { return at(3).is_ready_voter(); }));
+  EXPECT_EQ(at(3).node().status().directory, original);
+}
+
 TEST_P(EmptyDisks, ThePortForPeersAddsMovesAndRemovesNobody) {
   ASSERT_TRUE(found());
   kill(3);
@@ -147,6 +161,33 @@ TEST_P(EmptyDisks, ThePortForPeersAddsMovesAndRemovesNobody) {
     EXPECT_EQ(reply.value().status, 403u) << change << ": " << reply.value().body;
   }
   EXPECT_TRUE(*at(1).node().status().members == before);
+}
+
+TEST(EmptyHosts, WaitForTheirDisksIfAGroupWouldLoseItsMajority) {
+  Fleet fleet(ServerKind::host, 5);
+  for (std::uint64_t id = 1; id <= 5; ++id)
+    fleet.at(id).options.join_through.clear();
+  ASSERT_TRUE(fleet.start({1, 2, 3, 4, 5}) && fleet.becomes_whole());
+  ASSERT_TRUE(fleet.await<void>([&](auto done) {
+    fleet.at(1).host->host.parts().management.create({.id = 8, .voters = {3, 4, 5}}, 5s, std::move(done));
+  }));
+  fleet.run_for(3s);
+  const Incarnation before = fleet.at(4).node().status().directory;
+  fleet.kill(4);
+  fleet.kill(5);
+  const sim::SimMedia fourth = fleet.at(4).computer.media.copy(1);
+  const sim::SimMedia fifth = fleet.at(5).computer.media.copy(1);
+  fleet.lose_volume(4);
+  fleet.lose_volume(5);
+  ASSERT_TRUE(fleet.start({4, 5}));
+  fleet.run_for(15s);
+  EXPECT_THAT(fleet.ask(4, "/ready"), testing::HasSubstr("group 8 has no majority without the data of host 4"));
+  fleet.kill(4);
+  fleet.kill(5);
+  fleet.at(4).computer.media = fourth.copy(2);
+  fleet.at(5).computer.media = fifth.copy(2);
+  ASSERT_TRUE(fleet.start({4, 5}) && fleet.becomes_whole()) << fleet.log();
+  EXPECT_EQ(fleet.at(4).node().status().directory, before);
 }
 
 TEST(EmptyJoiner, NeverFoundsACluster) {
