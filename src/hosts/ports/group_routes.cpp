@@ -9,6 +9,7 @@
 #include "hosts/backups/inventory.hpp"
 #include "hosts/ports/storage_view.hpp"
 #include "keel/base/json.hpp"
+#include "node/identity/newcomer.hpp"
 #include "node/node_internals.hpp"
 #include "server/admin/group_change.hpp"
 #include "server/admin/key_text.hpp"
@@ -153,7 +154,7 @@ Result<void> GroupRoutes::check_disk_is_spare(NodeId host) const {
   if (group == GroupId()) return {};
   return fail(ErrorCode::denied,
               fmt::format("group {} has no majority without the data of host {}: mount its disk. If that disk is lost, "
-                          "name the admin port of another host in its `join_through`",
+                          "run 'keelctl groups recover'",
                           group.value(), host.value()));
 }
 
@@ -225,7 +226,10 @@ void GroupRoutes::copy(const AdminRequest& request, Completion<std::string> done
   recover ? host_->recoveries.begin(*recover, std::move(reply)) : reply(std::unexpected(recover.error()));
 }
 
+// A host that waits to join counts as lost, so the groups that it waits for can be recovered while it runs.
 void GroupRoutes::send_inventory(InventoryQuery query, Completion<std::string> done) {
+  if (NodeInternals::newcomer_of(host_->catalogue_replica.node()).stage() == StartStage::joiner)
+    return done(fail(ErrorCode::no_leader, "this host has no data, and has not joined its cluster yet"));
   const bool is_local = query.local;
   auto send = [this, query = std::move(query), done = std::move(done)](const Result<ReadPoint>& fresh) mutable {
     if (!fresh)

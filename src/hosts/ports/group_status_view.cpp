@@ -137,6 +137,7 @@ void GroupStatusView::limit(Redundancy& redundancy) const {
 // A replica that is still being rebuilt or moved has no vote yet.
 GroupId GroupStatusView::group_that_needs(NodeId host) const {
   for (const auto& [id, listing] : host_.catalogue.state().groups) {
+    if (listing.is_unborn || listing.was_merged()) continue;
     const auto can_vote = [&, &group = listing](NodeId other) {
       const Index since = group.holders.at(other);
       return other != host && has_replica(group, other) && (since != group.changed_at || since == group.origin.created);

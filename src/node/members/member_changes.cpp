@@ -22,15 +22,16 @@ bool is_voter(MemberRole role) { return role == MemberRole::voter || role == Mem
 bool is_join(const MemberChange& change) { return change.directory.has_value(); }
 
 // A leader that runs at another address than the recorded one may lead copies of disks, and a member that does not
-// answer it may be the original. That member would believe any copy whose new address is recorded. So such a leader
-// records an address only if a member answers at its recorded address, which no original does for a copy, or if each
-// member answers or moves in the same change. Returns false while that is not known yet.
+// answer it may be the original. That member would believe any node whose address the copies have recorded. So such a
+// leader records an address only if a member answers at its recorded address, which no original does for a copy, or if
+// each peer that it calls answers or moves in the same change. Returns false while that is not known yet, and while it
+// still calls a silent peer that has been removed.
 Result<bool> may_record_addresses(const Raft& raft, const NodeOptions& options,
                                   const std::vector<MemberChange>& changes, Instant now) {
   const Configuration& current = *raft.configurations().current();
   const auto differs = [&](NodeId id, const std::optional<std::string>& address) {
     const Member* const member = current.find(id);
-    return member != nullptr && address && *address != member->address;
+    return address && (member == nullptr || *address != member->address);
   };
   const auto given_for = [&](NodeId id) {
     const auto given = std::ranges::find(options.contacts, id, &Member::id);
@@ -43,12 +44,11 @@ Result<bool> may_record_addresses(const Raft& raft, const NodeOptions& options,
   for (const Progress& peer : std::get<Leader>(raft.role_state()).peers) {
     const bool is_silent = now >= peer.last_heard + (2 * raft.options().election_timeout);
     const bool has_answered = !is_silent && (peer.round != 0 || peer.match != Index());
-    if (current.find(peer.id) == nullptr) continue;
     if (has_answered && given_for(peer.id) && !differs(peer.id, given_for(peer.id))) return true;
     const auto is_moved = [&](const MemberChange& change) { return change.id == peer.id && moves(change); };
     if (has_answered || std::ranges::any_of(changes, is_moved)) continue;
     is_known = false;
-    if (is_silent) silent = peer.id;
+    if (is_silent && current.find(peer.id) != nullptr) silent = peer.id;
   }
   if (silent == nobody) return is_known;
   return fail(ErrorCode::invalid,

@@ -209,11 +209,9 @@ void Joiner::ask(const std::string& target, std::optional<std::string> changes, 
   std::optional<std::string> body;
   if (changes) body = JsonObject().add("changes", *changes).text();
   auto answered = [this, name = fmt::format("{}:{}", port.address.host, port.address.port),
-                   is_change = changes.has_value(), is_for_peers = port.peer != nobody,
-                   next = std::move(next)](Result<AdminReply> reply) mutable {
+                   is_change = changes.has_value(), next = std::move(next)](Result<AdminReply> reply) mutable {
     timer_.cancel();
-    const bool is_denied = is_for_peers && reply && is_refused_with(*reply, ErrorCode::denied);
-    if (is_change) denial_ = is_denied ? refusal_in(*reply) : "";
+    if (is_change) denial_ = reply && is_refused_with(*reply, ErrorCode::denied) ? refusal_in(*reply) : "";
     if (reply && reply->status == 200) return next(*reply);
     const bool is_conflict = reply && is_refused_with(*reply, ErrorCode::conflict);
     may_be_added_ = may_be_added_ || (is_change && !is_conflict);

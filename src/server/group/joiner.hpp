@@ -40,7 +40,7 @@ class Joiner {
   void stop();
   // The invitation's members and their restrictions on peers, while those in the log are older; otherwise null.
   [[nodiscard]] const Configuration* newer_members() const;
-  // Why a port for peers has last denied the join; empty if it has not.
+  // Why the last request to join was denied; empty if it was not.
   [[nodiscard]] const std::string& denial() const { return denial_; }
 
  private:

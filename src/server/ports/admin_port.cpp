@@ -447,7 +447,10 @@ void Admin::members(const AdminRequest& request, Answer answer) {
   const Incarnation directory = changes->front().directory.value_or(Incarnation());
   auto checked = [this, join = std::move(*changes), options,
                   answer = std::move(answer)](const Result<void>& is_there) mutable {
-    if (!is_there && is_there.error().code != ErrorCode::wrong_version) return answer(answer_to(is_there.error()));
+    // A forwarder without a server behind it ends the call as a node of 0.6 does.
+    const bool may_be_older = node_.raft().configurations().current()->format_level < format_with_peer_questions;
+    if (!is_there && !(may_be_older && is_there.error().code == ErrorCode::wrong_version))
+      return answer(answer_to(is_there.error()));
     change_members(std::move(join), options, std::move(answer));
   };
   parts_.addresses.confirm(*replaced, directory, std::move(checked));

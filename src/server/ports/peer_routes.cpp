@@ -72,9 +72,6 @@ void PeerRoutes::take_join(const AdminRequest& request, HttpServer::Answer answe
     return answer(refusal_for_peer({ErrorCode::conflict, "the members have changed since they were read"}));
   if (server_.unanswered() > HttpServer::max_connections / 2)
     return answer(refusal_for_peer({ErrorCode::overloaded, "too many joins are waiting"}));
-  if (const auto spare = parts_.groups == nullptr ? Result<void>() : parts_.groups->check_disk_is_spare(join->id);
-      !spare)
-    return answer(refusal_for_peer(spare.error()));
   auto checked = [this, join = *join, expected, answer = std::move(answer)](const Result<void>& is_there) mutable {
     is_there ? change(join, expected, std::move(answer)) : answer(refusal_for_peer(is_there.error()));
   };

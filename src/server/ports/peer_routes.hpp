@@ -14,8 +14,7 @@ namespace keel {
 //
 //   GET /join?start=1   a Standing, without a verdict
 //   GET /join           an Invitation
-//   POST /members       only the join of a member whose new directory answers at its recorded address, and
-//                       whose old one no group needs
+//   POST /members       only the join of a member whose new directory answers at its recorded address
 //
 // A caller needs what any peer needs, which is its own certificate if the cluster has TLS.
 class PeerRoutes {

@@ -100,6 +100,9 @@ void change_hosts(GroupAdmin& groups, GroupCore& catalogue, const Executor& cloc
     if (std::ranges::count(changes, each.id, &MemberChange::id) > 1)
       return done(fail(ErrorCode::invalid, "member " + std::to_string(each.id.value()) + " is changed twice"));
     if (each.role == MemberRole::none) leaving.push_back(each.id);
+    const Member* const earlier = catalogue.node().raft().configurations().current()->find(each.id);
+    if (!each.directory || earlier == nullptr || earlier->directory == each.directory) continue;
+    if (auto spare = groups.check_disk_is_spare(each.id); !spare) return done(std::unexpected(spare.error()));
   }
   promote_standby_for_join(catalogue.node().raft(), clock.now(), changes);
   if (leaving.empty()) return change_unless_in_force(catalogue, clock, std::move(changes), options, std::move(done));

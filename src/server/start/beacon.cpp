@@ -16,8 +16,6 @@ namespace keel {
 namespace {
 
 constexpr Duration least_listening_time = std::chrono::seconds(1);
-// Members of this level answer questions at their ports for peers.
-constexpr std::uint32_t format_with_peer_questions = 5;
 
 // A port that listens on all interfaces is reached at the host that peers use.
 std::string reachable_admin_port(const Beacon::OwnPorts& ports) {

@@ -204,7 +204,7 @@ void ClusterSeeker::end_round() {
   if (is_held) return explain_refusal(why_held_out(self.id));
   if (step == StartStep::wait && !may_join) return explain_refusal(may_join.error().message);
   const std::string denial = parts_.group.join_denial();
-  if (step == StartStep::join && !denial.empty() && ports_.admin_ports().empty()) explain_refusal(denial);
+  if (step == StartStep::join && !denial.empty()) explain_refusal(denial);
 }
 
 // No error unless a cluster is there to be joined.

@@ -10,6 +10,9 @@
 
 namespace keel {
 
+// Members of this level answer questions at their ports for peers.
+inline constexpr std::uint32_t format_with_peer_questions = 5;
+
 class StartPorts {
  public:
   // `protect` encrypts the calls. Error: `invalid`.

@@ -138,6 +138,7 @@ TEST_P(HostFiles, TheSharedLogOfAnEarlierDiskStaysWholeWithOrWithoutItsMark) {
   kill(1);
   const MediaFiles earlier = files_of(media(), "groups.");
   const MediaFiles mark = files_of(media(), "shared-log");
+  ASSERT_TRUE(remove(2, 2));
   join(1);
   run_for(10s);
   kill(1);

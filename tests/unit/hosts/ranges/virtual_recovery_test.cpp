@@ -136,6 +136,9 @@ TEST(GroupRecovery, ReplacesOtherGroupsAndThoseWhoseHostsCameBackEmptyButNoHealt
   EXPECT_EQ(hosts.recover(), 1u);
   EXPECT_THAT(hosts.ports.lines, HasSubstr("[1/2] group 7 was not recovered: no running host has its state"));
   EXPECT_EQ(values_by_key(hosts, "a"), "1");
+  ASSERT_TRUE(hosts.remove(7, 3));
+  hosts.run_for(10s);
+  EXPECT_THAT(hosts.ask(1, "/ready"), testing::StartsWith("200"));
   EXPECT_THAT(hosts.ask(3, recover_path, R"({"id": 6})"), HasSubstr("has a majority"));
 }
 

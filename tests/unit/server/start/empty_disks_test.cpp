@@ -141,6 +141,12 @@ TEST_P(EmptyDisks, AnEmptyCloneWithAdminPortsDoesNotEvictARestartingMember) {
   kill(3);
   ASSERT_TRUE(start_unnamed(4));
   run_for(10s);
+  {
+    net::MemoryNetwork forwarder(fabric(), at(1).platform().executor(), at(3).computer.host);
+    const auto hangs_up = forwarder.listen({at(3).computer.host, 7101}, {.accepted = [](auto /*stream*/) {}});
+    ASSERT_TRUE(hangs_up);
+    run_for(10s);
+  }
   ASSERT_TRUE(start({3}) && run_until([&] { return at(3).is_ready_voter(); }));
   EXPECT_EQ(at(3).node().status().directory, original);
 }
@@ -163,9 +169,12 @@ TEST_P(EmptyDisks, ThePortForPeersAddsMovesAndRemovesNobody) {
   EXPECT_TRUE(*at(1).node().status().members == before);
 }
 
-TEST(EmptyHosts, WaitForTheirDisksIfAGroupWouldLoseItsMajority) {
+class EmptyHosts : public testing::TestWithParam<bool> {};
+INSTANTIATE_TEST_SUITE_P(WithAdminPorts, EmptyHosts, testing::Bool());
+
+TEST_P(EmptyHosts, WaitForTheirDisksIfAGroupWouldLoseItsMajority) {
   Fleet fleet(ServerKind::host, 5);
-  for (std::uint64_t id = 1; id <= 5; ++id)
+  for (std::uint64_t id = 1; id <= 5 && !GetParam(); ++id)
     fleet.at(id).options.join_through.clear();
   ASSERT_TRUE(fleet.start({1, 2, 3, 4, 5}) && fleet.becomes_whole());
   ASSERT_TRUE(fleet.await<void>([&](auto done) {
@@ -188,6 +197,14 @@ TEST(EmptyHosts, WaitForTheirDisksIfAGroupWouldLoseItsMajority) {
   fleet.at(5).computer.media = fifth.copy(2);
   ASSERT_TRUE(fleet.start({4, 5}) && fleet.becomes_whole()) << fleet.log();
   EXPECT_EQ(fleet.at(4).node().status().directory, before);
+
+  fleet.lose_volume(4);
+  fleet.lose_volume(5);
+  ASSERT_TRUE(fleet.start({4, 5}));
+  fleet.run_for(5s);
+  ASSERT_TRUE(fleet.await<void>(
+      [&](auto done) { fleet.at(1).host->host.parts().management.remove(GroupId(8), 5s, std::move(done)); }));
+  EXPECT_TRUE(fleet.becomes_whole()) << "no group needs the lost disks any more";
 }
 
 TEST(EmptyJoiner, NeverFoundsACluster) {

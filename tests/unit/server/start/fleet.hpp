@@ -167,19 +167,31 @@ class Fleet : public ReplicaFarm<FleetServer> {
         [&](auto done) { at(through).calls().change_members({wanted}, {.timeout = 3s}, std::move(done)); });
   }
 
-  // For a host, a write is a new group in the catalogue.
+  // For a host, a write is a group that the catalogue has had. It is removed at once, so that it needs no host's disk.
   void begin_write(std::uint64_t id, std::uint64_t key, Completion<void> done) {
-    if (at(id).host)
-      return at(id).host->host.parts().management.create({.id = key, .voters = {1}}, 5s, std::move(done));
+    if (at(id).host) {
+      auto& groups = at(id).host->host.parts().management;
+      auto remove_it = [&groups, key, done = std::move(done)](const Result<void>& created) mutable {
+        created ? groups.remove(GroupId(key), 5s, std::move(done)) : done(created);
+      };
+      return groups.create({.id = key, .voters = {1}}, 5s, std::move(remove_it));
+    }
     at(id).calls().submit(std::to_string(key), 5s, [done = std::move(done)](const Result<Applied>& applied) mutable {
       done(applied ? Result<void>() : std::unexpected(applied.error()));
     });
+  }
+  // Finishes the writes that have failed halfway.
+  void remove_groups(std::uint64_t id) {
+    if (!at(id).host || !at(id).is_ready_voter()) return;
+    auto& parts = at(id).host->host.parts();
+    for (const auto& [group, listing] : std::map(parts.catalogue.state().groups))
+      parts.management.remove(group, 5s, [](const Result<void>& /*removed*/) {});
   }
   Result<void> write(std::uint64_t id, std::uint64_t key) {
     return await<void>([&](auto done) { begin_write(id, key, std::move(done)); });
   }
   bool has(std::uint64_t id, std::uint64_t key) {
-    if (at(id).host) return at(id).host->host.parts().catalogue.state().groups.contains(GroupId(key));
+    if (at(id).host) return at(id).host->host.parts().catalogue.state().removed.contains(GroupId(key));
     return at(id).process->machine.has_once(std::to_string(key));
   }
 

@@ -153,12 +153,16 @@ TEST_P(OtherNames, CopiesRecordNoAddressWhileAnOriginalIsTheirMember) {
   const auto moved = change({.id = NodeId(1), .address = "test-1:7101"}, 5);
   ASSERT_FALSE(moved);
   EXPECT_THAT(moved.error().message, testing::HasSubstr("node 4 does not answer"));
-  ASSERT_TRUE(remove(4, 5));
-  run_for(5s);
-  EXPECT_TRUE(change({.id = NodeId(1), .address = "test-1:7101"}, 5));
-  kill(1);
+  const auto added = change({.id = NodeId(9), .role = MemberRole::learner, .address = "test-9:7101"}, 5);
+  ASSERT_FALSE(added);
+  EXPECT_THAT(added.error().message, testing::HasSubstr("node 4 does not answer"));
+  const std::uint64_t leader = at(5).node().raft().leader().value();
+  kill(leader);
   run_for(10s);
-  EXPECT_TRUE(write(4, 8) && has(4, 8) && !has(5, 8));
+  ASSERT_TRUE(write(5, 9) && remove(4, 5));
+  EXPECT_TRUE(change({.id = NodeId(leader), .address = fmt::format("test-{}:7101", leader)}, 5));
+  run_for(10s);
+  EXPECT_TRUE(write(4, 8) && has(4, 8) && !has(5, 8) && !has(4, 9));
 }
 
 // Servers 4 to 6 run on copies of the volumes of 1 to 3. Their leader remembers starts that production has never had.

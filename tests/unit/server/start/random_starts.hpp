@@ -254,6 +254,7 @@ class RandomStarts {
       for (std::uint64_t id = 1; id <= fleet_.size(); ++id) {
         const Fleet::Server& each = fleet_.at(id);
         admit_through(id);
+        fleet_.remove_groups(id);
         const bool may_be_removed = (id > first_ || has_removed_) && each.is_up() && !each.is_ready_voter();
         may_be_removed&& second % 20 == 0 ? start(id) : tend(id);
         fleet_.publish(id);
