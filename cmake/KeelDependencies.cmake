@@ -17,6 +17,16 @@ if(NOT KEEL_HAS_CXX23)
 endif()
 keel_require(KEEL_HAS_CXX23 "GCC 12, Clang 19 or later: ${CMAKE_CXX_COMPILER} lacks C++23's std::expected" g++)
 
+# For library_version.hpp. The size of a type is the one number that CMake can learn without running a program.
+include(CheckTypeSize)
+block()
+  unset(HAVE_KEEL_LIBSTDCXX_RELEASE CACHE)
+  set(CMAKE_EXTRA_INCLUDE_FILES cstddef)
+  set(CMAKE_REQUIRED_QUIET ON)
+  check_type_size("char[_GLIBCXX_RELEASE]" KEEL_LIBSTDCXX_RELEASE BUILTIN_TYPES_ONLY LANGUAGE CXX)
+endblock()
+keel_require(KEEL_LIBSTDCXX_RELEASE "GCC's standard library, libstdc++" g++)
+
 find_package(Threads REQUIRED)
 find_package(fmt 9 QUIET)
 keel_require(fmt_FOUND "fmt 9 or later" libfmt-dev)

@@ -69,6 +69,9 @@ endfunction()
 
 # Private settings of single layers.
 function(keel_own_details)
+  set(generated "${PROJECT_BINARY_DIR}/generated/include")
+  configure_file("${PROJECT_SOURCE_DIR}/cmake/library_version.hpp.in" "${generated}/keel/base/library_version.hpp" @ONLY)
+  target_sources(keel_base PUBLIC FILE_SET HEADERS BASE_DIRS "${generated}" FILES "${generated}/keel/base/library_version.hpp")
   target_include_directories(keel_wire PUBLIC $<BUILD_INTERFACE:${KEEL_XXHASH_INCLUDE}>)  # for src/core/wire/checksum.hpp
   if(CMAKE_SYSTEM_PROCESSOR MATCHES "^(x86_64|amd64|AMD64)$")
     set_source_files_properties("${PROJECT_SOURCE_DIR}/src/core/wire/checksum_avx2.cpp" PROPERTIES
@@ -78,7 +81,6 @@ function(keel_own_details)
     set_source_files_properties("${PROJECT_SOURCE_DIR}/src/server/admin/json_value.cpp" PROPERTIES
                                 SKIP_UNITY_BUILD_INCLUSION ON SKIP_PRECOMPILE_HEADERS ON)
     math(EXPR KEEL_BOOST_VERSION "${Boost_VERSION_MAJOR} * 100000 + ${Boost_VERSION_MINOR} * 100 + ${Boost_VERSION_PATCH}")
-    set(generated "${PROJECT_BINARY_DIR}/generated/include")
     configure_file("${PROJECT_SOURCE_DIR}/cmake/boost_version.hpp.in" "${generated}/keel/asio/boost_version.hpp" @ONLY)
     target_sources(keel_asio PUBLIC FILE_SET HEADERS BASE_DIRS "${generated}" FILES "${generated}/keel/asio/boost_version.hpp")
   endif()

@@ -88,6 +88,6 @@ if(examples AND NOT KEEL_SANITIZE)
   add_test(NAME package_version COMMAND ${CMAKE_COMMAND} "-DBUILD=${PROJECT_BINARY_DIR}" -DVERSION=${PROJECT_VERSION}
                                         -P "${CMAKE_CURRENT_SOURCE_DIR}/install/version.cmake")
   add_test(NAME other_project COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/install/check" "${PROJECT_SOURCE_DIR}"
-                                      "${PROJECT_BINARY_DIR}/other-project" "${prefix}" ${CMAKE_CXX_COMPILER_ID})
+                                      "${PROJECT_BINARY_DIR}/other-project" "${prefix}" "${CMAKE_CXX_COMPILER}")
   set_tests_properties(other_project PROPERTIES FIXTURES_REQUIRED install_tree TIMEOUT 300)
 endif()
