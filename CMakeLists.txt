@@ -79,7 +79,6 @@ if(KEEL_WITH_ASIO)
   include(KeelC)
 endif()
 keel_conformance()
-include(KeelOldTargets)
 keel_own_details()
 
 if(KEEL_BUILD_APPS)

@@ -7,7 +7,7 @@ if(NOT KEEL_WITH_SIM AND NOT BUILD_SHARED_LIBS)
   list(REMOVE_ITEM layers keel_trace)  # its headers are the simulator's
 endif()
 set(config_folder "${CMAKE_INSTALL_LIBDIR}/cmake/keel")
-install(TARGETS ${layers} keel_conformance ${keel_interface_targets} ${keel_old_targets} EXPORT keelTargets
+install(TARGETS ${layers} keel_conformance ${keel_interface_targets} EXPORT keelTargets
         ARCHIVE COMPONENT dev
         LIBRARY COMPONENT dev
         FILE_SET HEADERS COMPONENT dev)

@@ -7,7 +7,6 @@
 #include "keel/wire/frame.hpp"
 #include "node/impl.hpp"
 #include "node/start_plan.hpp"
-#include "node/state/old_log_store.hpp"
 #include "runtime/machine/default_release.hpp"
 #include "runtime/machine/release_hash.hpp"
 
@@ -63,7 +62,6 @@ Result<T> call_part(std::string_view part, std::string_view when, Call call) {
 NodeOptions options_in_force(NodeOptions options, const Pilot& pilot, const Recovered& log) {
   if (pilot.gate != nullptr) options.raft.peers_hold_appends = true;
   options.forget.insert(options.forget.end(), log.forget.begin(), log.forget.end());
-  if (options.min_room != NodeOptions{.raft = {.seed = 0}}.min_room) options.min_free_bytes = options.min_room;
   return options;
 }
 
@@ -95,8 +93,6 @@ Result<FoundMachine> inspect_machine(TimerMachine& machine, Executor& executor, 
 // Completes `facts`, which have the opened log, and gives `options` the seed of this start.
 Result<StartPlan> inspect_and_plan(NodeFacts facts, NodeOptions& options, const Pilot& pilot, TimerMachine& machine,
                                    Executor& executor) {
-  const Recovered& log = facts.log.recovered;
-  facts.log_keeps_no_notes = log.notes.empty() && log.last > Index() && is_store_of_first_release(pilot.log);
   KEEL_ASSIGN(auto notes, admit_log(facts, options));
 
   facts.has_snapshot_store = pilot.snapshots != nullptr;
@@ -187,8 +183,6 @@ void Node::Impl::begin() {
   raft().want_events(events().wanted() | handled_events);
   const Log& log = raft().log();
   record(NodeStarted{raft().term(), log.last().index});
-  if (jobs_.metadata.notes().incarnation == directory_without_notes)
-    record(OptionsWarning{std::string(without_notes_advice)});
   jobs_.versions.start();
   jobs_.state.start();
   jobs_.output.follow_settings();

@@ -13,7 +13,6 @@
 #include "core/base/try.hpp"
 #include "keel/port/machine_schema.hpp"
 #include "node/identity/founding_number.hpp"
-#include "node/state/old_log_store.hpp"
 #include "runtime/machine/schema.hpp"
 
 namespace keel {
@@ -224,7 +223,7 @@ Result<Notes> admit_log(const NodeFacts& facts, const NodeOptions& options) {
   Result<Notes> notes = log.notes.empty() ? Notes() : decode_notes(log.notes);
   const bool was_member = !log.notes.empty() && (has_voted || !is_of_interrupted_join(notes));
   // The very first start may have ended before the notes were written.
-  const bool needs_notes = !facts.log_keeps_no_notes && (log.last > Index(1) || log.hard_state.vote != nobody);
+  const bool needs_notes = log.last > Index(1) || log.hard_state.vote != nobody;
 
   if (is_first && facts.log.damage) return std::unexpected(*facts.log.damage);
   if (is_first && !is_empty) return fail(ErrorCode::exists, fmt::format(refusal::used_log, "entries"));
@@ -235,7 +234,6 @@ Result<Notes> admit_log(const NodeFacts& facts, const NodeOptions& options) {
   if (!notes) return notes;
   if (notes->outdated) return fail(ErrorCode::wrong_incarnation, refusal::older_copy);
 
-  if (facts.log_keeps_no_notes) notes->incarnation = directory_without_notes;
   for (const NodeId peer : options.forget)
     notes->peers.erase(peer);
   const bool may_overrule = options.start == Start::new_cluster && (log.last > Index(1) || !options.waits_for_server);

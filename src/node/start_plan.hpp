@@ -30,7 +30,6 @@ struct NodeFacts {
   const Genesis* genesis = nullptr;  // null unless this is meant to be the first start
   bool is_told_to_join = false;
   FoundLog log = {};
-  bool log_keeps_no_notes = false;  // see old_log_store.hpp
 
   // Only `plan_start` needs the following.
   bool log_can_replace = false;

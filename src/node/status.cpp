@@ -1,6 +1,5 @@
 #include "node/impl.hpp"
 #include "node/members/redundancy.hpp"
-#include "node/state/old_log_store.hpp"
 
 namespace keel {
 namespace {
@@ -55,7 +54,7 @@ NodeStatus Node::Impl::status() {
   status.raft = raft().status();
   add_members(status, raft());
   add_snapshots(status, jobs_);
-  if (runs() || state() == NodeState::failed) status.log = stats_of(jobs_.pilot.log);
+  if (runs() || state() == NodeState::failed) status.log = jobs_.pilot.log.stats();
   if (stats_at_stop_ != nullptr) status.log = *stats_at_stop_;
   status.peers_met = jobs_.identity.peers_met();
   if (raft().role() == RoleName::leader) status.peer_fitness = jobs_.hand_over.peer_fitness();

@@ -1,6 +1,5 @@
 // How a node ends: it fails, or it is stopped.
 #include "node/impl.hpp"
-#include "node/state/old_log_store.hpp"
 
 namespace keel {
 
@@ -33,7 +32,7 @@ void Node::Impl::stop() {
   cancel_timer();
   attempt([&] { pilot.machine.use_node_executor(nullptr); });
   attempt([&] { pilot.transport.detach(options().raft.group); });
-  attempt([&] { stats_at_stop_ = std::make_unique<LogStats>(stats_of(pilot.log)); });
+  attempt([&] { stats_at_stop_ = std::make_unique<LogStats>(pilot.log.stats()); });
   attempt([&] { pilot.log.close(); });
   if (pilot.snapshots != nullptr) attempt([&] { pilot.snapshots->close(); });
 

@@ -15,10 +15,10 @@
 #include "keel/port/snapshot_source.hpp"
 #include "recipes/state/state.hpp"
 #include "runtime/machine/catching.hpp"
-#include "runtime/machine/compat/undeclared_traits.hpp"
 #include "runtime/machine/recipe_marks.hpp"
 #include "runtime/machine/recipe_report.hpp"
 #include "runtime/machine/stack.hpp"
+#include "runtime/machine/stack_survey.hpp"
 #include "runtime/port/snapshot_beginning.hpp"
 
 namespace keel {

@@ -6,7 +6,6 @@
 #include "keel/sim/register_machine.hpp"
 #include "keel/storage/file_snapshot_store.hpp"
 #include "keel/storage/write_ahead_log.hpp"
-#include "node/state/old_log_store.hpp"
 #include "runtime/port/function_source.hpp"
 #include "sim/machine/users_machine.hpp"
 
@@ -73,7 +72,6 @@ class Host::WatchedLog final : public LogStore {
     return rest;
   }
   void write(WriteBatch batch, Completion<void> done) override {
-    if (batch.notes && is_store_of_first_release(*inner_)) batch.notes.reset();  // such a store keeps no notes
     host_.world_.on_write(host_.id_, batch);
     inner_->write(std::move(batch), [this, done = std::move(done)](Result<void> result) mutable {
       if (result) report_durable();

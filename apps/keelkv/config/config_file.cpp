@@ -100,22 +100,6 @@ std::string literal(std::string_view text) {
   return escape_controls(out) + '"';
 }
 
-// Version 0.3 printed every default, and so tls-mode = "required" even without TLS. A file in which a person asks for
-// TLS lacks some of these settings, or mentions tls-dir at least in a comment, as the example file and `show_config`
-// do.
-bool is_plain_print_of_030(const toml::table& table, std::string_view toml) {
-  std::string_view names =
-      "tls-mode on-follower name election-timeout heartbeat disk-stall-timeout "
-      "absent-member-wait command-timeout spin segment-size max-log-bytes log-cache snapshot-rate max-append-bytes "
-      "max-append-delay max-append-entries max-inflight-messages max-inflight-bytes max-uncommitted-bytes "
-      "max-apply-bytes max-apply-entries max-waiting-commands max-waiting-reads protected-mode timeout max-clients "
-      "maxmemory max-bulk max-request max-client-output max-client-memory log-level";
-  while (!names.empty()) {
-    if (!table.contains(take_item(names, ' '))) return false;
-  }
-  return !toml.contains("tls-dir");
-}
-
 // Begins with the error's place. toml++ has parsed `ascii`, and the user has written `original`.
 std::string describe(const toml::parse_error& error, std::string_view ascii, std::string_view original) {
   const auto [number, column] = error.source().begin;
@@ -148,7 +132,6 @@ Result<std::vector<ConfigEntry>> parse_config(std::string_view text, std::string
   const toml::parse_result parsed = toml::parse(toml, path);
   if (!parsed) return fail(ErrorCode::invalid, fmt::format("{}:{}", path, describe(parsed.error(), toml, decoded)));
   std::vector<ConfigEntry> entries;
-  const bool is_printed = is_plain_print_of_030(parsed.table(), toml);
   for (const auto& [key, node] : parsed.table()) {
     auto entry = read_entry(key.str(), node, toml, path);
     if (!entry) return std::unexpected(entry.error());
@@ -157,7 +140,6 @@ Result<std::vector<ConfigEntry>> parse_config(std::string_view text, std::string
       return fail(ErrorCode::invalid,
                   fmt::format("{}:{}: {} is already set in line {}", path, second, entry->setting->name, first));
     }
-    entry->is_printed_by_030 = is_printed;
     entries.push_back(std::move(*entry));
   }
   std::ranges::sort(entries, {}, &ConfigEntry::line);

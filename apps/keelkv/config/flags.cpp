@@ -124,13 +124,6 @@ Result<void> blame(std::string_view name, const Origins& origins, const Result<v
   return fail(ErrorCode::invalid, fmt::format("{}: {}", origins.at(name).label, result.error().message));
 }
 
-// Whether this entry requires TLS, although nothing names certificates.
-bool is_idle(const ConfigEntry& entry, const std::vector<ConfigEntry>& file, const CommandLine& line) {
-  return entry.setting->name == "tls-mode" && entry.value == "required" && line.given.at("tls-dir").empty() &&
-         !line.variables.contains("tls-dir") &&
-         std::ranges::count(file, find_setting("tls-dir"), &ConfigEntry::setting) == 0;
-}
-
 Result<void> apply_file(const CommandLine& line, KvSettings& settings, Origins& origins) {
   if (line.config.empty()) return {};
   const auto entries = read_config(line.config);
@@ -138,15 +131,8 @@ Result<void> apply_file(const CommandLine& line, KvSettings& settings, Origins& 
     return fail(ErrorCode::invalid, "KEELKV_CONFIG: " + entries.error().message);
   if (!entries) return std::unexpected(entries.error());
   settings.config_file = line.config;
-  for (const ConfigEntry& entry : *entries) {
-    const auto& [setting, value, number, is_printed_by_030] = entry;
+  for (const auto& [setting, value, number] : *entries) {
     const std::string place = fmt::format("{}:{}: ", line.config, number);
-    if (is_printed_by_030 && is_idle(entry, *entries, line)) {
-      settings.warnings.push_back(place +
-                                  "tls-mode has no effect, and all ports speak plain text without tls-dir: delete this "
-                                  "line, which version 0.3 has printed");
-      continue;
-    }
     KEEL_TRY(apply_from({Origin::file, place + std::string(setting->name)}, *setting, value, settings, origins));
   }
   return {};

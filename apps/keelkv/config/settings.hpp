@@ -158,7 +158,6 @@ struct ConfigEntry {
   const Setting* setting;
   std::string value;
   std::size_t line;
-  bool is_printed_by_030 = false;  // the file is what version 0.3.0 printed for a node without TLS
 };
 // `path` is used in error messages, which name the line and the allowed values. Errors: `invalid`; `io` if the file
 // cannot be read.

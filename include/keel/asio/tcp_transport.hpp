@@ -6,7 +6,6 @@
 #include <string_view>
 
 #include "keel/asio/executor.hpp"
-#include "keel/asio/tcp_log_level.hpp"
 #include "keel/port/transport.hpp"
 #include "keel/transport/tcp_options.hpp"
 

@@ -198,9 +198,6 @@ struct NodeOptions {
   // Must not call the node.
   std::function<std::string()> why_unreachable = {};
 
-  // For programs of 0.1.
-  std::uint64_t min_room = 4u << 20;  // deprecated: replaces `min_free_bytes` if it is changed
-
   // For a transport with certificates; a Replica sets both. A cluster that this node founds records
   // AccessList::requires_tls.
   bool requires_tls = false;
@@ -414,12 +411,6 @@ class Node final : private TransportReceiver {
   // (unknown). Afterwards neither their completions nor the pilot's parts are called. Calls made later end with
   // `stopping`, in a separate task on the executor.
   void stop();
-
-  // For programs of 0.1.
-  [[deprecated("pass ReadOptions")]] void read(ReadLevel level, std::optional<Instant> deadline,
-                                               Completion<Index> done) {
-    read({.level = level, .deadline = deadline}, std::move(done));
-  }
 
  private:
   friend class NodeInternals;

@@ -25,14 +25,9 @@ struct LogStats {
   // True if the disk's free space limits `left`, false if a setting of the store does. After a failure: true if the
   // store failed because the disk was full, so it can be opened again once there is space.
   bool disk_limits = false;
-  std::uint64_t room = 0;   // deprecated: `free_bytes` of 0.1, whose stores set it before `syncs`
   std::uint64_t syncs = 0;  // since open
   std::uint64_t bytes_written = 0;
   LatencyHistogram sync_times = {};  // since open: how long each write of the log took, until it was durable
-
-  // For programs of 0.1. Keel sets this and `room` to `free_bytes`. `room` counts only while `free_bytes` still has
-  // this value.
-  std::uint64_t room_from_keel = 0;
 };
 
 // A LogStore keeps one replica's log, vote and notes: all that Raft needs to survive a crash. Several stores may share

@@ -43,8 +43,7 @@ struct MachineFailed {
 // follower drops the commands it is sent, but still votes. `full` is false once there is space again.
 struct StorageFull {
   bool full;
-  std::uint64_t free_bytes = 0;     // bytes that the log store can still take
-  std::uint64_t room = free_bytes;  // deprecated: its name in 0.1
+  std::uint64_t free_bytes = 0;  // bytes that the log store can still take
 };
 // An entry of a kind that this build does not know, or a command that the cluster skips (NodeOptions::skip_entry). It
 // stays in the log, but the state machine does not see it.

@@ -37,7 +37,7 @@ class SnapshotStore {
 
   // Returns what there is. Called once, before anything else; may block. A damaged snapshot is no error: the one before
   // it may serve. Errors: `io`, `wrong_version`, `wrong_cluster`, `wrong_node`.
-  virtual Result<FoundSnapshots> open() { return lacks("open()"); }
+  virtual Result<FoundSnapshots> open() = 0;
 
   // Reads `source` to its end and stores it; the snapshot is durable when `done` runs. Destroys the source before it
   // calls `done`. Only one save at a time. Memory use is bounded, however large the state is. Errors: `overloaded` (no
@@ -48,33 +48,19 @@ class SnapshotStore {
   // Reads bytes of a snapshot's state, from `offset` on: at most `max_bytes` (at least 1), fewer only if the store
   // finds that convenient, none only at the end. Several reads may be outstanding. Errors: `not_found` (dropped
   // meanwhile), `corrupt`, `io`.
-  virtual void read(Index /*index*/, std::uint64_t /*offset*/, std::size_t /*max_bytes*/,
-                    Completion<std::vector<std::byte>> done) {
-    done(lacks("read"));
-  }
+  virtual void read(Index index, std::uint64_t offset, std::size_t max_bytes,
+                    Completion<std::vector<std::byte>> done) = 0;
 
   // Deletes a snapshot, durably when `done` runs. Errors: `not_found`, `io`.
   virtual void drop(Index index, Completion<void> done) = 0;
 
   // No completion runs after this returns. A save that is still running is abandoned.
-  virtual void close() {}
+  virtual void close() = 0;
 
   // For a store that keeps disk space in reserve for the log: later saves need to leave no more than `bytes` free. The
   // node calls this before each save, and lowers it after one has not fitted, because only a snapshot lets the log
   // shrink.
   virtual void limit_reserve(std::uint64_t bytes) { (void)bytes; }
-
-  // For programs of 0.1, whose stores have these instead of `open()`, `read` and `close`. As in 0.1, a node refuses
-  // such a store with `unsupported`.
-  [[deprecated("use open()")]] virtual Result<std::vector<SnapshotInfo>> list() { return lacks("list"); }
-  [[deprecated("use read")]] virtual Result<std::unique_ptr<SnapshotSource>> open(Index /*index*/) {
-    return lacks("open(Index)");
-  }
-
- private:
-  static std::unexpected<Error> lacks(const std::string& function) {
-    return fail(ErrorCode::unsupported, "this SnapshotStore does not implement " + function);
-  }
 };
 
 }  // namespace keel

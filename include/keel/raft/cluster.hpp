@@ -60,12 +60,6 @@ class Cluster {
     });
   }
 
-  // For programs of 0.1.
-  template <class Chosen>
-  [[deprecated("use can_anyone_win")]] [[nodiscard]] bool someone_can_win(Chosen chosen) const {
-    return can_anyone_win(chosen);
-  }
-
  private:
   // The seat of a directory that is being replaced has voted for nobody and reached nothing.
   template <class Function>

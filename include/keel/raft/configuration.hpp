@@ -178,9 +178,6 @@ struct Genesis {
     return cluster_name == other.cluster_name && configuration == other.configuration &&
            min_election_voters == other.min_election_voters;
   }
-
-  // For programs of 0.1.
-  Duration max_promise{};  // deprecated: neither stored nor used. See ClusterSettings::lease
 };
 
 // A genesis whose min_election_voters is a majority of its voters.
@@ -211,10 +208,5 @@ inline constexpr std::size_t max_name_bytes = 255;  // for a cluster name, an ad
 [[nodiscard]] Payload encode(const Genesis& genesis);
 [[nodiscard]] Result<Configuration> decode_configuration(ByteView bytes);
 [[nodiscard]] Result<Genesis> decode_genesis(ByteView bytes);
-
-// For programs of 0.1.
-[[deprecated("leave out max_promise")]] [[nodiscard]] Genesis make_genesis(std::string cluster_name,
-                                                                           std::vector<Member> members,
-                                                                           Duration max_promise);
 
 }  // namespace keel

@@ -46,9 +46,6 @@ class Configurations {
 
   bool operator==(const Configurations& other) const;
 
-  // For programs of 0.1.
-  [[deprecated("use forget_before")]] void committed(Index index) { forget_before(index); }
-
  private:
   struct Known {
     Index index;

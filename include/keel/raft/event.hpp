@@ -26,9 +26,6 @@ enum class RejectReason : std::uint8_t {
   stale,       // a reply to a request that no longer matters
   malformed,   // its fields contradict each other (unexpected)
   wrong_role,  // this message has no meaning for a node in this role
-
-  // For programs of 0.1.
-  stranger [[deprecated("use non_member")]] = non_member,
 };
 
 // Why a leader gave up its leadership.

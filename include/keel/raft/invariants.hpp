@@ -38,10 +38,4 @@ struct Remembered {
 // Checks each pair of running nodes of one group. The caller must remember what crashed nodes had committed.
 [[nodiscard]] std::optional<std::string> check_cluster(std::span<const Raft* const> nodes);
 
-// For programs of 0.1.
-[[deprecated("use check_replies")]] [[nodiscard]] inline std::optional<std::string> check_said(
-    const Raft& before, const Message& message, const Raft& after, std::span<const Message> said) {
-  return check_replies(before, message, after, said);
-}
-
 }  // namespace keel

@@ -29,14 +29,6 @@ struct LogBase {
   WallTime time{};                                     // the log's time at `position`; 0: none was recorded
   std::shared_ptr<const Genesis> genesis;              // null only if nothing was ever written
   std::shared_ptr<const Configuration> configuration;  // the configuration in force at `position`
-
-  // For log stores of 0.1, in which WriteBatch::compact_to was an Index.
-  [[deprecated("use position.index")]] operator Index() const { return position.index; }
-  [[deprecated("use position.index")]] [[nodiscard]] std::uint64_t value() const { return position.index.value(); }
-  [[deprecated("use position.index")]] [[nodiscard]] Index next() const { return position.index.next(); }
-  [[deprecated("use position.index")]] [[nodiscard]] Index previous() const { return position.index.previous(); }
-  [[deprecated("use position.index")]] Index operator+(std::uint64_t count) const { return position.index + count; }
-  [[deprecated("use position.index")]] Index operator-(std::uint64_t count) const { return position.index - count; }
 };
 
 // An ordered change to the store. Everything that changes a log goes through a WriteBatch. Its members take effect
@@ -119,8 +111,8 @@ struct Recovered {
   // Not set by stores: what the caller has recorded for Raft::limit_promises. Unset: the log's settings must tell.
   std::optional<Duration> longest_promise = {};
 
-  // For programs of 0.1.
-  std::vector<NodeId> forget = {};  // what PeerBook::forget has recorded; a Node adds it to NodeOptions::forget
+  // The peers in the directory's file `peers-forgotten`. A Node adds them to NodeOptions::forget.
+  std::vector<NodeId> forget = {};
 };
 
 }  // namespace keel

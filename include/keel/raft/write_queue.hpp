@@ -58,15 +58,6 @@ class WriteQueue {
   };
   [[nodiscard]] const Ring<Issued>& outstanding() const { return issued_; }
 
-  // For programs of 0.1.
-  [[deprecated("move the vector")]] void reuse(const std::vector<Entry>& memory) { reuse(std::vector(memory)); }
-  [[deprecated("pass the time")]] Index written(WriteId id) { return written(id, Instant()); }
-  [[deprecated("use has_pending")]] [[nodiscard]] bool has_gathered() const { return has_pending(); }
-  [[deprecated("use current_since")]] [[nodiscard]] std::optional<Instant> oldest_issued() const {
-    return current_since();
-  }
-  [[deprecated("use outstanding")]] [[nodiscard]] const Ring<Issued>& on_their_way() const { return issued_; }
-
  private:
   WriteBatch pending_;
   std::vector<Entry> spare_;  // empty: memory for the next batch

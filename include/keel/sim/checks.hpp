@@ -153,9 +153,6 @@ class SafetyChecks {
   [[nodiscard]] std::uint64_t writes_lost() const { return writes_lost_; }
   [[nodiscard]] std::uint64_t writes_survived() const { return writes_survived_; }
 
-  // For programs of 0.1: a digest of the command that was applied at `index`, if any.
-  [[deprecated("use applied_commands")]] [[nodiscard]] std::optional<std::uint64_t> applied_digest(Index index) const;
-
  private:
   // The parts of a pending batch that the checks need.
   struct Pending {

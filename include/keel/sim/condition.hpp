@@ -70,7 +70,4 @@ struct NodeRef {
 [[nodiscard]] Condition is_held(Messages which, std::size_t count = 1);
 [[nodiscard]] Condition in_flight(Messages which, std::size_t count = 1);
 
-// For programs of 0.1.
-[[deprecated("use all_caught_up")]] [[nodiscard]] inline Condition all_alike() { return all_caught_up(); }
-
 }  // namespace keel::sim

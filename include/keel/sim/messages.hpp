@@ -84,9 +84,6 @@ class Messages {
   [[nodiscard]] bool matches(const PeerMessage& message) { return test_(message); }
   [[nodiscard]] const std::string& text() const { return text_; }
 
-  // For programs of 0.1.
-  [[deprecated("use after_entry")]] [[nodiscard]] Messages behind(Index entry) const { return after_entry(entry); }
-
  private:
   Messages(Test test, std::string text) : test_(std::move(test)), text_(std::move(text)) {}
   [[nodiscard]] Messages and_also(Test test, const std::string& text) const;
@@ -141,8 +138,5 @@ Messages Messages::where(F test, const std::string& text) const {
         text);
   }
 }
-
-// For programs of 0.1.
-using Who [[deprecated("use NodeArg")]] = NodeArg;
 
 }  // namespace keel::sim

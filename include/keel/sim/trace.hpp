@@ -101,9 +101,4 @@ class TailTrace final : public TraceSink {
   std::uint64_t digest_ = 0;
 };
 
-// For programs of 0.1.
-[[deprecated("use same_view")]] [[nodiscard]] inline bool looks_like(const NodeView& a, const NodeView& b) {
-  return same_view(a, b);
-}
-
 }  // namespace keel::sim

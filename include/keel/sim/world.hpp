@@ -302,18 +302,6 @@ class World : private NetworkWatcher {
   [[nodiscard]] Timeline& timeline() { return timeline_; }
   [[nodiscard]] const Timeline& timeline() const { return timeline_; }
 
-  // For programs of 0.1. The first is a template so that `{}` still means ReadOptions.
-  template <std::same_as<ReadLevel> Level>
-  [[deprecated("pass ReadOptions")]] SubmittedRead read_async(NodeArg node, Level level, Query query,
-                                                              std::optional<Duration> deadline = std::nullopt) {
-    return read_async(node, ReadOptions{.level = level, .timeout = deadline}, std::move(query));
-  }
-  [[deprecated("pass ReadOptions")]] SubmittedRead post_read(NodeArg node, ReadLevel level, Query query,
-                                                             std::optional<Duration> deadline,
-                                                             std::function<void()> told) {
-    return post_read(node, {.level = level, .timeout = deadline}, std::move(query), std::move(told));
-  }
-
  private:
   friend class Host;
   friend class SubmittedCommand;
@@ -460,10 +448,5 @@ std::size_t World::count_of() const {
     count += events_of<E>(id).size();
   return count;
 }
-
-// For programs of 0.1.
-using Submitted [[deprecated("use SubmittedCommand")]] = SubmittedCommand;
-// Likewise.
-using Asked [[deprecated("use SubmittedRead")]] = SubmittedRead;
 
 }  // namespace keel::sim

@@ -4,7 +4,6 @@
 
 #include "keel/base/ids.hpp"
 #include "keel/port/disk.hpp"
-#include "keel/storage/peer_book.hpp"  // programs of 0.1 expect it here
 
 namespace keel {
 
@@ -17,8 +16,7 @@ struct DirectoryIdentity {
   NodeId node;
   bool operator==(const DirectoryIdentity&) const = default;
 
-  // For programs of 0.1.
-  Incarnation incarnation = {};  // deprecated: only stored and returned. See NodeStatus::directory
+  Incarnation incarnation = {};  // only stored and returned; a node goes by NodeStatus::directory
 };
 
 // Locks the directory and checks that it belongs to the expected node. An empty directory becomes that node's. An

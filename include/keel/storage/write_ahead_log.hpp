@@ -125,7 +125,4 @@ class WriteAheadLog final : public LogStore {
   std::shared_ptr<Log> log_;
 };
 
-// For programs of 0.1.
-using SaltSeed [[deprecated("use Seed")]] = Seed;
-
 }  // namespace keel

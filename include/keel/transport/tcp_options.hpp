@@ -41,11 +41,6 @@ struct TcpOptions {
   // whose cluster has the same name but different first members. Both sides log the answer.
   std::function<std::string()> how_to_join = {};
 
-  // For programs of 0.1, and here because they set them before `log`. `admit` may refuse a peer that has
-  // introduced itself; `refused_by` is called each time that a peer refuses a connection.
-  std::function<Result<void>(const wire::Hello&)> admit = {};          // deprecated: the node checks its peers
-  std::function<void(NodeId peer, const Error& why)> refused_by = {};  // deprecated: see RefusedByPeer
-
   // Receives one line per connection event, at most one of a kind in ten seconds. None of these functions may call the
   // transport.
   std::function<void(LogLevel, std::string_view)> log = {};
@@ -60,13 +55,6 @@ struct TcpOptions {
 
   // Addresses that are tried as well if a peer does not answer at the one in the configuration, or in `addresses`.
   std::map<NodeId, std::string> fallback_addresses = {};
-
-  // For programs of 0.1. These have no effect: all times follow from `silence_timeout`.
-  Duration handshake_timeout = std::chrono::seconds(3);        // deprecated
-  Duration unacknowledged_timeout = std::chrono::seconds(10);  // deprecated
-  Duration min_backoff = std::chrono::milliseconds(50);        // deprecated
-  Duration max_backoff = std::chrono::seconds(1);              // deprecated
-  std::uint64_t seed = 0;                                      // deprecated
 };
 
 // Errors: `invalid`, naming the option, its value and what is allowed.

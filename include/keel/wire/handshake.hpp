@@ -9,7 +9,6 @@
 #include "keel/base/ids.hpp"
 #include "keel/base/payload.hpp"
 #include "keel/base/time.hpp"
-#include "keel/wire/hello_incarnation.hpp"
 
 namespace keel::wire {
 
@@ -27,13 +26,10 @@ struct Hello {
   bool bulk = false;
   // Each side closes the connection when it receives nothing for the longer of the two timeouts.
   Duration silence_timeout{};
-  // Deprecated: for programs of 0.1, which check it with a PeerBook. Sent only if it is not 0, since 0.2.0 cannot read
-  // it.
-  detail::HelloIncarnation incarnation = {};
   std::string member_data = {};
   // Where other nodes reach the sender. A node that does not know the present members yet answers there, too. A
   // transport sends it only if the sender's log has the same address.
-  std::string address = incarnation.shift_texts(member_data);  // empty by default
+  std::string address = {};
   bool operator==(const Hello&) const = default;
 };
 

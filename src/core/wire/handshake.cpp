@@ -31,19 +31,6 @@ void fields(auto& io, Of<Hello> auto& hello) {
 }
 void fields(auto& io, Of<Welcome> auto& welcome) { io(welcome.refusal, welcome.reason); }
 
-// Hello::incarnation follows the other fields if it is not 0.
-void write_rest(Writer& writer, const Hello& hello) {
-  if (hello.incarnation != Incarnation()) writer(Incarnation(hello.incarnation));
-}
-void write_rest(Writer&, const Welcome&) {}
-
-bool read_rest(Reader& reader, Hello& hello) {
-  if (reader.left() == 0) return true;
-  hello.incarnation = reader.id<Incarnation>();
-  return hello.incarnation != Incarnation();
-}
-bool read_rest(Reader&, Welcome&) { return true; }
-
 // The hello of release 0.1 has the same version number, but other fields.
 bool is_hello_of_first_release(Reader reader) {
   Hello old;
@@ -59,7 +46,6 @@ std::vector<std::byte> encode_any(const Handshake& handshake) {
   Writer writer(bytes.data());
   writer(magic, static_cast<std::uint8_t>(what_of(handshake)), version, std::uint16_t{0});
   fields(writer, handshake);
-  write_rest(writer, handshake);
   const ByteView checked(bytes.data(), writer.at());
   store(bytes.data() + at_size, static_cast<std::uint16_t>(checked.size() + checksum_size));
   writer(checksum_of(checked));
@@ -97,7 +83,7 @@ Result<Handshake> decode_any(ByteView bytes) {
   if (what != static_cast<std::uint8_t>(what_of(handshake))) return corrupt("unexpected message type");
   const Reader at_fields = reader;
   fields(reader, handshake);
-  if (read_rest(reader, handshake) && reader.ok() && reader.left() == 0) return handshake;
+  if (reader.ok() && reader.left() == 0) return handshake;
   if (what_of(handshake) != What::hello || !is_hello_of_first_release(at_fields)) return corrupt("field out of range");
   return fail(ErrorCode::wrong_version,
               "one side runs Keel 0.1, which cannot be in a cluster with later releases: stop all nodes, and convert "

@@ -346,8 +346,7 @@ void SharedLog::read_damaged(Index chunk, Completion<std::vector<Entry>> done) {
 
 LogStats SharedLog::stats() const {
   LogStats stats = log_.stats();
-  stats.room = stats.room_from_keel = stats.left = stats.free_bytes =
-      ledger_.to_reported(above(left_in(stats), waiting_bytes_));
+  stats.left = stats.free_bytes = ledger_.to_reported(above(left_in(stats), waiting_bytes_));
   return stats;
 }
 

@@ -170,7 +170,7 @@ LogStats BridgedLog::stats() const {
   stats.first = first_;
   stats.last = last_;
   stats.bytes = bytes_;
-  stats.room = stats.room_from_keel = stats.left = stats.free_bytes = ledger_.reported_bytes();
+  stats.left = stats.free_bytes = ledger_.reported_bytes();
   return stats;
 }
 

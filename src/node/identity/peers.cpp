@@ -8,7 +8,6 @@
 #include "core/wire/fields.hpp"
 #include "keel/raft/write.hpp"
 #include "node/identity/founding_number.hpp"
-#include "node/state/old_log_store.hpp"
 
 namespace keel {
 namespace {

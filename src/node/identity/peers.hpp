@@ -29,6 +29,10 @@ template <class... Bodies>
   return ((raft_body<Bodies>(body) != nullptr) || ...);
 }
 
+// The directory id in the notes of a log store that began with Keel 0.1, which had none. All such nodes share this id, so
+// it identifies no directory.
+inline constexpr Incarnation directory_without_notes{~std::uint64_t{0}};
+
 // What a node must remember about itself and its peers across restarts. Kept in the log store (WriteBatch::notes).
 struct Notes {
   struct Peer {

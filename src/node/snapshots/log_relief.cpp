@@ -4,8 +4,6 @@
 #include <chrono>
 #include <utility>
 
-#include "node/state/old_log_store.hpp"
-
 namespace keel {
 namespace {
 
@@ -39,14 +37,14 @@ bool LogRelief::is_stuck() const {
 bool LogRelief::keeps_for_callers() const {
   const bool is_awaited = submitter.waiting() > 0 || node.now() < consumers.last_call() + longest_pause_of_consumer;
   const bool is_needed = snapshot_set.is_needed(raft.commit()) || (is_awaited && !state.is_broken());
-  return is_needed && stats_of(log).bytes < options.max_held_log_bytes && space.pressure() == Pressure::low;
+  return is_needed && log.stats().bytes < options.max_held_log_bytes && space.pressure() == Pressure::low;
 }
 
 bool LogRelief::is_due() {
   const Index last = raft.log().last().index;
   if (last == raft.log().base().index || raft.is_stalled() || keeps_for_callers()) return false;
   if (space.drops_entries() && !snapshot_set.is_on_demand()) return true;
-  stuck_->least_bytes = std::min(stuck_->least_bytes, stats_of(log).bytes);
+  stuck_->least_bytes = std::min(stuck_->least_bytes, log.stats().bytes);
   return snapshotter.would_be_due(bytes_after(snapshot_set.newest()) >> doublings_);
 }
 
@@ -54,7 +52,7 @@ bool LogRelief::is_due() {
 std::uint64_t LogRelief::bytes_after(Index snapshot) const {
   const Index base = raft.log().base().index;
   const Index last = raft.log().last().index;
-  const std::uint64_t stored = stats_of(log).bytes;
+  const std::uint64_t stored = log.stats().bytes;
   const std::uint64_t bytes = stuck_->kept_bytes + stored - std::min(stuck_->least_bytes, stored);
   return last == base ? 0 : std::min(bytes, stored) / (last - base) * (last - std::clamp(snapshot, base, last));
 }
@@ -79,7 +77,7 @@ void LogRelief::finish(LogPosition snapshot) {
     stuck_->postponed = keeps_for_callers() ? std::optional(snapshot) : std::nullopt;
     if (snapshot.index > raft.log().base().index && !stuck_->postponed) replace_log(SnapshotInfo(*info));
     stuck_->fetched = snapshot.index;
-    stuck_->least_bytes = stats_of(log).bytes;
+    stuck_->least_bytes = log.stats().bytes;
   }
   stuck_->arrived.reset();
   stuck_->wanted.reset();

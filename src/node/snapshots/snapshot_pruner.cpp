@@ -2,8 +2,6 @@
 
 #include <limits>
 
-#include "node/state/old_log_store.hpp"
-
 namespace keel {
 
 void SnapshotPruner::make_room_if_needed(bool may_save) {
@@ -19,7 +17,7 @@ std::optional<Instant> SnapshotPruner::next_deadline() const {
 }
 
 // A host's policy asks the ledger, which costs much less.
-LogStats SnapshotPruner::log_for_policy() { return space.is_shared() ? LogStats() : stats_of(log); }
+LogStats SnapshotPruner::log_for_policy() { return space.is_shared() ? LogStats() : log.stats(); }
 
 bool SnapshotPruner::may_make_room() const {
   return !snapshot_set.is_saving() && !snapshot_set.is_receiving() && !restorer.is_installing() && !state.is_broken();

@@ -8,7 +8,6 @@
 #include <fmt/format.h>
 
 #include "node/state/call_machine.hpp"
-#include "node/state/old_log_store.hpp"
 #include "runtime/machine/catching.hpp"
 
 namespace keel {
@@ -136,7 +135,7 @@ void Snapshotter::commit_applied() {
 
 // Warns first when a snapshot would have been due, and then whenever the log has doubled.
 void Snapshotter::warn_of_growth() {
-  const LogStats stats = stats_of(log);
+  const LogStats stats = log.stats();
   const bool is_due = state.log_bytes() >= options.snapshot_log_bytes || pressure_on(stats) >= Pressure::high;
   if (!is_due || (warned_at_bytes_ && stats.bytes <= 2 * *warned_at_bytes_)) return;
   warned_at_bytes_ = stats.bytes;
@@ -242,7 +241,7 @@ bool Snapshotter::would_be_due(std::uint64_t log_bytes) const {
   const SnapshotSituation now{.log_bytes = log_bytes,
                               .snapshot_bytes = snapshot_set.stored().empty() ? 0 : snapshot_set.stored().back().bytes,
                               .age = {},
-                              .log = stats_of(log)};
+                              .log = log.stats()};
   const bool asks_host =
       !node.policy().has_users_snapshot_policy && options.snapshot_policy && !snapshot_set.is_on_demand();
   return is_worth_a_snapshot(now, 0, options) || (asks_host && options.snapshot_policy(now));

@@ -5,7 +5,6 @@
 
 #include "keel/wire/frame.hpp"
 #include "node/state/call_machine.hpp"
-#include "node/state/old_log_store.hpp"
 #include "runtime/machine/recipe_marks.hpp"
 #include "runtime/machine/timer_format.hpp"
 
@@ -20,7 +19,7 @@ constexpr std::uint64_t bytes_for_elections = 16u << 10;
 
 // The store is asked once per turn; what the turn accepts is subtracted.
 std::uint64_t LogSpace::free_bytes() {
-  if (!free_bytes_left_) free_bytes_left_ = stats_of(log).free_bytes;
+  if (!free_bytes_left_) free_bytes_left_ = log.stats().free_bytes;
   return *free_bytes_left_;
 }
 
@@ -31,7 +30,7 @@ void LogSpace::end_turn() {
 
 Pressure LogSpace::pressure() const {
   if (drops_entries()) return Pressure::full;
-  return std::max(pressure_on(stats_of(log)), is_shared() ? shared_->pressure() : Pressure::low);
+  return std::max(pressure_on(log.stats()), is_shared() ? shared_->pressure() : Pressure::low);
 }
 
 // The rows are in bytes of the disk, like `left`. A store may promise only half of those as `free_bytes`.
@@ -84,7 +83,7 @@ std::optional<Error> LogSpace::check_reserves(EntryKind kind, ByteView command) 
 
 // Counts the reserves as available, because revoking access must work on a full disk too.
 bool LogSpace::has_left(std::uint64_t bytes) const {
-  const LogStats stats = stats_of(log);
+  const LogStats stats = log.stats();
   return std::max(stats.left, stats.free_bytes) >= bytes + bytes_for_elections;
 }
 

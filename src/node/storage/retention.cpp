@@ -7,7 +7,6 @@
 #include "keel/base/assert.hpp"
 #include "keel/wire/envelope.hpp"
 #include "keel/wire/frame.hpp"
-#include "node/state/old_log_store.hpp"
 
 namespace keel {
 namespace {
@@ -43,7 +42,7 @@ Retention::Retention(const RetentionNeeds& needs, Index covered, WallTime time) 
   const Index last = std::clamp(covered, base, end);
   begin_at(last, time);
   if (last == base) return;
-  marks_.back().bytes = last_.bytes = share_of(stats_of(log).bytes, last - base, end - base);
+  marks_.back().bytes = last_.bytes = share_of(log.stats().bytes, last - base, end - base);
   marks_.insert(marks_.begin(), {base, 0, time});
 }
 
@@ -59,7 +58,7 @@ void Retention::skip_to(Index index) {
   const Index base = raft.log().base().index;
   if (base > last_.index || raft.configurations().current_index() > last_.index)
     return begin_at(index, marks_.back().time);
-  last_.bytes += share_of(stats_of(log).bytes, index - last_.index, raft.log().last().index - base);
+  last_.bytes += share_of(log.stats().bytes, index - last_.index, raft.log().last().index - base);
   last_.index = index;
 }
 

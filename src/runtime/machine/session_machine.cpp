@@ -13,10 +13,10 @@
 #include "core/raft/bytes.hpp"
 #include "core/wire/checksum.hpp"
 #include "runtime/machine/catching.hpp"
-#include "runtime/machine/compat/undeclared_traits.hpp"
 #include "runtime/machine/session_snapshot.hpp"
 #include "runtime/machine/session_table.hpp"
 #include "runtime/machine/stack.hpp"
+#include "runtime/machine/stack_survey.hpp"
 #include "runtime/machine/timer_format.hpp"
 #include "runtime/port/snapshot_beginning.hpp"
 

@@ -11,12 +11,12 @@
 #include <vector>
 
 #include "runtime/machine/catching.hpp"
-#include "runtime/machine/compat/undeclared_traits.hpp"
 #include "runtime/machine/frees_space_cache.hpp"
 #include "runtime/machine/lane.hpp"
 #include "runtime/machine/machine_executor.hpp"
 #include "runtime/machine/machine_workers.hpp"
 #include "runtime/machine/stack.hpp"
+#include "runtime/machine/stack_survey.hpp"
 #include "runtime/machine/timer_parts.hpp"
 #include "runtime/port/thread.hpp"
 #include "runtime/port/thread_executor.hpp"

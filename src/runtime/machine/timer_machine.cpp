@@ -9,10 +9,10 @@
 
 #include "core/base/byte_text.hpp"
 #include "runtime/machine/catching.hpp"
-#include "runtime/machine/compat/undeclared_traits.hpp"
 #include "runtime/machine/recipe_marks.hpp"
 #include "runtime/machine/session_table.hpp"
 #include "runtime/machine/stack.hpp"
+#include "runtime/machine/stack_survey.hpp"
 #include "runtime/machine/timer_format.hpp"
 
 namespace keel {

@@ -13,9 +13,9 @@
 
 #include "core/base/words.hpp"
 #include "keel/base/assert.hpp"
-#include "runtime/machine/compat/undeclared_traits.hpp"
 #include "runtime/machine/machine_admission.hpp"
 #include "runtime/machine/machine_workers.hpp"
+#include "runtime/machine/stack_survey.hpp"
 #include "runtime/port/function_source.hpp"
 
 namespace keel {

@@ -127,10 +127,8 @@ LogStats MemoryLogStore::stats() const {
           .bytes = written_.bytes(),
           .free_bytes = unlimited,
           .left = unlimited,
-          .room = unlimited,
           .syncs = syncs_,
-          .bytes_written = bytes_written_,
-          .room_from_keel = unlimited};
+          .bytes_written = bytes_written_};
 }
 
 void MemoryLogStore::close() {

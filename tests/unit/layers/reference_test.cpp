@@ -14,7 +14,7 @@ constexpr const char* options_page = "docs/reference/options-and-limits.md";
 std::string code_of(const Path& file) {
   std::string code;
   for (const std::string& line : split(text_of(file), '\n')) {
-    if (!line.contains("// deprecated")) code += line.substr(0, line.find("//")) + "\n";
+    code += line.substr(0, line.find("//")) + "\n";
   }
   return code;
 }

@@ -375,7 +375,6 @@ Result<void> TcpHub::check(const wire::Hello& theirs, NodeId expected) const {
                 fmt::format("node {} supports formats {} to {}, but node {} formats {} to {}: upgrade the older node",
                             they, theirs.min_format, theirs.max_format, we, ours.min_format, ours.max_format));
   }
-  KEEL_TRY(options_.admit ? options_.admit(theirs) : Result<void>());
   if (options_.on_hello && expected != nobody) options_.on_hello(theirs);  // a caller may be a copy
   return {};
 }

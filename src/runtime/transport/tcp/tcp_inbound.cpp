@@ -78,7 +78,6 @@ void TcpInbound::on_welcome(const wire::Hello& hello, ByteView bytes) {
     hub_.log(LogLevel::warn, fmt::format("refuses {}", host_),
              fmt::format("node {} at {} refused this node: {}", hello.node.value(), address_, welcome->reason));
     hub_.count_refusal(false);
-    if (const auto& tell = hub_.options().refused_by) tell(hello.node, {welcome->refusal, welcome->reason});
     return end();
   }
   if (!check_proof(hello.node)) return end();  // things may have changed since its Hello

@@ -31,7 +31,6 @@ void TcpOutbound::on_welcome(ByteView bytes) {
     const std::string own = welcome->refusal == ErrorCode::wrong_cluster ? hub_.own_first_members() : "";
     link_.refused(welcome->refusal,
                   fmt::format("{} refuses this node: {}{}", link_.peer().name(), welcome->reason, own));
-    if (const auto& tell = hub_.options().refused_by) tell(link_.peer().id(), {welcome->refusal, welcome->reason});
     hub_.refused_by(link_.peer().id(), proof(), welcome->refusal);
     return end();
   }

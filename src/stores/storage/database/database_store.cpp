@@ -2,7 +2,7 @@
 
 #include <stdexcept>
 
-#include "runtime/machine/compat/undeclared_traits.hpp"
+#include "runtime/machine/stack_survey.hpp"
 #include "stores/storage/database/rounds.hpp"
 
 namespace keel {

@@ -7,9 +7,9 @@
 
 #include "core/base/try.hpp"
 #include "keel/base/assert.hpp"
-#include "stores/storage/compat/peer_files.hpp"
 #include "stores/storage/fields.hpp"
 #include "stores/storage/log_base.hpp"
+#include "stores/storage/peer_files.hpp"
 #include "stores/storage/wal/log_disk_space.hpp"
 #include "stores/storage/wal/wal_correct.hpp"
 #include "stores/storage/wal/wal_damaged.hpp"
@@ -590,7 +590,6 @@ void WriteAheadLog::read(IndexRange range, std::size_t max_bytes, Completion<std
 void WriteAheadLog::replace(Entry entry, Completion<void> done) { log_->replace(std::move(entry), std::move(done)); }
 LogStats WriteAheadLog::stats() const {
   LogStats stats = log_->stats();
-  stats.room = stats.room_from_keel = stats.free_bytes;
   return stats;
 }
 void WriteAheadLog::close() { log_->close(); }

@@ -417,24 +417,12 @@ TEST(Settings, ATokenFileThatIsNeededMustBeValid) {
   EXPECT_THAT(refusal(usual({"--join", "a:1", "--admin-token-file", "/dev/zero"})), HasSubstr("must be one line"));
 }
 
-TEST(Settings, AFileThatVersion030PrintedDoesNotAskForTls) {
-  std::ifstream golden(KEEL_SOURCE_DIR "/tests/golden/0.3.0/printed-config.toml");
-  std::string printed{std::istreambuf_iterator<char>(golden), {}};
-  const auto outcome = [](const std::string& text, Flags flags = {}) {
-    const ConfigFile file(text);
-    const std::string path = file.path();
-    flags.insert(flags.end(), {"--config", path.c_str()});
-    return refusal(flags);
-  };
-  ASSERT_THAT(outcome(printed), HasSubstr("start 'auto': expected join-or-found, new or existing"));
-  const std::string_view refused_line = "start = \"auto\"\n";
-  printed.erase(printed.find(refused_line), refused_line.size());
-  EXPECT_EQ(outcome(printed), "accepted");
-  EXPECT_EQ(outcome(printed + "admin-token-file = 'token'\nrequirepass = 'secret'\n"), "accepted");
-  EXPECT_THAT(outcome(printed, {"--tls-mode", "required"}), HasSubstr("needs tls-dir"));
-  EXPECT_THAT(outcome(printed + "#tls-dir = 'certs'\n"), HasSubstr("needs tls-dir"));
-  EXPECT_THAT(outcome("tls-mode = 'required'\n", usual()), HasSubstr("needs tls-dir"));
-  EXPECT_THAT(outcome(show_config(parse(usual()).value()) + "tls-mode = 'required'\n"), HasSubstr("needs tls-dir"));
+TEST(Settings, AFileThatRequiresTlsNeedsCertificates) {
+  const ConfigFile file("tls-mode = 'required'\n");
+  const std::string path = file.path();
+  Flags flags = usual();
+  flags.insert(flags.end(), {"--config", path.c_str()});
+  EXPECT_THAT(refusal(flags), HasSubstr("needs tls-dir"));
 }
 
 }  // namespace

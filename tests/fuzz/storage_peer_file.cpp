@@ -1,11 +1,11 @@
-// Reads the input, followed by its checksum, as a file of a PeerBook.
+// Reads the input, followed by its checksum, as the file `peers-forgotten`.
 #include <cstdint>
 #include <vector>
 
 #include "keel/base/assert.hpp"
 #include "replay/accepted.hpp"
-#include "stores/storage/compat/peer_files.hpp"
 #include "stores/storage/fields.hpp"
+#include "stores/storage/peer_files.hpp"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   std::vector<std::byte> bytes;

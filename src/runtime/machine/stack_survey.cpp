@@ -1,4 +1,4 @@
-#include "runtime/machine/compat/undeclared_traits.hpp"
+#include "runtime/machine/stack_survey.hpp"
 
 #include <algorithm>
 #include <utility>

@@ -1,4 +1,4 @@
-// Finds the traits of machines that were written before StateMachine::machine_traits.
+// Finds the traits that a machine has, but does not declare in StateMachine::machine_traits.
 #pragma once
 
 #include "keel/port/state_machine.hpp"
