@@ -184,14 +184,15 @@ bool Quiescence::has_quorum(const Raft& raft) const {
   return raft.cluster().is_quorum([this](NodeId id) { return links_.is_up(id); });
 }
 
-// Whether only more space would help the peer. One that lacks its state reports that, and not its space, so the
-// heartbeats of its host decide.
+// Whether only more space would help the peer. One that lacks its state, or must catch up before it can compare that
+// state, reports that it is loading, and not its space. So the heartbeats of its host decide.
 bool Quiescence::is_short_of_space(const Progress& peer, const HostedGroup& group) const {
   const bool needs_snapshot = peer.is_fit ? peer.state == ReplicationState::snapshot : is_loading(peer, group);
   if (!needs_snapshot) return !peer.is_fit && group.shared_node()->fitness_of(peer.id) == Fitness::full;
   const bool lacks_entries = peer.is_fit || peer.match < group.raft()->log().base().index;
-  const std::uint64_t bytes = lacks_entries ? 2 * group.node()->status().snapshot_bytes : 0;
-  return !ledger_.fits_on_peer(links_.peers().at(peer.id).free_bytes, SpaceUse::command, bytes);
+  const std::uint64_t next_entry = peer.match < group.raft()->commit() ? group.raft()->options().max_entry_bytes : 0;
+  const std::uint64_t bytes = lacks_entries ? group.node()->status().snapshot_bytes : next_entry;
+  return !ledger_.fits_on_peer(links_.peers().at(peer.id).free_bytes, SpaceUse::command, 2 * bytes);
 }
 
 // The balancer relies on the peers' last fitness reports, so a group stays awake until a restarted peer has reported

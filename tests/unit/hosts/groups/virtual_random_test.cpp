@@ -65,5 +65,10 @@ TEST(RareSeedsOfHosts, AGroupSleepsBesideARestartedFollowerWithoutSpaceForItsSna
   EXPECT_FALSE(report.failed) << report.text;
 }
 
+TEST(RareSeedsOfHosts, AGroupSleepsBesideAFullFollowerThatHasYetToCompareItsState) {
+  run_storms(3518, 1);
+  run_storms(4672, 1);
+}
+
 }  // namespace
 }  // namespace keel::test
