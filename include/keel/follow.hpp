@@ -127,7 +127,7 @@ class Consumer {
   void read_snapshot(Completion<SnapshotPiece> done);
 
   // Lets the cluster forget FollowOptions::name, and keep nothing for it any more. A later `next` records the name
-  // again.
+  // again. So may a request that another consumer of that name has left unanswered, until its FollowOptions::timeout.
   // Errors: as for `next`; `invalid` without a name.
   [[nodiscard]] std::future<Result<void>> release();
   void release(Completion<void> done);

@@ -175,8 +175,12 @@ std::string what_is_unsplit(HostSite& site, std::uint64_t id) {
       bytes += value.size();
       largest = std::max<std::uint64_t>(largest, value.size());
     }
-    // A range that had only one key is measured again when it has grown by an eighth.
-    if (bytes > largest + (largest / 8) && bytes > site.shape().split_bytes / 4 * 5)
+    // A range that had only one key is measured again when an eighth of that size has been written, even if the key has
+    // become smaller since.
+    std::uint64_t measured = largest;
+    for (const auto& [name, key] : site.ledger().keys())
+      measured = std::max(measured, listing.range->contains(name) ? key.most_stored : 0);
+    if (bytes > largest + (measured / 8) && bytes > site.shape().split_bytes / 4 * 5)
       return fmt::format("group {} has {} bytes, and is not split", group.value(), bytes);
   }
   return {};

@@ -17,9 +17,12 @@ void KeyFollower::stop() {
   consumer_.reset();
 }
 
-// The consumer that releases the name has not seen where the earlier ones have left it.
+Duration KeyFollower::timeout() const { return std::chrono::seconds(site_.shape().is_far_apart ? 10 : 2); }
+
+// The consumer that releases the name has not seen where the earlier ones have left it, and cannot end their requests.
 Result<void> KeyFollower::release() {
   stop();
+  site_.pass(timeout());
   subscribe();
   return site_.wait<void>([this](Completion<void> done) { consumer_->release(std::move(done)); });
 }
@@ -54,7 +57,7 @@ void KeyFollower::subscribe() {
                                       .loads_state = true,
                                       .name = name_,
                                       .wait = std::chrono::milliseconds(500),
-                                      .timeout = std::chrono::seconds(site_.shape().is_far_apart ? 10 : 2),
+                                      .timeout = timeout(),
                                       .max_bytes = random_.between(1000, 100'000)});
 }
 

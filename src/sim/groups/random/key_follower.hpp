@@ -33,6 +33,7 @@ class KeyFollower {
   [[nodiscard]] std::optional<KeyRange> keys_to_compare() const;
 
  private:
+  [[nodiscard]] Duration timeout() const;
   void follow_soon();
   void subscribe();
   void received(const KeyBatch& batch);

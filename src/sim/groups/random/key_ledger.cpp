@@ -35,7 +35,9 @@ void KeyLedger::executed_first(Index index, const KeyWrite& write, const Reply& 
     journal_.violate("outcomes", fmt::format("write {} to {} was refused, and then executed", write.number, write.key));
   known = {write, index, reply};
   if (reply == CounterMachine::elsewhere) return;
-  const std::uint64_t expected = ++keys_[write.key].executed;
+  Key& key = keys_[write.key];
+  if (write.kind == KeyWrite::Kind::store) key.most_stored = std::max<std::uint64_t>(key.most_stored, write.padding);
+  const std::uint64_t expected = ++key.executed;
   if (std::stoull(reply) != expected) {
     journal_.violate("durability", fmt::format("write {} gives {} the count {}, but that key has had {} writes",
                                                write.number, write.key, reply, expected));

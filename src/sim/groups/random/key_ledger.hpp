@@ -17,8 +17,9 @@ class KeyLedger {
   static constexpr std::size_t largest_usual_write = 40'000;
 
   struct Key {
-    std::uint64_t executed = 0;  // the highest count on any replica
-    std::uint64_t seen = 0;      // the highest count that a caller has got
+    std::uint64_t executed = 0;     // the highest count on any replica
+    std::uint64_t seen = 0;         // the highest count that a caller has got
+    std::uint64_t most_stored = 0;  // the longest padding that a write has stored
     bool may_be_removed = false;
     bool was_restored = false;
   };
