@@ -449,7 +449,7 @@ void Admin::members(const AdminRequest& request, Answer answer) {
                   answer = std::move(answer)](const Result<void>& is_there) mutable {
     // A forwarder without a server behind it ends the call as a node of 0.6 does.
     const bool may_be_older = node_.raft().configurations().current()->format_level < format_with_peer_questions;
-    if (!is_there && !(may_be_older && is_there.error().code == ErrorCode::wrong_version))
+    if (!is_there && (!may_be_older || is_there.error().code != ErrorCode::wrong_version))
       return answer(answer_to(is_there.error()));
     change_members(std::move(join), options, std::move(answer));
   };
