@@ -369,7 +369,12 @@ bool recover_survivor(Operator& admin) {
     SimPlatform reader(bench);
     const auto disk = reader.open_directory({}).value();
     SurvivorData data(*disk, reader.executor(), reader.runner(), survivor.options().make_log);
-    if (const auto opened = data.open({}); !opened) site.fail("recovery", opened.error().message);
+    const Result<void> opened = data.open({});
+    if (!opened && opened.error().code == ErrorCode::not_found && survivor.reached() == Index()) {
+      survivor.switch_on();  // it has had no data yet
+      return false;
+    }
+    if (!opened) site.fail("recovery", opened.error().message);
     const SurvivorInfo& info = data.info();
     if (info.last.index < survivor.reached()) {
       site.fail("recovery", fmt::format("{} has applied entry {}, but its directory ends at {}", survivor.name(),
